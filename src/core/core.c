@@ -657,22 +657,16 @@ uint32_t pxi_core_away (const pxi_core *core, pxi_away_look *looks, uint32_t max
     return n;
 }
 
-static uint32_t count_device_runs (const pxi_core *core)
-{
-    uint32_t n = 0;
-    PXI_LIST_EACH_OF (const pxi_run, run, in_core, &core->all_runs)
-        n += run->spec.device != 0;
-    return n;
-}
-
 /* Read which slots of devices are held: by their holders, and by the devices. */
 static void read_device_slots (const pxi_core *core, pxi_core_sizes *sizes)
 {
+    PXI_LIST_EACH_OF (const pxi_run, run, in_core, &core->all_runs)
+        sizes->device_runs += run->spec.device != 0;
     PXI_LIST_EACH_OF (const pxi_lease, lease, in_core, &core->leases)
         sizes->device_slots_leased += lease->device ? lease->n_slots : 0;
     PXI_LIST_EACH_OF (const pxi_take, take, in_core, &core->all_takes)
         sizes->device_slots_taking += take->device && !take->peer;
-    for (uint32_t i = 0; core->devices && i < core->devices->n; i++)
+    for (uint32_t i = 0; i < core->devices->n; i++)
         sizes->device_slots_held += core->devices->all[i].n_held;
 }
 
@@ -699,12 +693,12 @@ void pxi_core_sizes_read (const pxi_core *core, pxi_core_sizes *sizes)
         .slots_leased = core->slots_leased,
         .kept_roots = core->lasting->n_roots,
         .finished = core->lasting->n_finished,
-        .device_runs = count_device_runs (core),
         .timers = core->timers.n_nodes,
         .memory_bytes = core->memory_bytes,
         .n_speculative = core->stats.attempts_speculative,
     };
-    read_device_slots (core, sizes);
+    if (core->devices)
+        read_device_slots (core, sizes);
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
         sizes->slots_used += job->slots.active;
         sizes->roots += job->runs.root != 0;

@@ -3,14 +3,18 @@
 #define PXI_SIM_MEMORY_H
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 
-/* Return n zeroed objects, also for n = 0. */
+/* Return n zeroed objects, also for n = 0. Single objects come and go with each message: malloc () has a cache for
+ * them, and calloc () has none. Compilers would make calloc () of malloc () and memset (). */
 static inline void *pxi_sim_zeroed (size_t n, size_t size)
 {
-    void *objects = calloc (n ? n : 1, size);
+    void *objects = n > 1 ? calloc (n, size) : malloc (size);
     PXI_ASSERT (objects);
+    if (n <= 1)
+        explicit_bzero (objects, size);
     return objects;
 }
 

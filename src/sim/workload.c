@@ -207,17 +207,24 @@ static uint64_t share_ns (uint64_t work_ns, uint64_t part, uint64_t sum)
     return work_ns / sum * part + work_ns % sum * part / sum;
 }
 
+/* Sums of the weights of a node's children: of all, and of the first `n`. They are kept from child to child. */
+typedef struct weights {
+    uint32_t all, first, n;
+} weights;
+
 /* Cut at random: child i gets its share by weights in [1, 1024], the last what is left. */
-static uint64_t child_work_ns (const pxi_node *node, uint32_t n_children, uint32_t index)
+static uint64_t child_work_ns (const pxi_node *node, uint32_t n_children, uint32_t index,
+                               weights *sums)
 {
-    uint64_t sum = 0, before = 0, own = 0;
-    for (uint32_t i = 0; i < n_children; i++) {
-        uint64_t weight = 1 + (child_state (node, i) & 1023);
-        before += i < index ? weight : 0;
-        own = i == index ? weight : own;
-        sum += weight;
+    uint64_t before = 0;
+    for (uint32_t i = sums->all ? n_children : 0; i < n_children; i++)
+        sums->all += 1 + (child_state (node, i) & 1023);
+    while (sums->n <= index) {
+        before = sums->first;
+        sums->first += 1 + (child_state (node, sums->n++) & 1023);
     }
-    return share_ns (node->work_ns, before + own, sum) - share_ns (node->work_ns, before, sum);
+    return share_ns (node->work_ns, sums->first, sums->all) -
+           share_ns (node->work_ns, before, sums->all);
 }
 
 /* Ways that look short are tried first, as programs do: the newest subtask runs first. */
@@ -227,8 +234,8 @@ static uint64_t step_of (const pxi_node *to, uint32_t rank)
     return LEAST + pxi_mix64 (to->state ^ SHARED_SALT) % RANDOM + (uint64_t)rank * EACH;
 }
 
-pxi_node pxi_workload_child (const pxi_tree *tree, const pxi_node *node, const pxi_shape *shape,
-                             uint32_t index)
+static pxi_node next_child (const pxi_tree *tree, const pxi_node *node, const pxi_shape *shape,
+                            uint32_t index, weights *sums)
 {
     PXI_ASSERT (index < shape->n_rounds * shape->n_children);
     if (asks_back (tree, node))
@@ -238,12 +245,18 @@ pxi_node pxi_workload_child (const pxi_tree *tree, const pxi_node *node, const p
                       .depth = node->depth + 1,
                       .shared = shape->shared};
     if (tree->kind == PXI_TREE_SPLIT)
-        child.work_ns = child_work_ns (node, shape->n_children, index);
+        child.work_ns = child_work_ns (node, shape->n_children, index, sums);
     else if (tree->kind == PXI_TREE_LIST)
         child.work_ns = tree->times_ns[index];
     else if (tree->kind == PXI_TREE_SEARCH)
         child.length = node->length + step_of (&child, shape->n_children - 1 - index);
     return child;
+}
+
+pxi_node pxi_workload_child (const pxi_tree *tree, const pxi_node *node, const pxi_shape *shape,
+                             uint32_t index)
+{
+    return next_child (tree, node, shape, index, &(weights){0});
 }
 
 pxi_tree pxi_workload_close (const pxi_tree *tree, uint64_t choice)
@@ -311,6 +324,7 @@ struct level { /* of the traversal: one node whose children are being visited */
     pxi_node node;
     pxi_shape shape;
     uint32_t next;
+    weights sums;
     bool wanted; /* its outcome counts */
     uint64_t hash, critical_ns, longest_child_ns;
 };
@@ -405,7 +419,7 @@ bool pxi_workload_serial (const pxi_tree *tree, uint64_t nodes_max, uint64_t pic
     while (fine && walk.n_levels) {
         struct level *level = &walk.levels[walk.n_levels - 1];
         if (level->next < level->shape.n_rounds * level->shape.n_children) {
-            node = pxi_workload_child (&open, &level->node, &level->shape, level->next);
+            node = next_child (&open, &level->node, &level->shape, level->next, &level->sums);
             bool wanted = level->wanted && level->next < n_wanted (&level->shape);
             level->next++;
             fine = serial->n_all < nodes_max && enter (&walk, &node, wanted);
