@@ -263,10 +263,10 @@ def places_of(number, row):
     return row[0], str(number), re.sub(r'\.[^/.]*$', '', row[0]), row[0].rsplit('/', 1)[-1], row[-1]
 
 
-def loop(folder, step, environment, direction=1, first=0):
+def loop(folder, step, environment, direction=1, first=0, n=None):
     """Return the exit code and both outputs of each command."""
     ends, commands = {}, commands_of(step)
-    for number, row, text in (commands[first:] + commands[:first])[::direction]:
+    for number, row, text in (commands[first:] + commands[:first])[::direction][:n]:
         name = ['./script'] if step['form'] == 'file' else ['/bin/sh', '-c', with_places(step['script']), '/bin/sh']
         done = harness.run(*name, *places_of(number, row), cwd=folder, text=False, input=text, stdin=None,
                            env=environment)
@@ -481,10 +481,10 @@ def judge_disk(before, tree, after):
     return None
 
 
-def only_returned(step, before, tree):
+def only_returned(step, before, tree, commands=None):
     """Return what becomes of a tree if only files that fit --return come back, and none is removed."""
     patterns = []
-    for (number, row, _), name in itertools.product(commands_of(step), step['return']):
+    for (number, row, _), name in itertools.product(commands or commands_of(step), step['return']):
         name = re.sub('{1(?=[./}])', '{', name)
         for place, value in zip(PLACES, places_of(number, row), strict=True):
             name = name.replace(place, glob.escape(value))
@@ -564,6 +564,13 @@ def play_step(cluster, here, there, step):
         view = view if look(other) == tree else in_any_order
         return not is_same or view(look(other)) != view(tree)
 
+    def returns_less(first):
+        """Return whether a command changes a file that only another one gives back."""
+        other = copy(before, 'other')
+        loop(other / 'start', step, environment, first=first, n=1)
+        trees = look(before), look(other)
+        return only_returned(step, *trees, [commands_of(step)[first]]) != only_returned(step, *trees)
+
     if depends(direction=-1):
         copy(before, here.name)
         return None
@@ -572,6 +579,8 @@ def play_step(cluster, here, there, step):
     wrong = judge(step, ends, found, (look(before), tree, after), view)
     if look(there) != tree:
         copy(here, there.name)
+    if wrong and step['return'] and any(map(returns_less, range(len(ends)))):
+        return None
     others = range(1, len(ends), max(1, len(ends) // 8))
     return None if wrong and any(depends(first=first) for first in others) else wrong
 
