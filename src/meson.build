@@ -4,8 +4,9 @@
 layer_inc = [src_inc, inc]
 foreach layer : ['base', 'core', 'wire', 'net', 'module', 'store', 'device', 'exec', 'agent', 'sim', 'tune', 'api']
   layer_args = ['-fvisibility=hidden']
-  # Tests with sanitizers are built without optimisation. The simulator would then take twice as long as the compiler saves.
-  if get_option('b_sanitize') != 'none' and layer in ['base', 'core', 'wire', 'sim', 'tune']
+  # Tests with sanitizers are built without optimisation. Those of these layers would then take longer than the compiler saves.
+  busy = get_option('b_sanitize') == 'thread' ? ['base', 'exec'] : ['base', 'core', 'wire', 'sim', 'tune']
+  if get_option('b_sanitize') != 'none' and layer in busy
     layer_args += '-O1'
   endif
   subdir(layer)

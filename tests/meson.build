@@ -2,8 +2,8 @@
 git2 = shared_library('git2', 'git2.c', soversion: '1.5')
 
 # Test programs are compiled without optimisation: for most of them, optimising takes longer than running. The libraries
-# that they test are optimised. Gold links them in a third of the time.
-criterion_dep = declare_dependency(dependencies: criterion_dep, compile_args: '-O0', link_with: git2,
+# that they test are optimised. Gold links them in a third of the time. UBSan is for the code under test.
+criterion_dep = declare_dependency(dependencies: criterion_dep, compile_args: ['-O0', '-fno-sanitize=undefined'], link_with: git2,
   link_args: ['-Wl,--no-as-needed,@0@,--as-needed'.format(git2.full_path()), cc.get_supported_link_arguments('-fuse-ld=gold')])
 
 foreach kind : ['unit', 'compat', 'trace', 'sim', 'conform', 'alloc', 'fuzz', 'stress', 'cluster', 'worlds', 'mutants', 'packages', 'tune']

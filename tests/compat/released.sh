@@ -26,7 +26,7 @@ build ()
     mkdir -p "$to/source"
     git -C "$root" archive "$commit" | tar -x -C "$to/source"
     # Warnings of later compilers are no matter here; abidiff reads the debug information.
-    meson setup "$to/build" "$to/source" --buildtype=debug -Dwerror=false -Dtests=disabled
+    CC_LD=gold meson setup "$to/build" "$to/source" --buildtype=debug -Dwerror=false -Dtests=disabled
     ninja -C "$to/build" src/libpeerexec.so.0.1.0 tools/peerd tools/peer-run tools/px_exec tools/peer-top \
         examples/bogosity.so
     echo "$commit" >"$to/built"

@@ -136,9 +136,12 @@ def mutants_exist(project):
 
 
 def options_exist(project):
+    known = {'suite', 'buildtype', *re.findall(r'"([a-z][a-z-]+)(?=")', project.text)}
+    for used in set(re.findall(r'--([a-z][\w-]+)', project.text)):  # --task-files also has --task
+        known.update(used[:end.start()] for end in re.finditer('-|$', used))
     for document, quote in project.quoted():
         for option in re.findall(r'(?<![\w-])--([a-z][a-z-]+)', quote):
-            if option not in ('suite', 'buildtype') and not re.search(r'"%s"|--%s\b' % (option, option), project.text):
+            if option not in known:
                 yield f'{project.where(document)}: no option --{option}'
 
 
