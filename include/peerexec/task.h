@@ -78,6 +78,11 @@ PX_API const char *px_task_peer_name (const px_task *task);
  *  Since:     0.1 */
 PX_API uint64_t px_task_peer_id (const px_task *task);
 
+/** Return how many tasks the peer that executes the task runs at once. Results must not depend on it.
+ *  Threads:   the task's own
+ *  Since:     0.3 */
+PX_API uint32_t px_task_peer_slots (const px_task *task);
+
 /** Return the path of a file that travels with the program (`--with`, `--px-with`, px_peer_options.with), on any host.
  *  All tasks see the file as it was when the peer opened that submits the job. Open it for reading only.
  *  Units:     `name` is the file's without its folders: "table.bin" for `--with data/table.bin`.

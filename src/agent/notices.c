@@ -463,6 +463,16 @@ static void on_device_wrong (pxi_agent *agent, const pxi_agent_executor *executo
 
 /* ---- endings --------------------------------------------------------------------------------- */
 
+#define TOO_OLD_NS                                                                                 \
+    (30 * PXI_SECOND) /* until a host with an old processor tries the program again */
+
+/* Return true if the program of another peer's job was built for a newer processor. That is no crash of its task. */
+static bool is_too_old (const pxi_agent_executor *executor)
+{
+    return executor->job_id.origin != executor->agent->id &&
+           pxi_process_needs_newer (executor->process->client);
+}
+
 /* Return the result of a run whose process has died. The crash handler names the run that is to blame. If it names
  * none (killed from outside, or by _exit ()), all count as crashed, as a task that always does it must not be tried
  * for ever. If this peer has ended the process, none is to blame. */
@@ -477,6 +487,8 @@ static pxi_result verdict (const pxi_agent_executor *executor, const pxi_agent_r
         return run->root ? PXI_RESULT_FAILED : PXI_RESULT_CANNOT;
     if (executor->process->client->starved && run->root)
         return PXI_RESULT_FAILED; /* again, it would need as much */
+    if (is_too_old (executor) && !run->root && !run->attempt.once)
+        return PXI_RESULT_CANNOT;
     return !died->run || died->run == run->id ? PXI_RESULT_CRASHED : PXI_RESULT_LOST;
 }
 
@@ -552,6 +564,13 @@ static void on_died (pxi_agent *agent, pxi_agent_executor *executor, const pxi_n
         pxi_log (&agent->log, PX_LOG_WARNING, "executor", "process %d ended%s %s",
                  (int)executor->process->client->child.pid,
                  executor->process->client->starved ? ":" : " by", died->text);
+    if (is_too_old (executor)) {
+        pxi_reasons_note (agent, agent->id, executor->module->key, died->text, strlen (died->text));
+        pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_MODULE,
+                                            .module = executor->module->key,
+                                            .flag = true,
+                                            .run_ns = TOO_OLD_NS});
+    }
     let_go (agent, executor);
     for (pxi_list *link; (link = pxi_list_first (&executor->runs));)
         end_run (agent, executor, PXI_LIST_ENTRY (link, pxi_agent_run, in_executor), died);

@@ -294,6 +294,14 @@ bool pxi_spec_submitter (const pxi_bytes *bytes, pxi_submitter *submitter)
     return is_valid;
 }
 
+bool pxi_spec_is_private (const pxi_bytes *bytes)
+{
+    pxi_spec *spec = decode (bytes);
+    bool is_private = !spec || find_point (spec, PXI_SPEC_PRIVATE);
+    free (spec);
+    return is_private;
+}
+
 uint64_t pxi_spec_start_ns (const pxi_bytes *bytes)
 {
     pxi_spec *spec = decode (bytes);

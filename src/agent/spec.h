@@ -32,6 +32,7 @@ enum {
 };
 
 #define PXI_SPEC_REST "px:rest"
+#define PXI_SPEC_PRIVATE "px:private" /* a point of jobs whose input no journal may have */
 
 typedef struct pxi_spec {
     bool trace, fixed_numbers, default_rises;
@@ -67,6 +68,8 @@ px_err pxi_spec_set_start (pxi_bytes **bytes, uint64_t start_ns, char *why);
 px_err pxi_spec_set_values (pxi_bytes **bytes, const void *values, size_t size, char *why);
 /* Return whether this is the secret of a specification that was decoded already. */
 bool pxi_spec_opens (const pxi_bytes *bytes, uint64_t secret);
+/* Return true for a job with the point PXI_SPEC_PRIVATE, and without memory to find that out. */
+bool pxi_spec_is_private (const pxi_bytes *bytes);
 /* Return the start time; 0 = there is none. Of one that was decoded already. */
 uint64_t pxi_spec_start_ns (const pxi_bytes *bytes);
 /* Strict: every byte must be accounted for. False: malformed. */

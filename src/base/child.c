@@ -127,13 +127,17 @@ static void watch (pxi_child *child)
 
 int pxi_child_start (pxi_child *child, const pxi_child_plan *plan)
 {
-    pxi_child started = PXI_CHILD_NONE;
-    int result = spawn (&started.pid, plan);
-    if (result)
-        return result;
+    pid_t pid;
+    int result = spawn (&pid, plan);
+    return result ? result : pxi_child_adopt (child, pid);
+}
+
+int pxi_child_adopt (pxi_child *child, pid_t pid)
+{
+    pxi_child started = {.pid = pid};
     watch (&started);
     if (started.fd < 0) { /* no descriptor is left */
-        result = errno;
+        int result = errno;
         started.by_pid = true;
         pxi_child_end (&started);
         return result;

@@ -52,6 +52,8 @@ int pxi_child_fd (int fd);
 /* Start a program in a process group of its own: descriptors above those of the plan are closed, no signal is handled,
  * and none is blocked but those of a helper. Returns 0 or an errno. */
 int pxi_child_start (pxi_child *child, const pxi_child_plan *plan);
+/* Watch a child that the caller has started. Returns 0, or an errno after the child was killed. */
+int pxi_child_adopt (pxi_child *child, pid_t pid);
 /* Has no effect on a child that has died. */
 void pxi_child_signal (const pxi_child *child, int signal);
 /* Whether it has died and can be reaped. Never blocks. */

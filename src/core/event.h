@@ -22,7 +22,7 @@ typedef enum pxi_event_kind {
      * now */
     PXI_EV_DRAIN,
     /* module (digest key) can be run here now. flag: it cannot, an executor did not start; err says why, 0 =
-     * PX_ESYSTEM */
+     * PX_ESYSTEM; run_ns is the pause before the next trial, 0 = a short one */
     PXI_EV_MODULE,
     /* module: its file is no longer here. It is brought again when somebody asks for it */
     PXI_EV_MODULE_GONE,

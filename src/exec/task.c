@@ -554,6 +554,11 @@ uint64_t px_task_peer_id (const px_task *task)
     return task->fiber->pool->config.peer_id;
 }
 
+uint32_t px_task_peer_slots (const px_task *task)
+{
+    return task->fiber->pool->config.slots;
+}
+
 px_err px_task_sleep (px_task *task, uint64_t duration_ns)
 {
     if (pxi_task_is_cancelled (task))

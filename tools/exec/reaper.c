@@ -178,8 +178,56 @@ const char *usage_lack (const pxi_limits *limits, pid_t process)
     return NULL;
 }
 
+/* Find the program of each process: its ancestor that a task has started, or that has lost its parent. Add up what
+ * each program uses, at its index. */
+static void weigh_programs (const pxi_descendants *job, pid_t inner, uint32_t *programs,
+                            uint64_t *sizes_kib)
+{
+    static const char *const parents[] = {"PPid: %llu", "none: %llu"};
+    for (uint32_t i = 0; i < job->n; i++) {
+        pid_t pid = job->pids[i], parent = (pid_t)read_kib (pid, "status", parents);
+        uint32_t above = parent == inner ? i : 0;
+        while (above < i && job->pids[above] != parent)
+            above++;
+        programs[i] = above < i ? programs[above] : i;
+        uint64_t own_kib = read_kib (pid, "smaps_rollup", shares);
+        sizes_kib[i] = 0;
+        sizes_kib[programs[i]] += own_kib ? own_kib : read_kib (pid, "status", sizes);
+    }
+}
+
+/* Kill the largest programs until the job is within its limit. False: the process of the tasks is the largest. */
+static bool kill_largest (const pxi_descendants *job, pid_t inner, uint64_t limit_kib,
+                          pxi_victims *victims)
+{
+    static uint32_t programs[PXI_DESCENDANTS_MAX];
+    static uint64_t sizes_kib[PXI_DESCENDANTS_MAX];
+    weigh_programs (job, inner, programs, sizes_kib);
+    for (;;) {
+        uint64_t all_kib = 0, inner_kib = 0;
+        uint32_t largest = 0;
+        for (uint32_t i = 0; i < job->n; i++) {
+            all_kib += sizes_kib[i];
+            inner_kib = job->pids[i] == inner ? sizes_kib[i] : inner_kib;
+            largest = sizes_kib[i] > sizes_kib[largest] ? i : largest;
+        }
+        if (all_kib <= limit_kib || job->pids[largest] == inner)
+            return all_kib <= limit_kib;
+        uint32_t at = victims->n % PXI_VICTIMS_MAX;
+        victims->all[at].pid = job->pids[largest];
+        victims->all[at].size_mib = (uint32_t)(sizes_kib[largest] / 1024);
+        victims->all[at].is_over = sizes_kib[largest] + inner_kib > limit_kib;
+        victims->n++;
+        sizes_kib[largest] = 0;
+        for (uint32_t i = 0; i < job->n; i++) {
+            if (programs[i] == largest)
+                kill (job->pids[i], SIGKILL);
+        }
+    }
+}
+
 /* False: the job is over a limit, which `verdict` names. */
-static bool usage_is_within (const pxi_limits *limits, pxi_verdict *verdict)
+static bool usage_is_within (const pxi_limits *limits, pid_t inner, pxi_verdict *verdict)
 {
     static pxi_descendants job;
     if (usage_look_ms (limits) < 0)
@@ -188,7 +236,9 @@ static bool usage_is_within (const pxi_limits *limits, pxi_verdict *verdict)
     if (limits->job_processes && job.n > limits->job_processes)
         verdict->limit = PXI_LIMIT_PROCESSES;
     else if (limits->job_memory_mib &&
-             memory_mib (&job, limits->job_memory_mib) > limits->job_memory_mib)
+             memory_mib (&job, limits->job_memory_mib) > limits->job_memory_mib &&
+             !(verdict->victims.is_wanted &&
+               kill_largest (&job, inner, limits->job_memory_mib * 1024, &verdict->victims)))
         verdict->limit = PXI_LIMIT_MEMORY;
     return !verdict->limit;
 }
@@ -254,7 +304,7 @@ static int wait_for (watch *job)
         int n = poll (polled, 3, look_ms (plan));
         bool is_over = n > 0 && polled[1].revents != 0;
         job->is_unwanted |= is_told_to_end (job->signals) || is_over ||
-                            !usage_is_within (plan->limits, plan->verdict);
+                            !usage_is_within (plan->limits, job->inner, plan->verdict);
         if (job->is_unwanted || (plan->program && !begin_is_in_time (plan->program)))
             kill (job->inner, SIGKILL);
         if (is_over)
@@ -352,6 +402,7 @@ bool reaper_divide (const reaper_plan *plan, scratch *folder)
     scratch_make (folder);
     user_end_files (plan->user);
     prctl (PR_SET_CHILD_SUBREAPER, 1);
+    plan->verdict->victims.limit_mib = plan->limits->job_memory_mib;
     pid_t inner = fork ();
     if (inner > 0) {
         watch job = {

@@ -14,6 +14,12 @@
 #include "exec/library.h"
 
 static const scratch *folder; /* the library's calls have no context */
+static pxi_verdict *verdict;
+
+pxi_victims *px_exec_victims (void)
+{
+    return verdict ? &verdict->victims : NULL;
+}
 
 /* Return whether the last job has left no process, running or ended: the next job could not be told from those. The
  * reaper is the parent of this process. */
@@ -35,6 +41,7 @@ _Noreturn void serve (const serve_plan *plan)
 {
     library_functions library;
     folder = plan->folder;
+    verdict = plan->page ? (void *)((char *)plan->page + PXI_VERDICT_OFFSET) : NULL;
     setvbuf (stdout, NULL, _IOLBF, 0); /* so that a crash loses no line */
     if (!library_load (&library))
         fail (dlerror ());

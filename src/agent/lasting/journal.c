@@ -18,6 +18,7 @@
 #include "agent/lasting/lasting.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
+#include "agent/spec.h"
 #include "agent/state.h"
 #include "agent/travel/travel.h"
 #include "base/clock.h"
@@ -172,6 +173,8 @@ void pxi_recorder_write (pxi_agent *agent, const pxi_action *action)
     pxi_recorder *recorder = agent->recorder;
     bool is_root = entry->kind == PXI_ENTRY_ROOT;
     const pxi_blob blob = pxi_blobs_get (&agent->blobs, is_root ? entry->root.blob : entry->blob);
+    if (is_root && pxi_spec_is_private (blob.first))
+        return;
     errand *added = calloc (1, sizeof *added);
     pxi_ledger_item *item = added ? pxi_ledger_item_new (entry, blob.first, blob.second) : NULL;
     if (!item) {

@@ -405,6 +405,11 @@ static const pxi_verdict *verdict_of (const pxi_process *process)
     return (const void *)((const char *)process->page + PXI_VERDICT_OFFSET);
 }
 
+bool pxi_process_needs_newer (const pxi_process *process)
+{
+    return verdict_of (process)->newer_code != 0;
+}
+
 static pxi_notice describe_death (const pxi_process *process, const pxi_child_death *death)
 {
     char name[PX_TASK_NAME_SIZE] = "";

@@ -74,5 +74,7 @@ void pxi_process_insist (pxi_process *process);
 bool pxi_process_reap (pxi_process *process);
 /* After it was reaped, only. */
 void pxi_process_free (pxi_process **process_p);
+/* Return true if the process has died of an instruction that this host's processor does not know. */
+bool pxi_process_needs_newer (const pxi_process *process);
 
 #endif

@@ -24,11 +24,31 @@ typedef enum pxi_limit {
     PXI_LIMIT_TIME,
 } pxi_limit;
 
+enum { PXI_VICTIMS_MAX = 64 };
+
+/* The programs that tasks have started, under --job-memory. If a module asks for it, the largest program is killed with
+ * its descendants in place of the whole job. */
+typedef struct pxi_victims {
+    uint64_t limit_mib;         /* 0 = there is none */
+    _Atomic uint32_t is_wanted; /* set by the module */
+    _Atomic uint32_t n;         /* killed so far; `all` is a ring */
+    struct {
+        int32_t pid;
+        uint32_t size_mib;
+        uint32_t is_over; /* 1 = it was over the limit without the other programs */
+    } all[PXI_VICTIMS_MAX];
+} pxi_victims;
+
+/* Return the table of this executor. px_exec has this function for modules; that of release 0.2.0 does not. */
+pxi_victims *px_exec_victims (void) __attribute__ ((weak, visibility ("default")));
+
 typedef struct pxi_verdict {
     uint32_t out_of_memory; /* 1 = the kernel has killed it because memory ran out */
     uint32_t newer_code;    /* 1 = the processor does not know an instruction of its code */
     uint32_t limit;         /* pxi_limit that the job has broken */
+    pxi_victims victims;
 } pxi_verdict;
+static_assert (PXI_VERDICT_OFFSET + sizeof (pxi_verdict) <= PXI_BESTS_OFFSET, "fits the page");
 
 /* Return the table of px_best () in the memory that an executor shares with its peer. */
 static inline pxi_bests *pxi_verdict_bests (px_executor_page *page)

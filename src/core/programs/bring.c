@@ -531,7 +531,7 @@ void pxi_bring_module (pxi_core *core, const pxi_event *event)
     } else if (program) {
         cannot_run (core, program, event->err);
     } else {
-        pxi_unable_note (core, event->module, event->err, 0);
+        pxi_unable_note (core, event->module, event->err, event->run_ns);
     }
 }
 
