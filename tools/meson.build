@@ -40,8 +40,8 @@ tree_dep = declare_dependency(link_with: tree, include_directories: include_dire
 
 # ---- commands: programs with many inputs ----
 subdir('commands')
-px_command = shared_module('px_command', px_command_src, 'exec/scratch.c', wire_text_src, name_prefix: '',
-  include_directories: commands_inc, link_with: base_lib, dependencies: thread_dep,
+px_command = shared_module('px_command', px_command_src, 'exec/scratch.c', name_prefix: '',
+  include_directories: commands_inc, link_with: [commands_shared, base_lib], dependencies: [thread_dep, nettle_dep],
   gnu_symbol_visibility: 'hidden', install: true, install_dir: libexecdir)
 
 # ---- the web server of peerd ----
@@ -66,7 +66,7 @@ peer_sim = executable('peer-sim', 'peer-sim.c', 'common/words.c', include_direct
 peer_run = executable('peer-run', 'peer-run.c', api_try_src, commands_run_src,
   'common/attached.c', 'common/job_json.c', 'common/printed.c', 'common/program.c',
   'common/start_time.c', 'common/watch.c',
-  wire_id_src, wire_text_src, core_need_src, module_executable_src,
+  wire_id_src, core_need_src,
   include_directories: [src_inc, inc], link_depends: [px_command, px_try],
   dependencies: [peerexec_dep, tools_common_dep, commands_dep, store_dep, jansson_dep, thread_dep, dl_dep],
   install: true, install_rpath: bin_rpath)

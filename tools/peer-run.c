@@ -60,6 +60,8 @@ struct settings {
     uint64_t start_ns;
     const char *json, *trace, *name, *cluster, *profile, *devices, *output, *need, *verify, *at;
     bool quiet, no_profile, fixed_numbers, compute_again, detach;
+    void *commands; /* the result of --attach, if the job ran commands */
+    size_t commands_size;
     bool tries, is_tried; /* --try was given; this is the run with other peers */
 };
 
@@ -583,12 +585,19 @@ static int run_on (const struct settings *settings, struct local_cluster *local,
 
 static int tell_outcome (void *context, px_job *job, const px_outcome *outcome)
 {
-    const struct settings *settings = context;
+    struct settings *settings = context;
     if (settings->attached.cancel && outcome->code == PX_ECANCELLED)
         return EXIT_DONE;
     if (settings->attached.cancel && outcome->code == PX_OK) {
         complain ("--cancel", "the job was done before; --result prints its result");
         return EXIT_FAILED;
+    }
+    if (outcome->code == PX_OK && commands_are_kept (outcome->bytes, outcome->bytes_size)) {
+        settings->commands = malloc (settings->commands_size = outcome->bytes_size);
+        return settings->commands &&
+                       memcpy (settings->commands, outcome->bytes, outcome->bytes_size)
+                   ? EXIT_DONE
+                   : complain ("--attach", strerror (errno));
     }
     int code = exit_code (outcome->code, false);
     return print_result (outcome, settings->quiet) ? code
@@ -617,6 +626,11 @@ static int attach (struct settings *settings)
     settings->attached.output_context = &printed;
     px_err err = attached_run (&settings->attached, &options, tell_outcome, settings, &code, why);
     printed_end (&printed);
+    if (settings->commands) { /* with peers of their own, if some still have to run */
+        const commands_cluster cluster = {options.join, options.key, settings->cluster};
+        code = commands_attach (settings->commands, settings->commands_size, &cluster);
+        free (settings->commands);
+    }
     if (err == PX_OK)
         return printed.failed ? EXIT_USAGE : code;
     int failed = open_failed (err, why);
@@ -649,9 +663,9 @@ int main (int argc, char **argv)
     static struct local_cluster local;
     static struct run run;
     int first;
-    if (commands_are_meant (argv))
+    if (commands_are_meant (argv, &TABLE))
         return commands_run (argc, argv);
-    if (commands_lack_dashes (argv))
+    if (commands_lack_dashes (argv, &TABLE))
         return complain (
             "arguments",
             "write -- in front of a command, as peer-run -k -- gzip {} ::: a.log b.log");

@@ -114,8 +114,8 @@ def files_of_tasks(scratch):
     """A peer raises its soft limit of open files. Tasks may use select (), which is safe up to 1,024."""
     soft, slots = 400, 40
 
-    def lower():
-        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+    def lower(limit=soft):
+        resource.setrlimit(resource.RLIMIT_NOFILE, (limit, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
 
     with Peerd(BUILD, scratch, 'soft', '--devices', 'none', slots=slots, modules=['tests/cluster/work.so'],
                preexec_fn=lower) as peer:
@@ -125,8 +125,8 @@ def files_of_tasks(scratch):
         yield raised[0] > soft and f'work.tell_files on soft: {soft} files' in done.stderr, \
             'tasks have the limit of open files with which their peer was started', f'{raised} {done.stderr}'
         done = harness.run(BUILD / 'tools/peer-run', '--join', peer.address, '--not-here', '--',
-                           'sleep 0.3; ulimit -Sn; : {}', ':::', *range(slots))
-        yield done.stdout == f'{soft}\n' * slots, 'and commands, also where many run at once', \
+                           'sleep 0.3; ulimit -Sn; : {}', ':::', *range(slots), preexec_fn=lambda: lower(300))
+        yield done.stdout == '300\n' * slots, 'commands have that of peer-run, also where many run at once', \
             f'{done.stdout} {done.stderr}'
 
 

@@ -13,19 +13,11 @@ import sys
 import tempfile
 
 import harness
-from harness import Lan, Peerd, Tap
+from harness import Lan, Masked, Peerd, Tap
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RUN = BUILD / 'tools/peer-run'
 N_COMPILED = 6
-
-
-class Blind:
-    """A host that sees another directory in the place of this one."""
-
-    def __init__(self, host, directory):
-        script = 'mount -t tmpfs none "$0" && exec "$@"'
-        self.address, self.enter = host.address, [*host.enter, 'unshare', '-m', 'sh', '-c', script, str(directory)]
 
 
 class Hosts:
@@ -109,7 +101,7 @@ def replaced(hosts, scratch):
 
 def not_shared(hosts, scratch, lan):
     folder, log = scratch / 'a b' / 'c', scratch / 'log'
-    blind = Blind(lan.host(), scratch / 'a b')
+    blind = Masked(lan.host(), scratch / 'a b')
     hosts.add('blind', blind)
     inputs = [str(number) for number in range(200)]
     done = hosts.run(folder, '--shared', folder.parent, '-k', '--joblog', log, '--json', scratch / 'summary', '--',
@@ -123,7 +115,7 @@ def not_shared(hosts, scratch, lan):
 
 def nobody(scratch, lan, stack):
     folder, hosts = scratch / 'a b' / 'c', Hosts(scratch, lan, stack)
-    hosts.add('alone', Blind(lan.host(), scratch / 'a b'))
+    hosts.add('alone', Masked(lan.host(), scratch / 'a b'))
     done = hosts.run(folder, '--shared', folder.parent, '--', 'echo', ':::', 'a')
     yield (done.returncode == 255 and b'1 cannot run the program (' in done.stderr and b'a b/c' in done.stderr, done), \
         'if no host has the directory, that is said'
@@ -227,22 +219,6 @@ def named(hosts, scratch):
     yield (done.stdout == b'branch\nlink\n256000\n' and not done.stderr, done), '--with . takes all'
     done = hosts.run(start, '--with', '{}.conf', '--', 'cat {}.conf', ':::', 'none')
     yield (done.returncode == 255 and b'none.conf' in done.stderr, done), 'a missing file is named'
-
-
-def alike(hosts, scratch):
-    """Commands do the same on each host."""
-    start = fill(scratch / 'alike')
-    done = hosts.run(start, '--', 'printf %s {} | wc -m', ':::', '\u00fc', env={'LC_ALL': 'C.UTF-8'})
-    yield (done.stdout == b'1\n', done), 'a character is one wherever it is counted: the locale goes along'
-    (scratch / 'programs').mkdir()
-    (scratch / 'programs/solve').write_text('#!/bin/sh\nsleep 0.1\necho "$1 is solved"\n')
-    (scratch / 'programs/solve').chmod(0o755)
-    path = {'PATH': f'{scratch}/programs:{os.environ["PATH"]}'}
-    done = hosts.run_all(start, '-k', '--', 'solve', ':::', *'1234', env=path)
-    yield (done.stdout == b''.join(b'%d is solved\n' % n for n in range(1, 5)) and not done.stderr, done), \
-        'hosts that lack the program run no commands'
-    done = hosts.run(start, '--', 'solve {} > out/{}', ':::', 'x', env=path)
-    yield (done.returncode == 255 and b'2 lack solve' in done.stderr, done), 'if all do, that is said'
 
 
 def served(hosts, scratch):
@@ -446,7 +422,7 @@ def main():
         hosts = Hosts(scratch, lan, stack)
         for name in ('w0', 'w1'):
             hosts.add(name, lan.host())
-        for part in (as_here, as_loop, kept_back, named, alike, served, returned, large, compiled, replaced):
+        for part in (as_here, as_loop, kept_back, named, served, returned, large, compiled, replaced):
             tap.run((good, what, detail) for (good, detail), what in part(hosts, scratch))
         tap.run((good, what, detail) for (good, detail), what in shared(hosts, scratch))
         tap.run((good, what, detail) for (good, detail), what in not_shared(hosts, scratch, lan))

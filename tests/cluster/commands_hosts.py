@@ -97,10 +97,12 @@ def on_one_host(scratch, wanted):
     yield (done.stdout == 'a\nb\n' and where <= {'w1', 'w2'}, (done, where)), '--not-here keeps this host free'
     file = scratch / 'cluster.conf'
     with Peerd(BUILD, scratch, 'c', '--new-cluster', '--cluster', file, modules=(), env=without_programs(scratch)):
+        done = harness.run(RUN, '--cluster', file, '--need', 'name=c', '--', 'echo', ':::', 'a')
+        yield (done.stdout == 'a\n' and not done.stderr, done), 'the hosts of a cluster file are used'
         done = harness.run(RUN, '--cluster', file, '--not-here', '--', 'echo', ':::', 'a')
-    yield (done.stdout == 'a\n' and not done.stderr, done), 'the hosts of a cluster file are used'
+        yield (done.returncode == 255 and not done.stdout, done), '--not-here keeps the peerd of this host free, too'
     done = harness.run(RUN, '--cluster', file, '--', 'echo', ':::', 'a')
-    yield (done.stdout == 'a\n' and not done.stderr, done), 'and if none of them answers, this one'
+    yield (done.stdout == 'a\n' and 'all commands run here' in done.stderr, done), 'if none answers, that is said'
     with Peerd(BUILD, scratch, 'w', '--cluster', 'none', '--commands', 'no', modules=()) as peer:
         done = harness.run(RUN, '--not-here', '--join', peer.address, '--', 'echo', ':::', 'a')
     yield (done.returncode == 255 and 'lets nobody bring the module' in done.stderr, done), 'peerd --commands no'

@@ -110,9 +110,9 @@ def tables():
     yield done.stdout == b'<1|alpha|end|><2|b c|x|end>', '--colsep: {2} is a column, without blanks', done
     done = run('-k', '-C', r'\t', '--', 'echo', '{1}-{2}-{3}', ':::', 'a\tb', ':::', 'c', 'd')
     yield done.stdout == b'a-b-c\na-b-d\n', 'columns of several sources follow each other', done
-    done = run('-k', '--header', ':', '--tagstring', '{b}', '--', 'echo', '{a.}-{b}-{2}-{c}',
+    done = run('-k', '--header', ':', '--tagstring', '{b}', '--', 'echo', '{a.}-{b}-{2}',
                ':::', 'a', 'x.y', 'z', ':::', 'b', '1')
-    yield done.stdout == b'1\tx-1-1-{c}\n1\tz-1-1-{c}\n', '--header: sources have names', done
+    yield done.stdout == b'1\tx-1-1\n1\tz-1-1\n', '--header: sources have names', done
     done = run('-k', '--header', ':', '-C', ',', '--', 'echo', '{n}{some name}',
                input=b'n,some name\n1,a\n', stdin=None)
     yield done.stdout == b'1a\n', 'and so have columns', done

@@ -19,14 +19,14 @@ def marks(folder):
     return {file.name: file.read_text() for file in folder.glob('mark-*')}
 
 
-def host_is_lost(scratch, hosts=(None, None), key=()):
+def host_is_lost(scratch, hosts=(None, None), key=(), here=None):
     """All slots are busy when a host is killed. Only then the commands go on."""
     go, log, errors = scratch / 'go', scratch / 'log', scratch / 'errors'
     command = f'echo started >> {scratch}/mark-{{}}; until [ -e {go} ]; do sleep 0.02; done; echo {{}}'
     with workers(BUILD, scratch, hosts, *key, slots=SLOTS) as peers, errors.open('w') as to:
         process = harness.start(BUILD / 'tools/peer-run', '--once', '--retries', '3', '--not-here', *key,
                                 '--joblog', log, '--join', peers[0].address, '--', command, ':::', *range(N_COMMANDS),
-                                host=hosts[0], stdout=(scratch / 'output').open('w'), stderr=to)
+                                host=here, stdout=(scratch / 'output').open('w'), stderr=to)
         started = ['started\n'] * SLOTS * len(peers)
         wait_for(lambda: list(marks(scratch).values()) == started or process.poll() is not None)
         peers[1].kill()
@@ -36,7 +36,7 @@ def host_is_lost(scratch, hosts=(None, None), key=()):
     lost = [line.split('\t') for line in log.read_text().splitlines() if '\tw1\t' in line]
     yield set(left.values()) == {'started\n'} and SLOTS <= len(lost) <= 2 * SLOTS, \
         'a host is killed: no command starts twice', f'{left}\n{text}'  # others may have been on their way to it
-    yield code == len(lost) == text.count('lost with peer w1,') == len(text.splitlines()), \
+    yield code == len(lost) == text.count('lost with peer w1,') == text.count('peer-run: command'), \
         'its commands have failed, and a line for each says why', f'{code}\n{text}'
     yield {line[6] for line in lost} == {'255'}, 'the log has them', lost
     printed = (scratch / 'output').read_text().split()
@@ -47,7 +47,7 @@ def between_hosts(scratch):
     key = scratch / 'key'
     harness.run(BUILD / 'tools/peerd', '--new-key', key)
     with Lan() as lan:
-        yield from host_is_lost(scratch, (lan.host(), lan.host()), ('--key', key))
+        yield from host_is_lost(scratch, (lan.host(), lan.host()), ('--key', key), lan.host())
 
 
 def main():

@@ -11,6 +11,7 @@ import os
 import pathlib
 import select
 import shutil
+import shlex
 import signal
 import subprocess
 import sys
@@ -309,6 +310,15 @@ class Host:
             ip('link del', interface)
         self.holder.stdin.close()
         self.holder.wait()
+
+
+class Masked:
+    """A host on which these folders are empty. `script` may mount more."""
+
+    def __init__(self, host, *folders, script=':'):
+        masks = ''.join(f'mount -t tmpfs none {shlex.quote(str(folder))} && ' for folder in folders)
+        self.address = host.address
+        self.enter = [*host.enter, 'unshare', '-m', 'sh', '-c', f'{masks}{script} && exec "$@"', 'sh']
 
 
 class Lan:

@@ -121,30 +121,6 @@ Test (commands_files, names_are_shown_on_one_line)
     }
 }
 
-Test (commands_files, programs_of_a_command_are_found)
-{
-    static const struct {
-        const char *words[4], *programs;
-    } rows[] = {
-        {{"sort", "wc"}, "sort|"},
-        {{"sort {} | wc -l; no-such-program"}, "sort|wc|"},
-        {{"if A=1 test {} && ./sh; then sh -c 'sort'; fi"}, "test|sh|"},
-        {{"cat <<E\nwc\nE"}, "cat|"},
-        {{"/bin/bash", "-c", "sort; wc"}, "sort|wc|"},
-        {{"grep", "-c", "sort"}, "grep|"},
-        {{NULL}, ""},
-    };
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        char found[100] = "";
-        char **programs = packing_programs (rows[i].words, text_count (rows[i].words));
-        for (char **program = programs; *program; program++)
-            strcat (strcat (found, *program), "|");
-        cr_expect_str_eq (found, rows[i].programs, "row %zu: %s", i, found);
-        text_free_all (programs);
-    }
-    TEST_NO_LEAKS ();
-}
-
 /* ---- what comes back -------------------------------------------------------------------------- */
 
 static char home[] = "/tmp/test-commands-XXXXXX";

@@ -1,10 +1,13 @@
-/* The directory in which commands start: written, read again, and checked. */
+/* The surroundings of commands: their directory, variables and programs. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
-#include "commands/shared/place.h"
+#include "commands/origin.h"
+#include "commands/shared/programs.h"
 #include "commands/shared/shell.h"
 #include "leak.h"
 
@@ -23,8 +26,13 @@ Test (commands_place, a_place_is_read_as_it_was_told)
     static const char *const returns[] = {"{.}.gz", NULL}, *const programs[] = {"sort", "wc", NULL};
     const command_place told = {.folder = "/a b",
                                 .mark = "/a b/mark",
-                                .device = 1,
-                                .inode = 2,
+                                .from = {.device = 1, .inode = 2},
+                                .path = "/opt/bin",
+                                .zone = "Europe/Berlin",
+                                .zone_rule = "CET-1CEST",
+                                .shell = "",
+                                .versions = programs,
+                                .locales = returns,
                                 .environment = VARIABLES,
                                 .home = "/home",
                                 .returns = returns,
@@ -38,7 +46,8 @@ Test (commands_place, a_place_is_read_as_it_was_told)
     cr_assert (place_read (bytes.bytes, bytes.size, &read));
     cr_expect_str_eq (read.folder, told.folder);
     cr_expect_str_eq (read.mark, told.mark);
-    cr_expect (read.device == 1 && read.inode == 2);
+    cr_expect (read.from.device == 1 && read.from.inode == 2);
+    cr_expect (!strcmp (read.path, told.path) && !strcmp (read.zone_rule, told.zone_rule));
     for (size_t i = 0; i < 3; i++)
         cr_expect_str_eq (read.environment[i], VARIABLES[i]);
     cr_expect_null (read.environment[3]);
@@ -51,20 +60,6 @@ Test (commands_place, a_place_is_read_as_it_was_told)
     TEST_NO_LEAKS ();
 }
 
-Test (commands_place, a_host_can_lack_a_program)
-{
-    static const char *const variables[] = {"PATH=/usr/bin:/bin", NULL}, *const programs[] = {
-                                                                             "sh",
-                                                                             "no-such-program",
-                                                                             NULL};
-    char why[PX_WHY_SIZE];
-    command_place place = {.folder = "", .environment = variables, .programs = programs};
-    cr_expect_not (place_is_here (&place, why));
-    cr_expect_str_eq (why, "the program lacks no-such-program");
-    place.programs = (const char *const[]){"sh", NULL};
-    cr_expect (place_is_here (&place, why));
-}
-
 Test (commands_place, another_directory_of_the_same_path_is_known)
 {
     struct stat root;
@@ -75,9 +70,15 @@ Test (commands_place, another_directory_of_the_same_path_is_known)
         const char *why; /* NULL = it is here */
     } rows[] = {
         {{.folder = "", .mark = "", .home = ""}, NULL},
-        {{.folder = "/", .mark = "", .home = "", .device = root.st_dev, .inode = root.st_ino},
+        {{.folder = "/",
+          .mark = "",
+          .home = "",
+          .from = {.device = root.st_dev, .inode = root.st_ino}},
          NULL},
-        {{.folder = "/", .mark = "", .home = "", .device = root.st_dev, .inode = root.st_ino + 1},
+        {{.folder = "/",
+          .mark = "",
+          .home = "",
+          .from = {.device = root.st_dev, .inode = root.st_ino + 1}},
          "another directory"},
         {{.folder = "/", .mark = "/proc/self/exe"}, NULL},
         {{.folder = "/", .mark = "/proc/self/none"}, "another directory"},
@@ -89,31 +90,82 @@ Test (commands_place, another_directory_of_the_same_path_is_known)
     }
 }
 
-static const char *find (char *const *environment, const char *name)
+static void expect_list (const char *const *list, const char *wanted)
 {
-    size_t size = strlen (name), n = 0;
-    const char *found = NULL;
-    for (; *environment; environment++) {
-        if (!strncmp (*environment, name, size) && (*environment)[size] == '=') {
-            found = *environment + size + 1;
-            n++;
-        }
-    }
-    cr_expect (n <= 1, "%s is there %zu times", name, n);
-    return found;
+    char found[400] = "";
+    for (; list && *list; list++)
+        strcat (strcat (found, *list), "|");
+    cr_expect_str_eq (found, wanted);
 }
 
-Test (commands_place, variables_replace_those_of_the_host)
+Test (commands_place, programs_of_a_command_are_found)
 {
-    const command_place place = {.folder = "", .mark = "", .home = "", .environment = VARIABLES};
-    setenv ("A", "old", 1);
-    setenv ("B", "old", 1);
-    setenv ("AB", "kept", 1);
-    char **made = place_environment (&place);
-    cr_assert_not_null (made);
-    cr_expect_str_eq (find (made, "A"), "new");
-    cr_expect_null (find (made, "B"));
-    cr_expect_str_eq (find (made, "C"), "a=b\nc");
-    cr_expect_str_eq (find (made, "AB"), "kept");
-    free (made);
+    static const struct {
+        const char *words[4], *programs;
+    } rows[] = {
+        {{"sort", "wc"}, "sort|"},
+        {{"sort {} | wc -l; no-such-program"}, "sort|wc|"},
+        {{"if A=1 cmp {} && ./sh; then sh -c 'sort'; fi"}, "cmp|sh|"},
+        {{"cat <<E\nwc\nE"}, "cat|"},
+        {{"sh", "-c", "sort; wc"}, "sh|sort|wc|"},
+        {{"grep", "-c", "sort"}, "grep|"},
+        {{NULL}, ""},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        origin made = {0};
+        origin_plan plan = {.words = rows[i].words, .n_words = text_count (rows[i].words)};
+        cr_assert (origin_open (&made, &plan));
+        expect_list (made.place.programs, rows[i].programs);
+        origin_close (&made);
+    }
+}
+
+Test (commands_place, a_host_can_lack_a_program_or_its_interpreter)
+{
+    static const char *const rows[][2] = {{"#!/bin/sh\n", NULL},
+                                          {"#!/no/such/python3 -u\n", "/no/such/python3"},
+                                          {"#!/usr/bin/env no-such-perl\n", "no-such-perl"}};
+    char *const environment[] = {(char[]){"PATH=/usr/bin:/bin"}, NULL};
+    const program_search in = {.environment = environment, .folder = ""};
+    char lack[LIMITS_WHY_SIZE];
+    cr_expect (program_can_start (&in, "sort", true, lack));
+    cr_expect_not (program_can_start (&in, "no-such-program", false, lack));
+    cr_expect_str_eq (lack, "no-such-program");
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char path[] = "/tmp/test-commands-XXXXXX";
+        int fd = mkstemp (path);
+        cr_assert (dprintf (fd, "%s", rows[i][0]) > 0 && !fchmod (fd, 0700) && !close (fd));
+        cr_expect_eq (program_can_start (&in, path, false, lack), !rows[i][1], "row %zu", i);
+        cr_expect (!rows[i][1] || strstr (lack, rows[i][1]), "%s", lack);
+        unlink (path);
+    }
+}
+
+Test (commands_place, the_syntax_of_bash_is_known)
+{
+    static const char *const bash[] = {"[[ -e {} ]]", "diff <(sort a) b", "echo {1..3}",
+                                       "source x; y", "a=(1 2)",          "set -o pipefail",
+                                       "twice {}"};
+    static const char *const sh[] = {"[ -e {} ]", "echo '<(a)' \"{1..3}\"", "echo source",
+                                     "a=$(b)",    "awk '{print $1,$2}'",    "echo ${a:-b} {1}"};
+    char *const environment[] = {(char[]){"BASH_FUNC_twice%%=() { :; }"}, NULL};
+    for (size_t i = 0; i < sizeof bash / sizeof *bash; i++)
+        cr_expect (program_needs_bash (bash[i], environment), "%s", bash[i]);
+    for (size_t i = 0; i < sizeof sh / sizeof *sh; i++)
+        cr_expect_not (program_needs_bash (sh[i], environment), "%s", sh[i]);
+}
+
+Test (commands_place, only_the_variables_that_a_command_names_are_taken)
+{
+    static const char *const all[][2] = {
+        {"A", "1"}, {"AB", "2"},     {"C", "3"},       {"N", "4"},
+        {"F", "5"}, {"SECRET", "6"}, {"TMPDIR", "/t"}, {"BASH_FUNC_f%%", "() { f $F; }"}};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+        setenv (all[i][0], all[i][1], 1);
+    variables taken = {0};
+    variables_put (&taken, "A=old");
+    variables_put_named (&taken, "echo $A ${C}x $((N + 1)) $TMPDIR SECRET $UNSET; f");
+    expect_list ((const char *const *)taken.all, "A=1|C=3|N=4|BASH_FUNC_f%%=() { f $F; }|F=5|");
+    variables_free (&taken);
+    TEST_NO_LEAKS ();
 }

@@ -23,31 +23,31 @@ static void make_file (const char *bytes, size_t size, char path[PATH_SIZE])
     snprintf (path, PATH_SIZE, "/proc/self/fd/%d", fd);
 }
 
-static void add_text (char text[TEXT_MAX], const char *added)
+static void add_text (char told[TEXT_MAX], const char *added)
 {
-    cr_assert_lt (strlen (text) + strlen (added), TEXT_MAX);
-    strcat (text, added);
+    cr_assert_lt (strlen (told) + strlen (added), TEXT_MAX);
+    strcat (told, added);
 }
 
 /* Write the inputs of each command as "a,1;" or the error behind a '!'. */
-static void tell (const sources_plan *plan, char text[TEXT_MAX])
+static void tell (const sources_plan *plan, char told[TEXT_MAX])
 {
     char why[PX_WHY_SIZE] = "";
     inputs next;
     sources_answer answer = SOURCES_FAILED;
     sources *all = sources_new (plan, why);
-    text[0] = '\0';
+    told[0] = '\0';
     while (all && (answer = sources_next (all, &next, why)) == SOURCES_MORE) {
         for (size_t i = 0; i < next.n; i++) {
-            add_text (text, i ? "," : "");
-            add_text (text, next.items[i]);
+            add_text (told, i ? "," : "");
+            add_text (told, next.items[i]);
         }
-        add_text (text, ";");
+        add_text (told, ";");
         inputs_free (&next);
     }
     if (answer == SOURCES_FAILED) {
-        add_text (text, "!");
-        add_text (text, why);
+        add_text (told, "!");
+        add_text (told, why);
     }
     sources_free (&all);
 }
@@ -81,16 +81,16 @@ Test (commands_sources, sources_are_combined_and_linked)
         {{":::", "a"}, 65537, "!a command gets at most 65536 inputs"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char text[TEXT_MAX];
-        tell (&(sources_plan){.words = cases[i].words, .take = cases[i].take}, text);
-        cr_expect_str_eq (text, cases[i].wanted, "case %zu: %s", i, text);
+        char told[TEXT_MAX];
+        tell (&(sources_plan){.words = cases[i].words, .take = cases[i].take}, told);
+        cr_expect_str_eq (told, cases[i].wanted, "case %zu: %s", i, told);
     }
     TEST_NO_LEAKS ();
 }
 
 Test (commands_sources, lines_are_read_as_they_were_meant)
 {
-#define BYTES(text) text, sizeof text - 1
+#define BYTES(told) told, sizeof told - 1
     static const struct {
         const char *bytes;
         size_t size;
@@ -119,16 +119,16 @@ Test (commands_sources, lines_are_read_as_they_were_meant)
         {BYTES ("a\rb\n"), false, "a\rb;"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char text[TEXT_MAX], path[PATH_SIZE], wanted[TEXT_MAX];
+        char told[TEXT_MAX], path[PATH_SIZE], wanted[TEXT_MAX];
         const char *words[] = {"cat", "::::", path, NULL};
         make_file (cases[i].bytes, cases[i].size, path);
-        tell (&(sources_plan){.words = words, .raw = cases[i].raw, .take = 1}, text);
+        tell (&(sources_plan){.words = words, .raw = cases[i].raw, .take = 1}, told);
         const char *name = strstr (cases[i].wanted, "NAME");
         size_t before = name ? (size_t)(name - cases[i].wanted) : 0;
         snprintf (wanted, sizeof wanted, "%.*s%s%s", (int)before, cases[i].wanted, name ? path : "",
                   name ? name + 4 : cases[i].wanted);
-        cr_expect (name ? !strncmp (text, wanted, strlen (wanted)) : !strcmp (text, wanted),
-                   "case %zu: %s", i, text);
+        cr_expect (name ? !strncmp (told, wanted, strlen (wanted)) : !strcmp (told, wanted),
+                   "case %zu: %s", i, told);
     }
 }
 
@@ -152,12 +152,12 @@ Test (commands_sources, the_longest_argument_is_the_limit)
 
 Test (commands_sources, files_of_options_come_first)
 {
-    char path[PATH_SIZE], text[TEXT_MAX];
+    char path[PATH_SIZE], told[TEXT_MAX];
     const char *words[] = {"echo", ":::", "1", "2", NULL};
     make_file ("a\nb\n", 4, path);
     tell (&(sources_plan){.words = words, .files = (const char *[]){path}, .n_files = 1, .take = 1},
-          text);
-    cr_expect_str_eq (text, "a,1;a,2;b,1;b,2;");
+          told);
+    cr_expect_str_eq (told, "a,1;a,2;b,1;b,2;");
     cr_expect_eq (sources_n_command (words), 1);
 }
 
@@ -246,4 +246,13 @@ Test (commands_sources, inputs_that_are_read_ahead_keep_their_order)
     cr_expect_eq (queue_next (all, &next, why), QUEUE_END);
     queue_free (&all);
     sources_free (&from);
+}
+
+Test (commands_sources, linked_sources_begin_again_until_the_longest_has_ended)
+{
+    char told[TEXT_MAX];
+    const char *const words[] = {":::", "a", "b", "c", ":::", "1", "2", ":::", "x", NULL};
+    tell (&(sources_plan){.words = words, .take = 1, .link = true}, told);
+    cr_expect_str_eq (told, "a,1,x;b,2,x;c,1,x;");
+    TEST_NO_LEAKS ();
 }

@@ -1,17 +1,21 @@
 #include "commands/columns.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
 #include "commands/shared/shell.h"
+#include "commands/shared/template.h"
 
 #define BLANKS " \t\r\n"
 
 struct columns {
     regex_t separator;
+    char csv; /* in its place; 0 = none */
 };
 
 /* Return the expression with tabs for \t, which regcomp () does not know. The caller frees it. */
@@ -57,20 +61,25 @@ columns *columns_new (const char *separator, char why[PX_WHY_SIZE])
     return NULL;
 }
 
+columns *columns_new_csv (char separator)
+{
+    columns *made = calloc (1, sizeof *made);
+    if (made)
+        made->csv = separator;
+    return made;
+}
+
 void columns_free (columns **of)
 {
-    if (*of)
+    if (*of && !(*of)->csv)
         regfree (&(*of)->separator);
     free (*of);
     *of = NULL;
 }
 
-static bool add (inputs *to, const char *column, size_t size, char *why)
+static bool add_whole (inputs *to, const char *column, size_t size, char *why)
 {
-    while (size && strchr (BLANKS, column[size - 1]))
-        size--;
-    size_t n_blanks = strspn (column, BLANKS), n = n_blanks < size ? n_blanks : size;
-    char *copy = strndup (column + n, size - n);
+    char *copy = strndup (column, size);
     char **items =
         copy && to->n < COLUMNS_MAX ? reallocarray (to->items, to->n + 1, sizeof *items) : NULL;
     if (items) {
@@ -85,9 +94,43 @@ static bool add (inputs *to, const char *column, size_t size, char *why)
     return false;
 }
 
+static bool add (inputs *to, const char *column, size_t size, char *why)
+{
+    while (size && strchr (BLANKS, column[size - 1]))
+        size--;
+    size_t n_blanks = strspn (column, BLANKS), n = n_blanks < size ? n_blanks : size;
+    return add_whole (to, column + n, size - n, why);
+}
+
+/* As in RFC 4180: a column that begins with a quote may have any bytes, and two quotes in it are one. */
+static bool add_csv (char separator, const char *row, inputs *to, char *why)
+{
+    text column = {0};
+    bool is_whole = true;
+    do {
+        bool is_quoted = *row == '"';
+        column.size = 0;
+        for (row += is_quoted; *row && (is_quoted || *row != separator); row++) {
+            if (is_quoted && *row == '"' && *++row != '"') {
+                is_quoted = false;
+                row--;
+            } else {
+                text_add (&column, row, 1);
+            }
+        }
+        is_whole = column.failed
+                       ? !pxi_fail (PX_ENOMEM, why, "out of memory")
+                       : add_whole (to, column.size ? column.bytes : "", column.size, why);
+    } while (is_whole && *row++);
+    free (column.bytes);
+    return is_whole;
+}
+
 static bool add_row (const columns *by, const char *row, inputs *to, char *why)
 {
     regmatch_t found;
+    if (by->csv)
+        return add_csv (by->csv, row, to, why);
     while (regexec (&by->separator, row, 1, &found, 0) == 0 && found.rm_eo > found.rm_so) {
         if (!add (to, row, (size_t)found.rm_so, why))
             return false;
@@ -152,16 +195,29 @@ char *header_replace (const char *from, const inputs *names)
     return text_end (&made);
 }
 
-char **header_replace_all (const char *const *words, const inputs *names)
+const char *header_find_unknown (const char *word, size_t *size)
 {
-    size_t n = text_count (words), n_command = sources_n_command (words);
-    char **made = calloc (n + 1, sizeof *made);
-    for (size_t i = 0; made && i < n; i++) {
-        made[i] = i < n_command ? header_replace (words[i], names) : strdup (words[i]);
-        if (made[i])
-            continue;
-        text_free_all (made);
-        return NULL;
+    for (const char *at = word; (at = strchr (at, '{')); at++) {
+        size_t n = strspn (at + 1, SHELL_NAME);
+        *size = n + strspn (at + 1 + n, "/.") + 2;
+        if (n && !isdigit ((unsigned char)at[1]) && at[*size - 1] == '}' &&
+            (at == word || !strchr ("$%\\", at[-1])))
+            return at;
     }
-    return made;
+    return NULL;
+}
+
+char *mark_replace (const char *from, const char *mark)
+{
+    text made = {0};
+    text_add (&made, "", 0);
+    while (*from) {
+        bool is_mark = !strncmp (from, mark, strlen (mark)), is_braces = !strncmp (from, "{}", 2);
+        if (is_mark || is_braces)
+            text_put (&made, is_mark ? "{}" : TEMPLATE_BRACES);
+        else
+            text_add (&made, from, 1);
+        from += is_mark ? strlen (mark) : is_braces ? 2 : 1;
+    }
+    return text_end (&made);
 }

@@ -14,6 +14,8 @@ typedef struct columns columns;
 
 /* `separator` is an extended regular expression, in which \t is a tab. NULL: `why` says what is wrong. */
 columns *columns_new (const char *separator, char why[PX_WHY_SIZE]);
+/* --csv: columns may stand in quotes, and keep their blanks. NULL: out of memory. */
+columns *columns_new_csv (char separator);
 void columns_free (columns **of);
 /* Replace each input by its columns. False: `why` says what is wrong. */
 bool columns_split (const columns *by, inputs *split, char why[PX_WHY_SIZE]);
@@ -23,8 +25,11 @@ bool columns_split (const columns *by, inputs *split, char why[PX_WHY_SIZE]);
 
 /* Return the text with numbers in place of names. The caller frees it. NULL: out of memory. */
 char *header_replace (const char *text, const inputs *names);
-/* Do so for the command's words, which are all before the first source, and keep the others. The caller frees them with
- * text_free_all (). NULL: out of memory. */
-char **header_replace_all (const char *const *words, const inputs *names);
+/* Return the first place with a name that is left, and its size; NULL = none. ${NAME} and %{NAME} are no places. */
+const char *header_find_unknown (const char *word, size_t *size);
+
+/* -I: return the text with {} in place of `mark`. A {} that is there stays text. The caller frees it. NULL: out of
+ * memory. */
+char *mark_replace (const char *text, const char *mark);
 
 #endif

@@ -5,13 +5,12 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "commands/shared/protocol.h"
 #include "common/units.h"
 
 enum {
     TIMES_MAX = 1001, /* the last successful commands, whose median is taken */
     TIMES_MIN = 3,
-    STATUS_NO_TIME = 255,
-    STATUS_SIGNAL = 128,
 };
 #define PERCENT_MAX 1e9
 
@@ -202,12 +201,9 @@ void control_no_more (control *of)
     of->no_more = true;
 }
 
-/* Return the exit status as a shell has it. */
 static int status_of (const control_death *death)
 {
-    if (death->exit_code < 0)
-        return STATUS_NO_TIME;
-    return death->signal ? STATUS_SIGNAL + death->signal : death->exit_code;
+    return command_status (death->exit_code, death->signal);
 }
 
 static bool repeats (const control *in, const slot *ended, const control_death *death)
@@ -253,6 +249,38 @@ void control_redo (control *of, uint64_t number)
     PXI_ASSERT (redone && redone->state != STATE_FAILED);
     redone->state = STATE_REDONE;
     redone->tries--;
+}
+
+void control_retry (control *of, uint64_t number)
+{
+    control_redo (of, number);
+    find_number (of, number)->tries++;
+}
+
+void control_revive (control *of, uint64_t number)
+{
+    slot *revived = find_number (of, number);
+    PXI_ASSERT (revived);
+    if (revived->state == STATE_FAILED || revived->state == STATE_REDONE) {
+        revived->state = STATE_RUNS;
+        revived->tries++;
+    }
+}
+
+bool control_has_tries (control *of, uint64_t number)
+{
+    return !control_counts (of, number, &(control_death){.exit_code = 1});
+}
+
+bool control_halts (const control *of)
+{
+    return of->tally.applies;
+}
+
+void control_halt_now (control *of)
+{
+    of->tally.applies = true;
+    of->limits.halt.when = HALT_NOW;
 }
 
 void control_return (control *of, uint64_t number)

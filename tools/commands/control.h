@@ -114,6 +114,16 @@ control_end_kind control_end (control *of, uint64_t number, control_death *death
 bool control_counts (control *of, uint64_t number, const control_death *death);
 /* A command has to run once more, in place of this end, even if no others start any more. */
 void control_redo (control *of, uint64_t number);
+/* The same as a further try, also if the command has none left. */
+void control_retry (control *of, uint64_t number);
+/* A command that was to start again will not: the end that it had before follows. */
+void control_revive (control *of, uint64_t number);
+/* Return true if a command that fails now would be started again. */
+bool control_has_tries (control *of, uint64_t number);
+/* Return true if --halt applies. */
+bool control_halts (const control *of);
+/* Do as if --halt now applied. */
+void control_halt_now (control *of);
 /* A command has not started: it will be started again, and this start does not count. */
 void control_return (control *of, uint64_t number);
 int control_exit_code (const control *of);

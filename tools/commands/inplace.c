@@ -15,15 +15,15 @@
 static fleet *open_here (inplace *of, const char *const *words, size_t n_words, fleet *wakes)
 {
     fleet_plan plan = {.words = words,
-                       .n_words = n_words,
-                       .n_inputs = of->plan.fleet->n_inputs,
+                       .head = of->plan.fleet->head,
                        .slots = 1,
-                       .limits = of->plan.fleet->limits,
                        .cluster = "none",
                        .need = of->plan.fleet->need,
                        .place = &of->origin.place,
                        .wakes = wakes,
                        .is_quiet = true};
+    plan.head.n_words = n_words;
+    plan.head.streams = false;
     return fleet_open (&plan);
 }
 
@@ -82,7 +82,7 @@ bool inplace_open (inplace *of, fleet *wakes, const writeback_fault *fault, cons
     of->first = *fault;
     name_file (fault->path, with, &of->named);
     if (!of->plan.is_refused && origin_open (&of->origin, &of->plan.origin) && fits (of))
-        of->fleet = open_here (of, plan->words, plan->n_words, wakes);
+        of->fleet = open_here (of, plan->words, plan->head.n_words, wakes);
     return of->fleet != NULL;
 }
 
@@ -91,11 +91,6 @@ void inplace_close (inplace *of)
     fleet_close (&of->fleet);
     origin_close (&of->origin);
     free (of->named.bytes);
-}
-
-static void add (text *to, const char *words)
-{
-    text_add (to, words, strlen (words));
 }
 
 void inplace_explain (const writeback_fault *fault, text *to)
@@ -107,7 +102,7 @@ void inplace_explain (const writeback_fault *fault, text *to)
         [WRITEBACK_LINKED] = " lies behind a link that nothing names",
         [WRITEBACK_REFUSED] = " cannot be written here"};
     shell_show (to, fault->path);
-    add (to, causes[fault->cause]);
+    text_put (to, causes[fault->cause]);
 }
 
 /* Say how other hosts can help the next time. */
@@ -117,16 +112,16 @@ static void advise (const inplace *of, text *to)
     const writeback_fault *fault = &of->first;
     const char *slash = strrchr (fault->path, '/');
     if (fault->cause == WRITEBACK_UNTAKEN) {
-        add (to, "; --with ");
+        text_put (to, "; --with ");
         shell_show (to, of->named.bytes);
-        add (to, " lets other hosts help");
+        text_put (to, " lets other hosts help");
     } else if (fault->cause == WRITEBACK_LINKED && slash) {
         snprintf (folder, sizeof folder, "%.*s/*", (int)(slash - fault->path), fault->path);
-        add (to, "; --return ");
+        text_put (to, "; --return ");
         shell_show (to, folder);
-        add (to, " lets other hosts help");
+        text_put (to, " lets other hosts help");
     } else if (fault->cause == WRITEBACK_CHANGED) {
-        add (to, "; with --return NAME, only files that fit NAME come back");
+        text_put (to, "; with --return NAME, only files that fit NAME come back");
     }
 }
 
@@ -139,7 +134,7 @@ void inplace_tell (const inplace *of)
     inplace_explain (&of->first, &line);
     snprintf (ran, sizeof ran, ": %llu command%s ran here", (unsigned long long)of->n,
               of->n == 1 ? "" : "s");
-    add (&line, ran);
+    text_put (&line, ran);
     advise (of, &line);
     if (!line.failed)
         output_tell ("peer-run: %s\n", line.bytes);

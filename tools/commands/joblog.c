@@ -8,7 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/error.h"
 #include "base/file.h"
+#include "base/prng.h"
 
 #define HEADER "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand\n"
 #define SECOND UINT64_C (1000000000)
@@ -17,13 +19,16 @@
 typedef struct record {
     uint64_t number;
     uint64_t line; /* of the file */
+    uint64_t key;  /* of its command */
     bool failed;
+    bool is_left; /* a command with this key may still be skipped for it */
 } record;
 
 struct joblog {
     int fd;
     joblog_mode mode;
-    record *records; /* by number, then by line */
+    record *records;  /* by number, then by line */
+    record *commands; /* the same by key, first those that are left */
     size_t n, room;
 };
 
@@ -42,6 +47,27 @@ static bool read_column (const char *line, int column, int64_t *value)
     return end > line && *end == '\t' && !errno;
 }
 
+/* Return a number for a command that does not depend on how its words are quoted. A blank in quotes differs from one
+ * between words. A newline counts as \n, which the log has for it. */
+static uint64_t key_of (const char *command, size_t size)
+{
+    uint64_t key = 0;
+    char quote = '\0';
+    for (const char *at = command, *end = at + size; at < end; at++) {
+        bool is_escaped = *at == '\\' && quote != '\'' && at + 1 < end && at[1] != 'n';
+        at += is_escaped;
+        if (!is_escaped && (quote ? *at == quote : *at == '\'' || *at == '"')) {
+            quote = quote ? '\0' : *at;
+            continue;
+        }
+        if (*at == '\n')
+            key = pxi_mix64 (key + '\\');
+        bool is_quoted = *at == ' ' && (quote || is_escaped);
+        key = pxi_mix64 (key + (*at == '\n' ? 'n' : (unsigned char)*at) + 256U * is_quoted);
+    }
+    return key;
+}
+
 /* Return what is wrong with the line; NULL = nothing. */
 static const char *add_record (joblog *log, const char *line, uint64_t n_lines)
 {
@@ -57,7 +83,11 @@ static const char *add_record (joblog *log, const char *line, uint64_t n_lines)
         log->records = grown;
         log->room = room;
     }
-    log->records[log->n++] = (record){(uint64_t)number, n_lines, code || signal};
+    const char *command = line;
+    for (int column = 0; column < 8; column++)
+        command = strchr (command, '\t') + 1;
+    log->records[log->n++] = (record){(uint64_t)number, n_lines,
+                                      key_of (command, strlen (command) - 1), code || signal, true};
     return NULL;
 }
 
@@ -93,6 +123,32 @@ static bool read_lines (joblog *log, FILE *from, off_t *size, char *why)
     return !cause && !ferror (from);
 }
 
+static int by_key (const void *a, const void *b)
+{
+    const record *left = a, *right = b;
+    if (left->key != right->key)
+        return left->key < right->key ? -1 : 1;
+    return right->is_left - left->is_left;
+}
+
+/* A failure is out of date if the same command has run again. False: out of memory. */
+static bool sort (joblog *log)
+{
+    if (!log->n)
+        return true;
+    qsort (log->records, log->n, sizeof *log->records, compare);
+    for (record *at = log->records, *end = at + log->n; at < end; at++) {
+        bool is_again = at + 1 < end && at[1].number == at->number && at[1].key == at->key;
+        at->is_left = !at->failed || (log->mode == JOBLOG_RESUME && !is_again);
+    }
+    log->commands = malloc (log->n * sizeof *log->commands);
+    if (log->commands) {
+        memcpy (log->commands, log->records, log->n * sizeof *log->commands);
+        qsort (log->commands, log->n, sizeof *log->commands, by_key);
+    }
+    return log->commands != NULL;
+}
+
 /* Read what is there, and remove a torn line at the end. */
 static bool resume (joblog *log, const char *path, off_t *size, char *why)
 {
@@ -102,9 +158,46 @@ static bool resume (joblog *log, const char *path, off_t *size, char *why)
         snprintf (why, PX_WHY_SIZE, "%s", strerror (errno));
     else
         fclose (from);
-    if (log->n)
-        qsort (log->records, log->n, sizeof *log->records, compare);
-    return is_read;
+    if (log->mode == JOBLOG_APPEND)
+        log->n = 0;
+    return is_read && (sort (log) || !pxi_fail (PX_ENOMEM, why, "%s", strerror (ENOMEM)));
+}
+
+bool joblog_is_empty (const joblog *log)
+{
+    return !log->n;
+}
+
+/* Return how many commands come before this one, as by_key () orders them. */
+static size_t count_before (const joblog *log, const record *wanted)
+{
+    size_t from = 0, to = log->n;
+    while (from < to) {
+        size_t middle = from + (to - from) / 2;
+        if (by_key (&log->commands[middle], wanted) < 0)
+            from = middle + 1;
+        else
+            to = middle;
+    }
+    return from;
+}
+
+bool joblog_has (const joblog *log, const char *command)
+{
+    const record wanted = {.key = key_of (command, strlen (command)), .is_left = true};
+    size_t at = count_before (log, &wanted);
+    return at < log->n && log->commands[at].key == wanted.key;
+}
+
+/* The last one that is left is taken, so that the order stays. */
+bool joblog_take (joblog *log, const char *command)
+{
+    const record wanted = {.key = key_of (command, strlen (command))};
+    size_t at = count_before (log, &wanted);
+    bool is_left = at && log->commands[at - 1].key == wanted.key;
+    if (is_left)
+        log->commands[at - 1].is_left = false;
+    return is_left;
 }
 
 bool joblog_skips (const joblog *log, uint64_t number)
@@ -158,7 +251,9 @@ static bool begin (joblog *log, const char *path, char *why)
 {
     off_t size = 0;
     bool is_new = log->mode == JOBLOG_NEW;
-    log->fd = open (path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | (is_new ? O_TRUNC : 0), 0666);
+    int flags = O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | (is_new ? O_TRUNC : 0);
+    log->fd =
+        strcmp (path, "-") ? open (path, flags, 0666) : fcntl (STDOUT_FILENO, F_DUPFD_CLOEXEC, 0);
     if (log->fd >= 0 && !is_new && !resume (log, path, &size, why))
         return false;
     bool is_ready = log->fd >= 0 && (is_new || ftruncate (log->fd, size) == 0);
@@ -194,6 +289,7 @@ void joblog_close (joblog **log)
         return;
     joblog_end (*log);
     free ((*log)->records);
+    free ((*log)->commands);
     free (*log);
     *log = NULL;
 }

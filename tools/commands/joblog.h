@@ -14,6 +14,7 @@ typedef struct joblog joblog;
 
 typedef enum joblog_mode {
     JOBLOG_NEW,           /* replaces a file that is there */
+    JOBLOG_APPEND,        /* adds to it */
     JOBLOG_RESUME,        /* skips all commands that the file has */
     JOBLOG_RESUME_FAILED, /* skips those that were successful the last time */
 } joblog_mode;
@@ -29,10 +30,16 @@ typedef struct joblog_line {
     const char *command;
 } joblog_line;
 
-/* NULL: `why` says what is wrong. */
+/* The path "-" is standard output. NULL: `why` says what is wrong. */
 joblog *joblog_open (const char *path, joblog_mode mode, char why[PX_WHY_SIZE]);
-/* True if the command is to be skipped. */
+/* Return true if no command is to be skipped. */
+bool joblog_is_empty (const joblog *log);
+/* Return true if the command of this number is to be skipped. */
 bool joblog_skips (const joblog *log, uint64_t number);
+/* Return true if the log has this command, whatever its quotes are: releases and GNU parallel differ in them. */
+bool joblog_has (const joblog *log, const char *command);
+/* Return true if this command is to be skipped: as often as the log has it. */
+bool joblog_take (joblog *log, const char *command);
 /* False: errno says why. */
 bool joblog_add (joblog *log, const joblog_line *line);
 /* Write no more. False: some of it could not be written, errno says why. */

@@ -182,7 +182,8 @@ static manifest_answer take_file (manifest *to, const char *name, const char *pa
     archive_entry entry = {
         .mode = status.st_mode & 0777, .mtime_ns = archive_time (&status.st_mtim), .path = path};
     bool is_large = to->carrier &&
-                    (uint64_t)status.st_size + to->archive.size > ARCHIVE_INSIDE_MAX &&
+                    (uint64_t)status.st_size + to->archive.size >
+                        (to->carrier->inside_max ? to->carrier->inside_max : ARCHIVE_INSIDE_MAX) &&
                     status.st_size;
     manifest_answer answer = is_large ? offer_file (to, name, &entry, &status, why)
                                       : pack_file (to, name, fd, &entry, &status, why);

@@ -44,6 +44,8 @@ typedef struct manifest_carrier {
     /* as px_peer_offer () */
     px_err (*offer) (void *context, const char *path, px_file *file, char *why);
     void (*withdraw) (void *context, const px_file *file);
+    size_t
+        inside_max; /* bytes of an archive, beyond which files are offered; 0 = ARCHIVE_INSIDE_MAX */
 } manifest_carrier;
 
 typedef struct manifest {

@@ -7,18 +7,29 @@
 #include <stddef.h>
 
 #include "commands/shared/place.h"
+#include "commands/shared/variables.h"
 
 typedef struct origin_plan {
     const char *shared;       /* --shared: directory that all hosts have; NULL = none */
     bool alone;               /* no other host takes part */
     const char *const *names; /* --env: of variables; "_" = all */
     size_t n_names;
+    const char *const *words; /* of the command */
+    size_t n_words;
+    uint64_t cpus; /* --cpus */
+    bool is_detached;
 } origin_plan;
+
+enum { ORIGIN_LOCALES_MAX = 5 };
 
 typedef struct origin {
     command_place place;
     char folder[PATH_MAX], mark[PATH_MAX], home[PATH_MAX];
-    char **variables;
+    char zone[NAME_MAX + 1], zone_rule[NAME_MAX + 1];
+    variables environment;
+    bool has_private; /* variables that may be secrets */
+    char **programs, **versions;
+    const char *locales[ORIGIN_LOCALES_MAX + 1];
 } origin;
 
 /* False: what is wrong was said on standard error. */

@@ -9,12 +9,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/vfs.h>
+#include <unistd.h>
 
 #include "base/descriptor.h"
 #include "base/names.h"
 #include "commands/shared/archive.h"
 #include "commands/shared/paths.h"
-#include "commands/shared/shell.h"
+#include "commands/shared/programs.h"
+#include "commands/shared/absolute.h"
 
 enum { FOLDERS_MAX = 1000 /* with all files */, DEPTH_MAX = 4 };
 enum { SCRIPT_MAX = 1 << 16, SCRIPTS_MAX = 4 << 20 /* bytes */ };
@@ -65,6 +68,12 @@ static bool is_file (const char *path)
     return stat (path, &status) == 0 && S_ISREG (status.st_mode);
 }
 
+static bool is_folder (const char *path)
+{
+    struct stat status;
+    return stat (path, &status) == 0 && S_ISDIR (status.st_mode);
+}
+
 /* Return the word with another path, if it is an absolute one of a file that travels, or ends with one, as
  * --config=FILE does. Take the file. NULL: `why` says what is wrong. */
 static char *replace_path (manifest *to, const manifest *before, const char *word, bool is_input,
@@ -112,17 +121,6 @@ static bool take_pattern (manifest *to, const manifest *before, const char *patt
     return is_whole;
 }
 
-/* Return how many > stand in front of a word. */
-static size_t count_redirections (const char *command, size_t begin)
-{
-    while (begin && (command[begin - 1] == ' ' || command[begin - 1] == '\t'))
-        begin--;
-    size_t n = 0;
-    while (n < begin && command[begin - 1 - n] == '>')
-        n++;
-    return n;
-}
-
 /* Return true for *) and the like in `case ... esac`: a parenthesis behind the word that none before it has opened. */
 static bool is_case (const char *command, const split_word *where)
 {
@@ -155,7 +153,7 @@ static manifest_use find_use (const char *command, const char *name)
     for (size_t at = 0; !replaces && split_next (command, &at, &word, &where);) {
         if (strcmp (word.bytes, name))
             continue;
-        size_t n = count_redirections (command, where.begin);
+        size_t n = split_redirections (command, &where);
         replaces = is_first && n == 1 && !is_conditional (command, where.begin);
         only_adds = only_adds && n == 2;
         is_first = false;
@@ -168,8 +166,9 @@ static manifest_use find_use (const char *command, const char *name)
 static bool take_split_word (manifest *to, const manifest *before, const char *command,
                              const char *word, const split_word *where, char *why)
 {
-    size_t n_redirections = count_redirections (command, where->begin);
-    manifest_use use = n_redirections ? find_use (command, word) : MANIFEST_READS;
+    size_t n_redirections = split_redirections (command, where);
+    manifest_use use =
+        n_redirections && !is_folder (word) ? find_use (command, word) : MANIFEST_READS;
     if (n_redirections)
         manifest_add_folder_of (to, before, word);
     if (use)
@@ -182,22 +181,6 @@ static bool take_split_word (manifest *to, const manifest *before, const char *c
     return is_whole;
 }
 
-/* Return true if the word is the first one of a command. */
-static bool is_first (const char *command, size_t begin)
-{
-    while (begin && (command[begin - 1] == ' ' || command[begin - 1] == '\t'))
-        begin--;
-    return !begin || strchr ("\n;&|(", command[begin - 1]);
-}
-
-/* Return true if a command can follow: behind `if`, or a variable that is set for it. */
-static bool goes_on (const char *word)
-{
-    static const char *const words[] = {"!",    "do",    "elif",  "else", "if", "then",
-                                        "time", "until", "while", "{",    NULL};
-    return strchr (word, '=') || pxi_names_find (words, word) >= 0;
-}
-
 /* Take what a command for a shell names. Without inputs, a word with { is not known yet. */
 static bool take_split (manifest *to, const manifest *before, const char *command, char *why)
 {
@@ -205,8 +188,7 @@ static bool take_split (manifest *to, const manifest *before, const char *comman
     split_word where;
     bool is_whole = true, is_program = false, is_script = false;
     for (size_t at = 0; is_whole && split_next (command, &at, &word, &where);) {
-        bool is_name = is_program || is_first (command, where.begin);
-        is_program = is_name && goes_on (word.bytes);
+        bool is_name = program_is_word (command, &word, &where, &is_program);
         is_whole = !is_script || take_split (to, before, word.bytes, why); /* of another shell */
         is_script = !strcmp (word.bytes, "-c");
         if ((is_name && !strpbrk (word.bytes, "/=")) || (!before && strchr (word.bytes, '{')))
@@ -405,27 +387,6 @@ static void take_mentioned (packing *in, const text *scripts, const char *folder
         closedir (all);
 }
 
-char **packing_programs (const char *const *words, size_t n_words)
-{
-    bool is_shell = n_words > 2 && !strcmp (words[1], "-c") && fnmatch ("*sh", words[0], 0) == 0;
-    const char *command = n_words ? words[is_shell ? 2 : 0] : "";
-    text word = {0};
-    split_word where;
-    char path[PATH_MAX], **programs = calloc (strlen (command) + 1, sizeof *programs);
-    const char *document = strstr (command, "<<"); /* what stands there is text */
-    size_t n = 0, end = document ? (size_t)(document - command) : strlen (command);
-    bool is_program = false;
-    for (size_t at = 0; programs && at < end && split_next (command, &at, &word, &where);) {
-        bool is_name = is_program || is_first (command, where.begin);
-        is_program = is_name && goes_on (word.bytes);
-        if (is_name && !strpbrk (word.bytes, "/={") &&
-            path_find_program (word.bytes, getenv ("PATH"), path))
-            programs[n++] = strdup (word.bytes);
-    }
-    free (word.bytes);
-    return programs;
-}
-
 packing *packing_new (const packing_plan *plan, char why[PX_WHY_SIZE])
 {
     packing *made = calloc (1, sizeof *made);
@@ -479,6 +440,126 @@ const manifest *packing_shared (const packing *of)
 
 /* ---- one command ------------------------------------------------------------------------------ */
 
+/* What absolute_visit () needs. */
+typedef struct absolutes {
+    const packing *by;
+    const template_values *values;
+    manifest *to;
+    text *notes;
+    char *why;
+    bool has_failed;
+} absolutes;
+
+/* Return true for NFS, SMB, Ceph, FUSE, Lustre, GPFS, BeeGFS and AFS: other hosts are likely to have the same folder. */
+static bool is_on_network (const char *folder)
+{
+    static const uint32_t kinds[] = {0x6969,     0xff534d42, 0xfe534d42, 0x00c36400, 0x65735546,
+                                     0x0bd00bd0, 0x47504653, 0x19830326, 0x5346414f};
+    struct statfs disk;
+    size_t i = statfs (folder, &disk) == 0 ? 0 : sizeof kinds / sizeof *kinds;
+    while (i < sizeof kinds / sizeof *kinds && kinds[i] != (uint32_t)disk.f_type)
+        i++;
+    return i < sizeof kinds / sizeof *kinds;
+}
+
+static bool is_input (const template_values *values, const char *path)
+{
+    size_t i = 0;
+    while (i < values->n_inputs && strcmp (values->inputs[i], path))
+        i++;
+    return i < values->n_inputs;
+}
+
+/* Take what is at an absolute path, and return the kind of its note. Data that is here and does not travel may have a
+ * copy on a host: that in a folder, and files whose names begin with the path, as those of a database. */
+static char take_absolute (absolutes *in, const absolute_word *found)
+{
+    char path[PATH_MAX + 2];
+    glob_t files;
+    struct stat status;
+    const manifest *before = &in->by->shared;
+    const char *name = found->path;
+    bool is_there = stat (name, &status) == 0, is_whole = is_input (in->values, name);
+    manifest_use use =
+        found->script && !is_folder (name) ? find_use (found->script, found->word) : 0;
+    if (use && path_shorten (in->to->home, name, path)) {
+        in->has_failed |= manifest_note (in->to, before, path, use, in->why) == MANIFEST_FAILED;
+        return NOTE_OWN;
+    }
+    if (is_there && S_ISDIR (status.st_mode) && (status.st_mode & S_ISVTX))
+        return NOTE_OWN; /* for everybody's temporary files */
+    if (is_there) {
+        in->has_failed |= (is_whole ? manifest_add : manifest_add_name) (
+                              in->to, before, name, in->why) == MANIFEST_FAILED;
+        return !is_whole && S_ISDIR (status.st_mode) && !path_is_empty (name) ? NOTE_LINKED
+                                                                              : NOTE_OWN;
+    }
+    bool is_pattern = strpbrk (name, "*?[") != NULL;
+    snprintf (path, sizeof path, "%s%s", name, is_pattern ? "" : ".*");
+    if (glob (path, GLOB_NOSORT, NULL, &files) != 0)
+        return NOTE_OWN;
+    for (size_t i = 0; is_pattern && i < files.gl_pathc && !in->has_failed; i++)
+        in->has_failed =
+            manifest_add_name (in->to, before, files.gl_pathv[i], in->why) == MANIFEST_FAILED;
+    globfree (&files);
+    return is_pattern ? NOTE_OWN : NOTE_LINKED;
+}
+
+static void add_note (text *to, char kind, const char *identity, const char *path)
+{
+    text_add (to, &kind, 1);
+    text_put (to, identity);
+    text_push (to, path);
+}
+
+/* Return true if files can come back to the folder of an absolute path, which is then taken. `folder` ends with a
+ * slash. */
+static bool take_folder (absolutes *in, const char *path, char folder[PATH_MAX + 1], char *identity)
+{
+    struct stat status;
+    size_t size = absolute_folder (path, folder, identity);
+    bool is_special =
+        stat (path, &status) == 0 && !S_ISREG (status.st_mode) && !S_ISDIR (status.st_mode);
+    if (!size || is_special || is_of_host (path) || strstr (path, "/..") ||
+        access (folder, W_OK) != 0 || is_on_network (folder))
+        return false;
+    strcpy (folder + size, "/");
+    manifest_add_folder_of (in->to, &in->by->shared, folder);
+    return true;
+}
+
+static const char *note_absolute (void *context, const absolute_word *found)
+{
+    absolutes *in = context;
+    char folder[PATH_MAX + 1], identity[ABSOLUTE_IDENTITY_SIZE + 1];
+    bool is_taken = take_folder (in, found->path, folder, identity);
+    if (is_taken || *folder)
+        add_note (in->notes, is_taken ? take_absolute (in, found) : NOTE_STAYS, identity,
+                  found->path);
+    if (is_taken && !template_tells_inputs (in->by->template)) /* the path may depend on the slot */
+        add_note (in->notes, NOTE_OWN, identity, folder);
+    return NULL;
+}
+
+/* Take the folders and files that absolute paths name, in words and in --return. */
+static bool take_absolutes (absolutes *in, char *const *words)
+{
+    char folder[PATH_MAX + 1], identity[ABSOLUTE_IDENTITY_SIZE + 1];
+    text unused = {0};
+    absolute_visit (words, environ, note_absolute, in, &unused);
+    free (unused.bytes);
+    for (const char *const *name = in->by->plan.returns; name && *name; name++) {
+        template *pattern =
+            **name == '/' ? template_text (*name, in->values->n_inputs, in->why) : NULL;
+        char *path = pattern ? template_fill_text (pattern, in->values) : NULL;
+        if (path && take_folder (in, path, folder, identity))
+            add_note (in->notes, NOTE_RETURNS, identity, path);
+        free (path);
+        template_free (&pattern);
+    }
+    return !in->has_failed;
+}
+
 /* Take what inputs name. `told` becomes the inputs, with another path for each absolute one. */
 static bool replace_inputs (const packing *by, const inputs *with, manifest *to, inputs *told,
                             char *why)
@@ -500,10 +581,11 @@ static bool replace_inputs (const packing *by, const inputs *with, manifest *to,
 }
 
 static bool take_filled (const packing *by, const template_values *values, bool has_block,
-                         manifest *to, char *why)
+                         manifest *to, text *notes, char *why)
 {
     char **words = template_fill (by->template, values);
     bool is_whole = words ? take_words (to, &by->shared, words, why) : fail_memory (why);
+    is_whole = is_whole && take_absolutes (&(absolutes){by, values, to, notes, why, false}, words);
     for (size_t i = 0; is_whole && i < n_options (by); i++) {
         char *name = by->with[i] ? template_fill_text (by->with[i], values) : NULL;
         is_whole = !by->with[i] ||
@@ -516,7 +598,7 @@ static bool take_filled (const packing *by, const template_values *values, bool 
 }
 
 bool packing_take (const packing *by, const inputs *with, uint64_t number, manifest *to,
-                   inputs *told, char why[PX_WHY_SIZE])
+                   inputs *told, text *notes, char why[PX_WHY_SIZE])
 {
     *to = (manifest){.home = by->plan.home, .carrier = by->plan.carrier};
     *told = (inputs){0};
@@ -524,6 +606,10 @@ bool packing_take (const packing *by, const inputs *with, uint64_t number, manif
         return true;
     if (!replace_inputs (by, with, to, told, why))
         return false;
-    const template_values values = {told->items, told->n, number, 1};
-    return take_filled (by, &values, with->block_size > 0, to, why);
+    const template_values values = {.inputs = told->items,
+                                    .n_inputs = told->n,
+                                    .number = number,
+                                    .slot = 1,
+                                    .repeats = by->plan.repeats};
+    return take_filled (by, &values, with->block_size > 0, to, notes, why);
 }

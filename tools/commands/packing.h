@@ -24,12 +24,9 @@ typedef struct packing_plan {
     const char *const *returns; /* --return, the same */
     const history *history;     /* in earlier runs; NULL = not known */
     const manifest_carrier *carrier;
-    bool stays; /* --server: inputs are no words, and name no files */
+    bool stays;   /* --server: inputs are no words, and name no files */
+    bool repeats; /* as in template_values */
 } packing_plan;
-
-/* Return the programs that a command starts, as far as its words tell, and that this host has in PATH. NULL comes last.
- * text_free_all () frees them. NULL: out of memory. */
-char **packing_programs (const char *const *words, size_t n_words);
 
 /* NULL: `why` says what is wrong. */
 packing *packing_new (const packing_plan *plan, char why[PX_WHY_SIZE]);
@@ -39,8 +36,8 @@ const char *const *packing_words (const packing *of);
 /* Return what all commands have. */
 const manifest *packing_shared (const packing *of);
 /* Take what one command has besides. `told` becomes its inputs with other paths, for inputs_free (); none = they name
- * no files. False: `why` says what is wrong. */
+ * no files. `notes` gets those of absolute paths (commands/shared/protocol.h). False: `why` says what is wrong. */
 bool packing_take (const packing *by, const inputs *with, uint64_t number, manifest *to,
-                   inputs *told, char why[PX_WHY_SIZE]);
+                   inputs *told, text *notes, char why[PX_WHY_SIZE]);
 
 #endif

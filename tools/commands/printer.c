@@ -58,7 +58,7 @@ static void *spool_get (spool *from, off_t at, size_t size)
 /* The output of a command, which waits for its turn. */
 typedef struct output {
     uint64_t number;
-    char *tag;                      /* NULL = none */
+    char *tag, *head;               /* NULL = none */
     size_t output_size, error_size; /* of standard output, and of standard error behind it */
     char *memory;                   /* NULL = it is in the spool */
     const char *bytes;              /* in the memory */
@@ -68,6 +68,7 @@ typedef struct output {
 
 struct printer {
     output *first; /* by number */
+    output *added; /* last */
     template *tag; /* NULL = none */
     size_t n_bytes,
         n_bytes_max; /* of outputs in memory; from the maximum on, they go to the spool */
@@ -131,10 +132,15 @@ bool printer_add (printer *to, const template_values *of, const fleet_end *end)
     while (*place && (*place)->number < of->number)
         place = &(*place)->next;
     added->next = *place;
-    *place = added;
+    *place = to->added = added;
     to->n_bytes += size_of (added);
     spill (to, added);
     return true;
+}
+
+void printer_head (printer *to, char *line)
+{
+    to->added->head = line;
 }
 
 static void write_lines (FILE *to, const char *tag, const char *bytes, size_t size)
@@ -157,6 +163,15 @@ static void write_output (FILE *to, const char *tag, const char *bytes, size_t s
         fwrite (bytes, 1, size, to);
 }
 
+bool printer_print_now (printer *to, const template_values *of, FILE *stream, const char *bytes,
+                        size_t size)
+{
+    char *tag = to->tag ? template_fill_text (to->tag, of) : NULL;
+    write_output (stream, tag, bytes, size);
+    free (tag);
+    return output_flush (stream);
+}
+
 /* Have the output in memory. */
 static bool load (printer *in, output *loaded)
 {
@@ -172,6 +187,8 @@ static bool print (printer *in, output *printed)
 {
     if (!load (in, printed))
         return false;
+    if (printed->head)
+        puts (printed->head);
     write_output (stdout, printed->tag, printed->bytes, printed->output_size);
     bool is_written = output_flush (stdout);
     int error = errno;
@@ -188,6 +205,7 @@ static void drop_first (printer *in)
     in->n_bytes -= dropped->memory ? size_of (dropped) : 0;
     free (dropped->memory);
     free (dropped->tag);
+    free (dropped->head);
     free (dropped);
 }
 

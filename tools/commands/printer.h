@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <peerexec/peer.h>
 
@@ -18,6 +19,11 @@ typedef struct printer printer;
 printer *printer_new (const char *tag, size_t n_inputs, size_t n_bytes_max, char why[PX_WHY_SIZE]);
 /* Take the end of a command, and free it when it is printed. False: out of memory. */
 bool printer_add (printer *to, const template_values *of, const fleet_end *end);
+/* Print a line in front of the output that was added last, and free it. */
+void printer_head (printer *to, char *line);
+/* Print whole lines of a command that still runs, at once. Returns as printer_print (). */
+bool printer_print_now (printer *to, const template_values *of, FILE *stream, const char *bytes,
+                        size_t size);
 /* Print all outputs of commands below this number. False: standard output takes no more, or what waited on disk
  * cannot be read. errno says why. */
 bool printer_print (printer *of, uint64_t below);

@@ -23,6 +23,8 @@ struct queue {
     queue_item *items; /* that were read first; NULL = none */
     size_t n_items, next_item;
     uint64_t n_read, n_skipped; /* commands */
+    uint64_t n_before;          /* that were read before the thread began */
+    bool is_unsure;             /* whether the log has the commands: none is skipped yet */
     bool reads_ahead; /* a thread reads the inputs; else they are read when they are needed */
     void (*news) (void *context);
     void *context;
@@ -171,7 +173,8 @@ bool queue_free (queue **of)
 
 template_values queue_values (const queue_item *of, uint32_t slot)
 {
-    return (template_values){of->inputs.items, of->inputs.n, of->number, slot};
+    return (template_values){
+        .inputs = of->inputs.items, .n_inputs = of->inputs.n, .number = of->number, .slot = slot};
 }
 
 static bool is_blank (const inputs *checked)
@@ -185,9 +188,14 @@ static bool is_blank (const inputs *checked)
 
 static bool has_run (const queue *in, const queue_item *item)
 {
+    const queue_plan *plan = &in->plan;
     const template_values values = queue_values (item, 1);
-    return (in->plan.log && joblog_skips (in->plan.log, item->number)) ||
-           (in->plan.results && results_have (in->plan.results, &values));
+    if (plan->results || !plan->log || in->is_unsure || joblog_is_empty (plan->log))
+        return plan->results && results_have (plan->results, &values);
+    char *line = plan->line_of ? plan->line_of (plan->context, item) : NULL;
+    bool is_logged = line ? joblog_take (plan->log, line) : joblog_skips (plan->log, item->number);
+    free (line);
+    return is_logged;
 }
 
 /* Return false if the next inputs have not come yet. */
@@ -195,7 +203,7 @@ static bool read_next (queue *in, sources_answer *answer, inputs *next, char *wh
 {
     if (in->reads_ahead)
         return take_answer (in, answer, next, why);
-    *answer = sources_next (in->plan.sources, next, why);
+    *answer = in->plan.sources ? sources_next (in->plan.sources, next, why) : SOURCES_END;
     return true;
 }
 
@@ -218,25 +226,70 @@ static queue_answer read_item (queue *in, queue_item *item, char *why)
     return QUEUE_LATER;
 }
 
-queue_answer queue_read_all (queue *of, char why[PX_WHY_SIZE])
+bool queue_add (queue *to, queue_item *added)
+{
+    bool is_full = !(to->n_items & (to->n_items - 1)); /* there is room for a power of two */
+    queue_item *items =
+        is_full ? reallocarray (to->items, to->n_items ? 2 * to->n_items : 1, sizeof *items)
+                : to->items;
+    if (!items) {
+        inputs_free (&added->inputs);
+        return false;
+    }
+    to->items = items;
+    items[to->n_items++] = *added;
+    return true;
+}
+
+static queue_answer read_and_add (queue *of, char *why)
 {
     queue_item next;
-    queue_answer answer;
-    while ((answer = read_item (of, &next, why)) == QUEUE_ITEM) {
-        queue_item *grown = reallocarray (of->items, of->n_items + 1, sizeof *grown);
-        if (!grown) {
-            snprintf (why, PX_WHY_SIZE, "%s", strerror (errno));
-            inputs_free (&next.inputs);
-            return QUEUE_FAILED;
-        }
-        of->items = grown;
-        of->items[of->n_items++] = next;
+    queue_answer answer = read_item (of, &next, why);
+    if (answer != QUEUE_ITEM || queue_add (of, &next))
+        return answer;
+    snprintf (why, PX_WHY_SIZE, "%s", strerror (ENOMEM));
+    return QUEUE_FAILED;
+}
+
+queue_answer queue_find_logged (queue *of, char why[PX_WHY_SIZE])
+{
+    queue_plan *plan = &of->plan;
+    queue_answer answer = QUEUE_ITEM;
+    of->is_unsure = plan->log && plan->line_of && !joblog_is_empty (plan->log);
+    while (of->is_unsure && (answer = read_and_add (of, why)) == QUEUE_ITEM) {
+        char *line = plan->line_of (plan->context, &of->items[of->n_items - 1]);
+        of->is_unsure = !joblog_has (plan->log, line);
+        free (line);
     }
+    plan->line_of = of->is_unsure ? NULL : plan->line_of;
+    plan->sources = of->is_unsure ? NULL : plan->sources; /* all was read */
+    of->is_unsure = false;
+    size_t n = of->n_items;
+    of->n_items = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (has_run (of, &of->items[i])) {
+            of->n_skipped++;
+            inputs_free (&of->items[i].inputs);
+        } else {
+            of->items[of->n_items++] = of->items[i];
+        }
+    }
+    return answer;
+}
+
+queue_answer queue_read_all (queue *of, char why[PX_WHY_SIZE])
+{
+    queue_answer answer;
+    while ((answer = read_and_add (of, why)) == QUEUE_ITEM)
+        continue;
     return answer;
 }
 
 bool queue_read_ahead (queue *of, bool all, void (*news) (void *context), void *context)
 {
+    if (!of->plan.sources)
+        return true;
+    of->n_before = of->n_items + of->n_skipped;
     of->answers = calloc (ANSWERS_MAX, sizeof *of->answers);
     if (!of->answers)
         return false;
@@ -266,7 +319,7 @@ uint64_t queue_count (queue *of, bool *is_whole)
     if (!of->reads_ahead)
         return of->n_items + of->n_skipped;
     pthread_mutex_lock (&of->lock);
-    uint64_t n = of->n_answers;
+    uint64_t n = of->n_before + of->n_answers;
     *is_whole = of->ended;
     pthread_mutex_unlock (&of->lock);
     return n;

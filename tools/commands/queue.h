@@ -11,17 +11,20 @@
 
 typedef struct queue queue;
 
-typedef struct queue_plan {
-    sources *sources;
-    const joblog *log;      /* its commands are skipped; NULL = none */
-    const results *results; /* those that have results are skipped; NULL = none */
-    bool not_empty;         /* commands are skipped whose inputs are blank */
-} queue_plan;
-
 typedef struct queue_item {
     uint64_t number; /* from 1 on */
     inputs inputs;
 } queue_item;
+
+typedef struct queue_plan {
+    sources *sources; /* NULL = there are none but the commands of queue_add () */
+    joblog *log;      /* its commands are skipped; NULL = none */
+    /* Return a command as the log has it, which the caller frees. NULL: the log knows commands by their numbers. */
+    char *(*line_of) (const void *context, const queue_item *item);
+    const void *context;
+    const results *results; /* those that have results are skipped; NULL = none */
+    bool not_empty;         /* commands are skipped whose inputs are blank */
+} queue_plan;
 
 typedef enum queue_answer {
     QUEUE_ITEM,
@@ -35,6 +38,10 @@ queue *queue_new (const queue_plan *plan);
 /* False: a thread waits for an input, and the sources are its own until the process ends. */
 bool queue_free (queue **of);
 
+/* Take a command. False: out of memory, and it is freed. */
+bool queue_add (queue *to, queue_item *added);
+/* Read inputs until a command is found in the log. If none is, the log knows commands by their numbers. */
+queue_answer queue_find_logged (queue *of, char why[PX_WHY_SIZE]);
 /* Read all inputs now. */
 queue_answer queue_read_all (queue *of, char why[PX_WHY_SIZE]);
 /* Have a thread read the inputs: all of them, or as many as soon are needed. It calls `news` when there is something

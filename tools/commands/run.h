@@ -4,12 +4,27 @@
 
 #include <stdbool.h>
 
-/* True if the words behind -- are a command. `peer-run -- MODULE.so TASK`, or a program of px_main () in place of the
- * module, runs a task: so does every command line without --. */
-bool commands_are_meant (char **argv);
-/* True if there are inputs, and no -- that says where the command begins. */
-bool commands_lack_dashes (char **argv);
+#include "common/options.h"
+
+/* Return true if the words behind -- are a command, or if the lines of standard input are commands.
+ * `peer-run -- MODULE.so TASK`, or a program of px_main () in place of the module, runs a task. `tasks` has the options
+ * for that. */
+bool commands_are_meant (char **argv, const option_table *tasks);
+/* Return true if there is a command, and no -- that says where it begins. */
+bool commands_lack_dashes (char **argv, const option_table *tasks);
 /* Return the exit status. */
 int commands_run (int argc, char **argv);
+
+/* How peer-run --attach has found the cluster. */
+typedef struct commands_cluster {
+    const char *const *join;
+    const char *key, *cluster;
+} commands_cluster;
+
+/* Return true for the result of a job of `peer-run --detach -- COMMAND`. */
+bool commands_are_kept (const void *result, size_t size);
+/* Print the outputs of such a job, put its files in place, and run the commands that have no result. Return the exit
+ * status. */
+int commands_attach (const void *result, size_t size, const commands_cluster *cluster);
 
 #endif

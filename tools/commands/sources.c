@@ -13,7 +13,10 @@
 #include "commands/shared/protocol.h"
 
 #define MARK "\xEF\xBB\xBF" /* the byte-order mark, in UTF-8 */
-enum { MARK_SIZE = 3 };
+enum {
+    MARK_SIZE = 3,
+    FILL_SIZE = 120000 /* bytes of a command of -X: it may be one word for a shell */
+};
 
 /* A list that people have saved. One in UTF-16 with a byte-order mark, as PowerShell and some editors write it, is read
  * as UTF-8. All others stay as they are, since names may have any encoding. Zeros: nothing was read yet. */
@@ -31,6 +34,8 @@ typedef struct source {
     uint64_t line;  /* of the last input; 0 = none was read */
     bool crlf;      /* lines end with CR LF */
     bool linked;
+    inputs seen;    /* --link: all so far */
+    size_t n_again; /* and how many were given again */
 } source;
 
 typedef struct group {
@@ -50,6 +55,10 @@ struct sources {
     bool begun;
     blocks *blocks; /* NULL = none */
     inputs names;
+    inputs pool;        /* -X: inputs that were read ahead */
+    size_t n_given;     /* of them */
+    uint32_t n_spread;  /* commands that share them */
+    size_t spread_take; /* combinations of each */
     char line[SOURCES_INPUT_MAX + MARK_SIZE + sizeof "\r"];
 };
 
@@ -97,7 +106,7 @@ static source *add_source (sources *all, bool linked, char *why)
     }
     source *added = &all->sources[all->n_sources++];
     added->linked = linked;
-    if (!linked || !all->n_groups)
+    if ((!linked && !all->plan.link) || !all->n_groups)
         all->groups[all->n_groups++].sources = added;
     all->groups[all->n_groups - 1].n_sources++;
     return added;
@@ -270,10 +279,16 @@ static sources_answer read_line (sources *all, source *from, const char **line, 
 {
     int end = all->plan.raw ? (unsigned char)all->plan.end : '\n', byte;
     size_t size = 0;
+    bool is_quoted = false, may_quote = true; /* a column of --csv */
     while ((byte = all->plan.raw ? getc_unlocked (from->file)
                                  : next_byte (&from->list, from->file)) != EOF &&
-           byte != end && size < sizeof all->line - 1)
+           (byte != end || is_quoted) && size < sizeof all->line - 1) {
         all->line[size++] = (char)byte;
+        bool is_quote = all->plan.csv && byte == '"' && (is_quoted || may_quote);
+        bool is_mark = !from->line && size == MARK_SIZE && !memcmp (all->line, MARK, MARK_SIZE);
+        is_quoted ^= is_quote;
+        may_quote = is_quote || is_mark || byte == all->plan.csv;
+    }
     if (ferror (from->file)) {
         fail (why, "%s: %s", from->name, strerror (errno));
         return SOURCES_FAILED;
@@ -292,6 +307,8 @@ static sources_answer read_line (sources *all, source *from, const char **line, 
         return complain (
             from, "has a NUL byte. Use -0 if such bytes separate the inputs; save UTF-16 as UTF-8",
             why);
+    if (is_quoted)
+        return complain (from, "has a quote that does not end", why);
     if (size > SOURCES_INPUT_MAX)
         return complain (from, "is longer than 131071 bytes, the longest argument of a program",
                          why);
@@ -430,6 +447,38 @@ static bool make_room (group *in, char *why)
     return true;
 }
 
+static bool push (inputs *to, const char *added, char *why)
+{
+    bool is_full = !(to->n & (to->n - 1)); /* there is room for a power of two */
+    char **items =
+        is_full ? reallocarray (to->items, to->n ? 2 * to->n : 1, sizeof *items) : to->items;
+    to->items = items ? items : to->items;
+    if (!items || !(items[to->n] = strdup (added)))
+        return fail (why, "%s", strerror (errno));
+    to->n++;
+    return true;
+}
+
+/* Read an input of --link. A source that has ended begins again, as long as another one has not ended. */
+static sources_answer read_again (sources *all, source *from, char **input, char *why)
+{
+    sources_answer answer = from->n_again ? SOURCES_END : read_input (all, from, input, why);
+    if (answer == SOURCES_MORE && !push (&from->seen, *input, why)) {
+        free (*input);
+        return SOURCES_FAILED;
+    }
+    if (answer != SOURCES_END || !from->seen.n)
+        return answer;
+    const char *again = from->seen.items[from->n_again++ % from->seen.n];
+    size_t n_ended = 0;
+    for (size_t i = 0; i < all->n_sources; i++)
+        n_ended += all->sources[i].n_again > 0;
+    if (n_ended == all->n_sources)
+        return SOURCES_END;
+    *input = strdup (again);
+    return *input || fail (why, "%s", strerror (errno)) ? SOURCES_MORE : SOURCES_FAILED;
+}
+
 /* Read an input from each source of the group. The group ends with the shortest. */
 static sources_answer read_group (sources *all, group *in, char *why)
 {
@@ -439,7 +488,8 @@ static sources_answer read_group (sources *all, group *in, char *why)
         return SOURCES_FAILED;
     char **items = in->kept + in->n_kept * in->n_sources;
     for (size_t i = 0; i < in->n_sources; i++) {
-        sources_answer answer = read_input (all, &in->sources[i], &items[i], why);
+        sources_answer answer =
+            (all->plan.link ? read_again : read_input) (all, &in->sources[i], &items[i], why);
         if (answer == SOURCES_MORE)
             continue;
         forget (items, i);
@@ -489,20 +539,64 @@ static sources_answer advance (sources *all, char *why)
 
 static bool add_combination (const sources *all, inputs *to, char *why)
 {
-    char **items = reallocarray (to->items, to->n + all->n_sources, sizeof *items);
-    if (!items)
-        return fail (why, "%s", strerror (errno));
-    to->items = items;
     for (size_t i = 0; i < all->n_groups; i++) {
         const group *from = &all->groups[i];
         for (size_t k = 0; k < from->n_sources; k++) {
-            items[to->n] = strdup (from->kept[from->at * from->n_sources + k]);
-            if (!items[to->n])
-                return fail (why, "%s", strerror (errno));
-            to->n++;
+            if (!push (to, from->kept[from->at * from->n_sources + k], why))
+                return false;
         }
     }
     return true;
+}
+
+void sources_spread (sources *all, uint32_t n_slots)
+{
+    all->n_spread = n_slots;
+}
+
+/* Return the bytes that a combination of the pool needs in a command. A shell gets four bytes for each quote. */
+static size_t fill_size (const sources *all, size_t first)
+{
+    size_t size = 0;
+    for (size_t i = first; i < first + all->n_sources; i++) {
+        size += all->plan.fill_context + strlen ("'' ");
+        for (const char *at = all->pool.items[i]; *at; at++)
+            size += *at == '\'' ? 4 : 1;
+    }
+    return size * all->plan.fill_places;
+}
+
+/* Read enough for a command in each slot. If that is all, they share it evenly. */
+static sources_answer fill_pool (sources *all, char *why)
+{
+    inputs *pool = &all->pool;
+    size_t size = 0, n_slots = all->n_spread ? all->n_spread : 1;
+    inputs_free (pool);
+    all->n_given = 0;
+    sources_answer answer = SOURCES_MORE;
+    while (size < n_slots * FILL_SIZE && (answer = advance (all, why)) == SOURCES_MORE) {
+        if (!add_combination (all, pool, why))
+            return SOURCES_FAILED;
+        size += fill_size (all, pool->n - all->n_sources);
+    }
+    all->spread_take = (pool->n / all->n_sources + n_slots - 1) / n_slots;
+    return answer == SOURCES_END && pool->n ? SOURCES_MORE : answer;
+}
+
+static sources_answer next_filled (sources *all, inputs *next, char *why)
+{
+    sources_answer answer = all->n_given < all->pool.n ? SOURCES_MORE : fill_pool (all, why);
+    size_t most = all->spread_take < all->plan.take ? all->spread_take : all->plan.take, size = 0;
+    for (size_t n = 0; answer == SOURCES_MORE && n < most && all->n_given < all->pool.n; n++) {
+        size += fill_size (all, all->n_given);
+        if (n && size > FILL_SIZE)
+            break;
+        for (size_t i = 0; i < all->n_sources && answer == SOURCES_MORE; i++)
+            answer = push (next, all->pool.items[all->n_given++], why) ? answer : SOURCES_FAILED;
+    }
+    if (answer == SOURCES_FAILED)
+        inputs_free (next);
+    return answer;
 }
 
 /* A program that stays gets one line for each task. */
@@ -526,6 +620,8 @@ static sources_answer next_inputs (sources *all, inputs *next, char *why)
         return next_packet (&all->sources[0], next, why);
     if (!all->plan.take)
         return advance (all, why);
+    if (all->plan.fill_places)
+        return next_filled (all, next, why);
     for (uint32_t i = 0; i < all->plan.take && answer == SOURCES_MORE; i++) {
         answer = advance (all, why);
         if (answer == SOURCES_MORE &&
@@ -564,6 +660,7 @@ void sources_free (sources **all)
     for (size_t i = 0; i < (*all)->n_sources; i++) {
         if ((*all)->sources[i].file && (*all)->sources[i].file != stdin)
             fclose ((*all)->sources[i].file);
+        inputs_free (&(*all)->sources[i].seen);
     }
     for (size_t i = 0; i < SOURCES_MAX; i++) {
         group *of = &(*all)->groups[i];
@@ -572,6 +669,7 @@ void sources_free (sources **all)
     }
     blocks_free (&(*all)->blocks);
     inputs_free (&(*all)->names);
+    inputs_free (&(*all)->pool);
     free (*all);
     *all = NULL;
 }

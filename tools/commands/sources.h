@@ -48,6 +48,11 @@ typedef struct sources_plan {
     uint64_t block_lines;          /* lines of each block; 0 = by size */
     const struct columns *columns; /* each input has several; NULL = it is one */
     bool header;                   /* the first input of each source names it, or its columns */
+    char csv;  /* --csv: the byte between columns; a line in quotes goes on. 0 = no such rule */
+    bool link; /* --link: all sources advance together, and shorter ones begin again */
+    /* -X: each command gets as many inputs as fit, at most `take`, if each needs so many bytes more, and stands in so
+     * many places. 0 places = not so */
+    size_t fill_context, fill_places;
 } sources_plan;
 
 /* The inputs of one command: those of the first combination, then those of the next one. */
@@ -69,6 +74,8 @@ size_t sources_n_sources (const sources *all);
 const inputs *sources_names (const sources *all);
 /* Return the most inputs that a command gets. The last command can get fewer. */
 size_t sources_n_inputs (const sources *all);
+/* With -X, share the last inputs among so many commands. Call it before sources_next (). */
+void sources_spread (sources *all, uint32_t n_slots);
 /* Read the inputs of the next command; wait for them if they come from a pipe. The caller frees them. */
 sources_answer sources_next (sources *all, inputs *next, char why[PX_WHY_SIZE]);
 void inputs_free (inputs *of);

@@ -9,7 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/error.h"
 #include "commands/manifest.h"
+#include "commands/shared/detached.h"
 #include "commands/writeback.h"
 #include "common/output.h"
 
@@ -108,24 +110,33 @@ static void tell_emptied (transfer *by, const manifest *of, const manifest *befo
     by->has_told = true;
 }
 
+static px_err refuse_large (void *context, const char *path, px_file *file, char *why)
+{
+    return pxi_fail (PX_ETOOBIG, why, "%.300s: " FLEET_TOO_LARGE, path);
+}
+
 static bool pack (void *context, px_peer *submitter, fleet_plan *to)
 {
     transfer *by = context;
     char why[PX_WHY_SIZE] = "";
     command_place *place = &by->plan.origin->place;
     by->offers = (offers){.peer = submitter};
-    by->carrier = (manifest_carrier){&by->offers, offers_add, offers_drop};
-    by->history =
-        to->server == COMMAND_ENDS ? history_open (place->home, to->words, to->n_words) : NULL;
+    by->carrier = to->head.is_detached
+                      ? (manifest_carrier){.offer = refuse_large, .inside_max = DETACHED_SIZE_MAX}
+                      : (manifest_carrier){&by->offers, offers_add, offers_drop, 0};
+    by->history = to->head.server == COMMAND_ENDS
+                      ? history_open (place->home, to->words, to->head.n_words)
+                      : NULL;
     const packing_plan plan = {.home = place->home,
                                .words = to->words,
-                               .n_words = to->n_words,
-                               .n_inputs = to->n_inputs,
+                               .n_words = to->head.n_words,
+                               .n_inputs = to->head.n_inputs,
                                .with = by->plan.with,
                                .returns = by->plan.returns,
                                .history = by->history,
                                .carrier = &by->carrier,
-                               .stays = to->server != COMMAND_ENDS};
+                               .stays = to->head.server != COMMAND_ENDS,
+                               .repeats = to->head.repeats};
     by->packing = packing_new (&plan, why);
     if (!by->packing)
         return output_complain ("files", why);
@@ -166,7 +177,8 @@ bool transfer_begin (transfer *by, fleet *to, const fleet_command *begun, manife
     char why[PX_WHY_SIZE];
     inputs told;
     fleet_command command = *begun;
-    bool is_whole = packing_take (by->packing, begun->inputs, begun->number, own, &told, why);
+    bool is_whole =
+        packing_take (by->packing, begun->inputs, begun->number, own, &told, begun->notes, why);
     inputs changed = *begun->inputs;
     changed.items = told.n == changed.n ? told.items : changed.items;
     command.inputs = &changed;
@@ -211,8 +223,13 @@ static bool is_offered (const void *context, const struct stat *here)
     return i < of->n;
 }
 
-writeback_answer transfer_end (transfer *by, const fleet *from, const manifest *own,
-                               const fleet_end *ended, writeback_fault *fault, const char *rejects)
+const manifest *transfer_shared (const transfer *of)
+{
+    return packing_shared (of->packing);
+}
+
+writeback_answer transfer_end (transfer *by, const manifest *own, const fleet_end *ended,
+                               writeback_fault *fault, const char *rejects)
 {
     const command_result *result = ended->result;
     if (!result || result->err != PX_OK || !result->files_size)
@@ -222,7 +239,7 @@ writeback_answer transfer_end (transfer *by, const fleet *from, const manifest *
         .scope = {by->plan.origin->place.home, own, packing_shared (by->packing)},
         .start_ns = result->start_ns,
         .take_file = fleet_take_file,
-        .from = from,
+        .from = ended->job,
         .note = note,
         .is_offered = is_offered,
         .context = by,

@@ -22,10 +22,12 @@ void transfer_free (transfer **of);
  * fleet is open. False: something is wrong with a file, and that was said; the command runs all the same. */
 bool transfer_begin (transfer *by, fleet *to, const fleet_command *begun, manifest *own,
                      uint64_t *serial);
+/* Return the files that all commands have. */
+const manifest *transfer_shared (const transfer *of);
 /* Put the files of a command at their places. If that fails, it was said. In a conflict, the files go to the folder
  * `rejects`, unless it is NULL. */
-writeback_answer transfer_end (transfer *by, const fleet *from, const manifest *own,
-                               const fleet_end *ended, writeback_fault *fault, const char *rejects);
+writeback_answer transfer_end (transfer *by, const manifest *own, const fleet_end *ended,
+                               writeback_fault *fault, const char *rejects);
 /* Write the path of a folder for files that the command of this number could not put at their places, and return it:
  * peer-run.returned/NUMBER. It is not there yet; one of an earlier run stays. */
 const char *transfer_rejects (const char *home, uint64_t number, char path[PATH_MAX]);

@@ -68,7 +68,8 @@ static bool take_into (px_job *job, const px_file *file, char *to)
 
 command_result *outputs_receive (px_job *job, const command_result *told, const char *more)
 {
-    const uint64_t sizes[3] = {told->output_size, told->error_size, told->files_size};
+    const uint64_t sizes[3] = {told->output_size, told->error_size,
+                               told->files_size + told->note_size};
     px_file large[2] = {{.size = sizes[0]}, {.size = sizes[1]}};
     for (int i = 0; i < 2; i++) {
         if (told->large >> i & 1)

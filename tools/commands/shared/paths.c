@@ -122,28 +122,6 @@ const char *path_last (const char *path, size_t n)
     return at + (*at == '/');
 }
 
-bool path_find_program (const char *name, const char *folders, char path[PATH_MAX])
-{
-    int error = ENOENT;
-    if (strchr (name, '/'))
-        return snprintf (path, PATH_MAX, "%s", name) < PATH_MAX;
-    while (*name && folders) {
-        const char *colon = strchrnul (folders, ':');
-        int size = (int)(colon - folders);
-        bool fits =
-            snprintf (path, PATH_MAX, "%.*s%s%s", size, folders, size ? "/" : "", name) < PATH_MAX;
-        struct stat status;
-        if (fits && stat (path, &status) == 0 && S_ISREG (status.st_mode)) {
-            if (access (path, X_OK) == 0)
-                return true;
-            error = errno;
-        }
-        folders = *colon ? colon + 1 : NULL;
-    }
-    errno = error;
-    return false;
-}
-
 bool path_is_empty (const char *folder)
 {
     size_t n = 0;

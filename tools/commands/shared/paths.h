@@ -1,5 +1,5 @@
 /* Paths of the files of commands, from the directory of peer-run: "a/b", "../c". In the directory of a command, a file
- * has the same path. Functions of text, except for the last two. */
+ * has the same path. Functions of text, except for the last one. */
 #ifndef TOOLS_COMMANDS_SHARED_PATHS_H
 #define TOOLS_COMMANDS_SHARED_PATHS_H
 
@@ -19,8 +19,6 @@ bool path_is_above (const char *path);
 /* Return the last `n` folders of an absolute path, without a slash in front; all of them if there are not so many. */
 const char *path_last (const char *path, size_t n);
 
-/* Find a program as shells do. `folders` is a PATH; NULL = none. False: errno says why there is none. */
-bool path_find_program (const char *name, const char *folders, char path[PATH_MAX]);
 /* Return true if a folder has no entries. */
 bool path_is_empty (const char *folder);
 

@@ -1,42 +1,47 @@
 #include "commands/shared/place.h"
 
 #include <errno.h>
+#include <locale.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
-#include "commands/shared/paths.h"
 #include "commands/shared/shell.h"
 
-extern char **environ;
+/* The number of processes is left out: it counts those of a user, who is another one on each host. */
+const int place_resources[PLACE_LIMITS] = {RLIMIT_AS,      RLIMIT_CPU,    RLIMIT_DATA, RLIMIT_FSIZE,
+                                           RLIMIT_MEMLOCK, RLIMIT_NOFILE, RLIMIT_STACK};
 
-/* The head of a written place. Behind it are the folder, the mark, the home, the variables, the names to return and the
- * programs, each with a NUL byte behind it, and the files. */
+#define AT(member) offsetof (command_place, member)
+static const size_t texts[] = {AT (folder), AT (mark),      AT (home), AT (path),
+                               AT (zone),   AT (zone_rule), AT (shell)};
+static const size_t lists[] = {AT (environment), AT (returns), AT (programs), AT (versions),
+                               AT (locales)};
+enum { N_TEXTS = sizeof texts / sizeof *texts, N_LISTS = sizeof lists / sizeof *lists };
+#define TEXT_OF(place, i) (*(const char **)((uintptr_t)(place) + texts[i]))
+#define LIST_OF(place, i) (*(const char *const **)((uintptr_t)(place) + lists[i]))
+
+/* The head of a written place. Behind it are the texts and the lists, each string with a NUL byte, and the files. */
 typedef struct place_head {
-    uint64_t device, inode, n_variables, n_returns, n_programs, files_size;
+    place_process from;
+    uint64_t n[N_LISTS], files_size;
 } place_head;
-
-static void add_strings (text *to, const char *const *strings)
-{
-    for (; strings && *strings; strings++)
-        text_add (to, *strings, strlen (*strings) + 1);
-}
 
 void place_add (text *to, const command_place *added)
 {
-    const place_head head = {.device = added->device,
-                             .inode = added->inode,
-                             .n_variables = text_count (added->environment),
-                             .n_returns = text_count (added->returns),
-                             .n_programs = text_count (added->programs),
-                             .files_size = added->files_size};
-    const char *const paths[] = {added->folder, added->mark, added->home, NULL};
+    place_head head = {.from = added->from, .files_size = added->files_size};
+    for (size_t i = 0; i < N_LISTS; i++)
+        head.n[i] = text_count (LIST_OF (added, i));
     text_add (to, (const char *)&head, sizeof head);
-    add_strings (to, paths);
-    add_strings (to, added->environment);
-    add_strings (to, added->returns);
-    add_strings (to, added->programs);
+    for (size_t i = 0; i < N_TEXTS; i++)
+        text_push (to, TEXT_OF (added, i) ? TEXT_OF (added, i) : "");
+    for (size_t i = 0; i < N_LISTS; i++) {
+        for (size_t k = 0; k < head.n[i]; k++)
+            text_push (to, LIST_OF (added, i)[k]);
+    }
     text_add (to, added->files ? added->files : "", added->files_size);
 }
 
@@ -48,21 +53,18 @@ bool place_read (const char *bytes, size_t size, command_place *read)
     if (size < sizeof head)
         return false;
     memcpy (&head, bytes, sizeof head);
-    read->device = head.device;
-    read->inode = head.inode;
-    const char **paths = text_strings (&at, end, 3);
-    if (paths) {
-        read->folder = paths[0];
-        read->mark = paths[1];
-        read->home = paths[2];
-        read->environment = text_strings (&at, end, head.n_variables);
-        read->returns = read->environment ? text_strings (&at, end, head.n_returns) : NULL;
-        read->programs = read->returns ? text_strings (&at, end, head.n_programs) : NULL;
-    }
-    free (paths);
+    read->from = head.from;
+    const char **strings = text_strings (&at, end, N_TEXTS);
+    bool is_whole = strings != NULL;
+    for (size_t i = 0; is_whole && i < N_TEXTS; i++)
+        TEXT_OF (read, i) = strings[i];
+    free (strings);
+    for (size_t i = 0; is_whole && i < N_LISTS; i++)
+        is_whole = (LIST_OF (read, i) = text_strings (&at, end, head.n[i])) != NULL;
     read->files = at;
     read->files_size = head.files_size;
-    if (read->programs && head.files_size == (uint64_t)(end - at))
+    if (is_whole && head.files_size == (uint64_t)(end - at) &&
+        text_count (read->versions) == text_count (read->programs))
         return true;
     place_free (read);
     return false;
@@ -70,76 +72,56 @@ bool place_read (const char *bytes, size_t size, command_place *read)
 
 void place_free (command_place *of)
 {
-    free ((void *)(uintptr_t)of->environment);
-    free ((void *)(uintptr_t)of->returns);
-    free ((void *)(uintptr_t)of->programs);
-    of->environment = of->returns = of->programs = NULL;
-}
-
-static size_t name_size (const char *variable)
-{
-    return strcspn (variable, "=");
-}
-
-static bool is_of (const char *variable, const char *other)
-{
-    size_t size = name_size (other);
-    return name_size (variable) == size && !memcmp (variable, other, size);
-}
-
-const char *place_path (const command_place *of)
-{
-    const char *path = getenv ("PATH");
-    for (const char *const *variable = of->environment; variable && *variable; variable++) {
-        if (is_of (*variable, "PATH"))
-            path = (*variable)[4] ? *variable + 5 : NULL;
+    for (size_t i = 0; i < N_LISTS; i++) {
+        free ((void *)(uintptr_t)LIST_OF (of, i));
+        LIST_OF (of, i) = NULL;
     }
-    return path ? path : "/usr/bin:/bin";
+}
+
+static uint64_t inode_of (const char *path)
+{
+    struct stat status;
+    return stat (path, &status) == 0 ? status.st_ino : 0;
+}
+
+void place_host_read (place_host *read)
+{
+    *read = (place_host){.network = inode_of ("/proc/self/ns/net"),
+                         .processes = inode_of ("/proc/self/ns/pid"),
+                         .mounts = inode_of ("/proc/self/ns/mnt"),
+                         .user = geteuid ()};
+    FILE *file = fopen ("/proc/sys/kernel/random/boot_id", "re");
+    if (!file || !fgets (read->boot, sizeof read->boot, file))
+        read->boot[0] = '\0';
+    if (file)
+        fclose (file);
+}
+
+bool place_host_is (const place_host *one, const place_host *other)
+{
+    return one->boot[0] && !strncmp (one->boot, other->boot, sizeof one->boot) &&
+           one->network == other->network && one->processes == other->processes;
 }
 
 bool place_is_here (const command_place *of, char why[PX_WHY_SIZE])
 {
-    char path[PATH_MAX];
     struct stat folder, mark;
-    for (const char *const *program = of->programs; program && *program; program++) {
-        if (!path_find_program (*program, place_path (of), path)) {
-            snprintf (why, PX_WHY_SIZE, "the program lacks %s", *program);
-            return false;
-        }
-    }
     if (!*of->folder)
         return true;
     if (stat (of->folder, &folder) != 0)
         snprintf (why, PX_WHY_SIZE, "%s: %s", of->folder, strerror (errno));
     else if (*of->mark ? stat (of->mark, &mark) != 0
-                       : folder.st_dev != of->device || folder.st_ino != of->inode)
+                       : folder.st_dev != of->from.device || folder.st_ino != of->from.inode)
         snprintf (why, PX_WHY_SIZE, "%s is another directory on this host", of->folder);
     else
         return true;
     return false;
 }
 
-static bool is_changed (const command_place *by, const char *variable)
+bool place_has_locale (const char *name)
 {
-    size_t i = 0;
-    while (by->environment[i] && !is_of (variable, by->environment[i]))
-        i++;
-    return by->environment[i] != NULL;
-}
-
-char **place_environment (const command_place *of)
-{
-    size_t n = 0;
-    char **made = calloc (
-        text_count ((const char *const *)environ) + text_count (of->environment) + 1, sizeof *made);
-    for (char **variable = environ; made && *variable; variable++) {
-        bool is_wrong = *of->folder && is_of (*variable, "PWD"); /* it would lead elsewhere */
-        if (!is_wrong && !is_changed (of, *variable))
-            made[n++] = *variable;
-    }
-    for (const char *const *variable = of->environment; made && *variable; variable++) {
-        if ((*variable)[name_size (*variable)])
-            made[n++] = (char *)(uintptr_t)*variable;
-    }
-    return made;
+    locale_t found = newlocale (LC_CTYPE_MASK, name, (locale_t)0);
+    if (found)
+        freelocale (found);
+    return found != (locale_t)0;
 }

@@ -17,15 +17,39 @@
 
 struct text; /* commands/shared/shell.h */
 
+enum { PLACE_LIMITS = 7 };
+extern const int place_resources[PLACE_LIMITS]; /* whose soft limits travel */
+
+/* What tells a host from others. Network namespaces are hosts, and so are containers. */
+typedef struct place_host {
+    char boot[40]; /* random, of the kernel's start; "" = not known */
+    uint64_t network, processes;
+    uint64_t mounts, user; /* these may differ within a host */
+} place_host;
+
+/* The process of peer-run. */
+typedef struct place_process {
+    place_host host;
+    uint64_t pid; /* 0 = it does not stay */
+    uint64_t umask, limits[PLACE_LIMITS];
+    uint64_t device, inode; /* of the folder, if there is no mark */
+} place_process;
+
 typedef struct command_place {
-    const char *folder;             /* "" = that of the executor */
-    const char *mark;               /* path of a file; "" = there is none */
-    uint64_t device, inode;         /* of the folder, if there is no mark */
+    place_process from;
+    const char *folder; /* "" = that of the executor */
+    const char *mark;   /* path of a file; "" = there is none */
+    const char *home;   /* of peer-run, if each command has its own directory; else "" */
+    const char *path;   /* folders that come before those of a host's PATH */
+    /* the time zone: its name, or "", and its rule as POSIX has it, for hosts that lack the name */
+    const char *zone, *zone_rule;
+    const char *shell;              /* for what /bin/sh does not know; "" = none */
     const char *const *environment; /* "NAME=VALUE", or "NAME" if it is not set; NULL last */
-    const char *home;            /* of peer-run, if each command has its own directory; else "" */
-    const char *const *returns;  /* --return, as of template_text (); NULL last */
-    const char *const *programs; /* that commands need in PATH; NULL last */
-    const char *files;           /* of all commands, as commands/shared/archive.h has them */
+    const char *const *returns;     /* --return, as of template_text (); NULL last */
+    const char *const *programs;    /* that commands need; NULL last */
+    const char *const *versions;    /* for each program, as of program_version () */
+    const char *const *locales;     /* that commands need; NULL last */
+    const char *files;              /* of all commands, as commands/shared/archive.h has them */
     size_t files_size;
 } command_place;
 
@@ -35,11 +59,12 @@ void place_add (struct text *to, const command_place *added);
 bool place_read (const char *bytes, size_t size, command_place *read);
 void place_free (command_place *of);
 
-/* Return the PATH of commands. */
-const char *place_path (const command_place *of);
-/* Return true if the folder is the one that is meant, and the programs are here. If not, `why` is for people. */
+void place_host_read (place_host *read);
+/* Return true if both are one host. */
+bool place_host_is (const place_host *one, const place_host *other);
+/* Return true if the folder is the one that is meant. If not, `why` is for people. */
 bool place_is_here (const command_place *of, char why[PX_WHY_SIZE]);
-/* Return the environment of this process with the changes of the place. The caller frees the array. NULL: no memory. */
-char **place_environment (const command_place *of);
+/* Return true if this host has the locale. */
+bool place_has_locale (const char *name);
 
 #endif

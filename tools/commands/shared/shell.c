@@ -27,6 +27,16 @@ void text_add (text *to, const char *bytes, size_t size)
     to->bytes[to->size] = '\0';
 }
 
+void text_push (text *to, const char *string)
+{
+    text_add (to, string, strlen (string) + 1);
+}
+
+void text_put (text *to, const char *string)
+{
+    text_add (to, string, strlen (string));
+}
+
 char *text_end (text *of)
 {
     if (!of->failed)
@@ -290,6 +300,16 @@ bool split_next (const char *command, size_t *at, text *word, split_word *where)
     }
     *at = where->end = next;
     return next > where->begin && word->bytes && !word->failed;
+}
+
+size_t split_redirections (const char *command, const split_word *where)
+{
+    size_t begin = where->begin, n = 0;
+    while (begin && (command[begin - 1] == ' ' || command[begin - 1] == '\t'))
+        begin--;
+    while (n < begin && command[begin - 1 - n] == '>')
+        n++;
+    return n;
 }
 
 bool split_pattern (const char *command, const split_word *where, text *pattern)

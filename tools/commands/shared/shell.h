@@ -10,6 +10,8 @@
 #include <stdint.h>
 
 enum { SHELL_DEPTH_MAX = 64 };
+/* The letters of the name of a variable. */
+#define SHELL_NAME "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 
 /* Text that grows. */
 typedef struct text {
@@ -19,6 +21,10 @@ typedef struct text {
 } text;
 
 void text_add (text *to, const char *bytes, size_t size);
+/* Add a string with its NUL byte. */
+void text_push (text *to, const char *string);
+/* Add a string without its NUL byte. */
+void text_put (text *to, const char *string);
 /* Return the bytes, which the caller frees. NULL: out of memory. */
 char *text_end (text *of);
 /* Take the last one of several strings, each with a NUL byte. It is valid until something is added. NULL: none is
@@ -72,6 +78,8 @@ typedef struct split_word {
 
 /* Read the next word from *at on, an offset, into `word`, in place of what is there. False: there is none. */
 bool split_next (const char *command, size_t *at, struct text *word, split_word *where);
+/* Return how many > stand in front of a word. */
+size_t split_redirections (const char *command, const split_word *where);
 /* Write a word as a pattern for glob (), with a backslash in front of what means nothing there because of quotes.
  * False: it is no pattern. */
 bool split_pattern (const char *command, const split_word *where, struct text *pattern);

@@ -22,6 +22,7 @@ typedef struct piece {
     const char *bytes; /* of text */
     size_t size;
     bool ends_word;
+    bool is_break; /* text that is no part of the words beside it, as a blank */
 } piece;
 
 struct template
@@ -46,6 +47,10 @@ static bool read_place (const char *from, size_t size, piece *to)
                  {"/", KIND_INPUT, PART_NAME},       {"//", KIND_INPUT, PART_FOLDER},
                  {"/.", KIND_INPUT, PART_NAME_STEM}, {"#", KIND_NUMBER, PART_ALL},
                  {"%", KIND_SLOT, PART_ALL}};
+    if (size == 1 && *from == TEMPLATE_BRACES[1]) {
+        *to = (piece){.kind = KIND_TEXT, .bytes = "{}", .size = 2};
+        return true;
+    }
     size_t minus = size && *from == '-', digits = 0;
     int32_t index = 0;
     while (minus + digits < size && from[minus + digits] >= '0' && from[minus + digits] <= '9')
@@ -90,21 +95,39 @@ static bool add_piece (template *to, const piece *added)
     return true;
 }
 
+static bool is_break (const char *at)
+{
+    return strchr (" \t\n;&|<>()'\"`\\", *at) || (*at == '$' && at[1] == '(');
+}
+
+/* Add text. In a script, words and what is between them become pieces of their own. */
+static bool add_text (template *to, const char *from, const char *end, bool is_script)
+{
+    while (from < end) {
+        piece added = {.kind = KIND_TEXT, .bytes = from, .is_break = is_script && is_break (from)};
+        while (from < end && (!is_script || is_break (from) == added.is_break))
+            from++;
+        added.size = (size_t)(from - added.bytes);
+        if (!add_piece (to, &added))
+            return false;
+    }
+    return true;
+}
+
 static bool add_word (template *to, const char *word)
 {
     const char *behind = word;
+    bool is_script = strpbrk (word, " \t\n") != NULL;
     while (behind) {
         piece place;
         const char *from = behind, *end = find_place (from, &behind, &place);
-        if (end > from &&
-            !add_piece (to,
-                        &(piece){.kind = KIND_TEXT, .bytes = from, .size = (size_t)(end - from)}))
+        if (!add_text (to, from, end, is_script))
             return false;
         if (behind && !add_piece (to, &place))
             return false;
     }
     to->n_words++;
-    return add_piece (to, &(piece){.kind = KIND_TEXT, .ends_word = true});
+    return add_piece (to, &(piece){.kind = KIND_TEXT, .ends_word = true, .is_break = true});
 }
 
 /* Return true if there is a place of a kind up to `last`. */
@@ -119,6 +142,14 @@ static bool has_places (const template *of, kind last)
 bool template_has_places (const template *of)
 {
     return has_places (of, KIND_SLOT);
+}
+
+bool template_tells_inputs (const template *of)
+{
+    size_t i = 0;
+    while (i < of->n_pieces && of->pieces[i].kind != KIND_SLOT)
+        i++;
+    return i == of->n_pieces && (!of->n_words || has_places (of, KIND_INPUT));
 }
 
 /* A string that is more than a program's name needs a shell. */
@@ -142,7 +173,7 @@ static bool add_inputs (template *to)
         return add_word (to, "{}");
     to->n_pieces--; /* the end of the word */
     to->n_words = 0;
-    return add_piece (to, &(piece){.kind = KIND_TEXT, .bytes = " ", .size = 1}) &&
+    return add_piece (to, &(piece){.kind = KIND_TEXT, .bytes = " ", .size = 1, .is_break = true}) &&
            add_word (to, "{}");
 }
 
@@ -257,8 +288,9 @@ typedef struct filling {
     text words; /* each with a NUL behind it */
     text part;  /* of an input */
     size_t n_words;
-    bool has_text; /* the word, perhaps of no bytes */
-    bool has_gap;  /* an input that the word wants is missing */
+    bool has_text;     /* the word, perhaps of no bytes */
+    bool has_gap;      /* an input that the word wants is missing */
+    char *const *only; /* the input for which a word is repeated; NULL = {} stands for all */
 } filling;
 
 static void add (filling *to, const char *bytes, size_t size)
@@ -283,7 +315,8 @@ static void add_input (filling *to, const piece *place, const char *input)
     add_part (&to->part, input, place->part);
     if (to->part.failed)
         to->words.failed = true;
-    else if (to->of->shell)
+    else if (to->of->shell && (!to->values->is_shown || !to->part.size ||
+                               shell_is_needed (to->part.bytes, to->part.size)))
         shell_add (&to->words, place->place, to->part.bytes);
     else
         text_add (&to->words, to->part.bytes, to->part.size);
@@ -336,8 +369,34 @@ static void fill_piece (filling *to, const piece *from)
         add_count (to, to->values->slot);
     else if (from->index)
         add_one_input (to, from);
+    else if (to->only)
+        add_input (to, from, *to->only);
     else
         add_all_inputs (to, from);
+}
+
+/* Fill the pieces up to the next break, once or for each input, and that break. Return the piece behind them. */
+static const piece *fill_word (filling *to, const piece *first)
+{
+    const piece *end = first;
+    size_t n = 0;
+    for (; !end->is_break; end++) {
+        if (end->kind == KIND_INPUT && !end->index && to->values->repeats)
+            n = to->values->n_inputs;
+    }
+    bool is_whole = !to->of->shell && !to->of->text && end->ends_word &&
+                    (first == to->of->pieces || first[-1].ends_word);
+    for (size_t i = 0; !i || i < n; i++) {
+        if (i && is_whole)
+            end_word (to);
+        else if (i)
+            add (to, " ", 1);
+        to->only = n ? &to->values->inputs[i] : NULL;
+        for (const piece *at = first; at < end; at++)
+            fill_piece (to, at);
+    }
+    fill_piece (to, end);
+    return end + 1;
 }
 
 #define SHELL "/bin/sh\0-c" /* and a NUL */
@@ -389,8 +448,8 @@ char **template_fill (const template *of, const template_values *values)
         text_add (&to.words, SHELL, sizeof SHELL);
         to.n_words = SHELL_WORDS;
     }
-    for (size_t i = 0; i < of->n_pieces; i++)
-        fill_piece (&to, &of->pieces[i]);
+    for (const piece *at = of->pieces; at < of->pieces + of->n_pieces;)
+        at = fill_word (&to, at);
     return finish (&to);
 }
 

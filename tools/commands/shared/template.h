@@ -7,7 +7,8 @@
  *     {/.}   name without folders and extension
  *
  * A word can have several. Without any, the input is added as the last word. If a command has several inputs, {} as a
- * word of its own becomes a word for each, and inside a longer word they are joined by blanks.
+ * word of its own becomes a word for each. Inside a longer word they are joined by blanks, or with -N and -X that word
+ * is repeated for each.
  *
  * Quotes and blanks. The command's words reach the program as this process got them, and an input is always (part of)
  * one word, whatever its bytes are. No shell reads either, so no name can be misread, and no shell has to be started:
@@ -26,7 +27,6 @@
  *     'echo "{}"'        its quotes become text there
  *     exit ::: 1 2       is the shell's own exit there; write 'exit {}'
  *     '{} -v'            an input as the program is cut at its blanks there
- *     x{}y with -N       repeats the word there
  *     {3} of two inputs  nothing there, an error here */
 #ifndef TOOLS_COMMANDS_SHARED_TEMPLATE_H
 #define TOOLS_COMMANDS_SHARED_TEMPLATE_H
@@ -36,6 +36,9 @@
 #include <stdint.h>
 
 #include <peerexec/peer.h>
+
+/* Stands for the text {} in words, where -I has named another place for inputs. */
+#define TEMPLATE_BRACES "{\1}"
 
 typedef struct template template;
 
@@ -50,12 +53,16 @@ void template_free (template **of);
 /* Read one text, as the name of a file. No shell reads it; {} stands for all inputs, with blanks between them. */
 template *template_text (const char *word, size_t n_inputs, char why[PX_WHY_SIZE]);
 bool template_has_places (const template *of);
+/* Return true if the words of a command tell its inputs, and do not depend on its slot. */
+bool template_tells_inputs (const template *of);
 
 typedef struct template_values {
     char *const *inputs;
     size_t n_inputs;
     uint64_t number; /* {#} */
     uint32_t slot;   /* {%} */
+    bool repeats;    /* a word with {} in it is repeated for each input */
+    bool is_shown;   /* to people, and not run: inputs have quotes only if their bytes need them */
 } template_values;
 
 /* Return the words of a command, NULL last, in one piece of memory that the caller frees. NULL: out of memory. */

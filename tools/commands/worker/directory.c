@@ -149,6 +149,7 @@ static void sort (directory *in)
             in->files[n++] = in->files[i];
     }
     in->n = n;
+    in->is_sorted = true;
 }
 
 /* ---- making ----------------------------------------------------------------------------------- */
@@ -181,7 +182,7 @@ static bool make_root (directory *made)
 /* Files above the directory of peer-run need folders to be above. */
 static bool make_folder (directory *made, const directory_plan *plan)
 {
-    const char *below = path_last (plan->home, find_rise (plan));
+    const char *below = path_last (plan->home, plan->is_whole ? SIZE_MAX : find_rise (plan));
     snprintf (made->path, sizeof made->path, "%s%s%s", made->root, *below ? "/" : "", below);
     made->folder = made->path;
     return !*below || (make_folders (made, made->path) && mkdir (made->path, S_IRWXU) == 0);
@@ -250,7 +251,7 @@ static bool take_kept (directory *to)
  * earlier job are gone. */
 static bool reuse (directory *made, px_task *task, const directory_plan *plan)
 {
-    while (!plan->sizes[1] && take_kept (made)) {
+    while (!plan->sizes[1] && !plan->is_whole && take_kept (made)) {
         made->is_changed = true; /* until it was looked at */
         if (access (made->root, F_OK) == 0) {
             for (size_t i = 0; i < made->n; i++)
@@ -267,12 +268,11 @@ px_err directory_open (directory *made, px_task *task, const directory_plan *pla
 {
     if (reuse (made, task, plan))
         return PX_OK;
-    *made = (directory){.task = task, .is_changed = true};
+    *made = (directory){.task = task, .is_changed = true, .inside_max = ARCHIVE_INSIDE_MAX};
     if (make_root (made) && make_folder (made, plan) &&
         unpack (made, plan->files[0], plan->sizes[0], true) &&
         unpack (made, plan->files[1], plan->sizes[1], false)) {
-        made->has_own = plan->sizes[1] > 0;
-        sort (made);
+        made->has_own = plan->sizes[1] > 0 || plan->is_whole;
         return PX_OK;
     }
     int error = errno;
@@ -281,6 +281,17 @@ px_err directory_open (directory *made, px_task *task, const directory_plan *pla
     if (err != PX_OK)
         return err;
     return px_task_cannot (task, "no directory can be made for commands: %s", strerror (error));
+}
+
+bool directory_link (directory *in, const char *path)
+{
+    char full[3 * PATH_MAX], name[PATH_MAX];
+    const char *home = in->folder + strlen (in->root);
+    snprintf (full, sizeof full, "%s%s", in->root, path);
+    bool is_made = path_shorten (*home ? home : "/", path, name) && symlink (path, full) == 0 &&
+                   note (in, name, full, NULL);
+    in->is_sorted = in->is_sorted && !is_made;
+    return is_made;
 }
 
 /* ---- collecting ------------------------------------------------------------------------------- */
@@ -349,7 +360,7 @@ static bool add_found (directory *in, text *to, const FTSENT *found, const char 
         return archive_add_link (to, found->fts_path, &entry);
     if (is_copy)
         return add_copy (in, to, found->fts_path, &entry);
-    return (uint64_t)status->st_size + to->size > ARCHIVE_INSIDE_MAX
+    return (uint64_t)status->st_size + to->size > in->inside_max
                ? add_large (in, to, found->fts_path, &entry)
                : add_file (to, found->fts_path, &entry, status);
 }
@@ -426,6 +437,8 @@ bool directory_collect (directory *from, char *const *patterns, text *to)
     FTS *all = fts_open (names, FTS_NOCHDIR | FTS_PHYSICAL, NULL);
     bool is_whole = all != NULL;
     from->is_changed = !is_whole;
+    if (!from->is_sorted)
+        sort (from);
     for (const FTSENT *found; is_whole && (found = fts_read (all));) {
         bool can_travel = found->fts_info == FTS_D || found->fts_info == FTS_F ||
                           found->fts_info == FTS_SL || found->fts_info == FTS_SLNONE;

@@ -22,19 +22,24 @@ typedef struct directory {
     px_err err;            /* of such a file, which the task has told; PX_OK = none */
     directory_file *files; /* that were unpacked, by path */
     size_t n;
-    text added;      /* paths of what the command has made, each with a NUL byte behind it */
-    bool has_own;    /* files besides those that all commands have */
-    bool is_changed; /* or may be: no other command can have it */
+    bool is_sorted;
+    text added;        /* paths of what the command has made, each with a NUL byte behind it */
+    size_t inside_max; /* bytes of files that come back inside the result */
+    bool has_own;      /* files besides those that all commands have */
+    bool is_changed;   /* or may be: no other command can have it */
 } directory;
 
 typedef struct directory_plan {
     const char *home; /* the directory of peer-run */
     const char *files[2];
     size_t sizes[2]; /* of `files`: those of all commands, and those of this one */
+    bool is_whole;   /* the root stands for /, so that absolute paths have their places below it */
 } directory_plan;
 
 /* Return PX_OK, or the error of the task, which is told. */
 px_err directory_open (directory *made, px_task *task, const directory_plan *plan);
+/* Make a link to an absolute path of this host, at its place below the root. False: something else is there. */
+bool directory_link (directory *in, const char *path);
 /* Add what has changed: all of it, or only paths that fit one of these patterns. False: errno says why. */
 bool directory_collect (directory *from, char *const *patterns, text *to);
 /* Remove it with all that is in it, or keep it for another command. */

@@ -2,123 +2,61 @@
  *
  * The program has a process group of its own, and no standard input but a block of --pipe. It prints to files in
  * memory: so its output is whole whatever it leaves running, and it never waits for a reader. The thread of the task
- * waits meanwhile, and its slot is the program's. If the task is cancelled, the group gets SIGTERM, and soon after
- * SIGKILL. */
+ * waits meanwhile, and its slot is the program's. */
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
+#include <inttypes.h>
 #include <poll.h>
-#include <signal.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include <peerexec/module.h>
-#include <peerexec/talk.h>
 
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "commands/shared/outputs.h"
-#include "commands/shared/paths.h"
-#include "commands/shared/template.h"
+#include "commands/worker/blame.h"
+#include "commands/worker/launch.h"
 #include "commands/worker/limits.h"
-#include "commands/worker/run.h"
-#include "commands/worker/unpack.h"
+#include "commands/worker/reserve.h"
+#include "commands/worker/setup.h"
+#include "commands/worker/standin.h"
 #include "commands/worker/workspace.h"
 
 enum {
-    LOOK_MS = 50, /* between two looks at whether the task is cancelled */
-    GRACE_NS = 200000000,
-    FILES_EACH = 16, /* descriptors that this process may need for a command */
+    LOOK_MS = 25,       /* between two looks at whether the command is to end */
+    FILES_EACH = 16,    /* descriptors that this process may need for a command */
+    STREAM_SIZE = 2000, /* bytes of --line-buffer in one line, which stays whole up to 4,096 */
 };
 
-#define TURN_NS UINT64_C (1000000000) /* so long, a command waits at a host that is over a limit */
-#define LOOK_OVER_NS 20000000         /* between two looks at the host */
-#define LOOK_SOON_NS 200000           /* at a command that has just started, and may end soon */
+#define TURN_NS UINT64_C (1000000000) /* so long, a command waits at a host that is over a limit, */
+#define RESERVED_NS UINT64_C (250000000) /* or at one that has no room for it */
+#define LOOK_OVER_NS 20000000            /* between two looks at the host */
+#define LOOK_SOON_NS 200000              /* at a command that has just started, and may end soon */
+#define LOOK_RESERVED_NS 2000000
 
 PX_MODULE ("command", "1")
-
-/* ---- words ------------------------------------------------------------------------------------ */
-
-/* Return the words of the template that all commands share, which the caller frees. `at` and `end` enclose what
- * follows. NULL: out of memory, or there is no such template. */
-static const char **read_template (px_task *task, const char **at, const char **end)
-{
-    size_t size;
-    const command_plan *plan = px_task_shared (task, &size);
-    if (!plan || size < sizeof *plan)
-        return NULL;
-    *at = (const char *)(plan + 1);
-    *end = (const char *)plan + size;
-    return text_strings (at, *end, plan->n_words);
-}
-
-char **run_words (px_task *task, const command_request *request, size_t size, uint32_t slot)
-{
-    char why[PX_WHY_SIZE], **words = NULL;
-    const char *at, *end;
-    size_t n_inputs = 0;
-    const char **of = size >= sizeof *request ? read_template (task, &at, &end) : NULL;
-    const command_plan *plan = px_task_shared (task, NULL);
-    char **inputs = of ? workspace_inputs (request, size, &n_inputs) : NULL;
-    template *from = NULL;
-    if (inputs)
-        from = plan->server ? template_new_server (of, plan->n_words, why)
-                            : template_new (of, plan->n_words, plan->n_inputs, why);
-    if (from)
-        words = template_fill (from, &(template_values){inputs, n_inputs, request->number, slot});
-    template_free (&from);
-    free (of);
-    free (inputs);
-    return words;
-}
-
-/* Read where commands start: behind the template. */
-static bool read_place (px_task *task, command_place *read)
-{
-    const char *at, *end, **words = read_template (task, &at, &end);
-    bool is_read = words && place_read (at, (size_t)(end - at), read);
-    free (words);
-    return is_read;
-}
 
 /* ---- slots ------------------------------------------------------------------------------------ */
 
 /* All commands of a job run under one process of their host. */
 static atomic_bool slots_used[RUN_SLOTS_MAX];
 
-/* the limit of open files for commands; 0 = this process has the same */
-static atomic_ullong files_soft;
-
-/* Raise the soft limit of open files, if `n` commands at once need more here. A task begins with one at which select ()
- * is safe, and commands keep that. */
+/* Raise the soft limit of open files, if `n` commands at once need more here. */
 static void make_room (uint32_t n)
 {
     struct rlimit limit;
-    if (atomic_load (&files_soft) || getrlimit (RLIMIT_NOFILE, &limit) != 0 ||
-        n * FILES_EACH <= limit.rlim_cur)
+    if (getrlimit (RLIMIT_NOFILE, &limit) != 0 || n * FILES_EACH <= limit.rlim_cur)
         return;
-    atomic_store (&files_soft, limit.rlim_cur);
     limit.rlim_cur = limit.rlim_max;
     setrlimit (RLIMIT_NOFILE, &limit);
 }
 
-static void restore_limit (const pxi_child *child)
-{
-    struct rlimit limit;
-    if (!atomic_load (&files_soft) || getrlimit (RLIMIT_NOFILE, &limit) != 0)
-        return;
-    limit.rlim_cur = atomic_load (&files_soft);
-    prlimit (child->pid, RLIMIT_NOFILE, &limit, NULL);
-}
-
-/* Return the lowest number that no command of this host has, from 1 on. */
+/* Return the lowest number that no command of this process has, from 1 on. */
 static uint32_t take_slot (void)
 {
     uint32_t slot = 0;
@@ -130,214 +68,142 @@ static uint32_t take_slot (void)
 
 /* ---- the program ------------------------------------------------------------------------------ */
 
-static bool open_outputs (int outputs[2])
+/* Open standard input, output and error. False: errno says why. */
+static bool open_streams (const work *of, int streams[3])
 {
-    for (int i = 0; i < 2; i++) {
-        outputs[i] = pxi_child_fd (pxi_descriptor_memory ("output"));
-        if (outputs[i] >= 0) /* processes of one command write behind each other */
-            fcntl (outputs[i], F_SETFL, O_APPEND);
+    const command_request *request = of->request;
+    const char *block =
+        (const char *)request + of->size - request->files_size - request->block_size;
+    for (int i = !request->block_size; i < 3; i++) {
+        streams[i] = pxi_child_fd (pxi_descriptor_memory (i ? "output" : "input"));
+        if (streams[i] < 0)
+            return false;
+        if (i) /* processes of one command write behind each other */
+            fcntl (streams[i], F_SETFL, O_APPEND);
     }
-    return outputs[0] >= 0 && outputs[1] >= 0;
+    return !request->block_size || pxi_file_write_at (streams[0], block, request->block_size, 0);
 }
 
-void run_close (const int fds[2])
+/* Print the whole lines that an output has gained, for peer-run. */
+static void stream (const work *of, int fd, int which, uint64_t *at)
 {
-    pxi_descriptor_close (fds[0]);
-    pxi_descriptor_close (fds[1]);
+    unsigned char bytes[STREAM_SIZE];
+    char line[2 * STREAM_SIZE + 80];
+    for (ssize_t n; (n = pxi_file_read_at (fd, bytes, sizeof bytes, (off_t)*at)) > 0;) {
+        const unsigned char *last = memrchr (bytes, '\n', (size_t)n);
+        if (!last && n < STREAM_SIZE)
+            return;
+        n = last ? last - bytes + 1 : n;
+        char *to = line + sprintf (line, COMMAND_STREAM "%" PRIu64 " %d %" PRIu64 " ",
+                                   of->request->serial, which, *at);
+        for (ssize_t i = 0; i < n; i++) {
+            *to++ = "0123456789abcdef"[bytes[i] >> 4];
+            *to++ = "0123456789abcdef"[bytes[i] & 15];
+        }
+        *to++ = '\n';
+        pxi_file_write (STDERR_FILENO, line, (size_t)(to - line));
+        *at += (uint64_t)n;
+    }
 }
 
 /* Wait for the program's end, and end it if nobody wants it any more or its time is up. Return false if it was. */
-static bool wait_for (const px_task *task, pxi_child *child, uint64_t until_ns,
+static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t start_ns,
                       pxi_child_death *death)
 {
-    uint64_t kill_ns = 0;
-    bool in_time = true;
-    while (!pxi_child_reap (child, death)) {
-        struct pollfd end = {.fd = child->fd, .events = POLLIN};
-        uint64_t now_ns = pxi_clock_ns (),
-                 left_ms = until_ns > now_ns ? (until_ns - now_ns) / 1000000 + 1 : 0;
-        if (!kill_ns && (px_task_cancelled (task) || !left_ms)) {
-            in_time = left_ms > 0;
-            kill (-child->pid, SIGTERM);
-            kill_ns = now_ns + GRACE_NS;
-        } else if (kill_ns && now_ns >= kill_ns) {
-            kill (-child->pid, SIGKILL);
+    uint64_t streamed[2] = {0, 0};
+    struct pollfd end = {.fd = child->fd, .events = POLLIN};
+    for (uint64_t left_ms = 1;
+         poll (&end, 1, (int)left_ms) < 1 || !pxi_child_reap (child, death);) {
+        uint64_t now_ns = pxi_clock_ns (), until_ns = work_deadline_ns (of, of->request, start_ns);
+        if (now_ns >= until_ns || px_task_cancelled (of->task) ||
+            work_order (of->task).stop == COMMAND_END_ALL) {
+            launch_end (child, &of->plan->ending, death);
+            of->result.was_ended = true;
+            return now_ns < until_ns;
         }
-        poll (&end, 1, left_ms && left_ms < LOOK_MS ? (int)left_ms : LOOK_MS);
+        left_ms = (until_ns - now_ns) / 1000000 + 1;
+        left_ms = left_ms < LOOK_MS ? left_ms : LOOK_MS;
+        for (int i = 0; outputs && i < 2; i++)
+            stream (of, outputs[i], i, &streamed[i]);
     }
     pxi_child_close (child);
-    return in_time;
+    return true;
 }
 
-/* A script that names no program is the shell's. */
-static int start_script (pxi_child *child, const pxi_child_plan *plan)
+static void run_program (work *of, char *const *words, const int streams[3], bool may_stream)
 {
-    pxi_child_plan shell = *plan;
-    size_t n = 1;
-    while (plan->arguments[n])
-        n++;
-    const char **arguments = calloc (n + 2, sizeof *arguments);
-    if (!arguments)
-        return ENOMEM;
-    arguments[0] = "/bin/sh";
-    arguments[1] = plan->program;
-    memcpy (arguments + 2, plan->arguments + 1, (n - 1) * sizeof *arguments);
-    shell.program = arguments[0];
-    shell.arguments = arguments;
-    int error = pxi_child_start (child, &shell);
-    free (arguments);
-    return error;
-}
-
-int run_start (pxi_child *child, char *const *words, const command_place *where,
-               const pxi_child_plan *streams)
-{
-    char path[PATH_MAX], **environment = place_environment (where);
-    pxi_child_plan plan = *streams;
-    int error = ENOMEM;
-    if (environment)
-        error = path_find_program (words[0], place_path (where), path) ? 0 : errno;
-    plan.program = path;
-    plan.arguments = (const char *const *)words;
-    plan.environment = environment;
-    plan.folder = *where->folder ? where->folder : NULL;
-    pthread_rwlock_rdlock (&unpack_starts);
-    error = error ? error : pxi_child_start (child, &plan);
-    error = error == ENOEXEC ? start_script (child, &plan) : error;
-    pthread_rwlock_unlock (&unpack_starts);
-    if (!error)
-        restore_limit (child);
-    free (environment);
-    return error;
-}
-
-/* Return a file in memory with the block behind the inputs. -1: errno says why there is none. */
-static int open_block (const command_request *request, size_t size)
-{
-    int fd = pxi_child_fd (pxi_descriptor_memory ("input"));
-    const char *block = (const char *)request + size - request->files_size - request->block_size;
-    if (fd < 0 || (pxi_file_write (fd, block, request->block_size) && lseek (fd, 0, SEEK_SET) == 0))
-        return fd;
-    return pxi_descriptor_close (fd);
-}
-
-/* `input` is -1 if the command has no standard input. */
-static void run_program (const px_task *task, const command_request *request, char *const *words,
-                         const command_place *where, int input, const int outputs[2],
-                         command_result *result)
-{
-    const pxi_child_plan streams = {.input = input < 0 ? NULL : &input, .outputs = outputs};
+    command_result *result = &of->result;
     pxi_child child = PXI_CHILD_NONE;
     pxi_child_death death = {0};
+    uint32_t mark = blame_begin ();
     result->start_ns = pxi_clock_unix_ns ();
     uint64_t start_ns = pxi_clock_ns ();
-    uint64_t until_ns = request->timeout_ns ? start_ns + request->timeout_ns : UINT64_MAX;
-    int error = run_start (&child, words, where, &streams);
+    int error = launch_start (&child, of, words, streams);
+    pid_t pid = child.pid;
     if (error) {
-        dprintf (outputs[1], "%s: %s\n", words[0], strerror (error));
+        bool is_shell = error == ENOENT && *of->place.shell && !strcmp (words[0], "/bin/sh");
+        dprintf (streams[2], "%s: %s\n", is_shell ? of->place.shell : words[0], strerror (error));
         result->exit_code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
+        result->is_unstarted = true;
     } else {
-        bool in_time = wait_for (task, &child, until_ns, &death);
+        bool in_time = wait_for (of, &child, may_stream ? streams + 1 : NULL, start_ns, &death);
         result->exit_code = !in_time ? -1 : death.signal ? 0 : death.code;
+        blame_memory (of, pid, mark);
     }
     result->signal = death.signal;
     result->run_ns = pxi_clock_ns () - start_ns;
 }
 
-static px_err make_result (px_task *task, outputs_pair *printed, uint64_t inside_max,
-                           command_result *result, void **bytes)
+/* ---- the result ------------------------------------------------------------------------------- */
+
+static px_err make_result (work *of, outputs_pair *printed, uint64_t inside_max, void **bytes)
 {
-    px_err err = outputs_gather (printed, task, inside_max, result);
-    uint64_t size = result->output_size + result->error_size + result->files_size;
-    return err == PX_OK ? px_task_result (task, sizeof *result + size, bytes) : err;
+    command_result *result = &of->result;
+    px_err err = outputs_gather (printed, of->task, inside_max, result);
+    return err == PX_OK ? px_task_result (of->task, command_result_size (result), bytes) : err;
 }
 
 /* Return what the command has printed, and its files. A peer may have a low limit of results: then outputs of any size
  * are sent separately. */
-static px_err return_all (px_task *task, const int fds[2], const text *files,
-                          command_result *result)
+static px_err return_all (work *of, const int fds[2], const text *files)
 {
     void *bytes;
+    command_result *result = &of->result;
     outputs_pair printed = {.fds = {fds[0], fds[1]}};
+    if (!result->fault && of->setup->differs[0])
+        text_push (&of->note, of->setup->differs);
     result->files_size = files->size;
-    px_err err = make_result (task, &printed, OUTPUTS_INSIDE_MAX, result, &bytes);
-    if (err == PX_ETOOBIG)
-        err = make_result (task, &printed, 0, result, &bytes);
+    result->note_size = (uint32_t)of->note.size;
+    bool is_detached = of->plan->is_detached;
+    px_err err = make_result (of, &printed, is_detached ? UINT64_MAX : OUTPUTS_INSIDE_MAX, &bytes);
+    if (err == PX_ETOOBIG && !is_detached)
+        err = make_result (of, &printed, 0, &bytes);
     uint64_t size = result->output_size + result->error_size;
     if (err == PX_ETOOBIG || err == PX_ENOMEM)
-        return px_task_fail (task, "the command printed %llu bytes, and its files have %llu: %s",
-                             (unsigned long long)size, (unsigned long long)files->size,
-                             px_err_text (err));
+        return px_task_fail (
+            of->task, "the command printed %llu bytes, and its files have %llu: %s",
+            (unsigned long long)size, (unsigned long long)files->size, px_err_text (err));
     if (err != PX_OK)
         return err;
     char *to = (char *)bytes + sizeof *result;
     memcpy (bytes, result, sizeof *result);
     if (files->size)
         memcpy (to + size, files->bytes, files->size);
+    if (of->note.size)
+        memcpy (to + size + files->size, of->note.bytes, of->note.size);
     return outputs_read (&printed, to)
                ? PX_OK
-               : px_task_fail (task, "the output cannot be read: %s", strerror (errno));
+               : px_task_fail (of->task, "the output cannot be read: %s", strerror (errno));
 }
 
-static px_err run_in (workspace *in, px_task *task, const command_request *request, size_t size,
-                      command_result *result)
-{
-    int outputs[2] = {-1, -1}, block = -1;
-    char **words = run_words (task, request, size, result->slot);
-    px_err err = PX_OK;
-    if (!words || !words[0])
-        err = px_task_fail (task, "want a command_plan and a command_request with their strings");
-    else if (!open_outputs (outputs) ||
-             (request->block_size && (block = open_block (request, size)) < 0))
-        err = px_task_fail (task, "no file for input and output: %s", strerror (errno));
-    else
-        run_program (task, request, words, &in->place, block, outputs, result);
-    pxi_descriptor_close (block);
-    if (err == PX_OK)
-        err = workspace_gather (in, task, request, size, result->slot);
-    if (err == PX_OK) {
-        result->serial = request->serial;
-        err = return_all (task, outputs, &in->files, result);
-    }
-    run_close (outputs);
-    free (words);
-    return err;
-}
-
-static px_err run_command (px_task *task, const command_request *request, size_t size,
-                           const command_place *where, command_result *result)
-{
-    workspace in;
-    px_err err = workspace_open (&in, task, where, request, size);
-    if (err == PX_OK)
-        err = run_in (&in, task, request, size, result);
-    workspace_close (&in);
-    return err;
-}
-
-/* Wait until a command may start on this host. False: the host is over a limit, or the task is cancelled. */
-static bool wait_for_turn (const px_task *task, const command_limits *limits, char *why)
-{
-    uint64_t until_ns = pxi_clock_ns () + TURN_NS;
-    limits_turn turn;
-    while ((turn = limits_take_turn (limits, why)) != LIMITS_START) {
-        if (px_task_cancelled (task) || (turn == LIMITS_OVER && pxi_clock_ns () >= until_ns))
-            return false;
-        nanosleep (&(struct timespec){.tv_nsec = turn == LIMITS_SOON ? LOOK_SOON_NS : LOOK_OVER_NS},
-                   NULL);
-    }
-    return true;
-}
-
-/* The host is over a limit. */
-static px_err return_unstarted (px_task *task, const command_request *request, const char *why,
-                                command_result *result)
+/* The command has not started, and may later. `why` is "" if only other commands of this job are in its way. */
+static px_err return_unstarted (work *of, const char *why)
 {
     void *bytes;
-    result->serial = request->serial;
+    command_result *result = &of->result;
     result->err = PX_EAGAIN;
     result->error_size = strlen (why);
-    px_err err = px_task_result (task, sizeof *result + result->error_size, &bytes);
+    px_err err = px_task_result (of->task, command_result_size (result), &bytes);
     if (err != PX_OK)
         return err;
     memcpy (bytes, result, sizeof *result);
@@ -345,79 +211,138 @@ static px_err return_unstarted (px_task *task, const command_request *request, c
     return PX_OK;
 }
 
-static px_err run (px_task *task, const void *input, size_t input_size)
+/* This host runs no command of the job. The peer of a detached root takes its own subtasks whatever they say, so it
+ * gives them back, and not too quickly. */
+static px_err refuse (work *of, const char *why)
+{
+    if (!work_has_root ())
+        return px_task_cannot (of->task, "%s", why);
+    poll (NULL, 0, 4 * LOOK_MS);
+    of->result.fault = FAULT_SURE;
+    return return_unstarted (of, why);
+}
+
+/* ---- the command ------------------------------------------------------------------------------ */
+
+static px_err run_in (workspace *in, work *of)
+{
+    int streams[3] = {-1, -1, -1};
+    text bytes = {0};
+    standins absolute = {.of = of, .own = &in->own};
+    char **given = work_words (of);
+    char **words = given && in->own.folder && standins_are_wanted (of)
+                       ? standins_replace (&absolute, given, &bytes)
+                       : given;
+    px_err err = PX_OK;
+    if (!words || !words[0])
+        err =
+            px_task_fail (of->task, "want a command_plan and a command_request with their strings");
+    else if (!open_streams (of, streams))
+        err = px_task_fail (of->task, "no file for input and output: %s", strerror (errno));
+    else
+        run_program (of, words, streams, of->plan->streams && !absolute.is_used);
+    standins_end (&absolute, streams + 1);
+    if (err == PX_OK)
+        err = workspace_gather (in, of);
+    if (err == PX_OK) {
+        blame_host (of, streams[2], in->files.size > 0);
+        err = return_all (of, streams + 1, &in->files);
+    }
+    for (int i = 0; i < 3; i++)
+        pxi_descriptor_close (streams[i]);
+    if (words != given)
+        free (words);
+    free (given);
+    free (bytes.bytes);
+    return err;
+}
+
+static px_err run_command (work *of)
 {
     char why[PX_WHY_SIZE];
-    command_place where;
-    const command_plan *plan = px_task_shared (task, NULL);
-    px_err err;
-    if (!read_place (task, &where))
-        return px_task_fail (task, "want a command_plan with a place");
-    command_result result = {.slot = take_slot ()};
-    snprintf (result.peer, sizeof result.peer, "%s", px_task_peer_name (task));
-    if (!place_is_here (&where, why))
-        err = px_task_cannot (task, "%s", why);
-    else if (!wait_for_turn (task, &plan->limits, why))
-        err = return_unstarted (task, input, why, &result);
-    else {
-        bool is_served = plan->server && input_size >= sizeof (command_request);
-        err = is_served ? workspace_share (task, &where) : PX_OK;
-        if (err == PX_OK)
-            err = is_served ? server_answer (task, plan, input, input_size, &where, &result)
-                            : run_command (task, input, input_size, &where, &result);
-        limits_end_turn ();
+    workspace in = {.files = {0}};
+    px_err err =
+        of->plan->server ? workspace_share (of->task, &of->place) : workspace_open (&in, of);
+    if (err == PX_OK && !setup_has_programs (of, why))
+        err = refuse (of, why);
+    else if (err == PX_OK)
+        err = of->plan->server ? server_answer (of) : run_in (&in, of);
+    workspace_close (&in);
+    return err;
+}
+
+static bool is_unwanted (const work *of)
+{
+    return px_task_cancelled (of->task) || work_order (of->task).stop;
+}
+
+/* Wait until a command may start on this host. False: the host is over a limit, or the command is not wanted. */
+static bool wait_for_turn (const work *of, char *why)
+{
+    uint64_t until_ns = pxi_clock_ns () + TURN_NS;
+    limits_turn turn;
+    while ((turn = limits_take_turn (&of->plan->limits, why)) != LIMITS_START) {
+        if (is_unwanted (of) || (turn == LIMITS_OVER && pxi_clock_ns () >= until_ns))
+            return false;
+        nanosleep (&(struct timespec){.tv_nsec = turn == LIMITS_SOON ? LOOK_SOON_NS : LOOK_OVER_NS},
+                   NULL);
     }
-    atomic_store (&slots_used[result.slot - 1], false);
-    place_free (&where);
+    return true;
+}
+
+/* Wait until this host has room for the command, which then counts as running. Another host may have room sooner, so
+ * the wait is short. */
+static bool wait_for_room (const work *of, reservation *reserved, char *why)
+{
+    setup *in = of->setup;
+    for (uint64_t until_ns = pxi_clock_ns () + RESERVED_NS; !is_unwanted (of);) {
+        uint32_t n = ++in->n_running, most = in->running_max;
+        if ((!most || n <= most) && reserve_needs (reserved, of))
+            return true;
+        if (--in->n_running == 0)
+            strcpy (why, "commands of other jobs have what --cpus or --memory asks for");
+        else
+            *why = '\0';
+        if (pxi_clock_ns () >= until_ns)
+            return false;
+        nanosleep (&(struct timespec){.tv_nsec = LOOK_RESERVED_NS}, NULL);
+    }
+    return false;
+}
+
+static px_err run_in_turn (work *of, reservation *reserved)
+{
+    char why[PX_WHY_SIZE];
+    if (!setup_allows (of, why))
+        return refuse (of, why);
+    if (!wait_for_room (of, reserved, why))
+        return return_unstarted (of, why);
+    bool starts = wait_for_turn (of, why);
+    px_err err = starts ? run_command (of) : return_unstarted (of, why);
+    if (starts)
+        limits_end_turn ();
+    of->setup->n_running--;
+    return err;
+}
+
+/* A program that stays keeps the number of its slot between its tasks: that is one of this process. */
+px_err run (px_task *task, const void *input, size_t input_size)
+{
+    work of;
+    reservation reserved = {.fd = -1, .needs_fd = -1};
+    uint32_t slot = take_slot ();
+    px_err err = PX_OK;
+    if (work_open (&of, task, input, input_size)) {
+        uint32_t number = of.plan->server ? 0 : reserve_number (&reserved, task);
+        of.result = (command_result){.serial = of.request->serial, .slot = number ? number : slot};
+        snprintf (of.result.peer, sizeof of.result.peer, "%s", px_task_peer_name (task));
+        err = setup_take (&of) ? run_in_turn (&of, &reserved) : PX_ENOMEM;
+    } else {
+        err = px_task_fail (task, "want a command_plan with a place, and a request");
+    }
+    reserve_end (&reserved);
+    atomic_store (&slots_used[slot - 1], false);
+    work_close (&of);
     return err;
 }
 PX_TASK (run)
-
-/* ---- the root --------------------------------------------------------------------------------- */
-
-/* The root runs each command that it hears of as a subtask, and tells how it ended. The root waits without a slot. */
-
-/* The subtask has no result: it crashed again and again, its output was too large, or it is lost with its host and must
- * not start again. */
-static px_err tell_failure (px_task *task, uint64_t serial, const px_outcome *outcome)
-{
-    struct {
-        command_result result;
-        char why[4096];
-    } piece = {.result = {.serial = serial, .err = outcome->code}};
-    const px_failure *failure = outcome->n_failures ? outcome->failures : NULL;
-    snprintf (piece.result.peer, sizeof piece.result.peer, "%s", failure ? failure->peer : "");
-    snprintf (piece.why, sizeof piece.why, "%s",
-              failure && failure->message[0] ? failure->message : px_err_text (outcome->code));
-    piece.result.error_size = strlen (piece.why);
-    return px_task_tell (task, &piece, sizeof piece.result + piece.result.error_size);
-}
-
-/* Subtasks are numbered as commands are. */
-static px_err tell_end (void *context, uint64_t index, const px_outcome *outcome)
-{
-    return outcome->code == PX_OK ? px_task_tell (context, outcome->bytes, outcome->bytes_size)
-                                  : tell_failure (context, index, outcome);
-}
-
-static px_err lead (px_task *task, const void *input, size_t input_size)
-{
-    px_branch commands;
-    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
-    const command_plan *plan = input;
-    const void *request;
-    size_t size;
-    options.react = tell_end;
-    options.react_context = task;
-    options.shared = input;
-    options.shared_size = input_size;
-    options.once = input_size >= sizeof *plan && plan->once;
-    px_err err = px_branch_open (task, "command.all", &options, &commands);
-    while (err == PX_OK && (err = px_task_hear (task, &request, &size)) == PX_OK)
-        err = px_branch_add (commands, run, request, size);
-    if (err != PX_EEND)
-        return err;
-    err = px_branch_join (commands);
-    return err == PX_EFAILED ? PX_OK : err; /* each failure was told */
-}
-PX_TASK (lead)

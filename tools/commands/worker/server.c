@@ -11,8 +11,6 @@
  * thread of the task waits meanwhile, and looks at whether the task is cancelled or its time is up.
  *
  * Programs end with their job: the executor then ends all processes that its tasks have started (exec/reaper.c). */
-#include "commands/worker/run.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -30,7 +28,7 @@
 #include "base/child.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
-#include "commands/shared/shell.h"
+#include "commands/worker/launch.h"
 #include "commands/worker/workspace.h"
 #include "wire/text.h"
 
@@ -43,7 +41,7 @@ enum {
     ROOM_KEPT = 1 << 20,
     EXIT_NO_ANSWER = 1, /* of a program that ends as if all were well */
 };
-#define GRACE_NS UINT64_C (200000000) /* between SIGTERM and SIGKILL */
+#define GRACE_NS UINT64_C (200000000) /* for a program to end that has closed its output */
 
 enum { INPUT, OUTPUT };
 
@@ -79,19 +77,27 @@ typedef enum end_kind {
 } end_kind;
 
 typedef struct exchange {
+    const work *work;
     px_task *task;
     place *place;
-    const command_place *where;
+    const command_request *request;
     const char *message;
     size_t size, sent;
     size_t seen; /* bytes of the answer that have no newline */
     bool is_packet;
     bool is_begun; /* the program has read some of the message, or will print nothing */
     bool is_deaf;  /* it has closed its standard input */
-    uint64_t until_ns;
+    uint64_t start_ns;
 } exchange;
 
 /* ---- beginning and end of programs ------------------------------------------------------------ */
+
+/* Close two files, if they are open. errno stays. */
+static void close_both (const int fds[2])
+{
+    pxi_descriptor_close (fds[0]);
+    pxi_descriptor_close (fds[1]);
+}
 
 static bool open_pipes (int ours[2], int theirs[2])
 {
@@ -105,8 +111,8 @@ static bool open_pipes (int ours[2], int theirs[2])
         fcntl (ours[INPUT], F_SETFL, O_NONBLOCK) == 0 &&
         fcntl (ours[OUTPUT], F_SETFL, O_NONBLOCK) == 0)
         return true;
-    run_close (ours);
-    run_close (theirs);
+    close_both (ours);
+    close_both (theirs);
     return false;
 }
 
@@ -123,7 +129,7 @@ static int open_order (const int ours[2])
 }
 
 /* Return 0 or an errno. */
-static int start (place *in, char *const *words, const command_place *where)
+static int start (place *in, char *const *words, const work *of)
 {
     int theirs[2];
     program *started = calloc (1, sizeof *started);
@@ -131,18 +137,17 @@ static int start (place *in, char *const *words, const command_place *where)
         free (started);
         return errno;
     }
-    const int outputs[] = {theirs[OUTPUT], in->errors};
+    const int streams[] = {theirs[INPUT], theirs[OUTPUT], in->errors};
     snprintf (started->name, sizeof started->name, "%s", words[0]);
-    int error = run_start (&started->child, words, where,
-                           &(pxi_child_plan){.input = &theirs[INPUT], .outputs = outputs});
-    run_close (theirs);
+    int error = launch_start (&started->child, of, words, streams);
+    close_both (theirs);
     if (!error) {
         started->order = open_order (started->pipes);
         started->is_wide = true;
         in->program = started;
         return 0;
     }
-    run_close (started->pipes);
+    close_both (started->pipes);
     free (started);
     return error;
 }
@@ -161,22 +166,14 @@ static bool ends_soon (const program *ended)
 }
 
 /* End the program and all others of its group. If `by_itself`, it has closed its output, and gets the time to end. */
-static void end (place *in, bool by_itself, pxi_child_death *death)
+static void end (const exchange *of, bool by_itself, pxi_child_death *death)
 {
-    program *ended = in->program;
-    struct pollfd dies = {.fd = ended->child.fd, .events = POLLIN};
-    in->program = NULL;
-    run_close (ended->pipes);
+    program *ended = of->place->program;
+    of->place->program = NULL;
+    close_both (ended->pipes);
     pxi_descriptor_close (ended->order);
-    if (!by_itself || !ends_soon (ended)) {
-        kill (-ended->child.pid, SIGTERM);
-        ends_soon (ended);
-    }
-    kill (-ended->child.pid,
-          SIGKILL); /* before it is reaped: until then, the number of the group is its own */
-    while (!pxi_child_reap (&ended->child, death))
-        poll (&dies, 1, LOOK_MS);
-    pxi_child_close (&ended->child);
+    bool has_ended = by_itself && ends_soon (ended);
+    launch_end (&ended->child, has_ended ? &(command_ending){0} : &of->work->plan->ending, death);
     free (ended);
 }
 
@@ -329,11 +326,13 @@ static bool wait_for_more (const exchange *of, bool *has_died, end_kind *how)
                               {.fd = with->child.fd, .events = POLLIN},
                               {.fd = sends ? with->pipes[INPUT] : -1, .events = POLLOUT}};
     uint64_t now_ns = pxi_clock_ns (),
-             left_ms = of->until_ns > now_ns ? (of->until_ns - now_ns) / 1000000 + 1 : 0;
+             until_ns = work_deadline_ns (of->work, of->request, of->start_ns),
+             left_ms = until_ns > now_ns ? (until_ns - now_ns) / 1000000 + 1 : 0;
     int n = poll (polled, 3, left_ms < LOOK_MS ? (int)left_ms : LOOK_MS);
     *has_died = n > 0 && polled[1].revents && pxi_child_has_died (&with->child);
     *how = left_ms ? END_CANCELLED : END_LATE;
-    return !left_ms || (n <= 0 && px_task_cancelled (of->task));
+    return !left_ms || (n <= 0 && (px_task_cancelled (of->task) ||
+                                   work_order (of->task).stop == COMMAND_END_ALL));
 }
 
 static end_kind converse (exchange *of)
@@ -373,14 +372,13 @@ __attribute__ ((format (printf, 2, 3))) static void say (const place *in, const 
 }
 
 /* Have a program in this slot. Return 0 or an errno, which is said. */
-static int prepare (const exchange *of, uint32_t slot)
+static int prepare (const exchange *of)
 {
-    const command_request none = {0}; /* its words have no inputs */
     place *in = of->place;
     if (in->program)
         return 0;
-    char **words = run_words (of->task, &none, sizeof none, slot);
-    int error = words && words[0] ? start (in, words, of->where) : ENOMEM;
+    char **words = work_words (of->work);
+    int error = words && words[0] ? start (in, words, of->work) : ENOMEM;
     if (error)
         say (in, "%s: %s\n", words && words[0] ? words[0] : "--server", strerror (error));
     free (words);
@@ -404,7 +402,7 @@ static void give_up (exchange *of, end_kind how, command_result *result)
     pxi_child_death death;
     char name[NAME_MAX_SHOWN];
     memcpy (name, in->program->name, sizeof name);
-    end (in, how == END_SILENT || how == END_UNREAD, &death);
+    end (of, how == END_SILENT || how == END_UNREAD, &death);
     result->signal = how == END_SILENT ? death.signal : 0;
     result->exit_code = how == END_LATE                    ? -1
                         : how != END_SILENT || !death.code ? EXIT_NO_ANSWER
@@ -425,7 +423,7 @@ static end_kind exchange_message (exchange *of, command_result *result)
 {
     end_kind how;
     do {
-        int error = prepare (of, result->slot);
+        int error = prepare (of);
         if (error) {
             result->exit_code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
             return END_SILENT;
@@ -510,15 +508,14 @@ static void tell_lost (const place *in)
 }
 
 /* Have the program answer one message, and add the result. */
-static void answer (exchange *of, const command_request *request, command_result *result, text *to)
+static void answer (exchange *of, command_result *result, text *to)
 {
     place *in = of->place;
-    uint64_t start_ns = pxi_clock_ns ();
-    of->until_ns = request->timeout_ns ? start_ns + request->timeout_ns : UINT64_MAX;
-    result->serial = request->serial;
+    of->start_ns = pxi_clock_ns ();
+    result->serial = of->request->serial;
     result->start_ns = pxi_clock_unix_ns ();
     end_kind how = exchange_message (of, result);
-    result->run_ns = pxi_clock_ns () - start_ns;
+    result->run_ns = pxi_clock_ns () - of->start_ns;
     size_t size = how == END_ANSWERED ? in->size : 0;
     if (size)
         tell_lost (in);
@@ -543,11 +540,11 @@ static bool read_request (const char **at, const char *end, command_request *req
     return request->block_size <= (size_t)(end - *at);
 }
 
-px_err server_answer (px_task *task, const command_plan *plan, const void *requests, size_t size,
-                      const command_place *where, const command_result *blank)
+px_err server_answer (work *from)
 {
-    place *in = &places[blank->slot - 1];
-    const char *at = requests, *end = at + size;
+    px_task *task = from->task;
+    place *in = &places[from->result.slot - 1];
+    const char *at = (const char *)from->request, *end = at + from->size;
     command_request request;
     text results = {0};
     if (strcmp (program_invocation_short_name, "px_exec") != 0) /* nobody would end the programs */
@@ -555,14 +552,15 @@ px_err server_answer (px_task *task, const command_plan *plan, const void *reque
     if (!open_place (in))
         return px_task_fail (task, "no file for standard error: %s", strerror (errno));
     while (at < end && read_request (&at, end, &request)) {
-        command_result result = *blank;
-        exchange of = {.task = task,
+        command_result result = from->result;
+        exchange of = {.work = from,
+                       .task = task,
                        .place = in,
-                       .where = where,
+                       .request = &request,
                        .message = at,
                        .size = request.block_size,
-                       .is_packet = plan->server == COMMAND_PACKETS};
-        answer (&of, &request, &result, &results);
+                       .is_packet = from->plan->server == COMMAND_PACKETS};
+        answer (&of, &result, &results);
         at += request.block_size;
     }
     px_err err = results.failed ? PX_ENOMEM : px_task_return (task, results.bytes, results.size);

@@ -161,6 +161,16 @@ static bool put_link (const char *path, const archive_entry *from)
     return symlink (target, path) == 0;
 }
 
+/* The folder may have been made for a file in it. */
+static bool put_folder (const char *path, const archive_entry *from)
+{
+    struct stat status;
+    if (mkdir (path, S_IRWXU) != 0 &&
+        (errno != EEXIST || lstat (path, &status) != 0 || !S_ISDIR (status.st_mode)))
+        return errno == EEXIST;
+    return chmod (path, from->mode | S_IRWXU) == 0;
+}
+
 bool unpack_put (unpacker *by, const char *path, const archive_entry *from, char **copy)
 {
     switch (from->kind) {
@@ -169,8 +179,7 @@ bool unpack_put (unpacker *by, const char *path, const archive_entry *from, char
     case ARCHIVE_LARGE:
         return put_large (by, path, from, copy);
     case ARCHIVE_FOLDER:
-        return mkdir (path, S_IRWXU) == 0 ? chmod (path, from->mode | S_IRWXU) == 0
-                                          : errno == EEXIST;
+        return put_folder (path, from);
     case ARCHIVE_LINK:
         return put_link (path, from);
     default:

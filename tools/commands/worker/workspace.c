@@ -9,6 +9,7 @@
 
 #include "commands/shared/paths.h"
 #include "commands/shared/template.h"
+#include "commands/worker/standin.h"
 
 /* Return the input with a backslash in front of each byte that means something in a pattern. */
 static char *quote (const char *input)
@@ -45,7 +46,8 @@ static char **fill_patterns (const char *const *patterns, const template_values 
     bool is_whole = filled && inputs;
     for (; is_whole && n && i < values->n_inputs; i++)
         is_whole = (inputs[i] = quote (values->inputs[i])) != NULL;
-    const template_values quoted = {inputs, values->n_inputs, values->number, values->slot};
+    template_values quoted = *values;
+    quoted.inputs = inputs;
     for (i = 0; is_whole && i < n; i++) {
         filled[i] = fill_pattern (patterns[i], &quoted, home);
         is_whole = filled[i] != NULL;
@@ -57,55 +59,35 @@ static char **fill_patterns (const char *const *patterns, const template_values 
     return NULL;
 }
 
-/* Behind the request are the inputs, the block for standard input, and the files. */
-static bool is_whole (const command_request *request, size_t size)
+px_err workspace_open (workspace *made, work *of)
 {
-    return size >= sizeof *request && request->files_size <= size - sizeof *request &&
-           request->block_size <= size - sizeof *request - request->files_size;
-}
-
-char **workspace_inputs (const command_request *request, size_t size, size_t *n)
-{
-    if (!is_whole (request, size))
-        return NULL;
-    size_t rest = request->files_size + request->block_size;
-    const char *at = (const char *)(request + 1), *end = (const char *)request + size - rest;
-    *n = 0;
-    for (const char *byte = at; byte < end; byte++)
-        *n += !*byte;
-    if (at < end && end[-1])
-        return NULL;
-    return (char **)(uintptr_t)text_strings (&at, end, *n);
-}
-
-px_err workspace_open (workspace *made, px_task *task, const command_place *place,
-                       const command_request *request, size_t size)
-{
-    *made = (workspace){.place = *place};
+    command_place *place = &of->place;
+    const command_request *request = of->request;
+    *made = (workspace){.files = {0}};
     if (!*place->home)
         return PX_OK;
-    if (!is_whole (request, size))
-        return px_task_fail (task, "want a command_request with its files");
+    if (request->files_size > of->size - sizeof *request)
+        return px_task_fail (of->task, "want a command_request with its files");
     const directory_plan plan = {
         .home = place->home,
-        .files = {place->files, (const char *)request + size - request->files_size},
-        .sizes = {place->files_size, request->files_size}};
-    px_err err = directory_open (&made->own, task, &plan);
-    made->place.folder = err == PX_OK ? made->own.folder : "";
+        .files = {place->files, (const char *)request + of->size - request->files_size},
+        .sizes = {place->files_size, request->files_size},
+        .is_whole = standins_are_wanted (of)};
+    px_err err = directory_open (&made->own, of->task, &plan);
+    made->own.inside_max = of->plan->is_detached ? COMMAND_RESULT_MAX : ARCHIVE_INSIDE_MAX;
+    place->folder = err == PX_OK ? made->own.folder : "";
     return err;
 }
 
-px_err workspace_gather (workspace *from, px_task *task, const command_request *request,
-                         size_t size, uint32_t slot)
+px_err workspace_gather (workspace *from, const work *of)
 {
-    size_t n;
+    px_task *task = of->task;
+    template_values values = {.number = of->request->number, .slot = of->result.slot};
     if (!from->own.folder)
         return PX_OK;
-    char **inputs = workspace_inputs (request, size, &n), **patterns = NULL;
-    if (inputs)
-        patterns =
-            fill_patterns (from->place.returns,
-                           &(template_values){inputs, n, request->number, slot}, from->place.home);
+    char **inputs = work_inputs (of, &values.n_inputs);
+    values.inputs = inputs;
+    char **patterns = inputs ? fill_patterns (of->place.returns, &values, of->place.home) : NULL;
     errno = ENOMEM;
     bool is_whole = patterns && directory_collect (&from->own, patterns, &from->files);
     int error = errno;

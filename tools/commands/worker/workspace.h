@@ -2,28 +2,18 @@
 #ifndef TOOLS_COMMANDS_WORKER_WORKSPACE_H
 #define TOOLS_COMMANDS_WORKER_WORKSPACE_H
 
-#include <peerexec/task.h>
-
-#include "commands/shared/place.h"
-#include "commands/shared/protocol.h"
 #include "commands/worker/directory.h"
+#include "commands/worker/work.h"
 
 typedef struct workspace {
-    command_place place; /* as all have it, except for the folder */
     directory own;
     text files; /* that come back */
 } workspace;
 
-/* Return the inputs behind a request, NULL last. The caller frees the pointers. NULL: out of memory, or these are no
- * inputs. */
-char **workspace_inputs (const command_request *request, size_t size, size_t *n);
-
-/* Return PX_OK, or the error of the task, which is told. */
-px_err workspace_open (workspace *made, px_task *task, const command_place *place,
-                       const command_request *request, size_t size);
+/* Make the directory, and have the command start there. Return PX_OK, or the error of the task, which is told. */
+px_err workspace_open (workspace *made, work *of);
 /* Gather what the command has left. Returns as workspace_open (). */
-px_err workspace_gather (workspace *from, px_task *task, const command_request *request,
-                         size_t size, uint32_t slot);
+px_err workspace_gather (workspace *from, const work *of);
 void workspace_close (workspace *of);
 
 /* Programs that stay (--server) have one directory on each host, with the files of all commands. It goes with the job.

@@ -1,0 +1,99 @@
+/* The last lines of a run: one for each host that did not help, or not as it should, with what it lacks. */
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/print.h"
+#include "commands/state.h"
+#include "common/output.h"
+
+enum { BYSTANDERS_MAX = 1024 };
+
+static void tell (const char *host, const char *verb, const char *why)
+{
+    bool lacks = !strncmp (why, COMMAND_LACKS, strlen (COMMAND_LACKS));
+    output_tell ("peer-run: %s %s: %s%s\n", host, verb, lacks ? "it lacks " : "",
+                 why + (lacks ? strlen (COMMAND_LACKS) : 0));
+}
+
+/* Return why a peer did not help; NULL = that is no news: it was busy, or the user has left it out. */
+static const char *explain (const struct run *in, const px_bystander *peer)
+{
+    static const char *const causes[] = {
+        [PX_BYSTANDER_UNABLE] = "it cannot run the commands",
+        [PX_BYSTANDER_REFUSES] = "it takes no programs (peerd --programs)",
+        [PX_BYSTANDER_RELEASE] = "its release takes no programs",
+        [PX_BYSTANDER_NO_KEY] = "it takes commands of other hosts and users only with a key",
+        [PX_BYSTANDER_TOO_LARGE] = "it takes no inputs or results of this size",
+        [PX_BYSTANDER_SILENT] = "it did not answer",
+        [PX_BYSTANDER_OLDER] = "its release runs no commands"};
+    bool is_wanted = peer->cause == PX_BYSTANDER_UNABLE ||
+                     (peer->cause == PX_BYSTANDER_UNFIT && in->settings.reserved);
+    if (!strcmp (peer->why, COMMAND_SAME_HOST) || fleet_is_here (in->fleet, peer->peer_name))
+        return NULL;
+    if (is_wanted && peer->why[0])
+        return peer->why;
+    return peer->cause < sizeof causes / sizeof *causes ? causes[peer->cause] : NULL;
+}
+
+/* Tell of a host at which commands have ended. Return true if it was barred, and write why. */
+static bool tell_judged (const verdict_host *host, char why[PX_BYSTANDER_WHY_SIZE])
+{
+    if (host->is_broken)
+        pxi_format (why, PX_BYSTANDER_WHY_SIZE, "%s", host->why);
+    else
+        pxi_format (why, PX_BYSTANDER_WHY_SIZE,
+                    "%" PRIu64 " command%s failed there with exit code %d, and ran again here%s%s",
+                    host->n_redone, host->n_redone == 1 ? "" : "s", host->redone_status,
+                    host->why[0] ? ": " : "", host->why);
+    if (host->is_broken || host->redone_status)
+        tell (host->name,
+              !host->n_successes ? "did not help"
+              : host->is_broken  ? "stopped helping"
+                                 : "helped in part",
+              why);
+    else if (host->differs[0])
+        output_tell ("peer-run: %s has another version of %s; --same-programs leaves it out\n",
+                     host->name, host->differs);
+    return !host->n_successes && (host->is_broken || host->redone_status);
+}
+
+static bool was_judged (const verdicts *in, const char *peer)
+{
+    size_t i = 0;
+    while (i < in->n && strcmp (in->hosts[i].name, peer))
+        i++;
+    return i < in->n;
+}
+
+/* If the job has ended for want of hosts, its own line has named them. */
+bool helpers_report (struct run *in, int exit_code)
+{
+    static px_bystander all[BYSTANDERS_MAX];
+    const char *path = in->settings.json;
+    bool is_whole, is_told = in->fleet && fleet_is_over (in->fleet);
+    bool has_others = in->fleet && !fleet_is_alone (&in->settings.fleet) && !loop_interrupted;
+    bool lacks_key = has_others && !in->verdicts.n && !is_told && fleet_lacks_key (in->fleet);
+    report_finish (in->report, queue_count (in->queue, &is_whole), queue_skipped (in->queue));
+    if (in->fleet && (in->cancel_ns || in->has_no_hosts))
+        fleet_cancel (in->fleet);
+    size_t n = has_others ? fleet_finish (in->fleet, all, BYSTANDERS_MAX) : 0, n_left = 0;
+    if (lacks_key)
+        output_tell ("peer-run: all commands ran here: other hosts take them only with a key; see "
+                     "--key, or make a cluster with 'peerd --new-cluster'\n");
+    for (size_t i = 0; i < n; i++) {
+        const char *why = is_told ? NULL : explain (in, &all[i]);
+        if (was_judged (&in->verdicts, all[i].peer_name))
+            continue;
+        if (why && !(lacks_key && all[i].cause == PX_BYSTANDER_NO_KEY))
+            tell (all[i].peer_name, "did not help", why);
+        all[n_left++] = all[i];
+    }
+    for (size_t i = 0; i < in->verdicts.n && n_left < BYSTANDERS_MAX; i++) {
+        all[n_left] = (px_bystander){.cause = PX_BYSTANDER_UNABLE};
+        strcpy (all[n_left].peer_name, in->verdicts.hosts[i].name);
+        n_left += tell_judged (&in->verdicts.hosts[i], all[n_left].why);
+    }
+    return !path || report_write (in->report, path, exit_code, all, n_left) ||
+           !run_complain (path, strerror (errno));
+}

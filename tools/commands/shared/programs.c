@@ -1,0 +1,269 @@
+#include "commands/shared/programs.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "base/child.h"
+#include "base/descriptor.h"
+#include "base/digest.h"
+#include "base/file.h"
+#include "base/names.h"
+#include "base/print.h"
+#include "commands/shared/variables.h"
+#include "module/elf_file.h"
+
+enum { INTERPRETERS_MAX = 4 /* as in Linux */, LINE_SIZE = 256, LIST_SIZE = 32768 };
+enum { LIST_MS = 5000 /* for a loader to list libraries */ };
+
+/* ---- finding ---------------------------------------------------------------------------------- */
+
+/* Write the path of `name` in a folder of `size` bytes. False: it is too long. */
+static bool join (const program_search *in, const char *folder, size_t size, const char *name,
+                  char path[PATH_MAX])
+{
+    const char *start = *(size ? folder : name) == '/' ? "" : in->folder;
+    return snprintf (path, PATH_MAX, "%s%s%.*s%s%s", start, *start ? "/" : "", (int)size, folder,
+                     size ? "/" : "", name) < PATH_MAX;
+}
+
+bool program_find (const program_search *in, const char *name, char path[PATH_MAX])
+{
+    int error = ENOENT;
+    const char *folders = variables_get (in->environment, "PATH", strlen ("PATH"));
+    errno = ENAMETOOLONG;
+    if (strchr (name, '/'))
+        return join (in, "", 0, name, path);
+    for (folders = folders ? folders : "/usr/bin:/bin"; *name && folders;) {
+        struct stat status;
+        size_t size = strcspn (folders, ":");
+        if (join (in, folders, size, name, path) && stat (path, &status) == 0 &&
+            S_ISREG (status.st_mode)) {
+            if (access (path, X_OK) == 0)
+                return true;
+            error = errno;
+        }
+        folders = folders[size] ? folders + size + 1 : NULL;
+    }
+    errno = error;
+    return false;
+}
+
+void program_version (const program_search *in, const char *name,
+                      char version[PROGRAM_VERSION_SIZE])
+{
+    char path[PATH_MAX], real[PATH_MAX];
+    pxi_digest digest;
+    *version = '\0';
+    if (program_find (in, name, path) && realpath (path, real) && !strncmp (real, "/usr/", 5) &&
+        pxi_digest_file (real, &digest) == PX_OK)
+        snprintf (version, PROGRAM_VERSION_SIZE, "%016llx",
+                  (unsigned long long)pxi_digest_key (&digest));
+}
+
+/* ---- starting --------------------------------------------------------------------------------- */
+
+/* Write the loader that an ELF file names. False: the program is linked statically. */
+static bool read_loader (const pxi_elf *file, char loader[LINE_SIZE])
+{
+    ElfW (Phdr) part;
+    for (uint64_t i = 0; i < file->header.e_phnum; i++) {
+        if (!pxi_elf_read (file, file->header.e_phoff + i * sizeof part, &part, sizeof part))
+            return false;
+        if (part.p_type != PT_INTERP)
+            continue;
+        memset (loader, 0, LINE_SIZE);
+        return part.p_filesz < LINE_SIZE &&
+               pxi_elf_read (file, part.p_offset, loader, part.p_filesz);
+    }
+    return false;
+}
+
+/* Have the loader list the libraries of a program, which it does not start. */
+static void list_libraries (const program_search *in, const char *loader, const char *path,
+                            char list[LIST_SIZE])
+{
+    pxi_child child;
+    int fd = pxi_child_fd (pxi_descriptor_memory ("libraries"));
+    const char *const arguments[] = {loader, "--list", path, NULL};
+    const pxi_child_plan plan = {.program = loader,
+                                 .arguments = arguments,
+                                 .environment = in->environment,
+                                 .outputs = (const int[]){fd, fd}};
+    ssize_t size = 0;
+    if (fd >= 0 && pxi_child_start (&child, &plan) == 0) {
+        for (int ms = 0; ms < LIST_MS && !pxi_child_has_died (&child); ms += 10)
+            poll (&(struct pollfd){.fd = child.fd, .events = POLLIN}, 1, 10);
+        pxi_child_end (&child);
+        size = pxi_file_read_at (fd, list, LIST_SIZE - 1, 0);
+    }
+    list[size > 0 ? size : 0] = '\0';
+    pxi_descriptor_close (fd);
+}
+
+/* The loader's messages are never translated. */
+static bool has_libraries (const program_search *in, const char *loader, const char *path,
+                           const char *name, char *lack)
+{
+    static const char *const endings[] = {": cannot open shared object", " => not found",
+                                          "' not found", NULL};
+    char list[LIST_SIZE];
+    list_libraries (in, loader, path, list);
+    for (const char *const *ending = endings; *ending; ending++) {
+        const char *end = strstr (list, *ending), *begin = end;
+        while (begin && begin > list && !strchr (" \t\n`", begin[-1]))
+            begin--;
+        if (!end)
+            continue;
+        pxi_format (lack, LIMITS_WHY_SIZE, "%.*s for %s", (int)(end - begin), begin, name);
+        return false;
+    }
+    return true;
+}
+
+static bool can_start (const program_search *in, const char *name, bool with_libraries, int depth,
+                       char *lack);
+
+/* `line` follows #!. The interpreter `env` looks for another one. */
+static bool has_interpreter (const program_search *in, char *line, bool with_libraries, int depth,
+                             char *lack)
+{
+    char *rest, *word = strtok_r (line, " \t", &rest);
+    if (!word || !can_start (in, word, with_libraries, depth + 1, lack))
+        return !word;
+    if (fnmatch ("*/env", word, 0) != 0)
+        return true;
+    while ((word = strtok_r (NULL, " \t", &rest)) && (*word == '-' || strchr (word, '=')))
+        continue;
+    return !word || can_start (in, word, with_libraries, depth + 1, lack);
+}
+
+static bool has_loader (const program_search *in, const char *path, const char *name,
+                        bool with_libraries, char *lack)
+{
+    pxi_elf file;
+    char loader[LINE_SIZE];
+    if (!pxi_elf_open (path, &file))
+        return true; /* a script for the shell */
+    bool is_for_us = pxi_elf_is_for_us (&file), is_dynamic = read_loader (&file, loader);
+    pxi_elf_close (&file);
+    if (!is_for_us || (is_dynamic && access (loader, X_OK) != 0)) {
+        pxi_format (lack, LIMITS_WHY_SIZE, "%s for %s", is_for_us ? loader : "the processor", name);
+        return false;
+    }
+    return !is_dynamic || !with_libraries || has_libraries (in, loader, path, name, lack);
+}
+
+static bool can_start (const program_search *in, const char *name, bool with_libraries, int depth,
+                       char *lack)
+{
+    char path[PATH_MAX], line[LINE_SIZE] = "";
+    struct statvfs disk;
+    bool is_found = program_find (in, name, path);
+    if (!is_found || access (path, X_OK) != 0) {
+        bool is_there = errno == EACCES;
+        if (is_found && statvfs (path, &disk) == 0 && (disk.f_flag & ST_NOEXEC))
+            pxi_format (lack, LIMITS_WHY_SIZE, "a place to execute %s: %s is mounted noexec", name,
+                        *name == '/' ? "its folder" : "its TMPDIR");
+        else
+            pxi_format (lack, LIMITS_WHY_SIZE, "%s%s", is_there ? "the right to execute " : "",
+                        name);
+        return false;
+    }
+    int fd = open (path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    bool is_script = fd >= 0 && read (fd, line, sizeof line - 1) > 2 && !strncmp (line, "#!", 2);
+    pxi_descriptor_close (fd);
+    line[strcspn (line, "\n")] = '\0';
+    return is_script ? depth == INTERPRETERS_MAX ||
+                           has_interpreter (in, line + 2, with_libraries, depth, lack)
+                     : has_loader (in, path, name, with_libraries, lack);
+}
+
+bool program_can_start (const program_search *in, const char *name, bool with_libraries,
+                        char lack[LIMITS_WHY_SIZE])
+{
+    return can_start (in, name, with_libraries, 0, lack);
+}
+
+/* ---- in shell commands ------------------------------------------------------------------------ */
+
+bool program_is_word (const char *command, const text *word, const split_word *where, bool *follows)
+{
+    static const char *const before[] = {"!",    "do",    "elif",  "else", "if", "then",
+                                         "time", "until", "while", "{",    NULL};
+    size_t begin = where->begin;
+    while (begin && (command[begin - 1] == ' ' || command[begin - 1] == '\t'))
+        begin--;
+    bool is_name = *follows || !begin || strchr ("\n;&|(", command[begin - 1]);
+    *follows = is_name && (strchr (word->bytes, '=') || pxi_names_find (before, word->bytes) >= 0);
+    return is_name;
+}
+
+const char *program_script (const char *const *words)
+{
+    bool is_shell = words[0] && fnmatch ("*sh", words[0], 0) == 0;
+    return is_shell && words[1] && !strcmp (words[1], "-c") ? words[2] : NULL;
+}
+
+/* Return true for {1..3} and {a,b}. */
+static bool is_braces (const char *at)
+{
+    size_t size = strcspn (at + 1, " \t\n{}");
+    return at[1 + size] == '}' && (memchr (at + 1, ',', size) || memmem (at + 1, size, "..", 2));
+}
+
+/* Return true for ${list[1]}, ${text/a/b}, ${text:1:2}, ${text^^}, ${!name} and the like. */
+static bool is_expansion (const char *at)
+{
+    const char *name = at + 2 + (at[2] == '#'), *end = name + strspn (name, SHELL_NAME);
+    return *name == '!' || (end > name && *end && strchr ("[/^,@", *end)) ||
+           (*end == ':' && end[1] && !strchr ("-=?+", end[1]));
+}
+
+static bool has_bash_syntax (const char *command)
+{
+    static const char *const operators[] = {"<(", ">(", "<<<", "&>", "|&", "=(", "$'", NULL};
+    shell_state state = {0};
+    for (const char *at = command; *at; shell_read (&state, at++, 1)) {
+        char in = state.n_open ? state.open[state.n_open - 1] : '\0';
+        if (state.escaped || in == '\'' || in == '#')
+            continue;
+        if ((!strncmp (at, "${", 2) && is_expansion (at)) || !strncmp (at, "$RANDOM", 7))
+            return true;
+        if (in == '"' || in == '{')
+            continue;
+        bool is_expanded = at > command && at[-1] == '$';
+        if (!is_expanded && ((*at == '{' && is_braces (at)) || (!in && !strncmp (at, "((", 2))))
+            return true;
+        for (const char *const *known = operators; *known; known++) {
+            if (!strncmp (at, *known, strlen (*known)))
+                return true;
+        }
+    }
+    return false;
+}
+
+bool program_needs_bash (const char *command, char *const *environment)
+{
+    static const char *const names[] = {"[[",   "declare",   "function", "let",   "mapfile",
+                                        "popd", "pushd",     "select",   "shopt", "source",
+                                        "time", "readarray", "typeset",  NULL};
+    text word = {0};
+    split_word where;
+    bool follows = false, needs = has_bash_syntax (command);
+    for (size_t at = 0; !needs && split_next (command, &at, &word, &where);) {
+        bool is_name = program_is_word (command, &word, &where, &follows);
+        needs = (is_name && pxi_names_find (names, word.bytes) >= 0) ||
+                (where.is_plain && !strcmp (word.bytes, "pipefail")) ||
+                variables_function (environment, word.bytes);
+    }
+    free (word.bytes);
+    return needs;
+}

@@ -1,0 +1,144 @@
+#include "commands/worker/blame.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "agent/process/verdict.h"
+#include "base/file.h"
+#include "base/print.h"
+#include "commands/worker/setup.h"
+
+enum { ERRORS_SIZE = 8192 /* bytes at each end of standard error */, NAMES_MAX = 12 };
+
+void blame_note (work *of, command_fault fault, const char *format, ...)
+{
+    char note[LIMITS_WHY_SIZE];
+    va_list arguments;
+    va_start (arguments, format);
+    pxi_format_list (note, sizeof note, format, arguments);
+    va_end (arguments);
+    of->result.fault = fault;
+    text_push (&of->note, note);
+}
+
+/* ---- memory ----------------------------------------------------------------------------------- */
+
+uint32_t blame_begin (void)
+{
+    pxi_victims *victims = px_exec_victims ? px_exec_victims () : NULL;
+    if (!victims)
+        return 0;
+    victims->is_wanted = 1;
+    return victims->n;
+}
+
+/* If commands were too large together, one less runs at once from now on. */
+void blame_memory (work *of, pid_t pid, uint32_t mark)
+{
+    const pxi_victims *victims = px_exec_victims ? px_exec_victims () : NULL;
+    for (uint32_t n = mark; victims && n != victims->n && n - mark < PXI_VICTIMS_MAX; n++) {
+        if (victims->all[n % PXI_VICTIMS_MAX].pid != pid)
+            continue;
+        uint32_t n_running = of->setup->n_running;
+        bool is_over = victims->all[n % PXI_VICTIMS_MAX].is_over;
+        of->result.fault = is_over ? FAULT_HUNGRY : FAULT_CROWDED;
+        of->result.memory_mib = (uint32_t)victims->limit_mib;
+        if (!is_over)
+            of->setup->running_max = n_running > 1 ? n_running - 1 : 1;
+    }
+}
+
+/* ---- programs --------------------------------------------------------------------------------- */
+
+/* Note a part of a message if it is the name of a program that can't start here. A relative path that is missing has
+ * not travelled, which is no fault of a host. Return true if it could be a name. */
+static bool look_at_name (work *of, char *name)
+{
+    static const char quotes[] = "'`\"\xe2\x80\x98\x99"; /* also those of UTF-8 */
+    char lack[LIMITS_WHY_SIZE], path[PATH_MAX];
+    const program_search search = work_search (of);
+    name += strspn (name, quotes);
+    for (size_t size = strlen (name); size && strchr (quotes, name[size - 1]);)
+        name[--size] = '\0';
+    if (!name[strspn (name, "0123456789")] || strchr (name, ' ') ||
+        strlen (name) >= LIMITS_WHY_SIZE)
+        return false;
+    bool is_relative = *name != '/' && strchr (name, '/');
+    if (is_relative && (!program_find (&search, name, path) || access (path, F_OK) != 0))
+        return false;
+    if (of->note.size + 2 * LIMITS_WHY_SIZE < COMMAND_NOTE_SIZE &&
+        !program_can_start (&search, name, true, lack)) {
+        text_push (&of->note, name);
+        blame_note (of, FAULT_LACKS, "%s", lack);
+    }
+    return true;
+}
+
+/* Shells, `env` and the loader write the name of the program between colons. Exit codes 126 and 127 say that there is
+ * such a line, in any language. A script may have gone on after it: dash and the loader always write English. */
+static void look_for_names (work *of, char *errors, int status)
+{
+    bool is_sure = status == EXIT_NOT_STARTED || status == EXIT_NOT_FOUND;
+    uint32_t n = 0;
+    for (char *line; n < NAMES_MAX && errors;) {
+        line = strrchr (errors, '\n'); /* the last lines first */
+        if (line)
+            *line++ = '\0';
+        else
+            line = strsep (&errors, "\n");
+        if (!is_sure && !strstr (line, "not found") && !strstr (line, "loading shared libraries"))
+            continue;
+        for (char *end; n < NAMES_MAX && line; line = end ? end + 2 : NULL) {
+            if ((end = strstr (line, ": ")))
+                *end = '\0';
+            n += look_at_name (of, line);
+        }
+    }
+}
+
+/* ---- all -------------------------------------------------------------------------------------- */
+
+/* Read the beginning and the end of a file, as text. */
+static void read_ends (int fd, char errors[2 * ERRORS_SIZE + 1])
+{
+    struct stat status;
+    off_t size = fstat (fd, &status) == 0 ? status.st_size : 0;
+    ssize_t n = size ? pxi_file_read_at (fd, errors, 2 * ERRORS_SIZE, 0) : 0;
+    if (n == 2 * ERRORS_SIZE)
+        pxi_file_read_at (fd, errors + ERRORS_SIZE, ERRORS_SIZE, size - ERRORS_SIZE);
+    for (ssize_t i = 0; i < n; i++)
+        errors[i] = errors[i] ? errors[i] : '\n';
+    errors[n > 0 ? n : 0] = '\0';
+}
+
+static bool is_full (const char *folder)
+{
+    struct statvfs disk;
+    return statvfs (folder, &disk) == 0 && disk.f_blocks &&
+           !(geteuid () == 0 ? disk.f_bfree : disk.f_bavail);
+}
+
+void blame_host (work *of, int errors_fd, bool has_written)
+{
+    static const int disk_errors[] = {ENOSPC, EDQUOT, EROFS};
+    char errors[2 * ERRORS_SIZE + 1];
+    int status = command_status (of->result.exit_code, of->result.signal);
+    if (of->result.is_like_here || of->result.fault || of->result.exit_code < 0)
+        return;
+    read_ends (errors_fd, errors);
+    /* a command that goes on after a failed write has half a file */
+    if (*of->place.home && (status || has_written) && is_full (of->place.folder))
+        blame_note (of, FAULT_SURE, "its disk is full");
+    else if (status == 128 + SIGILL)
+        blame_note (of, FAULT_MAYBE, "its processor lacks an instruction (signal 4)");
+    for (size_t i = 0; i < sizeof disk_errors / sizeof *disk_errors; i++) {
+        if (status && !of->result.fault && strstr (errors, strerrordesc_np (disk_errors[i])))
+            blame_note (of, FAULT_MAYBE, "its disk: %s", strerrordesc_np (disk_errors[i]));
+    }
+    if (!of->result.fault && *errors)
+        look_for_names (of, errors, status);
+}

@@ -1,0 +1,18 @@
+/* Whether this host has had a part in the end of a command. It says what it knows (command_fault), and peer-run decides. */
+#ifndef TOOLS_COMMANDS_WORKER_BLAME_H
+#define TOOLS_COMMANDS_WORKER_BLAME_H
+
+#include <sys/types.h>
+
+#include "commands/worker/work.h"
+
+/* Have --job-memory kill single commands. Return a mark for blame_memory (). */
+uint32_t blame_begin (void);
+/* Look whether the process of a command was killed for --job-memory since that mark. */
+void blame_memory (work *of, pid_t pid, uint32_t mark);
+/* Look at how the command has ended, and at its standard error. `has_written`: files of it come back. */
+void blame_host (work *of, int errors, bool has_written);
+/* Note a fault, and the text that follows "the program lacks" or "it". */
+void blame_note (work *of, command_fault fault, const char *format, ...) PX_PRINTF (3, 4);
+
+#endif
