@@ -16,6 +16,7 @@ from harness import Lan, Tap, wait_for
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PAGE = pathlib.Path(sys.argv[2]).resolve()
 PROMPT = re.compile(r'((?:[\w-]+)?)\$ (.*)')
+UNKNOWN = 'no such option'
 # Files that the page takes for granted, in the folder in which each example runs.
 FILES = {
     'a.log': 'error\nerror\nok\n',
@@ -85,6 +86,16 @@ def alone():
                     yield printed == wanted, f'line {line}: {command}', f'wanted:\n{wanted}\nprinted:\n{printed}'
 
 
+def options():
+    """The table of options: peer-run knows those that are the same, and none of the missing ones."""
+    rows = dict(re.findall(r'^\| (same|missing) \| (.*) \|$', PAGE.read_text(encoding='utf-8'), flags=re.M))
+    for kind in ('same', 'missing'):
+        names = re.findall(r'(?<![\w-])-[\w-]+', rows[kind])
+        known = [name for name in names
+                 if UNKNOWN not in harness.run(BUILD / 'tools/peer-run', '--dry-run', name, '1', '--', 'true').stderr]
+        yield names and known == (names if kind == 'same' else []), f'the {kind} options', known
+
+
 def begin_peer(stack, folder, command, host):
     """A peerd of the page goes on until the end of its example."""
     ready = folder / 'ready'
@@ -122,7 +133,7 @@ def main():
     if part is between_hosts:
         harness.enter_own_network()
     tap = Tap()
-    tap.run(part())
+    tap.run(part(), *([] if part is between_hosts else [options()]))
     return tap.end()
 
 
