@@ -74,6 +74,8 @@ bool pxi_core_awaits_part (const pxi_core *core, const pxi_message *program);
 /* A run of this job has crashed here: its attempts are wanted with digests. */
 bool pxi_core_remembers (const pxi_core *core, pxi_job_id job);
 
+/* True if parts of this file have not come in time, and none has come since. */
+bool pxi_core_asks_again (const pxi_core *core, uint64_t module);
 /* Has this peer said that it understands this level of messages? */
 bool pxi_core_understands (const pxi_core *core, uint64_t peer, uint32_t level);
 /* True if the peer has said that it leaves, until it is gone. Then it may have been started again. */

@@ -670,8 +670,9 @@ Test (transport, garbage_on_the_port_is_refused_and_harms_nobody)
         cr_assert_eq (node_send (&b, &a.address, 0, "peer", 4), PX_OK);
         PUMP_UNTIL (a.n_received == before + 1, &a, &b);
         cr_expect (memcmp (pxi_bytes_data (a.last), "peer", 4) == 0);
-        close (fd);
+        shutdown (fd, SHUT_WR); /* close () would reset the connection, and a reset is no refusal */
         PUMP_UNTIL (refused_by (&a) == i + 1, &a, &b);
+        close (fd);
     }
     cr_expect (strstr (a.notice, "not a peer"), "%s", a.notice);
     node_close (&a);

@@ -179,6 +179,8 @@ def draw(rng):
              for _ in range(rng.randrange(1, 4))]
     steps = [step for _ in range(rng.randrange(3, 9))
              for step in [draw_step(rng, files, len(peers))] * rng.choice((1, 1, 1, 2))]
+    for peer in peers:
+        peer['has_locales'] = rng.random() < 0.8
     return {'locale': rng.choice(LOCALES), 'peers': peers, 'files': files, 'steps': steps}
 
 
@@ -277,7 +279,6 @@ def loop(folder, step, environment, direction=1, first=0, n=None):
 # ---- the cluster ----------------------------------------------------------------------------------------
 
 SCRIPTS = {  # in a mount namespace
-    'memory': 'mount --bind "$0" /proc/meminfo && exec "$@"',
     'page': 'mount -t tmpfs -o size=4k none "$0" && exec "$@"',
     # a copy of the tree on a disk with so many KiB left; what has become of it is beside the tree then
     'disk': """rm -rf "$0.small"; cp -a "$0" "$0.small" && mount -t tmpfs none "$0" && cp -a "$0.small/." "$0"
@@ -288,13 +289,6 @@ SCRIPTS = {  # in a mount namespace
 
 def apart(what, *words):
     return ['unshare', '-m', 'sh', '-c', SCRIPTS[what], *words]
-
-
-class Place:
-    """A host whose free memory is what a file says."""
-
-    def __init__(self, host, memory):
-        self.address, self.enter = host.address, [*host.enter, *apart('memory', str(memory))]
 
 
 class Cluster:
@@ -321,7 +315,10 @@ class Cluster:
 
     def at(self, host, name, drawn):
         """Return what starts a process on a host, with the surroundings that were drawn."""
-        user = harness.user_at(Place(host, self.scratch / 'memory'), self.scratch / name)
+        lacks = [folder for folder, has in ((self.scratch / 'tally', 'has_tally'), ('/usr/lib/locale', 'has_locales'))
+                 if not drawn.get(has, True)]
+        memory = f'mount --bind {self.scratch}/memory /proc/meminfo'  # free memory is what a file says
+        user = harness.user_at(harness.Masked(host, *lacks, script=memory), self.scratch / name)
         (self.scratch / name / 'tmp').mkdir()
         environment = {name: value for name, value in user['env'].items() if not re.match('LANG|LC_', name)}
         home = {'there': {'HOME': self.scratch / name}, 'missing': {'HOME': '/none/home'}, '': {'HOME': ''}}
@@ -433,6 +430,7 @@ def own_words(errors):
     errors = errors.replace(b'Not a directory', b'No such file or directory')
     errors = re.sub(b'(?m)^(/bin/sh): \\d+:', b'\\1:', errors)
     errors = re.sub(b'peer-run: .*: \\d+ commands? ran here.*\n', b'', errors)
+    errors = re.sub(b'peer-run: w. (did not help|stopped helping): it (lacks (tally|the locale)|did not answer).*\n', b'', errors)
     errors = re.sub(b'# \\d+ sec .*\n\\d+\n|ETA: \\d+s Left: .*\n', b'', errors)
     lines = errors.splitlines(keepends=True)
     return [line.decode(errors='replace') for line in lines if line.startswith(b'peer-run: ')], \
@@ -502,13 +500,16 @@ def judge(step, ends, found, trees, view):
     """Return what is wrong with a run; '' if it has named what it could not do."""
     code, output, errors, logged = found
     said, printed = own_words(errors or b'')
+    if '--not-here' in step['options'] and code == 255 and any('no host in reach' in line for line in said) and \
+            re.search(b'lacks? (tally|the locale)', errors):
+        return ''
     if step['full']:
         return judge_full(step, ends, code, errors)
     if step['form'] == 'server':
         return '' if b'the answer is too large' in errors else judge_answers(step, ends, code, output, logged)
     if any('commands find' in line for line in said) or (code and b'what came back is in' in errors):
         return ''
-    if step['form'] == 'file' and b'tally: not found' in errors:  # nobody knows what a script needs
+    if {'--once', '--not-here'} & {*step['options']} and b'tally: not found' in errors:  # a script hides what it needs
         return ''
     if '--once' in step['options'] and any('lost with peer' in line for line in said):
         return ''

@@ -322,7 +322,9 @@ class Scene:
                 process.wait(for_ms / 1000)
             heal()
         try:
-            code = process.wait(JOB_S)
+            # a far host that --need names gets one subtask for each slot and round trip
+            n_far = sum(int(plan.split()[1]) for plan in plans) if 'need' in world['options'] else 0
+            code = process.wait(JOB_S + 4 * n_far * world['delay_ms'] / 1000)
         except subprocess.TimeoutExpired:
             for peer in self.peers:
                 peer.process.signal(signal.SIGQUIT)

@@ -20,7 +20,7 @@ import harness
 from harness import Peerd, run, start, wait_for
 
 PORT, SHORT, LONG = 7000, (3, 10), (20, 60)  # steps of a world
-ENDED_S, IDLE_S = 40, 15        # until a job has ended, and until nothing is left of it
+ENDED_S, IDLE_S = 40, 60        # until a job has ended, and until its results are verified and nothing is left
 OFFERS_S = 0.4                  # until a file has come that several people offer
 RENEW_S = 14                    # links of a removed key last for 10 s, or longer if they are busy
 KEYS_MAX, FILES = 4, ('one', 'two', 'three')

@@ -516,6 +516,8 @@ static px_err want (pxi_agent *agent, const px_file *file, const pxi_wish *wante
     pxi_list_add_last (&fetch->wishes, &wish->in_fetch);
     if (is_new)
         begin (agent, fetch);
+    else if (wish->peer != fetch->file.peer)
+        pxi_files_wake (agent, pxi_clock_ns () + LOOK_NS);
     return PX_OK;
 }
 
@@ -598,6 +600,27 @@ static void sweep_if_due (pxi_agent *agent, uint64_t now_ns)
     pxi_files_wake (agent, files->sweep_ns > now_ns ? files->sweep_ns : now_ns + SWEEP_NS);
 }
 
+/* The core has long patience with a silent peer. If others offer the same bytes, ask them in turn. */
+static void leave_silent_peer (pxi_agent *agent, pxi_fetch *fetch, uint64_t now_ns)
+{
+    uint64_t asked = fetch->file.peer, other = asked;
+    PXI_LIST_EACH_OF (pxi_wish, wish, in_fetch, &fetch->wishes) {
+        if (wish->peer == asked)
+            continue;
+        pxi_files_wake (agent, now_ns + LOOK_NS);
+        bool is_next = other == asked || wish->peer - asked < other - asked; /* ids are a ring */
+        other = is_next && pxi_core_answers (agent->core, wish->peer) ? wish->peer : other;
+    }
+    if (other == asked || !fetch->is_asked || fetch->n_errands ||
+        !pxi_core_asks_again (agent->core, pxi_file_key (&fetch->file)))
+        return;
+    pxi_event event = {.kind = PXI_EV_FILE, .module = pxi_file_key (&fetch->file), .flag = true};
+    fetch->is_asked = false;
+    fetch->file.peer = other;
+    pxi_agent_step (agent, &event);
+    begin (agent, fetch);
+}
+
 void pxi_files_alarm (pxi_agent *agent, void *unused)
 {
     uint64_t now_ns = pxi_clock_ns ();
@@ -606,6 +629,8 @@ void pxi_files_alarm (pxi_agent *agent, void *unused)
             begin (agent, fetch);
         else if (!fetch->is_over && fetch->look_ns > now_ns)
             pxi_files_wake (agent, fetch->look_ns);
+        else if (!fetch->is_over)
+            leave_silent_peer (agent, fetch, now_ns);
     }
     pxi_offers_alarm (agent);
     sweep_if_due (agent, now_ns);

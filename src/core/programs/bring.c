@@ -408,6 +408,12 @@ bool pxi_core_awaits_part (const pxi_core *core, const pxi_message *message)
     return is_awaited (program) && place_of_part (program, message) < program->n_missing;
 }
 
+bool pxi_core_asks_again (const pxi_core *core, uint64_t module)
+{
+    const pxi_program *program = find (core, module);
+    return is_awaited (program) && program->n_asked > 1;
+}
+
 static uint64_t here_bytes (const pxi_program *program)
 {
     uint64_t least = pxi_min (program->next, program->file_bytes);
