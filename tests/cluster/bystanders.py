@@ -100,6 +100,15 @@ def wanted(scratch):
             f'{done.returncode} {done.stderr}'
 
 
+def older_processor(scratch):
+    home = at_home(scratch)
+    with Peerd(BUILD, scratch, 'old', slots=2, modules=(), env=home) as peer:
+        done = harness.again_until(lambda done: done.returncode or 'signal 4' in done.stderr, lambda: run(
+            scratch / 'travels', '--px-slots', 1, '--px-join', peer.address, env=home))
+        yield done.returncode == 0 and 'built for a newer processor' in done.stderr, \
+            'a host with an older processor does not end the job', done
+
+
 def nobody(scratch):
     """A job that needs no help."""
     home = at_home(scratch)
@@ -113,7 +122,7 @@ def nobody(scratch):
 def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
-        tap.run(causes(pathlib.Path(directory)), wanted(pathlib.Path(directory)), nobody(pathlib.Path(directory)))
+        tap.run(*(part(pathlib.Path(directory)) for part in (causes, wanted, older_processor, nobody)))
     return tap.end()
 
 

@@ -97,6 +97,26 @@ def limits(scratch):
     yield (done.returncode == 1 and tries.read_text() == '\n\n\n', done), '--retries starts it again'
 
 
+def logs(scratch):
+    log = scratch / 'longer'
+    run('--joblog', log, '--', 'echo', ':::', 'b', 'a b', 'b')
+    done = run('-k', '--resume', '--joblog', log, '--', 'echo', ':::', 'new', 'b', 'b', 'b', 'a b')
+    yield (done.stdout == b'new\nb\n', done), '--resume skips each command as often as the log has it'
+    run('--joblog', f'+{log}', '--', 'echo', ':::', 'last')
+    yield (len(log.read_text().splitlines()) == 7, log.read_text()), '--joblog +FILE adds to it'
+    done = run('--joblog', '-', '--', 'true', ':::', 'a', cwd=scratch)
+    yield (done.stdout.startswith(b'Seq\t') and not (scratch / '-').exists(), done), '--joblog - prints it'
+
+
+def first_use():
+    done = run('gzip', input=b'a\n', stdin=None)
+    yield (done.returncode and b'write -- in front' in done.stderr, done), 'a missing -- is named'
+    done = run('--header', ':', '--', 'echo', '{nmae}', ':::', 'name', 'a')
+    yield (done.returncode == 255 and b'{nmae}: no header' in done.stderr, done), 'so is a name that no header has'
+    done = run('-k', '-v', '--will-cite', '--group', '--max-procs', 2, '-N', 2, '--', 'echo', 'x{}y', ':::', 'a', 'b')
+    yield (done.stdout == b'echo xay xby\nxay xby\n', done), '-v prints the command in front of its output'
+
+
 def tasks():
     done = run('--quiet', '--', BUILD / 'tests/cluster/work.so', 'print', 'this')
     yield (done.returncode == 0 and done.stdout == b'this', done), 'a task of a module is run as one, behind -- too'
@@ -106,7 +126,7 @@ def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
-        for part in (names(), output(), slow_inputs(), ends(scratch), limits(scratch), tasks()):
+        for part in (names(), output(), slow_inputs(), ends(scratch), limits(scratch), logs(scratch), first_use(), tasks()):
             tap.run((good, what, detail) for (good, detail), what in part)
     return tap.end()
 

@@ -1,7 +1,9 @@
 """A command on another host does what it would have done here: hosts that cannot run it, the user's surroundings,
 absolute paths, ends, what one command needs, and jobs that are left alone.
 
-    commands_elsewhere.py BUILD_DIRECTORY      writes TAP; skipped where network namespaces are not permitted"""
+    commands_elsewhere.py BUILD_DIRECTORY [pipelines]      writes TAP; only where network namespaces are permitted
+
+`pipelines` needs Debian's imagemagick, ffmpeg, groff, poppler-utils, seqtk and xz-utils. It is no part of the check."""
 
 import collections
 import contextlib
@@ -14,7 +16,7 @@ import sys
 import tempfile
 
 import harness
-from harness import Lan, Masked, Peerd, Tap, wait_for
+from harness import Lan, Masked, Peerd, Tap
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RUN = BUILD / 'tools/peer-run'
@@ -210,13 +212,64 @@ def detached(scene):
             f'the {time} --attach: outputs, exit code, and each file once', (attached, made, table)
 
 
+def stored_result(scene):
+    """A task returns the sample of version 1: two commands have printed $WHEN, written it, and added to a table."""
+    folder, peer = scene.scratch / 'later', scene.add('keeper', scene.lan.host())
+    folder.mkdir()
+    (folder / 'table').write_text('old\n')
+    where = {'host': scene.here, 'cwd': folder, 'env': harness.without_programs(scene.scratch)}
+    cluster = (RUN, '--key', scene.key, '--join', peer.address)
+    with (pathlib.Path(__file__).parent.parent / 'compat/stored/detached-1').open() as sample:
+        job = harness.run(*cluster, '--detach', BUILD / 'tests/cluster/work.so', 'echo', '-', stdin=sample, **where)
+    done = harness.run(*cluster, '--attach', job.stdout.strip(), **where)
+    files = {path.name: path.read_text() for path in folder.iterdir()}
+    yield (done.returncode, done.stdout) == (0, 'a\tthen\nb\tthen\n') and \
+        files == {'table': 'old\na\nb\n', 'a.txt': 'then\n', 'b.txt': 'then\n'}, 'a stored result is read', (done, files)
+
+
 def without_a_key(scene):
     host = scene.lan.host()
     with Peerd(BUILD, scene.scratch, 'open', '--cluster', 'none', '--listen', f'tcp://{host.address}:*', 
                host=host, modules=()) as peer:
-        wait_for(lambda: peer.address)
         done = harness.run(RUN, '--join', peer.address, '--', 'sleep 0.1; echo {}', ':::', 'x', host=scene.here)
     yield done.stdout == 'x\n' and 'all commands ran here' in done.stderr, 'without a key all runs here, and says so', done
+
+
+PIPELINES = {  # a program of each, what makes input number $1 as the file $2, and the command
+    'convert-im6': ('convert-im6 -seed $1 -size 300x200 plasma: png:$2',
+                    'convert-im6 png:{} -resize 50% -strip {.}.jpg && identify-im6 -format "%f %wx%h\\n" {.}.jpg'),
+    'ffmpeg': ('ffmpeg -v error -f lavfi -i testsrc=d=$1:s=160x120 -f avi $2',
+               'ffmpeg -v error -i {} -threads 1 -bitexact -vf hflip {.}.mp4 && md5sum {.}.mp4'),
+    'pdftotext': ('printf "Zebra $1 \u00c4pfel apple Stra\u00dfe" | groff -k -Tpdf > $2',
+                  'pdftotext {} - | tr " " "\\n" | sort | sed "s/.*/\\U&/" | tee {.}.txt | wc -m'),
+    'seqtk': ('for n in $(seq 500); do printf "@$n\\nACGTT$1\\n+\\nIIIIII\\n"; done | tr 1-8 ACGTACGT > $2',
+              'seqtk seq -r -A {} | gzip -n > {.}.fa.gz; seqtk comp {} | sort | tail -n 1'),
+    'xz': ('mkdir -p d$1; seq $1 9000 > d$1/\u00fc; tar -cf $2 d$1; rm -r d$1',
+           'tar -tf {}; tar -xf {} && xz -c {} > {.}.txz')}
+
+
+def tree(folder):
+    return {path.relative_to(folder): path.read_bytes() for path in folder.rglob('*') if path.is_file()}
+
+
+def pipelines(scene):
+    """Besides this host, one lacks the program, and one has another locale."""
+    mine, names = {'LC_ALL': 'C.UTF-8'}, [f'\u00e4{number}.in' for number in range(1, 9)]
+    for program, (make, command) in PIPELINES.items():
+        poor = scene.add(f'poor-{program}', Masked(scene.lan.host(), script=f'mount --bind /dev/null /usr/bin/{program}'))
+        scene.start, serial = scene.own / program, scene.own / f'{program}-serial'
+        scene.start.mkdir()
+        for number, name in enumerate(names, 1):
+            harness.run('sh', '-c', make, 'sh', number, name, cwd=scene.start)
+        shutil.copytree(scene.start, serial)
+        loop = '\n'.join(command.replace('{}', name).replace('{.}', name[:-3]) for name in names)
+        wanted = harness.run('sh', '-ec', loop, cwd=serial, env={**harness.ENVIRONMENT, **mine})
+        done = scene.run('--join', poor.address, '-j', 1, '-k', '--joblog', scene.log, '--', f'sleep 0.2; {command}',
+                         ':::', *names, env=mine)
+        yield (done.returncode, done.stdout, tree(scene.start)) == (wanted.returncode, wanted.stdout, tree(serial)) and \
+            not done.returncode and {*scene.logged(1)} == {':', 'far'} and f'it lacks {program}' in done.stderr, \
+            f'{program}: the bytes of a serial loop', (done, wanted)
+        poor.end()
 
 
 def main():
@@ -224,8 +277,9 @@ def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as stack, Lan() as lan:
         scene = Scene(pathlib.Path(directory), lan, stack)
-        tap.run(*(part(scene) for part in (hosts_that_cannot, other_failures, versions, surroundings, absolute_paths,
-                                           ends, needs, lines_as_they_come, detached, without_a_key)))
+        parts = (hosts_that_cannot, other_failures, versions, surroundings, absolute_paths, ends, needs,
+                 lines_as_they_come, detached, stored_result, without_a_key)
+        tap.run(*(part(scene) for part in ([pipelines] if 'pipelines' in sys.argv else parts)))
     return tap.end()
 
 

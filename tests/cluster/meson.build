@@ -96,7 +96,7 @@ scripts = {
   'commands-between-hosts': [['commands_hosts.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-once': [['commands_once.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-once-between-hosts': [['commands_once.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
-  'commands-elsewhere': [['commands_elsewhere.py'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-elsewhere': [['commands_elsewhere.py'], 120, [cluster_work, peerd, peer_run, px_command, px_exec]],
   'commands-files': [['commands_files.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'files-between-hosts': [['files.py'], 120, [cluster_courier, peerd, px_exec, px_program]],
   # jobs that outlive their submitter

@@ -23,6 +23,12 @@ static px_err piece (px_task *task, const void *input, size_t input_size)
     const volatile unsigned char *all = weight;
     piece_result result = {.begun_ns = px_now_ns (), .build = all[0]};
     snprintf (result.name, sizeof result.name, "%s", px_task_peer_name (task));
+    if (!strcmp (result.name, "old")) /* as if its processor lacked an instruction */
+#ifdef __x86_64__
+        __asm__ volatile (".byte 0x06");
+#else
+        __asm__ volatile (".long 0");
+#endif
     while (px_now_ns () < result.begun_ns + PIECE_MS * 1000000)
         usleep (1000);
     return px_task_return (task, &result, sizeof result);

@@ -588,10 +588,12 @@ Test (bring, gets_a_file_only_from_the_peer_that_offers_it)
     want (&rig, 11, false);
     cr_assert_eq (sent (&rig, PXI_BRING)->to, 11);
     cr_assert_eq (n_sent (&rig, PXI_BRING), PXI_PARTS_MAX);
+    cr_assert_not (pxi_core_asks_again (rig.core, PROGRAM));
     for (int i = 1; i < PXI_FETCHES_MAX; i++) {
         pass_time (&rig);
         cr_assert_not_null (sent (&rig, PXI_BRING));
         cr_assert_eq (sent (&rig, PXI_BRING)->to, 11, "also if it is silent");
+        cr_assert (pxi_core_asks_again (rig.core, PROGRAM), "so the driver can name another one");
     }
     pass_time (&rig);
     cr_assert_not_null (did (&rig, PXI_DO_PROGRAM));

@@ -361,6 +361,10 @@ static bool is_right (struct settings *settings, control_limits *limits)
     if (settings->fleet.n_local && settings->fleet.head.is_detached)
         return output_complain ("--detach",
                                 "does not go with --local, whose peers end with this process");
+    if (settings->fleet.head.is_detached && settings->fleet.head.once)
+        return output_complain ("--detach",
+                                "does not go with --once: a peer that goes on with the job "
+                                "cannot know which commands have started");
     return true;
 }
 

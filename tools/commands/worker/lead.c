@@ -224,7 +224,7 @@ static void keep (root *in, entry *of, const command_result *result)
 }
 
 /* Return true if the command is to start again. */
-static bool take_result (root *in, entry *of, const command_result *result, bool is_once)
+static bool take_result (root *in, entry *of, const command_result *result)
 {
     int status = command_status (result->exit_code, result->signal);
     host *where = host_of (in, result->peer);
@@ -235,7 +235,7 @@ static bool take_result (root *in, entry *of, const command_result *result, bool
         return false;
     keep (in, of, result);
     if (result->fault == FAULT_CROWDED)
-        return !is_once;
+        return true;
     if (!status && !result->fault) {
         where->has_succeeded = true;
         count_success (in, result->run_ns);
@@ -249,11 +249,10 @@ static bool take_result (root *in, entry *of, const command_result *result, bool
 }
 
 /* Wait for all commands that have started. */
-static px_err wait_for_all (root *in, bool is_once)
+static px_err wait_for_all (root *in)
 {
     uint64_t number, index;
     px_outcome outcome;
-    failure_piece piece;
     px_err err;
     while ((err = px_branch_next (in->branch, &number, &outcome)) == PX_OK) {
         memcpy (&index, in->started.bytes + number * sizeof index, sizeof index);
@@ -261,11 +260,7 @@ static px_err wait_for_all (root *in, bool is_once)
         const command_result *result = outcome.bytes;
         bool is_whole = outcome.code == PX_OK && outcome.bytes_size >= sizeof *result &&
                         outcome.bytes_size == command_result_size (result);
-        if (!is_whole && is_once) {
-            describe (0, &outcome, &piece);
-            keep (in, of, &piece.result);
-        }
-        if (is_whole && take_result (in, of, result, is_once) && !in->order.stop &&
+        if (is_whole && take_result (in, of, result) && !in->order.stop &&
             (err = start (in, of)) != PX_OK)
             return err;
     }
@@ -328,8 +323,8 @@ static px_err run_entries (root *in, const char *at, const char *end)
         err = start (in, next);
     }
     do
-        err = err == PX_OK ? wait_for_all (in, plan->once) : err;
-    while (err == PX_OK && !plan->once && !in->order.stop && start_doubtful (in, &err));
+        err = err == PX_OK ? wait_for_all (in) : err;
+    while (err == PX_OK && !in->order.stop && start_doubtful (in, &err));
     return err == PX_OK ? return_results (in, memo, memo_size) : err;
 }
 
