@@ -126,7 +126,8 @@ def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
-        for part in (names(), output(), slow_inputs(), ends(scratch), limits(scratch), logs(scratch), first_use(), tasks()):
+        for part in (names(), output(), slow_inputs(), ends(scratch), limits(scratch), logs(scratch), first_use(),
+                     tasks()):
             tap.run((good, what, detail) for (good, detail), what in part)
     return tap.end()
 

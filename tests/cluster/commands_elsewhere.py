@@ -94,7 +94,7 @@ def hosts_that_cannot(scene):
         lines = done.stderr.splitlines()
         yield (done.returncode, done.stdout, len(lines)) == (0, ALL, 1) and 'far did not help' in lines[0] and \
             lack in lines[0], f'a host lacks {lack}: all commands are done, and one line says so', done
-        yield set(scene.logged(1)) == {':'} and len(scene.logged(1)) == len(INPUTS), 'the log has the last starts', starts
+        yield set(scene.logged(1)) == {':'} and len(scene.logged(1)) == len(INPUTS), 'the log has the last starts'
 
 
 def other_failures(scene):
@@ -150,7 +150,8 @@ def absolute_paths(scene):
     out = scene.own / 'out'
     out.mkdir()
     (scene.own / 'in').write_text('input\n')
-    for command, name in (([f'cat {{}} > {out}/a'], 'a'), (['cp', '{}', out], 'in'), (['cp', '{}', '{}.copy'], '../in.copy'),
+    for command, name in (([f'cat {{}} > {out}/a'], 'a'), (['cp', '{}', out], 'in'),
+                          (['cp', '{}', '{}.copy'], '../in.copy'),
                           (['dd', 'status=none', 'if={}', f'of={out}/b'], 'b'), (['cp {} "$OUT"/c'], 'c')):
         done = scene.there('--', *command, ':::', scene.own / 'in', env={'OUT': str(out)})
         yield not done.stderr and (out / name).exists() and (out / name).read_text() == 'input\n', \
@@ -161,7 +162,7 @@ def absolute_paths(scene):
 
 def ends(scene):
     stubborn = 'trap "echo TERM" TERM; trap "echo INT" INT; while :; do sleep 0.02; done 2> /dev/null; : {}'
-    done = scene.there('--timeout', 1, '--termseq', 'INT,500,TERM,500', '--joblog', scene.log, '--', stubborn, ':::', 'x')
+    done = scene.there('--timeout', 1, '--termseq', 'INT,500,TERM,500', '--', stubborn, ':::', 'x')
     yield done.stdout == 'INT\nTERM\n' and done.returncode == 1, '--termseq: its signals in turn, then SIGKILL', done
     small = scene.add('small', scene.lan.host(), '--job-memory', '60M')
     hungry = '[ {} != 0 ] || head -c 150M /dev/zero | { tail -c 150M; } | { sleep 1; wc -c > /dev/null; }; echo {}'
@@ -181,7 +182,7 @@ def most_at_once(scene, *options, peer):
 def needs(scene):
     wide = scene.add('wide', scene.lan.host(), slots=4)
     total = os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGESIZE')
-    for options, most in ((('--cpus', 2), 2), (('--cpus', 3), 1), (('--cpus', 9), 1), (('--memory', total * 3 // 5), 1)):
+    for *options, most in (('--cpus', 2, 2), ('--cpus', 3, 1), ('--cpus', 9, 1), ('--memory', total * 3 // 5, 1)):
         found = most_at_once(scene, *options, peer=wide)
         yield found in range(1, most + 1), f'{options[0]}: at most {most} at once in four slots', found
     done = scene.there('--memory', 2 * total, '--', 'true', ':::', 'x', peer=wide)
@@ -200,7 +201,7 @@ def lines_as_they_come(scene):
 def detached(scene):
     go = scene.common / 'go-on'
     (scene.start / 'table').write_text('old\n')
-    command = f'until [ -e {go} ]; do sleep 0.01; done; echo {{}} >> table; echo {{}} > made-{{}}; echo {{}}; [ {{}} != 3 ]'
+    command = f'until [ -e {go} ]; do sleep 0.01; done; ' 'echo {} >> table; echo {} | tee made-{}; [ {} != 3 ]'
     done = scene.run('--detach', '-k', '--', command, ':::', *INPUTS)
     yield done.returncode == 0 and len(done.stdout.split()) == 1, '--detach prints an id while commands wait', done
     go.touch()
@@ -224,15 +225,16 @@ def stored_result(scene):
     done = harness.run(*cluster, '--attach', job.stdout.strip(), **where)
     files = {path.name: path.read_text() for path in folder.iterdir()}
     yield (done.returncode, done.stdout) == (0, 'a\tthen\nb\tthen\n') and \
-        files == {'table': 'old\na\nb\n', 'a.txt': 'then\n', 'b.txt': 'then\n'}, 'a stored result is read', (done, files)
+        files == {'table': 'old\na\nb\n', 'a.txt': 'then\n', 'b.txt': 'then\n'}, \
+        'a stored result is read', (done, files)
 
 
 def without_a_key(scene):
     host = scene.lan.host()
-    with Peerd(BUILD, scene.scratch, 'open', '--cluster', 'none', '--listen', f'tcp://{host.address}:*', 
+    with Peerd(BUILD, scene.scratch, 'open', '--cluster', 'none', '--listen', f'tcp://{host.address}:*',
                host=host, modules=()) as peer:
         done = harness.run(RUN, '--join', peer.address, '--', 'sleep 0.1; echo {}', ':::', 'x', host=scene.here)
-    yield done.stdout == 'x\n' and 'all commands ran here' in done.stderr, 'without a key all runs here, and says so', done
+    yield done.stdout == 'x\n' and 'all commands ran here' in done.stderr, 'no key: all runs here, and says so', done
 
 
 PIPELINES = {  # a program of each, what makes input number $1 as the file $2, and the command
@@ -256,7 +258,8 @@ def pipelines(scene):
     """Besides this host, one lacks the program, and one has another locale."""
     mine, names = {'LC_ALL': 'C.UTF-8'}, [f'\u00e4{number}.in' for number in range(1, 9)]
     for program, (make, command) in PIPELINES.items():
-        poor = scene.add(f'poor-{program}', Masked(scene.lan.host(), script=f'mount --bind /dev/null /usr/bin/{program}'))
+        without = Masked(scene.lan.host(), script=f'mount --bind /dev/null /usr/bin/{program}')
+        poor = scene.add(f'poor-{program}', without)
         scene.start, serial = scene.own / program, scene.own / f'{program}-serial'
         scene.start.mkdir()
         for number, name in enumerate(names, 1):
@@ -266,8 +269,8 @@ def pipelines(scene):
         wanted = harness.run('sh', '-ec', loop, cwd=serial, env={**harness.ENVIRONMENT, **mine})
         done = scene.run('--join', poor.address, '-j', 1, '-k', '--joblog', scene.log, '--', f'sleep 0.2; {command}',
                          ':::', *names, env=mine)
-        yield (done.returncode, done.stdout, tree(scene.start)) == (wanted.returncode, wanted.stdout, tree(serial)) and \
-            not done.returncode and {*scene.logged(1)} == {':', 'far'} and f'it lacks {program}' in done.stderr, \
+        yield (done.returncode, done.stdout, tree(scene.start)) == (0, wanted.stdout, tree(serial)) and \
+            not wanted.returncode and {*scene.logged(1)} == {':', 'far'} and f'it lacks {program}' in done.stderr, \
             f'{program}: the bytes of a serial loop', (done, wanted)
         poor.end()
 

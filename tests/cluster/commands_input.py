@@ -116,6 +116,9 @@ def tables():
     done = run('-k', '--header', ':', '-C', ',', '--', 'echo', '{n}{some name}',
                input=b'n,some name\n1,a\n', stdin=None)
     yield done.stdout == b'1a\n', 'and so have columns', done
+    done = run('-k', '--csv', '--header', ':', '--', 'printf', '<%s>', '{b}', '{a}',
+               input=b'\xef\xbb\xbfa,b\r\n"x,""y","two\nlines"\r\n\r\n1,\r\n', stdin=None)
+    yield done.stdout == b'<two\nlines><x,"y><><1>', '--csv: quotes, a row of two lines, and none for a blank one', done
     done = run('--header', ':', '--', 'echo', ':::')
     yield done.returncode == 255 and b'has no header' in done.stderr, 'an empty source has none', done
     for separator, what in (('|', 'write \\|'), ('(', 'nmatched')):

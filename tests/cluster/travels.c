@@ -25,9 +25,9 @@ static px_err piece (px_task *task, const void *input, size_t input_size)
     snprintf (result.name, sizeof result.name, "%s", px_task_peer_name (task));
     if (!strcmp (result.name, "old")) /* as if its processor lacked an instruction */
 #ifdef __x86_64__
-        __asm__ volatile (".byte 0x06");
+        __asm__ volatile(".byte 0x06");
 #else
-        __asm__ volatile (".long 0");
+        __asm__ volatile(".long 0");
 #endif
     while (px_now_ns () < result.begun_ns + PIECE_MS * 1000000)
         usleep (1000);

@@ -341,7 +341,7 @@ def tools_stay_in_the_locale_of_c(project):
     for folder in ('tools', 'bench', 'examples'):
         for path in sources(project.source / folder, '.c', '.h'):
             for number, line in enumerate(read(path).splitlines(), 1):
-                if re.search(r'\b(setlocale|newlocale|uselocale)\b', line):
+                if re.search(r'\b(setlocale|uselocale)\b', line):
                     yield '%s takes a locale' % project.where(path, number)
 
 

@@ -119,7 +119,7 @@ struct kept {
     bool has_told;
 };
 
-/* What is left to read. */
+/* The bytes that are left to read. */
 typedef struct reader {
     const char *at, *end;
 } reader;

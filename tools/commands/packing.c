@@ -440,7 +440,7 @@ const manifest *packing_shared (const packing *of)
 
 /* ---- one command ------------------------------------------------------------------------------ */
 
-/* What absolute_visit () needs. */
+/* The context of absolute_visit (). */
 typedef struct absolutes {
     const packing *by;
     const template_values *values;
@@ -450,7 +450,7 @@ typedef struct absolutes {
     bool has_failed;
 } absolutes;
 
-/* Return true for NFS, SMB, Ceph, FUSE, Lustre, GPFS, BeeGFS and AFS: other hosts are likely to have the same folder. */
+/* Return true for NFS, SMB, Ceph, FUSE, Lustre, GPFS, BeeGFS and AFS: other hosts likely have the same folder. */
 static bool is_on_network (const char *folder)
 {
     static const uint32_t kinds[] = {0x6969,     0xff534d42, 0xfe534d42, 0x00c36400, 0x65735546,

@@ -83,7 +83,7 @@ template_values run_values (const struct run *in, const queue_item *of, uint32_t
     return values;
 }
 
-/* What --dry-run prints can be run. */
+/* The lines of --dry-run can be run. */
 char *run_line (const struct run *from, const queue_item *of, uint32_t slot)
 {
     template_values values = run_values (from, of, slot);

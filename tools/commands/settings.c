@@ -288,6 +288,7 @@ static bool read_texts (struct settings *settings)
 {
     struct stat status;
     const char *separator = settings->separator ? settings->separator : ",";
+    settings->not_empty |= settings->csv;
     if (settings->csv)
         settings->from.csv = !strcmp (separator, "\\t")    ? '\t'
                              : *separator && !separator[1] ? *separator

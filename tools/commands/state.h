@@ -1,5 +1,6 @@
 /* One run of peer-run -- COMMAND, for the files that drive it: run.c reads the command line, loop.c starts commands,
- * ends.c takes their ends, live.c prints their lines before, helpers.c names hosts that did not help, and detach.c leaves commands to the cluster. */
+ * ends.c takes their ends, live.c prints their lines before, helpers.c names hosts that did not help, and
+ * detach.c leaves commands to the cluster. */
 #ifndef TOOLS_COMMANDS_STATE_H
 #define TOOLS_COMMANDS_STATE_H
 
@@ -45,7 +46,7 @@ struct command {
     live live;
 };
 
-/* What the command line says of commands, besides options. */
+/* The command and its inputs, as the command line has them. */
 typedef struct shape {
     char **words; /* with numbers for the names of --header, and {} for the text of -I */
     size_t n_inputs, n_sources;

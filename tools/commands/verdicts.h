@@ -1,5 +1,5 @@
-/* Decide whether the failure of a command on another host is the command's, or the host's. There is no clock, process or
- * file.
+/* Decide whether the failure of a command on another host is the command's, or the host's. There is no clock, process
+ * or file.
  *
  * A host that surely is at fault is barred: it gets no more commands. Of other failures, the first one of each host and
  * exit status is tried here. If it fails here in the same way, such failures of that host are final. If not, they all

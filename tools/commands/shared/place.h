@@ -20,7 +20,7 @@ struct text; /* commands/shared/shell.h */
 enum { PLACE_LIMITS = 7 };
 extern const int place_resources[PLACE_LIMITS]; /* whose soft limits travel */
 
-/* What tells a host from others. Network namespaces are hosts, and so are containers. */
+/* The identity of a host. Network namespaces are hosts, and so are containers. */
 typedef struct place_host {
     char boot[40]; /* random, of the kernel's start; "" = not known */
     uint64_t network, processes;

@@ -118,7 +118,7 @@ typedef struct command_request {
     uint64_t files_size; /* behind all these */
 } command_request;
 
-/* What a host knows about its own part in the end of a command. The result's note says more. */
+/* The part of a host in the end of a command, as far as it knows. The result's note says more. */
 typedef enum command_fault {
     FAULT_NONE,  /* note: a program that has another version there, if any */
     FAULT_LACKS, /* note: names of programs that can't start there, each followed by what it lacks */

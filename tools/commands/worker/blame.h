@@ -1,4 +1,4 @@
-/* Whether this host has had a part in the end of a command. It says what it knows (command_fault), and peer-run decides. */
+/* The part of this host in the end of a command. The host says what it knows (command_fault), and peer-run decides. */
 #ifndef TOOLS_COMMANDS_WORKER_BLAME_H
 #define TOOLS_COMMANDS_WORKER_BLAME_H
 

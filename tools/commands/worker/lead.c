@@ -159,7 +159,8 @@ static px_err start (root *in, entry *command)
     size_t front = sizeof head + head.notes_size;
     text_add (&piece, command->piece, front);
     for (uint32_t i = 0; i < in->n_hosts; i++) {
-        text_add (&piece, &(char){NOTE_BARRED}, in->hosts[i].is_barred);
+        const char kind = NOTE_BARRED;
+        text_add (&piece, &kind, in->hosts[i].is_barred);
         if (in->hosts[i].is_barred)
             text_push (&piece, in->hosts[i].name);
     }

@@ -1,4 +1,4 @@
-/* What a command has for itself among all commands of its host, of any job and user: the number of its slot, the slots
+/* The share of a command among all commands of its host, of any job and user: the number of its slot, the slots
  * of --cpus, and the memory of --memory. */
 #ifndef TOOLS_COMMANDS_WORKER_RESERVE_H
 #define TOOLS_COMMANDS_WORKER_RESERVE_H

@@ -173,7 +173,8 @@ static void end (const exchange *of, bool by_itself, pxi_child_death *death)
     close_both (ended->pipes);
     pxi_descriptor_close (ended->order);
     bool has_ended = by_itself && ends_soon (ended);
-    launch_end (&ended->child, has_ended ? &(command_ending){0} : &of->work->plan->ending, death);
+    const command_ending at_once = {0};
+    launch_end (&ended->child, has_ended ? &at_once : &of->work->plan->ending, death);
     free (ended);
 }
 

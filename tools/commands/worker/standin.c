@@ -105,7 +105,7 @@ static void remove_root (int fd, const char *root)
         return;
     char *end = bytes + size,
          *to = memchr (bytes, '\0', size) ? NULL : memmem (bytes, size, root, n);
-    for (const char *from = to; from && from < end;) {
+    for (const char *from = to; to && from < end;) {
         const char *next = memmem (from + n, (size_t)(end - from) - n, root, n);
         next = next ? next : end;
         memmove (to, from + n, (size_t)(next - from) - n);

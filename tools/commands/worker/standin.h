@@ -18,7 +18,8 @@ bool standins_are_wanted (const work *of);
 /* Return the words with the root in front of paths that need it, NULL last. They are in `bytes`; the caller frees that
  * and the array. NULL: out of memory. */
 char **standins_replace (standins *in, char *const *words, text *bytes);
-/* Take the root out of the command's outputs, bring what --return names into the directory, and blame this host if the command has written through a link. */
+/* Take the root out of the command's outputs, bring what --return names into the directory, and blame this host if
+ * the command has written through a link. */
 void standins_end (standins *of, const int outputs[2]);
 
 #endif

@@ -35,7 +35,7 @@ typedef struct work {
 /* Read the plan and the piece. False: they are none, or there is no memory. work_close () follows in any case. */
 bool work_open (work *made, px_task *task, const void *piece, size_t size);
 void work_close (work *of);
-/* Return the text of the next note of one of these kinds, behind `after`, which is NULL at first. NULL: there is none. */
+/* Return the text of the next note of one of these kinds, behind `after`, which is NULL at first. NULL = none. */
 const char *work_note (const work *of, const char *kinds, const char *after);
 /* Return the inputs behind the request, NULL last. The caller frees the pointers. NULL: out of memory, or these are no
  * inputs. */
