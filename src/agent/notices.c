@@ -463,8 +463,8 @@ static void on_device_wrong (pxi_agent *agent, const pxi_agent_executor *executo
 
 /* ---- endings --------------------------------------------------------------------------------- */
 
-#define TOO_OLD_NS                                                                                 \
-    (30 * PXI_SECOND) /* until a host with an old processor tries the program again */
+/* until a host with an old processor tries the program again */
+#define TOO_OLD_NS (30 * PXI_SECOND)
 
 /* Return true if the program of another peer's job was built for a newer processor. That is no crash of its task. */
 static bool is_too_old (const pxi_agent_executor *executor)

@@ -111,10 +111,8 @@ static px_peer *open_peer (px_peer_options *options, const fleet_plan *plan, con
 static void tell_alone (void *context, px_log_level level, const char *scope, const char *line)
 {
     const fleet_plan *plan = context;
-    if (level == PX_LOG_WARNING && !strcmp (scope, "cluster"))
-        output_tell ("peer-run: %s%s\n",
-                     strstr (line, "is alone") && !plan->not_here ? "all commands run here: " : "",
-                     line);
+    if (level == PX_LOG_WARNING && !strcmp (scope, "cluster") && strstr (line, "is alone"))
+        output_tell ("peer-run: %s%s\n", plan->not_here ? "" : "all commands run here: ", line);
 }
 
 /* Open the peer that submits the job. The need of the job names this peer, which keeps the commands away from it. */

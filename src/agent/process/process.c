@@ -407,7 +407,7 @@ static const pxi_verdict *verdict_of (const pxi_process *process)
 
 bool pxi_process_needs_newer (const pxi_process *process)
 {
-    return verdict_of (process)->newer_code != 0;
+    return process->page && verdict_of (process)->newer_code != 0;
 }
 
 static pxi_notice describe_death (const pxi_process *process, const pxi_child_death *death)
