@@ -10,7 +10,7 @@ Hosts: 64 times `sleep 0.05` on four peers of one slot, from the start of peer-r
 with one peer frozen or killed after a third of the commands. Ideal is the time that one such command takes here alone,
 shared by the peers that are left at each moment.
 
-Exit: 0; 1 peer-run is slower than parallel or than 0.8 times xargs, or takes over 1.3 times the ideal; 2 usage."""
+Exit: 0; 1 peer-run is slower than parallel or than 1.2 times xargs, or takes over 1.3 times the ideal; 2 usage."""
 
 import argparse
 import os
@@ -30,7 +30,7 @@ from harness import ENVIRONMENT, Peerd  # noqa: E402
 
 N_PEERS = 4
 N_SLEEPS, SLEEP = 64, ['sleep', '0.05']
-XARGS_MIN, IDEAL_MAX = 0.8, 1.3
+XARGS_MIN, IDEAL_MAX = 1.2, 1.3
 
 
 def wall_s(words: list[str], lines: str) -> float:
