@@ -40,7 +40,10 @@ def play_once(play, world):
         try:
             wrong = play(world, pathlib.Path(scratch))
         except Exception as error:  # a time-out, an answer that cannot be read: the next seed is played all the same
-            wrong = f'{type(error).__name__}: {error}'
+            wrong, cause = f'{type(error).__name__}: {error}', error
+            while cause := cause.__context__:
+                if isinstance(cause, SystemExit):  # SIGTERM came, and cleaning up has failed
+                    raise cause from error
     left = marked()
     for pid in left:
         with contextlib.suppress(ProcessLookupError):
