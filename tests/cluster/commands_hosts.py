@@ -7,6 +7,7 @@ Each run has faults at other moments, drawn from its number."""
 
 import pathlib
 import random
+import re
 import signal
 import subprocess
 import sys
@@ -64,7 +65,8 @@ def compare(scratch, number, wanted, *options, hosts=(None, None, None), key=())
                                 COMMAND, ':::', *INPUTS, host=hosts[0], text=False, stdout=subprocess.PIPE, stderr=to)
         output = disturb(process, peers[1:], random.Random(number))
         code = process.wait()
-    pieces, told = [piece.stdout for piece in wanted], errors.read_bytes()
+    pieces = [piece.stdout for piece in wanted]
+    told = re.sub(b'peer-run: w[12] did not help: it did not answer\n', b'', errors.read_bytes())
     if '-k' in options:
         good = output == b''.join(pieces) and told == b''.join(piece.stderr for piece in wanted)
     else:

@@ -1196,6 +1196,7 @@ Test (transport, whatever_comes_in_a_handshake_harms_nobody, .timeout = 60)
     static const uint8_t greeting[64] = {0xff, 0, 0, 0,   0,   0,   0,   0,  1,
                                          0x7f, 3, 1, 'C', 'U', 'R', 'V', 'E'};
     char path[32];
+    int fds[EACH];
     uint8_t bytes[sizeof greeting + 4 * (HELLO_SIZE + 2)];
     struct node a, b;
     struct node *one[] = {&a};
@@ -1220,10 +1221,10 @@ Test (transport, whatever_comes_in_a_handshake_harms_nobody, .timeout = 60)
         }
         for (uint64_t n = pxi_prng_below (&prng, 3); n; n--)
             bytes[pxi_prng_below (&prng, size)] ^= (uint8_t)(1 + pxi_prng_below (&prng, 255));
-        int fd = tcp_connect (&a.address);
+        int fd = fds[stream % EACH] = tcp_connect (&a.address);
         send (fd, bytes, 1 + pxi_prng_below (&prng, size), MSG_NOSIGNAL | MSG_DONTWAIT);
         pump (one, 1, 2);
-        close (fd);
+        shutdown (fd, SHUT_WR); /* close () would reset the connection, and a reset is no refusal */
         if (stream % EACH != EACH - 1)
             continue;
         cr_expect_eq (a.n_received, 0);
@@ -1231,6 +1232,8 @@ Test (transport, whatever_comes_in_a_handshake_harms_nobody, .timeout = 60)
         cr_assert_eq (node_send (&b, &a.address, 0, "peer", 4), PX_OK);
         PUMP_UNTIL (a.n_received == 1, &a, &b);
         PUMP_UNTIL (refused_by (&a) > EACH / 2, &a); /* told by a thread of its own */
+        for (int i = 0; i < EACH; i++)
+            close (fds[i]);
         node_close (&b);
         node_close (&a);
     }

@@ -8,6 +8,8 @@
 #include "common/output.h"
 
 enum { BYSTANDERS_MAX = 1024 };
+#define SILENT_NS                                                                                  \
+    UINT64_C (5000000000) /* in a shorter run, one late answer may have made a host silent */
 
 static void tell (const char *host, const char *verb, const char *why)
 {
@@ -30,6 +32,8 @@ static const char *explain (const struct run *in, const px_bystander *peer)
     bool is_wanted = peer->cause == PX_BYSTANDER_UNABLE ||
                      (peer->cause == PX_BYSTANDER_UNFIT && in->settings.reserved);
     if (!strcmp (peer->why, COMMAND_SAME_HOST) || fleet_is_here (in->fleet, peer->peer_name))
+        return NULL;
+    if (peer->cause == PX_BYSTANDER_SILENT && px_now_ns () - in->loop_ns < SILENT_NS)
         return NULL;
     if (is_wanted && peer->why[0])
         return peer->why;

@@ -309,6 +309,7 @@ static control_step next_step (struct run *in)
 void loop_run (struct run *in)
 {
     control_step step;
+    in->loop_ns = px_now_ns ();
     if (in->fleet)
         look_for_hosts (in);
     expect_signals ();

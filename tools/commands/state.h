@@ -73,6 +73,7 @@ struct run {
     const struct command *runs_here; /* and the present one; NULL = none */
     struct command *commands;        /* RUNNING_MAX */
     uint32_t n_used;                 /* of them, ever: the others are free */
+    uint64_t loop_ns;                /* when the loop began */
     uint64_t look_ns;                /* when to count hosts again */
     /* when a command ran lately, or none waited; UINT64_MAX = it was said that some wait */
     uint64_t started_ns;
