@@ -149,6 +149,9 @@ def draw(rng):
         world['limits']['input-mib'], world['own'] = 102, {'talk': 0, 'table': 0, 'made': []}
         world.update({'key': True, 'delay_ms': rng.choice([0, 0, 0, 60]), 'options': {'need': 'name=peer0'},
                       'runs': [0], 'steps': 3 * [draw_plan(rng, LARGEST, MIB, LARGEST, 'largest')]})
+    elif world['file'] and world['how'] != 'itself' and 'at' not in world['options']:  # kept results, changed data
+        world['limits']['keep-results'], world['runs'] = True, rng.sample(range(3), 2)
+        world['steps'].append(draw_plan(rng, *most.values(), MORE_BYTES_MAX, 'any', 'SHARED'))
     return world
 
 
@@ -322,9 +325,8 @@ class Scene:
                 process.wait(for_ms / 1000)
             heal()
         try:
-            # a far host that --need names gets one subtask for each slot and round trip
-            n_far = sum(int(plan.split()[1]) for plan in plans) if 'need' in world['options'] else 0
-            code = process.wait(JOB_S + 4 * n_far * world['delay_ms'] / 1000)
+            # a far host that --need names gets one subtask for each slot and round trip: allow for 1,000
+            code = process.wait(JOB_S + (2 * world['delay_ms'] if 'need' in world['options'] else 0))
         except subprocess.TimeoutExpired:
             for peer in self.peers:
                 peer.process.signal(signal.SIGQUIT)
