@@ -101,8 +101,7 @@ class Browser:
             self.process.wait(timeout=10)
         except (ProcessLookupError, subprocess.TimeoutExpired):
             pass
-        for pid in harness.descendants_of(self.process.pid):
-            os.kill(pid, 9)
+        harness.signal_all(harness.descendants_of(self.process.pid), 9)
         if self.process.poll() is None:
             self.process.kill()
             self.process.wait()

@@ -186,18 +186,13 @@ class Chaos:
         if worker:
             whole = self.rng.random() < 0.5
             pids = worker.processes() if whole else [worker.peer.process.pid]
-            for pid in pids:
-                os.kill(pid, signal.SIGSTOP)
+            harness.signal_all(pids, signal.SIGSTOP)
             worker.faults.add('frozen')
             after_s = self.later(self.rng.choice([0.05, 0.3, 1, 2, 2.6, 4, 8]), lambda: self.thaw(worker, pids))
             self.fault('freeze', f'{worker.name} frozen for {after_s} s{", its executors too" if whole else ""}')
 
     def thaw(self, worker, pids):
-        for pid in pids:
-            try:
-                os.kill(pid, signal.SIGCONT)
-            except ProcessLookupError:
-                pass
+        harness.signal_all(pids, signal.SIGCONT)
         worker.faults.discard('frozen')
         self.say(f'{worker.name} goes on')
 

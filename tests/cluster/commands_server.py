@@ -2,7 +2,6 @@
 
     commands_server.py BUILD_DIRECTORY      writes TAP"""
 
-import os
 import pathlib
 import signal
 import struct
@@ -195,9 +194,7 @@ def killed():
         if victim == 'peer-run':
             process.kill()
         else:
-            for pid, command in harness.marked().items():
-                if 'px_exec' in command:
-                    os.kill(pid, signal.SIGKILL)
+            harness.signal_all([pid for pid, words in harness.marked().items() if 'px_exec' in words], signal.SIGKILL)
             process.stdin.close()
         process.wait(harness.TIMEOUT_S)
         harness.wait_for(lambda: program not in harness.marked())

@@ -5,7 +5,6 @@ one of the processor; without any device what needs one is skipped.
 
 Waits for events only: a peer says so, a process ends."""
 
-import os
 import pathlib
 import re
 import shutil
@@ -161,7 +160,7 @@ def killed_helpers(host):
             job = host.start('mixed', 4 * LARGE, '--join', peer.address)
             pid = wait_for(lambda: helper_of(peer) or (job.poll() is not None and -1))
             if pid > 0:
-                os.kill(pid, signal.SIGKILL)
+                harness.signal_all([pid], signal.SIGKILL)
             good, detail = right(ended(job), 4 * LARGE)
             yield good, 'as in C, with a device helper that is killed', detail
         wait_for(lambda: pid < 0 or 'signal 9' in peer.log.read_text())

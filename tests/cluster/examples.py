@@ -3,7 +3,6 @@ serial twins give; a failing task shows its chain; nothing is left behind.
 
     examples.py BUILD_DIRECTORY_OF_EXAMPLES [NAME...]      writes TAP"""
 
-import os
 import pathlib
 import signal
 import subprocess
@@ -132,7 +131,7 @@ def faults(directory):
     copies = wait_for(lambda: all_work() or (job.poll() is not None and ['over']))
     under_way = job.poll() is None
     for copy, how in zip(copies if under_way else [], [signal.SIGKILL, signal.SIGSTOP]):
-        os.kill(copy, how)
+        harness.signal_all([copy], how)
     out, err = job.communicate(timeout=TIMEOUT_S)
     right = under_way and job.returncode == 0 and out.startswith(b'nodes 4130071\nleaves 3305118\n')
     yield right, 'uts with one copy killed and one frozen: the serial answer', (out, err, copies)

@@ -133,6 +133,13 @@ def descendants_of(pid):
     return found
 
 
+def signal_all(pids, number):
+    """Send a signal to each process that is still there: a process can end between a listing and the signal."""
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
+
+
 def start(*command, host=None, **more):
     """A process with the mark, on a host of the LAN if one is given."""
     command = (host.enter if host else []) + list(map(str, command))

@@ -293,8 +293,7 @@ def play_all(build, lan, moments, tap):
         try:
             list(pool.map(perform, moments))
         except SystemExit:  # it takes too long: whoever plays would go on
-            for pid in marked():
-                os.kill(pid, signal.SIGKILL)
+            harness.signal_all(marked(), signal.SIGKILL)
             os._exit(1)
     for relay in relays:
         relay.stop()

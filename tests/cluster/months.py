@@ -9,7 +9,6 @@ stay do not grow. Without builds of the releases (tests/compat/released.sh makes
 Time passes here on purpose, but no check depends on when a thing happens."""
 
 import argparse
-import contextlib
 import itertools
 import os
 import pathlib
@@ -210,9 +209,7 @@ class Site:
         for member in self.members:
             if member.peer:
                 member.peer.kill()
-        for pid in harness.marked().keys() - {host.holder.pid for host in self.lan.hosts}:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+        harness.signal_all(harness.marked().keys() - {host.holder.pid for host in self.lan.hosts}, signal.SIGKILL)
 
 
 def flat(site, readings, ends):

@@ -4,7 +4,6 @@
 
 Waits for events only: files renamed, processes ended."""
 
-import os
 import pathlib
 import resource
 import shutil
@@ -42,8 +41,7 @@ def deaths_that_nobody_tells(scratch):
     with Peerd(BUILD, scratch, 'deaf', **ignored) as peer:
         for k in range(2):
             yield answers(peer_run('--join', peer.address, UTS, 'tree'), f'a peerd that ignores SIGCHLD: job {k + 1}')
-            for pid in children_of(peer.process.pid):
-                os.kill(pid, signal.SIGKILL)
+            harness.signal_all(children_of(peer.process.pid), signal.SIGKILL)
             wait_for(lambda: not children_of(peer.process.pid))
         yield peer.end() == 0, 'and it leaves when it is told to'
     for name, command in (('peer-run --local', [TOOLS / 'peer-run', '--quiet', '--local', '2', UTS, 'tree']),
@@ -133,8 +131,7 @@ def signals_for_everybody(scratch):
                                 'work.lingers', '3 1000', stdout=subprocess.PIPE)
             wait_for(lambda: harness.top(BUILD, peer.address, '--only')[0]['slots_used'] == 2)
             executors = children_of(peer.process.pid)
-            for pid in [*executors, peer.process.pid]:
-                os.kill(pid, number)
+            harness.signal_all([*executors, peer.process.pid], number)
             said, _ = job.communicate(timeout=harness.TIMEOUT_S)
             good = {'code PX_OK', 'lingered 3', 'stat.attempts_redone 0'} <= set(said.splitlines())
             yield good and len(executors) > 0, f'signal {number} for everybody of a unit costs no subtask', said
@@ -165,8 +162,7 @@ def sleeping_submitter(scratch):
         wait_for_each((one, two), lambda peer: top(peer)['slots_used'] > 0)
         asleep = [job.pid, *harness.descendants_of(job.pid)]
         for number in (signal.SIGSTOP, signal.SIGCONT):
-            for pid in asleep:
-                os.kill(pid, number)
+            harness.signal_all(asleep, number)
             if number == signal.SIGSTOP:
                 wait_for_each((one, two), lambda peer: top(peer)['stats']['peers_unresponsive'] > 0)
         said, _ = job.communicate(timeout=harness.TIMEOUT_S)

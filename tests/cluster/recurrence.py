@@ -3,8 +3,6 @@ later ones find all results, or compute again what a killed peer has taken along
 
     recurrence.py BUILD_ROOT      writes TAP"""
 
-import contextlib
-import os
 import pathlib
 import signal
 import subprocess
@@ -68,13 +66,10 @@ def befalls(build, scratch, fault):
         job = harness.start(build / 'tests/cluster/job', '--log', 1, '--speculation', 0, 1, stays.address, 2,
                             build / 'tests/cluster/work.so', 'work.noted', '', stdout=lines, stderr=subprocess.STDOUT)
         wait_for(lambda: 'on victim: evaluates' in pathlib.Path(lines.name).read_text() or job.poll() is not None)
-        for pid in [victim.process.pid, *harness.descendants_of(victim.process.pid)]:
-            with contextlib.suppress(ProcessLookupError):  # they end with a peer that is killed
-                os.kill(pid, FAULTS[fault])
+        harness.signal_all([victim.process.pid, *harness.descendants_of(victim.process.pid)], FAULTS[fault])
         code = job.wait(harness.TIMEOUT_S)
         said = pathlib.Path(lines.name).read_text()
-        for pid in harness.descendants_of(victim.process.pid):
-            os.kill(pid, signal.SIGKILL)
+        harness.signal_all(harness.descendants_of(victim.process.pid), signal.SIGKILL)
     mine = [line.split('evaluates ')[1] for line in said.splitlines() if 'evaluates' in line and 'victim' not in line]
     yield code == 0 and 'value 265' in said and len(mine) == len(set(mine)), \
         f'a peer is {fault}: the others evaluate no request twice', said

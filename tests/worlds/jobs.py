@@ -6,7 +6,6 @@ that of a serial run; of subtasks that start at most once, some may be lost if a
 
 import collections
 import contextlib
-import os
 import pathlib
 import random
 import re
@@ -206,17 +205,15 @@ class Peer:
             (self.process.kill if fault == 'kill' else self.leave)()
             return self.begin
         if fault == 'crash':  # a process that runs tasks, or the one that sees to its end
-            for pid in harness.descendants_of(self.process.process.pid)[-1:]:
-                os.kill(pid, signal.SIGKILL)
+            harness.signal_all(harness.descendants_of(self.process.process.pid)[-1:], signal.SIGKILL)
             return lambda: None
         if fault == 'unplug':
             move = self.relay.stall if self.relay else lambda out: self.host.link(not out)
             move(True)
             return lambda: move(False)
         pids = [self.process.process.pid] + harness.descendants_of(self.process.process.pid)
-        for pid in pids:
-            os.kill(pid, signal.SIGSTOP)
-        return lambda: [os.kill(pid, signal.SIGCONT) for pid in pids if pathlib.Path(f'/proc/{pid}').exists()]
+        harness.signal_all(pids, signal.SIGSTOP)
+        return lambda: harness.signal_all(pids, signal.SIGCONT)
 
     def leave(self):
         self.process.signal(signal.SIGTERM)

@@ -17,7 +17,6 @@ in WRONG_MIN of them or more. Both take EXPLAIN_S at most. The last line is the 
 that was wrong only the first time counts as skipped: its line says what was wrong."""
 
 import argparse
-import contextlib
 import json
 import os
 import pathlib
@@ -29,7 +28,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
-from harness import Tap, marked  # noqa: E402
+from harness import Tap, marked, signal_all  # noqa: E402
 
 REPEATS, WRONG_MIN, EXPLAIN_S = 20, 3, 300
 
@@ -45,9 +44,7 @@ def play_once(play, world):
                 if isinstance(cause, SystemExit):  # SIGTERM came, and cleaning up has failed
                     raise cause from error
     left = marked()
-    for pid in left:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGKILL)
+    signal_all(left, signal.SIGKILL)
     return wrong or (f'left behind: {left}' if left else None)
 
 
