@@ -262,6 +262,7 @@ LOOPS = {
     'count': 'n=$(cat "$table"); echo $((n + 1)) > "$table"',
     'edit': 'sed -i "1s/^/$1 /" "$table"',
     'replace': '{ cat "$table"; echo "$1"; } > "new-$1"; mv "new-$1" "$table"',
+    'copy': 'printf "7\\n8\\n" > "$table"',
     'first': '[ -e guard ] || { touch guard; echo first >> did; }',
     'head': '[ -s made ] || echo head > made; echo "$1" >> made',
     'own': 'mkdir -p results; echo x >> "results/$1"',
@@ -274,8 +275,9 @@ LOOPS = {
 }
 # Loops whose commands have all to run here, and options with which others help.
 HERE = (('add', ()), ('count', ('--with', 'table')), ('edit', ('--with', 'table')), ('first', ()), ('head', ()),
-        ('anew', ()), ('relink', ('--with', 'link')), ('rewrite', ('--with', 'twin')))
-HELPED = (('add', ('--with', 'table')), ('replace', ('--with', 'table')), ('own', ()), ('into', ()),
+        ('anew', ()), ('relink', ('--with', 'link')), ('rewrite', ('--with', 'twin')),
+        ('replace', ('--with', 'table')))
+HELPED = (('add', ('--with', 'table')), ('own', ()), ('into', ()),
           ('close', ('--with', 'folder-{}')), ('tidy', ('--with', 'folder-{}')))
 N_LOOP = 6
 
@@ -319,6 +321,13 @@ def as_loop(hosts, scratch):
         is_told = b'ran here' in done.stderr and done.stderr.count(b'\n') == 1
         yield ((is_told if (name, options) in HERE else not done.stderr), done), \
             'commands that need the files of this host run here, and one line says so; others run anywhere'
+
+
+def overwritten(hosts, scratch):
+    start = scratch / 'overwritten'
+    begin_loop(start, '7\n')
+    done = hosts.run(start, '--with', 'table', '--', './copy', ':::', '1', '2')
+    yield ((start / 'table').read_text() == '7\n8\n', done), 'a longer file with the same beginning is no addition'
 
 
 def kept_back(hosts, scratch):
@@ -422,7 +431,7 @@ def main():
         hosts = Hosts(scratch, lan, stack)
         for name in ('w0', 'w1'):
             hosts.add(name, lan.host())
-        for part in (as_here, as_loop, kept_back, named, served, returned, large, compiled, replaced):
+        for part in (as_here, as_loop, overwritten, kept_back, named, served, returned, large, compiled, replaced):
             tap.run((good, what, detail) for (good, detail), what in part(hosts, scratch))
         tap.run((good, what, detail) for (good, detail), what in shared(hosts, scratch))
         tap.run((good, what, detail) for (good, detail), what in not_shared(hosts, scratch, lan))

@@ -14,5 +14,6 @@ commands_run_src = files('detach.c', 'ends.c', 'fleet.c', 'helpers.c', 'inplace.
   'report.c', 'run.c', 'settings.c', 'transfer.c')
 
 px_command_src = files('worker/blame.c', 'worker/directory.c', 'worker/launch.c', 'worker/lead.c', 'worker/limits.c',
-  'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/standin.c', 'worker/unpack.c', 'worker/work.c',
+  'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/standin.c', 'worker/unpack.c',
+  'worker/witness.c', 'worker/work.c',
   'worker/workspace.c')

@@ -43,8 +43,8 @@ static bool is_open_database (const target *at)
     return false;
 }
 
-static merge_action judge_file (const manifest_item *item, const target *at,
-                                const struct stat *here)
+static merge_action judge_file (const manifest_item *item, const archive_entry *entry,
+                                const target *at, const struct stat *here)
 {
     if (item->use && (!S_ISREG (here->st_mode) || faccessat (at->folder, at->name, W_OK, 0) != 0))
         return MERGE_CONFLICT; /* what the shell does with it here is another thing */
@@ -54,8 +54,8 @@ static merge_action judge_file (const manifest_item *item, const target *at,
         return MERGE_CONFLICT;
     if (is_unchanged (item, at, here))
         return MERGE_REPLACE;
-    return S_ISREG (here->st_mode) && item->taken_size && !item->is_link ? MERGE_APPEND_REST
-                                                                         : MERGE_CONFLICT;
+    bool may_be_addition = item->taken_size && !item->is_link && !entry->is_rewritten;
+    return S_ISREG (here->st_mode) && may_be_addition ? MERGE_APPEND_REST : MERGE_CONFLICT;
 }
 
 /* A host can only have those files removed that it got. */
@@ -112,7 +112,7 @@ static merge_action judge_at (const target_scope *in, const archive_entry *entry
     merge_action answer = is_removal ? judge_removal (item, at, here)
                           : entry->kind == ARCHIVE_FOLDER || !is_known
                               ? MERGE_CONFLICT
-                              : judge_file (item, at, here);
+                              : judge_file (item, entry, at, here);
     return answer == MERGE_CONFLICT && is_cached (in, entry->path) ? MERGE_KEEP : answer;
 }
 

@@ -14,8 +14,9 @@ typedef struct archive_head {
     uint64_t size, path_size;
     int64_t mtime_ns;
     uint32_t kind, mode;
-    uint32_t is_shared, is_recreated;
+    uint32_t is_shared, changes;
 } archive_head;
+enum { RECREATED = 1, REWRITTEN = 2 }; /* bits of `changes` */
 
 void archive_add (text *to, const archive_entry *added)
 {
@@ -25,7 +26,8 @@ void archive_add (text *to, const archive_entry *added)
                                .kind = added->kind,
                                .mode = added->mode,
                                .is_shared = added->is_shared,
-                               .is_recreated = added->is_recreated};
+                               .changes = (added->is_recreated ? RECREATED : 0u) |
+                                          (added->is_rewritten ? REWRITTEN : 0u)};
     text_add (to, (const char *)&head, sizeof head);
     text_add (to, added->path, head.path_size);
     text_add (to, added->bytes ? added->bytes : "", added->size);
@@ -90,7 +92,8 @@ bool archive_next (const char **at, const char *end, archive_entry *read)
         return false;
     *read = (archive_entry){.kind = (archive_kind)head.kind,
                             .is_shared = head.is_shared != 0,
-                            .is_recreated = head.is_recreated != 0,
+                            .is_recreated = head.changes & RECREATED,
+                            .is_rewritten = head.changes & REWRITTEN,
                             .mode = head.mode & 0777,
                             .mtime_ns = head.mtime_ns,
                             .path = path,

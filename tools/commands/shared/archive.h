@@ -36,6 +36,7 @@ typedef struct archive_entry {
     archive_kind kind;
     bool is_shared;    /* other commands of that host may have written into the same file */
     bool is_recreated; /* the command has removed it, and made another one */
+    bool is_rewritten; /* the command may have done more than add to it */
     uint32_t mode;     /* permissions */
     int64_t mtime_ns;  /* Unix time; 0 = not told */
     const char *path;  /* as path_shorten () makes it */

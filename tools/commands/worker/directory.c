@@ -17,15 +17,19 @@
 #include "base/descriptor.h"
 #include "commands/shared/paths.h"
 #include "commands/worker/unpack.h"
+#include "commands/worker/witness.h"
 #include "exec/scratch.h"
 
 /* Links to a copy that only one command has changed: its own, and the copy's name. When a changed copy loses its last
  * command but one, it loses that name, too. */
 enum { ALONE = 2 };
+/* Each witness takes a page and a mapping. Further files of a directory count as written anew if they change. */
+enum { WITNESSES_MAX = 128 };
 
 struct directory_file {
     char *path; /* as path_shorten () makes it */
     char *copy; /* that it is a link to, and that other commands have, too; NULL = none */
+    witness *witness;
     bool is_folder, is_there;
     mode_t mode;
     uint64_t inode, size;
@@ -59,6 +63,7 @@ static void free_file (directory_file *of)
     if (of->copy && lstat (of->copy, &status) == 0 && status.st_ino == of->inode &&
         is_changed (of, &status))
         unlink (of->copy);
+    witness_free (&of->witness);
     free (of->copy);
     free (of->path);
 }
@@ -101,6 +106,8 @@ static bool note (directory *in, const char *path, const char *full, char *copy)
     directory_file *added = &grown[in->n++];
     *added = file_of (&status);
     added->copy = copy;
+    if (S_ISREG (status.st_mode) && status.st_size && in->n <= WITNESSES_MAX)
+        added->witness = witness_new (full);
     added->birth_ns = added->is_folder ? birth_of (full) : 0;
     added->path = strdup (path);
     return added->path != NULL;
@@ -347,6 +354,8 @@ static bool add_found (directory *in, text *to, const FTSENT *found, const char 
     bool is_copy = is_same && before->copy;
     archive_entry entry = {.is_shared = is_copy && status->st_nlink != ALONE,
                            .is_recreated = before && !is_same,
+                           .is_rewritten =
+                               before && !(is_same && witness_is_intact (before->witness)),
                            .mode = status->st_mode & 0777,
                            .mtime_ns = archive_time (&status->st_mtim),
                            .path = path};
