@@ -39,14 +39,15 @@ PATHS = './{}', './{}', './{}', './{}.new', 'own-{#}', 'own-{#}', 'd/own-{#}', '
 # Parts of commands, for the paths @A and @B, and which of these paths a command has to find; * = those of a pattern.
 DEEDS = (
     ('cat @A', 'A'), ('wc -c < @A', 'A'), ('head -c 9 @A | od -c', 'A'), ('cmp @A @B', 'AB'),
-    ('test -e @A && echo is there', 'A'), ('stat -L -c %F @A', 'A'), ('find @A | LC_ALL=C sort', 'A'),
+    ('test -e @A && echo is there', 'A'), ('stat -L -c %F @A', 'A'), ('find -H @A | LC_ALL=C sort', 'A'),
     ('grep -c 1 @A @B', 'AB'), ('echo @W > @A', ''), ('echo @W >> @A', ''), ('echo @W >> @A', ''),
     ('printf %s @W >> @A', ''), (': > @A', ''), ('cat @B > @A', 'B'), ('cat @B >> @A', 'B'),
     ('echo @W | tee -a @A', ''),
     ('echo @W | tee @A', ''), ('head -c @N /dev/zero > @A', ''), ('seq @N | head -c @N >> @A', ''), ('cp @B @A', 'AB'),
     ('cp -p @B @A', 'AB'), ('mv @B @A', 'AB'), ('mv -n @A @B', 'AB'), ('rm @A', 'A'), ('rm -rf @A', 'A'),
     ('ln -s same @A', 'A'), ('ln -sf same @A', 'A'), ('ln @B @A', 'AB'), ('mkdir @A', 'A'),
-    ('mkdir -p @A/m/n && echo @W > @A/m/n/o', 'A'), ('rmdir @A', 'A'), ('chmod 640 @A', 'A'), ('chmod +x @A', 'A'),
+    ('mkdir -p @A/m/n && echo @W > @A/m/n/o', 'A'), ('rmdir @A', 'A'),
+    ('test @A -ef . || chmod 640 @A', 'A'), ('test @A -ef . || chmod +x @A', 'A'),
     ('touch @A', ''), ('touch -d @1000000000 @A', 'A'), ('truncate -s 0 @A', 'A'), ('sed -i 1s/^/x/ @A', 'A'),
     ("sed -i '$d' @A", 'A'), ('sort -o @A @A', 'A'), ('gzip -nf @A', 'A'), ('gzip -nc @A > @B', 'A'),
     ('printf x | dd of=@A conv=notrunc status=none', 'A'), ('cd @A && echo @W > inside', 'A'),
@@ -55,7 +56,7 @@ DEEDS = (
     ('echo @W', ''), ('echo @W >&2', ''), ('head -c @N /dev/zero', ''), ('seq @N | head -c @N >&2', ''), ('exit 3', ''),
     ('cat d/*', '*'), ('wc -c o*/[a-c]*', '*'), ('ls -d *.txt', '*'), ('rm -f d/*.txt', '*'),
     ('printf %s @W | wc -m', ''), ("sed -i 's/^./&&/' @A", 'A'), ('tally @A', 'A'),
-    ('find @A -type f -printf "%m %f\\n" | LC_ALL=C sort', 'A'), ('test -x @A && echo runs', 'A'),
+    ('find -H @A -type f -printf "%m %f\\n" | LC_ALL=C sort', 'A'), ('test -x @A && echo runs', 'A'),
     ('kill -9 $$', ''), ('false', ''), ('sleep 0.02', ''), ('no-such-program @A', ''))
 SHORT = 'echo {}', 'echo {#} {}', 'echo {} >&2', 'echo {} > own-{#}', 'echo {} >> log', 'test {#} != 65'
 READERS = ('cat', 'cat >> @A', 'cat > own-{#}', 'tee @A', 'wc -c', 'sort | head -n 3', 'read -r line; cat', 'true')
@@ -583,7 +584,9 @@ def play_step(cluster, here, there, step):
     if wrong and step['return'] and any(map(returns_less, range(len(ends)))):
         return None
     others = range(1, len(ends), max(1, len(ends) // 8))
-    return None if wrong and any(depends(first=first) for first in others) else wrong
+    if wrong and any(depends(first=first) for first in others):
+        return None
+    return wrong and judge(step, ends, found, (look(before), tree, after), view)
 
 
 def play(world, scratch):
