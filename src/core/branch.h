@@ -49,6 +49,8 @@ void pxi_retry_crashed (pxi_core *core, pxi_subtask *subtask, const pxi_peer *wh
 void pxi_retry_put_back (pxi_core *core, pxi_subtask *subtask);
 /* End subtasks that have crashed and that no other peer can try. */
 void pxi_retry_look (pxi_core *core, pxi_job *job);
+/* Return the peer that must not get a subtask that has crashed; 0 = none. */
+uint64_t pxi_retry_avoids (const pxi_subtask *subtask);
 
 /* The subtask may have started at `where`, and has no attempt left. If it starts at most once, then end it, take the
  * blob, which says why, and return true. */

@@ -301,7 +301,7 @@ static bool fits_probe (const pxi_core *core, const pxi_subtask *subtask)
 static pxi_subtask *retry_for (const pxi_job *job, const pxi_peer *peer)
 {
     PXI_LIST_EACH_OF (pxi_subtask, subtask, in_retry, &job->away.retry) {
-        if (subtask->crashed_at != peer->record.id && !pxi_branch_full (subtask->branch))
+        if (pxi_retry_avoids (subtask) != peer->record.id && !pxi_branch_full (subtask->branch))
             return subtask;
     }
     return NULL;
@@ -378,7 +378,7 @@ static pxi_peer *pick_for (pxi_core *core, pxi_job *job)
     /* If only subtasks that crashed wait, the peer where the first of them did need not be asked. */
     const pxi_subtask *crashed = PXI_LIST_FIRST (pxi_subtask, in_retry, &job->away.retry);
     bool avoids = !job->place.surplus && crashed;
-    pxi_peer *peer = pxi_pick_peer (core, job, avoids ? crashed->crashed_at : 0);
+    pxi_peer *peer = pxi_pick_peer (core, job, avoids ? pxi_retry_avoids (crashed) : 0);
     if (!peer || !job->place.surplus ||
         pxi_estimate_leaves (core, job, peer, NULL, job->place.surplus))
         return peer;

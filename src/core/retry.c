@@ -1,7 +1,8 @@
 /* Subtasks that have crashed the process that ran them: the master's side.
  *
  * Such a subtask is not run where it could take others with it. It waits for another peer. If there is none, an
- * isolated executor here tries it. After PXI_CRASHES_MAX crashes, that is its outcome. */
+ * isolated executor here tries it, or else the peer where it crashed: its process may have been killed from outside.
+ * After PXI_CRASHES_MAX crashes, that is its outcome. */
 #include "core/branch.h"
 #include "core/crashers.h"
 #include "core/members/view.h"
@@ -36,6 +37,7 @@ void pxi_retry_crashed (pxi_core *core, pxi_subtask *subtask, const pxi_peer *wh
     }
     pxi_core_forget (core, subtask->crash.blob);
     subtask->crash = crash;
+    subtask->may_return = false;
     subtask->crashed_at = where ? where->record.id : core->self.id;
     if (!pxi_list_is_empty (&subtask->attempts))
         return;
@@ -54,26 +56,47 @@ void pxi_retry_put_back (pxi_core *core, pxi_subtask *subtask)
         pxi_branch_give_back (core, subtask);
 }
 
-/* Return whether to wait for another peer. If the subtask can also be tried here, only a peer counts that answers and
- * where it has not crashed. */
-static bool may_another (pxi_core *core, const pxi_subtask *subtask)
+static bool may_try_here (pxi_core *core, const pxi_subtask *subtask)
 {
-    if (!core->config.isolated || subtask->job->unfit_here)
-        return core->n_responsive;
+    return core->config.isolated && !subtask->job->unfit_here &&
+           !pxi_crashers_find (core, &subtask->spec);
+}
+
+/* Return whether the subtask goes on waiting for a peer. If only the peer where it crashed is left, allow that one. */
+static bool waits (pxi_core *core, pxi_subtask *subtask)
+{
     const pxi_peer *crashed_at = pxi_view_find (core, subtask->crashed_at);
-    return core->n_responsive > (crashed_at && pxi_view_responsive (crashed_at));
+    bool answers = crashed_at && pxi_view_responsive (crashed_at);
+    bool is_patient = core->now_ns < subtask->retry_until_ns;
+    /* While the job's other subtasks take the slots of peers, one will become free. */
+    if (subtask->may_return)
+        return core->n_responsive && (is_patient || (answers && subtask->job->away.n_attempts));
+    if (is_patient && core->n_responsive > answers)
+        return true;
+    if (!answers || may_try_here (core, subtask))
+        return false;
+    SAY (core, "s%llu finds no other peer -> may return to %s", SAY_ID (subtask->id),
+         pxi_core_name (crashed_at));
+    subtask->may_return = true;
+    subtask->retry_until_ns = core->now_ns + RETRY_PATIENCE_NS;
+    core->seek_pending = true;
+    return true;
+}
+
+uint64_t pxi_retry_avoids (const pxi_subtask *subtask)
+{
+    return subtask->may_return ? 0 : subtask->crashed_at;
 }
 
 void pxi_retry_look (pxi_core *core, pxi_job *job)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_subtask, subtask, in_retry, &job->away.retry) {
-        if (core->now_ns < subtask->retry_until_ns && may_another (core, subtask))
+        if (waits (core, subtask))
             continue;
         const pxi_returned crash = subtask->crash;
         subtask->crash.blob = 0;
         pxi_list_remove (&subtask->in_retry);
-        if (core->config.isolated && !job->unfit_here &&
-            !pxi_crashers_find (core, &subtask->spec)) {
+        if (may_try_here (core, subtask)) {
             pxi_branch_return (core, subtask, &crash, subtask->crashed_at, PX_OK);
             continue;
         }

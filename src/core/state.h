@@ -192,6 +192,7 @@ typedef struct pxi_subtask {
     pxi_attempt spec; /* key.attempt = number of the latest attempt */
     uint32_t crashes;
     uint64_t crashed_at;       /* peer where it crashed last; 0 = it has not */
+    bool may_return;           /* it may be sent to that peer again */
     pxi_returned crash;        /* its chain of failures there */
     uint64_t retry_until_ns;   /* end of the wait for another peer */
     uint64_t expect_ns;        /* of a chunk: see pxi_taken */

@@ -33,6 +33,7 @@ struct story {
     uint32_t takes, unfit;
     uint32_t fits;    /* peers with a GPU, the same */
     uint32_t other;   /* peers with another kind of processor, the same */
+    bool embedded;    /* tasks run inside the processes of their peers */
     uint64_t sync_ns; /* of journals; 0 = none */
     uint64_t last_ns; /* told until the jobs are over, and this much longer */
 };
@@ -156,6 +157,15 @@ static const struct story stories[] = {
                .tree = LOOP (3, 100 * PXI_MS),
                .crash_times = 2,
                .crash_pick = 1}}},
+    {.name = "crashes-one-helper",
+     .what = "The master has no isolated executor and one helper: the task is tried there again.",
+     .slots = {1, 1},
+     .jobs = {{.peer = 0,
+               .at_ns = AT (0),
+               .tree = LOOP (2, 100 * PXI_MS),
+               .crash_times = 1,
+               .crash_pick = 1}},
+     .embedded = true},
     {.name = "crashes-always",
      .what = "A task that takes every executor with it: after three times that is its outcome.",
      .slots = {1, 1, 1},
@@ -533,6 +543,7 @@ static void describe (const struct story *story, pxi_world_config *config, pxi_w
     config->faults = story->faults;
     config->core.speculation = story->speculation;
     config->core.volunteers = story->volunteers;
+    config->core.isolated = !story->embedded;
     config->sync_ns = story->sync_ns;
     config->network.duplicate_ppm = story->twice ? 1000000 : 0;
 }
