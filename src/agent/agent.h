@@ -13,9 +13,10 @@
 #include "module/registry.h"
 
 /* Listen, and start the agent's thread. `toward` are the addresses that will be joined. The registry is taken on PX_OK.
+ * `shares_host`: its slots are the processors of the host, which other peers may use, too.
  * PX_EADDRESS, PX_EINUSE, PX_ESYSTEM, PX_ENOMEM, PX_EINVAL, PX_ECONFIG; `why` as for pxi_fail (). */
-px_err pxi_agent_new (const pxi_agent_config *config, const pxi_address *toward, uint32_t n_toward,
-                      pxi_registry **registry_p, pxi_agent **agent_p, char *why);
+px_err pxi_agent_new (const pxi_agent_config *config, bool shares_host, const pxi_address *toward,
+                      uint32_t n_toward, pxi_registry **registry_p, pxi_agent **agent_p, char *why);
 /* Cancel the jobs of this peer, finish the work for others until the deadline, hand back the rest, and end every
  * executor and the thread. This waits for tasks in this process that ignore that they are cancelled. */
 void pxi_agent_close (pxi_agent **agent_p, uint64_t deadline_ns);

@@ -16,6 +16,7 @@
 #include "agent/apply.h"
 #include "agent/device/devices.h"
 #include "agent/event_loop.h"
+#include "agent/neighbours.h"
 #include "agent/notices.h"
 #include "agent/process/executors.h"
 #include "agent/process/processes.h"
@@ -277,6 +278,7 @@ static pxi_pass pass (void *context)
         int n = pxi_turn_peek (&agent->loop->turn, events, EVENTS_MAX);
         handle_events (agent, events, n, false);
     }
+    pxi_neighbours_read (agent);
     read_inbox (agent);
     bool more = pxi_processes_pass (agent);
     /* all messages of this pass leave together, at its end */
@@ -289,6 +291,7 @@ static pxi_pass pass (void *context)
     if (pxi_core_gathers (agent->core))
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_FLUSH});
     pxi_processes_flush (agent);
+    pxi_neighbours_send (agent);
     pxi_transport_hold (agent->transport, expects_result (agent));
     pxi_transport_flush (agent->transport);
     return more ? PXI_PASS_MORE : PXI_PASS_DONE;
@@ -305,6 +308,7 @@ static pxi_pass pass_letters (void *context)
     pxi_requests_flush (agent);
     if (pxi_core_gathers (agent->core))
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_FLUSH});
+    pxi_neighbours_send (agent);
     if (pxi_transport_is_heavy (agent->transport))
         return PXI_PASS_LEFT; /* so that the task goes on meanwhile */
     pxi_transport_hold (agent->transport, expects_result (agent));

@@ -1,7 +1,7 @@
 agent_src = files(
   'apply.c', 'ask.c', 'blob.c', 'compare.c', 'contacts.c', 'errands.c', 'event_loop.c', 'host.c',
-  'inbox.c', 'jobs.c', 'joins.c', 'loop.c', 'mail.c', 'marks.c', 'notices.c', 'open.c', 'program.c', 'progress.c',
-  'recall.c', 'reload.c', 'requests.c', 'root.c', 'spare.c', 'spec.c', 'submit.c', 'talk.c', 'turn.c',
+  'inbox.c', 'jobs.c', 'joins.c', 'loop.c', 'mail.c', 'marks.c', 'neighbours.c', 'notices.c', 'open.c', 'program.c',
+  'progress.c', 'recall.c', 'reload.c', 'requests.c', 'root.c', 'spare.c', 'spec.c', 'submit.c', 'talk.c', 'turn.c',
   'device/device_runs.c', 'device/devices.c',
   'lasting/cancel.c', 'lasting/follow.c', 'lasting/journal.c', 'lasting/listing.c',
   'lasting/outcomes.c', 'lasting/roster.c', 'lasting/starts.c', 'lasting/tell.c',
@@ -10,7 +10,6 @@ agent_src = files(
   'look/status.c', 'look/timeline.c', 'look/tracing.c', 'look/usage.c', 'look/why.c',
   'process/deaths.c', 'process/executors.c', 'process/frame.c', 'process/lines.c', 'process/outputs.c',
   'process/pipe.c', 'process/printing.c', 'process/process.c', 'process/processes.c', 'process/serve.c',
-  
   'travel/deliveries.c', 'travel/files.c', 'travel/offers.c', 'travel/programs.c', 'travel/transfers.c',
   'travel/travel.c',
 )

@@ -21,6 +21,7 @@
 #include "agent/look/look.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
+#include "agent/neighbours.h"
 #include "agent/process/deaths.h"
 #include "agent/process/processes.h"
 #include "agent/recall.h"
@@ -275,6 +276,7 @@ static px_err set_up (pxi_agent *agent, const pxi_address *toward, uint32_t n_to
     pxi_recall_open (agent);
     pxi_mail_trace (agent);
     pxi_host_begin (agent);
+    pxi_neighbours_open (agent);
     pxi_files_begin (agent);
     tell_further_modules (agent);
     err = pxi_recorder_restore (agent, why);
@@ -291,6 +293,7 @@ void pxi_agent_free (pxi_agent *agent)
     pxi_contacts_fini (agent); /* they may post letters, */
     pxi_travel_stop (agent);   /* and so may these */
     pxi_look_stop (agent);
+    pxi_neighbours_close (agent);
     pxi_origin_free (agent->origin);
     pxi_recall_close (agent);
     pxi_recorder_close (agent);
@@ -356,8 +359,8 @@ static px_err try_rights (pxi_agent *agent, char *why)
     return err;
 }
 
-px_err pxi_agent_new (const pxi_agent_config *config, const pxi_address *toward, uint32_t n_toward,
-                      pxi_registry **registry_p, pxi_agent **agent_p, char *why)
+px_err pxi_agent_new (const pxi_agent_config *config, bool shares_host, const pxi_address *toward,
+                      uint32_t n_toward, pxi_registry **registry_p, pxi_agent **agent_p, char *why)
 {
     pxi_agent *agent = pxi_agent_make (config);
     if (!agent)
@@ -369,6 +372,7 @@ px_err pxi_agent_new (const pxi_agent_config *config, const pxi_address *toward,
     agent->incarnation = pxi_clock_unix_ns ();
     agent->started_ns = pxi_clock_ns ();
     agent->process = getpid ();
+    agent->shares_host = shares_host;
     agent->origin = pxi_origin_new ();
     agent->registry = *registry_p;
     if (agent->config.executor)

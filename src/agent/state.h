@@ -45,6 +45,8 @@ struct pxi_agent {
     struct pxi_requests *requests;
     struct pxi_recalls *recalls;
     struct pxi_host *host;
+    struct pxi_neighbours *neighbours; /* NULL = this peer counts its slots alone */
+    bool shares_host;                  /* nobody has set the number of its slots */
     struct pxi_retiring *retiring;
     char *facts;                       /* of this host: agent/look/facts.h */
     struct pxi_deaths *deaths;         /* of executors, by tasks that were named */

@@ -66,7 +66,7 @@ static const struct {
     [KEEP_MIB] = {"--px-keep-results-mib", true, "MiB", 0, RESULTS_MIB_MAX},
 };
 
-enum { COPY_WORDS = 5 }; /* of each copy, before the options that are for copies */
+enum { COPY_WORDS = 7 }; /* of each copy, before the options that are for copies */
 
 typedef struct main_settings {
     bool serve, with_parent, compute_again;
@@ -368,11 +368,15 @@ static int serve (main_settings *from, const px_module_def *module)
 
 /* ---- local copies ---------------------------------------------------------------------------- */
 
-static bool start_copy (const main_settings *from, const char *address, pxi_child *copy)
+static bool start_copy (const main_settings *from, const px_peer *peer, pxi_child *copy)
 {
     const char *program = from->rest[0];
-    const char *words[COPY_WORDS] = {program, "--px-serve", "--px-with-parent", "--px-join",
-                                     address};
+    char slots
+        [16]; /* by number: a copy stands for another host, and does not share this one's count */
+    snprintf (slots, sizeof slots, "%u", pxi_agent_configuration (peer->agent)->slots);
+    const char *words[COPY_WORDS] = {program,     "--px-serve",           "--px-with-parent",
+                                     "--px-join", px_peer_address (peer), "--px-slots",
+                                     slots};
     memcpy (from->copy, words, sizeof words);
     const pxi_child_plan plan = {.program = "/proc/self/exe", .arguments = from->copy};
     int result = pxi_child_start (copy, &plan);
@@ -412,7 +416,7 @@ static int run_job (main_settings *from, const px_module_def *module, px_main_fn
     px_peer *peer = open_peer (from, module);
     if (!peer)
         return EXIT_OPEN;
-    while (n < n_local && start_copy (from, px_peer_address (peer), &copies[n]))
+    while (n < n_local && start_copy (from, peer, &copies[n]))
         n++;
     bool ready = n == n_local;
     if (ready && n && px_peer_wait (peer, (uint32_t)n, px_deadline_ns (START_NS)) != PX_OK) {

@@ -347,7 +347,7 @@ static px_err open_agent (const px_peer_options *options, const pxi_membership *
         err = load_modules (options, &registry, why);
     if (err != PX_OK)
         return err;
-    err = pxi_agent_new (&config, joins.addresses, joins.n, &registry, agent, why);
+    err = pxi_agent_new (&config, !options->slots, joins.addresses, joins.n, &registry, agent, why);
     pxi_registry_free (&registry);
     if (err != PX_OK)
         return err;

@@ -242,6 +242,9 @@ uint32_t pxi_core_bystanders (const pxi_core *core, uint64_t now_ns, pxi_job_id 
         if (peer->leaving || peer->gone)
             continue;
         uint32_t cause = cause_of (core, job, peer);
+        bool is_full = cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE;
+        if (is_full && pxi_pick_is_neighbour (core, peer) && !job->unfit_here)
+            continue; /* the job itself has used its processors */
         (*n_there)++;
         if (cause && n < max)
             looks[n++] = (pxi_bystander_look){peer->record.id, cause};

@@ -489,6 +489,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_START] = pxi_start_event,
     [PXI_EV_RESTORE] = pxi_kept_restore,
     [PXI_EV_BETTER] = pxi_handshake_better,
+    [PXI_EV_NEIGHBOURS] = pxi_slots_beside,
 };
 
 static void tell_view (pxi_core *core)

@@ -65,6 +65,9 @@ uint64_t pxi_core_wake_ns (const pxi_core *core);
 /* Results wait for more of them: PXI_EV_FLUSH is due as soon as the driver has nothing more at hand. */
 bool pxi_core_gathers (const pxi_core *core);
 
+/* Return how many slots this peer uses or has promised. */
+uint32_t pxi_core_slots_held (const pxi_core *core);
+
 /* Return whether the core waits for a shared input of this name. If not, the driver need not look at its bytes. */
 bool pxi_core_awaits (const pxi_core *core, const pxi_shared_name *name);
 

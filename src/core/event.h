@@ -92,6 +92,10 @@ typedef enum pxi_event_kind {
 
     /* job: one of its best values (px_best ()) is better than what this peer has told */
     PXI_EV_BETTER,
+
+    /* count: slots of this peer whose processors other peers of its host use now. peer: one of these that yields its
+     * processors in turn, and is asked last; 0 = no further one */
+    PXI_EV_NEIGHBOURS,
 } pxi_event_kind;
 
 /* Costs that a task declares for one of its inputs; 0 = none. */

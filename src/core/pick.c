@@ -18,6 +18,25 @@ enum {
     HELD_UP_PART = 4, /* a peer with late attempts in a quarter of its slots gets nothing more */
 };
 
+/* for the slots of this host to fill, and for other hosts to answer */
+#define NEIGHBOUR_LAST_NS (50 * PXI_MS)
+
+bool pxi_pick_is_neighbour (const pxi_core *core, const pxi_peer *peer)
+{
+    return peer->record.id == core->neighbours[0] || peer->record.id == core->neighbours[1];
+}
+
+uint64_t pxi_pick_neighbour_ns (const pxi_core *core, const pxi_job *job)
+{
+    return core->neighbours[0] && core->n_responsive > 1 ? job->opened_ns + NEIGHBOUR_LAST_NS : 0;
+}
+
+bool pxi_pick_is_early (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
+{
+    return pxi_pick_is_neighbour (core, peer) && job->place.surplus &&
+           core->now_ns < pxi_pick_neighbour_ns (core, job);
+}
+
 bool pxi_pick_names (const pxi_peer *peer, uint64_t module)
 {
     for (uint32_t i = 0; i < peer->record.n_modules; i++) {
@@ -70,8 +89,8 @@ static bool eligible (const pxi_core *core, const pxi_peer *peer, const pxi_job 
     if (!job)
         return peer->n_leases == 0 && !pxi_lease_is_wasted (peer) &&
                !pxi_bring_is_wasted (core, peer);
-    return !peer->n_questions && !pxi_pick_held_up (peer) && !reserved_at (job, peer) &&
-           pxi_pick_fits (core, peer, job);
+    return !peer->n_questions && !pxi_pick_is_early (core, job, peer) && !pxi_pick_held_up (peer) &&
+           !reserved_at (job, peer) && pxi_pick_fits (core, peer, job);
 }
 
 bool pxi_pick_full_of_ours (const pxi_peer *peer)
@@ -79,12 +98,17 @@ bool pxi_pick_full_of_ours (const pxi_peer *peer)
     return peer->record.slots && peer->n_away >= peer->record.slots;
 }
 
+static bool comes_last (const pxi_core *core, const pxi_peer *peer)
+{
+    return pxi_pick_full_of_ours (peer) || pxi_pick_is_neighbour (core, peer);
+}
+
 static pxi_peer *walk (const pxi_core *core, const pxi_job *job, uint64_t avoid, uint32_t from,
-                       bool full)
+                       bool last)
 {
     for (uint32_t i = 0; i < core->n_view; i++) {
         pxi_peer *walked = core->view[(from + i) % core->n_view];
-        if (pxi_pick_full_of_ours (walked) <= full && eligible (core, walked, job, avoid))
+        if (comes_last (core, walked) <= last && eligible (core, walked, job, avoid))
             return walked;
     }
     return NULL;
@@ -92,7 +116,8 @@ static pxi_peer *walk (const pxi_core *core, const pxi_job *job, uint64_t avoid,
 
 /* Return a peer drawn uniformly among those that fit (docs/protocol.md, rule 1), or NULL.
  * Random draws come first; the first half of them passes over peers that have just answered busy. If all draws fail, a
- * walk from a random place finds the last free peer too. Peers that are full of our own subtasks are chosen last. */
+ * walk from a random place finds the last free peer too. Peers that are full of our own subtasks are chosen last,
+ * and so are those that share the processors of this host. */
 pxi_peer *pxi_pick_peer (pxi_core *core, const pxi_job *job, uint64_t avoid)
 {
     if (!core->n_responsive)
@@ -100,7 +125,7 @@ pxi_peer *pxi_pick_peer (pxi_core *core, const pxi_job *job, uint64_t avoid)
     for (uint32_t draw = 0; draw < PICK_DRAWS; draw++) {
         pxi_peer *drawn = core->view[pxi_prng_below (&core->prng, core->n_view)];
         bool passed_over = draw < PICK_DRAWS / 2 && core->now_ns < drawn->busy_until_ns;
-        if (!passed_over && !pxi_pick_full_of_ours (drawn) && eligible (core, drawn, job, avoid))
+        if (!passed_over && !comes_last (core, drawn) && eligible (core, drawn, job, avoid))
             return drawn;
     }
     uint32_t from = (uint32_t)pxi_prng_below (&core->prng, core->n_view);

@@ -15,5 +15,11 @@ bool pxi_pick_held_up (const pxi_peer *peer);
 bool pxi_pick_full_of_ours (const pxi_peer *peer);
 /* Return a random peer, except `avoid`, that may work for `job` (NULL: any responsive peer); NULL = none. */
 pxi_peer *pxi_pick_peer (pxi_core *core, const pxi_job *job, uint64_t avoid);
+/* Return true if the peer has the processors of this host. */
+bool pxi_pick_is_neighbour (const pxi_core *core, const pxi_peer *peer);
+/* Return the time before which such a peer is not asked for the job. */
+uint64_t pxi_pick_neighbour_ns (const pxi_core *core, const pxi_job *job);
+/* Return true if the peer is such a one, and that time has not come. */
+bool pxi_pick_is_early (const pxi_core *core, const pxi_job *job, const pxi_peer *peer);
 
 #endif

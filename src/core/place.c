@@ -130,6 +130,9 @@ static void wake_later (pxi_core *core, pxi_job *job)
         at_ns = pxi_reserve_until_ns (job);
     else if (!job->place.n_seeking && core->n_responsive)
         at_ns = core->now_ns + BACKOFF_MAX_NS; /* no peer fits now, but CANNOT answers lapse */
+    uint64_t neighbour_ns = pxi_pick_neighbour_ns (core, job);
+    if (neighbour_ns > core->now_ns && (at_ns <= core->now_ns || neighbour_ns < at_ns))
+        at_ns = neighbour_ns;
     if (at_ns > core->now_ns && has_work (job))
         pxi_timer_set (core, &job->place.seek, pxi_core_seek, job, at_ns);
 }

@@ -12,6 +12,9 @@
  * others, SIGCOMM 1996). An executor over its allowance yields at the next task boundary. Slots that are left over
  * are lent to the jobs here, so that they can grow without asking.
  *
+ * Other peers of this host may use the same processors. Those slots are not offered, and jobs of other peers leave them
+ * at their next task boundary, except for one. A peer with a job of its own keeps all slots.
+ *
  * Invariants: no more slots are allowed or leased than there are, except one for each root; had_floor_ns never
  * falls. */
 #include "core/bystander.h"
@@ -74,6 +77,47 @@ static uint32_t slots_used (const pxi_core *core)
     return used;
 }
 
+/* Return the slots whose processors no other peer of this host uses. */
+static uint32_t n_open (const pxi_core *core)
+{
+    return pxi_above (core->self.slots, core->n_beside);
+}
+
+/* Return the slots that are dealt to the jobs here. */
+static uint32_t n_dealt (const pxi_core *core)
+{
+    if (!core->n_beside)
+        return core->self.slots;
+    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
+        if (job->runs.root)
+            return core->self.slots;
+    }
+    return pxi_max (n_open (core), 1);
+}
+
+/* A job with waiting subtasks is about to use all that it may. */
+uint32_t pxi_core_slots_held (const pxi_core *core)
+{
+    uint32_t held = core->slots_leased;
+    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
+        bool grows = job->place.surplus && !job->place.dry && !job->unfit_here;
+        held += pxi_max (busy_of (job), grows ? job->slots.allowed : 0);
+    }
+    return pxi_min (held, core->self.slots);
+}
+
+void pxi_slots_beside (pxi_core *core, const pxi_event *event)
+{
+    if (event->peer && event->peer != core->neighbours[0]) {
+        core->neighbours[1] = core->neighbours[0];
+        core->neighbours[0] = event->peer;
+    }
+    if (event->count != core->n_beside)
+        SAY (core, "other peers of this host use %u slots", event->count);
+    core->n_beside = event->count;
+    core->slots_pending = true;
+}
+
 /* Cut a number of free slots to the room for attempts. A subtask beyond it would only go back, and come again. */
 static uint32_t with_room (const pxi_core *core, uint32_t n_slots)
 {
@@ -85,7 +129,7 @@ static uint32_t with_room (const pxi_core *core, uint32_t n_slots)
 uint32_t pxi_slots_free (const pxi_core *core)
 {
     uint32_t taken = slots_used (core) + core->slots_leased;
-    return taken < core->self.slots ? with_room (core, core->self.slots - taken) : 0;
+    return with_room (core, pxi_above (n_open (core), taken));
 }
 
 /* Short attempts of a job may come while earlier ones still run, so that its slots are not idle for a round trip after
@@ -94,7 +138,7 @@ uint32_t pxi_slots_free (const pxi_core *core)
 bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe)
 {
     const pxi_job *job = pxi_job_find (core, probe->job);
-    if (!job || !probe->has_inline || !probe->duration_ns || core->n_ring ||
+    if (!job || !probe->has_inline || !probe->duration_ns || core->n_ring || !n_open (core) ||
         job->runs.n >= EARLY_MAX)
         return false;
     PXI_LIST_EACH_OF (const pxi_job, other, in_core, &core->all_jobs) {
@@ -205,13 +249,16 @@ typedef struct claimant {
 static uint32_t claimants (pxi_core *core, claimant *all)
 {
     uint32_t n = 0;
+    /* Else a reservation would be dealt a slot that cannot be offered. */
+    bool may_claim = n_dealt (core) == n_open (core);
     PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
+        uint32_t claims = may_claim ? job->slots.claims : 0;
         uint32_t demand = busy_of (job) + job->slots.wanted + job->place.n_carried;
         if (n < PXI_JOBS_MAX)
-            all[n++] = (claimant){job, job->id, demand, job->slots.claims, 0, job->slots.had_ns};
+            all[n++] = (claimant){job, job->id, demand, claims, 0, job->slots.had_ns};
     }
     uint32_t n_here = n;
-    for (uint32_t i = 0; i < core->n_ring; i++) {
+    for (uint32_t i = 0; may_claim && i < core->n_ring; i++) {
         pxi_job_id id = core->ring[i].job;
         if (pxi_job_find (core, id))
             continue; /* counted in its claims */
@@ -295,7 +342,7 @@ static uint32_t free_for_due (const pxi_core *core)
     uint32_t held = core->slots_leased;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
         held += job->slots.active + promised (core, job);
-    return held < core->self.slots ? core->self.slots - held : 0;
+    return pxi_above (n_open (core), held);
 }
 
 /* Return how many free slots are reserved for jobs that run here. They are not leased. */
@@ -410,7 +457,7 @@ void pxi_slots_deal (pxi_core *core)
     do {
         n = claimants (core, all);
         sort (core, all, n);
-        n_left = core->self.slots - core->slots_leased;
+        n_left = pxi_above (n_dealt (core), core->slots_leased);
         contended = n && deal (core, all, n, &n_left);
     } while (serve_reservation (core, all, n));
     if (core->n_jobs)

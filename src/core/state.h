@@ -93,6 +93,7 @@ typedef struct pxi_job {
         pxi_job_entry by_id; /* in core->jobs */
     };
     uint64_t module;
+    uint64_t opened_ns;
     pxi_list in_core;
     bool heard_of;         /* a worker has reported on an attempt of this job */
     bool nests;            /* attempts have subtasks of their own: the job is a tree */
@@ -315,8 +316,10 @@ struct pxi_core {
     uint32_t n_wasted_looks;
     uint32_t n_ring;
     uint32_t slots_leased;
-    uint64_t charged_ns;   /* slot time of jobs is counted up to this time */
-    uint64_t had_floor_ns; /* least slot time of the jobs that want slots; never falls */
+    uint32_t n_beside;      /* slots whose processors other peers of this host use */
+    uint64_t neighbours[2]; /* peers of this host that are asked last, the newest first; 0 = none */
+    uint64_t charged_ns;    /* slot time of jobs is counted up to this time */
+    uint64_t had_floor_ns;  /* least slot time of the jobs that want slots; never falls */
     uint64_t full_ns;
     int32_t busy_ratio;       /* busy answers, over recent probes */
     int32_t full_ratio;       /* recent time in which all slots here were taken, over all of it */

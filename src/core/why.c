@@ -68,8 +68,9 @@ void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id id, cha
                   why_waiting (core, job));
     else if (job->runs.n && !job->slots.active && !job->away.n_attempts)
         snprintf (text, text_size, "%u attempts wait for a slot: %s", job->runs.n,
-                  core->host_busy ? "this host's owner wants it for himself"
-                                  : "other jobs have the slots here");
+                  core->host_busy  ? "this host's owner wants it for himself"
+                  : core->n_beside ? "other programs of this host use its processors"
+                                   : "other jobs have the slots here");
     else if (!job->slots.active && !pxi_list_is_empty (&job->away.subtasks))
         print_away (job, now_ns, text, text_size);
     else if (job->slots.active && job->runs.root)

@@ -185,6 +185,13 @@ static void host_busy (pxi_sim_peer *peer, bool busy)
         pxi_sim_peer_event (peer, &event);
 }
 
+static void use_beside (pxi_sim_peer *peer, uint32_t n_slots, const pxi_sim_peer *by)
+{
+    pxi_event event = {.kind = PXI_EV_NEIGHBOURS, .count = n_slots, .peer = by ? by->id : 0};
+    if (peer->up && !peer->paused_until_ns)
+        pxi_sim_peer_event (peer, &event);
+}
+
 static void end (void *owner)
 {
     struct ending *ending = owner;
@@ -209,6 +216,9 @@ static void end (void *owner)
         break;
     case PXI_FAULT_UNABLE:
         peer->unable = false;
+        break;
+    case PXI_FAULT_NEIGHBOUR:
+        use_beside (peer, 0, NULL);
         break;
     default:
         host_busy (peer, false);
@@ -313,6 +323,11 @@ static void begin (pxi_world *world, pxi_sim_peer *peer, const pxi_fault *fault)
         break;
     case PXI_FAULT_HOST_BUSY:
         host_busy (peer, true);
+        ending_set (world, fault, 0);
+        break;
+    case PXI_FAULT_NEIGHBOUR:
+        use_beside (peer, fault->factor,
+                    fault->way ? &world->peers[(fault->way - 1) % world->config.n_peers] : NULL);
         ending_set (world, fault, 0);
         break;
     case PXI_FAULT_CANCEL:

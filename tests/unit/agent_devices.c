@@ -161,7 +161,8 @@ static void rig_open (const char *devices, const char *helper)
                                      .log_level = PX_LOG_WARNING,
                                      .devices = devices,
                                      .device_helper = helper};
-    cr_assert_eq (pxi_agent_new (&config, NULL, 0, &registry, &rig.agent, why), PX_OK, "%s", why);
+    cr_assert_eq (pxi_agent_new (&config, false, NULL, 0, &registry, &rig.agent, why), PX_OK, "%s",
+                  why);
 }
 
 static void rig_close (void)
@@ -553,7 +554,7 @@ static px_err open_with (const char *devices, const char *helper, char *why)
                                      .devices = devices,
                                      .device_helper = helper};
     pxi_agent *agent = NULL;
-    px_err err = pxi_agent_new (&config, NULL, 0, &registry, &agent, why);
+    px_err err = pxi_agent_new (&config, false, NULL, 0, &registry, &agent, why);
     pxi_agent_close (&agent, 0);
     pxi_registry_free (&registry);
     return err;

@@ -778,7 +778,7 @@ static pxi_agent *open_agent (const char *keep_results)
                                      .seed = 1,
                                      .keep_results = keep_results,
                                      .keep_results_size = 1 << 20};
-    cr_assert_eq (pxi_agent_new (&config, NULL, 0, &registry, &agent, NULL), PX_OK);
+    cr_assert_eq (pxi_agent_new (&config, false, NULL, 0, &registry, &agent, NULL), PX_OK);
     return agent;
 }
 

@@ -130,6 +130,7 @@ static bool may_take (const pxi_core *core, pxi_job *job, const pxi_peer *peer)
     return (for_slots || (peer->record.flags & PXI_PEER_DEVICES)) &&
            pxi_fit_may_ask (core, job, peer) && (has_it ? has_to_say : pxi_spread_takes (peer)) &&
            pxi_view_responsive (peer) && !peer->n_questions &&
+           !pxi_pick_is_early (core, job, peer) &&
            !(peer->programs &&
              pxi_refusals_hold (&peer->programs->refused, job->module, core->now_ns)) &&
            pxi_estimate_leaves (core, job, peer, NULL, job->place.surplus);

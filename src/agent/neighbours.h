@@ -1,0 +1,15 @@
+/* Neighbours: the other peers of this host, with which this one shares its processors. */
+#ifndef PXI_AGENT_NEIGHBOURS_H
+#define PXI_AGENT_NEIGHBOURS_H
+
+#include "agent/alarm.h"
+
+/* Take a seat among the peers of this host. A peer that finds none, or no memory, counts its slots alone. */
+void pxi_neighbours_open (pxi_agent *agent);
+void pxi_neighbours_close (pxi_agent *agent);
+/* Read the counts of neighbours. Call this before messages are read, which may ask for slots. */
+void pxi_neighbours_read (pxi_agent *agent);
+/* Send this peer's count if it is due. Call this before messages leave. */
+void pxi_neighbours_send (pxi_agent *agent);
+
+#endif
