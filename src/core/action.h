@@ -36,7 +36,7 @@ typedef enum pxi_action_kind {
     PXI_DO_CAP,
     /* subtask (or, with `root`, the job itself) has its outcome: result, blob, size,  attempts made. The blob is the
      * driver's: no FORGET follows. blob 0: err says  what happened, peer where. flag: the result stays the core's as
-     * well: a FORGET follows */
+     * well: a FORGET follows. other_blob, which stays the core's: the chain of an earlier attempt that crashed */
     PXI_DO_COMPLETE,
     /* subtask of a PXI_EV_REQUESTS: blob, size: the result of its request, which is its outcome. The blob stays the
      * core's. err: instead it fails, as it waits for itself: steps says how. peer has just sent it; 0 = it was here.

@@ -141,6 +141,7 @@ pxi_subtask *pxi_branch_subtask (pxi_core *core, pxi_job *job, const pxi_taken *
     pxi_verify_choose (core, subtask, taken->run);
     subtask->expect_ns = taken->expect_ns;
     pxi_list_init (&subtask->attempts);
+    subtask->run = taken->run;
     pxi_list_init (&subtask->in_retry);
     pxi_list_add_last (&subtask->branch->subtasks, &subtask->in_branch);
     pxi_list_add_last (&job->away.subtasks, &subtask->in_job);
@@ -334,12 +335,13 @@ void pxi_branch_complete (pxi_core *core, pxi_subtask *subtask, const pxi_return
     if (!again)
         cancel_all_attempts (core, subtask, true);
     ACT (core, PXI_DO_COMPLETE, .job = subtask->job->id, .subtask = subtask->id,
-         .branch = subtask->branch->id, .task = subtask->spec.task, .result = returned->result,
-         .run_ns = returned->run_ns, .blob = returned->blob, .size_bytes = returned->size_bytes,
-         .device = returned->device, .first = returned->first,
+         .run = subtask->run, .branch = subtask->branch->id, .task = subtask->spec.task,
+         .result = returned->result, .run_ns = returned->run_ns, .blob = returned->blob,
+         .size_bytes = returned->size_bytes, .device = returned->device, .first = returned->first,
          .attempts = subtask->spec.key.attempt, .peer = peer ? peer->record.id : core->self.id,
          .err = subtask->over_limit ? PX_ETIMEOUT : pxi_branch_err (returned->result),
-         .flag = subtask->first != NULL);
+         .flag = subtask->first != NULL,
+         .other_blob = returned->result == PXI_RESULT_OK ? subtask->crash.blob : 0);
     if (subtask->first)
         pxi_verify_begin (core, subtask);
     else if (!again)
@@ -438,6 +440,8 @@ static void lost (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned
     }
     pxi_adapt_broken (core, subtask->branch);
     if (!pxi_list_is_empty (&subtask->attempts) || pxi_once_ends (core, subtask, where, why))
+        return;
+    if (pxi_retry_keeps (core, subtask))
         return;
     SAY (core, "s%llu has no attempt left -> takeable again", SAY_ID (subtask->id));
     core->stats.attempts_redone++;

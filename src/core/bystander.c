@@ -92,6 +92,11 @@ void pxi_bystander_answered (pxi_core *core, const pxi_peer *from, const pxi_pro
                              const pxi_message *message)
 {
     pxi_job *job = pxi_job_find (core, probe ? probe->job : message->job);
+    /* A peer whose task has just said that it cannot run there still offers the slot that has come free. */
+    bool is_unable =
+        job && from->cannot_module == job->module && core->now_ns < from->cannot_until_ns;
+    if (is_unable && message->kind != PXI_CANNOT)
+        return;
     if (message->kind == PXI_OFFER)
         note (job, from, OFFERED);
     else if (message->kind == PXI_BUSY && probe)
@@ -243,7 +248,8 @@ uint32_t pxi_core_bystanders (const pxi_core *core, uint64_t now_ns, pxi_job_id 
             continue;
         uint32_t cause = cause_of (core, job, peer);
         bool is_full = cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE;
-        if (is_full && pxi_pick_is_neighbour (core, peer) && !job->unfit_here)
+        if (is_full && pxi_pick_is_neighbour (core, peer) &&
+            (!job->unfit_here || job->away.work_ns))
             continue; /* the job itself has used its processors */
         (*n_there)++;
         if (cause && n < max)

@@ -5,6 +5,7 @@
  * After PXI_CRASHES_MAX crashes, that is its outcome. */
 #include "core/branch.h"
 #include "core/crashers.h"
+#include "core/fit.h"
 #include "core/members/view.h"
 #include "core/state.h"
 #include "core/straggler.h"
@@ -62,6 +63,29 @@ static bool may_try_here (pxi_core *core, const pxi_subtask *subtask)
            !pxi_crashers_find (core, &subtask->spec);
 }
 
+/* Its executor would keep a subtask that has crashed for the threads here. */
+bool pxi_retry_keeps (pxi_core *core, pxi_subtask *subtask)
+{
+    if (!subtask->crashed_at || (core->config.isolated && !subtask->job->unfit_here))
+        return false;
+    SAY (core, "s%llu has no attempt left, and has crashed before -> waits for a peer",
+         SAY_ID (subtask->id));
+    subtask->retry_until_ns = core->now_ns + RETRY_PATIENCE_NS;
+    wait_for_another (core, subtask);
+    return true;
+}
+
+static bool has_other_peer (const pxi_core *core, const pxi_subtask *subtask)
+{
+    for (uint32_t i = 0; i < core->n_view; i++) {
+        const pxi_peer *peer = core->view[i];
+        if (peer->record.id != subtask->crashed_at && pxi_view_responsive (peer) &&
+            pxi_fit_may_ask (core, subtask->job, peer))
+            return true;
+    }
+    return false;
+}
+
 /* Return whether the subtask goes on waiting for a peer. If only the peer where it crashed is left, allow that one. */
 static bool waits (pxi_core *core, pxi_subtask *subtask)
 {
@@ -71,7 +95,7 @@ static bool waits (pxi_core *core, pxi_subtask *subtask)
     /* While the job's other subtasks take the slots of peers, one will become free. */
     if (subtask->may_return)
         return core->n_responsive && (is_patient || (answers && subtask->job->away.n_attempts));
-    if (is_patient && core->n_responsive > answers)
+    if (is_patient && has_other_peer (core, subtask))
         return true;
     if (!answers || may_try_here (core, subtask))
         return false;

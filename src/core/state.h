@@ -186,6 +186,7 @@ typedef enum subtask_state {
 
 typedef struct pxi_subtask {
     uint64_t id;
+    uint64_t run; /* that it is below */
     pxi_branch *branch;
     pxi_job *job;
     pxi_list in_branch, in_job, in_retry;

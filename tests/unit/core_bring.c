@@ -510,6 +510,21 @@ Test (bystander, is_nobody_who_has_offered_slots)
     rig_free (&rig);
 }
 
+Test (bystander, stays_unable_although_it_offers_the_slot_of_the_task_that_said_so)
+{
+    struct rig rig = taker_new (1, 1);
+    meet_with (&rig, 11, 0, PXI_LEVEL, MODULE);
+    submit_with_surplus (&rig, 5);
+    hand_over (&rig, did (&rig, PXI_DO_TAKE)->token, 100, 64, 4);
+    const pxi_returned cannot = {.key = sent (&rig, PXI_PROBE)->attempts[0].key,
+                                 .result = PXI_RESULT_CANNOT};
+    hear (&rig, result_from (11, &cannot));
+    answer (&rig, 11, PXI_OFFER, 0, 0);
+    rig.now_ns += 100 * PXI_MS;
+    cr_assert_eq (cause_of (&rig, 11), PX_BYSTANDER_UNABLE);
+    rig_free (&rig);
+}
+
 Test (bystander, of_an_earlier_release_takes_no_programs)
 {
     struct rig rig = master_new ();

@@ -352,6 +352,8 @@ class Cluster:
             yield
         finally:
             timer.join()
+        if has_no_host(step, done[0], done[2]):
+            return None
             if name == 'SIGTERM':
                 self.peers[number].process.wait(timeout=harness.TIMEOUT_S)
             self.peers[number].kill()
@@ -438,6 +440,11 @@ def own_words(errors):
         b''.join(line for line in lines if not line.startswith(b'peer-run: '))
 
 
+def has_no_host(step, code, errors):
+    return '--not-here' in step['options'] and code == 255 and \
+        re.search(b'(?s)(?=.*peer-run: .*no host in reach).*lacks? (tally|the locale)', errors or b'')
+
+
 def ended(code):
     return (0, -code) if code < 0 else (code, 0)
 
@@ -501,8 +508,7 @@ def judge(step, ends, found, trees, view):
     """Return what is wrong with a run; '' if it has named what it could not do."""
     code, output, errors, logged = found
     said, printed = own_words(errors or b'')
-    if '--not-here' in step['options'] and code == 255 and any('no host in reach' in line for line in said) and \
-            re.search(b'lacks? (tally|the locale)', errors):
+    if has_no_host(step, code, errors):
         return ''
     if step['full']:
         return judge_full(step, ends, code, errors)
