@@ -38,7 +38,7 @@ endforeach
 
 # Short programs, by typed calls
 example_programs = {}
-foreach name : ['clock', 'first', 'fold', 'recurrence', 'sweep', 'sum', 'tree']
+foreach name : ['clock', 'first', 'fold', 'loop', 'recurrence', 'sweep', 'sum', 'tree']
   example_sources += files(name + '.c')
   example_programs += {name: executable(name, name + '.c', dependencies: [peerexec_dep, m_dep])}
 endforeach

@@ -136,6 +136,12 @@ PX_API px_err px_branch_close (px_branch branch);
  *  Since:     0.1 */
 PX_API const void *px_task_shared (px_task *task, size_t *size);
 
+/** Do what px_task_shared () does, in a function that is not given its task, as one of PX_FUNCTION is.
+ *  Units:     as px_task_shared (); NULL outside of tasks
+ *  Threads:   the task's own
+ *  Since:     0.3 */
+PX_API const void *px_shared (size_t *size);
+
 /* ---- conveniences ---------------------------------------------------------------------------- */
 
 /** Run `function` over [begin, end) in subtasks of at most `grain` indices.

@@ -110,6 +110,15 @@ PX_API px_err px_job_submit (px_peer *peer, const char *task, const void *input,
  *  Since:     0.1 */
 PX_API px_err px_job_wait (px_job *job, uint64_t deadline_ns, px_outcome *outcome);
 
+/** Give a descriptor for the application's own event loop: poll (), epoll, libuv, GLib, Qt.
+ *  It is readable while a call with deadline 0 would find something: px_job_wait () the outcome or text of tasks,
+ *  px_job_hear () a piece, px_job_tell () room for the piece that it has refused. After the end it stays readable.
+ *  Ownership: the descriptor is the job's, until px_job_free (). Do not read or close it
+ *  Errors:    PX_ESYSTEM: errno says why
+ *  Threads:   any
+ *  Since:     0.3 */
+PX_API px_err px_job_fd (px_job *job, int *fd);
+
 /** Submit a root task, wait for its outcome, and copy its result, which has `result_size` bytes.
  *  If anything fails, the log and px_job_options.why say what, with the chain of failures.
  *  Ownership: input and options are copied; *result is the caller's, undefined unless PX_OK

@@ -59,6 +59,18 @@
         return px_main (argc, argv, &px_module_v1, run);                                           \
     }
 
+/** Do what PX_PROGRAM () does, and call `void init (void)` first, in each process that runs tasks: for tables that the
+ *  tasks read. On other hosts, `init` has ten seconds.
+ *  Since:     0.3 */
+#define PX_PROGRAM_INIT(module_name, run, init)                                                    \
+    PX_MODULE (module_name, "1")                                                                   \
+    const int px_program_init = 1;                                                                 \
+    int main (int argc, char **argv)                                                               \
+    {                                                                                              \
+        init ();                                                                                   \
+        return px_main (argc, argv, &px_module_v1, run);                                           \
+    }
+
 /** Return from the calling function with the error of `call`, if it has one. Subtasks that are not synced are cancelled
  *  when their task ends. */
 #define PX_TRY(call)                                                                               \
@@ -72,25 +84,38 @@
 
 /** Run a function somewhere, and wait for its result: PX_RUN (px_peer *, function, input, result_type *). */
 #define PX_RUN(peer, name, input, result)                                                          \
-    px_running_##name (PX_POINTER (px_peer, peer), input, PX_POINTER (px_result_of_##name, result))
+    PX_CALLS (name).px_running (PX_POINTER (px_peer, peer), input,                                 \
+                                PX_RESULTS (PX_CALLS (name).px_results, result))
 
 /** Run a function for each of n items: PX_MAP (px_peer * or px_task *, function, const input_type *, n, result_type *).
  *  The branch point has the name of the function. From main (), all items and all results together must fit into
  *  input_size_max and result_size_max. */
 #define PX_MAP(where, name, items, n, results)                                                     \
-    px_mapping_##name (PX_WHERE (where), PX_ITEMS (px_input_of_##name, items), n,                  \
-                       PX_POINTER (px_result_of_##name, results))
+    px_map_typed (PX_WHERE (where), PX_CALLS (name).px_typed, PX_CALLS (name).px_clear,            \
+                  PX_ITEMS (PX_CALLS (name).px_items, items), n,                                   \
+                  PX_RESULTS (PX_CALLS (name).px_results, results))
+
+/** Do what PX_MAP () does, with large read-only data that all calls need:
+ *  PX_MAP_SHARED (px_peer * or px_task *, function, const input_type *, n, result_type *, const void *data, size).
+ *  Each host gets the data once, and the function finds it by px_shared (). It contains no pointers. From main (),
+ *  items and data together must fit into input_size_max.
+ *  Since:     0.3 */
+#define PX_MAP_SHARED(where, name, items, n, results, data, size)                                  \
+    px_map_shared_typed (PX_WHERE (where), PX_CALLS (name).px_typed, PX_CALLS (name).px_clear,     \
+                         PX_ITEMS (PX_CALLS (name).px_items, items), n,                            \
+                         PX_RESULTS (PX_CALLS (name).px_results, results), data, size)
 
 /** Run a function of a px_range over the parts of [begin, end), and add up its results, which are numbers, in the order
  *  of the parts: PX_SUM (px_peer * or px_task *, function, begin, end, result_type *). */
 #define PX_SUM(where, name, begin, end, total)                                                     \
-    px_sum_typed (PX_WHERE (where),                                                                \
-                  ((void)PX_POINTER (px_range, (px_input_of_##name *)0), &name##_task), begin,     \
-                  end, PX_NUMBER_OF ((px_result_of_##name *)0),                                    \
-                  PX_POINTER (px_result_of_##name, total))
+    px_sum_typed (                                                                                 \
+        PX_WHERE (where),                                                                          \
+        ((void)PX_POINTER (const px_range, PX_CALLS (name).px_items), PX_CALLS (name).px_typed),   \
+        begin, end, PX_NUMBER_OF (PX_CALLS (name).px_results),                                     \
+        PX_RESULTS (PX_CALLS (name).px_results, total))
 
 /* The handle of a spawned subtask of a function, from PX_SPAWN () to PX_SYNC (). */
-#define PX_SUBTASK(name) px_subtask_of_##name
+#define PX_SUBTASK(name) __typeof__ (*PX_CALLS (name).px_handle)
 
 /** Do what px_spawn () does: PX_SPAWN (px_task *, function, input, PX_SUBTASK (function) *). */
 #define PX_SPAWN(task, name, input, subtask)                                                       \

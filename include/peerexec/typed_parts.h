@@ -53,12 +53,27 @@ extern "C" {
         px_clearing_##name_ (&px_input);                                                           \
         return px_run_typed (px_where_peer (px_host), &name_##_task, &px_input, px_result);        \
     }                                                                                              \
-    __attribute__ ((unused)) PX_INLINE px_err px_mapping_##name_ (                                 \
-        px_where px_from, const input_type *px_items, size_t px_n, result_type *px_results)        \
+    typedef struct px_calls_of_##name_ {                                                           \
+        const px_typed_task *px_typed;                                                             \
+        px_clear_fn *px_clear;                                                                     \
+        px_err (*px_running) (px_peer *, input_type, result_type *);                               \
+        const px_input_of_##name_ *px_items; /* these three only say of which types they are */    \
+        result_type *px_results;                                                                   \
+        px_subtask_of_##name_ *px_handle;                                                          \
+    } px_calls_of_##name_;                                                                         \
+    __attribute__ ((unused))                                                                       \
+    PX_INLINE px_calls_of_##name_ PX_FUNCTION_is_missing_for_##name_ (void)                        \
     {                                                                                              \
-        return px_map_typed (px_from, &name_##_task, px_clearing_##name_, px_items, px_n,          \
-                             px_results);                                                          \
+        const px_calls_of_##name_ px_calls = {                                                     \
+            &name_##_task, px_clearing_##name_, px_running_##name_, NULL, NULL, NULL};             \
+        PX_WARN_UNLESS_TRAVELS (input_type);                                                       \
+        PX_WARN_UNLESS_TRAVELS (result_type);                                                      \
+        return px_calls;                                                                           \
     }
+
+/* Calls reach their function only by this name. So a compiler has one error for a function that is not registered, and
+ * the name is its text. */
+#define PX_CALLS(name_) (PX_FUNCTION_is_missing_for_##name_) ()
 
 /* Their parameters after the version are what PX_FUNCTION_SHARED () and PX_TYPED_TASK_SHARED () add. */
 #define PX_FUNCTION_REUSED(name_, input_type, result_type, task_version, ...)                      \
@@ -80,6 +95,9 @@ extern "C" {
 #else
 #define PX_CLEAR_PADDING(type, value) __builtin_clear_padding ((type *)(value))
 #endif
+
+/* PX_PROGRAM_INIT () defines this: what main () has set before px_main () is the same on all hosts. */
+extern __attribute__ ((weak, visibility ("default"))) const int px_program_init;
 
 /* Where a call comes from. */
 typedef struct px_where {
@@ -132,6 +150,14 @@ PX_API px_err px_run_typed (px_where where, const px_typed_task *typed, const vo
 PX_API px_err px_map_typed (px_where where, const px_typed_task *typed, px_clear_fn *clear,
                             const void *items, size_t n_items, void *results);
 
+/** Run a typed task for each item, with bytes that all share. Use PX_MAP_SHARED (), which calls this.
+ *  Errors:    as px_map_typed ()
+ *  Threads:   the task's own; without a task, any but a task's
+ *  Since:     0.3 */
+PX_API px_err px_map_shared_typed (px_where where, const px_typed_task *typed, px_clear_fn *clear,
+                                   const void *items, size_t n_items, void *results,
+                                   const void *shared, size_t shared_size);
+
 /** Add up a typed task's results. Use PX_SUM (), which calls this.
  *  Errors:    as px_for (), in a task; else as px_job_run ()
  *  Threads:   the task's own; without a task, any but a task's
@@ -162,7 +188,9 @@ PX_INLINE px_err px_root_of (px_task *task, const px_typed_task *typed, const vo
 /* A pointer of another type is an error, as for every parameter. */
 extern "C++" { /* also where a program includes C headers within extern "C" */
 #define PX_POINTER(type, pointer) px_pointer_to<type> (pointer)
-#define PX_ITEMS(type, pointer) px_pointer_to<const type> (pointer)
+#define PX_ITEMS(like, pointer) px_pointer_like (like, pointer)
+#define PX_RESULTS(like, pointer) PX_ITEMS (like, pointer)
+#define PX_WARN_UNLESS_TRAVELS(type) px_value_of<type>::check ()
 #define PX_WHERE(where) px_where_of (where)
 #define PX_NUMBER_OF(pointer) px_number_of (pointer)
 
@@ -181,7 +209,38 @@ template <typename type> struct px_padding<type, false> {
 };
 #endif
 
+/* A type with a destructor or virtual functions has pointers inside, as std::string and std::vector do. */
+#ifdef __clang__
+#define PX_IS_VALUE(type) (__is_trivially_destructible(type) && !__is_polymorphic(type))
+#else
+#define PX_IS_VALUE(type) (__has_trivial_destructor(type) && !__is_polymorphic(type))
+#endif
+template <typename type, bool is_value = PX_IS_VALUE (type)> struct px_value_of {
+    static void check ()
+    {
+    }
+};
+template <typename type> struct px_value_of<type, false> {
+    __attribute__ ((
+        deprecated ("this type cannot travel: it has pointers, which mean nothing on "
+                    "another host. Use numbers, arrays and structs of them"))) static void
+    check ()
+    {
+    }
+};
+template <typename type> struct px_value_of<type *, true> : px_value_of<type *, false> {
+};
+
 template <typename type> inline type *px_pointer_to (type *pointer)
+{
+    return pointer;
+}
+
+template <typename type> struct px_given {
+    typedef type *pointer;
+};
+template <typename type>
+inline type *px_pointer_like (type *, typename px_given<type>::pointer pointer)
 {
     return pointer;
 }
@@ -215,8 +274,11 @@ PX_NUMBER_OVERLOAD (double, PX_ADD_DOUBLE)
 
 /* Compilers only warn of a pointer of another type. _Generic makes that an error. */
 #define PX_POINTER(type, pointer) ((void)sizeof (_Generic((pointer), type * : 1)), (pointer))
-#define PX_ITEMS(type, pointer)                                                                    \
-    ((void)sizeof (_Generic((pointer), type * : 1, const type * : 1)), (pointer))
+#define PX_ITEMS(like, pointer)                                                                    \
+    ((void)sizeof (_Generic((like), const __typeof__ (*(pointer)) * : 1)), (pointer))
+#define PX_RESULTS(like, pointer)                                                                  \
+    ((void)sizeof (_Generic((like), __typeof__ (*(pointer)) * : 1)), (pointer))
+#define PX_WARN_UNLESS_TRAVELS(type) (void)0
 #define PX_WHERE(where)                                                                            \
     _Generic((where), px_task * : px_where_task, px_peer * : px_where_peer) (where)
 #define PX_NUMBER_OF(pointer)                                                                      \

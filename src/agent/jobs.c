@@ -100,7 +100,7 @@ void pxi_jobs_close (pxi_agent *agent, const pxi_action *action)
     pxi_agent_job *job = pxi_jobs_find (agent, action->job);
     if (!job)
         return;
-    if (job->executor)
+    while (job->executor)
         pxi_executors_rest (job->executor);
     job_free (agent, job);
 }
@@ -276,12 +276,8 @@ static void cannot_run (pxi_agent *agent, const pxi_action *action, const pxi_mo
 {
     pxi_log (&agent->log, PX_LOG_WARNING, "job", "%s", why);
     pxi_agent_job *job = pxi_jobs_find (agent, action->job);
-    if (job && job->executor)
-        job->executor->runs_before++;
-    else if (job)
-        pxi_agent_step (
-            agent,
-            &(pxi_event){.kind = PXI_EV_ACTIVE, .job = action->job, .runs = job->n_runs_begun});
+    if (job)
+        pxi_notices_tell_active (agent, job);
     pxi_event event = {.kind = PXI_EV_FINISHED, .run = action->run, .result = result};
     pxi_bytes *chain = pxi_notices_failure (agent, module, action->attempt.task,
                                             action->attempt.key.attempt, code, why);
@@ -372,8 +368,9 @@ static pxi_agent_executor *executor_for (pxi_agent *agent, pxi_agent_job *job,
                                          char *why)
 {
     learn_spec (agent, job, action, module);
-    if (job->executor || !job->spec)
-        return job->executor;
+    pxi_agent_executor *known = pxi_executors_for_run (job);
+    if (known || !job->spec)
+        return known;
     if (agent->ending) {
         pxi_fail (PX_ESYSTEM, why, "peer %s is closing", agent->name);
         return NULL;
@@ -492,7 +489,8 @@ void pxi_jobs_overdue (pxi_agent *agent, void *owner)
 void pxi_jobs_take (pxi_agent *agent, const pxi_action *action)
 {
     pxi_agent_job *job = pxi_jobs_find (agent, action->job);
-    pxi_agent_take *take = job && job->executor ? malloc (sizeof *take) : NULL;
+    pxi_agent_executor *executor = job ? pxi_executors_for_take (job) : NULL;
+    pxi_agent_take *take = executor ? malloc (sizeof *take) : NULL;
     if (!take) { /* its executor is not there: nothing waits in it */
         pxi_event event = {.kind = PXI_EV_TAKEN, .job = action->job, .token = action->token};
         pxi_agent_step (agent, &event);
@@ -506,8 +504,8 @@ void pxi_jobs_take (pxi_agent *agent, const pxi_action *action)
                                         .item_cost = action->item_cost,
                                         .queue_ns = action->queue_ns,
                                         .memory_bytes = action->memory_bytes}};
-    pxi_list_add_last (&job->executor->takes, &take->in_executor);
-    pxi_notices_want (job->executor, take);
+    pxi_list_add_last (&executor->takes, &take->in_executor);
+    pxi_notices_want (executor, take);
 }
 
 /* Return a chain for a subtask that a peer has refused without a reason. */
@@ -534,6 +532,7 @@ void pxi_jobs_give_back (pxi_agent *agent, const pxi_action *action)
         pxi_bytes_release (blob.second);
         return;
     }
+    pxi_printing_settle (agent, executor, action);
     pxi_notices_returned (agent, executor->module, action->peer, blob.second);
     pxi_bytes *why = !action->blob && action->err ? refusal (agent, executor, action) : blob.second;
     pxi_command command =
@@ -579,6 +578,7 @@ static void complete_subtask (pxi_agent *agent, const pxi_action *action)
         pxi_bytes_release (blob.second);
         return;
     }
+    pxi_printing_settle (agent, executor, action);
     if (executor->job && action->attempts > 1)
         executor->job->redone += action->attempts - 1;
     bool is_lost = action->result == PXI_RESULT_LOST;
@@ -589,6 +589,9 @@ static void complete_subtask (pxi_agent *agent, const pxi_action *action)
     else if (!action->blob)
         outcome.chain = pxi_notices_failure (agent, executor->module, UINT32_MAX, action->attempts,
                                              code, px_err_text (code));
+    else if (action->other_blob)
+        outcome.chain = pxi_notices_survived (
+            blob.second, pxi_blobs_get (&agent->blobs, action->other_blob).second);
     bool bound = action->peer != agent->id &&
                  !pxi_core_understands (agent->core, action->peer, PXI_LEVEL_RESULTS);
     pxi_command command =
@@ -615,9 +618,7 @@ void pxi_jobs_slots (pxi_agent *agent, const pxi_action *action)
         return;
     job->slots = action->count;
     job->has_slots = true;
-    pxi_command command = PXI_COMMAND (SLOTS, slots, action->count);
-    if (job->executor)
-        pxi_executors_submit (job->executor, command);
+    pxi_executors_allow (job);
 }
 
 /* ---- the end --------------------------------------------------------------------------------- */

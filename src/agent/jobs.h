@@ -22,6 +22,8 @@ typedef struct pxi_agent_run {
     uint64_t begun_ns;
     uint64_t digest;  /* of its input, if it has crashed its process; 0 = it has not */
     uint32_t culprit; /* the task in it that crashed the process */
+    /* of a repeat here that has lost its race: the peer that has won, and the run that the subtask is below */
+    uint64_t beaten_by, below;
     bool root, stopped;
     bool talks; /* with its application, so it cannot be repeated */
     bool bound; /* its result is for its job only */
@@ -40,7 +42,8 @@ typedef struct pxi_agent_job {
     pxi_list in_agent;
     const pxi_module *module;
     pxi_bytes *spec;
-    pxi_agent_executor *executor; /* NULL: none yet, or the last one died */
+    pxi_agent_executor
+        *executor; /* one of them, if each slot has its own. NULL: none yet, or the last one died */
     uint64_t opened_ns;
     uint64_t n_runs_begun;
     uint64_t n_done, n_known; /* subtasks, as the root said last */
@@ -49,7 +52,8 @@ typedef struct pxi_agent_job {
     char root_name[PXI_FULL_NAME_SIZE];
     uint32_t slots; /* as the core said last, if has_slots */
     bool has_slots;
-    uint32_t active, surplus; /* as the executor said last */
+    bool prints_once;         /* PXI_SPEC_PRINTS_ONCE */
+    uint32_t active, surplus; /* as its executors said last */
     pxi_root *root;           /* NULL: of another peer, or done */
     struct pxi_start *start;  /* NULL: its root is not here, or does not wait for a start time */
     pxi_agent_alarm timeout;
@@ -61,6 +65,7 @@ typedef struct pxi_agent_job {
     struct pxi_tracing *tracing;       /* NULL: not traced */
     struct pxi_printing *printing;     /* NULL: no text for other peers */
     struct pxi_last *last;             /* NULL: no text that is sent with the outcome */
+    struct pxi_unsettled *unsettled;   /* NULL: no text of attempts has come */
 } pxi_agent_job;
 
 /* Return NULL if this peer does not work for the job. */

@@ -466,7 +466,8 @@ static bool take_status (pxi_agent *agent, pxi_link link, pxi_bytes *const *fram
         answer_status (agent, link, status.sequence, n_frames > 1 ? frames[1] : NULL);
     if (status.kind == PXI_TRACE && (n_frames != 2 || !pxi_tracing_receives (agent, frames[1])))
         refuse (agent, "records of a trace that are none");
-    if (status.kind == PXI_OUTPUT && (n_frames != 2 || !pxi_printing_receives (agent, frames[1])))
+    if (status.kind == PXI_OUTPUT &&
+        (n_frames != 2 || !pxi_printing_receives (agent, status.from, frames[1])))
         refuse (agent, "text of tasks that is none");
     if (status.kind >= PXI_CANCEL_JOB &&
         (n_frames != 2 || !take_job_status (agent, link, &status, frames[1])))

@@ -19,6 +19,7 @@
 #include "agent/process/executors.h"
 #include "agent/process/lines.h"
 #include "agent/process/pipe.h"
+#include "agent/process/printing.h"
 #include "agent/process/processes.h"
 #include "agent/requests.h"
 #include "agent/root.h"
@@ -79,6 +80,30 @@ pxi_bytes *pxi_notices_lost (pxi_agent *agent, const pxi_module *module, const p
     return failure_at (peer, module, action->task, action->attempts, PX_ELOST, message);
 }
 
+pxi_bytes *pxi_notices_survived (pxi_bytes *chain, const pxi_bytes *crash)
+{
+    pxi_chain own = {0}, before = {0};
+    bool is_read =
+        pxi_chain_decode (chain, &own) == PX_OK && pxi_chain_decode (crash, &before) == PX_OK;
+    size_t n = own.n_failures + before.n_failures;
+    pxi_chain both = own;
+    pxi_bytes *made = NULL;
+    if (is_read && before.n_failures && (both.failures = calloc (n, sizeof *both.failures))) {
+        for (both.n_failures = 0; both.n_failures < n; both.n_failures++) {
+            size_t at = both.n_failures;
+            both.failures[at] =
+                at < before.n_failures ? before.failures[at] : own.failures[at - before.n_failures];
+        }
+        made = pxi_chain_encode (&both);
+        free (both.failures);
+    }
+    pxi_chain_fini (&own);
+    pxi_chain_fini (&before);
+    if (made)
+        pxi_bytes_release (chain);
+    return made ? made : chain;
+}
+
 void pxi_notices_returned (pxi_agent *agent, const pxi_module *module, uint64_t peer,
                            const pxi_bytes *said)
 {
@@ -94,6 +119,7 @@ void pxi_notices_finish_run (pxi_agent *agent, pxi_agent_run *run, pxi_result re
                              uint64_t run_ns, pxi_outcome *outcome)
 {
     pxi_tracing_run_ended (agent, run, result);
+    pxi_printing_run_ended (agent, run, result);
     if (run->root)
         pxi_jobs_look_around (agent, run->attempt.job);
     pxi_agent_alarm_off (agent, &run->stop);
@@ -329,6 +355,24 @@ static void forget_held (pxi_agent *agent, const pxi_agent_executor *executor, u
     }
 }
 
+/* Return the event for the subtasks that wait in all executors of the job. */
+static pxi_event surplus_of (const pxi_agent *agent, pxi_agent_job *job)
+{
+    job->surplus = 0;
+    PXI_LIST_EACH_OF (const pxi_agent_executor, executor, in_agent, &agent->all_executors)
+        job->surplus += executor->job == job ? executor->surplus : 0;
+    return (pxi_event){.kind = PXI_EV_SURPLUS, .job = job->id, .count = job->surplus};
+}
+
+/* The core takes the answer of one executor for that of the job. So tell it what waits in the others. */
+static void tell_others (pxi_agent *agent, pxi_agent_executor *executor, uint32_t n_left)
+{
+    executor->surplus = n_left;
+    pxi_event event = surplus_of (agent, executor->job);
+    if (event.count > n_left)
+        pxi_agent_step (agent, &event);
+}
+
 static void on_taken (pxi_agent *agent, pxi_agent_executor *executor, const pxi_note_taken *batch)
 {
     pxi_agent_take *take = PXI_LIST_FIND (pxi_agent_take, at, in_executor, &executor->takes,
@@ -358,6 +402,8 @@ static void on_taken (pxi_agent *agent, pxi_agent_executor *executor, const pxi_
                        .n_taken = take->held ? take->n_held : n};
     pxi_list_remove (&take->in_executor);
     pxi_agent_step (agent, &event);
+    if (executor->is_slot && executor->job)
+        tell_others (agent, executor, batch->n < take->asked ? 0 : batch->n_waiting);
     free_take (take);
 }
 
@@ -394,16 +440,15 @@ static bool is_for_devices (const pxi_agent_executor *executor, uint32_t task)
     return task < module->n_tasks && module->range_of[task] && module->range_of[task]->source;
 }
 
-static void on_surplus (pxi_agent *agent, const pxi_agent_executor *executor,
+static void on_surplus (pxi_agent *agent, pxi_agent_executor *executor,
                         const pxi_note_surplus *surplus)
 {
     if (!executor->job)
         return;
-    executor->job->surplus = surplus->count;
-    pxi_event event = {.kind = PXI_EV_SURPLUS,
-                       .job = executor->job_id,
-                       .module = executor->module->key,
-                       .count = surplus->count};
+    executor->surplus = surplus->count;
+    executor->active.none_waits = false;
+    pxi_event event = surplus_of (agent, executor->job);
+    event.module = executor->module->key;
     if (is_for_devices (executor, surplus->task)) {
         event.task = surplus->task;
         event.n_items = surplus->n_items;
@@ -411,19 +456,31 @@ static void on_surplus (pxi_agent *agent, const pxi_agent_executor *executor,
     pxi_agent_step (agent, &event);
 }
 
-static void on_active (pxi_agent *agent, const pxi_agent_executor *executor,
+void pxi_notices_tell_active (pxi_agent *agent, pxi_agent_job *job)
+{
+    pxi_event event = {.kind = PXI_EV_ACTIVE,
+                       .job = job->id,
+                       .flag = job->executor != NULL,
+                       .runs = job->n_runs_begun};
+    PXI_LIST_EACH_OF (const pxi_agent_executor, executor, in_agent, &agent->all_executors) {
+        const pxi_note_active *said = &executor->active;
+        if (executor->job != job)
+            continue;
+        event.count += said->executing;
+        event.wanted += executor->is_slot ? said->wanted && !said->executing : said->wanted;
+        event.flag = event.flag && said->none_waits;
+        event.runs -= executor->n_runs - said->runs;
+    }
+    job->active = event.count;
+    pxi_agent_step (agent, &event);
+}
+
+static void on_active (pxi_agent *agent, pxi_agent_executor *executor,
                        const pxi_note_active *active)
 {
-    pxi_agent_job *job = executor->job;
-    if (!job)
-        return;
-    job->active = active->executing;
-    pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_ACTIVE,
-                                        .job = executor->job_id,
-                                        .count = active->executing,
-                                        .wanted = active->wanted,
-                                        .flag = active->none_waits,
-                                        .runs = executor->runs_before + active->runs});
+    executor->active = *active;
+    if (executor->job)
+        pxi_notices_tell_active (agent, executor->job);
 }
 
 static void on_duration (pxi_agent *agent, const pxi_agent_executor *executor,
@@ -504,6 +561,17 @@ static void tell_crash (pxi_agent *agent, const pxi_agent_executor *executor,
     pxi_sheets_fail (agent, executor->job_id, name, run->attempt.key.attempt, message);
 }
 
+static const char *hint_for (const pxi_agent *agent, const pxi_agent_run *run)
+{
+    uint64_t fault = pxi_process_fault (run->executor->process->client);
+    const uint64_t inputs[] = {run->attempt.blob, run->attempt.shared_blob};
+    for (size_t i = 0; i < sizeof inputs / sizeof *inputs; i++) {
+        if (pxi_deaths_is_by_pointer (pxi_blobs_get (&agent->blobs, inputs[i]).second, fault))
+            return "\nthe input has a pointer, which means nothing on another host";
+    }
+    return "";
+}
+
 static void end_run (pxi_agent *agent, const pxi_agent_executor *executor, pxi_agent_run *run,
                      const pxi_note_died *died)
 {
@@ -516,8 +584,9 @@ static void end_run (pxi_agent *agent, const pxi_agent_executor *executor, pxi_a
                                                        : PX_ELOST;
     const char *words =
         result == PXI_RESULT_CRASHED ? pxi_lines_last_words (executor->process) : "";
-    snprintf (message, sizeof message, "%s on peer %s%s%s", refused[0] ? refused : died->text,
-              agent->name, words[0] ? "\n" : "", words);
+    snprintf (message, sizeof message, "%s on peer %s%s%s%s", refused[0] ? refused : died->text,
+              agent->name, died->run == run->id ? hint_for (agent, run) : "", words[0] ? "\n" : "",
+              words);
     if (result == PXI_RESULT_CRASHED && died->run == run->id) {
         /* so that the subtask does not come again */
         run->digest = pxi_blob_digest (pxi_blobs_get (&agent->blobs, run->attempt.blob).second);
@@ -538,13 +607,12 @@ static void detach (pxi_agent *agent, pxi_agent_executor *executor)
     pxi_agent_job *job = executor->job;
     if (!job)
         return;
-    executor->job = NULL;
-    job->executor = NULL;
-    job->active = job->surplus = 0;
-    pxi_event surplus = {.kind = PXI_EV_SURPLUS, .job = job->id};
-    pxi_event active = {.kind = PXI_EV_ACTIVE, .job = job->id, .runs = job->n_runs_begun};
+    pxi_executors_leave (executor);
+    pxi_job_id id = job->id;
+    pxi_event surplus = surplus_of (agent, job);
     pxi_agent_step (agent, &surplus);
-    pxi_agent_step (agent, &active);
+    if ((job = pxi_jobs_find (agent, id)))
+        pxi_notices_tell_active (agent, job);
 }
 
 /* Take back all that the core is owed from the executor, except for its runs. */

@@ -34,5 +34,9 @@ pxi_bytes *pxi_notices_lost (pxi_agent *agent, const pxi_module *module, const p
 /* Keep the first thing that a peer has said of a subtask that it gives back, for pxi_bystanders_look (). */
 void pxi_notices_returned (pxi_agent *agent, const pxi_module *module, uint64_t peer,
                            const pxi_bytes *said);
+/* Return the chain of a result, with the failures of an earlier crash as its notes. `chain` is taken. */
+pxi_bytes *pxi_notices_survived (pxi_bytes *chain, const pxi_bytes *crash);
+/* Tell the core what the executors of a job have said last about their threads. */
+void pxi_notices_tell_active (pxi_agent *agent, pxi_agent_job *job);
 
 #endif

@@ -5,11 +5,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
+
+#include <peerexec/talk.h>
 
 #include "agent/look/look.h"
 #include "agent/look/timeline.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/descriptor.h"
 #include "base/file.h"
 #include "base/thread.h"
 
@@ -38,6 +42,7 @@ static pxi_root *root_new (void)
     if (!root)
         return NULL;
     atomic_init (&root->references, 1);
+    root->fd = -1;
     pxi_wait_init (&root->lock, &root->changed);
     root->started_ns = pxi_clock_ns ();
     pxi_outputs_init (&root->outputs, OUTPUTS_MAX);
@@ -99,9 +104,45 @@ void pxi_root_release (pxi_root *root)
     free (root->bystanders);
     free (root->compared.differences);
     free (root->traced);
+    pxi_descriptor_close (root->fd);
     pthread_cond_destroy (&root->changed);
     pthread_mutex_destroy (&root->lock);
     free (root);
+}
+
+/* ---- news for the application ---------------------------------------------------------------- */
+
+static bool has_news (const pxi_root *root)
+{
+    const pxi_talked *talked = &root->talked;
+    bool has_room = talked->n_refused &&
+                    (!talked->n_to_task || talked->n_to_task + talked->n_refused <= PX_TALK_SIZE);
+    return root->done || talked->from_task.first || has_room ||
+           (root->output && !pxi_outputs_is_empty (&root->outputs));
+}
+
+/* Each write is an edge, for applications that wait for edges. */
+void pxi_root_changed (pxi_root *root)
+{
+    eventfd_t n;
+    pthread_cond_broadcast (&root->changed);
+    if (root->fd >= 0 && has_news (root))
+        eventfd_write (root->fd, 1);
+    else if (root->fd >= 0)
+        eventfd_read (root->fd, &n);
+}
+
+px_err pxi_root_fd (pxi_root *root, int *fd)
+{
+    pthread_mutex_lock (&root->lock);
+    if (root->fd < 0 && (root->fd = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK)) >= 0)
+        pxi_root_changed (root);
+    int made = root->fd;
+    pthread_mutex_unlock (&root->lock);
+    if (made < 0)
+        return PX_ESYSTEM;
+    *fd = made;
+    return PX_OK;
 }
 
 /* ---- outcome --------------------------------------------------------------------------------- */
@@ -161,7 +202,7 @@ void pxi_root_finish (pxi_root *root, pxi_outcome *outcome, const char *peer_nam
         count_last (root);
         root->done = true;
         root->done_ns = pxi_clock_ns ();
-        pthread_cond_broadcast (&root->changed);
+        pxi_root_changed (root);
     }
     pthread_mutex_unlock (&root->lock);
     pxi_bytes_release (outcome->value);
@@ -195,7 +236,7 @@ bool pxi_root_print (pxi_root *root, const pxi_output *piece)
     } else {
         root->outputs.left_out += piece->left_out + piece->size;
     }
-    pthread_cond_broadcast (&root->changed);
+    pxi_root_changed (root);
     pthread_mutex_unlock (&root->lock);
     return true;
 }
@@ -225,7 +266,7 @@ static void pass_outputs (pxi_root *root)
         pthread_mutex_lock (&root->lock);
     }
     root->passing = false;
-    pthread_cond_broadcast (&root->changed);
+    pxi_root_changed (root);
 }
 
 void pxi_root_printed (pxi_root *root, px_output_fn *output, void *context)

@@ -30,6 +30,7 @@ typedef struct pxi_talked {
     uint64_t n_from_task; /* and the other way round */
     /* bytes that the application has heard, of which the task does not know yet */
     uint64_t n_heard;
+    size_t n_refused; /* bytes of the last piece that found no room; 0 = it did */
     bool ended, is_end_sent;
     bool posted;      /* the loop will look at this */
     pxi_bytes *heard; /* the piece that the application has now */
@@ -84,6 +85,7 @@ typedef struct pxi_root {
     pxi_outputs outputs; /* for the output function */
     bool passing;        /* a thread is calling it */
     pxi_talked talked;
+    int fd; /* for px_job_fd (); -1 = nobody has asked */
     /* files of tasks that the application has not taken: agent/travel/files.h */
     struct pxi_delivery *deliveries;
     uint64_t done_ns;
@@ -107,6 +109,11 @@ void pxi_root_release (pxi_root *root);
  * happened where there is no chain; it may be NULL for PX_OK. */
 void pxi_root_finish (pxi_root *root, pxi_outcome *outcome, const char *peer_name,
                       const char *message);
+/* As px_job_fd (). */
+px_err pxi_root_fd (pxi_root *root, int *fd);
+/* Wake the threads that wait for the job, and make its descriptor say whether a call would find something. Call it with
+ * the lock, after either has changed. */
+void pxi_root_changed (pxi_root *root);
 bool pxi_root_is_done (pxi_root *root);
 /* PX_ETIMEOUT, or PX_OK and *outcome is filled. deadline_ns: 0 = poll. Calls the output function. */
 px_err pxi_root_wait (pxi_root *root, uint64_t deadline_ns, px_outcome *outcome);

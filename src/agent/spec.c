@@ -122,6 +122,11 @@ px_err pxi_spec_lock (pxi_bytes **bytes, uint64_t secret, const pxi_submitter *s
     return err == PX_OK ? add_point (bytes, name, 1, why) : err;
 }
 
+px_err pxi_spec_set (pxi_bytes **bytes, const char *point, char *why)
+{
+    return add_point (bytes, point, 1, why);
+}
+
 px_err pxi_spec_set_start (pxi_bytes **bytes, uint64_t start_ns, char *why)
 {
     char name[PXI_POINT_SIZE_MAX + 1];
@@ -205,7 +210,7 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
     spec->trace = (header[1] & FLAG_TRACE) != 0;
     spec->fixed_numbers = (header[1] & FLAG_FIXED) != 0;
     spec->default_rises = (header[1] & FLAG_RISES) != 0;
-    spec->compute_again = false;
+    spec->compute_again = spec->has_processes = spec->prints_once = false;
     spec->rest_ms = 0;
     spec->values_size = 0;
     spec->n_points = 0;
@@ -218,6 +223,12 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
         if (!get_point (&reader, number, name))
             return false;
         if (take_values (name, spec))
+            continue;
+        bool has_processes = strcmp (name, PXI_SPEC_PROCESSES) == 0;
+        bool prints_once = strcmp (name, PXI_SPEC_PRINTS_ONCE) == 0;
+        spec->has_processes |= has_processes;
+        spec->prints_once |= prints_once;
+        if (has_processes || prints_once)
             continue;
         spec->points[spec->n_points++] = name;
         spec->compute_again |= strcmp (name, AGAIN) == 0;

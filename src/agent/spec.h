@@ -32,11 +32,14 @@ enum {
 };
 
 #define PXI_SPEC_REST "px:rest"
+#define PXI_SPEC_PROCESSES "px:processes" /* each slot is a process of its own */
+#define PXI_SPEC_PRINTS_ONCE                                                                       \
+    "px:prints"                       /* only text of attempts whose result is used is passed on */
 #define PXI_SPEC_PRIVATE "px:private" /* a point of jobs whose input no journal may have */
 
 typedef struct pxi_spec {
     bool trace, fixed_numbers, default_rises;
-    bool compute_again;
+    bool compute_again, has_processes, prints_once;
     uint32_t values_size;
     uint8_t values[PX_GLOBALS_SIZE_MAX]; /* of variables that travel: module/values.h */
     uint64_t values_key;                 /* a digest of them; 0 = there are none */
@@ -62,6 +65,8 @@ px_err pxi_spec_lock (pxi_bytes **bytes, uint64_t secret, const pxi_submitter *s
                       char *why);
 /* Return false if the job has no copies. NULL is fine. */
 bool pxi_spec_submitter (const pxi_bytes *bytes, pxi_submitter *submitter);
+/* Replace the specification by one with this point, such as PXI_SPEC_PROCESSES. Errors as above. */
+px_err pxi_spec_set (pxi_bytes **bytes, const char *point, char *why);
 /* Replace the specification by one with a start time, as Unix time in ns. Errors as above. */
 px_err pxi_spec_set_start (pxi_bytes **bytes, uint64_t start_ns, char *why);
 /* Replace the specification by one with these values, at most PX_GLOBALS_SIZE_MAX bytes. Errors as above. */

@@ -77,7 +77,7 @@ void pxi_talk_told (pxi_agent *agent, const pxi_agent_executor *executor, pxi_no
         told->bytes = NULL;
         talked->n_from_task += size;
     }
-    pthread_cond_broadcast (&root->changed);
+    pxi_root_changed (root);
     pthread_mutex_unlock (&root->lock);
     if (!is_kept) /* no piece may be missing */
         pxi_jobs_cancel (agent, root, PX_ENOMEM, "no room for what its root task tells");
@@ -134,6 +134,9 @@ px_err pxi_root_tell (pxi_root *root, const void *bytes, size_t size, uint64_t d
         return PX_ENOMEM;
     pthread_mutex_lock (&root->lock);
     px_err err = tell (root, copy, deadline_ns);
+    root->talked.n_refused = err == PX_ETIMEOUT ? size : 0;
+    if (root->fd >= 0)
+        pxi_root_changed (root);
     pthread_mutex_unlock (&root->lock);
     if (err != PX_OK)
         pxi_bytes_release (copy);
@@ -147,6 +150,8 @@ px_err pxi_root_tell_end (pxi_root *root)
     pthread_mutex_lock (&root->lock);
     px_err err = root->done ? PX_ESTATE : PX_OK;
     root->talked.ended = true;
+    root->talked.n_refused = 0;
+    pxi_root_changed (root);
     post (root);
     pthread_mutex_unlock (&root->lock);
     return err;
@@ -169,6 +174,8 @@ px_err pxi_root_hear (pxi_root *root, uint64_t deadline_ns, const void **bytes, 
         *size = pxi_bytes_size (talked->heard);
         talked->n_from_task -= *size;
         talked->n_heard += *size;
+        if (root->fd >= 0 && !talked->from_task.first)
+            pxi_root_changed (root);
         post (root);
     }
     pthread_mutex_unlock (&root->lock);

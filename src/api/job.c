@@ -7,6 +7,7 @@
 
 #include "agent/look/facts.h"
 #include "agent/spec.h"
+#include "api/console.h"
 #include "api/job.h"
 #include "api/keep.h"
 #include "api/peer.h"
@@ -98,19 +99,31 @@ static px_err apply_profile (pxi_agent *agent, const pxi_module *module, const c
 
 /* ---- submitting ------------------------------------------------------------------------------- */
 
+static px_err add_need (pxi_root *root, const char *fact, const char *for_what, char *why)
+{
+    size_t used = strlen (root->need), room = sizeof root->need - used;
+    if ((size_t)snprintf (root->need + used, room, "%s%s", used ? " " : "", fact) >= room)
+        return pxi_fail (PX_ETOOBIG, why, "the need is too long for a job with %s", for_what);
+    return PX_OK;
+}
+
 /* Have the program's variables travel, to peers that set them. */
 static px_err add_values (pxi_root *root, char *why)
 {
     uint8_t values[PX_GLOBALS_SIZE_MAX];
-    size_t used = strlen (root->need);
     if (!root->module->values_size)
         return PX_OK;
-    if (snprintf (root->need + used, sizeof root->need - used, "%s" PXI_FACT_VALUES,
-                  used ? " " : "") >= (int)(sizeof root->need - used))
-        return pxi_fail (PX_ETOOBIG, why,
-                         "the need is too long for a job with variables of PX_GLOBAL ()");
     pxi_values_get (root->module, values);
-    return pxi_spec_set_values (&root->spec, values, root->module->values_size, why);
+    px_err err = add_need (root, PXI_FACT_VALUES, "variables of PX_GLOBAL ()", why);
+    return err != PX_OK ? err
+                        : pxi_spec_set_values (&root->spec, values, root->module->values_size, why);
+}
+
+/* Keep subtasks from peers that would run them in threads. This peer is one of those. */
+static px_err add_processes (pxi_root *root, char *why)
+{
+    px_err err = add_need (root, PXI_FACT_PROCESSES, "--px-processes", why);
+    return err != PX_OK ? err : pxi_spec_set (&root->spec, PXI_SPEC_PROCESSES, why);
 }
 
 static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input, size_t input_size,
@@ -146,12 +159,17 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
                                   peer->number_rises, &root->spec, options->why);
     if (err == PX_OK)
         err = add_values (root, options->why);
+    if (err == PX_OK && peer->wants_processes)
+        err = add_processes (root, options->why);
     const pxi_submitter submitter = pxi_agent_submitter (agent);
     if (err == PX_OK && root->n_copies)
         err = pxi_spec_lock (&root->spec, root->secret, &submitter, options->why);
-    return err == PX_OK && root->start_ns
-               ? pxi_spec_set_start (&root->spec, root->start_ns, options->why)
-               : err;
+    if (err == PX_OK && root->start_ns)
+        err = pxi_spec_set_start (&root->spec, root->start_ns, options->why);
+    /* Without room for this, a subtask that runs twice prints twice. */
+    if (err == PX_OK && root->output == pxi_console_print)
+        pxi_spec_set (&root->spec, PXI_SPEC_PRINTS_ONCE, NULL);
+    return err;
 }
 
 static px_err submit (const px_peer *peer, pxi_root *root, const void *input, size_t input_size,
@@ -190,14 +208,18 @@ static void begin_globals (const px_peer *peer, const pxi_module *module)
         tell_globals (peer->agent, names, has_peers);
 }
 
-/* Others may have come after the job was submitted. */
-static void end_globals (px_job *job)
+/* End a job of px_main (). Others may have come after the job was submitted. */
+static void end_for_program (px_job *job, const px_outcome *outcome)
 {
     char names[PX_WHY_SIZE];
     px_peer *peer = __atomic_exchange_n (&job->program, NULL, __ATOMIC_ACQ_REL);
-    bool was_helped = peer && px_job_shares (job, NULL, 0) > 1;
-    if (peer && pxi_globals_end (peer->globals, job->root->module, was_helped, names, sizeof names))
+    if (!peer)
+        return;
+    bool was_helped = px_job_shares (job, NULL, 0) > 1;
+    if (peer->globals &&
+        pxi_globals_end (peer->globals, job->root->module, was_helped, names, sizeof names))
         tell_globals (peer->agent, names, was_helped);
+    pxi_console_end (peer->console, outcome);
 }
 
 static px_err submit_task (px_peer *peer, const char *task, const void *input, size_t input_size,
@@ -233,7 +255,7 @@ static px_err submit_task (px_peer *peer, const char *task, const void *input, s
     begin_globals (peer, module);
     err = submit (peer, root, input, input_size, options, job_p);
     if (err == PX_OK)
-        (*job_p)->program = peer->globals ? peer : NULL;
+        (*job_p)->program = peer->console ? peer : NULL;
     else if (peer->globals)
         pxi_globals_end (peer->globals, module, false, unused, sizeof unused);
     pxi_root_release (root);
@@ -255,9 +277,10 @@ px_err px_job_submit (px_peer *peer, const char *task, const void *input, size_t
         return pxi_fail (PX_ESTATE, options.why,
                          "this process is a child of the one in which the peer is open: open a "
                          "peer here");
-    if (!options.output) {
-        options.output = peer->output;
-        options.output_context = peer->output_context;
+    if (!options.output && peer->console) {
+        options.output = pxi_console_print;
+        options.output_context = peer->console;
+        options.output_size_max = options.output_size_max ? options.output_size_max : UINT64_MAX;
     }
     if (!options.want)
         options.want = peer->want;
@@ -291,10 +314,20 @@ px_err px_job_wait (px_job *job, uint64_t deadline_ns, px_outcome *outcome)
     if (!pxi_job_is_here (job))
         return PX_ESTATE;
     pxi_fault_catch (job->on_fault); /* another job may have ended meanwhile */
-    px_err err = pxi_root_wait (job->root, deadline_ns, outcome);
+    const px_peer *program = __atomic_load_n (&job->program, __ATOMIC_ACQUIRE);
+    px_err err = program ? pxi_console_wait (program->console, job->root, deadline_ns, outcome)
+                         : pxi_root_wait (job->root, deadline_ns, outcome);
     if (err == PX_OK)
-        end_globals (job);
+        end_for_program (job, outcome);
     return err;
+}
+
+px_err px_job_fd (px_job *job, int *fd)
+{
+    if (!job || !fd)
+        return PX_EINVAL;
+    pxi_standard_fill ();
+    return pxi_job_is_here (job) ? pxi_root_fd (job->root, fd) : PX_ESTATE;
 }
 
 void px_job_cancel (px_job *job)

@@ -16,180 +16,36 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#include <peerexec/job.h>
+#include <peerexec/typed.h>
 
 #include "api/fault.h"
+#include "api/main_settings.h"
 #include "api/peer.h"
 #include "api/try.h"
 #include "base/child.h"
-#include "base/print.h"
 #include "core/limits.h"
-#include "core/need.h"
-#include "wire/text.h"
 
-#define STACK_OPTION "--px-stack-kib"
-enum { JOINS_MAX = 16, LOCAL_MAX = 64, RESULTS_MIB_DEFAULT = 64, RESULTS_MIB_MAX = 1 << 24 };
+enum { RESULTS_MIB_DEFAULT = 64 };
 enum { EXIT_OPEN = 1, EXIT_USAGE = 2, EXIT_NOBODY = 5, EXIT_IMPURE = 6 };
 #define DRAIN_NS (5 * PXI_SECOND)
 #define WANTED_NS (2 * PXI_SECOND) /* for the peers that are wanted to be heard of */
 #define START_NS (10 * PXI_SECOND) /* for the local copies to join */
 
-/* Options with a value: texts, then numbers, of which the last are sizes. */
-enum { LISTEN, NAME, KEY, CLUSTER, DEVICES, KEEP_RESULTS, NEED, VERIFY, JOIN, WITH, ALSO, N_TEXTS };
-enum { SLOTS = N_TEXTS, LOCAL, WANT, STACK_KIB, INPUT_MIB, RESULT_MIB, RESULTS_MIB, KEEP_MIB };
-enum { N_OPTIONS = KEEP_MIB + 1 };
-
-static const struct {
-    const char *name;
-    bool is_for_copies;
-    const char *unit;
-    unsigned long min, max;
-} options[N_OPTIONS] = {
-    [LISTEN] = {.name = "--px-listen"},
-    [NAME] = {.name = "--px-name"},
-    [KEY] = {.name = "--px-key", .is_for_copies = true},
-    [CLUSTER] = {.name = "--px-cluster"},
-    [DEVICES] = {.name = "--px-devices"},
-    [KEEP_RESULTS] = {.name = "--px-keep-results", .is_for_copies = true},
-    [NEED] = {.name = "--px-need"},
-    [VERIFY] = {.name = "--px-verify"},
-    [JOIN] = {.name = "--px-join"},
-    [WITH] = {.name = "--px-with", .is_for_copies = true},
-    [ALSO] = {.name = "--px-also", .is_for_copies = true},
-    [SLOTS] = {"--px-slots", true, "slots", 0, PXI_SLOTS_MAX},
-    [LOCAL] = {"--px-local", false, "peers", 0, LOCAL_MAX},
-    [WANT] = {"--px-want", false, "peers", 0, PXI_VIEW_MAX},
-    [STACK_KIB] = {STACK_OPTION, true, "KiB", 16, 1 << 20},
-    [INPUT_MIB] = {"--px-input-mib", true, "MiB", 1, 1024},
-    [RESULT_MIB] = {"--px-result-mib", true, "MiB", 1, 1024},
-    [RESULTS_MIB] = {"--px-results-mib", true, "MiB", 0, RESULTS_MIB_MAX},
-    [KEEP_MIB] = {"--px-keep-results-mib", true, "MiB", 0, RESULTS_MIB_MAX},
-};
-
-enum { COPY_WORDS = 7 }; /* of each copy, before the options that are for copies */
-
-typedef struct main_settings {
-    bool serve, with_parent, compute_again;
-    bool tries;    /* --px-try was given */
-    bool is_tried; /* this is the run with other peers for it, or one of these */
-    const char *texts[N_TEXTS];
-    unsigned long numbers[N_OPTIONS]; /* 0 = the default, or none */
-    double verify;
-    const char *join[JOINS_MAX + 1];
-    int n_joins;
-    const char **with, **also, **copy; /* each ends with NULL */
-    int n_with, n_also, n_copy;
-    pxi_globals *globals;
-    int error;   /* the errno that `run` finds */
-    char **rest; /* the program's own arguments, its name first */
-    int n_rest;
-    bool has_impure;  /* two results of a subtask differ; set as `help` is */
-    bool lacks_peers; /* a job has failed because fewer than wanted can run it; set as `help` is */
-    /* which peers did not help with the latest job that missed any; the loop's until the peer is
-     * closed */
-    char help[PX_WHY_SIZE];
-} main_settings;
-
-static bool complain (const char *text, const char *what)
-{
-    char line[2 * PX_WHY_SIZE];
-    snprintf (line, sizeof line, "%s: %s", what, text);
-    pxi_print_plain (line);
-    fprintf (stderr, "%s\n", line);
-    return false;
-}
-
-static bool take_number (int option, const char *text, unsigned long *number)
-{
-    char why[64], *end;
-    unsigned long min = options[option].min, max = options[option].max;
-    errno = 0;
-    *number = strtoul (text, &end, 10);
-    if (!errno && *text >= '0' && *text <= '9' && !*end && *number >= min && *number <= max)
-        return true;
-    const char *unit = options[option].unit;
-    if (option < STACK_KIB)
-        snprintf (why, sizeof why, "want a number of %s, at most %lu", unit, max);
-    else
-        snprintf (why, sizeof why, "want %s, from %lu to %lu", unit, min, max);
-    return complain (why, options[option].name);
-}
-
-/* An option with a value. False: complained. */
-static bool take_option (main_settings *to, const char *name, const char *value)
-{
-    char why[PX_WHY_SIZE];
-    int option = 0;
-    if (!value)
-        return complain ("a value must follow", name);
-    while (option < N_OPTIONS && strcmp (name, options[option].name) != 0)
-        option++;
-    if (option == N_OPTIONS)
-        return complain ("no such option", name);
-    if (options[option].is_for_copies) {
-        to->copy[to->n_copy++] = name;
-        to->copy[to->n_copy++] = value;
-    }
-    if (option >= N_TEXTS)
-        return take_number (option, value, &to->numbers[option]);
-    to->texts[option] = value;
-    if (option == NEED)
-        return pxi_need_check (value, why) || complain (why, name);
-    if (option == VERIFY)
-        return pxi_share_read (value, &to->verify) || complain (PXI_SHARE_WANTED, name);
-    if (option == JOIN && to->n_joins == JOINS_MAX)
-        return complain ("given more than 16 times", name);
-    if (option == JOIN)
-        to->join[to->n_joins++] = value;
-    else if (option == WITH)
-        to->with[to->n_with++] = value;
-    else if (option == ALSO)
-        to->also[to->n_also++] = value;
-    return true;
-}
-
-static bool take_arguments (main_settings *to, int argc, char **argv)
-{
-    to->n_copy = COPY_WORDS;
-    for (int i = 0; i < argc; i++) {
-        if (i == 0 || strncmp (argv[i], "--px-", 5) != 0) {
-            to->rest[to->n_rest++] = argv[i];
-        } else if (strcmp (argv[i], "--px-serve") == 0) {
-            to->serve = true;
-        } else if (strcmp (argv[i], "--px-with-parent") == 0) {
-            to->with_parent = true; /* of copies: they do not outlive who started them */
-        } else if (strcmp (argv[i], "--px-compute-again") == 0) {
-            to->compute_again = true;
-        } else if (strcmp (argv[i], "--px-try") == 0) {
-            to->tries = true;
-        } else {
-            if (!take_option (to, argv[i], argv[i + 1])) /* argv ends with NULL */
-                return false;
-            i++;
-        }
-    }
-    if (to->serve && to->numbers[LOCAL])
-        return complain ("does not go with --px-serve", "--px-local");
-    if (to->tries && (to->serve || to->n_joins || to->numbers[LOCAL] || to->texts[KEEP_RESULTS]))
-        return complain ("does not go with --px-serve, --px-join, --px-local or --px-keep-results",
-                         "--px-try");
-    return true;
-}
-
 /* Settle what --px-try wants of the processes that it starts. Return false if this one starts them. */
 static bool settle_trial (main_settings *to)
 {
-    pxi_try_role role = to->tries || to->with_parent ? pxi_try_begin () : PXI_TRY_LEADS;
+    pxi_try_role role =
+        to->numbers[TRY] || to->numbers[WITH_PARENT] ? pxi_try_begin () : PXI_TRY_LEADS;
     to->is_tried = role == PXI_TRY_HELPED;
     if (role != PXI_TRY_LEADS)
         to->texts[CLUSTER] = "none";
     if (to->is_tried)
         to->numbers[SLOTS] = pxi_try_slots ();
-    if (to->is_tried && !to->serve) {
+    if (to->is_tried && !to->numbers[SERVE]) {
         to->numbers[LOCAL] = PXI_TRY_PEERS;
         to->verify = 1;
     }
-    return !to->tries || role != PXI_TRY_LEADS;
+    return !to->numbers[TRY] || role != PXI_TRY_LEADS;
 }
 
 /* Without this a program that prints px_err_text () alone would not say which tasks there are, or that it runs alone
@@ -212,16 +68,6 @@ static void print_line (void *context, px_log_level level, const char *scope, co
              (level <= PX_LOG_WARNING &&
               (strcmp (scope, "cluster") == 0 || strcmp (scope, "globals") == 0)))
         fprintf (stderr, "%s: %s\n", settings->rest[0], text);
-}
-
-/* Print to standard error what tasks print on other peers. */
-static void print_output (void *context, const px_output *output)
-{
-    size_t size;
-    char *text = pxi_show (output, context, &size);
-    if (text)
-        fwrite (text, 1, size, stderr);
-    free (text);
 }
 
 /* The user's, unless the options say already which peers are meant. */
@@ -266,63 +112,102 @@ static void find_program (const char *name, char path[PATH_MAX])
     snprintf (path, PATH_MAX, "%s/%s", PX_LIBEXEC_DIRECTORY, name);
 }
 
-/* With --px-try, other peers run tasks as those of a cluster do: in executors, which may crash. Write their paths. */
-static void find_executor (char program[PATH_MAX], char executor[PATH_MAX])
+/* Files that a peer of this program names. */
+typedef struct peer_paths {
+    char program[PATH_MAX], executor[PATH_MAX], device_helper[PATH_MAX];
+    const char *modules[2];
+} peer_paths;
+
+/* Have tasks run as those of a cluster do: in executors, which start this program again, and may crash. */
+static void use_executor (px_peer_options *given, peer_paths *paths)
 {
-    ssize_t length = readlink ("/proc/self/exe", program, PATH_MAX - 1);
-    program[length > 0 ? length : 0] = '\0';
-    find_program ("px_exec", executor);
-    pxi_try_watch (executor);
+    ssize_t length = readlink ("/proc/self/exe", paths->program, PATH_MAX - 1);
+    paths->program[length > 0 ? length : 0] = '\0';
+    find_program ("px_exec", paths->executor);
+    paths->modules[0] = paths->program;
+    paths->modules[1] = NULL;
+    given->module = NULL;
+    given->modules = paths->modules;
+    given->executor = paths->executor;
+}
+
+/* Return the options that all peers of this process have in common. */
+static px_peer_options options_of (main_settings *from)
+{
+    const unsigned long *numbers = from->numbers;
+    px_peer_options given = PX_PEER_OPTIONS_INIT;
+    given.key = from->texts[KEY];
+    given.cluster = choose_cluster (from);
+    given.slots = (uint32_t)numbers[SLOTS];
+    given.stack_size = numbers[STACK_KIB] << 10;
+    given.stack_option = STACK_OPTION;
+    given.input_size_max = numbers[INPUT_MIB] << 20;
+    given.result_size_max = numbers[RESULT_MIB] << 20;
+    given.results_size = (uint64_t)numbers[RESULTS_MIB] << 20;
+    given.keep_results = from->texts[KEEP_RESULTS];
+    given.keep_results_size = (uint64_t)numbers[KEEP_MIB] << 20;
+    given.guest = !numbers[SERVE];
+    given.with = from->with;
+    given.also = from->also;
+    return given;
+}
+
+static px_peer *open_with (const main_settings *from, const px_peer_options *given)
+{
+    char why[PX_WHY_SIZE];
+    px_peer *peer = NULL;
+    if (px_peer_open (given, &peer, why) != PX_OK)
+        fprintf (stderr, "%s: %s\n", from->rest[0], why);
+    return peer;
 }
 
 static px_peer *open_peer (main_settings *from, const px_module_def *module)
 {
-    char why[PX_WHY_SIZE], device_helper[PATH_MAX], program[PATH_MAX], executor[PATH_MAX];
-    const char *modules[] = {program, NULL};
-    px_peer *peer = NULL;
+    peer_paths paths;
     const char *const *texts = from->texts;
     const unsigned long *numbers = from->numbers;
-    px_peer_options given = PX_PEER_OPTIONS_INIT;
+    px_peer_options given = options_of (from);
     given.name = texts[NAME];
     given.listen = texts[LISTEN];
-    given.key = texts[KEY];
-    given.cluster = choose_cluster (from);
     given.join = from->n_joins ? from->join : NULL;
-    given.slots = (uint32_t)numbers[SLOTS];
     given.module = module;
-    given.stack_size = numbers[STACK_KIB] << 10;
-    given.input_size_max = numbers[INPUT_MIB] << 20;
-    given.result_size_max = numbers[RESULT_MIB] << 20;
     given.devices = texts[DEVICES];
-    given.results_size = (uint64_t)numbers[RESULTS_MIB] << 20;
-    given.keep_results = texts[KEEP_RESULTS];
-    given.keep_results_size = (uint64_t)numbers[KEEP_MIB] << 20;
-    given.guest = !from->serve;
-    given.with = from->with;
-    given.also = from->also;
-    find_program ("px_device", device_helper);
-    given.device_helper = device_helper;
-    if (from->is_tried && from->serve) {
-        find_executor (program, executor);
-        given.module = NULL;
-        given.modules = modules;
-        given.executor = executor;
-    }
+    find_program ("px_device", paths.device_helper);
+    given.device_helper = paths.device_helper;
+    if (numbers[SERVE] && (from->is_tried || numbers[PROCESSES]))
+        use_executor (&given, &paths);
+    if (numbers[SERVE] && from->is_tried)
+        pxi_try_watch (paths.executor);
+    else
+        given.return_output = given.executor != NULL;
     given.log = print_line;
     given.log_context = from;
     /* what was compared is a notice */
     given.log_level = from->verify > 0 ? PX_LOG_NOTICE : PX_LOG_WARNING;
-    if (px_peer_open (&given, &peer, why) != PX_OK)
-        fprintf (stderr, "%s: %s\n", from->rest[0], why);
+    px_peer *peer = open_with (from, &given);
     if (peer) {
-        peer->output = print_output;
-        peer->output_context = from->rest[0];
+        from->console.program = from->rest[0];
+        from->console.has_bar = numbers[BAR] != 0;
+        peer->console = &from->console;
+        peer->wants_processes = numbers[PROCESSES] != 0;
         peer->want = (uint32_t)numbers[WANT];
         peer->need = texts[NEED];
-        peer->compute_again = from->compute_again;
+        peer->compute_again = numbers[COMPUTE_AGAIN] != 0;
         peer->verify = from->verify;
     }
     return peer;
+}
+
+/* With --px-processes, only roots run in this process. A second peer has the slots of this host, in executors. */
+static px_peer *open_processes (main_settings *from, px_peer *first)
+{
+    peer_paths paths;
+    const char *join[] = {px_peer_address (first), NULL};
+    px_peer_options given = options_of (from);
+    use_executor (&given, &paths);
+    given.join = join;
+    given.return_output = 1;
+    return open_with (from, &given);
 }
 
 static void on_fault (int signal, siginfo_t *info, void *context)
@@ -347,8 +232,11 @@ static void wait_for_end (int signals)
 static int serve (main_settings *from, const px_module_def *module)
 {
     sigset_t signals, before;
-    if (from->with_parent)
+    if (from->numbers[WITH_PARENT]) {
         prctl (PR_SET_PDEATHSIG, SIGKILL);
+        setvbuf (stdout, NULL, _IOLBF,
+                 0); /* the program and its other copies write to the same file */
+    }
     sigemptyset (&signals);
     sigaddset (&signals, SIGTERM);
     sigaddset (&signals, SIGINT);
@@ -416,10 +304,14 @@ static int run_job (main_settings *from, const px_module_def *module, px_main_fn
     px_peer *peer = open_peer (from, module);
     if (!peer)
         return EXIT_OPEN;
+    if (n_local) /* copies write to the same file */
+        setvbuf (stdout, NULL, _IOLBF, 0);
     while (n < n_local && start_copy (from, peer, &copies[n]))
         n++;
-    bool ready = n == n_local;
-    if (ready && n && px_peer_wait (peer, (uint32_t)n, px_deadline_ns (START_NS)) != PX_OK) {
+    px_peer *processes = from->numbers[PROCESSES] ? open_processes (from, peer) : NULL;
+    bool ready = n == n_local && (processes || !from->numbers[PROCESSES]);
+    uint32_t n_own = (uint32_t)n + (processes != NULL);
+    if (ready && n_own && px_peer_wait (peer, n_own, px_deadline_ns (START_NS)) != PX_OK) {
         fprintf (stderr, "%s: the local peers did not start\n", from->rest[0]);
         ready = false;
     }
@@ -435,10 +327,13 @@ static int run_job (main_settings *from, const px_module_def *module, px_main_fn
     pxi_trouble_end (&trouble);
     peer->lent = false;
     px_peer_close (&peer, px_deadline_ns (DRAIN_NS));
+    px_peer_close (&processes, 0);
     if (from->help[0])
         fprintf (stderr, "%s: %s\n", from->rest[0], from->help);
     end_copies (copies, n);
     bool is_impure = from->has_impure && from->verify > 0;
+    if (!code && atomic_load (&from->console.misses_text))
+        code = EXIT_OPEN;
     return from->lacks_peers ? EXIT_NOBODY : is_impure && !code ? EXIT_IMPURE : code;
 }
 
@@ -451,14 +346,19 @@ int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run
     settings.copy = calloc ((size_t)argc + COPY_WORDS + 1, sizeof *settings.copy);
     bool has_room = settings.rest && settings.with && settings.also && settings.copy;
     int code = has_room ? EXIT_USAGE : EXIT_OPEN;
-    bool is_right = code == EXIT_USAGE && take_arguments (&settings, argc, argv);
-    if (is_right && !settle_trial (&settings)) {
+    bool is_right = code == EXIT_USAGE && pxi_main_settings_read (&settings, argc, argv);
+    if (is_right && settings.numbers[HELP]) {
+        code = pxi_main_settings_help (argv[0]) ? 0 : EXIT_OPEN;
+    } else if (is_right && !settle_trial (&settings)) {
         code = pxi_try (argv[0], argv, "--px-with");
     } else if (is_right) {
-        settings.globals = settings.serve ? NULL
-                                          : pxi_globals_new (settings.rest + 1,
-                                                             settings.texts[KEEP_RESULTS] != NULL);
-        code = settings.serve ? serve (&settings, module) : run_job (&settings, module, run);
+        settings.globals =
+            settings.numbers[SERVE]
+                ? NULL
+                : pxi_globals_new (settings.rest + (&px_program_init ? settings.n_rest : 1),
+                                   settings.texts[KEEP_RESULTS] != NULL);
+        code =
+            settings.numbers[SERVE] ? serve (&settings, module) : run_job (&settings, module, run);
         pxi_globals_free (&settings.globals);
     }
     free (settings.copy);

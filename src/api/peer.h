@@ -10,14 +10,14 @@
 
 struct px_peer {
     pxi_agent *agent;
-    px_output_fn *output; /* of jobs whose options have none; NULL = the log */
-    void *output_context;
-    uint32_t want;          /* of jobs whose options have none */
-    const char *need;       /* the same */
-    int compute_again;      /* in all jobs */
-    double verify;          /* the same */
-    bool lent;              /* px_main () closes it, after the program's `run` */
-    pxi_globals *globals;   /* of the program of px_main (); NULL = there is none */
+    struct pxi_console *console; /* of px_main (); NULL = there is none */
+    bool wants_processes;        /* all jobs have a process for each slot */
+    uint32_t want;               /* of jobs whose options have none */
+    const char *need;            /* the same */
+    int compute_again;           /* in all jobs */
+    double verify;               /* the same */
+    bool lent;                   /* px_main () closes it, after the program's `run` */
+    pxi_globals *globals;        /* of the program of px_main (); NULL = there is none */
     pxi_fault_fn *on_fault; /* handles SIGSEGV while the application has jobs; NULL = none does */
     bool number_rises;      /* nobody has set the default branch number */
 };

@@ -1,11 +1,14 @@
 /* Typed calls. In a task they are those of branch.h. From outside of all tasks, a map or a sum is a job. Its root is
- * the typed task itself, and px_root_typed () recognises the input: an order, with the items behind it. */
+ * the typed task itself, and px_root_typed () recognises the input: an order, with the items and the shared
+ * bytes of a map behind it. */
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <peerexec/typed.h>
+
+#include "exec/convenience.h"
 
 #define ORDER_MARK UINT64_C (0x7265646f207870ff)
 
@@ -14,7 +17,7 @@ typedef enum order_kind { ORDER_MAP = 1, ORDER_SUM } order_kind;
 typedef struct order {
     uint64_t mark;
     uint32_t kind, number;
-    uint64_t begin, end; /* of a map: 0 and the number of items */
+    uint64_t begin, end; /* of a map: the size of its shared bytes, and the number of items */
 } order;
 
 _Static_assert(sizeof (order) % 16 == 0, "items are as aligned as the input");
@@ -50,16 +53,9 @@ static void clear_all (px_clear_fn *clear, char *items, size_t item_size, size_t
 
 /* ---- map -------------------------------------------------------------------------------------- */
 
-static px_err map_here (px_task *task, const px_typed_task *typed, const void *items,
-                        size_t n_items, void *results)
-{
-    return px_map (task, typed->name, typed->function, items, typed->input_size, n_items, results,
-                   typed->result_size);
-}
-
 /* Send copies of the items if their type has padding: equal items must be equal bytes. */
 static px_err map_in_task (px_task *task, const px_typed_task *typed, px_clear_fn *clear,
-                           const void *items, size_t n_items, void *results)
+                           pxi_mapping all)
 {
     size_t size = typed->input_size;
     max_align_t small[8];
@@ -70,42 +66,55 @@ static px_err map_in_task (px_task *task, const px_typed_task *typed, px_clear_f
     if (!copy)
         return PX_ENOMEM;
     if (!padded)
-        return map_here (task, typed, items, n_items, results);
-    copy = malloc (size * n_items);
+        return pxi_map_shared (task, typed->name, typed->function, &all);
+    copy = malloc (size * all.n_items);
     if (!copy)
         return PX_ENOMEM;
-    memcpy (copy, items, size * n_items);
-    clear_all (clear, copy, size, n_items);
-    px_err err = map_here (task, typed, copy, n_items, results);
+    all.items = memcpy (copy, all.items, size * all.n_items);
+    clear_all (clear, copy, size, all.n_items);
+    px_err err = pxi_map_shared (task, typed->name, typed->function, &all);
     free (copy);
     return err;
 }
 
 static px_err map_as_job (px_where from, const px_typed_task *typed, px_clear_fn *clear,
-                          const void *items, size_t n_items, void *results)
+                          const pxi_mapping *all)
 {
-    size_t size = sizeof (order) + n_items * typed->input_size;
+    size_t items_size = all->n_items * all->item_size;
+    size_t size = sizeof (order) + items_size + all->shared_size;
     order *root = malloc (size);
     if (!root)
         return PX_ENOMEM;
-    *root = (order){.mark = ORDER_MARK, .kind = ORDER_MAP, .end = n_items};
-    memcpy (root + 1, items, n_items * typed->input_size);
-    clear_all (clear, (char *)(root + 1), typed->input_size, n_items);
-    px_err err = run (from, typed, root, size, results, n_items * typed->result_size);
+    *root = (order){
+        .mark = ORDER_MARK, .kind = ORDER_MAP, .begin = all->shared_size, .end = all->n_items};
+    char *items = memcpy (root + 1, all->items, items_size);
+    clear_all (clear, items, all->item_size, all->n_items);
+    if (all->shared_size)
+        memcpy (items + items_size, all->shared, all->shared_size);
+    px_err err = run (from, typed, root, size, all->results, all->n_items * all->result_size);
     free (root);
     return err;
+}
+
+px_err px_map_shared_typed (px_where from, const px_typed_task *typed, px_clear_fn *clear,
+                            const void *items, size_t n_items, void *results, const void *shared,
+                            size_t shared_size)
+{
+    if (!n_items)
+        return PX_OK;
+    if (!items || !results || !typed->input_size || (shared_size && !shared) ||
+        shared_size > PTRDIFF_MAX || n_items > (PTRDIFF_MAX - sizeof (order)) / typed->input_size)
+        return PX_EINVAL;
+    const pxi_mapping all = {items,  typed->input_size, n_items, results, typed->result_size,
+                             shared, shared_size};
+    return from.task ? map_in_task (from.task, typed, clear, all)
+                     : map_as_job (from, typed, clear, &all);
 }
 
 px_err px_map_typed (px_where from, const px_typed_task *typed, px_clear_fn *clear,
                      const void *items, size_t n_items, void *results)
 {
-    if (!n_items)
-        return PX_OK;
-    if (!items || !results || !typed->input_size ||
-        n_items > (PTRDIFF_MAX - sizeof (order)) / typed->input_size)
-        return PX_EINVAL;
-    return from.task ? map_in_task (from.task, typed, clear, items, n_items, results)
-                     : map_as_job (from, typed, clear, items, n_items, results);
+    return px_map_shared_typed (from, typed, clear, items, n_items, results, NULL, 0);
 }
 
 /* ---- sum -------------------------------------------------------------------------------------- */
@@ -154,9 +163,11 @@ static bool is_order (const px_typed_task *typed, const order *given, size_t siz
 {
     if (size < sizeof *given || given->mark != ORDER_MARK)
         return false;
+    size_t rest = size - sizeof *given;
     if (given->kind == ORDER_MAP)
-        return typed->input_size && (size - sizeof *given) / typed->input_size == given->end &&
-               (size - sizeof *given) % typed->input_size == 0;
+        return typed->input_size && given->begin <= rest &&
+               (rest - given->begin) / typed->input_size == given->end &&
+               (rest - given->begin) % typed->input_size == 0;
     return given->kind == ORDER_SUM && size == sizeof *given && is_number (given->number);
 }
 
@@ -172,8 +183,11 @@ px_err px_root_typed (px_task *task, const px_typed_task *typed, const void *inp
     px_err err = px_task_result (task, n_results * typed->result_size, &results);
     if (err != PX_OK)
         return err;
-    if (given->kind == ORDER_MAP)
-        return map_here (task, typed, given + 1, given->end, results);
-    return px_sum_typed (px_where_task (task), typed, given->begin, given->end,
-                         (px_addend)given->number, results);
+    if (given->kind == ORDER_SUM)
+        return px_sum_typed (px_where_task (task), typed, given->begin, given->end,
+                             (px_addend)given->number, results);
+    const char *shared = given->begin ? (const char *)input + input_size - given->begin : NULL;
+    const pxi_mapping all = {given + 1, typed->input_size, given->end, results, typed->result_size,
+                             shared,    given->begin};
+    return pxi_map_shared (task, typed->name, typed->function, &all);
 }

@@ -7,6 +7,7 @@
 #include <peerexec/branch.h>
 
 #include "exec/branch.h"
+#include "exec/convenience.h"
 
 enum { CHUNKS = 64, RANGE_WINDOW = 1024 };
 
@@ -99,15 +100,12 @@ static px_err store_result (void *context, uint64_t index, const px_outcome *out
 }
 
 static px_err map_over (px_task *task, const char *point, px_task_fn *function, const void *items,
-                        size_t item_size, size_t n_items, px_reaction_fn *reaction, void *context)
+                        size_t item_size, size_t n_items, const px_branch_options *options)
 {
     px_branch branch;
-    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
-    options.react = reaction;
-    options.react_context = context;
     if (n_items && (!items || !item_size))
         return PX_EINVAL;
-    px_err err = px_branch_open (task, point, &options, &branch);
+    px_err err = px_branch_open (task, point, options, &branch);
     if (err != PX_OK)
         return err;
     pxi_branch_expect (branch, n_items, true);
@@ -116,13 +114,28 @@ static px_err map_over (px_task *task, const char *point, px_task_fn *function, 
     return end_branch (branch, err);
 }
 
+px_err pxi_map_shared (px_task *task, const char *point, px_task_fn *function,
+                       const pxi_mapping *of)
+{
+    if (of->n_items && !of->results)
+        return PX_EINVAL;
+    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
+    options.react = store_result;
+    options.react_context = &(map_results){task, of->results, of->result_size};
+    options.shared = of->shared;
+    options.shared_size = of->shared_size;
+    return map_over (task, point, function, of->items, of->item_size, of->n_items, &options);
+}
+
 px_err px_map (px_task *task, const char *point, px_task_fn *function, const void *items,
                size_t item_size, size_t n_items, void *results, size_t result_size)
 {
-    if (n_items && !results)
-        return PX_EINVAL;
-    map_results map = {task, results, result_size};
-    return map_over (task, point, function, items, item_size, n_items, store_result, &map);
+    const pxi_mapping all = {.items = items,
+                             .item_size = item_size,
+                             .n_items = n_items,
+                             .results = results,
+                             .result_size = result_size};
+    return pxi_map_shared (task, point, function, &all);
 }
 
 /* Ordered folding keeps what came too early until its turn. */
@@ -188,7 +201,10 @@ px_err px_map_reduce (px_task *task, const char *point, px_task_fn *function, co
     folding fold = {.reduce = reduce, .total = total, .ordered = ordered != 0, .n = n_items};
     if (ordered && n_items && !(fold.early = calloc (n_items, sizeof *fold.early)))
         return PX_ENOMEM;
-    px_err err = map_over (task, point, function, items, item_size, n_items, fold_result, &fold);
+    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
+    options.react = fold_result;
+    options.react_context = &fold;
+    px_err err = map_over (task, point, function, items, item_size, n_items, &options);
     free_early (&fold);
     return err;
 }

@@ -305,6 +305,21 @@ void pxi_stacks_free (pxi_stacks *stacks, pxi_stack *stack)
     atomic_fetch_sub (&stacks->n, 1);
 }
 
+uint64_t pxi_stacks_use (pxi_stacks *stacks, size_t size)
+{
+    uint64_t used = atomic_fetch_add (&stacks->used, size) + size;
+    if (used <= USUAL_MOST)
+        return 0;
+    uint64_t most = atomic_load (&stacks->used_max);
+    if (!most) {
+        uint64_t total = read_bytes ("/proc/meminfo", "MemTotal:");
+        most =
+            least (total ? total : NO_LIMIT, pxi_cgroup_memory (&pxi_cgroup_own)) / PXI_STACKS_PART;
+        atomic_store (&stacks->used_max, most);
+    }
+    return used > most ? most : 0;
+}
+
 void pxi_stack_trim (const pxi_stack *stack)
 {
     size_t size = stack->size + sizeof (pxi_stack);

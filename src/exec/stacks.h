@@ -10,14 +10,19 @@
 #include "exec/stack.h"
 
 #define PXI_STACK_GUARD ((size_t)64 << 20)
+enum {
+    PXI_STACKS_PART = 16
+}; /* of the memory, that nested subtasks of a job may fill with stacks */
 
 typedef struct pxi_stacks {
-    size_t size;            /* usable bytes of a new stack */
-    bool given;             /* the size was given, so it holds */
-    _Atomic uint32_t n;     /* stacks that exist */
-    _Atomic uint32_t n_max; /* most at once; known once there are many */
-    _Atomic uint32_t place; /* where to look for room next */
-    _Atomic (void *) spare; /* mappings held back for the rest of the process; NULL = none */
+    size_t size;               /* usable bytes of a new stack */
+    bool given;                /* the size was given, so it holds */
+    _Atomic uint32_t n;        /* stacks that exist */
+    _Atomic uint32_t n_max;    /* most at once; known once there are many */
+    _Atomic uint32_t place;    /* where to look for room next */
+    _Atomic (void *) spare;    /* mappings held back for the rest of the process; NULL = none */
+    _Atomic uint64_t used;     /* bytes that nested subtasks have filled, in all stacks */
+    _Atomic uint64_t used_max; /* 0 = not looked up yet */
 } pxi_stacks;
 
 /* Return how large a stack may be so that there is room for many under the limits of this process: at most 8 MiB. */
@@ -29,6 +34,8 @@ void pxi_stacks_fini (pxi_stacks *stacks);
 /* NULL = no further stack can be had now. Any thread. */
 pxi_stack *pxi_stacks_new (pxi_stacks *stacks);
 void pxi_stacks_free (pxi_stacks *stacks, pxi_stack *stack);
+/* Count further bytes as used. Return the limit if they exceed it; 0 = they do not. Any thread. */
+uint64_t pxi_stacks_use (pxi_stacks *stacks, size_t size);
 /* Have pages that are about to be used there at once: one call costs less than a fault for each. */
 void pxi_pages_fill (void *low, size_t size);
 /* A thread that runs tasks has a stack for signal handlers, which the overflow of a task's stack leaves no other. */

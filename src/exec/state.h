@@ -269,6 +269,7 @@ struct pxi_fiber {
     const char *low;
     const char *floor;  /* at most to here: see pxi_fiber_goes_deeper () */
     const char *filled; /* lowest page of the stack that was filled ahead; NULL = none */
+    size_t depth;       /* bytes of its stack that pool->stacks has counted */
     size_t inline_max;  /* largest input that fits an item and the peer's limit */
     uint32_t usual; /* size of input that px_spawn () copies fastest; UINT32_MAX = over the limit */
     pxi_item *item;

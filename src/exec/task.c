@@ -539,6 +539,16 @@ const void *px_task_shared (px_task *task, size_t *size)
     return pxi_bytes_data (shared);
 }
 
+const void *px_shared (size_t *size)
+{
+    const pxi_thread *thread = pxi_thread_self ();
+    if (thread && thread->current && thread->current->task)
+        return px_task_shared (thread->current->task, size);
+    if (size)
+        *size = 0;
+    return NULL;
+}
+
 const char *px_task_peer_name (const px_task *task)
 {
     return task->fiber->pool->config.peer_name;

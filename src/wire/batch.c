@@ -108,7 +108,7 @@ px_err pxi_trace_decode (const void *data, size_t size, pxi_trace_batch *batch)
 /* ---- text that tasks have printed ------------------------------------------------------------- */
 
 enum {
-    PIECE_SIZE_MAX = PXI_NAME_SIZE + PXI_TASK_NAME_SIZE + 40, /* without its text, with its tags */
+    PIECE_SIZE_MAX = PXI_NAME_SIZE + PXI_TASK_NAME_SIZE + 60, /* without its text, with its tags */
     OUTPUT_UNPACK_MAX = 4 * PXI_OUTPUT_SIZE_MAX,
 };
 static_assert (PXI_OUTPUT_BATCH_MAX * PIECE_SIZE_MAX + PXI_OUTPUT_TEXT_MAX + 64 <=
@@ -127,6 +127,10 @@ static void set_piece (const pxi_output *piece, Pxi__Wire__Printed *out)
     SET (out, stream, piece->stream);
     SET (out, left_out, piece->left_out);
     SET_BYTES (out, text, piece->text, piece->size);
+    if (piece->key.subtask) {
+        SET (out, subtask, piece->key.subtask);
+        SET (out, attempt, piece->key.attempt);
+    }
 }
 
 pxi_bytes *pxi_output_encode (const pxi_output_batch *batch)
@@ -179,8 +183,11 @@ static void take_pieces (const Pxi__Wire__Output *in, pxi_output_batch *batch)
     for (size_t i = 0; i < in->n_pieces; i++) {
         const Pxi__Wire__Printed *from = in->pieces[i];
         pxi_output *piece = &batch->pieces[i];
-        *piece = (pxi_output){
-            .stream = from->stream, .left_out = from->left_out, .text = at, .size = from->text.len};
+        *piece = (pxi_output){.stream = from->stream,
+                              .left_out = from->left_out,
+                              .text = at,
+                              .size = from->text.len,
+                              .key = {from->subtask, from->attempt}};
         copy (piece->peer, &from->peer_name);
         copy (piece->task, &from->task_name);
         copy (at, &from->text);

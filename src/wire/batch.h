@@ -65,6 +65,8 @@ typedef struct pxi_output {
     uint64_t left_out;             /* bytes before it that found no room somewhere */
     const char *text;              /* any bytes, as they were printed */
     size_t size;
+    pxi_key key;     /* of the attempt at whose result it is used; subtask 0 = it is used at once */
+    uint64_t master; /* of that attempt; not on the wire */
 } pxi_output;
 
 typedef struct pxi_output_batch {

@@ -36,7 +36,7 @@ RANGES = [
     ('nbody', '--bodies 500 --steps 3'),
 ]
 # Programs of typed calls, and what they print.
-SHORT = {'first': b'39088169 63245986 102334155 165580141\n', 'fold': b'28 pairs\n', 'tree': b'0.504067071\n'}
+SHORT = {'loop': b'4 25 168 1229 9592 done\n', 'fold': b'28 pairs\n', 'tree': b'0.504067071\n'}
 PEERS = ['--px-slots 1', '--px-slots 2', '--px-slots 1 --px-local 2']
 DEVICES = ['--px-slots 1 --px-devices all', '--px-slots 1 --px-devices all --px-local 2']
 

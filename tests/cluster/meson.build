@@ -116,6 +116,10 @@ scripts = {
   # what is not ready for a cluster
   'try': [['try.py'], 120,
     [peer_run, peerd, px_exec, px_program, executable('tried', 'tried.c', dependencies: peerexec_dep, pie: true)]],
+  # first programs
+  'beginner': [['beginner.py'], 120,
+    [peerd, peer_run, peer_top, px_command, px_exec, px_program,
+     executable('beginner', 'beginner.c', dependencies: peerexec_dep, pie: true)]],
   # global variables
   'globals': [['globals.py'], 30,
     [peerd, peer_top, px_exec, px_program, example_modules['uts'], executable('globals', 'globals.c',

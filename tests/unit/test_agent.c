@@ -257,7 +257,6 @@ Test (rest, is_over_when_the_job_comes_back)
     pxi_agent *agent = resting_agent ();
     pxi_agent_job job = job_of (2, 1), again = job_of (2, 1);
     pxi_agent_executor *executor = executes (agent, &job);
-    executor->n_runs = 5; /* of the job's time before */
     uint64_t before_ns = pxi_clock_ns ();
     pxi_executors_rest (executor);
     cr_assert_null (job.executor);
@@ -265,11 +264,9 @@ Test (rest, is_over_when_the_job_comes_back)
     uint64_t until_ns = pxi_heap_deadline (&agent->alarms);
     cr_assert_geq (until_ns - before_ns, 50 * PXI_MS);
     cr_assert_leq (until_ns, pxi_clock_ns () + 50 * PXI_MS);
-    again.n_runs_begun = 1;
     cr_assert_eq (pxi_executors_resume (agent, &again), executor);
     cr_assert_eq (again.executor, executor);
     cr_assert_eq (slots_of (executor), 3, "what it may use is told anew");
-    cr_assert_eq (executor->runs_before + 6, 1, "its sixth run is the job's first");
     cr_assert_eq (agent->n_resting, 0);
     cr_assert_eq (pxi_heap_deadline (&agent->alarms), UINT64_MAX);
     cr_assert_not (is_closing (executor));

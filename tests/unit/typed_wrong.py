@@ -31,6 +31,38 @@ def said(root, command):
     return found, done.stderr
 
 
+FIRST = '''#include <peerexec/peerexec.h>
+%s
+int run (px_peer *peer, long *n, px_range *total) { return %s; }
+'''
+CALLS = ('PX_MAP (peer, fib, n, 4, n)', 'PX_RUN (peer, fib, 1, n)', 'PX_SUM (peer, fib, 0, 4, n)',
+         'PX_MAP_SHARED (peer, fib, n, 4, n, total, 16)')
+TYPES = {'std::string': True, 'std::vector<int>': True, 'const char *': True, 'pair': False,
+         'std::array<int, 3>': False}
+
+
+def complaints(root, command, text):
+    done = subprocess.run([*command, '-fsyntax-only', '-Iinclude', *([] if '-xc++' in command else ['-xc']), '-'],
+                          cwd=root, input=text, capture_output=True, text=True)
+    return set(re.findall('(?:error|warning): .*', done.stderr))
+
+
+def first_mistakes(root, command):
+    """Return what is wrong with the words for a function that is not registered, and for types that cannot travel."""
+    found = complaints(root, command, FIRST % ('long fib (long n);', ' + '.join(CALLS)))
+    if len(found) != 1 or 'PX_FUNCTION_is_missing_for_fib' not in min(found):
+        return found or 'no error'
+    if '-xc++' not in command:
+        return None
+    heads = '#include <array>\n#include <string>\n#include <vector>\ntypedef std::pair<int, int> pair;\n'
+    functions = ''.join(f'typedef {name} t{i}; static int f{i} (t{i}) {{ return 0; }} PX_FUNCTION (f{i}, t{i}, int)\n'
+                        for i, name in enumerate(TYPES))
+    done = subprocess.run([*command, '-fsyntax-only', '-Iinclude', '-'], cwd=root, capture_output=True, text=True,
+                          input=FIRST % (heads + functions, '0'))
+    n = len(re.findall('warning: .*this type cannot travel', done.stderr))
+    return None if n == sum(TYPES.values()) and done.returncode == 0 else done.stderr
+
+
 def main(root):
     wanted, n_failed = marked(root), 0
     print(f'1..{len(COMPILERS)}')
@@ -41,6 +73,8 @@ def main(root):
         found, text = said(root, command)
         # C++ and newer compilers of C take for an error what others warn of.
         right = found.keys() == wanted.keys() and all(found[line] in (kind, 'error') for line, kind in wanted.items())
+        if wrong := first_mistakes(root, command):
+            right, text = False, str(wrong)
         print(f'{"ok" if right else "not ok"} {number} - {command[0]} complains of {len(wanted)} wrong types')
         if not right:
             n_failed += 1

@@ -34,6 +34,7 @@ static void note_crash (const void *fault)
     page->run = run;
     page->task = task;
     page->reserved = (uint32_t)(own.library->stack_overflow (fault, NULL) / 1024);
+    own.verdict->fault = page->reserved ? 0 : (uintptr_t)fault;
     page->known = 1;
 }
 

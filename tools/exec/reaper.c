@@ -215,7 +215,6 @@ static bool kill_largest (const pxi_descendants *job, pid_t inner, uint64_t limi
             return all_kib <= limit_kib;
         uint32_t at = victims->n % PXI_VICTIMS_MAX;
         victims->all[at].pid = job->pids[largest];
-        victims->all[at].size_mib = (uint32_t)(sizes_kib[largest] / 1024);
         victims->all[at].is_over = sizes_kib[largest] + inner_kib > limit_kib;
         victims->n++;
         sizes_kib[largest] = 0;

@@ -108,6 +108,8 @@ static void put_all (FILE *to, const pxi_agent_config *config)
     put_system (to);
     put_attributes (to, config->attributes);
     fputs (PXI_FACT_VALUES "\n", to);
+    if (config->executor)
+        fputs (PXI_FACT_PROCESSES "\n", to);
     fputs ("features=", to);
     put_features (to);
     fprintf (to, "\ndevices=%*s", NUMBER_SIZE, "");

@@ -8,6 +8,8 @@
 /* All peers that set the variables which travel with a job have this fact, and such a job needs it. So peers of release
  * 0.2.0 do not help. */
 #define PXI_FACT_VALUES "px-global=1"
+/* Peers that can give each slot a process of its own have this fact. */
+#define PXI_FACT_PROCESSES "px-processes=1"
 
 /* Measure the host, and add the attributes of the configuration. Return the text, for the caller to free (); NULL = out
  * of memory: this host fits no need. All functions accept NULL. */

@@ -24,5 +24,7 @@ void pxi_deaths_note (pxi_deaths *deaths, const pxi_module *module, uint32_t tas
 void pxi_deaths_forget (pxi_deaths *deaths, const pxi_module *module);
 /* Return the latest text of a task; NULL = not known. */
 const char *pxi_deaths_find (const pxi_deaths *deaths, const pxi_module *module, uint32_t task);
+/* Return true if the input has a value near the address that a task could not access. */
+bool pxi_deaths_is_by_pointer (const pxi_bytes *input, uint64_t fault);
 
 #endif

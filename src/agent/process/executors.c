@@ -1,6 +1,8 @@
 /* Executors of jobs. The first run of a job makes one: in a process of its own if the peer has a program for that
  * and the module lies in a file that it can load, else in this process.
  *
+ * A job has one executor, unless it wants a process for each slot. Then it has up to one for each.
+ *
  * If another peer's job has nothing left here, its executor rests a while: threads and stacks are there for the next
  * subtask. A job whose tasks keep something there, such as programs, asks for a longer while, which ends early if
  * the job's peer leaves or is lost. */
@@ -34,7 +36,7 @@ static void fill_config (pxi_agent_executor *executor, const pxi_spec *spec,
         .peer_name = agent->name,
         .peer_id = agent->id,
         .id_base = executor->number << PXI_ID_BITS,
-        .slots = agent->config.slots,
+        .slots = executor->is_slot ? 1 : agent->config.slots,
         .stack_size = agent->config.stack_size,
         .input_size_max = agent->config.input_size_max,
         .result_size_max = agent->config.result_size_max,
@@ -119,6 +121,8 @@ static px_err open_executor (pxi_agent_executor *executor, pxi_bytes *bytes, cha
     PXI_ASSERT (valid);
     pxi_executor_config config;
     executor->computes_again = spec->compute_again;
+    executor->is_slot = spec->has_processes;
+    executor->prints_once = spec->prints_once;
     executor->rest_ns = spec->rest_ms * PXI_MS;
     bool apart =
         executor->agent->config.executor && (executor->module->image || executor->module->is_told);
@@ -138,9 +142,72 @@ static px_err open_executor (pxi_agent_executor *executor, pxi_bytes *bytes, cha
 static void tell_slots (pxi_agent_executor *executor)
 {
     const pxi_agent_job *job = executor->job;
-    pxi_command command =
-        PXI_COMMAND (SLOTS, slots, job->has_slots ? job->slots : executor->agent->config.slots);
-    pxi_executors_submit (executor, command);
+    uint32_t n = job->has_slots ? job->slots : executor->agent->config.slots;
+    pxi_executors_submit (executor, PXI_COMMAND (SLOTS, slots, executor->is_slot ? n > 0 : n));
+}
+
+void pxi_executors_allow (const pxi_agent_job *job)
+{
+    if (!job->executor)
+        return;
+    PXI_LIST_EACH_OF (pxi_agent_executor, executor, in_agent,
+                      &job->executor->agent->all_executors) {
+        if (executor->job == job)
+            tell_slots (executor);
+    }
+}
+
+/* Return how many threads the executor could keep busy: those that run, and runs that it has not taken up. */
+static uint64_t load_of (const pxi_agent_executor *executor)
+{
+    return pxi_list_is_empty (&executor->runs)
+               ? 0
+               : 1 + executor->active.executing + executor->n_runs - executor->active.runs;
+}
+
+pxi_agent_executor *pxi_executors_for_run (const pxi_agent_job *job)
+{
+    pxi_agent_executor *least = job->executor;
+    uint32_t n = 0;
+    if (!least || !least->is_slot || !least->process)
+        return least;
+    PXI_LIST_EACH_OF (pxi_agent_executor, executor, in_agent,
+                      &job->executor->agent->all_executors) {
+        n += executor->job == job;
+        if (executor->job == job && load_of (executor) < load_of (least))
+            least = executor;
+    }
+    return load_of (least) && n < least->agent->config.slots ? NULL : least;
+}
+
+pxi_agent_executor *pxi_executors_for_take (const pxi_agent_job *job)
+{
+    pxi_agent_executor *most = job->executor;
+    if (!most || !most->is_slot)
+        return most;
+    PXI_LIST_EACH_OF (pxi_agent_executor, executor, in_agent,
+                      &job->executor->agent->all_executors) {
+        if (executor->job == job && executor->surplus > most->surplus)
+            most = executor;
+    }
+    return most;
+}
+
+static void join (pxi_agent_executor *executor, pxi_agent_job *job)
+{
+    executor->job = job;
+    job->executor = executor;
+    job->prints_once = executor->prints_once;
+}
+
+void pxi_executors_leave (pxi_agent_executor *executor)
+{
+    pxi_agent_job *job = executor->job;
+    executor->job = NULL;
+    executor->surplus = 0;
+    if (job && job->executor == executor)
+        job->executor = PXI_LIST_FIND (pxi_agent_executor, other, in_agent,
+                                       &executor->agent->all_executors, other->job == job);
 }
 
 pxi_agent_executor *pxi_executors_new (pxi_agent *agent, pxi_agent_job *job, char *why)
@@ -156,7 +223,6 @@ pxi_agent_executor *pxi_executors_new (pxi_agent *agent, pxi_agent_job *job, cha
     executor->job = job;
     executor->job_id = job->id;
     executor->module = job->module;
-    executor->runs_before = job->n_runs_begun - 1; /* the one that it is made for is counted */
     pxi_list_init (&executor->runs);
     pxi_list_init (&executor->takes);
     pxi_list_init (&executor->branches);
@@ -166,7 +232,7 @@ pxi_agent_executor *pxi_executors_new (pxi_agent *agent, pxi_agent_job *job, cha
         pxi_executors_free (executor);
         return NULL;
     }
-    job->executor = executor;
+    join (executor, job);
     if (job->has_slots)
         tell_slots (executor);
     return executor;
@@ -184,9 +250,7 @@ static void rest_ends (pxi_agent_executor *executor)
 void pxi_executors_close (pxi_agent_executor *executor)
 {
     rest_ends (executor);
-    if (executor->job)
-        executor->job->executor = NULL;
-    executor->job = NULL;
+    pxi_executors_leave (executor);
     pxi_command command = {.kind = PXI_CMD_CLOSE};
     pxi_executors_submit (executor, command);
 }
@@ -216,8 +280,7 @@ void pxi_executors_rest (pxi_agent_executor *executor)
         pxi_executors_close (executor);
         return;
     }
-    executor->job->executor = NULL;
-    executor->job = NULL;
+    pxi_executors_leave (executor);
     executor->resting = true;
     agent->n_resting++;
     uint64_t rest_ns = executor->rest_ns < REST_MAX_NS ? executor->rest_ns : REST_MAX_NS;
@@ -251,10 +314,7 @@ pxi_agent_executor *pxi_executors_resume (pxi_agent *agent, pxi_agent_job *job)
         if (!executor->resting || !is_for (executor, job))
             continue;
         rest_ends (executor);
-        executor->job = job;
-        job->executor = executor;
-        /* The run that it resumes for is counted already, and not yet given to it. */
-        executor->runs_before = job->n_runs_begun - 1 - executor->n_runs;
+        join (executor, job);
         tell_slots (executor);
         return executor;
     }
@@ -279,8 +339,7 @@ void pxi_executors_free (pxi_agent_executor *executor)
     PXI_ASSERT (pxi_list_is_empty (&executor->branches));
     PXI_ASSERT (pxi_list_is_empty (&executor->asks));
     rest_ends (executor);
-    if (executor->job)
-        executor->job->executor = NULL;
+    pxi_executors_leave (executor);
     if (executor->port)
         executor->port->ops->destroy (&executor->port);
     if (executor->process) {

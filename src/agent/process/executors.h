@@ -27,17 +27,29 @@ typedef struct pxi_agent_executor {
     uint64_t rest_until_ns;
     pxi_executor *port;
     pxi_agent_process *process; /* NULL: in this process */
-    uint64_t runs_before;       /* runs of the job that earlier executors were given, */
-    uint64_t n_runs;            /* and that this one was; both count on while it rests */
-    uint64_t values_key;        /* of the variables that travel with its job; 0 = there are none */
-    pxi_bests bests;            /* of tasks in this process; a process has its own table */
-    struct pxi_sheet *sheet;    /* in which it tells of its work; NULL = nothing */
+    bool prints_once;           /* of its job */
+    bool
+        is_slot; /* PXI_SPEC_PROCESSES: it has one thread, and the job may have further executors */
+    uint64_t n_runs;        /* that it was given; counts on while it rests */
+    pxi_note_active active; /* as it said last */
+    uint32_t surplus;
+    uint64_t values_key;     /* of the variables that travel with its job; 0 = there are none */
+    pxi_bests bests;         /* of tasks in this process; a process has its own table */
+    struct pxi_sheet *sheet; /* in which it tells of its work; NULL = nothing */
     pxi_list runs, takes, branches, asks;
     pxi_list in_agent;
 } pxi_agent_executor;
 
 /* Start an executor for a job. Return NULL, with `why`, if none can be had. */
 pxi_agent_executor *pxi_executors_new (pxi_agent *agent, pxi_agent_job *job, char *why);
+/* Return the executor that the job's next run goes to; NULL = a further one has to start. */
+pxi_agent_executor *pxi_executors_for_run (const pxi_agent_job *job);
+/* Return the job's executor in which most subtasks wait; NULL = it has none. */
+pxi_agent_executor *pxi_executors_for_take (const pxi_agent_job *job);
+/* Tell the executors of a job how many slots they may use. */
+void pxi_executors_allow (const pxi_agent_job *job);
+/* Part an executor from its job. */
+void pxi_executors_leave (pxi_agent_executor *executor);
 /* Return the executor of a subtask or branch; NULL = it is gone. */
 pxi_agent_executor *pxi_executors_of (const pxi_agent *agent, uint64_t id);
 void pxi_executors_submit (pxi_agent_executor *executor, pxi_command command);

@@ -91,7 +91,7 @@ static void pass_on (const lines_source *from, const px_executor_mark *mark, con
     if (from->stream == 2)
         keep_words (&from->process->last_words, text, size);
     if (from->process->executor)
-        pxi_printing_take (from->agent, from->process->executor->job_id, &piece, 0);
+        pxi_printing_of_run (from->agent, from->process->executor->job_id, mark->run, &piece);
 }
 
 static void end_line (const lines_source *from, lines_begun *line)
@@ -215,13 +215,18 @@ static void read_by_the_clock (pxi_agent *agent, pxi_agent_process *process)
     pxi_agent_alarm_after (agent, &process->lines, pxi_lines_alarm, process, OFTEN_NS);
 }
 
+static bool has_to_wait (pxi_agent *agent, const pxi_agent_process *process)
+{
+    return process->executor && pxi_printing_is_behind (agent, process->executor->job_id);
+}
+
 void pxi_lines_event (pxi_agent *agent, const pxi_watch *which)
 {
     pxi_agent_process *process = which->process;
     uint64_t now_ns = pxi_clock_ns (), before_ns = process->printed_ns;
     process->printed_ns = now_ns;
     read_all (agent, process, which == &process->printed[0].watch ? 1 : 2);
-    if (now_ns - before_ns < OFTEN_NS && !process->prints_often)
+    if ((now_ns - before_ns < OFTEN_NS || has_to_wait (agent, process)) && !process->prints_often)
         read_by_the_clock (agent, process);
 }
 
@@ -235,7 +240,7 @@ void pxi_lines_alarm (pxi_agent *agent, void *owner)
 {
     pxi_agent_process *process = owner;
     process->prints_often = false;
-    if (read_both (agent, process))
+    if (has_to_wait (agent, process) || read_both (agent, process))
         read_by_the_clock (agent, process);
     else
         watch (agent, process, EPOLL_CTL_MOD, EPOLLIN);

@@ -62,6 +62,8 @@ static pxi_outputs_item *find_newest (const pxi_outputs *outputs, const pxi_outp
     size_t size = newest->piece.size;
     bool fits = size && newest->text[size - 1] == '\n' && size + piece->size <= ITEM_TEXT_MAX;
     bool is_of_same = newest->piece.stream == piece->stream &&
+                      newest->piece.master == piece->master &&
+                      pxi_same_key (newest->piece.key, piece->key) &&
                       strcmp (newest->piece.task, piece->task) == 0 &&
                       strcmp (newest->piece.peer, piece->peer) == 0;
     return fits && is_of_same ? newest : NULL;
@@ -93,6 +95,23 @@ void pxi_outputs_add (pxi_outputs *outputs, const pxi_output *piece)
     if (piece->size)
         memcpy (item->text + item->piece.size, piece->text, piece->size);
     item->piece.size += piece->size;
+}
+
+void pxi_outputs_move (pxi_outputs *to, pxi_outputs *from)
+{
+    for (pxi_list *link; (link = pxi_list_first (&from->items));) {
+        pxi_list_remove (link);
+        pxi_list_add_last (&to->items, link);
+    }
+    to->size += from->size;
+    to->left_out += from->left_out;
+    from->size = from->left_out = 0;
+}
+
+uint64_t pxi_outputs_next_master (const pxi_outputs *outputs)
+{
+    const pxi_list *link = pxi_list_first (&outputs->items);
+    return link ? PXI_LIST_ENTRY (link, pxi_outputs_item, in_outputs)->piece.master : 0;
 }
 
 size_t pxi_outputs_next_size (const pxi_outputs *outputs)

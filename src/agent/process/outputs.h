@@ -29,6 +29,10 @@ void pxi_outputs_fini (pxi_outputs *outputs);
 bool pxi_outputs_is_empty (const pxi_outputs *outputs);
 /* Copy a piece to the end of the queue, or count its text as left out. */
 void pxi_outputs_add (pxi_outputs *outputs, const pxi_output *piece);
+/* Move all that waits to the end of another queue, whatever its size is. */
+void pxi_outputs_move (pxi_outputs *to, pxi_outputs *from);
+/* Return the peer that the oldest piece is for; 0 = any master, or nothing waits. */
+uint64_t pxi_outputs_next_master (const pxi_outputs *outputs);
 /* Bytes of the oldest piece's text; 0 = nothing waits. */
 size_t pxi_outputs_next_size (const pxi_outputs *outputs);
 /* Free what waits, and count it. */

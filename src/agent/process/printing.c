@@ -7,7 +7,10 @@
  * Every queue on the way is bounded. A task waits only while its pipe is full. Text that finds no room is counted,
  * and the count stands in its place. If the root runs here and no application waits for the job here, the last text
  * is kept and told with the outcome. Text goes to the log if a master of release 0.1.0 does not understand it, or no
- * application wants it. */
+ * application wants it.
+ *
+ * A program of px_main () wants each line once. In its jobs, text names its attempt, and the master passes it on when it
+ * uses that attempt's result (process/unsettled.c). Tasks of such a job wait while their text cannot leave. */
 #include "agent/process/printing.h"
 
 #include <stdlib.h>
@@ -17,6 +20,7 @@
 #include "agent/lasting/lasting.h"
 #include "agent/mail.h"
 #include "agent/process/executors.h"
+#include "agent/process/unsettled.h"
 #include "agent/root.h"
 #include "agent/state.h"
 #include "base/assert.h"
@@ -27,7 +31,8 @@
 enum {
     HELD_MAX = 4 << 20, /* bytes for other peers, of one job */
     CLOGGED_AT = 64,    /* messages that wait for a master: the rest of its queue is for results */
-    SHARE_MIN = 64 << 10, /* bytes a second that a peer of a large cluster may send */
+    BACKLOG_MAX = 512 << 10, /* bytes for other peers, from which on tasks that print once wait */
+    SHARE_MIN = 64 << 10,    /* bytes a second that a peer of a large cluster may send */
 };
 #define HOLD_NS (100 * PXI_MS)
 #define RATE_MAX (UINT64_C (64) << 20) /* bytes a second that all peers together may send */
@@ -67,8 +72,10 @@ static void log_piece (pxi_agent *agent, const pxi_output *piece)
 static void fill (pxi_outputs *outputs, pxi_output_batch *batch, pxi_outputs_item **items)
 {
     size_t size = pxi_outputs_next_size (outputs);
+    uint64_t master = pxi_outputs_next_master (outputs);
     for (batch->n = 0; batch->n < PXI_OUTPUT_BATCH_MAX && size <= PXI_OUTPUT_TEXT_MAX; batch->n++) {
-        pxi_outputs_item *item = pxi_outputs_take (outputs);
+        pxi_outputs_item *item =
+            pxi_outputs_next_master (outputs) == master ? pxi_outputs_take (outputs) : NULL;
         if (!item)
             return;
         items[batch->n] = item;
@@ -83,20 +90,23 @@ static bool is_clogged (pxi_agent *agent, uint64_t master)
     return seen && pxi_transport_waiting (agent->transport, seen->link) >= CLOGGED_AT;
 }
 
-/* `address` as for the result that follows, so that the text takes the same way and comes first. */
+/* Send text to `master`, unless it names another one. `address` is that of a result that follows, so that the text takes
+ * the same way and comes first. */
 static void pass_on (pxi_agent *agent, pxi_agent_job *job, uint64_t master,
                      const pxi_address *address)
 {
     pxi_printing *printing = job->printing;
-    const pxi_seen *seen = pxi_mail_seen (agent, master);
     pxi_outputs_item *items[PXI_OUTPUT_BATCH_MAX];
     pxi_output_batch *batch = malloc (sizeof *batch);
-    bool understood = pxi_core_understands (agent->core, master, PXI_LEVEL_OUTPUT);
     while (batch && !pxi_outputs_is_empty (&printing->outputs)) {
+        uint64_t named = pxi_outputs_next_master (&printing->outputs), to = named ? named : master;
+        const pxi_seen *seen = pxi_mail_seen (agent, to);
+        bool understood = pxi_core_understands (agent->core, to, PXI_LEVEL_OUTPUT);
         *batch = (pxi_output_batch){.job = job->id, .n_hops = printing->n_hops};
         fill (&printing->outputs, batch, items);
         if (understood && seen)
-            pxi_tell (agent, address, seen->link, PXI_OUTPUT, 0, pxi_output_encode (batch));
+            pxi_tell (agent, to == master ? address : NULL, seen->link, PXI_OUTPUT, 0,
+                      pxi_output_encode (batch));
         for (uint32_t i = 0; i < batch->n; i++) {
             if (!understood)
                 log_piece (agent, &items[i]->piece);
@@ -173,9 +183,9 @@ void pxi_printing_sends (pxi_agent *agent, const pxi_action *action)
     if (!agent->n_printing || action->message.kind != PXI_RESULT)
         return;
     PXI_LIST_EACH_OF (pxi_agent_job, job, in_agent, &agent->all_jobs) {
-        if (!has_printed (job) || !is_master (job, action->message.to))
+        if (!has_printed (job) || !(job->prints_once || is_master (job, action->message.to)))
             continue;
-        if (is_clogged (agent, action->message.to))
+        if (is_clogged (agent, action->message.to) && !job->prints_once)
             pxi_outputs_drop (&job->printing->outputs);
         pass_on (agent, job, action->message.to, &action->address);
     }
@@ -201,6 +211,7 @@ void pxi_printing_alarm (pxi_agent *agent, void *unused)
 
 void pxi_printing_end (pxi_agent *agent, pxi_agent_job *job)
 {
+    pxi_unsettled_free (&job->unsettled);
     if (job->last)
         pxi_outputs_fini (&job->last->outputs);
     free (job->last);
@@ -247,7 +258,7 @@ static void hold (pxi_agent *agent, pxi_agent_job *job, const pxi_output *piece,
         return;
     pxi_printing *printing = job->printing;
     printing->n_hops = n_hops > printing->n_hops ? n_hops : printing->n_hops;
-    if (may_come (agent, printing, piece->size))
+    if (job->prints_once || may_come (agent, printing, piece->size))
         pxi_outputs_add (&printing->outputs, piece);
     else
         printing->outputs.left_out += piece->left_out + piece->size;
@@ -268,16 +279,98 @@ void pxi_printing_take (pxi_agent *agent, pxi_job_id id, const pxi_output *piece
         log_piece (agent, piece);
 }
 
-bool pxi_printing_receives (pxi_agent *agent, const pxi_bytes *body)
+bool pxi_printing_is_behind (pxi_agent *agent, pxi_job_id id)
+{
+    const pxi_agent_job *job = agent->n_printing ? pxi_jobs_find (agent, id) : NULL;
+    return job && job->prints_once && job->printing && job->printing->outputs.size >= BACKLOG_MAX;
+}
+
+/* ---- each line once -------------------------------------------------------------------------- */
+
+/* Keep text until its subtask has an outcome. If there is no room, it is used at once, after the attempt's earlier
+ * text. */
+static void keep (pxi_agent *agent, pxi_agent_job *job, uint64_t worker, pxi_output piece)
+{
+    pxi_outputs earlier;
+    if (piece.left_out) /* perhaps of another attempt */
+        pxi_printing_take (agent, job->id,
+                           &(pxi_output){.stream = 1, .left_out = piece.left_out, .text = ""}, 0);
+    piece.left_out = 0;
+    if (pxi_unsettled_add (&job->unsettled, worker, &piece))
+        return;
+    pxi_unsettled_take (job->unsettled, piece.key.subtask, worker, &earlier);
+    pxi_outputs_add (&earlier, &piece);
+    for (pxi_outputs_item *item; (item = pxi_outputs_take (&earlier)); free (item)) {
+        item->piece.key = (pxi_key){0};
+        pxi_printing_take (agent, job->id, &item->piece, 0);
+    }
+}
+
+void pxi_printing_of_run (pxi_agent *agent, pxi_job_id id, uint64_t run_id, const pxi_output *piece)
+{
+    pxi_agent_job *job = pxi_jobs_find (agent, id);
+    const pxi_agent_run *run =
+        job && job->prints_once ? pxi_map_pointer (&agent->runs, run_id) : NULL;
+    bool is_attempt = run && !run->root;
+    pxi_output named = *piece;
+    named.key = is_attempt ? run->attempt.key : (pxi_key){0};
+    named.master = is_attempt ? run->master : 0;
+    if (is_attempt && !run->master)
+        keep (agent, job, agent->id, named);
+    else
+        pxi_printing_take (agent, id, &named, 0);
+}
+
+static void use (pxi_agent *agent, pxi_agent_job *job, uint64_t subtask, uint64_t worker,
+                 uint64_t run)
+{
+    pxi_outputs text;
+    pxi_unsettled_take (job->unsettled, subtask, worker, &text);
+    for (pxi_outputs_item *item; (item = pxi_outputs_take (&text)); free (item))
+        pxi_printing_of_run (agent, job->id, run, &item->piece);
+}
+
+/* A repeat in this process prints by itself, and usually goes on to its end although it was stopped. */
+void pxi_printing_settle (pxi_agent *agent, pxi_agent_executor *executor, const pxi_action *outcome)
+{
+    pxi_agent_job *job = executor->job;
+    if (!job || !job->unsettled)
+        return;
+    uint64_t worker = outcome->kind == PXI_DO_COMPLETE ? outcome->peer : 0;
+    pxi_agent_run *repeat =
+        PXI_LIST_FIND (pxi_agent_run, run, in_executor, &executor->runs,
+                       !run->master && !run->root && run->attempt.key.subtask == outcome->subtask);
+    if (repeat && worker && !executor->process) {
+        repeat->beaten_by = worker;
+        repeat->below = outcome->run;
+    } else {
+        use (agent, job, outcome->subtask, worker, outcome->run);
+    }
+}
+
+void pxi_printing_run_ended (pxi_agent *agent, const pxi_agent_run *run, pxi_result result)
+{
+    pxi_agent_job *job = run->beaten_by ? pxi_jobs_find (agent, run->attempt.job) : NULL;
+    if (job)
+        use (agent, job, run->attempt.key.subtask, result == PXI_RESULT_OK ? 0 : run->beaten_by,
+             run->below);
+}
+
+bool pxi_printing_receives (pxi_agent *agent, uint64_t from, const pxi_bytes *body)
 {
     pxi_output_batch *batch = malloc (sizeof *batch);
     px_err err =
         batch ? pxi_output_decode (pxi_bytes_data (body), pxi_bytes_size (body), batch) : PX_ENOMEM;
-    if (err == PX_OK) {
-        for (uint32_t i = 0; i < batch->n; i++)
-            pxi_printing_take (agent, batch->job, &batch->pieces[i], batch->n_hops + 1);
-        pxi_output_fini (batch);
+    for (uint32_t i = 0; err == PX_OK && i < batch->n; i++) {
+        const pxi_output *piece = &batch->pieces[i];
+        pxi_agent_job *job = pxi_jobs_find (agent, batch->job);
+        if (!piece->key.subtask)
+            pxi_printing_take (agent, batch->job, piece, batch->n_hops + 1);
+        else if (job)
+            keep (agent, job, from, *piece);
     }
+    if (err == PX_OK)
+        pxi_output_fini (batch);
     free (batch);
     return err == PX_OK || err == PX_ENOMEM;
 }

@@ -405,6 +405,11 @@ static const pxi_verdict *verdict_of (const pxi_process *process)
     return (const void *)((const char *)process->page + PXI_VERDICT_OFFSET);
 }
 
+uint64_t pxi_process_fault (const pxi_process *process)
+{
+    return process->page ? verdict_of (process)->fault : 0;
+}
+
 bool pxi_process_needs_newer (const pxi_process *process)
 {
     return process->page && verdict_of (process)->newer_code != 0;

@@ -76,5 +76,7 @@ bool pxi_process_reap (pxi_process *process);
 void pxi_process_free (pxi_process **process_p);
 /* Return true if the process has died of an instruction that this host's processor does not know. */
 bool pxi_process_needs_newer (const pxi_process *process);
+/* Return the address that a task of a dead process could not access; 0 = none. */
+uint64_t pxi_process_fault (const pxi_process *process);
 
 #endif

@@ -34,7 +34,6 @@ typedef struct pxi_victims {
     _Atomic uint32_t n;         /* killed so far; `all` is a ring */
     struct {
         int32_t pid;
-        uint32_t size_mib;
         uint32_t is_over; /* 1 = it was over the limit without the other programs */
     } all[PXI_VICTIMS_MAX];
 } pxi_victims;
@@ -47,6 +46,7 @@ typedef struct pxi_verdict {
     uint32_t newer_code;    /* 1 = the processor does not know an instruction of its code */
     uint32_t limit;         /* pxi_limit that the job has broken */
     pxi_victims victims;
+    uint64_t fault; /* address that a task could not access; 0 = none */
 } pxi_verdict;
 static_assert (PXI_VERDICT_OFFSET + sizeof (pxi_verdict) <= PXI_BESTS_OFFSET, "fits the page");
 

@@ -1,0 +1,47 @@
+/* The options of a program of px_main (), and what it has learnt while it runs. */
+#ifndef PXI_API_MAIN_SETTINGS_H
+#define PXI_API_MAIN_SETTINGS_H
+
+#include <stdbool.h>
+
+#include "api/console.h"
+#include "module/globals.h"
+
+#define STACK_OPTION "--px-stack-kib"
+enum { JOINS_MAX = 16, LOCAL_MAX = 64 };
+
+/* Options: texts, then numbers, of which the last are sizes, then those without a value. */
+enum { LISTEN, NAME, KEY, CLUSTER, DEVICES, KEEP_RESULTS, NEED, VERIFY, JOIN, WITH, ALSO, N_TEXTS };
+enum { SLOTS = N_TEXTS, LOCAL, WANT, STACK_KIB, INPUT_MIB, RESULT_MIB, RESULTS_MIB, KEEP_MIB };
+enum { HELP = KEEP_MIB + 1, BAR, PROCESSES, TRY, SERVE, COMPUTE_AGAIN, WITH_PARENT, N_OPTIONS };
+
+enum { COPY_WORDS = 7 }; /* of each copy, before the options that are for copies */
+
+typedef struct main_settings {
+    bool is_tried; /* this is the run of --px-try with other peers, or one of these */
+    const char *texts[N_TEXTS];
+    unsigned long
+        numbers[N_OPTIONS]; /* 0 = the default, or none; 1 for an option without a value */
+    double verify;
+    const char *join[JOINS_MAX + 1];
+    int n_joins;
+    const char **with, **also, **copy; /* each ends with NULL */
+    int n_with, n_also, n_copy;
+    pxi_globals *globals;
+    pxi_console console;
+    int error;   /* the errno that `run` finds */
+    char **rest; /* the program's own arguments, its name first */
+    int n_rest;
+    bool has_impure;  /* two results of a subtask differ; set as `help` is */
+    bool lacks_peers; /* a job has failed because fewer than wanted can run it; set as `help` is */
+    /* which peers did not help with the latest job that missed any; the loop's until the peer is
+     * closed */
+    char help[PX_WHY_SIZE];
+} main_settings;
+
+/* Read the options among the arguments, and keep the others in `rest`. False: a line has said what is wrong. */
+bool pxi_main_settings_read (main_settings *to, int argc, char **argv);
+/* List the options on standard output. False: they could not be written. */
+bool pxi_main_settings_help (const char *program);
+
+#endif
