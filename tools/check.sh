@@ -322,12 +322,12 @@ build_examples ()
         (cd "$out/tmp" && sh -eu examples.sh)
 }
 
-# With the lines that `meson install` ends with, the README's first line works in an empty home.
+# With the lines that `meson install` ends with, the README's program is compiled and starts in an empty home.
 last_lines_work ()
 {
     home=$out/tmp/home
     mkdir -p "$home" && cp examples/first.c "$home" && tail -n 2 "$log" >"$home/lines" && cat "$home/lines" &&
-        sed -n 's/^    \$ \(cc .*\)/\1 \&\& peer-run --help/p' README.md >>"$home/lines" &&
+        sed -n 's/^    host-a\$ \(cc .*\)/\1 \&\& .\/a.out --px-help \&\& peer-run --help/p' README.md >>"$home/lines" &&
         (cd "$home" && env -i HOME="$home" PATH=/usr/bin:/bin sh -eu lines)
 }
 

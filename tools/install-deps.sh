@@ -18,7 +18,7 @@ packages_package="build-essential debhelper dpkg-dev"
 # compares with; a browser for the page of peerd. Packages are linted, and installed on a fresh Debian.
 packages_check="ccache g++ clang clang-format libclang-rt-14-dev llvm libcriterion-dev cppcheck shellcheck flake8 mypy
     mandoc groff-base zsh abigail-tools gnuplot-nox pocl-opencl-icd ocl-icd-libopencl1 libtbb-dev chromium
-    $packages_package lintian mmdebstrap"
+    $packages_package lintian mmdebstrap openssh-client nftables"
 
 install_missing ()
 {

@@ -18,11 +18,7 @@ BUILD = pathlib.Path(sys.argv[1]).resolve()
 UTS = [BUILD / 'examples/uts.so', 'uts.tree', '-t 1 -a 3 -d 10 -b 4 -r 19 -g 2 --chunk 512']
 SMALL = [*UTS[:2], '-t 1 -a 3 -d 3 -b 4 -r 19 -g 4']
 SAMPLE = pathlib.Path(__file__).parent.parent / 'compat/stored/cluster-1.conf'
-README = pathlib.Path(__file__).parents[2] / 'README.md'
-REACH = """
-ssh () { shift; (cd "$THERE" && HOME=$THERE sh -c "$*"); }
-scp () { cp "$1" "$THERE/${2#*:}"; }
-"""
+REACH = 'ssh () { shift; (cd "$THERE" && HOME=$THERE sh -c "$*"); }'
 FILE = '.config/peerexec/cluster.conf'
 
 
@@ -41,11 +37,11 @@ class Home:
     def run(self, tool, *arguments):
         return run(BUILD / 'tools' / tool, *arguments, **self.at)
 
-    def take(self, other):
-        """The README's lines with ssh and scp, which here reach this home."""
-        lines = re.findall(r'^ +host-a\$ (s(?:sh|cp) .*)$', README.read_text(), re.M)
-        done = run('sh', '-euc', '\n'.join([REACH, *lines]), env={**other.at['env'], 'THERE': str(self.path)})
-        assert done.returncode == 0 and (self.path / FILE).exists(), done
+    def take(self, said, file=FILE):
+        """Run the line that peerd --new-cluster has printed. Here, ssh reaches this home."""
+        line = re.search('^ +(ssh .*)$', said, re.M)[1]
+        done = run('sh', '-euc', f'{REACH}\n{line}', env={**ENVIRONMENT, 'THERE': str(self.path)})
+        assert done.returncode == 0 and (self.path / file).stat().st_mode & 0o777 == 0o600, done
 
 
 def names(home):
@@ -61,8 +57,8 @@ def members(scratch, lan):
         said = first.log.read_text()
         yield str(a.path / FILE) in said, 'the new file is named', said
         yield (a.path / FILE).stat().st_mode & 0o77 == 0, 'only its owner can read it'
-        b.take(a)
-        c.take(a)
+        b.take(said)
+        c.take(said)
         with b.peerd() as second:
             wait_for(lambda: names(c)[0] == 2)
             yield True, 'a copy of it is all that another host needs'
@@ -105,7 +101,9 @@ def told_address(scratch, lan):
     """The first peer of a cluster finds its own address in the new file."""
     home = Home(scratch, lan.host(), 'f')
     listen = f'tcp://{home.host.address}:27432'
-    with home.peerd('--new-cluster', '--listen', listen) as peer:
+    name = "it's $(odd)"
+    with home.peerd('--new-cluster', '--listen', listen, '--cluster', name) as peer:
+        Home(scratch, None, 'f2').take(peer.log.read_text(), f'.config/peerexec/{name}.conf')
         yield peer.address == listen, 'a new cluster begins at an address that was told', peer.log.read_text()
 
 

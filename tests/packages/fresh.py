@@ -1,9 +1,10 @@
 """The Debian packages, made from a build: what lintian says of them, and what a user and an administrator do with
 them on a fresh Debian.
 
-    fresh.py SOURCE_ROOT BUILD_ROOT      writes TAP"""
+    fresh.py SOURCE_ROOT BUILD_ROOT [--whole]      writes TAP
 
-import os
+With --whole, the fresh host also builds: by all commands of the README that do, except the check."""
+
 import pathlib
 import re
 import shutil
@@ -11,11 +12,11 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
+import readme  # noqa: E402
 from harness import Tap, run, wait_for  # noqa: E402
 from machine import Machine, make_root, need_tools  # noqa: E402
 
 SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:3])
-FOUND = '39088169 63245986 102334155 165580141\n'
 OURS = ['(', '-name', '*peerexec*', '-o', '-name', 'peer-*', '-o', '-name', 'peerd*', '-o', '-name', 'px_*', '-o',
         '-user', 'peerexec', ')']
 # Places where the package system itself remembers services and packages, and those that are emptied at the next start
@@ -27,8 +28,8 @@ LINTIAN = ['lintian', '--fail-on', 'error,warning', '--dont-check-part', 'docume
 BUILD_S = 900
 
 
-def right(done, wanted=None):
-    return done.returncode == 0 and (wanted is None or done.stdout == wanted)
+def right(done):
+    return done.returncode == 0
 
 
 def says(done):
@@ -54,25 +55,12 @@ def made(folder):
     yield right(done), 'lintian finds no error and no warning', says(done)
 
 
-def compiled(root):
-    """A program of the README, by the headers and libraries of the fresh host."""
-    folders = [f'{root}/usr/lib/{name}/pkgconfig' for name in os.listdir(root / 'usr/lib') if name.endswith('-gnu')]
-    environment = dict(os.environ, PKG_CONFIG_SYSROOT_DIR=str(root),
-                       PKG_CONFIG_LIBDIR=':'.join(folders + [f'{root}/usr/share/pkgconfig']))
-    flags = run('pkg-config', '--cflags', '--libs', 'peerexec', env=environment)
-    done = run('cc', '-O2', f'--sysroot={root}', '-o', root / 'usr/local/bin/first', SOURCE / 'examples/first.c',
-               *flags.stdout.split())
-    yield right(flags) and right(done), 'a program compiles by pkg-config', says(flags) + says(done)
-
-
 def serves(machine):
     done = machine.run('systemctl', 'show', '--property=ActiveState,User', 'peerd')
     yield 'ActiveState=active' in done.stdout and 'User=peerexec' in done.stdout, 'peerd runs as its user', says(done)
     done = machine.run('systemctl', 'reload', 'peerd')
     said = machine.run('journalctl', '--unit=peerd').stdout
     yield right(done) and 'has read its configuration again' in said, 'it reloads', says(done) + said
-    done = machine.run('first')
-    yield right(done, FOUND), 'the program runs', says(done)
 
 
 def makes_a_cluster(machine):
@@ -114,7 +102,6 @@ def ours(machine, *kinds):
 
 
 def leaves(machine):
-    machine.run('rm', '/usr/local/bin/first')
     done = machine.run('dpkg', '--remove', 'peerexec', 'libpeerexec-dev', 'libpeerexec0')
     yield right(done), 'the packages can be removed', says(done)
     left = ours(machine, '!', '-path', '/etc/peerexec*', '!', '-path', '/var/lib/peerexec*')
@@ -133,13 +120,15 @@ def main():
     try:
         tap.run(complete(folder / 'dpkg'), made(folder / 'packages'))
         packages = sorted((folder / 'packages').glob('*.deb'))
-        root = make_root(folder / 'root', *packages)
-        tap.run(compiled(root))
+        is_whole = '--whole' in sys.argv
+        lists = run('sh', '-c', '. tools/install-deps.sh; echo $packages_build $packages_package', cwd=SOURCE).stdout
+        root = make_root(folder / 'root', readme.NEEDS + (lists.split() if is_whole else []), *packages)
         (root / 'root/packages').mkdir()
         for package in packages:
             shutil.copy(package, root / 'root/packages')
         with Machine(root) as machine:
             tap.run(serves(machine), makes_a_cluster(machine), upgrades(machine), leaves(machine))
+        tap.run(readme.follow(SOURCE, root, folder / 'packages', is_whole))
     finally:
         shutil.rmtree(folder)
     return tap.end()

@@ -3,8 +3,8 @@
     with Machine (make_root(folder, debs)) as machine:
         machine.run('systemctl', 'is-active', 'peerd')
 
-It has the address 10.0.0.5, and can reach nobody. Its processes, network, mounts and control group are its own, and end
-with it. It needs root and a mirror of Debian."""
+It can reach nobody, unless a cable joins it with another one. Its processes, network, mounts and control group are its
+own, and end with it. It needs root and a mirror of Debian."""
 
 import contextlib
 import os
@@ -49,11 +49,11 @@ def need_tools():
             skip(f'{tool} is not installed')
 
 
-def make_root(folder, *packages):
-    """Install files of packages, and what they depend on, into an empty folder."""
+def make_root(folder, names, *packages):
+    """Install packages by their names and from files, and what they depend on, into an empty folder."""
     release = re.search(r'^VERSION_CODENAME=(\w+)', pathlib.Path('/etc/os-release').read_text(), re.M)
     done = run('mmdebstrap', '--variant=apt', '--dpkgopt=force-unsafe-io', '--aptopt=Apt::Install-Recommends "false"',
-               f'--hook-dir={HOOKS}', '--include=systemd', *(f'--include={package}' for package in packages),
+               f'--hook-dir={HOOKS}', *(f'--include={package}' for package in ('systemd', *names, *packages)),
                release[1] if release else 'stable', folder, timeout_s=900)
     if done.returncode and UNREACHED.search(done.stderr):
         skip('no mirror of Debian can be reached')
@@ -95,6 +95,19 @@ class Machine:
     def run(self, *command, user='root', **more):
         return run('nsenter', f'--target={self.init}', '--all', '--root', '--wd', 'env', '-i', f'PATH={SEARCHED}',
                    'runuser', '-l', user, '-c', shlex.join(map(str, command)), **more)
+
+    def join(self, other):
+        """Lay a cable to another machine, which gets the address 10.0.0.6."""
+        for machine in (self, other):
+            self.ip(machine, 'link del eth0')
+        self.ip(self, f'link add eth0 type veth peer name eth0 netns {other.init}')
+        for machine, number in ((self, 5), (other, 6)):
+            self.ip(machine, f'address add 10.0.0.{number}/24 dev eth0')
+            self.ip(machine, 'link set eth0 up')
+
+    @staticmethod
+    def ip(machine, words):
+        run('nsenter', f'--target={machine.init}', '--net', 'ip', *words.split(), check=True)
 
     def close(self):
         os.kill(self.init, signal.SIGKILL)  # and with it all that runs there
