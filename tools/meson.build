@@ -49,8 +49,9 @@ subdir('http')
 
 # ---- peerd ----
 tools_common = static_library('pxtools', 'common/abbreviations.c', 'common/cluster.c', 'common/options.c', 'common/executor.c', 'common/files.c', 'common/hosts.c', 'common/local.c', 'common/output.c', 'common/reference.c', 'common/say.c',
+  api_joining_src,
   include_directories: [src_inc, inc, include_directories('.')], dependencies: jansson_dep)
-tools_common_dep = declare_dependency(link_with: [tools_common, base_lib], dependencies: jansson_dep,
+tools_common_dep = declare_dependency(link_with: [tools_common, net_lib, base_lib], dependencies: jansson_dep,
   include_directories: include_directories('.'))
 peerd = executable('peerd', 'peerd/files.c', 'peerd/loop.c', 'peerd/main.c',
   'peerd/report.c', 'peerd/settings.c', 'peerd/web.c', 'common/beacon.c', 'common/config.c', api_fault_src,

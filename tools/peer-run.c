@@ -13,6 +13,7 @@
 
 #include <peerexec/peerexec.h>
 
+#include "api/joining.h"
 #include "api/try.h"
 #include "base/clock.h"
 #include "base/print.h"
@@ -550,6 +551,7 @@ static int run_on (const struct settings *settings, struct local_cluster *local,
     options.key = settings->each.key;
     options.join = local->n ? local_join : settings->join.n ? settings->join.items : NULL;
     options.cluster = cluster_choose (settings->cluster, options.join || settings->each.key);
+    options.listen = pxi_joining_listen (options.key, options.join);
     options.slots = (uint32_t)settings->slots;
     options.input_size_max = settings->each.input_mib << 20;
     options.result_size_max = settings->each.result_mib << 20;
@@ -672,6 +674,7 @@ int main (int argc, char **argv)
     options_end end = options_parse (&TABLE, argc, argv, true, &settings, &first);
     if (end != OPTIONS_RUN)
         return end == OPTIONS_SHOWN ? EXIT_DONE : EXIT_USAGE;
+    settings.each.key = cluster_key (settings.each.key, settings.cluster, settings.join.items);
     if (settings.attached.wait || settings.attached.result || settings.attached.cancel)
         return argc == first ? attach (&settings)
                              : complain (argv[first], "a job that runs takes no arguments");

@@ -19,6 +19,7 @@
 #include <peerexec/typed.h>
 
 #include "api/fault.h"
+#include "api/joining.h"
 #include "api/main_settings.h"
 #include "api/peer.h"
 #include "api/try.h"
@@ -147,6 +148,7 @@ static px_peer_options options_of (main_settings *from)
     given.keep_results = from->texts[KEEP_RESULTS];
     given.keep_results_size = (uint64_t)numbers[KEEP_MIB] << 20;
     given.guest = !numbers[SERVE];
+    given.listen = given.guest ? pxi_joining_listen (given.key, from->join) : NULL;
     given.with = from->with;
     given.also = from->also;
     return given;
@@ -168,7 +170,7 @@ static px_peer *open_peer (main_settings *from, const px_module_def *module)
     const unsigned long *numbers = from->numbers;
     px_peer_options given = options_of (from);
     given.name = texts[NAME];
-    given.listen = texts[LISTEN];
+    given.listen = texts[LISTEN] ? texts[LISTEN] : given.listen;
     given.join = from->n_joins ? from->join : NULL;
     given.module = module;
     given.devices = texts[DEVICES];
@@ -343,7 +345,7 @@ int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run
     settings.rest = calloc ((size_t)argc + 2, sizeof *settings.rest);
     settings.with = calloc ((size_t)argc + 1, sizeof *settings.with);
     settings.also = calloc ((size_t)argc + 1, sizeof *settings.also);
-    settings.copy = calloc ((size_t)argc + COPY_WORDS + 1, sizeof *settings.copy);
+    settings.copy = calloc ((size_t)argc + COPY_WORDS + 3, sizeof *settings.copy);
     bool has_room = settings.rest && settings.with && settings.also && settings.copy;
     int code = has_room ? EXIT_USAGE : EXIT_OPEN;
     bool is_right = code == EXIT_USAGE && pxi_main_settings_read (&settings, argc, argv);
@@ -352,6 +354,7 @@ int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run
     } else if (is_right && !settle_trial (&settings)) {
         code = pxi_try (argv[0], argv, "--px-with");
     } else if (is_right) {
+        pxi_main_settings_find_key (&settings);
         settings.globals =
             settings.numbers[SERVE]
                 ? NULL

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/joining.h"
 #include "base/print.h"
 #include "core/limits.h"
 #include "core/need.h"
@@ -174,4 +175,10 @@ bool pxi_main_settings_read (main_settings *to, int argc, char **argv)
         return complain ("does not go with --px-serve, --px-join, --px-local or --px-keep-results",
                          "--px-try");
     return true;
+}
+
+void pxi_main_settings_find_key (main_settings *of)
+{
+    if (pxi_joining_key (of->texts[KEY], of->texts[CLUSTER], of->join, of->key) == of->key)
+        take_option (of, KEY, of->key);
 }

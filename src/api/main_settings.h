@@ -2,6 +2,7 @@
 #ifndef PXI_API_MAIN_SETTINGS_H
 #define PXI_API_MAIN_SETTINGS_H
 
+#include <limits.h>
 #include <stdbool.h>
 
 #include "api/console.h"
@@ -22,6 +23,7 @@ typedef struct main_settings {
     const char *texts[N_TEXTS];
     unsigned long
         numbers[N_OPTIONS]; /* 0 = the default, or none; 1 for an option without a value */
+    char key[PATH_MAX];     /* the usual cluster file, if it is the key of the peers to join */
     double verify;
     const char *join[JOINS_MAX + 1];
     int n_joins;
@@ -41,6 +43,8 @@ typedef struct main_settings {
 
 /* Read the options among the arguments, and keep the others in `rest`. False: a line has said what is wrong. */
 bool pxi_main_settings_read (main_settings *to, int argc, char **argv);
+/* Take the usual cluster file as the key, if the peers to join want one and none is given. */
+void pxi_main_settings_find_key (main_settings *of);
 /* List the options on standard output. False: they could not be written. */
 bool pxi_main_settings_help (const char *program);
 

@@ -19,6 +19,7 @@
 #include "base/descendants.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/print.h"
 #include "base/sized.h"
 #include "core/need.h"
 #include "exec/barrier.h"
@@ -353,6 +354,8 @@ static px_err open_agent (const px_peer_options *options, const pxi_membership *
         return err;
     pxi_membership_warn (membership, pxi_agent_log (*agent));
     err = join (*agent, options, membership, &joins, why);
+    if (err == PX_ENOPEER && why && options->key)
+        pxi_format (why + strlen (why), PX_WHY_SIZE - strlen (why), " (here: %s)", options->key);
     if (err != PX_OK)
         pxi_agent_close (agent, 0);
     return err;

@@ -31,7 +31,8 @@ void pxi_notices_refused (void *context, pxi_refusal why, const char *what)
         snprintf (text + n, sizeof text - (size_t)n, " (and %llu more like it)",
                   (unsigned long long)quiet->n_suppressed);
     *quiet = (pxi_quiet){now_ns + NOTICE_PAUSE_NS, 0};
-    pxi_notices_say (transport, PX_LOG_WARNING, text);
+    /* Most of those who leave during the handshake are programs of this cluster whose job has just ended. */
+    pxi_notices_say (transport, why == PXI_REFUSED_STRANGER ? PX_LOG_NOTICE : PX_LOG_WARNING, text);
 }
 
 void pxi_notices_nonsense (pxi_transport *transport)

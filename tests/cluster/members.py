@@ -8,11 +8,12 @@ import json
 import pathlib
 import re
 import shutil
+import subprocess
 import sys
 import tempfile
 
 import harness
-from harness import ENVIRONMENT, Lan, Peerd, Tap, run, wait_for
+from harness import ENVIRONMENT, Lan, Peerd, Tap, run, start, wait_for
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 UTS = [BUILD / 'examples/uts.so', 'uts.tree', '-t 1 -a 3 -d 10 -b 4 -r 19 -g 2 --chunk 512']
@@ -67,6 +68,9 @@ def members(scratch, lan):
                 'a program finds them by itself', done.stderr
             done = c.run('peer-bench', 'task', '--repeats', 1, '--json', '-', *UTS)
             yield done.returncode == 0 and json.loads(done.stdout)['joined'], 'so does a measurement', done.stderr
+            yield from joins(a, c, second.address)
+            warnings = re.findall('^.* warning .*$', first.log.read_text() + second.log.read_text(), re.M)
+            yield not warnings, 'none of these clients is worth a warning', warnings
             yield second.end() == 0, 'and they leave'
         address = first.address
         first.end()
@@ -85,6 +89,17 @@ def members(scratch, lan):
         yield first.address == address, 'a peer that starts again is found where it was', first.address
     done = a.run('peerd', '--new-cluster')
     yield done.returncode == 2 and 'already' in done.stderr, 'nothing is written over', done.stderr
+
+
+def joins(here, there, address):
+    """--join alone has the key of the usual file, and its job is like others."""
+    job = start(BUILD / 'tools/peer-run', '--join', address, BUILD / 'tests/cluster/work.so', 'lingers', '60 3000',
+                stdout=subprocess.PIPE, stderr=subprocess.PIPE, **there.at)
+    found = wait_for(lambda: json.loads(here.run('peer-jobs', '--json', '--join', address).stdout)['jobs'])
+    yield found[0]['state'] == 'running', 'another host lists a job that was given --join and no key', found
+    done = there.run('peer-run', '--cancel', found[0]['id'])
+    said = job.communicate(timeout=harness.TIMEOUT_S)[1]
+    yield done.returncode == 0 and job.returncode == 1 and 'cancelled' in said, 'its own host cancels it', (done, said)
 
 
 def stored(scratch, lan):

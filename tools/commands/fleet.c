@@ -1,5 +1,6 @@
 #include "commands/fleet.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <limits.h>
 #include <pthread.h>
@@ -12,7 +13,9 @@
 #include <peerexec/peerexec.h>
 
 #include "agent/spec.h"
+#include "api/joining.h"
 #include "base/clock.h"
+#include "base/print.h"
 #include "base/error.h"
 #include "base/thread.h"
 #include "commands/shared/detached.h"
@@ -99,6 +102,7 @@ static px_peer *open_peer (px_peer_options *options, const fleet_plan *plan, con
     const char *modules[] = {module, NULL};
     px_peer *peer = NULL;
     options->key = plan->key;
+    options->listen = pxi_joining_listen (plan->key, plan->join);
     options->modules = modules;
     options->result_size_max = OUTPUT_MAX;
     options->guest = 1;
@@ -115,13 +119,27 @@ static void tell_alone (void *context, px_log_level level, const char *scope, co
         output_tell ("peer-run: %s%s\n", plan->not_here ? "" : "all commands run here: ", line);
 }
 
+/* People find a run among others by the name of its program. */
+static void name_submitter (const fleet_plan *plan, char name[PX_NAME_SIZE_MAX + 1])
+{
+    const char *word = plan->head.n_words ? plan->words[0] : "",
+               *end = word + strcspn (word, " \t\n");
+    const char *slash = memrchr (word, '/', (size_t)(end - word)),
+               *program = slash ? slash + 1 : word;
+    int size = 0;
+    while (isascii (program[size]) && (isalnum (program[size]) || program[size] == '_'))
+        size++;
+    pxi_format (name, PX_NAME_SIZE_MAX + 1, SUBMITTER "%d%s%.*s", (int)getpid (), size ? "-" : "",
+                size, program);
+}
+
 /* Open the peer that submits the job. The need of the job names this peer, which keeps the commands away from it. */
 static bool open_submitter (fleet *of, const fleet_plan *plan, const char *module)
 {
     char name[32];
     const char *local[] = {of->local.n ? of->local.peers[0].address : NULL, NULL};
     px_peer_options options = PX_PEER_OPTIONS_INIT;
-    snprintf (name, sizeof name, SUBMITTER "%d", (int)getpid ());
+    name_submitter (plan, name);
     options.name = name;
     options.join = of->local.n ? local : plan->join;
     options.cluster = cluster_choose (plan->cluster, options.join || plan->key);
@@ -565,6 +583,7 @@ fleet *fleet_open (const fleet_plan *plan)
         return NULL;
     }
     made->plan = *plan;
+    made->plan.key = cluster_key (plan->key, plan->cluster, plan->join);
     if (!begin (made))
         fleet_close (&made);
     return made;

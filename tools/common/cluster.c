@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/joining.h"
 #include "common/output.h"
 #include "store/cluster.h"
 
@@ -11,6 +12,12 @@ const char *cluster_choose (const char *given, bool is_told)
     if (given)
         return strcmp (given, "none") == 0 ? NULL : given;
     return is_told ? NULL : "";
+}
+
+const char *cluster_key (const char *key, const char *cluster, const char *const *join)
+{
+    static char path[PATH_MAX];
+    return pxi_joining_key (key, cluster, join, path);
 }
 
 bool cluster_warn (const char *program, const char *name)
@@ -28,6 +35,7 @@ static bool use_cluster (const char *program, struct asked *asked)
     static pxi_cluster file;
     char why[PX_WHY_SIZE], path[PATH_MAX];
     const char *name = cluster_choose (asked->cluster, asked->join.n != 0);
+    asked->key = cluster_key (asked->key, asked->cluster, asked->join.items);
     if (!name)
         return true;
     if (!pxi_cluster_find (name[0] ? name : NULL, path) &&

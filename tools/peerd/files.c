@@ -109,6 +109,14 @@ bool make_cluster (const struct settings *from)
     return true;
 }
 
+/* A peer that stays does not guess: the peer to join may be off at its next start. */
+void warn_of_key (const struct settings *from)
+{
+    const char *path = from->key ? NULL : cluster_key (NULL, from->cluster, from->join.items);
+    if (path)
+        output_tell ("peerd: --join: that peer wants a key: add --key %s\n", path);
+}
+
 bool line_file_write (const char *path, const char *line)
 {
     pxi_new_file file;

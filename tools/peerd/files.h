@@ -9,6 +9,8 @@ int make_key (const char *path);
 /* Change the keys of a file, as --add-key and --drop-old-keys ask. Returns the exit code; standard error says what to
  * do next, or what is wrong. */
 int change_keys (const struct settings *from);
+/* Name the usual cluster file if a peer to join wants a key, and none is given. */
+void warn_of_key (const struct settings *from);
 /* Make a cluster file with a new key, as --new-cluster asks. False: standard error says why not. */
 bool make_cluster (const struct settings *from);
 

@@ -279,6 +279,7 @@ int main (int argc, char **argv)
     device_helper_find (device_helper); /* where it is not: the peer says so, and goes on without */
     if (!peer_options_fill (&settings, executor, device_helper, &options, why))
         return fail (why);
+    warn_of_key (&settings);
     if (settings.new_cluster && !make_cluster (&settings))
         return EXIT_USAGE;
     if (settings.log_file && !say_to_file (settings.log_file)) {

@@ -477,7 +477,7 @@ static int open_peer (const settings_t *settings, const struct local_cluster *lo
     if (!executor_find (executor))
         return complain (executor, "not there: is the installation complete?");
     options.name = settings->name;
-    options.key = settings->key;
+    options.key = cluster_key (settings->key, settings->cluster, settings->join.items);
     options.join = local->n ? local_join : settings->join.n ? settings->join.items : NULL;
     options.cluster = cluster_choose (settings->cluster, options.join || settings->key);
     options.slots = (uint32_t)settings->slots;

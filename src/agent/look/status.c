@@ -251,8 +251,11 @@ static px_err explain (const pxi_status_watch *watch, char *why)
         return pxi_fail (PX_EVERSION, why,
                          "%s: speaks version %u of the protocol, this program speaks version %d",
                          first, watch->version, PXI_WIRE_VERSION);
-    return pxi_fail (PX_ENOPEER, why, "%s: no answer in %.3g s: not a peer, or not admitted; %s",
-                     first, (double)question->timeout_ns / 1e9, pxi_status_advice (question->key));
+    return pxi_fail (PX_ENOPEER, why,
+                     "%s: no answer in %.3g s: not a peer, or not admitted; %s%s%s%s", first,
+                     (double)question->timeout_ns / 1e9, pxi_status_advice (question->key),
+                     question->key ? " (here: " : "", question->key ? question->key : "",
+                     question->key ? ")" : "");
 }
 
 px_err pxi_status_collect (const pxi_status_question *question, uint32_t *n_answers,
