@@ -1,6 +1,7 @@
 /* peer-jobs: the jobs of a cluster, asked from any peer. What peers answer is joined by agent/lasting/listing.c. */
 #include <inttypes.h>
 #include <jansson.h>
+#include <poll.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -12,6 +13,7 @@
 #include "common/output.h"
 
 enum { EXIT_DONE = 0, EXIT_NOBODY = 1, EXIT_USAGE = 2 };
+enum { HEARSAY_MS = 200 }; /* for workers to ask the peer of a job that takes no connections */
 #define ASK_NS UINT64_C (1000000000)
 
 struct settings {
@@ -127,11 +129,17 @@ int main (int argc, char **argv)
                                           .answer = pxi_listing_take,
                                           .context = &listing};
     px_err err = pxi_status_collect (&question, NULL, NULL, why);
+    pxi_listing_join (&listing);
+    if (err == PX_OK && pxi_listing_has_hearsay (&listing)) {
+        pxi_listing_fini (&listing);
+        poll (NULL, 0, HEARSAY_MS);
+        err = pxi_status_collect (&question, NULL, NULL, why);
+        pxi_listing_join (&listing);
+    }
     if (err != PX_OK) {
         output_tell ("peer-jobs: %s\n", *why ? why : px_err_text (err));
         return err == PX_EADDRESS || err == PX_ECONFIG ? EXIT_USAGE : EXIT_NOBODY;
     }
-    pxi_listing_join (&listing);
     if (settings.json)
         print_json (&listing, settings.all);
     else

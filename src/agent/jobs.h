@@ -47,10 +47,7 @@ typedef struct pxi_agent_job {
     uint64_t opened_ns;
     uint64_t n_runs_begun;
     uint64_t n_done, n_known; /* subtasks, as the root said last */
-    uint64_t asked_ns;        /* when the peer that runs the root was asked last */
-    uint64_t submitted_ns; /* this and the name are what that peer has said; 0, "" = nothing yet */
-    char root_name[PXI_FULL_NAME_SIZE];
-    uint32_t slots; /* as the core said last, if has_slots */
+    uint32_t slots;           /* as the core said last, if has_slots */
     bool has_slots;
     bool prints_once;         /* PXI_SPEC_PRINTS_ONCE */
     uint32_t active, surplus; /* as its executors said last */

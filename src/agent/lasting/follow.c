@@ -9,6 +9,7 @@
 #include "agent/jobs.h"
 #include "agent/lasting/lasting.h"
 #include "agent/lasting/state.h"
+#include "agent/process/executors.h"
 #include "agent/progress.h"
 #include "agent/root.h"
 #include "agent/state.h"
@@ -66,30 +67,53 @@ void pxi_follow_ask (pxi_agent *agent, pxi_root *root)
     pxi_tell_peers (agent, is_silent ? 0 : root->runner, PXI_JOB_ASK, words, WORDS);
 }
 
+/* Return the job's entry, or the one that was asked about longest ago. */
+static pxi_followed *place_of (const pxi_agent *agent, pxi_job_id job)
+{
+    pxi_followed *all = agent->lasting->followed, *oldest = all;
+    for (pxi_followed *at = all; at < all + PXI_FOLLOWED_MAX; at++) {
+        if (pxi_same_job (at->job, job))
+            return at;
+        oldest = at->asked_ns < oldest->asked_ns ? at : oldest;
+    }
+    return oldest;
+}
+
+const pxi_followed *pxi_follow_find (const pxi_agent *agent, pxi_job_id job)
+{
+    const pxi_followed *found = place_of (agent, job);
+    return pxi_same_job (found->job, job) ? found : NULL;
+}
+
+/* An executor rests between two subtasks of its job, so it counts in place of the job. */
 void pxi_follow_masters (pxi_agent *agent)
 {
     uint64_t now_ns = pxi_clock_ns ();
-    PXI_LIST_EACH_OF (pxi_agent_job, job, in_agent, &agent->all_jobs) {
-        const uint64_t words[WORDS] = {job->id.origin, job->id.number};
-        if (job->id.origin == agent->id || now_ns - job->asked_ns < PAUSE_NS)
+    PXI_LIST_EACH_OF (const pxi_agent_executor, executor, in_agent, &agent->all_executors) {
+        const pxi_job_id job = executor->job_id;
+        const uint64_t words[WORDS] = {job.origin, job.number};
+        pxi_followed *entry = place_of (agent, job);
+        if (job.origin == agent->id || now_ns - entry->asked_ns < PAUSE_NS)
             continue;
-        job->asked_ns = now_ns;
-        pxi_tell_peer (agent, job->id.origin, PXI_JOB_ASK, words, WORDS);
+        if (!pxi_same_job (entry->job, job))
+            *entry = (pxi_followed){.job = job};
+        entry->asked_ns = now_ns;
+        pxi_tell_peer (agent, job.origin, PXI_JOB_ASK, words, WORDS);
     }
 }
 
 /* Keep what people see of a job that another peer runs. */
 static void describe (pxi_agent *agent, pxi_job_id id, const uint64_t *words)
 {
-    pxi_agent_job *job = pxi_jobs_find (agent, id);
-    if (!job || job->root || pxi_core_root (agent->core, id).runs)
+    pxi_followed *entry = place_of (agent, id);
+    if (!pxi_same_job (entry->job, id))
         return;
     uint64_t now_ns = pxi_clock_ns (),
              age_ns = words[AGE_MS] < now_ns / PXI_MS ? words[AGE_MS] * PXI_MS : 0;
-    job->n_known = words[KNOWN];
-    job->n_done = words[DONE];
-    job->submitted_ns = age_ns ? now_ns - age_ns : 0;
-    get_name (&words[NAME], job->root_name);
+    entry->n_known = words[KNOWN];
+    entry->n_done = words[DONE];
+    entry->submitted_ns = now_ns - age_ns;
+    get_name (&words[NAME], entry->name);
 }
 
 bool pxi_follow_answers (pxi_agent *agent, pxi_link link, const pxi_bytes *body)

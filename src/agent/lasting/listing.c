@@ -184,6 +184,10 @@ static void join (px_job_info *to, const px_job_info *from)
         memcpy (to->submitter, from->submitter, sizeof to->submitter);
     if (strlen (from->name) > strlen (to->name))
         memcpy (to->name, from->name, sizeof to->name);
+    if (!to->subtasks_known && to->state == PX_JOB_RUNNING) {
+        to->subtasks_known = from->subtasks_known;
+        to->subtasks_done = from->subtasks_done;
+    }
     if (!to->submitted_s)
         to->submitted_s = from->submitted_s;
 }
@@ -203,6 +207,15 @@ void pxi_listing_join (pxi_listing *listing)
     }
     listing->n = n;
     qsort (jobs, n, sizeof *jobs, by_age);
+}
+
+bool pxi_listing_has_hearsay (const pxi_listing *listing)
+{
+    for (uint32_t i = 0; i < listing->n; i++) {
+        if (strcmp (parts[listing->jobs[i].weight - 1].name, "works") == 0)
+            return true;
+    }
+    return false;
 }
 
 const px_job_info *pxi_listing_at (const pxi_listing *listing, uint32_t i)

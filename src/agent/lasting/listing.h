@@ -31,5 +31,8 @@ void pxi_listing_fini (pxi_listing *listing);
 /* roster.c: ask this peer and all in reach, at most until the deadline. Not for the loop's own thread. PX_ENOMEM,
  * PX_ESYSTEM. */
 px_err pxi_listing_ask (pxi_agent *agent, uint64_t deadline_ns, pxi_listing *listing);
+/* Return true if a job of the joined list is known only from its workers. The question has made them ask its peer, so a
+ * second question gets a better answer. */
+bool pxi_listing_has_hearsay (const pxi_listing *listing);
 
 #endif

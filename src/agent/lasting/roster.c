@@ -23,6 +23,7 @@
 #include "agent/look/status.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
+#include "agent/process/executors.h"
 #include "agent/spec.h"
 #include "agent/state.h"
 #include "agent/travel/travel.h"
@@ -181,25 +182,36 @@ pxi_submitter pxi_agent_submitter (const pxi_agent *agent)
     return submitter;
 }
 
+/* Fill in what the peer of the root has said of a job that runs there. */
+static void read_followed (pxi_agent *agent, pxi_roster_entry *entry)
+{
+    const pxi_followed *said = pxi_follow_find (agent, entry->job);
+    if (!said || !said->submitted_ns)
+        return;
+    entry->done = said->n_done;
+    entry->known = said->n_known;
+    if (entry->submitter.unix_s)
+        return;
+    snprintf (entry->name, sizeof entry->name, "%s", said->name);
+    snprintf (entry->submitter.peer, sizeof entry->submitter.peer, "%s",
+              pxi_mail_name (agent, entry->job.origin));
+    entry->submitter.unix_s = unix_s (agent, said->submitted_ns);
+}
+
 /* Fill in an entry for a job that has an executor here, or is about to get one. */
 static void read_job (pxi_agent *agent, const pxi_agent_job *job, pxi_roster_entry *entry)
 {
     const record *known = find (agent, job->id);
-    const char *name = known               ? known->name
-                       : job->root         ? job->root->full_name
-                       : job->root_name[0] ? job->root_name
-                       : job->module       ? job->module->name
-                                           : "";
+    const char *name = known         ? known->name
+                       : job->root   ? job->root->full_name
+                       : job->module ? job->module->name
+                                     : "";
     entry->runs = pxi_core_root (agent->core, job->id).runs;
     if (known)
         entry->submitter = known->submitter;
     else if (!pxi_spec_submitter (job->spec, &entry->submitter) && job->root) {
         entry->submitter = pxi_agent_submitter (agent);
         entry->submitter.unix_s = unix_s (agent, job->root->started_ns);
-    } else if (!entry->submitter.unix_s && job->submitted_ns) {
-        snprintf (entry->submitter.peer, sizeof entry->submitter.peer, "%s",
-                  pxi_mail_name (agent, job->id.origin));
-        entry->submitter.unix_s = unix_s (agent, job->submitted_ns);
     }
     snprintf (entry->name, sizeof entry->name, "%s", name);
     entry->job = job->id;
@@ -207,6 +219,8 @@ static void read_job (pxi_agent *agent, const pxi_agent_job *job, pxi_roster_ent
     entry->has = entry->starts_s ? "waits" : entry->runs ? "runs" : "works";
     entry->done = job->n_done;
     entry->known = job->n_known;
+    if (!entry->runs && !job->root)
+        read_followed (agent, entry);
 }
 
 /* Return what this peer has of a job whose root runs elsewhere; NULL = nothing. */
@@ -245,6 +259,23 @@ static pxi_roster_entry entry_of (const pxi_agent *agent, const record *at, cons
     return entry;
 }
 
+/* Return true if the executor rests between two subtasks of a job that this peer would not list otherwise. */
+static bool rests_unlisted (pxi_agent *agent, const pxi_agent_executor *executor)
+{
+    return executor->resting && !executor->rest_ns && !executor->is_slot &&
+           !pxi_jobs_find (agent, executor->job_id) && !find (agent, executor->job_id) &&
+           pxi_core_answers (agent->core, executor->job_id.origin);
+}
+
+static pxi_roster_entry entry_of_resting (pxi_agent *agent, const pxi_agent_executor *executor)
+{
+    pxi_roster_entry entry = {.job = executor->job_id, .has = "works"};
+    snprintf (entry.name, sizeof entry.name, "%s", executor->module->name);
+    read_followed (agent, &entry);
+    read_age (agent, &entry);
+    return entry;
+}
+
 uint32_t pxi_roster_read (pxi_agent *agent, pxi_roster_entry *entries, uint32_t n_max)
 {
     uint32_t n = 0;
@@ -253,6 +284,10 @@ uint32_t pxi_roster_read (pxi_agent *agent, pxi_roster_entry *entries, uint32_t 
     PXI_LIST_EACH_OF (pxi_agent_job, job, in_agent, &agent->all_jobs) {
         if (n++ < n_max)
             entries[n - 1] = pxi_roster_of (agent, job);
+    }
+    PXI_LIST_EACH_OF (const pxi_agent_executor, executor, in_agent, &agent->all_executors) {
+        if (rests_unlisted (agent, executor) && n++ < n_max)
+            entries[n - 1] = entry_of_resting (agent, executor);
     }
     PXI_LIST_EACH_OF_SAFE (record, at, in_agent, &agent->lasting->records) {
         const char *rest = rest_of (agent, at);
@@ -275,7 +310,7 @@ static json_t *tell (const pxi_roster_entry *entry)
                                 (json_int_t)entry->submitter.unix_s);
     if (entry->starts_s)
         json_object_set_new (object, "starts", json_integer ((json_int_t)entry->starts_s));
-    if (entry->runs) {
+    if (entry->runs || entry->known) {
         json_object_set_new (object, "done", json_integer ((json_int_t)entry->done));
         json_object_set_new (object, "known", json_integer ((json_int_t)entry->known));
     }

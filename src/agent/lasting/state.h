@@ -5,8 +5,22 @@
 #include "agent/lasting/lasting.h"
 #include "agent/state.h"
 
+/* What the peer of a job's root has said. It outlasts the job here, which leaves between two subtasks. */
+typedef struct pxi_followed {
+    pxi_job_id job;
+    uint64_t asked_ns, submitted_ns; /* the latter, and the name: 0, "" = no answer yet */
+    uint64_t n_done, n_known;
+    char name[PXI_FULL_NAME_SIZE];
+} pxi_followed;
+
+enum { PXI_FOLLOWED_MAX = 32 };
+
+/* Return NULL if that peer was not asked. */
+const pxi_followed *pxi_follow_find (const pxi_agent *agent, pxi_job_id job);
+
 struct pxi_lasting {
-    pxi_list observers; /* outcomes.c: roots that wait for their outcomes */
+    pxi_followed followed[PXI_FOLLOWED_MAX]; /* follow.c */
+    pxi_list observers;                      /* outcomes.c: roots that wait for their outcomes */
     uint32_t n_observers;
     pxi_list records; /* roster.c */
     uint32_t n_records;
