@@ -46,10 +46,10 @@ static const option_table TABLE = {
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .epilogue =
-        "On a terminal: q ends, s sorts by the next key, the arrows show what does not fit.\n"
-        "FREE is memory; COST% the share of the slots' time that distribution takes.\n"
-        "Marks: U unresponsive, L leaving, as the first peer that answered sees it; B its host\n"
-        "says not now; F at its limit of open files, so it turns connections away.\n"
+        "On a terminal: ? explains the words, q ends, s sorts by the next key, and the arrows\n"
+        "show what does not fit. FREE is memory; COST% the share of the slots' time that\n"
+        "distribution takes. Marks: B paused by its owner (--busy-file, --load-max); L leaving;\n"
+        "F at its limit of open files, so it turns connections away.\n"
         "The last table: what a peer expected of each task that it met and what it\n"
         "took, on average, and the median of real over expected time. Exit codes: 0 printed; 1\n"
         "nobody answered; 2 wrong options, or output that is lost; 3 fewer peers than --expect\n"
@@ -101,22 +101,23 @@ static bool is_usage (px_err err)
 
 static void summarize (const struct top *top, struct text *text)
 {
-    const json_t *peer;
-    long long slots = 0, used = 0;
-    for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++) {
-        slots += top_number (peer, "slots");
-        used += top_number (peer, "slots_used");
-    }
+    uint64_t slots, used;
+    cluster_count_slots (&top->cluster, top->now_ms, &slots, &used);
     text_section (text, 1, "%s", "");
-    text_row (text, "%zu peers answer, %lld of %lld slots busy; by %s%s%s",
+    text_row (text, "%zu peers answer, %" PRIu64 " of %" PRIu64 " slots busy; by %s%s%s%s",
               json_array_size (top->answers), used, slots, orders[top->order],
-              top->filter ? "; only " : "", top->filter ? top->filter : "");
+              top->filter ? "; only " : "", top->filter ? top->filter : "",
+              top->is_live ? "; ? explains the words" : "");
 }
 
 static struct text make_text (struct top *top)
 {
     struct text text = {.n = 0};
     summarize (top, &text);
+    if (top->explains) {
+        glossary_write (&text);
+        return text;
+    }
     jobs_write (top, &text);
     peers_write (top, &text);
     details_write (top, &text);
@@ -182,6 +183,7 @@ static bool attend (struct top *top, uint32_t *first)
             return false;
         if (key == KEY_SORT)
             top->order = (top->order + 1) % ORDERS;
+        top->explains ^= key == KEY_HELP;
         *first += key == KEY_DOWN;
         *first -= key == KEY_UP && *first > 0;
     }
@@ -191,6 +193,7 @@ static bool attend (struct top *top, uint32_t *first)
 static int show_live (const struct settings *settings, struct top *top)
 {
     uint32_t first = 0;
+    top->is_live = true;
     char why[PX_WHY_SIZE] = "";
     while (attend (top, &first)) {
         px_err err = ask (settings, top, why);
@@ -236,6 +239,7 @@ int main (int argc, char **argv)
     if (!find_order (settings.sort, &top.order))
         return EXIT_USAGE;
     top.filter = settings.filter;
+    top.reaches = !settings.only;
     top.answers = json_array ();
     top.activity = json_object ();
     if (!top.answers || !top.activity || !cluster_init (&top.cluster)) {

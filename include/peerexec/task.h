@@ -62,6 +62,12 @@ PX_API px_err px_task_fail_at (px_task *task, const char *file, int line, const 
  *  Since:     0.2 */
 PX_API px_err px_task_cannot (px_task *task, const char *format, ...) PX_PRINTF (2, 3);
 
+/** Show people that something has failed in a task that itself succeeds, such as a program that it has run.
+ *  peer-top and the page count the task as failed and list `message`, unless that is NULL. Nothing else changes.
+ *  Threads:   the task's own
+ *  Since:     0.3 */
+PX_API void px_task_show_failure (px_task *task, const char *message);
+
 /** Return true if the result is no longer wanted. The task should then return soon, with any value.
  *  Threads:   the task's own
  *  Since:     0.1 */

@@ -549,6 +549,11 @@ const void *px_shared (size_t *size)
     return NULL;
 }
 
+void px_task_show_failure (px_task *task, const char *message)
+{
+    pxi_lanes_failed (task, 0, message);
+}
+
 const char *px_task_peer_name (const px_task *task)
 {
     return task->fiber->pool->config.peer_name;

@@ -117,7 +117,12 @@ def guards(_, build):
                 (403, 'another site', 'GET', '/metrics', {'Origin': 'http://example.org'}),
                 (403, 'another site', 'GET', '/metrics', {'Origin': 'null'}),
                 (403, 'another site', 'GET', '/metrics', {'Sec-Fetch-Site': 'cross-site', 'Sec-Fetch-Mode': 'no-cors'}),
-                (403, 'another site', 'POST', cancel, {**web.token, 'Origin': f'http://localhost:{web.port}'}),
+                (403, 'another site', 'POST', cancel, {'Origin': f'http://localhost:{web.port}'}),
+                (200, 'peerexec_info', 'GET', '/metrics', {**web.token, 'Host': 'node7.example.org:8080'}),
+                (403, 'another site', 'GET', '/metrics', {'Authorization': 'Bearer x', 'Host': 'node7.example.org'}),
+                # The page behind a proxy, which changes Host and leaves Origin.
+                (401, 'Bearer TOKEN', 'POST', cancel, {'Origin': 'https://proxy', 'Sec-Fetch-Site': 'same-origin'}),
+                (404, 'no peer knows', 'POST', cancel, {**web.token, 'Origin': 'https://proxy'}),
                 (401, 'Bearer TOKEN', 'POST', cancel, {}),
                 (401, 'token is wrong', 'POST', cancel, {'Authorization': 'Bearer ' + 64 * 'x'}),
                 (401, 'token is wrong', 'POST', cancel, {'Authorization': ''}),

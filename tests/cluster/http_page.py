@@ -5,6 +5,7 @@ import http.server
 import json
 import pathlib
 import signal
+import socket
 import sys
 import threading
 import time
@@ -23,7 +24,8 @@ TYPES = {'.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css', '.s
 
 def row(name):
     """The row of a host."""
-    return f'[...document.querySelectorAll("#hosts > li")].find((one) => one.textContent.startsWith ("{name}"))'
+    return f'[...document.querySelectorAll("#hosts > li")].find((one) => one.querySelector (".name")' \
+           f'.textContent === "{name}")'
 
 
 def hosts(build):
@@ -39,6 +41,7 @@ def hosts(build):
         yield True, 'a job appears'
         yield from freeze(page, second)
         yield from cancel(page, web, job)
+        yield from commands(build, page, second, join)
         first.signal(signal.SIGSTOP)
         page.wait(f'{LIVE}.dataset.state === "lost" && !{PROBLEM}.hidden')
         first.signal(signal.SIGCONT)
@@ -47,8 +50,23 @@ def hosts(build):
         yield not page.said, 'the browser has nothing to complain about', page.said
 
 
+def commands(build, page, peerd, join):
+    job = submit(build, peerd, join, '--', 'test {} != 2 && test {} -lt 5 || { test {} = 2 && exit 7; sleep 60; }',
+                 ':::', *'123456')
+    page.wait('/^4 of 6 .*1 failed/.test (document.querySelector ("#jobs .numbers")?.textContent)')
+    page.wait('/commands.*7/.test (document.querySelector ("#failures").textContent)')
+    yield True, 'it counts commands, and shows the one that has failed'
+    head = page.value('document.querySelector (".job-head").textContent')
+    yield head.startswith(f'commandsby root on {socket.gethostname().split(".")[0]}'), 'it says whose job it is', head
+    page.wait('document.querySelectorAll ("#hosts > li.follows").length === 2')
+    summary = page.value('document.querySelector ("#summary").textContent')
+    yield summary.startswith('2 hosts · 4 peers'), 'the peers of one host stand together', summary
+    job.terminate()
+    job.communicate(timeout=harness.TIMEOUT_S)
+
+
 def freeze(page, peerd):
-    silent = f'{row(peerd.name)}.className === "silent"'
+    silent = f'{row(peerd.name)}.classList.contains ("silent")'
     page.wait(f'!({silent})')
     begin = time.monotonic()
     peerd.signal(signal.SIGSTOP)
@@ -75,21 +93,22 @@ def cancel(page, web, job):
 
 # ---- the page alone, with answers of our own ------------------------------------------------------------
 
-def answer(number):
-    """Everything has a name with HTML in it, or a very long one."""
+def answer(number, names):
+    """A kind of task, a job, a host and a failure of each name."""
     now_ms = int(time.monotonic() * 1000)
-    names = [NAME, 'x' * 100]
     part = {'done': 1, 'known': 10 ** 6, 'running': 3, 'failed': 2, 'mean_us': 5000}
     memory = {'total_bytes': 9 ** 11, 'available_bytes': 9 ** 10}
     return {'number': number, 'problem': '', 'now_ms': now_ms, 'window_ms': 300000, 'silent_ms': 2500, 'slots': 4,
             'slots_used': 2, 'kinds': names, 'lanes_cut': 5, 'jobs_cut': 6, 'hosts_cut': 7, 'failures_cut': 8,
-            'lanes': [{'host': i, 'slot': 0, 'bars': [[i, i, now_ms - 9000, 0, 1]]} for i in range(2)],
+            'lanes': [{'host': i, 'slot': 0, 'bars': [[i, i, now_ms - 9000, 0, 1]]} for i in range(len(names))],
             'jobs': [{'id': str(i) * 26, 'name': name, 'submitter': name, 'state': 'running', 'done': 1,
-                      'known': 10 ** 6, 'why': name, 'bystanders': name, 'kinds': [{'kind': i, **part}]}
+                      'known': 10 ** 6, 'why': name, 'bystanders': name, 'user': name, 'from': name,
+                      'kinds': [{'kind': i, **part}]}
                      for i, name in enumerate(names)],
             'hosts': [{'name': name, 'address': f'tcp://{i}', 'state': 'ready', 'heard_ms': now_ms, 'runs': [[i, 3]],
-                       'slots': 2, 'slots_used': 1, 'age_ms': 10 ** 9, 'why': name, 'memory': memory}
-                      for i, name in enumerate(names)],
+                       'slots': 2, 'slots_used': 1, 'age_ms': 10 ** 9, 'why': name, 'memory': memory,
+                       'host': name, 'machine': name, 'slow': f'slow: {name}'} for i, name in enumerate(names[:100])],
+            'unreached': [{'name': 'closed', 'address': NAME, 'why': NAME}],
             'gone': [{'name': name, 'address': name, 'heard_ms_ago': 99999} for name in names],
             'failures': [{'kind': i, 'peer': name, 'attempts': 2, 'message': name, 'at_ms': now_ms}
                          for i, name in enumerate(names)]}
@@ -97,6 +116,7 @@ def answer(number):
 
 class Page(http.server.BaseHTTPRequestHandler):
     folder = None
+    names = [NAME, 'x' * 100]
 
     def log_message(self, *_):
         pass
@@ -104,7 +124,7 @@ class Page(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         path = self.folder / ('index.html' if self.path == '/' else self.path[1:])
         is_answer = self.path.startswith('/api/')
-        data = json.dumps(answer(time.monotonic_ns())).encode() if is_answer else path.read_bytes()
+        data = json.dumps(answer(time.monotonic_ns(), self.names)).encode() if is_answer else path.read_bytes()
         self.send_response(200)
         self.send_header('Content-Type', 'application/json' if is_answer else TYPES[path.suffix])
         self.end_headers()
@@ -117,7 +137,7 @@ def names(source):
         threading.Thread(target=server.serve_forever, daemon=True).start()
         page.look(390, 844)
         page.open(f'http://127.0.0.1:{server.server_port}/')
-        page.wait('document.querySelectorAll ("#hosts > li").length === 2')
+        page.wait('document.querySelectorAll ("#hosts > li").length === 3')
         yield page.value('document.querySelector("#jobs h3").textContent') == NAME, 'a task named <script> stays text'
         found = page.value('[document.title, document.querySelectorAll ("main script, main b, dialog b").length]')
         yield found == ['peerexec', 0], 'and nothing of it is part of the page', found
@@ -132,7 +152,25 @@ def names(source):
         page.value('document.querySelector ("canvas").focus ()')
         page.call('Input.dispatchKeyEvent', type='keyDown', key='ArrowLeft')
         yield NAME in page.value('document.querySelector ("#tip").textContent'), 'arrow keys tell of a task'
+        states = page.value('[...document.querySelectorAll ("#hosts .state")].map ((one) => one.textContent)')
+        yield states == [f'slow: {name}' for name in Page.names] + ['no answer'], 'slow and unreached peers', states
+        page.call('Input.dispatchKeyEvent', type='keyDown', key='?')
+        yield page.value('document.querySelector ("#words").open'), '? explains the words'
+        page.value('document.querySelector ("#words").close ()')
+        yield from large(page)
         server.shutdown()
+
+
+def large(page):
+    Page.names = [f'job{i}' for i in range(300)]
+    page.look()
+    page.wait('document.querySelectorAll ("#jobs > li").length === 300')
+    height = page.value('document.documentElement.scrollHeight')
+    yield height < 3000, 'with 100 hosts and 300 jobs it is about three screens high', height
+    page.value('{const find = document.querySelector ("#find"); find.value = "JOB29 running"; '
+               'find.dispatchEvent (new Event ("input"))}')
+    found = page.value('[...document.querySelectorAll ("#jobs h3")].map ((one) => one.textContent)')
+    yield found == ['job29'] + [f'job29{i}' for i in range(10)], 'jobs are found by words', found
 
 
 def main():

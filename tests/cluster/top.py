@@ -18,6 +18,7 @@ import termios
 
 import harness
 from harness import ENVIRONMENT, Lan, Peerd, Tap, run, start, wait_for
+from relay import PORT, Relay
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 TOP = BUILD / 'tools/peer-top'
@@ -120,6 +121,40 @@ def expects(first):
     yield done.returncode == 3 and 'CRITICAL - 0 of 1' in done.stdout, 'nobody answers one that expects some', done
 
 
+def hidden(scratch, first, lan):
+    """A peer that works with others, but that nobody can connect to."""
+    host = lan.host()
+    with Peerd(BUILD, scratch, 'hidden', '--cluster', 'none', '--listen', f'tcp://{host.address}:*', '--announce',
+               f'tcp://{host.address}:1', '--join', first.address, host=host):
+        line = r'\nhidden .* no answer at its address, although other peers hear it'
+        text = harness.again_until(lambda shows: re.search(line, shows), lambda: shown(first).stdout)
+        yield re.search(line, text), 'a peer that does not answer is listed, with the reason', text
+
+
+def grouped(scratch, first):
+    with Peerd(BUILD, scratch, 'zeta', '--cluster', 'none', '--listen', f'tcp://{first.host.address}:*', '--join',
+               first.address, host=first.host):
+        wait_for(lambda: 'zeta' in told(first))
+        rows = [(name, host == '"') for name, host in re.findall(r'^(\w+) +(\S+) +tcp', shown(first).stdout, re.M)]
+        yield rows[:3] == [('first', False), ('zeta', True), ('second', False)], 'peers are grouped by host', rows
+
+
+def far(scratch, lan):
+    host, relay = lan.host(), Relay(lan)
+    relay.delay_s = (0.06, 0.06)
+    near = f'tcp://{host.address}:{PORT}'
+    with Peerd(BUILD, scratch, 'near', '--cluster', 'none', '--listen', near, host=host) as peer, \
+            Peerd(BUILD, scratch, 'far', '--cluster', 'none', '--listen', f'tcp://{relay.host.address}:{PORT}',
+                  '--join', near, host=relay.host):
+        job = submit(peer, 'examples/uts.so', 'uts.tree', '-t 1 -a 3 -d 16 -b 4 -r 19')
+        line = r'\nfar .* slow link: \d+ ms to near and back'
+        wait_for(lambda: re.search(line, shown(peer).stdout))
+        yield True, 'a slow host is called slow'
+        job.send_signal(signal.SIGINT)
+        job.wait(timeout=harness.TIMEOUT_S)
+    relay.stop()
+
+
 def look_at_terminal(peer, end):
     """A text that a small terminal gets, all that it got, and how the program ended."""
     pid, terminal = pty.fork()
@@ -141,7 +176,16 @@ def look_at_terminal(peer, end):
     return text.split(b'\033[H')[3].decode(), text, status
 
 
+def explain(_, terminal):
+    os.write(terminal, b'?')
+    text = b''
+    while b'MEANING' not in text:
+        text += os.read(terminal, 65536)
+    os.write(terminal, b'q')
+
+
 def fits(first):
+    yield look_at_terminal(first, explain)[2] == 0, '? explains the words'
     frame, text, status = look_at_terminal(first, lambda _, terminal: os.write(terminal, b'q'))
     lines = [line.replace('\033[K', '') for line in frame.split('\033[J')[0].split('\n')]
     yield len(lines) <= LINES and all(len(line.rstrip('\r')) <= COLUMNS for line in lines), \
@@ -162,7 +206,8 @@ def main():
                 Peerd(BUILD, scratch, 'second', *options[1], '--join', first.address, host=hosts[1], slots=2,
                       modules=MODULES) as second:
             wait_for(lambda: len(told(first)) == 2)
-            tap.run(expects(first), works(first, second), fails(first), fits(first), goes(scratch, first, lan))
+            tap.run(expects(first), works(first, second), fails(first), fits(first), goes(scratch, first, lan),
+                    grouped(scratch, first), hidden(scratch, first, lan), far(scratch, lan))
     return tap.end()
 
 

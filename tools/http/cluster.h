@@ -49,7 +49,7 @@ struct progress {
     uint64_t at_ms[2], done[2]; /* the older one first */
 };
 
-enum { PROGRESS_MAX = 256 };
+enum { JOBS_MAX = 400, PROGRESS_MAX = 512 };
 
 struct cluster {
     struct host *hosts[PXI_STATUS_PEERS_MAX]; /* the own one is the first */
@@ -73,6 +73,16 @@ void cluster_take (struct cluster *cluster, const char *address, const json_t *a
 void cluster_forget (struct cluster *cluster, uint64_t now_ms);
 /* Return the place of a name in `kinds`; -1 = there are too many. */
 int32_t cluster_kind (struct cluster *cluster, const char *name);
+
+/* Write a text that is the same for all peers of one machine, and return it. */
+const char *cluster_machine (const json_t *told, const char *address, char text[64]);
+/* Count the slots of all peers that answer. Processors that several peers of a machine share count once. */
+void cluster_count_slots (const struct cluster *cluster, uint64_t now_ms, uint64_t *slots,
+                          uint64_t *used);
+/* Return a new object that says, by the names of peers, how they are slow. */
+json_t *cluster_slow (const struct cluster *cluster);
+/* Return why a peer does not answer, by its entry in the `peers` of another one. */
+const char *cluster_why_unreached (const json_t *peer);
 
 /* lanes.c */
 void lanes_take (struct host *host, const json_t *answer, uint64_t now_ms);

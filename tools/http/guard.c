@@ -73,18 +73,21 @@ static bool has_token (const struct guard *guard, const char *authorization)
 
 unsigned guard_check (const struct guard *guard, const guard_request *request, const char **why)
 {
-    if (!is_ours (guard, request->host)) {
+    /* No page of another site knows the token. Behind a proxy, Origin has the proxy's name and Host has ours. */
+    bool is_trusted = has_token (guard, request->authorization);
+    bool is_own_page = request->site && strcmp (request->site, "same-origin") == 0;
+    if (!is_trusted && !is_ours (guard, request->host)) {
         *why = "the header Host names another site: use the address that peerd has logged, or "
-               "http://localhost:PORT/";
+               "http://localhost:PORT/, or send the token";
         return 403;
     }
-    if ((request->origin && !is_same_origin (request->origin, request->host)) ||
+    if ((request->origin && !is_trusted && !is_own_page &&
+         !is_same_origin (request->origin, request->host)) ||
         is_foreign_site (request)) {
         *why = "the request comes from a page of another site: open this server's own page instead";
         return 403;
     }
-    if (request->is_page || (guard->is_open && !request->changes) ||
-        has_token (guard, request->authorization))
+    if (request->is_page || (guard->is_open && !request->changes) || is_trusted)
         return 0;
     *why =
         request->authorization

@@ -9,10 +9,10 @@ enum { CLOCK_JITTER_MS = 500 }; /* an answer may be late by this; then the clock
 
 /* Members of an answer that are kept until the next one. */
 static const char *const kept[] = {
-    "name",        "id",       "version",    "age_ms",    "host_busy", "draining",
-    "files_short", "slots",    "slots_used", "why",       "memory",    "jobs",
-    "jobs_cut",    "failures", "gone",       "lanes_cut", "clock_ms",  "distribution_permille",
-    "guest"};
+    "name",        "id",       "version",    "age_ms",    "host_busy",   "draining",
+    "files_short", "slots",    "slots_used", "why",       "memory",      "jobs",
+    "jobs_cut",    "failures", "gone",       "lanes_cut", "clock_ms",    "distribution_permille",
+    "guest",       "host",     "host_id",    "user",      "shares_host", "slow"};
 
 bool cluster_init (struct cluster *cluster)
 {
@@ -104,6 +104,73 @@ void cluster_take (struct cluster *cluster, const char *address, const json_t *a
         older_take (cluster, from, answer, now_ms);
     }
     from->heard_ms = now_ms;
+}
+
+const char *cluster_machine (const json_t *told, const char *address, char text[64])
+{
+    const char *scheme = strstr (address, "://"), *begin = scheme ? scheme + 3 : address,
+               *port = strrchr (begin, ':');
+    if (*text_of (told, "host_id"))
+        snprintf (text, 64, "%s", text_of (told, "host_id"));
+    else
+        snprintf (text, 64, "%.*s", port ? (int)(port - begin) : 0, begin);
+    return text;
+}
+
+void cluster_count_slots (const struct cluster *cluster, uint64_t now_ms, uint64_t *slots,
+                          uint64_t *used)
+{
+    json_t *shared = json_object (); /* most slots of a peer that shares them, by host */
+    *slots = *used = 0;
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        const json_t *told = cluster->hosts[i]->told;
+        const char *id = text_of (told, "host_id");
+        uint64_t n = number_of (told, "slots"),
+                 counted = is_set (told, "shares_host") ? number_of (shared, id) : 0;
+        /* The peer that submits commands has a slot only for waiting. */
+        bool is_lead = is_set (told, "guest") && is_set (told, "host_busy");
+        if (now_ms - cluster->hosts[i]->heard_ms > silent_after_ms (cluster) || is_lead)
+            continue;
+        *slots += n > counted ? n - counted : 0;
+        *used += number_of (told, "slots_used");
+        if (is_set (told, "shares_host") && n > counted)
+            json_object_set_new (shared, id, json_integer ((json_int_t)n));
+    }
+    json_decref (shared);
+}
+
+json_t *cluster_slow (const struct cluster *cluster)
+{
+    json_t *by_name = json_object ();
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        const json_t *told = cluster->hosts[i]->told, *slow;
+        for (size_t k = 0; (slow = json_array_get (json_object_get (told, "slow"), k)); k++) {
+            uint64_t permille = number_of (slow, "slowness_permille");
+            if (permille)
+                json_object_set_new (by_name, text_of (slow, "name"),
+                                     json_sprintf ("slow: tasks take %.1f times as long as at %s",
+                                                   (double)permille / 1000,
+                                                   text_of (told, "name")));
+            else if (!json_object_get (by_name, text_of (slow, "name")))
+                json_object_set_new (by_name, text_of (slow, "name"),
+                                     json_sprintf ("slow link: %d ms to %s and back",
+                                                   (int)number_of (slow, "rtt_ms"),
+                                                   text_of (told, "name")));
+        }
+    }
+    return by_name;
+}
+
+const char *cluster_why_unreached (const json_t *peer)
+{
+    const char *address = text_of (peer, "address");
+    if (is_set (peer, "unresponsive"))
+        return "unresponsive: other peers no longer hear it";
+    if (!*address || strstr (address, "://127.") || strstr (address, "[::1]"))
+        return "takes no connections from other hosts; it works with the peers that it has "
+               "connected to";
+    return "no answer at its address, although other peers hear it: open its port, or set "
+           "--announce";
 }
 
 /* The own peer still knows a frozen one, but forgets those that have said that they leave. */

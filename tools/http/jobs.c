@@ -6,7 +6,6 @@
 #include "http/cluster.h"
 
 enum {
-    JOBS_MAX = 50,
     STEP_MS = 15000 /* between the moments that are compared for the expected end */
 };
 
@@ -102,6 +101,10 @@ static void join (json_t *job, const struct host *host, const json_t *told)
         for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
             json_object_set (job, reasons[i], json_object_get (told, reasons[i]));
         json_object_set (job, "host", json_object_get (host->told, "name"));
+    }
+    if (!strcmp (text_of (told, "submitter"), text_of (host->told, "name"))) {
+        json_object_set (job, "user", json_object_get (host->told, "user"));
+        json_object_set (job, "from", json_object_get (host->told, "host"));
     }
     add_number (job, "peers",
                 !strcmp (text_of (told, "has"), "works") ||
@@ -201,6 +204,36 @@ static void count_running (const struct cluster *cluster, json_t *jobs, uint64_t
     }
 }
 
+/* Only the peer that opens a branch counts its subtasks. If that one does not answer, its workers still tell how far the
+ * whole job is: that goes to the kind which they run. */
+static void count_by_hearsay (json_t *job)
+{
+    json_t *kinds = json_object_get (job, "kinds"), *only = json_array_get (kinds, 0);
+    if (*text_of (job, "host") || json_array_size (kinds) != 1 || number_of (only, "known"))
+        return;
+    json_object_set (only, "done", json_object_get (job, "done"));
+    json_object_set (only, "known", json_object_get (job, "known"));
+}
+
+/* The root of peer-run's commands has counted those that failed. They belong to the kind that runs them. */
+static void count_failed_commands (const struct cluster *cluster, json_t *job)
+{
+    json_t *kind, *root = NULL, *commands = NULL;
+    for (size_t i = 0; (kind = json_array_get (json_object_get (job, "kinds"), i)); i++) {
+        size_t place = (size_t)json_integer_value (json_object_get (kind, "kind"));
+        const char *name = json_string_value (json_array_get (cluster->kinds, place));
+        if (name && strcmp (name, "command.run") == 0)
+            commands = kind;
+        else if (name && strcmp (name, text_of (job, "name")) == 0)
+            root = kind;
+    }
+    if (!root || !commands)
+        return;
+    if (number_of (root, "failed") > number_of (commands, "failed"))
+        json_object_set (commands, "failed", json_object_get (root, "failed"));
+    json_object_set_new (root, "failed", json_integer (0));
+}
+
 json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
 {
     json_t *by_id = json_object (), *list = json_array ();
@@ -224,6 +257,10 @@ json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
         json_array_append (list, jobs[i]);
     }
     count_running (cluster, list, now_ms);
+    for (uint32_t i = 0; i < n && i < JOBS_MAX; i++) {
+        count_by_hearsay (jobs[i]);
+        count_failed_commands (cluster, jobs[i]);
+    }
     *n_cut = n_all > JOBS_MAX ? n_all - JOBS_MAX : 0;
     free (jobs);
     json_decref (by_id);

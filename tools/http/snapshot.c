@@ -47,10 +47,12 @@ static json_t *count_runs (const struct host *host)
     return list;
 }
 
-static json_t *make_host (const struct host *host, bool is_silent)
+static json_t *make_host (const struct host *host, bool is_silent, const json_t *slow)
 {
-    static const char *const copied[] = {"name",   "version", "slots",  "slots_used",
-                                         "age_ms", "why",     "memory", "distribution_permille"};
+    char machine[64];
+    static const char *const copied[] = {"name",   "version", "slots",      "slots_used",
+                                         "age_ms", "why",     "memory",     "distribution_permille",
+                                         "host",   "user",    "shares_host"};
     json_t *made =
         json_pack ("{s:s, s:s, s:I, s:o, s:b, s:b}", "address", host->address, "state",
                    state_of (host, is_silent), "heard_ms", (json_int_t)host->heard_ms, "runs",
@@ -58,6 +60,9 @@ static json_t *make_host (const struct host *host, bool is_silent)
                    is_set (host->told, "guest"));
     for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
         json_object_set (made, copied[i], json_object_get (host->told, copied[i]));
+    json_object_set_new (made, "machine",
+                         json_string (cluster_machine (host->told, host->address, machine)));
+    json_object_set (made, "slow", json_object_get (slow, text_of (host->told, "name")));
     return made;
 }
 
@@ -81,6 +86,31 @@ static json_t *make_gone (const struct cluster *cluster)
          i++) {
         if (json_array_size (list) < GONE_MAX && !is_there (cluster, text_of (told, "name")))
             json_array_append (list, (json_t *)told);
+    }
+    return list;
+}
+
+static bool has_answered (const struct cluster *cluster, const json_t *peer)
+{
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        if (strcmp (cluster->hosts[i]->address, text_of (peer, "address")) == 0)
+            return true;
+    }
+    return is_there (cluster, text_of (peer, "name"));
+}
+
+/* List the peers that the own one knows, and that have never answered. A first answer may still be on its way. */
+static json_t *make_unreached (const struct cluster *cluster, uint64_t now_ms)
+{
+    const json_t *peer, *own = cluster->n_hosts ? cluster->hosts[0]->told : NULL;
+    json_t *list = json_array ();
+    bool is_due = now_ms - cluster->began_ms > silent_after_ms (cluster);
+    for (size_t i = 0; is_due && (peer = json_array_get (json_object_get (own, "peers"), i)); i++) {
+        if (json_array_size (list) < GONE_MAX && !is_set (peer, "leaving") &&
+            !has_answered (cluster, peer))
+            json_array_append_new (
+                list, json_pack ("{s:s, s:s, s:s}", "name", text_of (peer, "name"), "address",
+                                 text_of (peer, "address"), "why", cluster_why_unreached (peer)));
     }
     return list;
 }
@@ -141,18 +171,18 @@ static uint32_t write_lanes (FILE *to, const struct cluster *cluster, const uint
 
 static uint32_t add_hosts (json_t *to, const struct cluster *cluster, uint64_t now_ms)
 {
-    json_t *hosts = json_array ();
-    json_int_t slots = 0, slots_used = 0;
-    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+    json_t *hosts = json_array (), *slow = cluster_slow (cluster);
+    uint64_t slots, slots_used;
+    for (uint32_t i = 0; i < cluster->n_hosts && i < SHOWN_HOSTS_MAX; i++) {
         const struct host *at = cluster->hosts[i];
-        bool is_silent = now_ms - at->heard_ms > silent_after_ms (cluster);
-        slots += is_silent ? 0 : (json_int_t)number_of (at->told, "slots");
-        slots_used += is_silent ? 0 : (json_int_t)number_of (at->told, "slots_used");
-        if (i < SHOWN_HOSTS_MAX)
-            json_array_append_new (hosts, make_host (at, is_silent));
+        json_array_append_new (
+            hosts, make_host (at, now_ms - at->heard_ms > silent_after_ms (cluster), slow));
     }
-    json_object_set_new (to, "slots", json_integer (slots));
-    json_object_set_new (to, "slots_used", json_integer (slots_used));
+    json_decref (slow);
+    cluster_count_slots (cluster, now_ms, &slots, &slots_used);
+    json_object_set_new (to, "slots", json_integer ((json_int_t)slots));
+    json_object_set_new (to, "slots_used", json_integer ((json_int_t)slots_used));
+    json_object_set_new (to, "unreached", make_unreached (cluster, now_ms));
     json_object_set_new (to, "failures_cut", json_integer (cluster->n_failures_cut));
     json_object_set (to, "failures", cluster->failures);
     json_object_set_new (to, "hosts", hosts);

@@ -12,14 +12,17 @@ static void write_job (const json_t *job, struct text *text)
     char age[16], left[16] = "", share[16] = "";
     long long done = top_number (job, "done"), known = top_number (job, "known");
     const char *bystanders = text_of (job, "bystanders");
+    char whose[100] = "";
+    if (*text_of (job, "user"))
+        snprintf (whose, sizeof whose, "%s@%s", text_of (job, "user"), text_of (job, "from"));
     if (json_object_get (job, "left_ms"))
         top_age (number_of (job, "left_ms"), left);
     if (known)
         snprintf (share, sizeof share, "%.0f%%", 100 * (double)done / (double)known);
-    text_row (text, "%-24s %-16s %-8s %8s %10lld %10lld %5s %8s %5lld %-26s %s%s%s",
+    text_row (text, "%-24s %-22s %-8s %8s %10lld %10lld %5s %8s %5lld %-26s %-16s %s%s%s",
               text_of (job, "name"), text_of (job, "submitter"), text_of (job, "state"),
               top_age (number_of (job, "age_ms"), age), done, known, share, left,
-              top_number (job, "peers"), text_of (job, "id"), text_of (job, "why"),
+              top_number (job, "peers"), text_of (job, "id"), whose, text_of (job, "why"),
               *bystanders ? "; " : "", bystanders);
 }
 
@@ -47,7 +50,8 @@ static void write_points (const json_t *job, struct text *text)
 static bool is_wanted (const struct top *top, const json_t *job)
 {
     return top_wants (top, text_of (job, "name")) || top_wants (top, text_of (job, "submitter")) ||
-           top_wants (top, text_of (job, "id"));
+           top_wants (top, text_of (job, "id")) || top_wants (top, text_of (job, "user")) ||
+           top_wants (top, text_of (job, "from"));
 }
 
 void jobs_write (struct top *top, struct text *text)
@@ -56,8 +60,8 @@ void jobs_write (struct top *top, struct text *text)
     uint32_t n_cut;
     json_t *jobs = jobs_join (&top->cluster, top->now_ms, &n_cut),
            *sorted = top_sorted (jobs, "id", place, top);
-    text_section (text, 3, "%-24s %-16s %-8s %8s %10s %10s %5s %8s %5s %-26s %s", "JOB",
-                  "SUBMITTER", "STATE", "AGE", "DONE", "OF", "", "LEFT", "PEERS", "ID",
+    text_section (text, 3, "%-24s %-22s %-8s %8s %10s %10s %5s %8s %5s %-26s %-16s %s", "JOB",
+                  "SUBMITTER", "STATE", "AGE", "DONE", "OF", "", "LEFT", "PEERS", "ID", "USER",
                   "WHY IT IS NOT FASTER");
     for (size_t i = json_array_size (sorted); i--;) {
         if (!is_wanted (top, json_array_get (sorted, i)))

@@ -88,6 +88,7 @@ enum screen_key screen_wait (int timeout_ms)
     if (n <= 0)
         return KEY_QUIT; /* the terminal is gone */
     return keys[0] == 'q'                        ? KEY_QUIT
+           : keys[0] == '?'                      ? KEY_HELP
            : keys[0] == 's'                      ? KEY_SORT
            : keys[0] == '\033' && keys[2] == 'A' ? KEY_UP
            : keys[0] == '\033' && keys[2] == 'B' ? KEY_DOWN

@@ -6,7 +6,7 @@
 
 #include "top/rows.h"
 
-enum screen_key { KEY_NONE, KEY_QUIT, KEY_SORT, KEY_UP, KEY_DOWN };
+enum screen_key { KEY_NONE, KEY_QUIT, KEY_SORT, KEY_HELP, KEY_UP, KEY_DOWN };
 
 /* Begin to show one text after the other in the same place. The terminal is as it was when the program ends, also by a
  * signal. False: standard output is no terminal, or the keys are not ours. */

@@ -14,6 +14,9 @@ struct top {
     json_t *activity;       /* their answers about that, by id */
     struct cluster cluster; /* joined from what they tell of their activity */
     uint64_t now_ms;
+    bool is_live;  /* keys are read */
+    bool reaches;  /* peers that others name were asked, too */
+    bool explains; /* the words are shown in place of the tables */
     enum top_order order;
     const char *filter; /* only peers and jobs with this in a name; NULL = all */
 };
@@ -37,6 +40,8 @@ const char *top_bytes (uint64_t bytes, char text[16]);
 /* Each adds its sections. */
 void jobs_write (struct top *top, struct text *text);
 void peers_write (const struct top *top, struct text *text);
+/* What the words of the tables mean. */
+void glossary_write (struct text *text);
 /* Failures, members that are gone, devices, attributes, costs. */
 void details_write (const struct top *top, struct text *text);
 

@@ -137,6 +137,7 @@ bool pxi_activity_asked (pxi_agent *agent, pxi_link link, uint64_t sequence,
     look->peers = pxi_members_read (agent, &look->n_peers);
     if (look->peers)
         pxi_members_look (agent, look->peers, look->n_peers);
+    look->n_known = look->n_peers;
     if (is_alone)
         look->n_peers = 0;
     else

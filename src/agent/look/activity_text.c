@@ -21,7 +21,11 @@ enum {
     LANE_SIZE = 3, /* an empty lane, */
     BAR_SIZE = 38, /* a bar with usual numbers */
     PEERS_WHOLE_MAX = 40,
+    PEERS_NAMED_MAX = 120,
+    SLOW_MAX = 8,
+    SLOW_PERMILLE = 2000,
 };
+#define FAR_NS (100 * PXI_MS)
 /* threads write their work into their tables with at most this delay */
 #define WRITING_MS 100
 
@@ -58,9 +62,30 @@ static json_t *write_peers (const pxi_activity_look *look)
     for (uint32_t i = 0; i < look->n_peers; i++) {
         const pxi_peer_look *peer = &look->peers[i];
         bool is_whole = look->n_peers <= PEERS_WHOLE_MAX && !look->since_ms;
-        if (!peer->left &&
-            !append (list, is_whole ? pxi_report_peer (peer) : pxi_report_address (peer), &left))
+        if (peer->left)
+            continue;
+        json_t *item = is_whole ? pxi_report_peer (peer) : pxi_report_address (peer);
+        if (look->n_peers <= PEERS_NAMED_MAX)
+            json_object_set_new (item, "name", json_string (peer->record.name));
+        if (!append (list, item, &left))
             break;
+    }
+    return list;
+}
+
+/* Write the peers at which this peer's subtasks take much longer than here, or that are far away. */
+static json_t *write_slow (const pxi_activity_look *look)
+{
+    json_t *list = json_array ();
+    for (uint32_t i = 0; i < look->n_known && json_array_size (list) < SLOW_MAX; i++) {
+        const pxi_peer_look *peer = &look->peers[i];
+        bool is_slow = peer->slowness_permille >= SLOW_PERMILLE, is_far = peer->rtt_ns >= FAR_NS;
+        if ((is_slow || is_far) && !peer->left && !peer->unresponsive)
+            json_array_append_new (
+                list,
+                PXI_SET (json_object (), {"name", json_string (peer->record.name)},
+                         {"slowness_permille", number (is_slow ? peer->slowness_permille : 0)},
+                         {"rtt_ms", number (is_far ? peer->rtt_ns / PXI_MS : 0)}));
     }
     return list;
 }
@@ -317,6 +342,7 @@ pxi_bytes *pxi_activity_write (const pxi_activity_look *look)
     json_t *answer = pxi_report_begin (&look->head);
     json_object_set_new (answer, "clock_ms", number (look->now_ms));
     json_object_set_new (answer, "peers", write_peers (look));
+    json_object_set_new (answer, "slow", write_slow (look));
     write_jobs (&to, answer);
     write_lanes (&to, answer);
     json_object_set_new (answer, "failures", write_failures (&to));

@@ -2,11 +2,15 @@
  * to know of one peer. Its members are described in agent/look/status.h. */
 #include "agent/look/report.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "agent/blob.h"
 #include "agent/device/devices.h"
@@ -14,6 +18,7 @@
 #include "agent/jobs.h"
 #include "agent/lasting/lasting.h"
 #include "agent/look/look.h"
+#include "agent/look/state.h"
 #include "agent/look/status.h"
 #include "agent/mail.h"
 #include "agent/open.h"
@@ -22,6 +27,9 @@
 #include "agent/state.h"
 #include "agent/travel/travel.h"
 #include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "wire/text.h"
 
 enum { RUNS_MAX = 4096, AWAY_MAX = 4096 };
 
@@ -307,12 +315,43 @@ static json_t *make_devices (const pxi_agent *agent)
     return array;
 }
 
+/* A user who is not in /etc/passwd has a number for a name: other databases may be far away, and the loop must not wait. */
+static void read_identity (pxi_identity *to)
+{
+    char boot[64] = "", host[sizeof to->host] = "";
+    struct stat network = {0};
+    pxi_digest digest;
+    int fd = open ("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+    pxi_file_read (fd, boot, sizeof boot);
+    pxi_descriptor_close (fd);
+    stat ("/proc/self/ns/net", &network);
+    pxi_digest_bytes (boot, sizeof boot, &digest);
+    to->host_id = (pxi_digest_key (&digest) ^ network.st_ino) | UINT64_C (1) << 63;
+    gethostname (host, sizeof host - 1);
+    pxi_text_clean (to->host, sizeof to->host - 1, host, strcspn (host, "."));
+    snprintf (to->user, sizeof to->user, "%u", (unsigned)geteuid ());
+    FILE *users = fopen ("/etc/passwd", "re");
+    struct passwd entry, *found;
+    for (char line[1024]; users && fgetpwent_r (users, &entry, line, sizeof line, &found) == 0;) {
+        if (entry.pw_uid == geteuid ()) {
+            pxi_text_clean (to->user, sizeof to->user - 1, entry.pw_name, strlen (entry.pw_name));
+            break;
+        }
+    }
+    if (users)
+        fclose (users);
+}
+
 void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
 {
     pxi_transport_stats transport;
     uint64_t now_ns = pxi_clock_ns ();
     pxi_transport_count (agent->transport, &transport);
+    if (!agent->look->identity.host_id)
+        read_identity (&agent->look->identity);
     *head = (pxi_report_head){
+        .where = agent->look->identity,
+        .shares_host = agent->shares_host,
         .id = agent->id,
         .incarnation = agent->incarnation,
         .age_ms = now_ns > agent->started_ns ? (now_ns - agent->started_ns) / PXI_MS : 0,
@@ -337,7 +376,9 @@ json_t *pxi_report_begin (const pxi_report_head *head)
         {"files_short", json_boolean (head->files_short)}, {"guest", json_boolean (head->guest)},
         {"slots", number (head->stats.slots)}, {"slots_used", number (head->stats.slots_used)},
         {"stats", make_stats (&head->stats)}, {"links", number (head->links)},
-        {"why", json_string (head->why)});
+        {"why", json_string (head->why)}, {"host", json_string (head->where.host)},
+        {"host_id", id_text (head->where.host_id)}, {"user", json_string (head->where.user)},
+        {"shares_host", json_boolean (head->shares_host)});
 }
 
 static json_t *make (pxi_agent *agent)

@@ -23,11 +23,20 @@ typedef struct pxi_report_member {
 struct json_t *pxi_report_set (struct json_t *object, const pxi_report_member *members);
 #define PXI_SET(object, ...) pxi_report_set (object, (const pxi_report_member[]){__VA_ARGS__, {0}})
 
+/* The host and the user of a peer. */
+typedef struct pxi_identity {
+    char host[65], user[33];
+    uint64_t
+        host_id; /* the same for all peers of one running system and network namespace; 0 = not read yet */
+} pxi_identity;
+
 typedef struct pxi_report_head {
     char name[PXI_NAME_SIZE], address[64];
     uint64_t id, incarnation, age_ms;
     bool host_busy, draining, files_short;
-    bool guest; /* it is there for jobs of its own */
+    bool guest;       /* it is there for jobs of its own */
+    bool shares_host; /* its slots are the processors of its host */
+    pxi_identity where;
     uint64_t links;
     px_stats stats;
     char why[PX_WHY_SIZE];

@@ -119,7 +119,7 @@ typedef struct pxi_activity_look {
     uint64_t now_ms, since_ms; /* since_ms: only what is newer is told; 0 = everything */
     pxi_link link;             /* of who asks */
     uint64_t sequence;
-    uint32_t n_peers;
+    uint32_t n_peers, n_known; /* those that the answer names; all */
     pxi_peer_look *peers;
     uint32_t n_jobs, n_jobs_there; /* n_jobs_there: also those for which there was no room */
     pxi_activity_job jobs[PXI_ACTIVITY_JOBS_MAX];
@@ -200,6 +200,7 @@ typedef struct pxi_reasons {
 } pxi_reasons;
 
 struct pxi_look {
+    pxi_identity identity;
     pxi_errands answers; /* to questions about the activity */
     uint32_t n_answers;  /* that are not given yet */
     pxi_sheets sheets;

@@ -30,6 +30,7 @@ enum {
  * `answer`, an object, lives for the call. Its members:
  *   name, id, incarnation, address, version, host_busy, draining, guest (booleans; a guest is there for jobs of its own
  *                only), slots, slots_used
+ *   host, user, host_id (equal for the peers of one host), shares_host (its slots are the processors of that host)
  *   facts      {what jobs can need of the host (core/need.h): values, apart by blanks}
  *   stats      {each name of PX_STATS: number}
  *   sizes      {runs, subtasks, attempts, branches, leases, reservations, probes, jobs, takes}
@@ -62,6 +63,8 @@ enum {
  *
  * An answer about the peer's activity has at most 64 KiB. It has name, id, incarnation, address, version, age_ms,
  * host_busy, draining, files_short, slots, slots_used, stats, links, why, peers (with many, only as above), and:
+ *   host, user, host_id, shares_host, as above
+ *   slow       [{name, slowness_permille, rtt_ms}]: peers that are slow or far as seen from here; 0 = not in that way
  *   clock_ms   this peer's monotonic clock, which all times below are readings of
  *   kinds      [full names of tasks]: other lists name them by their index here, -1 = not known
  *   jobs       [{id, name, submitter, has (as above), age_ms, done, known (subtasks), why (it is not faster; "" = not

@@ -43,6 +43,19 @@ static px_err open_branch (px_task *task, const command_plan *plan, size_t size,
     return px_branch_open (task, "command.all", &options, branch);
 }
 
+#pragma weak px_task_show_failure /* release 0.2.0 lacks it */
+
+/* The root counts failed commands for peer-top and the page: a worker forgets a job when it has nothing of it. */
+static void count_failure (px_task *task, const px_outcome *outcome)
+{
+    command_result result;
+    if (outcome->code != PX_OK || outcome->bytes_size < sizeof result || !px_task_show_failure)
+        return;
+    memcpy (&result, outcome->bytes, sizeof result);
+    if (result.err == PX_OK && !result.was_ended && (result.exit_code || result.signal))
+        px_task_show_failure (task, NULL);
+}
+
 /* ---- with peer-run ---------------------------------------------------------------------------- */
 
 typedef struct failure_piece {
@@ -66,6 +79,7 @@ static void describe (uint64_t serial, const px_outcome *outcome, failure_piece 
 static px_err tell_end (void *context, uint64_t index, const px_outcome *outcome)
 {
     failure_piece piece;
+    count_failure (context, outcome);
     if (outcome->code == PX_OK)
         return px_task_tell (context, outcome->bytes, outcome->bytes_size);
     describe (index, outcome, &piece);
@@ -259,6 +273,7 @@ static px_err wait_for_all (root *in)
         memcpy (&index, in->started.bytes + number * sizeof index, sizeof index);
         entry *of = &in->entries[index];
         const command_result *result = outcome.bytes;
+        count_failure (in->task, &outcome);
         bool is_whole = outcome.code == PX_OK && outcome.bytes_size >= sizeof *result &&
                         outcome.bytes_size == command_result_size (result);
         if (is_whole && take_result (in, of, result) && !in->order.stop &&

@@ -17,6 +17,7 @@
 
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "base/print.h"
 #include "base/file.h"
 #include "commands/shared/outputs.h"
 #include "commands/worker/blame.h"
@@ -224,6 +225,27 @@ static px_err refuse (work *of, const char *why)
 
 /* ---- the command ------------------------------------------------------------------------------ */
 
+#pragma weak px_task_show_failure /* release 0.2.0 lacks it */
+
+/* All who see the page see this, as all users of a host see its list of processes. Outputs stay private. */
+static void show_failure (const work *of, char *const *words)
+{
+    char message[200];
+    pxi_printer to = {message, sizeof message, 0};
+    const command_result *result = &of->result;
+    if (!px_task_show_failure || (!result->exit_code && !result->signal) || result->was_ended ||
+        px_task_cancelled (of->task))
+        return;
+    if (result->exit_code < 0)
+        pxi_print (&to, "timed out:");
+    else
+        pxi_print (&to, result->signal ? "signal %d:" : "exit code %d:",
+                   result->signal ? result->signal : result->exit_code);
+    for (; *words; words++)
+        pxi_print (&to, " %s", *words);
+    px_task_show_failure (of->task, message);
+}
+
 static px_err run_in (workspace *in, work *of)
 {
     int streams[3] = {-1, -1, -1};
@@ -245,6 +267,7 @@ static px_err run_in (workspace *in, work *of)
     if (err == PX_OK)
         err = workspace_gather (in, of);
     if (err == PX_OK) {
+        show_failure (of, given);
         blame_host (of, streams[2], in->files.size > 0);
         err = return_all (of, streams + 1, &in->files);
     }

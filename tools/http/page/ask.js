@@ -60,10 +60,10 @@ async function cancel (job)
     }
 }
 
-export function askToCancel (job)
+export function askToCancel (job, title, whose)
 {
-    const of = job.submitter ? `, submitted by ${job.submitter}` : '';
-    ask ('Cancel this job?', `${job.name}${of}. All hosts stop working for it, and its submitter is told.`,
+    const of = whose ? `, submitted by ${whose}` : '';
+    ask ('Cancel this job?', `${title}${of}. All hosts stop working for it, and its submitter is told.`,
          {yes: 'Cancel the job', no: 'Let it run'}, () => cancel (job));
 }
 

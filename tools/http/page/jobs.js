@@ -1,8 +1,9 @@
 /* Jobs: how far each kind of task is, in the colours of the slots above, and why a job is not faster. */
-import { byId, colourClass, count, duration, keep, kindName, make, setClass, setText, showCut } from './tools.js';
+import { COMMAND, byId, colourClass, count, duration, keep, kindName, make, setClass, setText, showCut } from './tools.js';
 import { askToCancel } from './ask.js';
 
 const KINDS_SHOWN = 8;
+const JOBS_WHOLE_MAX = 12; /* more jobs have one kind of task each, and no reasons */
 
 function createKind ()
 {
@@ -51,21 +52,28 @@ function createJob (job)
 {
     const item = make ('li'), head = make ('div', 'job-head'), cancel = make ('button', '', 'Cancel');
     cancel.type = 'button';
-    cancel.addEventListener ('click', () => askToCancel (item.job));
+    cancel.addEventListener ('click', () => askToCancel (item.job, titleOf (item.job), whose (item.job)));
     head.append (make ('h3'), make ('span', 'muted'), make ('span', 'end'), cancel);
     item.append (head, make ('ul', 'kinds plain'), make ('p', 'why'));
     item.querySelector ('.kinds').setAttribute ('aria-label', 'Progress by kind of task');
     return item;
 }
 
+/* Of a job of peer-run, only the commands count: its other tasks wait, or hold slots for them. */
+const isHelper = (name = '') => name.startsWith ('command.') && name !== COMMAND;
+
+const titleOf = (job) => isHelper (job.name) ? 'commands' : job.name || 'a job';
+
+const whose = (job) => job.user ? `${job.user} on ${job.from}` : job.submitter;
+
 /* The root only waits for the others. A peer that tells no kinds still says how far the whole job is. */
 function kindsOf (job, data)
 {
-    const known = job.kinds.filter ((kind) => kind.known || kind.done || kind.running);
+    const known = job.kinds.filter ((kind) => (kind.known || kind.done || kind.running) && !isHelper (data.kinds[kind.kind]));
     const below = known.filter ((kind) => kind.known > 1 || kindName (data, kind.kind) !== job.name);
     if (known.length)
         return (below.length ? below : known).sort ((a, b) => a.kind - b.kind);
-    return job.known ? [{kind: data.kinds.indexOf (job.name), done: job.done, known: job.known}] : [];
+    return job.known && !isHelper (job.name) ? [{kind: data.kinds.indexOf (job.name), done: job.done, known: job.known}] : [];
 }
 
 function updateJob (item, job, data)
@@ -73,12 +81,13 @@ function updateJob (item, job, data)
     const [title, about, end, cancel] = item.firstElementChild.children, [, kinds, why] = item.children;
     const all = kindsOf (job, data);
     item.job = job;
-    setText (title, job.name || 'a job');
-    setText (about, [job.submitter && `submitted by ${job.submitter}`, job.age_ms && `${duration (Math.max (job.age_ms, 1000))} ago`,
-                     job.peers > 1 && `${count (job.peers)} hosts work`].filter (Boolean).join (' · '));
+    setText (title, titleOf (job));
+    setText (about, [whose (job) && `by ${whose (job)}`, job.user && job.submitter,
+                     job.age_ms && `${duration (Math.max (job.age_ms, 1000))} ago`,
+                     job.peers > 1 && `${count (job.peers)} peers work`].filter (Boolean).join (' · '));
     setText (end, expectedEnd (job, data));
     cancel.hidden = job.state === 'lost';
-    cancel.setAttribute ('aria-label', `Cancel ${job.name || 'the job'}, submitted by ${job.submitter || 'somebody'}`);
+    cancel.setAttribute ('aria-label', `Cancel ${titleOf (job)} of ${whose (job) || 'somebody'}`);
     keep (kinds, all.slice (0, KINDS_SHOWN), (kind) => kind.kind, createKind, (row, kind) => updateKind (row, kind, data));
     const unknown = job.state === 'running' && !job.host && 'Its peer takes no connections, so only other hosts tell of this job.';
     const words = [job.why, job.bystanders, unknown, all.length > KINDS_SHOWN && `${all.length - KINDS_SHOWN} more kinds of task are not shown.`];
@@ -86,9 +95,20 @@ function updateJob (item, job, data)
     why.hidden = !why.textContent;
 }
 
+function matches (job, data, words)
+{
+    const text = [titleOf (job), job.name, job.id, job.submitter, job.user, job.from, job.state,
+                  ...job.kinds.map ((kind) => kindName (data, kind.kind))].join (' ').toLowerCase ();
+    return words.every ((word) => text.includes (word));
+}
+
 export function drawJobs (data)
 {
-    keep (byId ('jobs'), data.jobs, (job) => job.id, createJob, (item, job) => updateJob (item, job, data));
+    const words = byId ('find').value.toLowerCase ().split (/\s+/).filter (Boolean);
+    const jobs = data.jobs.filter ((job) => matches (job, data, words));
+    keep (byId ('jobs'), jobs, (job) => job.id, createJob, (item, job) => updateJob (item, job, data));
+    setClass (byId ('jobs'), jobs.length > JOBS_WHOLE_MAX ? 'plain scrolls brief' : 'plain scrolls');
+    setText (byId ('jobs-count'), words.length ? `${count (jobs.length)} of ${count (data.jobs.length)}` : '');
     byId ('jobs-empty').hidden = data.jobs.length > 0;
     showCut ('jobs-cut', data.jobs_cut, 'jobs are');
 }

@@ -1,6 +1,6 @@
 /* A row for each slot and a bar for each task over the last minutes. The bars of a host are one canvas: thousands of
  * elements that move each second would cost the browser too much. Arrow keys go from bar to bar. */
-import { N_COLOURS, byId, byName, colourClass, count, duration, keep, kindName, make, makeKind, setClass, setText, showCut } from './tools.js';
+import { N_COLOURS, byHost, byId, colourClass, count, duration, keep, kindName, make, makeKind, setClass, setText, showCut } from './tools.js';
 
 const GAP = 3;
 const shown = new Map (); /* canvas -> what it shows */
@@ -178,16 +178,16 @@ export function drawLanes (newData, newClock)
 {
     data = newData;
     clock = newClock;
-    const byHost = new Map ();
+    const ofPeer = new Map ();
     for (const lane of data.lanes) {
         const host = data.hosts[lane.host];
-        if (host && !byHost.has (host))
-            byHost.set (host, {host, lanes: []});
-        byHost.get (host)?.lanes.push (lane);
+        if (host && !ofPeer.has (host))
+            ofPeer.set (host, {host, lanes: []});
+        ofPeer.get (host)?.lanes.push (lane);
     }
     const colours = readColours ();
     drawLegend ();
-    keep (byId ('lanes'), [...byHost.values ()].sort ((a, b) => byName (a.host, b.host)), ({host}) => host.address, createHost,
+    keep (byId ('lanes'), [...ofPeer.values ()].sort ((a, b) => byHost (a.host, b.host)), ({host}) => host.address, createHost,
           (row, item) => updateHost (row, item, colours));
     showCut ('lanes-cut', data.lanes_cut, 'slots are');
 }

@@ -4,7 +4,7 @@ import { askToRead, takeTokenOfLink, withToken } from './ask.js';
 import { drawFailures, drawHosts } from './hosts.js';
 import { drawJobs } from './jobs.js';
 import { drawLanes } from './lanes.js';
-import { byId, count, duration, setText } from './tools.js';
+import { byId, count, duration, plural, setText } from './tools.js';
 
 const PATIENCE_MS = 5000; /* with the peer */
 const PAUSE_MS = 1000;    /* before the next try */
@@ -14,9 +14,11 @@ let data, receivedAt = 0, isRefused = false;
 
 function summarize ()
 {
-    const n = data.hosts.length + data.hosts_cut, jobs = data.jobs.length + data.jobs_cut;
-    return `${count (n)} ${n === 1 ? 'host' : 'hosts'} · ${count (data.slots_used)} of ${count (data.slots)} slots used · ` +
-           `${count (jobs)} ${jobs === 1 ? 'job' : 'jobs'}`;
+    const hosts = new Set (data.hosts.map ((peer) => peer.machine)).size;
+    const peers = data.hosts.length + data.hosts_cut + data.unreached.length;
+    return [plural (hosts, 'host'), peers !== hosts && plural (peers, 'peer'),
+            `${count (data.slots_used)} of ${count (data.slots)} slots used`,
+            plural (data.jobs.length + data.jobs_cut, 'job')].filter (Boolean).join (' · ');
 }
 
 function drawState (lateMs)
@@ -83,5 +85,11 @@ async function run ()
 takeTokenOfLink ();
 document.addEventListener ('visibilitychange', draw);
 addEventListener ('resize', draw);
+byId ('find').addEventListener ('input', draw);
+byId ('explain').addEventListener ('click', () => byId ('words').showModal ());
+addEventListener ('keydown', (event) => {
+    if (event.key === '?' && !event.target.closest ('input, dialog'))
+        byId ('words').showModal ();
+});
 setInterval (draw, 500);
 run ();

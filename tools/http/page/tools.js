@@ -44,8 +44,16 @@ export function keep (parent, items, keyOf, create, update)
         child.remove ();
 }
 
-/* Compare two peers by name, with host-9 before host-10. */
-export const byName = (a, b) => a.name.localeCompare (b.name, 'en', {numeric: true}) || a.address.localeCompare (b.address);
+const collator = new Intl.Collator ('en', {numeric: true}); /* host-9 comes before host-10 */
+
+/* A peer of an older release does not tell the name of its host. */
+export const hostOf = (peer) => peer.host || peer.machine || '?';
+
+/* Compare two peers so that those of one host stand together, with its guests last. */
+export const byHost = (a, b) => collator.compare (hostOf (a), hostOf (b)) || collator.compare (a.machine, b.machine) ||
+    Boolean (a.guest) - Boolean (b.guest) || collator.compare (a.name, b.name) || collator.compare (a.address, b.address);
+
+export const plural = (n, word) => `${count (n)} ${word}${n === 1 ? '' : 's'}`;
 
 /* Say that a list was cut. */
 export function showCut (id, n, what)
@@ -87,7 +95,10 @@ export function colourClass (kind)
     return `k${kind % N_COLOURS}${Math.floor (kind / N_COLOURS) % 2 ? ' striped' : ''}`;
 }
 
-export const kindName = (data, kind) => data.kinds[kind] ?? 'other tasks';
+/* Each command of peer-run is a subtask of this kind. */
+export const COMMAND = 'command.run';
+
+export const kindName = (data, kind) => data.kinds[kind] === COMMAND ? 'commands' : data.kinds[kind] ?? 'other tasks';
 
 export function makeKind (data, kind, text = '')
 {
