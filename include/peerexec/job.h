@@ -293,6 +293,8 @@ PX_API void px_job_free (px_job **job);
  *  of processor. Both can be given several times.
  *  `--px-need NEED` restricts its jobs to hosts that fit (px_job_options.need). `--px-verify SHARE`, as 5% or 0.05,
  *  repeats some subtasks to find impure tasks (px_job_options.verify).
+ *  `--px-help` lists all options. `--px-bar` shows the progress of jobs. `--px-processes` gives each slot a process of
+ *  its own. What tasks print arrives once, on the stream that they wrote it to.
  *  `--px-try` runs the program alone and with other peers, and says what is not ready for a cluster.
  *  `--px-keep-results DIR [--px-keep-results-mib MIB]` keeps results of shared tasks for later runs, and
  *  `--px-compute-again` replaces them. `--px-results-mib MIB` bounds what is kept in memory (px_peer_options).

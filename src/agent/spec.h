@@ -12,7 +12,8 @@
  * and 16 digits are the start time of a job. "px:rest" is how many milliseconds executors of other peers stay when the
  * job has nothing left there: the number is the application's, as of any point. "px:set:" begins the names of
  * points that have the values of variables that travel (PX_GLOBAL), in order. A byte follows that does not occur in
- * this part of the values, and then the part, each byte combined with that one by exclusive or. So none is NUL. */
+ * this part of the values, and then the part, each byte combined with that one by exclusive or. So none is NUL.
+ * Further such points are defined below. */
 #ifndef PXI_AGENT_SPEC_H
 #define PXI_AGENT_SPEC_H
 
