@@ -328,3 +328,22 @@ Test (core, a_peer_that_nobody_answers_tries_later_incarnations)
     cr_assert_geq (highest, 366 * 86400 * PXI_SECOND);
     rig_free (&rig);
 }
+
+Test (core, guests_that_have_left_hide_no_peer_from_the_next_one)
+{
+    struct rig rig = rig_new (1);
+    advance (&rig, PXI_MS);
+    meet (&rig, 11);
+    for (uint64_t guest = 100; guest < 600; guest++) {
+        pxi_peer_record record = record_of (guest);
+        pxi_message hello = from (guest, PXI_HELLO);
+        record.flags = PXI_PEER_GUEST;
+        hello.records = &record;
+        hello.n_records = 1;
+        hear (&rig, hello);
+        cr_assert_eq (sent (&rig, PXI_WELCOME)->n_records, 2);
+        cr_assert_eq (sent (&rig, PXI_WELCOME)->records[1].id, 11);
+        hear (&rig, from (guest, PXI_LEAVE));
+    }
+    rig_free (&rig);
+}

@@ -468,9 +468,22 @@ static void introduce_soon (pxi_core *core)
         pxi_timer_set (core, &core->members->gossip, gossip, core, at_ns);
 }
 
+/* Gossip evicts one peer in a few rounds, and guests come faster. Those that have left would fill the view, and a
+ * sample of it would miss the peers that stay. */
+static void forget_left_guests (pxi_core *core)
+{
+    for (uint32_t at = core->n_view; at-- && core->n_responsive < core->n_view;) {
+        pxi_peer *peer = core->view[at];
+        if (peer->leaving && (peer->record.flags & PXI_PEER_GUEST) && !has_relations (peer))
+            forget_silent (core, peer);
+    }
+}
+
 static void enter_view (pxi_core *core, pxi_peer *peer, uint32_t *n_new)
 {
     bool wanted = !peer->in_view && peer->record.address.kind && !peer->leaving;
+    if (wanted && (peer->record.flags & PXI_PEER_GUEST))
+        forget_left_guests (core);
     if (wanted && !is_closed (core, *n_new) && view_make_room (core, n_new))
         view_add (core, peer);
     if (peer->in_view && !peer->heard_ns && is_small (core))
