@@ -235,6 +235,7 @@ check_c ()
         cppcheck --quiet --std=c11 --inline-suppr --error-exitcode=1 --cppcheck-build-dir="$out/cppcheck" -j 2 \
             --enable=warning,portability,performance --suppress=missingIncludeSystem \
             --suppress=passedByValue --suppress=constStatement --suppress=memsetClassFloat:tests/unit/typed.c \
+            '--suppress=duplicateAssignExpression:*uts/tasks.c' \
             -DPXI_BASE_ASSERT_H '-DPXI_ASSERT(x)=assert(x)' '-Dcr_assert(x,...)=((x) ? (void)0 : abort ())' \
             '-DTest(suite,name,...)=void test_##suite##_##name (void)' \
             '-DTestSuite(suite,...)=void suite_##suite (void)' \
@@ -327,7 +328,8 @@ last_lines_work ()
 {
     home=$out/tmp/home
     mkdir -p "$home" && cp examples/first.c "$home" && tail -n 2 "$log" >"$home/lines" && cat "$home/lines" &&
-        sed -n 's/^    host-a\$ \(cc .*\)/\1 \&\& .\/a.out --px-help \&\& peer-run --help/p' README.md >>"$home/lines" &&
+        sed -n 's/^    host-a\$ \(cc .*\)/\1 \&\& .\/a.out --px-help \&\& peer-run --help/p' README.md \
+            >>"$home/lines" &&
         (cd "$home" && env -i HOME="$home" PATH=/usr/bin:/bin sh -eu lines)
 }
 

@@ -237,10 +237,10 @@ template <typename type> inline type *px_pointer_to (type *pointer)
 }
 
 template <typename type> struct px_given {
-    typedef type *pointer;
+    typedef type *px_pointer;
 };
 template <typename type>
-inline type *px_pointer_like (type *, typename px_given<type>::pointer pointer)
+inline type *px_pointer_like (type *, typename px_given<type>::px_pointer pointer)
 {
     return pointer;
 }

@@ -1,8 +1,8 @@
 /* Peers of one host share one count of its processors, whichever users run them.
  *
  * Each has a seat: a datagram socket with an abstract name. Such a name needs no directory and no rights, belongs to
- * the network namespace, and goes with its process. A newcomer greets all seats. From then on, a peer sends its number of
- * used slots to the neighbours that yield. Guests do not yield: a program always has its own slots.
+ * the network namespace, and goes with its process. A newcomer greets all seats. From then on, a peer sends its number
+ * of used slots to the neighbours that yield. Guests do not yield: a program always has its own slots.
  *
  * A rise is sent at once, and a fall after HOLD_NS, so short tasks cost few datagrams. A count lapses unless it is
  * renewed, so a program that is stopped or killed leaves no processors idle. */

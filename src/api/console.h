@@ -1,4 +1,4 @@
-/* What a program of px_main () shows of its jobs: the text of tasks, progress, and crashes that were survived. */
+/* The display of a program of px_main (): the text of tasks, progress, and crashes that were survived. */
 #ifndef PXI_API_CONSOLE_H
 #define PXI_API_CONSOLE_H
 

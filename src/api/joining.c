@@ -1,5 +1,5 @@
-/* A listening peer says in the greeting of ZeroMQ's protocol (ZMTP 3) whether it wants a key. Asking that takes one round
- * trip. Joining with the wrong guess would take seconds, and a warning in that peer's log. */
+/* A listening peer says in the greeting of ZeroMQ's protocol (ZMTP 3) whether it wants a key. Asking that takes one
+ * round trip. Joining with the wrong guess would take seconds, and a warning in that peer's log. */
 #include "api/joining.h"
 
 #include <errno.h>

@@ -1,15 +1,15 @@
-/* What a tool or program assumes if its user names peers to join, and nothing else. */
+/* The defaults of a tool or program whose user names peers to join, and nothing else. */
 #ifndef PXI_API_JOINING_H
 #define PXI_API_JOINING_H
 
 #include <limits.h>
 
 /* Return `key` if it is given. Else return the usual cluster file, in `path`, if no `cluster` is given and the peers to
- * join want a key. NULL = no key. `join` ends with NULL, or is NULL. Blocks for up to a second for each silent address. */
+ * join want a key. NULL = no key. `join` ends with NULL, or is NULL. Blocks for a second for each silent address. */
 const char *pxi_joining_key (const char *key, const char *cluster, const char *const *join,
                              char path[PATH_MAX]);
-/* Return where to listen, so that tools of other hosts reach this peer as they reach one that uses a cluster file. NULL =
- * on loopback: without a key, anybody could come. */
+/* Return where to listen, so that tools of other hosts reach this peer as they reach one that uses a cluster file.
+ * NULL = on loopback: without a key, anybody could come. */
 const char *pxi_joining_listen (const char *key, const char *const *join);
 
 #endif

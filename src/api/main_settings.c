@@ -98,9 +98,10 @@ static bool complain (const char *text, const char *what)
     return false;
 }
 
-static bool take_number (int option, const char *text, unsigned long *number)
+static bool take_number (main_settings *to, int option, const char *text)
 {
     char why[64], *end;
+    unsigned long *number = to->numbers + option;
     unsigned long min = options[option].min, max = options[option].max;
     errno = 0;
     *number = strtoul (text, &end, 10);
@@ -126,7 +127,7 @@ static bool take_option (main_settings *to, int option, const char *value)
         to->copy[to->n_copy++] = value;
     }
     if (option >= N_TEXTS)
-        return take_number (option, value, &to->numbers[option]);
+        return take_number (to, option, value);
     to->texts[option] = value;
     if (option == NEED)
         return pxi_need_check (value, why) || complain (why, name);

@@ -63,7 +63,7 @@ static bool may_try_here (pxi_core *core, const pxi_subtask *subtask)
            !pxi_crashers_find (core, &subtask->spec);
 }
 
-/* Its executor would keep a subtask that has crashed for the threads here. */
+/* A subtask that has crashed is not given back: its executor would keep it for the threads here. */
 bool pxi_retry_keeps (pxi_core *core, pxi_subtask *subtask)
 {
     if (!subtask->crashed_at || (core->config.isolated && !subtask->job->unfit_here))

@@ -1,4 +1,4 @@
-/* What first programs do, right and wrong, for beginner.py: beginner WAY N. Each way maps a function over N items. */
+/* First programs, right and wrong, for beginner.py: beginner WAY N. Each way maps a function over N items. */
 #include <fcntl.h>
 #include <peerexec/peerexec.h>
 #include <poll.h>

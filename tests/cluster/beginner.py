@@ -67,8 +67,8 @@ def yields(hosts, peer, n):
 
 
 def is_reserved(hosts, peer):
-    done = harness.run(BUILD / 'tools/peer-top', '--once', '--json', '--only', '--join', peer.address, '--cluster', 'cluster',
-                       **hosts.a)
+    done = harness.run(BUILD / 'tools/peer-top', '--once', '--json', '--only', '--join', peer.address,
+                       '--cluster', 'cluster', **hosts.a)
     return re.search('"reservations": [1-9]', done.stdout)
 
 

@@ -49,10 +49,9 @@ def program(scratch):
         options = '--px-devices', 'none', '--px-slots', 1, '--px-join', peer.address
         done = harness.run(BUILD / 'tests/cluster/talker', *options)
         own = harness.run(BUILD / 'tests/cluster/talker', 'bytes: ', *options)
-    here = set(re.findall('^item (\\d+)\x1b$', done.stdout, re.M))
-    there = set(re.findall(r'^talks.item on w3: item (\d+)\\x1b$', done.stderr, re.M))
-    yield (done.returncode == 0 and there and len(here | there) == 50, f'{done.stdout}{done.stderr}'), \
-        'a program of px_main () shows what its tasks print elsewhere'
+    items = sorted(map(int, re.findall('^item (\\d+)\x1b$', done.stdout, re.M)))
+    yield (done.returncode == 0 and items == [*range(50)] and not done.stderr, f'{done.stdout}{done.stderr}'), \
+        'a program of px_main () shows what its tasks print, once'
     yield (re.search('^bytes: [1-9]', own.stdout, re.M) and not own.stderr, f'{own.stdout}{own.stderr}'), \
         'unless it takes the text itself'
 

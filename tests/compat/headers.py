@@ -176,9 +176,11 @@ SUPPRESSED = f'''[suppress_type]
   name_regexp = ^({"|".join(sorted(GROWING))})$
   has_data_member_inserted_at = end
 [suppress_type]
+  name = px_peer
+[suppress_type]
   type_kind = enum
   name_regexp = ^px_
-'''  # values of enumerations are compared above, new ones may come
+'''  # px_peer is opaque, but its header has the name of a public one. Values of enumerations are compared above
 
 
 def functions(today, builds, scratch):

@@ -36,6 +36,7 @@ HOST_ALLOWED = {
     # (layer, object): symbols
     ('api', 'fault.c.o'): {'sigaction'},
     ('api', 'main.c.o'): {'signal', 'exit', '_exit', 'printf', 'puts', 'fork'},
+    ('api', 'main_settings.c.o'): {'printf', 'puts'},  # --px-help
     ('api', 'try.c.o'): {'getenv', 'setenv', 'signal', 'printf', 'puts', 'putchar'},  # a part of px_main ()
     # Where the user's files are, and only if the application names a cluster, or takes programs of other peers.
     ('store', 'cluster.c.o'): {'getenv'}, ('store', 'cache.c.o'): {'getenv'},

@@ -352,8 +352,6 @@ class Cluster:
             yield
         finally:
             timer.join()
-        if has_no_host(step, done[0], done[2]):
-            return None
             if name == 'SIGTERM':
                 self.peers[number].process.wait(timeout=harness.TIMEOUT_S)
             self.peers[number].kill()
@@ -421,6 +419,8 @@ class Cluster:
         done = self.run(folder, {**step, 'form': 'shell', 'script': script, 'with': [], 'fault': None,
                                  'options': [*step['options'], '--memfree', '100M', '--retries', str(most)]})
         timer.join()
+        if has_no_host(step, done[0], done[2]):
+            return None
         n_started = {number: len((tries / str(number)).read_text().split()) for number in done[3]}
         good = all(n >= min(needs, most) and (code == 0) == (n >= needs)
                    for n, (code, _) in zip(n_started.values(), done[3].values(), strict=True))

@@ -204,8 +204,8 @@ static void count_running (const struct cluster *cluster, json_t *jobs, uint64_t
     }
 }
 
-/* Only the peer that opens a branch counts its subtasks. If that one does not answer, its workers still tell how far the
- * whole job is: that goes to the kind which they run. */
+/* Only the peer that opens a branch counts its subtasks. If that one does not answer, its workers still tell how far
+ * the whole job is: that goes to the kind which they run. */
 static void count_by_hearsay (json_t *job)
 {
     json_t *kinds = json_object_get (job, "kinds"), *only = json_array_get (kinds, 0);

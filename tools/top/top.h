@@ -40,7 +40,7 @@ const char *top_bytes (uint64_t bytes, char text[16]);
 /* Each adds its sections. */
 void jobs_write (struct top *top, struct text *text);
 void peers_write (const struct top *top, struct text *text);
-/* What the words of the tables mean. */
+/* Explain the words of the tables. */
 void glossary_write (struct text *text);
 /* Failures, members that are gone, devices, attributes, costs. */
 void details_write (const struct top *top, struct text *text);

@@ -5,7 +5,7 @@
 #include "agent/lasting/lasting.h"
 #include "agent/state.h"
 
-/* What the peer of a job's root has said. It outlasts the job here, which leaves between two subtasks. */
+/* The last word of the peer that runs a job's root. It outlasts the job here, which leaves between two subtasks. */
 typedef struct pxi_followed {
     pxi_job_id job;
     uint64_t asked_ns, submitted_ns; /* the latter, and the name: 0, "" = no answer yet */

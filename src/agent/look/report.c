@@ -315,7 +315,7 @@ static json_t *make_devices (const pxi_agent *agent)
     return array;
 }
 
-/* A user who is not in /etc/passwd has a number for a name: other databases may be far away, and the loop must not wait. */
+/* A user who is not in /etc/passwd has a number for a name: other databases could make the loop wait. */
 static void read_identity (pxi_identity *to)
 {
     char boot[64] = "", host[sizeof to->host] = "";

@@ -37,8 +37,8 @@ void pxi_deaths_forget (pxi_deaths *deaths, const pxi_module *module)
     }
 }
 
-/* Linux maps nothing below 4 MiB, so a fault there comes from NULL. Below 4 GiB, an address looks like many a number, and
- * has to be close. */
+/* Linux maps nothing below 4 MiB, so a fault there comes from NULL. Below 4 GiB, an address looks like many a number,
+ * and has to be close. */
 #define MAPPED_FROM (UINT64_C (4) << 20)
 #define NEAR_BEFORE UINT64_C (4096)
 

@@ -9,8 +9,8 @@
  * is kept and told with the outcome. Text goes to the log if a master of release 0.1.0 does not understand it, or no
  * application wants it.
  *
- * A program of px_main () wants each line once. In its jobs, text names its attempt, and the master passes it on when it
- * uses that attempt's result (process/unsettled.c). Tasks of such a job wait while their text cannot leave. */
+ * A program of px_main () wants each line once. In its jobs, text names its attempt, and the master passes it on when
+ * it uses that attempt's result (process/unsettled.c). Tasks of such a job wait while their text cannot leave. */
 #include "agent/process/printing.h"
 
 #include <stdlib.h>
@@ -90,8 +90,8 @@ static bool is_clogged (pxi_agent *agent, uint64_t master)
     return seen && pxi_transport_waiting (agent->transport, seen->link) >= CLOGGED_AT;
 }
 
-/* Send text to `master`, unless it names another one. `address` is that of a result that follows, so that the text takes
- * the same way and comes first. */
+/* Send text to `master`, unless it names another one. `address` is that of a result that follows, so that the text
+ * takes the same way and comes first. */
 static void pass_on (pxi_agent *agent, pxi_agent_job *job, uint64_t master,
                      const pxi_address *address)
 {
