@@ -8,6 +8,10 @@ project('peerexec', 'c',
   ])
 add_languages('cpp', required: false, native: false)
 
+if import('fs').is_samepath(get_option('prefix'), meson.project_source_root())
+  error('--prefix is the source folder, where installing would destroy the headers: choose another one')
+endif
+
 cc = meson.get_compiler('c')
 add_project_arguments(
   '-D_GNU_SOURCE',
