@@ -42,8 +42,8 @@ typedef struct pxi_agent_job {
     pxi_list in_agent;
     const pxi_module *module;
     pxi_bytes *spec;
-    pxi_agent_executor
-        *executor; /* one of them, if each slot has its own. NULL: none yet, or the last one died */
+    /* one of them, if each slot has its own. NULL: none yet, or the last one died */
+    pxi_agent_executor *executor;
     uint64_t opened_ns;
     uint64_t n_runs_begun;
     uint64_t n_done, n_known; /* subtasks, as the root said last */

@@ -29,8 +29,8 @@ enum { GREETS = 1, YIELDS = 2 };
 #define HOLD_NS (20 * PXI_MS)
 #define RENEW_NS (500 * PXI_MS)
 #define LAPSE_NS (3 * RENEW_NS)
-#define GUEST_READS_NS                                                                             \
-    PXI_MS /* a guest gets only greetings, which need no system call in each pass */
+/* A guest gets only greetings, which need no system call in each pass. */
+#define GUEST_READS_NS PXI_MS
 
 /* Later versions may add fields at the end. */
 typedef struct datagram {

@@ -34,9 +34,8 @@ enum {
 
 #define PXI_SPEC_REST "px:rest"
 #define PXI_SPEC_PROCESSES "px:processes" /* each slot is a process of its own */
-#define PXI_SPEC_PRINTS_ONCE                                                                       \
-    "px:prints"                       /* only text of attempts whose result is used is passed on */
-#define PXI_SPEC_PRIVATE "px:private" /* a point of jobs whose input no journal may have */
+#define PXI_SPEC_PRINTS_ONCE "px:prints"  /* text comes only from attempts whose result is used */
+#define PXI_SPEC_PRIVATE "px:private"     /* a point of jobs whose input no journal may have */
 
 typedef struct pxi_spec {
     bool trace, fixed_numbers, default_rises;

@@ -26,8 +26,11 @@ static greeting hear (int fd)
     char theirs[MECHANISM_AT + sizeof "CURVE"];
     size_t size = 0;
     ssize_t n = is_ready (fd, POLLOUT) ? send (fd, ours, sizeof ours, MSG_NOSIGNAL) : 0;
-    for (; n > 0 && size<sizeof theirs; size += n> 0 ? (size_t)n : 0)
+    while (n > 0 && size < sizeof theirs) {
         n = is_ready (fd, POLLIN) ? recv (fd, theirs + size, sizeof theirs - size, 0) : 0;
+        if (n > 0)
+            size += (size_t)n;
+    }
     if (size < sizeof theirs)
         return GREETING_NONE;
     return memcmp (theirs + MECHANISM_AT, "CURVE", sizeof "CURVE") ? GREETING_OPEN : GREETING_KEY;

@@ -236,8 +236,8 @@ static int serve (main_settings *from, const px_module_def *module)
     sigset_t signals, before;
     if (from->numbers[WITH_PARENT]) {
         prctl (PR_SET_PDEATHSIG, SIGKILL);
-        setvbuf (stdout, NULL, _IOLBF,
-                 0); /* the program and its other copies write to the same file */
+        /* The program and its other copies write to the same file. */
+        setvbuf (stdout, NULL, _IOLBF, 0);
     }
     sigemptyset (&signals);
     sigaddset (&signals, SIGTERM);
@@ -261,8 +261,8 @@ static int serve (main_settings *from, const px_module_def *module)
 static bool start_copy (const main_settings *from, const px_peer *peer, pxi_child *copy)
 {
     const char *program = from->rest[0];
-    char slots
-        [16]; /* by number: a copy stands for another host, and does not share this one's count */
+    /* by number: a copy stands for another host, and does not share this one's count */
+    char slots[16];
     snprintf (slots, sizeof slots, "%u", pxi_agent_configuration (peer->agent)->slots);
     const char *words[COPY_WORDS] = {program,     "--px-serve",           "--px-with-parent",
                                      "--px-join", px_peer_address (peer), "--px-slots",

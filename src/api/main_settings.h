@@ -21,9 +21,9 @@ enum { COPY_WORDS = 7 }; /* of each copy, before the options that are for copies
 typedef struct main_settings {
     bool is_tried; /* this is the run of --px-try with other peers, or one of these */
     const char *texts[N_TEXTS];
-    unsigned long
-        numbers[N_OPTIONS]; /* 0 = the default, or none; 1 for an option without a value */
-    char key[PATH_MAX];     /* the usual cluster file, if it is the key of the peers to join */
+    /* 0 = the default, or none; 1 for an option without a value */
+    unsigned long numbers[N_OPTIONS];
+    char key[PATH_MAX]; /* the usual cluster file, if it is the key of the peers to join */
     double verify;
     const char *join[JOINS_MAX + 1];
     int n_joins;

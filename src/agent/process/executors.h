@@ -28,10 +28,9 @@ typedef struct pxi_agent_executor {
     pxi_executor *port;
     pxi_agent_process *process; /* NULL: in this process */
     bool prints_once;           /* of its job */
-    bool
-        is_slot; /* PXI_SPEC_PROCESSES: it has one thread, and the job may have further executors */
-    uint64_t n_runs;        /* that it was given; counts on while it rests */
-    pxi_note_active active; /* as it said last */
+    bool is_slot;               /* it has one thread, and its job may have further executors */
+    uint64_t n_runs;            /* that it was given; counts on while it rests */
+    pxi_note_active active;     /* as it said last */
     uint32_t surplus;
     uint64_t values_key;     /* of the variables that travel with its job; 0 = there are none */
     pxi_bests bests;         /* of tasks in this process; a process has its own table */
