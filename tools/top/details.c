@@ -102,10 +102,10 @@ static void write_attributes (const struct top *top, const json_t *peer, struct 
 {
     json_t *facts = json_object_get (peer, "facts");
     for (void *at = json_object_iter (facts); at; at = json_object_iter_next (facts, at)) {
-        if (!pxi_need_is_measured (json_object_iter_key (at)) &&
-            top_wants (top, text_of (peer, "name")))
-            text_row (text, "%-16s %s=%s", text_of (peer, "name"), json_object_iter_key (at),
-                      text_of (facts, json_object_iter_key (at)));
+        const char *name = json_object_iter_key (at);
+        bool is_of_owner = !pxi_need_is_measured (name) && strncmp (name, "px-", 3) != 0;
+        if (is_of_owner && top_wants (top, text_of (peer, "name")))
+            text_row (text, "%-16s %s=%s", text_of (peer, "name"), name, text_of (facts, name));
     }
 }
 
