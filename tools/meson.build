@@ -55,7 +55,7 @@ tools_common_dep = declare_dependency(link_with: [tools_common, net_lib, base_li
   include_directories: include_directories('.'))
 peerd = executable('peerd', 'peerd/files.c', 'peerd/loop.c', 'peerd/main.c',
   'peerd/report.c', 'peerd/settings.c', 'peerd/web.c', 'common/beacon.c', 'common/config.c', api_fault_src,
-  include_directories: [src_inc, inc],
+  include_directories: [src_inc, inc], link_with: commands_shared,
   dependencies: [peerexec_dep, http_dep, tools_common_dep, base_dep, czmq_dep, zmq_dep, thread_dep],
   install: true, install_rpath: bin_rpath)
 

@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/print.h"
+#include "commands/shared/shell.h"
 #include "common/cluster.h"
 #include "common/output.h"
 
@@ -63,37 +63,27 @@ int change_keys (const struct settings *from)
     return 0;
 }
 
-/* Write a word as a shell has to get it, in quotes if it needs them. */
-static void quote (char *to, size_t size, const char *word)
-{
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+,@";
-    pxi_printer out = {to, size, 0};
-    bool needs = word[strspn (word, plain)] != '\0';
-    pxi_print (&out, "%s", needs ? "'" : "");
-    for (; *word; word++)
-        pxi_print (&out, *word == '\'' ? "'\\''" : "%c", *word);
-    pxi_print (&out, "%s", needs ? "'" : "");
-}
-
 /* Print the line that copies the cluster file to another host. The key goes through a pipe, where no list of processes
  * shows it. A file of the user goes below the home there, which may have another path. */
 static void tell_copy (const char *name, const char *path)
 {
-    static char place[PX_PATH_SIZE + 32], once[4 * sizeof place], there[4 * sizeof once],
-        here[sizeof once];
+    char place[PX_PATH_SIZE + 32];
+    text once = {0}, words = {0};
     bool is_own = !strchr (name, '/'), is_service = !strncmp (path, "/etc/peerexec/", 14);
     snprintf (place, sizeof place, "%s%s", is_own ? ".config/peerexec" : "",
               is_own ? strrchr (path, '/') : path);
-    quote (once, sizeof once, place);
-    quote (there, sizeof there, once); /* ssh gives it to a second shell */
-    quote (here, sizeof here, path);
+    shell_print (&once, place);
+    shell_print (&words, once.failed ? "" : once.bytes); /* ssh gives it to a second shell */
+    text_put (&words, " < ");
+    shell_print (&words, path);
     output_tell ("peerd: the file of the new cluster is %s. Copy it to each other host, and start "
                  "peerd there:\n",
                  path);
-    output_tell ("    ssh %shost-b install -D -m %s /dev/stdin %s < %s\n",
-                 is_service ? "root@" : "",
-                 is_service && getgrnam ("peerexec") ? "640 -g peerexec" : "600", there, here);
+    if (!once.failed && !words.failed)
+        output_tell ("    ssh %shost-b install -D -m %s /dev/stdin %s\n", is_service ? "root@" : "",
+                     is_service && getgrnam ("peerexec") ? "640 -g peerexec" : "600", words.bytes);
+    free (once.bytes);
+    free (words.bytes);
 }
 
 bool make_cluster (const struct settings *from)
