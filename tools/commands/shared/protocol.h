@@ -169,4 +169,10 @@ static inline int command_status (int exit_code, int signal)
     return exit_code < 0 ? 255 : signal ? 128 + signal : exit_code;
 }
 
+/* Return true if the command has run and failed by itself, and not because it was ended. */
+static inline bool command_has_failed (const command_result *result)
+{
+    return !result->err && !result->was_ended && command_status (result->exit_code, result->signal);
+}
+
 #endif

@@ -43,8 +43,6 @@ static px_err open_branch (px_task *task, const command_plan *plan, size_t size,
     return px_branch_open (task, "command.all", &options, branch);
 }
 
-#pragma weak px_task_show_failure /* release 0.2.0 lacks it */
-
 /* The root counts failed commands for peer-top and the page: a worker forgets a job when it has nothing of it. */
 static void count_failure (px_task *task, const px_outcome *outcome)
 {
@@ -52,7 +50,7 @@ static void count_failure (px_task *task, const px_outcome *outcome)
     if (outcome->code != PX_OK || outcome->bytes_size < sizeof result || !px_task_show_failure)
         return;
     memcpy (&result, outcome->bytes, sizeof result);
-    if (result.err == PX_OK && !result.was_ended && (result.exit_code || result.signal))
+    if (command_has_failed (&result))
         px_task_show_failure (task, NULL);
 }
 

@@ -17,8 +17,8 @@
 
 #include "base/clock.h"
 #include "base/descriptor.h"
-#include "base/print.h"
 #include "base/file.h"
+#include "base/print.h"
 #include "commands/shared/outputs.h"
 #include "commands/worker/blame.h"
 #include "commands/worker/launch.h"
@@ -225,16 +225,13 @@ static px_err refuse (work *of, const char *why)
 
 /* ---- the command ------------------------------------------------------------------------------ */
 
-#pragma weak px_task_show_failure /* release 0.2.0 lacks it */
-
 /* All who see the page see this, as all users of a host see its list of processes. Outputs stay private. */
 static void show_failure (const work *of, char *const *words)
 {
     char message[200];
     pxi_printer to = {message, sizeof message, 0};
     const command_result *result = &of->result;
-    if (!px_task_show_failure || (!result->exit_code && !result->signal) || result->was_ended ||
-        px_task_cancelled (of->task))
+    if (!px_task_show_failure || !command_has_failed (result) || px_task_cancelled (of->task))
         return;
     if (result->exit_code < 0)
         pxi_print (&to, "timed out:");

@@ -9,6 +9,8 @@
 #include "commands/shared/protocol.h"
 #include "commands/shared/variables.h"
 
+#pragma weak px_task_show_failure /* release 0.2.0 lacks it */
+
 enum {
     RUN_SLOTS_MAX = 4096, /* of one host */
     EXIT_NOT_STARTED = 126,
