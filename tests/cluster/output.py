@@ -48,10 +48,11 @@ def program(scratch):
     with Peerd(BUILD, scratch, 'w3', '--devices', 'none', modules=('tests/cluster/talks.so',)) as peer:
         options = '--px-devices', 'none', '--px-slots', 1, '--px-join', peer.address
         done = harness.run(BUILD / 'tests/cluster/talker', *options)
+        n_there = harness.look(BUILD, peer.address, None)['stats']['subtasks_run']
         own = harness.run(BUILD / 'tests/cluster/talker', 'bytes: ', *options)
     items = sorted(map(int, re.findall('^item (\\d+)\x1b$', done.stdout, re.M)))
-    yield (done.returncode == 0 and items == [*range(50)] and not done.stderr, f'{done.stdout}{done.stderr}'), \
-        'a program of px_main () shows what its tasks print, once'
+    yield (done.returncode == 0 and n_there and items == [*range(50)] and not done.stderr, (n_there, done)), \
+        'a program of px_main () shows what its tasks print elsewhere, once'
     yield (re.search('^bytes: [1-9]', own.stdout, re.M) and not own.stderr, f'{own.stdout}{own.stderr}'), \
         'unless it takes the text itself'
 
