@@ -48,7 +48,8 @@ def wrong_inputs(scratch):
             (('--local', 1, '--profile', scratch, '/bin/true', 'tree'), 1, ('the program is not linked',)),
             (('--local', 1, '--profile', scratch, MODULE, 'nosuch'), 2, ("no task 'nosuch'", 'nap')),
             (('--local', 1, '--profile', scratch, MODULE, 'tree', '--width none'), 1, ('--width',)),
-            (('--local', 1, '--profile', '/proc/none/p', '--budget', 2, MODULE, 'tree', SHORT), 2, ('/proc/none/p',))):
+            (('--local', 1, '--profile', '/proc/none/p', '--budget', 2, '--slots', 1, MODULE, 'tree',
+              '--width 6 --depth 1 --sleep 50'), 2, ('/proc/none/p',))):
         done = run('peer-tune', *arguments)
         what = ' '.join(str(word) for word in arguments[:4]).replace(str(scratch), '.').replace(str(BUILD), '.')
         yield says(done, code, *words), f'peer-tune {what}: {code}, {words[-1]}'
