@@ -1,6 +1,6 @@
 /* peerexec: a decentralised executor for task trees. This header includes all that applications need.
  *
- * A whole program, which runs on all processors of this host and, with `--px-join ADDRESS`, on those of a cluster:
+ * A whole program, which runs on all processors of this host and, if its user has a cluster, on those of all hosts:
  *
  *     #include <peerexec/peerexec.h>
  *     #include <stdio.h>

@@ -10,9 +10,8 @@
 #include "exec/stack.h"
 
 #define PXI_STACK_GUARD ((size_t)64 << 20)
-enum {
-    PXI_STACKS_PART = 16
-}; /* of the memory, that nested subtasks of a job may fill with stacks */
+/* Nested subtasks of a job may fill this part of the memory with stacks. */
+enum { PXI_STACKS_PART = 16 };
 
 typedef struct pxi_stacks {
     size_t size;               /* usable bytes of a new stack */
