@@ -236,13 +236,14 @@ template <typename type> inline type *px_pointer_to (type *pointer)
     return pointer;
 }
 
+/* The type comes from an argument. As an argument of the template, a missing function would cause three errors. */
 template <typename type> struct px_given {
     typedef type *px_pointer;
 };
 template <typename type>
 inline type *px_pointer_like (type *, typename px_given<type>::px_pointer pointer)
 {
-    return pointer;
+    return px_pointer_to<type> (pointer);
 }
 
 inline px_where px_where_of (px_task *task)

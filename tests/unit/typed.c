@@ -266,7 +266,7 @@ static void check_padding (px_peer *peer)
 static void check_failures (px_peer *peer, const char *log)
 {
     const int items[] = {1, 2, 3};
-    int results[3] = {0};
+    int results[3];
     char short_result[1];
     check (PX_MAP (peer, refuse, items, 3, results) == PX_EFAILED, "a failure is returned");
     check (px_job_run (peer, "typed.refuse", items, sizeof *items, short_result, 1, NULL) ==
