@@ -391,6 +391,10 @@ static void deliver (pxi_agent *agent, pxi_link link, pxi_message *message, pxi_
         !take_file (agent, message, payloads))
         return;
     pxi_tracing_hears (agent, message);
+    for (uint32_t i = 0; message->kind == PXI_REQUEST && i < message->n_requests; i++) {
+        if (pxi_says_replaced (&message->requests[i]))
+            pxi_recall_outdate (agent, &message->requests[i]);
+    }
     if (message->kind == PXI_CANCEL)
         pxi_transfers_cancel (agent, message->from, true, message);
     if (message->kind == PXI_INHERIT && message->n_attempts)

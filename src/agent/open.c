@@ -221,7 +221,7 @@ static px_err open_core (pxi_agent *agent, const pxi_address *address, char *why
     config.self.address = *address;
     config.self.slots = (uint16_t)agent->config.slots;
     config.self.level = PXI_LEVEL;
-    config.self.flags = PXI_PEER_NAMES;
+    config.self.flags = PXI_PEER_NAMES | PXI_PEER_FORGETS;
     config.self.processor = pxi_facts_processor ();
     config.self.input_max = (uint32_t)agent->config.input_size_max;
     config.self.result_max = (uint32_t)agent->config.result_size_max;

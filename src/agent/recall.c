@@ -42,6 +42,7 @@ typedef struct recall {
     uint64_t subtask;
     held_message *message; /* NULL = for the subtask */
     bool is_late;          /* nobody waits for it any more */
+    bool is_outdated;      /* a job has computed it again meanwhile */
     pxi_bytes *value;      /* NULL = there is none */
     uint64_t run_ns;
 } recall;
@@ -89,7 +90,8 @@ static void recalled (pxi_agent *agent, void *argument)
     recall *done = argument;
     uint64_t subtask = done->subtask;
     held_message *message = done->message;
-    bool is_found = done->value && pxi_bytes_size (done->value) <= agent->config.result_size_max;
+    bool is_found = done->value && !done->is_outdated &&
+                    pxi_bytes_size (done->value) <= agent->config.result_size_max;
     bool is_late = done->is_late;
     if (is_found)
         pxi_recall_tell (agent, &done->name, done->value, done->run_ns, false);
@@ -208,6 +210,28 @@ void pxi_recall_hear (pxi_agent *agent, const pxi_message *message, pxi_bytes *v
     if (known && !pxi_bytes_are_same (pxi_blobs_get (&agent->blobs, known).first, value))
         pxi_recall_tell (agent, name, value, message->duration_ns, true);
     pxi_recall_keep (agent, name, value, message->duration_ns);
+}
+
+static void outdate_reads (pxi_list *recalls, const pxi_request_name *name)
+{
+    PXI_LIST_EACH_OF (recall, at, in_agent, recalls)
+        at->is_outdated |= pxi_same_request (&at->name, name);
+}
+
+void pxi_recall_outdate (pxi_agent *agent, const pxi_request_note *replaced)
+{
+    const pxi_asked asked = {.name = replaced->name};
+    uint64_t known = pxi_core_knows (agent->core, &asked.name);
+    if (known &&
+        pxi_results_checksum (pxi_blobs_get (&agent->blobs, known).first) != replaced->peer)
+        pxi_agent_step (
+            agent, &(pxi_event){
+                       .kind = PXI_EV_RECALLED, .requests = &asked, .n_requests = 1, .flag = true});
+    if (!agent->results)
+        return;
+    pxi_results_outdate (agent->results, &asked.name, replaced->peer);
+    outdate_reads (&agent->recalls->waited_for, &asked.name);
+    outdate_reads (&agent->recalls->late, &asked.name);
 }
 
 /* ---- beginning and end ----------------------------------------------------------------------- */

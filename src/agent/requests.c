@@ -4,7 +4,7 @@
  * itself. For a process that has died the agent does, so it keeps a list of those that ask.
  *
  * If a job computes all again, its requests have names that no other job has. Each result then replaces the one that is
- * kept under its lasting name.
+ * kept under its lasting name, and other peers forget theirs.
  *
  * An executor names a request by the digest of its input. The agent adds the digest of the program, with the files that
  * travel with it, so that no task can make up results of another program. Only tasks with a version of their own are
@@ -23,13 +23,17 @@
 #include "base/print.h"
 #include "base/steps.h"
 #include "module/files.h"
+#include "store/results.h"
 #include "wire/chain.h"
 
-static void forget (pxi_agent *agent, pxi_agent_ask *ask)
+static void forget (pxi_agent *agent, const pxi_agent_executor *executor, pxi_agent_ask *ask)
 {
     pxi_map_remove (&agent->requests->asks, ask->subtask, NULL);
     pxi_list_remove (&ask->in_executor);
     free (ask);
+    if (agent->requests->n_replaced &&
+        (!executor || (executor->computes_again && pxi_list_is_empty (&executor->asks))))
+        agent->requests->replaced_are_due = true;
 }
 
 static pxi_request_name name_of (const pxi_module *module, const pxi_note_request *request)
@@ -64,8 +68,33 @@ static pxi_request_name name_in (pxi_job_id job, const pxi_request_name *name)
     return own;
 }
 
+static void tell_replaced (pxi_agent *agent)
+{
+    pxi_requests *requests = agent->requests;
+    pxi_event event = {.kind = PXI_EV_REPLACED,
+                       .replaced = requests->replaced,
+                       .n_requests = requests->n_replaced};
+    requests->n_replaced = 0;
+    requests->replaced_are_due = false;
+    pxi_agent_step (agent, &event);
+}
+
+/* The old result goes even if the new one is too quick or too large to be kept, or is a failure. */
+static void replace (pxi_agent *agent, const pxi_request_name *name, const pxi_bytes *value,
+                     bool is_shared)
+{
+    const pxi_request_note note = {*name, PXI_REQUEST_REPLACED,
+                                   is_shared ? pxi_results_checksum (value) : 0};
+    if (agent->requests->n_replaced == PXI_REQUESTS_MAX)
+        tell_replaced (agent);
+    agent->requests->replaced[agent->requests->n_replaced++] = note;
+    pxi_recall_outdate (agent, &note);
+}
+
 void pxi_requests_flush (pxi_agent *agent)
 {
+    if (agent->requests->replaced_are_due)
+        tell_replaced (agent);
     if (!agent->requests->n_pending)
         return;
     pxi_event event = {.kind = PXI_EV_REQUESTS,
@@ -169,8 +198,8 @@ void pxi_requests_recalled (pxi_agent *agent, uint64_t subtask, bool found)
         pxi_requests_flush (agent); /* while the result is in memory */
 }
 
-static void settle (pxi_agent *agent, pxi_agent_ask *ask, const pxi_note_settled *settled,
-                    pxi_bytes *value)
+static void settle (pxi_agent *agent, const pxi_agent_executor *executor, pxi_agent_ask *ask,
+                    const pxi_note_settled *settled, pxi_bytes *value)
 {
     pxi_event event = {.kind = PXI_EV_SETTLED,
                        .subtask = ask->subtask,
@@ -179,6 +208,8 @@ static void settle (pxi_agent *agent, pxi_agent_ask *ask, const pxi_note_settled
                        .size_bytes = (uint32_t)pxi_bytes_size (value)};
     bool replaces = pxi_is_request (&ask->lasting);
     const pxi_request_name *name = replaces ? &ask->lasting : &ask->name;
+    if (replaces && settled->result != PXI_RESULT_LOST)
+        replace (agent, name, value, settled->result == PXI_RESULT_OK);
     if (settled->result == PXI_RESULT_OK) {
         pxi_recall_keep (agent, name, value, settled->run_ns);
         if (replaces)
@@ -187,7 +218,7 @@ static void settle (pxi_agent *agent, pxi_agent_ask *ask, const pxi_note_settled
     } else {
         pxi_bytes_release (value);
     }
-    forget (agent, ask);
+    forget (agent, executor, ask);
     pxi_agent_step (agent, &event);
 }
 
@@ -200,14 +231,14 @@ void pxi_requests_settled (pxi_agent *agent, pxi_agent_executor *executor,
     pxi_bytes *value = settled->value;
     settled->value = NULL;
     pxi_why_settled (agent, executor, ask, settled);
-    settle (agent, ask, settled, value);
+    settle (agent, executor, ask, settled, value);
 }
 
 void pxi_requests_lost (pxi_agent *agent, pxi_agent_executor *executor)
 {
     static const pxi_note_settled lost = {.result = PXI_RESULT_LOST};
     for (pxi_list *link; (link = pxi_list_first (&executor->asks));)
-        settle (agent, PXI_LIST_ENTRY (link, pxi_agent_ask, in_executor), &lost, NULL);
+        settle (agent, executor, PXI_LIST_ENTRY (link, pxi_agent_ask, in_executor), &lost, NULL);
 }
 
 pxi_request_name pxi_requests_name (const pxi_agent *agent, uint64_t subtask)
@@ -264,7 +295,7 @@ void pxi_requests_answer (pxi_agent *agent, const pxi_action *action)
                        : action->peer   ? PX_ANSWER_PEER
                                         : PX_ANSWER_MEMORY;
     if (ask)
-        forget (agent, ask);
+        forget (agent, executor, ask);
     if (!executor)
         return;
     pxi_bytes *value = pxi_bytes_acquire (pxi_blobs_get (&agent->blobs, action->blob).first);

@@ -31,6 +31,10 @@ typedef struct pxi_requests {
     pxi_asked pending[PXI_REQUESTS_MAX];
     uint32_t n_pending;
     pxi_job_id job;
+    /* computed again, and not told to other peers yet. They are due when their job asks for nothing more */
+    pxi_request_note replaced[PXI_REQUESTS_MAX];
+    uint32_t n_replaced;
+    bool replaced_are_due;
 } pxi_requests;
 
 void pxi_requests_ask (pxi_agent *agent, pxi_agent_executor *executor,

@@ -481,6 +481,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_DEVICE_WRONG] = pxi_device_wrong,
     [PXI_EV_REQUESTS] = pxi_request_asked,
     [PXI_EV_RECALLED] = pxi_known_recall,
+    [PXI_EV_REPLACED] = pxi_replaced_here,
     [PXI_EV_SETTLED] = pxi_request_settled,
     [PXI_EV_COMPARED] = pxi_verify_compared,
     [PXI_EV_KEEP] = pxi_kept_keep,

@@ -67,8 +67,9 @@ typedef enum pxi_event_kind {
     /* Subtasks whose results are shared. They wait without a slot until each has got its PXI_DO_ANSWER. */
     PXI_EV_REQUESTS, /* job, requests, n_requests: what they ask for */
     /* requests (one), blob, size_bytes, run_ns: a result that was kept from an earlier run. flag: it replaces what is
-     * known */
+     * known, which is only forgotten if blob is 0 */
     PXI_EV_RECALLED,
+    PXI_EV_REPLACED, /* replaced, n_requests: a job has computed these requests again */
     /* subtask (asked for before): it has its outcome, result. OK: blob, size_bytes and run_ns of the result, if this
      * peer has computed it. LOST: the subtask is no longer wanted */
     PXI_EV_SETTLED,
@@ -197,6 +198,7 @@ typedef struct pxi_event {
     uint32_t err; /* px_err */
     const char *need;
     const pxi_asked *requests;
+    const pxi_request_note *replaced;
     uint32_t n_requests;
     uint64_t subtask;
     pxi_comparison comparison;

@@ -7,7 +7,7 @@ core_src = core_need_src + files(
   'lasting/heir.c', 'lasting/inherit.c', 'lasting/kept.c', 'lasting/start.c',
   'members/handshake.c', 'members/view.c',
   'programs/bring.c', 'programs/spread.c',
-  'requests/chase.c', 'requests/home.c', 'requests/known.c', 'requests/request.c')
+  'requests/chase.c', 'requests/home.c', 'requests/known.c', 'requests/replaced.c', 'requests/request.c')
 # core/limits.h must not be found as <limits.h>.
 core_lib = static_library('pxcore', core_src, include_directories: layer_inc, c_args: layer_args, pic: true,
   implicit_include_directories: false)

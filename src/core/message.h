@@ -59,6 +59,7 @@ enum {
     PXI_PEER_RIDERS = 512,
     /* it names results of tasks with a version by files, too: exec/reuse.c */
     PXI_PEER_NAMES = 1024,
+    PXI_PEER_FORGETS = 2048, /* it understands PXI_REQUEST_REPLACED and PXI_REQUEST_SPREAD */
 };
 
 /* The level of messages that a peer understands. Release 0.1.0 does not state one. Each new kind of message raises the
@@ -157,7 +158,10 @@ typedef enum pxi_request_word {
     PXI_REQUEST_ROOT = 14,
     /* from its home: another peer has taken over the root. Stop it, and wait */
     PXI_REQUEST_YIELD = 15,
-    PXI_REQUEST_WORD_LAST = PXI_REQUEST_YIELD,
+    /* to all peers: a job has computed it again. Forget a result with another checksum */
+    PXI_REQUEST_REPLACED = 16,
+    PXI_REQUEST_SPREAD = 17, /* to one of them: the same, and tell all peers that you know */
+    PXI_REQUEST_WORD_LAST = PXI_REQUEST_SPREAD,
 } pxi_request_word;
 
 typedef struct pxi_request_note {
@@ -166,9 +170,14 @@ typedef struct pxi_request_note {
     /* KNOWN: that has the result. ELSEWHERE: that is the home. WANTED, AWAITED: that was named so, and is not there, or
      * has no result. 0 = none. NEEDED: no peer, but for how long the subtasks have waited, in ns. YIELD: that runs the
      * root. ROOT: no peer, but the number of the run, which rises each time that the root is taken over; 0 = it is to
-     * begin */
+     * begin. REPLACED, SPREAD: no peer, but the checksum of the new result; 0 = there is none to share */
     uint64_t peer;
 } pxi_request_note;
+
+static inline bool pxi_says_replaced (const pxi_request_note *note)
+{
+    return note->word == PXI_REQUEST_REPLACED || note->word == PXI_REQUEST_SPREAD;
+}
 
 /* Where a subtask stands in a chain of subtasks, each of which was asked for by the one before it. Executors compare
  * the request that is kept here with later ones (exec/cycle.c). */

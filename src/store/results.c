@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/digest.h"
 #include "base/error.h"
 #include "base/list.h"
 #include "base/thread.h"
@@ -17,11 +18,11 @@ enum { WAITING_EXTRA = 128 };                   /* what each of them takes besid
 /* Something to do. */
 typedef struct errand {
     pxi_list in_results;
-    enum { FIND, KEEP, NOTE } kind;
+    enum { FIND, KEEP, OUTDATE, NOTE } kind;
     pxi_request_name name;
     void *waiter;
     pxi_bytes *value;
-    uint64_t run_ns;
+    uint64_t run_ns, checksum;
     pxi_task_note note;
 } errand;
 
@@ -40,9 +41,12 @@ struct pxi_results {
 
 /* ---- the thread ------------------------------------------------------------------------------ */
 
+/* 0 = it is never left out. */
 static uint64_t cost_of (const errand *done)
 {
-    return pxi_bytes_size (done->value) + WAITING_EXTRA;
+    return done->kind == FIND || done->kind == OUTDATE
+               ? 0
+               : pxi_bytes_size (done->value) + WAITING_EXTRA;
 }
 
 static void errand_free (errand *done)
@@ -61,7 +65,7 @@ static errand *next (pxi_results *results)
     errand *found = link ? PXI_LIST_ENTRY (link, errand, in_results) : NULL;
     if (found) {
         pxi_list_remove (link);
-        results->bytes -= found->kind == FIND ? 0 : cost_of (found);
+        results->bytes -= cost_of (found);
     }
     pthread_mutex_unlock (&results->lock);
     return found;
@@ -80,6 +84,22 @@ static void keep (pxi_shelf *shelf, const errand *todo)
     pxi_shelf_write (shelf, &todo->name, todo->value, todo->run_ns);
 }
 
+uint64_t pxi_results_checksum (const pxi_bytes *value)
+{
+    pxi_digest digest;
+    pxi_digest_bytes (pxi_bytes_data (value), pxi_bytes_size (value), &digest);
+    return pxi_digest_key (&digest) | 1;
+}
+
+static void outdate (pxi_shelf *shelf, const errand *todo)
+{
+    uint64_t run_ns;
+    pxi_bytes *before = pxi_shelf_read (shelf, &todo->name, &run_ns);
+    if (before && pxi_results_checksum (before) != todo->checksum)
+        pxi_shelf_remove (shelf, &todo->name, run_ns);
+    pxi_bytes_release (before);
+}
+
 static void do_errand (pxi_results *results, const errand *todo)
 {
     pxi_shelf *shelf = &results->shelf;
@@ -92,6 +112,9 @@ static void do_errand (pxi_results *results, const errand *todo)
         break;
     case KEEP:
         keep (shelf, todo);
+        break;
+    case OUTDATE:
+        outdate (shelf, todo);
         break;
     case NOTE:
         pxi_shelf_note (shelf, &todo->note);
@@ -151,10 +174,9 @@ static bool post (pxi_results *results, const errand *what)
     }
     *posted = *what;
     pxi_list_init (&posted->in_results);
-    uint64_t bytes = what->kind == FIND ? 0 : cost_of (posted);
+    uint64_t bytes = cost_of (posted);
     pthread_mutex_lock (&results->lock);
-    bool fits = results->bytes + bytes <= WAITING_BYTES_MAX;
-    if (fits || what->kind == FIND) {
+    if (results->bytes + bytes <= WAITING_BYTES_MAX) {
         results->bytes += bytes;
         pxi_list_add_last (&results->errands, &posted->in_results);
         pthread_cond_signal (&results->changed);
@@ -181,6 +203,11 @@ void pxi_results_keep (pxi_results *results, const pxi_request_name *name, pxi_b
     post (results,
           &(errand){
               .kind = KEEP, .name = *name, .value = pxi_bytes_acquire (value), .run_ns = run_ns});
+}
+
+void pxi_results_outdate (pxi_results *results, const pxi_request_name *name, uint64_t checksum)
+{
+    post (results, &(errand){.kind = OUTDATE, .name = *name, .checksum = checksum});
 }
 
 bool pxi_results_noted (pxi_results *results, uint64_t task, pxi_task_note *note)

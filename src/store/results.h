@@ -43,6 +43,10 @@ bool pxi_results_find (pxi_results *results, const pxi_request_name *name, void 
 /* Keep a result. If there is another one of this name, it is replaced. */
 void pxi_results_keep (pxi_results *results, const pxi_request_name *name, pxi_bytes *value,
                        uint64_t run_ns);
+/* Return a number that tells results apart, and is never 0. Peers exchange it. */
+uint64_t pxi_results_checksum (const pxi_bytes *value);
+/* Remove the result of this name, unless it has this checksum. */
+void pxi_results_outdate (pxi_results *results, const pxi_request_name *name, uint64_t checksum);
 /* Read what was noted of a task. False: nothing, or the folder has not been read yet. */
 bool pxi_results_noted (pxi_results *results, uint64_t task, pxi_task_note *note);
 void pxi_results_note (pxi_results *results, const pxi_task_note *note);

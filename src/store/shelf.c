@@ -22,7 +22,8 @@
 #include "core/requests/name.h"
 
 enum { FOLDER_MODE = 0700, NAME_SIZE = 32, PATH_SIZE = PATH_MAX + NAME_SIZE, SHARE_SHIFT = 3 };
-enum { KIND_RESULT = 1, KIND_NOTE = 2 };
+/* REMOVED takes the place of a result, without a body. Release 0.2.0 skips it. */
+enum { KIND_RESULT = 1, KIND_NOTE = 2, KIND_REMOVED = 3 };
 #define KIND "results" /* with its NUL */
 static_assert (sizeof KIND == PXI_RECORDS_KIND_SIZE, "as a file of records wants it");
 #define USED (UINT64_C (1) << 55) /* in a place: it was read since it was written */
@@ -101,12 +102,17 @@ static bool get_entry (const pxi_record *record, entry *to)
     return true;
 }
 
-/* Return the result at a place; false if it is gone or damaged. */
+static bool is_of_request (const entry *said)
+{
+    return said->kind == KIND_RESULT || said->kind == KIND_REMOVED;
+}
+
+/* Return the record of a request at a place; false if it is gone or damaged. */
 static bool look (const pxi_shelf *shelf, uint64_t place, pxi_record *record, entry *to)
 {
     pxi_records *records = shelf->files[file_of (place)].records;
     return records && pxi_records_at (records, at_of (place), record) && get_entry (record, to) &&
-           to->kind == KIND_RESULT;
+           is_of_request (to);
 }
 
 static void take_result (pxi_shelf *shelf, const entry *said, uint64_t place)
@@ -144,7 +150,7 @@ static void take_entry (pxi_shelf *shelf, int file, const pxi_record *record)
     if (!get_entry (record, &said))
         return;
     shelf->n_written = said.number > shelf->n_written ? said.number : shelf->n_written;
-    if (said.kind == KIND_RESULT)
+    if (is_of_request (&said))
         take_result (shelf, &said, place_of (file, record->at));
     else if (said.kind == KIND_NOTE)
         take_note (shelf,
@@ -394,7 +400,7 @@ static size_t list_results (pxi_shelf *shelf, int file, pxi_records *records, ke
     entry said;
     uint64_t place;
     while (records && pxi_records_next (records, &record)) {
-        if (!get_entry (&record, &said) || said.kind != KIND_RESULT ||
+        if (!get_entry (&record, &said) || !is_of_request (&said) ||
             !find (shelf, &said.result.name, &place) ||
             (place & ~USED) != place_of (file, record.at))
             continue;
@@ -507,18 +513,39 @@ static void tell (pxi_shelf *shelf, int error)
     shelf->told_errno = error;
 }
 
+/* Return whether the record was written. */
+static bool write_entry (pxi_shelf *shelf, entry head, const void *body, uint64_t size)
+{
+    head.number = ++shelf->n_written;
+    make_room (shelf, size + sizeof head + PXI_RECORD_EXTRA);
+    uint64_t place = append (shelf, &head, body, size);
+    tell (shelf, place ? 0 : errno);
+    if (place && is_of_request (&head))
+        put (shelf, &head.result.name, place);
+    return place != 0;
+}
+
 void pxi_shelf_write (pxi_shelf *shelf, const pxi_request_name *name, const pxi_bytes *value,
                       uint64_t run_ns)
 {
     uint64_t size = pxi_bytes_size (value);
-    entry head = {.kind = KIND_RESULT, .number = ++shelf->n_written, .result = {*name, run_ns}};
-    if (size + sizeof head + PXI_RECORD_EXTRA > part_size (shelf) / 2)
+    if (size + sizeof (entry) + PXI_RECORD_EXTRA <= part_size (shelf) / 2)
+        write_entry (shelf, (entry){.kind = KIND_RESULT, .result = {*name, run_ns}},
+                     pxi_bytes_data (value), size);
+}
+
+/* If the disk is full, the file with the result goes as a whole. Otherwise the next start would find it again. */
+void pxi_shelf_remove (pxi_shelf *shelf, const pxi_request_name *name, uint64_t run_ns)
+{
+    char path[PATH_SIZE];
+    uint64_t place;
+    pxi_shelf_replace (shelf);
+    if (write_entry (shelf, (entry){.kind = KIND_REMOVED, .result = {*name, run_ns}}, NULL, 0) ||
+        !find (shelf, name, &place))
         return;
-    make_room (shelf, size + sizeof head + PXI_RECORD_EXTRA);
-    uint64_t place = append (shelf, &head, pxi_bytes_data (value), size);
-    tell (shelf, place ? 0 : errno);
-    if (place)
-        put (shelf, name, place);
+    path_of (shelf, shelf->files[file_of (place)].number, path);
+    close_file (shelf, file_of (place));
+    unlink (path);
 }
 
 pxi_bytes *pxi_shelf_read (pxi_shelf *shelf, const pxi_request_name *name, uint64_t *run_ns)
@@ -529,6 +556,8 @@ pxi_bytes *pxi_shelf_read (pxi_shelf *shelf, const pxi_request_name *name, uint6
     if (!find (shelf, name, &place))
         return NULL;
     bool found = look (shelf, place, &record, &said) && pxi_same_request (&said.result.name, name);
+    if (found && said.kind == KIND_REMOVED)
+        return NULL;
     pxi_bytes *value = found ? pxi_bytes_new ((size_t)record.body_size) : NULL;
     if (value && !pxi_records_body (shelf->files[file_of (place)].records, &record,
                                     pxi_bytes_data (value))) {
@@ -559,14 +588,12 @@ bool pxi_shelf_noted (pxi_shelf *shelf, uint64_t task, pxi_task_note *note)
 
 void pxi_shelf_note (pxi_shelf *shelf, const pxi_task_note *note)
 {
-    entry head = {.kind = KIND_NOTE,
-                  .fate = note->fate,
-                  .number = ++shelf->n_written,
-                  .note = {note->task, note->program, note->shared}};
-    make_room (shelf, sizeof head + PXI_RECORD_EXTRA);
-    uint64_t place = append (shelf, &head, NULL, 0);
-    tell (shelf, place ? 0 : errno);
-    take_note (shelf, note, head.number);
+    write_entry (shelf,
+                 (entry){.kind = KIND_NOTE,
+                         .fate = note->fate,
+                         .note = {note->task, note->program, note->shared}},
+                 NULL, 0);
+    take_note (shelf, note, shelf->n_written);
 }
 
 /* Refuse a folder to which other users can write: its files decide what results are. */

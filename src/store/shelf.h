@@ -56,6 +56,8 @@ bool pxi_shelf_has (pxi_shelf *shelf, const pxi_request_name *name); /* any thre
 pxi_bytes *pxi_shelf_read (pxi_shelf *shelf, const pxi_request_name *name, uint64_t *run_ns);
 void pxi_shelf_write (pxi_shelf *shelf, const pxi_request_name *name, const pxi_bytes *value,
                       uint64_t run_ns);
+/* `run_ns` is that of the result. */
+void pxi_shelf_remove (pxi_shelf *shelf, const pxi_request_name *name, uint64_t run_ns);
 bool pxi_shelf_noted (pxi_shelf *shelf, uint64_t task, pxi_task_note *note); /* any thread */
 void pxi_shelf_note (pxi_shelf *shelf, const pxi_task_note *note);
 

@@ -136,6 +136,29 @@ def replaced(build, scratch):
     yield found[0] == found[1] != found[2] == found[3] == found[4], 'and so are those of other peers', found
 
 
+def replaced_everywhere(build, scratch):
+    """Each of three peers has got an old result while it was alone, so two of them are not its home."""
+    def start(name, *words):
+        return Peerd(build, scratch, name, '--keep-results', scratch / f'{name}-kept', *words, modules=())
+
+    def ask_each():
+        found = []
+        for name in 'abc':
+            with start(name) as alone:
+                found.append(throw(build, '--px-join', alone.address))
+                alone.end()
+        return found
+
+    old = ask_each()
+    with start('a') as a, start('b', '--join', a.address) as b, start('c', '--join', a.address) as c:
+        harness.wait_for(lambda: len(harness.top(build, a.address)) == 3)
+        throw(build, '--px-join', a.address, '--px-compute-again')
+        for peer in a, b, c:
+            peer.end()
+    new = ask_each()
+    yield not set(old) & set(new), 'peers that are not the home of a result forget the old one', (old, new)
+
+
 def stalled(build, scratch):
     """A file server that does not answer. The program ends when it does again."""
     gate = scratch / 'gate'
@@ -153,7 +176,7 @@ def main(build):
     tap = Tap()
     with tempfile.TemporaryDirectory() as name:
         scratch = pathlib.Path(name)
-        for part in runs, peer_run, files_count, released, restarted, replaced, stalled:
+        for part in runs, peer_run, files_count, released, restarted, replaced, replaced_everywhere, stalled:
             tap.run(part(build, scratch))
     return tap.end()
 

@@ -259,6 +259,51 @@ Test (asked, a_home_hears_of_a_result_that_replaces_another)
     rig_free (&rig);
 }
 
+/* Peer 11 is of a release, 12 and 13 forget results. */
+static struct rig rig_of_three (void)
+{
+    struct rig rig = rig_keeping (2000);
+    for (uint64_t id = 11; id <= 13; id++) {
+        pxi_peer_record record = record_of (id);
+        pxi_message hello = from (id, PXI_HELLO);
+        record.level = PXI_LEVEL;
+        record.flags |= id == 11 ? 0 : PXI_PEER_FORGETS;
+        hello.records = &record;
+        hello.n_records = 1;
+        rig.now_ns += PXI_MS;
+        hear (&rig, hello);
+    }
+    return rig;
+}
+
+/* Return what a peer was told in the last step; 0 = nothing. */
+static pxi_request_word word_for (const struct rig *rig, uint64_t id)
+{
+    for (uint32_t i = 0; i < rig->last.n; i++) {
+        const pxi_message *message = &rig->last.items[i].message;
+        if (rig->last.items[i].kind == PXI_DO_SEND && message->kind == PXI_REQUEST &&
+            message->to == id)
+            return message->requests[0].word;
+    }
+    return 0;
+}
+
+Test (asked, all_peers_hear_of_a_result_that_was_computed_again)
+{
+    struct rig rig = rig_of_three ();
+    const pxi_request_note note = {name_of (7), PXI_REQUEST_REPLACED, 5};
+    step (&rig, (pxi_event){.kind = PXI_EV_REPLACED, .replaced = &note, .n_requests = 1});
+    cr_expect_eq (word_for (&rig, 11), 0);
+    cr_expect_eq (word_for (&rig, 12), PXI_REQUEST_REPLACED);
+    cr_expect_eq (word_for (&rig, 13), PXI_REQUEST_SPREAD);
+    say (&rig, 13, PXI_REQUEST_SPREAD, 0);
+    cr_expect_eq (word_for (&rig, 12), PXI_REQUEST_REPLACED);
+    cr_expect (!word_for (&rig, 11) && !word_for (&rig, 13));
+    say (&rig, 13, PXI_REQUEST_REPLACED, 0);
+    cr_expect_null (sent (&rig, PXI_REQUEST), "it is passed on once");
+    rig_free (&rig);
+}
+
 /* The claim lapses, as no peer renews it. */
 Test (asked, a_home_has_the_next_peer_compute_if_the_first_is_lost)
 {

@@ -198,6 +198,31 @@ Test (results, that_are_replaced_stay_so)
     }
 }
 
+Test (results, that_are_outdated_stay_away_until_they_are_kept_again)
+{
+    pxi_results *results = open_with (1 << 20, NULL);
+    pxi_bytes *same = pxi_bytes_new (4);
+    memcpy (pxi_bytes_data (same), "two", 4);
+    keep (results, 1, "one", 10);
+    keep (results, 2, "two", 4);
+    for (uint64_t request = 1; request <= 3; request++) {
+        const pxi_request_name name = name_of (request);
+        pxi_results_outdate (results, &name, pxi_results_checksum (same));
+    }
+    pxi_bytes_release (same);
+    for (int run = 0; run < 2; run++) {
+        cr_expect_str_eq (find (results, 1), "");
+        cr_expect_str_eq (find (results, 2), "two");
+        close_it (&results);
+        results = open_with (1 << 20, NULL);
+    }
+    keep (results, 1, "one", 10);
+    close_it (&results);
+    results = open_with (1 << 20, NULL);
+    cr_expect_str_eq (find (results, 1), "one");
+    close_it (&results);
+}
+
 /* 100 results of 10 KiB do not fit. The value of a result rises with its number here. */
 Test (results, take_no_more_room_than_they_may)
 {

@@ -167,7 +167,7 @@ SPOIL (no_requests,
 SPOIL (requests_uneven, in->n_request_low--)
 SPOIL (request_peers_uneven, in->n_request_peers--)
 SPOIL (request_word_0, in->request_words[0] = 0)
-SPOIL (request_word_16, in->request_words[0] = 16)
+SPOIL (request_word_18, in->request_words[0] = 18)
 SPOIL (result_wanted, in->request_words[0] = PXI_REQUEST_WANTED)
 SPOIL (result_unsaid, in->accepted = false)
 SPOIL (few_counts, in->n_verified--)
@@ -247,7 +247,7 @@ static const wrong wrongs[] = {
     {"512 requests with 512 and 511", PXI_REQUEST, requests_uneven},
     {"511 peers", PXI_REQUEST, request_peers_uneven},
     {"word 0", PXI_REQUEST, request_word_0},
-    {"word 16", PXI_ANSWER, request_word_16},
+    {"word 18", PXI_ANSWER, request_word_18},
     {"steps of 400 bytes", PXI_CHASE, long_steps},
     {"not printable", PXI_CHASE, steps_of_lines},
     {"one that is not known", PXI_ANSWER, result_wanted},

@@ -374,6 +374,10 @@ static void introduce_homes (pxi_core *core, pxi_peer *to, const pxi_request_not
 void pxi_home_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
     pxi_known_take (core, message);
+    if (message->n_requests && pxi_says_replaced (message->requests)) {
+        pxi_replaced_message (core, from, message);
+        return;
+    }
     keep_holders (core, from, message);
     pxi_request_note *notes = pxi_core_scratch (core, message->n_requests * sizeof *notes);
     if (!notes)

@@ -166,6 +166,8 @@ void pxi_known_recall (pxi_core *core, const pxi_event *event)
     pxi_known *before = event->flag ? find (core, &event->requests[0].name) : NULL;
     if (before)
         pxi_known_forget (core, before);
+    if (!event->blob)
+        return;
     pxi_known_keep (core, &(pxi_known){.name = event->requests[0].name,
                                        .blob = event->blob,
                                        .size_bytes = event->size_bytes,

@@ -2,7 +2,8 @@
  *
  * Each peer has three parts in this. request.c speaks for subtasks here, which wait until their peer knows that no
  * other peer computes the same. home.c answers for the requests whose home this peer is: which peer computes them, and
- * which peers wait. known.c keeps results, for both. chase.c finds requests that wait for each other. */
+ * which peers wait. known.c keeps results, for both. chase.c finds requests that wait for each other.
+ * replaced.c tells all peers of results that a job has computed again. */
 #ifndef PXI_CORE_REQUESTS_REQUESTS_H
 #define PXI_CORE_REQUESTS_REQUESTS_H
 
@@ -199,6 +200,9 @@ void pxi_chase_hears (pxi_core *core, uint64_t peer, const pxi_request_name *nee
 /* a peer is lost, and maybe a message with it: look for cycles anew */
 void pxi_chase_again (pxi_core *core);
 void pxi_chase_message (pxi_core *core, pxi_peer *from, const pxi_message *message);
+
+void pxi_replaced_here (pxi_core *core, const pxi_event *event);
+void pxi_replaced_message (pxi_core *core, const pxi_peer *from, const pxi_message *message);
 
 /* Return what is known of the result of a request, which then counts as used; NULL = nothing. */
 pxi_known *pxi_known_use (pxi_core *core, const pxi_request_name *name);
