@@ -47,16 +47,20 @@ def bars(activity, name):
     return [bar for lane in activity['lanes'] for bar in lane if bar[0] >= 0 and activity['kinds'][bar[0]] == name]
 
 
+def is_at_work(activity):
+    return any(not bar[3] for bar in bars(activity, 'work.load'))
+
+
 # ---- activity -------------------------------------------------------------------------------------------
 
 def works(first, second):
     """A job of tasks that take a moment. Nobody but the peers that work for it can reach its submitter."""
     job = submit(first, MODULES[0], 'loads', f'{N_TASKS} {TASK_MS * 1000} 0 8 0')
-    both = wait_for(lambda: (found := told(first)) and
-                    all(len(bars(found[peer.name], 'work.load')) > 1 for peer in (first, second)) and found)
+    wait_for(lambda: (found := told(first)) and
+             all(len(bars(found[peer.name], 'work.load')) > 1 for peer in (first, second)))
     yield True, 'each peer tells what its slots have done'
-    there = both[second.name]
-    yield len(there['lanes']) == 2 and any(not bar[3] for bar in bars(there, 'work.load')), \
+    there = harness.again_until(is_at_work, lambda: told(first)[second.name])  # both slots may be between two tasks
+    yield len(there['lanes']) == 2 and is_at_work(there), \
         'a lane for each slot, and what still runs has no end', there['lanes']
     yield all(bar[3] == 0 or bar[3] >= bar[2] for bar in bars(there, 'work.load')), 'times make sense', there['lanes']
     yield len(json.dumps(there, separators=(',', ':'))) < 65536, 'an answer has at most 64 KiB'
