@@ -33,6 +33,7 @@
 
 enum { PAUSE_MS = 1 /* between two tries to get memory */ };
 #define LAZY_NS (100 * PXI_MS)
+#define REKEY_NS PXI_SECOND /* the loop waits so long until a new key is on disk */
 
 /* An item to write. If it is a root, the file of its program comes with it. */
 typedef struct errand {
@@ -65,7 +66,8 @@ typedef struct pxi_recorder {
     uint64_t n_done; /* entries that are on disk, or that could not be written, as the log says */
     bool is_awaited; /* a message waits */
     bool closing;
-    uint64_t cluster; /* the id of a new key of the cluster; 0 = none */
+    uint64_t cluster;        /* the id of a new key of the cluster; 0 = none */
+    uint64_t synced_cluster; /* the last such id that is on disk */
 } pxi_recorder;
 
 /* ---- the thread ------------------------------------------------------------------------------ */
@@ -153,6 +155,8 @@ static void *run (void *argument)
                  (pxi_clock_ns () - began_ns) / 1000);
         pthread_mutex_lock (&recorder->lock);
         recorder->n_done += n;
+        recorder->synced_cluster = cluster ? cluster : recorder->synced_cluster;
+        pthread_cond_signal (&recorder->changed);
         bool closing = recorder->closing;
         pthread_mutex_unlock (&recorder->lock);
         while (!closing && !pxi_agent_post (recorder->agent, release, NULL))
@@ -314,6 +318,7 @@ px_err pxi_recorder_open (pxi_agent *agent, char *why)
     return PX_OK;
 }
 
+/* People drop the old key once this peer has the new one. After a power cut, a journal of the old key would be refused. */
 void pxi_recorder_rekey (void *context)
 {
     const pxi_agent *agent = context;
@@ -323,7 +328,12 @@ void pxi_recorder_rekey (void *context)
         return;
     pthread_mutex_lock (&recorder->lock);
     recorder->cluster = key.id;
+    recorder->is_awaited = true;
     pthread_cond_signal (&recorder->changed);
+    uint64_t until_ns = px_deadline_ns (REKEY_NS);
+    while (recorder->synced_cluster != key.id &&
+           pxi_wait (&recorder->lock, &recorder->changed, until_ns))
+        continue;
     pthread_mutex_unlock (&recorder->lock);
     pxi_key_wipe (&key);
 }
