@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "agent/jobs.h"
+#include "agent/look/facts.h"
 #include "agent/look/look.h"
 #include "agent/mail.h"
 #include "agent/process/executors.h"
@@ -62,8 +63,10 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
     const char *there =
         nearest ? pxi_reasons_find (agent, nearest, pxi_need_key (root->need)) : NULL;
     pxi_need_explain (root->need, agent->facts ? agent->facts : "", here, sizeof here);
-    size_t length =
-        (size_t)snprintf (text, size, "--need '%s' fits no host: %s here", root->need, here);
+    const char *added = strstr (root->need, " " PXI_FACT_VALUES); /* not by the user */
+    int n_typed = (int)(added ? (size_t)(added - root->need) : strlen (root->need));
+    size_t length = (size_t)snprintf (text, size, "--need '%.*s' fits no host: %s here", n_typed,
+                                      root->need, here);
     if (there && length < size)
         snprintf (text + length, size - length, ", %s at the nearest peer, %s", there,
                   pxi_mail_name (agent, nearest));
