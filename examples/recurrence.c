@@ -4,8 +4,10 @@
 #include <peerexec/peerexec.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 enum { LEVEL = 3, ROOTS = 10, PEERS_MAX = 64 };
+enum { WORK_US = 200 }; /* stands for real work: quicker results are not kept on disk */
 
 typedef struct request {
     uint64_t level, place;
@@ -37,6 +39,7 @@ static px_err value (px_task *task, const void *input, size_t input_size)
 {
     const request *own = input;
     uint64_t total = own->place + 1;
+    usleep (WORK_US);
     if (own->level)
         PX_TRY (ask (task, own->level - 1, own->level, &total));
     return px_task_return (task, &total, sizeof total);
