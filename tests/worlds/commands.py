@@ -433,7 +433,8 @@ def own_words(errors):
     errors = errors.replace(b'Not a directory', b'No such file or directory')
     errors = re.sub(b'(?m)^(/bin/sh): \\d+:', b'\\1:', errors)
     errors = re.sub(b'peer-run: .*: \\d+ commands? ran here.*\n', b'', errors)
-    errors = re.sub(b'peer-run: w. [a-z ]*help(ing)?: it (lacks (tally|the locale)|did not answer).*\n', b'', errors)
+    errors = re.sub(b'peer-run: w. [a-z ]*help(ing)?: it (lacks (tally|the locale)|did not answer|takes no in).*\n',
+                    b'', errors)
     errors = re.sub(b'# \\d+ sec .*\n\\d+\n|ETA: \\d+s Left: .*\n', b'', errors)
     lines = errors.splitlines(keepends=True)
     return [line.decode(errors='replace') for line in lines if line.startswith(b'peer-run: ')], \
@@ -548,6 +549,12 @@ def copy(folder, name):
     return to
 
 
+def names_link(step, folder):
+    """Return whether a command gets a file in place of a symbolic link. `ln` and --return tell them apart."""
+    names = [*step['with'], *(word for _, words in step['sources'] for word in words)]
+    return any(os.path.islink(folder / name) for name in names)
+
+
 def play_step(cluster, here, there, step):
     """Return what is wrong. Both trees are the same before and after."""
     if step['form'] == 'busy':
@@ -588,6 +595,8 @@ def play_step(cluster, here, there, step):
     if look(there) != tree:
         copy(here, there.name)
     if wrong and step['return'] and any(map(returns_less, range(len(ends)))):
+        return None
+    if wrong and (step['return'] or re.search(r'\bln (?!-s)', step['script'])) and names_link(step, before / 'start'):
         return None
     others = range(1, len(ends), max(1, len(ends) // 8))
     if wrong and any(depends(first=first) for first in others):

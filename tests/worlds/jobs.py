@@ -110,8 +110,9 @@ def draw(rng):
             peer['flags'] = [flag for flag in peer['flags'] if flag != 'confine']
             peer['has_program'] &= world['how'] == 'module'
     n, most = len(world['peers']), {name: world['limits'][name] * MIB for name in ('input-mib', 'result-mib')}
+    # Sizes lie around 1 MiB whatever the limits are, so a peer that takes no more cannot work alone.
     able = [i for i, peer in enumerate(world['peers'])
-            if not peer['disk_kib'] and
+            if not peer['disk_kib'] and 1 not in (peer['limits']['input-mib'], peer['limits']['result-mib']) and
             (peer['has_program'] and not world['file'] or world['key'] and 'in-process' not in peer['flags'])]
     faults = [f'{rng.choice(FAULTS)} {rng.randrange(n)} {rng.randrange(1500)} {rng.choice([100, 1000, 3000])}'
               for _ in range(rng.choice([0, 0, 0, 1, 2]) if n else 0)]
@@ -130,6 +131,8 @@ def draw(rng):
         del world['runs'][1:]
     world['nowhere'] = rng.choice([0, 0, 0, 1, 2]) if n else 0
     world['delay_ms'] = rng.choice([0, 0, 0, 0, 1, 5, 60]) if n else 0
+    if 'need' in world['options']:  # each of thousands of subtasks takes a round trip then
+        world['delay_ms'] = min(world['delay_ms'], 5)
     world['mbit'] = rng.choice([0, 0, 0, 0, 300, 1000])
     is_cut = any(fault.startswith(('freeze', 'unplug')) for fault in faults)  # then files may not come
     world['own'] = draw_program(rng, min(*most.values(), BYTES_MAX), (world['key'] or not n) and not is_cut)
