@@ -365,6 +365,10 @@ def large(hosts, scratch):
     yield (done.stdout == alone.stdout and not done.stderr and not done.returncode, (done, alone)), 'large files travel'
     wrong = [name for name, _, _ in differences(look(scratch / 'large-here'), look(scratch / 'large-there'))]
     yield (not wrong, wrong), 'and come back'
+    for name in ('twin1', 'twin2'):
+        (there / name).write_bytes(program)
+    done = hosts.run(there, '--not-here', '--', 'test twin1 -ef twin2 || echo {}', ':::', 'two')
+    yield (done.stdout == b'two\n', done), 'two of them with the same bytes stay two'
     before = (there / 'a').read_bytes()
     inputs = [f'line {number}' for number in range(6)]
     command = 'f=a; sleep 0.1; echo "$1" >> $f'

@@ -113,12 +113,25 @@ static bool note (directory *in, const char *path, const char *full, char *copy)
     return added->path != NULL;
 }
 
-/* Both archives can have a folder, and one of them a file in it. */
+static bool has_copy (const directory *in, const char *copy)
+{
+    size_t i = 0;
+    while (i < in->n && !(in->files[i].copy && !strcmp (in->files[i].copy, copy)))
+        i++;
+    return i < in->n;
+}
+
+/* Both archives can have a folder, and one of them a file in it. Two files with the same bytes stay two. */
 static bool unpack_entry (directory *to, unpacker *by, const archive_entry *entry)
 {
     char full[3 * PATH_MAX], *copy = NULL;
     snprintf (full, sizeof full, "%s/%s", to->folder, entry->path);
     bool is_put = make_folders (to, full) && unpack_put (by, full, entry, &copy);
+    if (copy && has_copy (to, copy)) {
+        is_put = unpack_part (full, entry, copy);
+        free (copy);
+        copy = NULL;
+    }
     return (is_put || (by->err == PX_OK && errno == EEXIST)) && note (to, entry->path, full, copy);
 }
 

@@ -126,17 +126,16 @@ static bool link_copy (unpacker *by, const char *path, const archive_entry *from
     return is_put;
 }
 
-/* Give a command a file of its own, if that takes little time: so it can change the file, whatever others do. */
-static bool put_own (const char *path, const archive_entry *from, const px_file *file,
-                     const char *copy)
+bool unpack_part (const char *path, const archive_entry *from, const char *copy)
 {
-    int source = file->size <= OWN_MAX ? open (copy, O_RDONLY | O_CLOEXEC) : -1;
+    int source = open (copy, O_RDONLY | O_CLOEXEC);
     bool is_put = source >= 0 && unlink (path) == 0 && put_file (path, from, source);
     pxi_descriptor_close (source);
     return is_put;
 }
 
-/* A file system may refuse links, or have too many. */
+/* A command gets a file of its own if that takes little time: so it can change the file, whatever others do. A file
+ * system may refuse links, or have too many. */
 static bool put_large (unpacker *by, const char *path, const archive_entry *from, char **copy)
 {
     px_file file;
@@ -146,7 +145,7 @@ static bool put_large (unpacker *by, const char *path, const archive_entry *from
     memcpy (&file, from->bytes, sizeof file);
     *copy = name_copy (by, from, &file);
     bool is_linked = *copy && link_copy (by, path, from, &file, *copy);
-    bool is_own = is_linked && put_own (path, from, &file, *copy);
+    bool is_own = is_linked && file.size <= OWN_MAX && unpack_part (path, from, *copy);
     if ((is_linked && !is_own && access (path, F_OK) == 0) || by->err != PX_OK)
         return by->err == PX_OK;
     free (*copy);

@@ -21,6 +21,9 @@ typedef struct unpacker {
  * caller frees, or stays NULL. False: see `err`, then errno. */
 bool unpack_put (unpacker *by, const char *path, const archive_entry *from, char **copy);
 
+/* Put a file of its own in place of such a link. False: errno says why. */
+bool unpack_part (const char *path, const archive_entry *from, const char *copy);
+
 /* Copy a file to a path where none may be. False: errno says why. */
 bool unpack_copy (const char *from, const char *to);
 
