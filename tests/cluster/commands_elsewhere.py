@@ -77,6 +77,7 @@ def write_program(path, text):
 
 
 def hosts_that_cannot(scene):
+    own = '--software', 'host'  # else these programs would travel
     write_program(scene.own / 'solve', '#!/bin/sh\necho "$1"\n')
     write_program(scene.common / 'hidden', '#!/bin/sh\nsolve "$1"\n')
     (scene.own / 'shell').symlink_to('/bin/sh')
@@ -86,11 +87,11 @@ def hosts_that_cannot(scene):
     harness.run('cc', '-o', scene.common / 'linked', '-x', 'c', '-', '-x', 'none', '-Wl,--no-as-needed',
                 scene.own / 'libown.so', input=source, stdin=None)
     for program, lack in (('solve', 'solve'), ('script', f'{scene.own}/shell')):
-        done = scene.there('--', program, ':::', 'x')
+        done = scene.there(*own, '--', program, ':::', 'x')
         yield done.returncode == 255 and f'1 lacks {lack}' in done.stderr, f'{program}: no host has it', done
     for command, lack in (('hidden {}', 'solve'), ('"$(echo linked)" {}', 'libown.so'),
                           ('[ -z "$FAR" ] || kill -ILL $$; echo {}', 'signal 4')):
-        done, starts = scene.both(command, '--halt', 'now,fail=1')
+        done, starts = scene.both(command, *own, '--halt', 'now,fail=1')
         lines = done.stderr.splitlines()
         yield (done.returncode, done.stdout, len(lines)) == (0, ALL, 1) and 'far did not help' in lines[0] and \
             lack in lines[0], f'a host lacks {lack}: all commands are done, and one line says so', done

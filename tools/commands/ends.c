@@ -214,7 +214,7 @@ static command_fault read_fault (const fleet_end *ended, char why[LIMITS_WHY_SIZ
     const char *at = ended->note, *end = at + ended->result->note_size;
     while (fault == FAULT_LACKS && at < end && at + strlen (at) + 1 < end) {
         const char *lack = at + strlen (at) + 1;
-        if (program_can_start (&(program_search){environ, ""}, at, true, why)) {
+        if (program_can_start (&(program_search){environ, "", 0}, at, true, why)) {
             pxi_format (why, LIMITS_WHY_SIZE, COMMAND_LACKS "%s", lack);
             return FAULT_SURE;
         }
@@ -319,12 +319,15 @@ static bool doubt (struct run *in, struct command *command, fleet_end *ended)
 
 /* ---- all ends --------------------------------------------------------------------------------- */
 
-/* The command has not started, since its host is over a limit, or has no room for it. */
+/* The command has not started, since its host is over a limit, has no room for it, or wants software. */
 static void take_back (struct run *in, const struct command *command, fleet_end *unstarted)
 {
     char why[LIMITS_WHY_SIZE];
     const char *host = name_of_host (in, command, unstarted->result);
     snprintf (why, sizeof why, "%.*s", (int)unstarted->result->error_size, unstarted->errors);
+    if (unstarted->result->note_size)
+        software_offer (&in->software, fleet_peer (in->fleet), unstarted->note,
+                        unstarted->result->note_size);
     if (*why) {
         report_limit (in->report, host, why);
         snprintf (in->limit, sizeof in->limit, "%.*s: %s", PX_NAME_SIZE_MAX,

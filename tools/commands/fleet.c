@@ -32,7 +32,6 @@ enum {
     EXIT_OTHER = 255,
     OTHERS_MAX = 1024,
     LANES_MAX = 16,
-    LANE_SHIFT = 56,        /* the lane stands in the highest byte of serial numbers */
     COPIES = 2,             /* of a detached job */
     OUTPUT_MAX = 1 << 30,   /* bytes, of one command */
     SERVER_REST_MS = 10000, /* programs stay so long without a task */
@@ -340,7 +339,7 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
         add_head (piece, begun->notes);
     size_t at = piece->size + sizeof (command_request);
     uint64_t serial = server ? to->n_sent * COMMAND_BATCH_MAX + of->n_waiting : to->n_sent;
-    command_request request = {.serial = (uint64_t)begun->lane << LANE_SHIFT | serial,
+    command_request request = {.serial = (uint64_t)begun->lane << COMMAND_LANE_SHIFT | serial,
                                .number = begun->number,
                                .timeout_ns = begun->timeout_ns,
                                .block_size = begun->inputs->block_size,
@@ -446,7 +445,7 @@ static void add_results (const lane *from, const char *at, const char *end)
         /* If all requests of a piece have failed, nobody misses those that it did not have. */
         bool is_piece = to->plan.head.server && !told.slot;
         told.serial *= is_piece ? COMMAND_BATCH_MAX : 1;
-        told.serial |= (uint64_t)(from - to->lanes) << LANE_SHIFT;
+        told.serial |= (uint64_t)(from - to->lanes) << COMMAND_LANE_SHIFT;
         for (uint32_t i = 0; i < (is_piece ? COMMAND_BATCH_MAX : 1); i++, told.serial++) {
             command_result *result = outputs_receive (from->job, &told, at + sizeof told);
             if (!result)
@@ -615,6 +614,11 @@ void fleet_close (fleet **of)
     free (closed->input.bytes);
     free (closed->collected.bytes);
     free (closed);
+}
+
+px_peer *fleet_peer (const fleet *of)
+{
+    return of->submitter;
 }
 
 /* Peers that submit for other runs of peer-run are never free. */

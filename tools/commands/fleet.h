@@ -75,6 +75,8 @@ bool fleet_is_alone (const fleet_plan *plan);
 /* NULL: what is wrong was said on standard error. */
 fleet *fleet_open (const fleet_plan *plan);
 void fleet_close (fleet **of);
+/* Return the peer that offers files to the commands. */
+px_peer *fleet_peer (const fleet *of);
 /* Return how many commands can run at once on all hosts that are known now. */
 uint32_t fleet_slots (fleet *of);
 /* Wait until no further hosts are heard of. */

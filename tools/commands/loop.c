@@ -56,6 +56,7 @@ static void add_notes (struct run *in, const inputs *with, text *to)
         variables_put_named (&named, with->items[i]);
     for (size_t i = 0; i < named.n; i++)
         add_note (to, NOTE_VARIABLE, named.all[i]);
+    text_add (to, in->software.notes.size ? in->software.notes.bytes : "", in->software.notes.size);
     in->origin.has_private |= named.n > 0;
     variables_free (&named);
 }

@@ -190,7 +190,7 @@ static const char *find_shell (void)
     if (!name || (strcmp (name, "bash") && strcmp (name, "zsh")))
         return "";
     bool is_found =
-        program_find (&(program_search){environ, ""}, name, found) && stat (found, &one) == 0;
+        program_find (&(program_search){environ, "", 0}, name, found) && stat (found, &one) == 0;
     if (stat (path, &other) != 0)
         return is_found ? name : "";
     return is_found && one.st_dev == other.st_dev && one.st_ino == other.st_ino ? name : path;
@@ -199,11 +199,12 @@ static const char *find_shell (void)
 /* An absolute path to a program of the user is replaced, since that program travels. */
 static void add_program (origin *to, size_t *n, const char *name)
 {
-    char lack[LIMITS_WHY_SIZE], version[PROGRAM_VERSION_SIZE];
-    const program_search here = {environ, ""};
+    char lack[LIMITS_WHY_SIZE], version[PROGRAM_VERSION_SIZE] = "", path[PATH_MAX], real[PATH_MAX];
+    const program_search here = {environ, "", 0};
     if (strpbrk (name, "={") || !program_can_start (&here, name, false, lack))
         return;
-    program_version (&here, name, version);
+    if (program_find (&here, name, path) && realpath (path, real) && !strncmp (real, "/usr/", 5))
+        program_version (&here, name, version);
     if (*name == '/' && (!*version || (strncmp (name, "/usr/", 5) && strncmp (name, "/bin/", 5))))
         return;
     to->programs[*n] = strdup (name);

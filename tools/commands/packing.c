@@ -38,30 +38,6 @@ static bool fail_memory (char *why)
 
 /* ---- paths ------------------------------------------------------------------------------------ */
 
-static bool is_below (const char *path, const char *const *folders)
-{
-    for (; *folders; folders++) {
-        size_t size = strlen (*folders);
-        if (!strncmp (path, *folders, size) && (!path[size] || path[size] == '/'))
-            return true;
-    }
-    return false;
-}
-
-/* Return true for what the kernel makes. */
-static bool is_of_kernel (const char *path)
-{
-    static const char *const folders[] = {"/dev", "/proc", "/sys", NULL};
-    return is_below (path, folders);
-}
-
-static bool is_of_host (const char *path)
-{
-    static const char *const folders[] = {"/bin",    "/lib",  "/lib32", "/lib64",
-                                          "/libx32", "/sbin", "/usr",   NULL};
-    return is_of_kernel (path) || is_below (path, folders);
-}
-
 static bool is_file (const char *path)
 {
     struct stat status;
@@ -74,15 +50,20 @@ static bool is_folder (const char *path)
     return stat (path, &status) == 0 && S_ISDIR (status.st_mode);
 }
 
+static bool is_software (const packing *by, const char *path)
+{
+    return by->plan.needs && needs_path (by->plan.needs, path);
+}
+
 /* Return the word with another path, if it is an absolute one of a file that travels, or ends with one, as
  * --config=FILE does. Take the file. NULL: `why` says what is wrong. */
-static char *replace_path (manifest *to, const manifest *before, const char *word, bool is_input,
-                           char *why)
+static char *replace_path (const packing *by, manifest *to, const manifest *before,
+                           const char *word, bool is_input, char *why)
 {
     char path[PATH_MAX], *replaced;
     const char *equal = strstr (word, "=/"), *name = *word == '/' || !equal ? word : equal + 1;
-    bool stays =
-        *name != '/' || (is_input ? is_of_kernel (name) : is_of_host (name)) || !is_file (name);
+    bool stays = *name != '/' || (is_input ? path_is_of_kernel (name) : path_is_of_host (name)) ||
+                 !is_file (name) || (!is_input && is_software (by, name));
     manifest_answer answer = stays ? MANIFEST_NONE : manifest_add_name (to, before, name, why);
     if (answer == MANIFEST_FAILED)
         return NULL;
@@ -253,7 +234,7 @@ static char *replace_paths (packing *in, const char *command, char *why)
     bool is_whole = true;
     for (size_t at = 0; is_whole && split_next (command, &at, &word, &where);) {
         char *path =
-            where.is_plain ? replace_path (&in->shared, NULL, word.bytes, false, why) : NULL;
+            where.is_plain ? replace_path (in, &in->shared, NULL, word.bytes, false, why) : NULL;
         is_whole = path || !where.is_plain;
         if (path && strcmp (path, word.bytes) && !strpbrk (path, " \t\n'\"\\$`;&|<>()*?[#~")) {
             text_add (&replaced, command + done, where.begin - done);
@@ -276,7 +257,7 @@ static bool read_words (packing *in, char *why)
     for (size_t i = 0; in->words && i < plan->n_words; i++) {
         in->words[i] = is_for_shell (plan)
                            ? replace_paths (in, plan->words[i], why)
-                           : replace_path (&in->shared, NULL, plan->words[i], false, why);
+                           : replace_path (in, &in->shared, NULL, plan->words[i], false, why);
         if (!in->words[i])
             return false;
     }
@@ -520,7 +501,7 @@ static bool take_folder (absolutes *in, const char *path, char folder[PATH_MAX +
     size_t size = absolute_folder (path, folder, identity);
     bool is_special =
         stat (path, &status) == 0 && !S_ISREG (status.st_mode) && !S_ISDIR (status.st_mode);
-    if (!size || is_special || is_of_host (path) || strstr (path, "/..") ||
+    if (!size || is_special || path_is_of_host (path) || strstr (path, "/..") ||
         access (folder, W_OK) != 0 || is_on_network (folder))
         return false;
     strcpy (folder + size, "/");
@@ -532,7 +513,10 @@ static const char *note_absolute (void *context, const absolute_word *found)
 {
     absolutes *in = context;
     char folder[PATH_MAX + 1], identity[ABSOLUTE_IDENTITY_SIZE + 1];
-    bool is_taken = take_folder (in, found->path, folder, identity);
+    bool stays = is_software (in->by, found->path);
+    if (stays)
+        absolute_folder (found->path, folder, identity);
+    bool is_taken = !stays && take_folder (in, found->path, folder, identity);
     if (is_taken || *folder)
         add_note (in->notes, is_taken ? take_absolute (in, found) : NOTE_STAYS, identity,
                   found->path);
@@ -570,7 +554,7 @@ static bool replace_inputs (const packing *by, const inputs *with, manifest *to,
         const char *input = with->items[told->n];
         char *path = NULL;
         if (*input == '/' || strstr (input, "=/"))
-            path = replace_path (to, &by->shared, input, true, why);
+            path = replace_path (by, to, &by->shared, input, true, why);
         else if (manifest_add (to, &by->shared, input, why) != MANIFEST_FAILED)
             path = strdup (input);
         if (!path)

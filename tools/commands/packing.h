@@ -3,7 +3,7 @@
  *
  * peer-run sends the files of all commands once to each host, and the others with their command. An absolute path to
  * such a file is replaced by one that leads there from the directory of peer-run, since on other hosts it leads
- * elsewhere. The programs and libraries of a system are those of each host. */
+ * elsewhere. The programs and libraries of a system are those of each host, and the user's software keeps its paths. */
 #ifndef TOOLS_COMMANDS_PACKING_H
 #define TOOLS_COMMANDS_PACKING_H
 
@@ -11,6 +11,7 @@
 
 #include "commands/history.h"
 #include "commands/manifest.h"
+#include "commands/needs.h"
 #include "commands/shared/template.h"
 #include "commands/sources.h"
 
@@ -23,6 +24,7 @@ typedef struct packing_plan {
     const char *const *with;    /* --with, as of template_text (); NULL last */
     const char *const *returns; /* --return, the same */
     const history *history;     /* in earlier runs; NULL = not known */
+    const needs *needs;         /* programs that keep their paths; NULL = none */
     const manifest_carrier *carrier;
     bool stays;   /* --server: inputs are no words, and name no files */
     bool repeats; /* as in template_values */

@@ -51,7 +51,7 @@ bool commands_lack_dashes (char **argv, const option_table *tasks)
     if (find_command (argv) || !argv[1])
         return false;
     bool is_program = !strchr (argv[1], '/') && access (argv[1], F_OK) != 0 &&
-                      program_find (&(program_search){environ, ""}, argv[1], path) &&
+                      program_find (&(program_search){environ, "", 0}, argv[1], path) &&
                       !has_tasks (path);
     return is_program || argv[sources_n_command ((const char *const *)argv)] ||
            settings_are_among (argv, tasks, &is_all);
@@ -111,11 +111,14 @@ queue_answer run_next_item (struct run *in, queue_item *next)
 bool run_open_fleet (struct run *in)
 {
     const struct settings *settings = &in->settings;
-    const transfer_plan files = {settings->with.items, settings->returns.items, &in->origin};
+    const transfer_plan files = {settings->with.items, settings->returns.items, &in->origin,
+                                 &in->software.needs};
     if (in->fleet || in->has_no_hosts)
         return in->fleet != NULL;
     fleet_plan plan = settings->fleet;
     plan.place = &in->origin.place;
+    if (in->software.needs.words && *in->origin.place.home)
+        plan.words = (const char *const *)in->software.needs.words;
     plan.output = plan.head.streams && !plan.head.is_detached ? live_hear : NULL;
     plan.output_context = in;
     plan.head.streams = plan.output != NULL;
@@ -328,7 +331,10 @@ static bool prepare (struct run *in)
     if (in->results && !results_begin (in->results))
         return !run_complain (settings->results, strerror (errno));
     const origin_plan from = origin_of (settings, fleet_is_alone (plan));
-    if (!origin_open (&in->origin, &from) || (!in->kept && !run_open_fleet (in)))
+    bool has_software = !from.alone && !settings->uses_hosts_software;
+    if (!origin_open (&in->origin, &from) ||
+        (has_software && !software_open (&in->software, from.words, from.n_words, &in->origin)) ||
+        (!in->kept && !run_open_fleet (in)))
         return false;
     if (settings->fills && in->sources) {
         fleet_settle (in->fleet);
@@ -368,6 +374,7 @@ static int clean (struct run *in, int code)
     inplace_close (&in->here);
     fleet_close (&in->fleet);
     transfer_free (&in->transfer);
+    software_close (&in->software);
     origin_close (&in->origin);
     verdicts_free (&in->verdicts);
     free (in->commands);

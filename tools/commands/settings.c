@@ -22,6 +22,7 @@
     (UINT64_MAX / 4) /* a command's time begins when its host starts it, and that host ends it */
 
 #define TRIES_DEFAULT UINT64_MAX
+#define SOFTWARE_DEFAULT "2G"
 
 enum { JOBS_MAX = 1024, WAIT_MS_MAX = 86400000 };
 enum { TAKE_DEFAULT = SOURCES_TAKE_MAX + 1 }; /* 1, or with --pipe blocks by size */
@@ -63,6 +64,9 @@ static const option_entry ENTRIES[] = {
     {TEXT ("need", AT (fleet.need), "NEED", "use only hosts that fit, as 'memory>=4G gpu=a100'")},
     {FLAG ("same-programs", AT (fleet.head.same_programs),
            "use only hosts whose programs in /usr are the same as here")},
+    {TEXT ("software", AT (software), "SIZE",
+           "your own programs travel with their environments, if each has at\nmost SIZE; default "
+           "2G. host = hosts use what they have")},
     {FLAG ("detach", AT (fleet.head.is_detached),
            "print the job's id and end, while other hosts run the commands;\n'peer-run --attach "
            "ID' brings their outputs and files")},
@@ -226,7 +230,11 @@ static bool read_host (struct settings *settings)
     if (settings->memory &&
         !units_read_size (settings->memory, &settings->fleet.head.limits.memory))
         return output_complain ("--memfree", UNITS_SIZE_WANTED);
-    return true;
+    const char *software = settings->software ? settings->software : SOFTWARE_DEFAULT;
+    settings->uses_hosts_software = !strcmp (software, "host");
+    return settings->uses_hosts_software ||
+           units_read_size (software, &settings->fleet.head.software_max) ||
+           output_complain ("--software", UNITS_SIZE_WANTED "; or the word host");
 }
 
 /* Hosts with less memory than one command needs run none. */

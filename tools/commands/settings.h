@@ -18,9 +18,10 @@ struct settings {
     uint64_t take, tries;
     const char *joblog, *halt, *timeout, *delay, *jobs, *delimiter, *separator, *header;
     const char *tag, *results, *block, *json, *load, *memory, *shared;
-    const char *mark, *termseq, *reserved, *tmpdir;
+    const char *mark, *termseq, *reserved, *tmpdir, *software;
     char need[PXI_NEED_SIZE];   /* with that of --memory */
     bool has_tries, is_counted; /* --retries and -n were given */
+    bool uses_hosts_software;   /* --software host */
     bool csv, fills, groups, heads, ignored;
     bool is_attached; /* set by the caller: the options are those of a job that was detached */
     bool appends;     /* the job log is one that was there */

@@ -12,6 +12,7 @@
 #include "commands/queue.h"
 #include "commands/report.h"
 #include "commands/settings.h"
+#include "commands/software.h"
 #include "commands/transfer.h"
 #include "commands/verdicts.h"
 
@@ -65,6 +66,7 @@ struct run {
     joblog *log;
     control *control;
     origin origin;
+    software software;
     transfer *transfer; /* of files; NULL = none travels */
     fleet *fleet;       /* NULL = no command has needed it yet */
     verdicts verdicts;

@@ -13,6 +13,7 @@ typedef struct transfer_plan {
     const char *const *with;    /* --with; NULL last */
     const char *const *returns; /* --return; NULL last */
     origin *origin;
+    const needs *needs;
 } transfer_plan;
 
 /* Find the files of all commands when the peers of the fleet are there. NULL: out of memory, which was said. */

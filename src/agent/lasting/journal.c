@@ -318,7 +318,8 @@ px_err pxi_recorder_open (pxi_agent *agent, char *why)
     return PX_OK;
 }
 
-/* People drop the old key once this peer has the new one. After a power cut, a journal of the old key would be refused. */
+/* People drop the old key once this peer has the new one. After a power cut, a journal of the old key would be
+ * refused. */
 void pxi_recorder_rekey (void *context)
 {
     const pxi_agent *agent = context;

@@ -1,10 +1,13 @@
 #include "commands/shared/archive.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
 #include "base/file.h"
 #include "commands/shared/paths.h"
 #include "commands/shared/shell.h"
@@ -18,7 +21,7 @@ typedef struct archive_head {
 } archive_head;
 enum { RECREATED = 1, REWRITTEN = 2 }; /* bits of `changes` */
 
-void archive_add (text *to, const archive_entry *added)
+void archive_add_head (text *to, const archive_entry *added)
 {
     const archive_head head = {.size = added->size,
                                .path_size = strlen (added->path) + 1,
@@ -30,6 +33,11 @@ void archive_add (text *to, const archive_entry *added)
                                           (added->is_rewritten ? REWRITTEN : 0u)};
     text_add (to, (const char *)&head, sizeof head);
     text_add (to, added->path, head.path_size);
+}
+
+void archive_add (text *to, const archive_entry *added)
+{
+    archive_add_head (to, added);
     text_add (to, added->bytes ? added->bytes : "", added->size);
 }
 
@@ -74,6 +82,22 @@ bool archive_set_time (int fd, int64_t mtime_ns)
     const int64_t second = 1000000000, seconds = mtime_ns / second - (mtime_ns % second < 0);
     const struct timespec at = {.tv_sec = seconds, .tv_nsec = mtime_ns - seconds * second};
     return futimens (fd, (const struct timespec[]){at, at}) == 0;
+}
+
+bool archive_put (int folder, const char *path, const archive_entry *entry)
+{
+    char target[PATH_MAX];
+    if (entry->kind == ARCHIVE_FOLDER)
+        return mkdirat (folder, path, 0755) == 0;
+    if (entry->kind == ARCHIVE_LINK) {
+        snprintf (target, sizeof target, "%.*s", (int)entry->size, (const char *)entry->bytes);
+        return symlinkat (target, folder, path) == 0;
+    }
+    int fd = openat (folder, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, entry->mode);
+    bool is_put = fd >= 0 && pxi_file_write (fd, entry->bytes, entry->size) &&
+                  archive_set_time (fd, entry->mtime_ns);
+    pxi_descriptor_close (fd);
+    return is_put;
 }
 
 bool archive_next (const char **at, const char *end, archive_entry *read)

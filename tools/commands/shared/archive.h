@@ -45,6 +45,8 @@ typedef struct archive_entry {
 } archive_entry;
 
 void archive_add (struct text *to, const archive_entry *added);
+/* Add all of an entry but its bytes, which the caller has follow. */
+void archive_add_head (struct text *to, const archive_entry *added);
 /* Add an open file, which may grow or shrink meanwhile: at most size_max bytes. The entry gets the size. False: errno
  * says why. */
 bool archive_add_file (struct text *to, int fd, archive_entry *entry, uint64_t size_max);
@@ -52,6 +54,8 @@ bool archive_add_file (struct text *to, int fd, archive_entry *entry, uint64_t s
 void archive_add_large (struct text *to, const archive_entry *entry, const px_file *file);
 /* Add the symbolic link `name`. False: errno says why. */
 bool archive_add_link (struct text *to, const char *name, const archive_entry *entry);
+/* Make the file, folder or link of an entry at a path from an open folder. False: errno says why. */
+bool archive_put (int folder, const char *path, const archive_entry *entry);
 /* Read the entry at *at, whose texts are those of the archive, and go to the next one. False: there is none, or what
  * stands there is none; then *at is not `end`. */
 bool archive_next (const char **at, const char *end, archive_entry *read);

@@ -122,6 +122,29 @@ const char *path_last (const char *path, size_t n)
     return at + (*at == '/');
 }
 
+static bool is_below (const char *path, const char *const *folders)
+{
+    for (; *folders; folders++) {
+        size_t size = strlen (*folders);
+        if (!strncmp (path, *folders, size) && (!path[size] || path[size] == '/'))
+            return true;
+    }
+    return false;
+}
+
+bool path_is_of_kernel (const char *path)
+{
+    static const char *const folders[] = {"/dev", "/proc", "/sys", NULL};
+    return is_below (path, folders);
+}
+
+bool path_is_of_host (const char *path)
+{
+    static const char *const folders[] = {"/bin",    "/lib",  "/lib32", "/lib64",
+                                          "/libx32", "/sbin", "/usr",   NULL};
+    return path_is_of_kernel (path) || is_below (path, folders);
+}
+
 bool path_is_empty (const char *folder)
 {
     size_t n = 0;

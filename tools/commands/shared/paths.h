@@ -18,6 +18,10 @@ size_t path_rises (const char *path);
 bool path_is_above (const char *path);
 /* Return the last `n` folders of an absolute path, without a slash in front; all of them if there are not so many. */
 const char *path_last (const char *path, size_t n);
+/* Return true for an absolute path of what the kernel makes. */
+bool path_is_of_kernel (const char *path);
+/* The same, and for programs and libraries of the system. */
+bool path_is_of_host (const char *path);
 
 /* Return true if a folder has no entries. */
 bool path_is_empty (const char *folder);

@@ -49,6 +49,7 @@ typedef struct command_place {
     const char *const *programs;    /* that commands need; NULL last */
     const char *const *versions;    /* for each program, as of program_version () */
     const char *const *locales;     /* that commands need; NULL last */
+    const char *const *software;    /* units, as of unit_print (); NULL last */
     const char *files;              /* of all commands, as commands/shared/archive.h has them */
     size_t files_size;
 } command_place;

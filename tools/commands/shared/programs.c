@@ -3,12 +3,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <linux/openat2.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/child.h"
@@ -17,10 +20,12 @@
 #include "base/file.h"
 #include "base/names.h"
 #include "base/print.h"
+#include "commands/shared/archive.h"
 #include "commands/shared/variables.h"
 #include "module/elf_file.h"
 
 enum { INTERPRETERS_MAX = 4 /* as in Linux */, LINE_SIZE = 256, LIST_SIZE = 32768 };
+enum { VERSIONS_MAX = 16 };
 enum { LIST_MS = 5000 /* for a loader to list libraries */ };
 
 /* ---- finding ---------------------------------------------------------------------------------- */
@@ -34,6 +39,38 @@ static bool join (const program_search *in, const char *folder, size_t size, con
                      size ? "/" : "", name) < PATH_MAX;
 }
 
+int program_open (int root, const char *path, int flags)
+{
+    const struct open_how how = {.flags = (uint64_t)flags | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
+    return root ? (int)syscall (SYS_openat2, root, path, &how, sizeof how)
+                : open (path, flags | O_CLOEXEC);
+}
+
+/* Write a path by which this process reaches a file of the search. It holds until the result is closed, unless that is
+ * -1. */
+static int reach (const program_search *in, const char *path, char reached[PATH_MAX])
+{
+    int fd = in->root ? program_open (in->root, path, O_PATH) : -1;
+    if (in->root)
+        pxi_format (reached, PATH_MAX, "/proc/self/fd/%d", fd);
+    else
+        pxi_format (reached, PATH_MAX, "%s", path);
+    return fd;
+}
+
+/* Return 0 or an errno. */
+static int try_program (const program_search *in, const char *path)
+{
+    char reached[PATH_MAX];
+    struct stat status;
+    int fd = reach (in, path, reached);
+    int error = stat (reached, &status) != 0 || !S_ISREG (status.st_mode) ? ENOENT
+                : access (reached, X_OK)                                  ? errno
+                                                                          : 0;
+    pxi_descriptor_close (fd);
+    return error;
+}
+
 bool program_find (const program_search *in, const char *name, char path[PATH_MAX])
 {
     int error = ENOENT;
@@ -42,30 +79,57 @@ bool program_find (const program_search *in, const char *name, char path[PATH_MA
     if (strchr (name, '/'))
         return join (in, "", 0, name, path);
     for (folders = folders ? folders : "/usr/bin:/bin"; *name && folders;) {
-        struct stat status;
         size_t size = strcspn (folders, ":");
-        if (join (in, folders, size, name, path) && stat (path, &status) == 0 &&
-            S_ISREG (status.st_mode)) {
-            if (access (path, X_OK) == 0)
-                return true;
-            error = errno;
-        }
+        int found = join (in, folders, size, name, path) ? try_program (in, path) : ENOENT;
+        if (!found)
+            return true;
+        error = found == ENOENT ? error : found;
         folders = folders[size] ? folders + size + 1 : NULL;
     }
     errno = error;
     return false;
 }
 
+typedef struct known_version {
+    uint64_t state[4], key; /* device, inode, size, time */
+} known_version;
+
+/* A compiler has some 30 MiB, and each call asks for it. Return 0 if the file cannot be read. */
+static uint64_t digest_once (const char *path)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows */
+    static known_version known[VERSIONS_MAX];
+    static size_t n_ever;
+    struct stat status;
+    pxi_digest digest;
+    if (stat (path, &status) != 0)
+        return 0;
+    known_version now = {{status.st_dev, status.st_ino, (uint64_t)status.st_size,
+                          (uint64_t)archive_time (&status.st_ctim)},
+                         0};
+    pthread_mutex_lock (&lock);
+    for (size_t i = 0; i < VERSIONS_MAX && !now.key; i++)
+        now.key = memcmp (known[i].state, now.state, sizeof now.state) ? 0 : known[i].key;
+    if (!now.key && pxi_digest_file (path, &digest) == PX_OK) {
+        now.key = pxi_digest_key (&digest);
+        known[n_ever++ % VERSIONS_MAX] = now;
+    }
+    pthread_mutex_unlock (&lock);
+    return now.key;
+}
+
 void program_version (const program_search *in, const char *name,
                       char version[PROGRAM_VERSION_SIZE])
 {
-    char path[PATH_MAX], real[PATH_MAX];
-    pxi_digest digest;
+    char path[PATH_MAX], reached[PATH_MAX];
     *version = '\0';
-    if (program_find (in, name, path) && realpath (path, real) && !strncmp (real, "/usr/", 5) &&
-        pxi_digest_file (real, &digest) == PX_OK)
-        snprintf (version, PROGRAM_VERSION_SIZE, "%016llx",
-                  (unsigned long long)pxi_digest_key (&digest));
+    if (!program_find (in, name, path))
+        return;
+    int fd = reach (in, path, reached);
+    uint64_t key = digest_once (reached);
+    pxi_descriptor_close (fd);
+    if (key)
+        snprintf (version, PROGRAM_VERSION_SIZE, "%016llx", (unsigned long long)key);
 }
 
 /* ---- starting --------------------------------------------------------------------------------- */
@@ -106,6 +170,27 @@ static void list_libraries (const program_search *in, const char *loader, const 
     }
     list[size > 0 ? size : 0] = '\0';
     pxi_descriptor_close (fd);
+}
+
+void program_list_libraries (const char *path, text *to)
+{
+    pxi_elf file;
+    char loader[LINE_SIZE], list[LIST_SIZE];
+    if (!pxi_elf_open (path, &file))
+        return;
+    bool is_dynamic = pxi_elf_is_for_us (&file) && read_loader (&file, loader);
+    pxi_elf_close (&file);
+    if (!is_dynamic)
+        return;
+    text_push (to, loader);
+    list_libraries (&(program_search){environ, "", 0}, loader, path, list);
+    for (char *rest = list, *line; (line = strsep (&rest, "\n"));) {
+        char *arrow = strstr (line, " => "), *end = strstr (line, " (0x");
+        if (end)
+            *end = '\0';
+        if (end && strchr (line, '/'))
+            text_push (to, arrow ? arrow + strlen (" => ") : line + 1);
+    }
 }
 
 /* The loader's messages are never translated. */
@@ -154,22 +239,24 @@ static bool has_loader (const program_search *in, const char *path, const char *
         return true; /* a script for the shell */
     bool is_for_us = pxi_elf_is_for_us (&file), is_dynamic = read_loader (&file, loader);
     pxi_elf_close (&file);
-    if (!is_for_us || (is_dynamic && access (loader, X_OK) != 0)) {
+    if (!is_for_us || (is_dynamic && try_program (in, loader))) {
         pxi_format (lack, LIMITS_WHY_SIZE, "%s for %s", is_for_us ? loader : "the processor", name);
         return false;
     }
-    return !is_dynamic || !with_libraries || has_libraries (in, loader, path, name, lack);
+    /* the loader would not see the root */
+    return !is_dynamic || !with_libraries || in->root ||
+           has_libraries (in, loader, path, name, lack);
 }
 
-static bool can_start (const program_search *in, const char *name, bool with_libraries, int depth,
-                       char *lack)
+/* `path` is NULL if the program was not found, as errno says. */
+static bool can_start_at (const program_search *in, const char *path, const char *name,
+                          bool with_libraries, int depth, char *lack)
 {
-    char path[PATH_MAX], line[LINE_SIZE] = "";
+    char line[LINE_SIZE] = "";
     struct statvfs disk;
-    bool is_found = program_find (in, name, path);
-    if (!is_found || access (path, X_OK) != 0) {
+    if (!path || access (path, X_OK) != 0) {
         bool is_there = errno == EACCES;
-        if (is_found && statvfs (path, &disk) == 0 && (disk.f_flag & ST_NOEXEC))
+        if (path && statvfs (path, &disk) == 0 && (disk.f_flag & ST_NOEXEC))
             pxi_format (lack, LIMITS_WHY_SIZE, "a place to execute %s: %s is mounted noexec", name,
                         *name == '/' ? "its folder" : "its TMPDIR");
         else
@@ -184,6 +271,17 @@ static bool can_start (const program_search *in, const char *name, bool with_lib
     return is_script ? depth == INTERPRETERS_MAX ||
                            has_interpreter (in, line + 2, with_libraries, depth, lack)
                      : has_loader (in, path, name, with_libraries, lack);
+}
+
+static bool can_start (const program_search *in, const char *name, bool with_libraries, int depth,
+                       char *lack)
+{
+    char path[PATH_MAX], reached[PATH_MAX];
+    bool is_found = program_find (in, name, path);
+    int fd = is_found ? reach (in, path, reached) : -1;
+    bool can = can_start_at (in, is_found ? reached : NULL, name, with_libraries, depth, lack);
+    pxi_descriptor_close (fd);
+    return can;
 }
 
 bool program_can_start (const program_search *in, const char *name, bool with_libraries,

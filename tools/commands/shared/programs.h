@@ -13,6 +13,7 @@
 typedef struct program_search {
     char *const *environment; /* has PATH, and what the loader of libraries reads */
     const char *folder;       /* in which commands start; "" = the current one */
+    int root;                 /* an open folder that stands for /; 0 = none */
 } program_search;
 
 /* Find a program as shells do. False: errno says why there is none. */
@@ -22,8 +23,13 @@ bool program_find (const program_search *in, const char *name, char path[PATH_MA
 bool program_can_start (const program_search *in, const char *name, bool with_libraries,
                         char lack[LIMITS_WHY_SIZE]);
 
+/* Add the paths of the libraries that a program would load here, each with a NUL byte. */
+void program_list_libraries (const char *path, text *to);
+/* Open a file as a program with this root would, as open () does. */
+int program_open (int root, const char *path, int flags);
+
 enum { PROGRAM_VERSION_SIZE = 17 };
-/* Write a digest of a program that lies in /usr; "" for any other one. */
+/* Write a digest of a program; "" = there is none. */
 void program_version (const program_search *in, const char *name,
                       char version[PROGRAM_VERSION_SIZE]);
 

@@ -47,6 +47,7 @@ typedef struct command_plan {
     command_limits limits;
     command_ending ending;
     uint64_t cpus, memory; /* --cpus, and the bytes of --memory, of each command; 0 = not given */
+    uint64_t software_max; /* bytes of a unit that may travel */
     bool once;             /* a command that may have started is never started again */
     bool repeats;          /* as in template_values */
     bool streams;          /* --line-buffer: see COMMAND_STREAM */
@@ -71,6 +72,10 @@ enum {
     COMMAND_BATCH_MAX = 64, /* requests of one piece */
 };
 
+/* The highest byte of a serial number tells the jobs of one peer-run apart. */
+#define COMMAND_LANE_SHIFT 56
+#define COMMAND_SERIAL_MASK ((UINT64_C (1) << COMMAND_LANE_SHIFT) - 1)
+
 /* Return the size of a packet, with its length, which `head` begins with. */
 static inline size_t command_packet_size (const void *head)
 {
@@ -90,6 +95,7 @@ typedef struct command_order {
 enum {
     NOTE_VARIABLE = '=', /* NAME=VALUE, for this command only */
     NOTE_BARRED = 'x',   /* name of a peer that runs no more commands */
+    NOTE_UNIT = 'u',     /* a unit of software is offered: commands/shared/unit.h */
     /* Absolute paths, each behind the identity of its folder (commands/shared/absolute.h): */
     NOTE_OWN = '!', /* it leads into the command's own directory, unless the host has that folder */
     NOTE_LINKED = '~', /* the same, with links to what the host has at that path */
@@ -136,8 +142,8 @@ typedef enum command_fault {
  * files that come back, then the note, which consists of strings with their NUL bytes. */
 typedef struct command_result {
     uint64_t serial;
-    /* px_err. PX_EAGAIN: the command has not started, since its host is over a limit. Other errors
-     * than PX_OK: it has no end to tell of. Standard error says why */
+    /* px_err. PX_EAGAIN: the command has not started, since its host is over a limit, or wants the units whose keys the
+     * note has. Other errors than PX_OK: it has no end to tell of. Standard error says why */
     uint32_t err;
     /* {%}; 0 = not known. Of programs that stay: a whole piece has failed, and `serial` is its number */
     uint32_t slot;

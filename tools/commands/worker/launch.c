@@ -32,7 +32,7 @@ static bool prepare (const launch *plan)
     int input = plan->streams[0] < 0 ? open ("/dev/null", O_RDONLY) : plan->streams[0];
     if (setpgid (0, 0) != 0 || input < 0 || dup2 (input, STDIN_FILENO) < 0 ||
         dup2 (plan->streams[1], STDOUT_FILENO) < 0 || dup2 (plan->streams[2], STDERR_FILENO) < 0 ||
-        (*folder && chdir (folder) != 0))
+        !view_enter (&plan->of->view) || (*folder && chdir (folder) != 0))
         return false;
     if (close_range (STDERR_FILENO + 1, ~0U, 0) != 0 && plan->streams[0] < 0 &&
         input > STDERR_FILENO)

@@ -202,13 +202,20 @@ static px_err return_unstarted (work *of, const char *why)
 {
     void *bytes;
     command_result *result = &of->result;
+    if (of->plan->server) { /* all requests of the piece */
+        result->serial = (result->serial & COMMAND_SERIAL_MASK) / COMMAND_BATCH_MAX;
+        result->slot = 0;
+    }
     result->err = PX_EAGAIN;
     result->error_size = strlen (why);
+    result->note_size = (uint32_t)of->note.size;
     px_err err = px_task_result (of->task, command_result_size (result), &bytes);
     if (err != PX_OK)
         return err;
     memcpy (bytes, result, sizeof *result);
     memcpy ((char *)bytes + sizeof *result, why, result->error_size);
+    if (of->note.size)
+        memcpy ((char *)bytes + sizeof *result + result->error_size, of->note.bytes, of->note.size);
     return PX_OK;
 }
 
@@ -216,6 +223,7 @@ static px_err return_unstarted (work *of, const char *why)
  * gives them back, and not too quickly. */
 static px_err refuse (work *of, const char *why)
 {
+    of->note.size = 0;
     if (!work_has_root ())
         return px_task_cannot (of->task, "%s", why);
     poll (NULL, 0, 4 * LOOK_MS);
@@ -335,6 +343,9 @@ static px_err run_in_turn (work *of, reservation *reserved)
     char why[PX_WHY_SIZE];
     if (!setup_allows (of, why))
         return refuse (of, why);
+    install_answer software = install_all (&of->setup->software, of, why);
+    if (software != INSTALL_DONE)
+        return software == INSTALL_WANTS ? return_unstarted (of, "") : refuse (of, why);
     if (!wait_for_room (of, reserved, why))
         return return_unstarted (of, why);
     bool starts = wait_for_turn (of, why);

@@ -139,6 +139,7 @@ static void read_process (setup *made, const place_process *from)
 
 static void setup_free (setup *of)
 {
+    install_end (&of->software);
     variables_free (&of->environment);
     free (of);
 }
@@ -150,6 +151,7 @@ static setup *setup_new (const work *of)
     if (!made)
         return NULL;
     made->nonce = of->plan->nonce;
+    pthread_mutex_init (&made->software.lock, NULL);
     place_host_read (&made->host);
     made->is_own = !strcmp (of->plan->own_peer, px_task_peer_name (of->task));
     made->is_same_host = place->from.pid && place_host_is (&made->host, &place->from.host);

@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 #include <sys/resource.h>
 
-#include "commands/worker/work.h"
+#include "commands/worker/install.h"
 
 struct setup {
     place_host host;
@@ -19,6 +19,7 @@ struct setup {
     char differs[NAME_MAX + 1]; /* a program that has another version here; "" = none */
     atomic_uint n_running;      /* commands of the job */
     atomic_uint running_max;    /* that fit into --job-memory together; 0 = not known */
+    installation software;
     /* setup.c's own: */
     uint64_t nonce;
     uint32_t n_users;

@@ -153,13 +153,6 @@ static bool put_large (unpacker *by, const char *path, const archive_entry *from
     return is_own || put_fetched (by, path, from, &file);
 }
 
-static bool put_link (const char *path, const archive_entry *from)
-{
-    char target[PATH_MAX];
-    snprintf (target, sizeof target, "%.*s", (int)from->size, (const char *)from->bytes);
-    return symlink (target, path) == 0;
-}
-
 /* The folder may have been made for a file in it. */
 static bool put_folder (const char *path, const archive_entry *from)
 {
@@ -180,7 +173,7 @@ bool unpack_put (unpacker *by, const char *path, const archive_entry *from, char
     case ARCHIVE_FOLDER:
         return put_folder (path, from);
     case ARCHIVE_LINK:
-        return put_link (path, from);
+        return archive_put (AT_FDCWD, path, from);
     default:
         errno = EINVAL;
         return false;

@@ -8,6 +8,7 @@
 #include "commands/shared/programs.h"
 #include "commands/shared/protocol.h"
 #include "commands/shared/variables.h"
+#include "commands/worker/view.h"
 
 #pragma weak px_task_show_failure /* release 0.2.0 lacks it */
 
@@ -25,6 +26,7 @@ typedef struct work {
     const char **words;  /* of the template */
     command_place place; /* its folder is the command's own, once that is made */
     setup *setup;
+    view view; /* that the command has; others close it */
     const char *notes, *notes_end;
     const command_request *request; /* the first one, for a program that stays */
     size_t size;                    /* of the request with all that follows */
@@ -46,7 +48,7 @@ char **work_inputs (const work *of, size_t *n);
 char **work_words (const work *of);
 static inline program_search work_search (const work *of)
 {
-    return (program_search){of->environment, of->place.folder};
+    return (program_search){of->environment, of->place.folder, of->view.root};
 }
 
 /* lead.c: return the latest order of the root. */
