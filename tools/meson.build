@@ -63,12 +63,20 @@ peerd = executable('peerd', 'peerd/files.c', 'peerd/loop.c', 'peerd/main.c',
 peer_sim = executable('peer-sim', 'peer-sim.c', 'common/words.c', include_directories: [src_inc, inc],
   dependencies: [sim_dep, tune_dep, carrier_dep, tree_dep, tools_common_dep, core_dep, base_dep], install: true)
 
+# ---- peer-cc, and the dispatcher of its calls ----
+px_dispatch = executable('px_dispatch', 'px_dispatch.c', commands_dispatch_src, core_need_src,
+  include_directories: [src_inc, inc], link_depends: px_command,
+  dependencies: [peerexec_dep, commands_dep, tools_common_dep, store_dep, thread_dep],
+  install: true, install_dir: libexecdir, install_rpath: libexec_rpath)
+peer_cc = executable('peer-cc', 'peer-cc.c', include_directories: [src_inc, inc], link_depends: px_dispatch,
+  dependencies: [commands_dep, tools_common_dep], install: true)
+
 # ---- peer-run, peer-top, peer-jobs ----
 peer_run = executable('peer-run', 'peer-run.c', api_try_src, commands_run_src,
   'common/attached.c', 'common/job_json.c', 'common/printed.c', 'common/program.c',
   'common/start_time.c', 'common/watch.c',
   wire_id_src, core_need_src,
-  include_directories: [src_inc, inc], link_depends: [px_command, px_try],
+  include_directories: [src_inc, inc], link_depends: [px_command, px_dispatch, px_try],
   dependencies: [peerexec_dep, tools_common_dep, commands_dep, store_dep, jansson_dep, thread_dep, dl_dep],
   install: true, install_rpath: bin_rpath)
 peer_jobs = executable('peer-jobs', 'peer-jobs.c', 'common/job_json.c', include_directories: [src_inc, inc],
@@ -147,4 +155,4 @@ peer_bench = executable('peer-bench', 'bench/main.c', 'bench/call.c', 'bench/chi
   dependencies: [peerexec_private, tools_common_dep, tools_plot_dep], install: true)
 
 # The tools that users have, each with a man page and completion.
-shown_tools = [peer_bench, peer_figures, peer_jobs, peer_run, peer_sim, peer_top, peer_tune, peerd]
+shown_tools = [peer_bench, peer_cc, peer_figures, peer_jobs, peer_run, peer_sim, peer_top, peer_tune, peerd]

@@ -34,7 +34,8 @@ TREE = BUILD / 'examples/bogosity.so', 'tree', '--width 6 --depth 1 --sleep 5'
 
 def on_output(peer):
     """Commands that print."""
-    tools = 'peerd', 'peer-run', 'peer-jobs', 'peer-top', 'peer-tune', 'peer-bench', 'peer-sim', 'peer-figures'
+    tools = ('peerd', 'peer-run', 'peer-cc', 'peer-jobs', 'peer-top', 'peer-tune', 'peer-bench', 'peer-sim',
+             'peer-figures')
     yield from ((tool, option) for tool in tools for option in ('--help', '--version', '--help=json'))
     yield 'peer-run', '--help', '--', 'true'
     yield *COMMAND, '--', 'echo', ':::', 1

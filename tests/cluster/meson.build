@@ -98,6 +98,7 @@ scripts = {
   'commands-once-between-hosts': [['commands_once.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-elsewhere': [['commands_elsewhere.py'], 120, [cluster_work, peerd, peer_run, px_command, px_exec]],
   'commands-files': [['commands_files.py'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-calls': [['commands_calls.py'], 120, [peerd, peer_cc, peer_run, px_command, px_exec]],
   'commands-software': [['commands_software.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'files-between-hosts': [['files.py'], 120, [cluster_courier, peerd, px_exec, px_program]],
   # jobs that outlive their submitter

@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "base/print.h"
+#include "commands/causes.h"
 #include "commands/shared/programs.h"
 #include "commands/state.h"
 #include "common/output.h"
-#include "wire/text.h"
 
 #define LATE "ended by --timeout"
 #define AGAIN_NS UINT64_C (60000000000) /* a command that has run for longer is not tried here */
@@ -196,17 +196,6 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
 
 /* ---- whose failure it is ---------------------------------------------------------------------- */
 
-/* Write the last line of standard error. */
-static void read_last_words (const fleet_end *ended, char why[LIMITS_WHY_SIZE])
-{
-    size_t size = ended->result->error_size;
-    while (size && ended->errors[size - 1] == '\n')
-        size--;
-    const char *newline = memrchr (ended->errors, '\n', size);
-    const char *line = newline ? newline + 1 : ended->errors;
-    pxi_text_clean (why, LIMITS_WHY_SIZE - 1, line, size - (size_t)(line - ended->errors));
-}
-
 /* Return what the host is at fault for, and write why. A program that it lacks counts if it can start here. */
 static command_fault read_fault (const fleet_end *ended, char why[LIMITS_WHY_SIZE])
 {
@@ -224,7 +213,7 @@ static command_fault read_fault (const fleet_end *ended, char why[LIMITS_WHY_SIZ
         pxi_format (why, LIMITS_WHY_SIZE, "%s", ended->note);
         return fault;
     }
-    read_last_words (ended, why);
+    causes_last_words (ended->result, why);
     return FAULT_NONE;
 }
 

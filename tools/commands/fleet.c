@@ -26,7 +26,6 @@
 #include "common/local.h"
 #include "common/output.h"
 #include "core/need.h"
-#include "store/cluster.h"
 
 enum {
     EXIT_OTHER = 255,
@@ -36,7 +35,6 @@ enum {
     OUTPUT_MAX = 1 << 30,   /* bytes, of one command */
     SERVER_REST_MS = 10000, /* programs stay so long without a task */
 };
-#define SUBMITTER "peer-run-"          /* begins the name of the peer that submits */
 #define FIRST_NS UINT64_C (3000000000) /* for another peer to be heard of; */
 #define OWN_NS UINT64_C (10000000000)  /* for those that this process has started */
 
@@ -88,10 +86,7 @@ _Noreturn static void fail (const char *what)
 
 bool fleet_is_alone (const fleet_plan *plan)
 {
-    char path[PATH_MAX];
-    bool is_told = plan->join || plan->n_local || plan->key;
-    const char *cluster = cluster_choose (plan->cluster, is_told);
-    return !is_told && !(cluster && pxi_cluster_find (*cluster ? cluster : NULL, path));
+    return cluster_is_none (plan->cluster, plan->join || plan->n_local || plan->key);
 }
 
 /* Both peers of this process. */
@@ -128,8 +123,8 @@ static void name_submitter (const fleet_plan *plan, char name[PX_NAME_SIZE_MAX +
     int size = 0;
     while (isascii (program[size]) && (isalnum (program[size]) || program[size] == '_'))
         size++;
-    pxi_format (name, PX_NAME_SIZE_MAX + 1, SUBMITTER "%d%s%.*s", (int)getpid (), size ? "-" : "",
-                size, program);
+    pxi_format (name, PX_NAME_SIZE_MAX + 1, COMMAND_SUBMITTER "%d%s%.*s", (int)getpid (),
+                size ? "-" : "", size, program);
 }
 
 /* Open the peer that submits the job. The need of the job names this peer, which keeps the commands away from it. */
@@ -625,7 +620,7 @@ px_peer *fleet_peer (const fleet *of)
 static bool may_run (const fleet *of, const px_peer_other *peer)
 {
     return !peer->unresponsive && !(peer->same_host && of->plan.head.spares_host) &&
-           strncmp (peer->name, SUBMITTER, strlen (SUBMITTER));
+           strncmp (peer->name, COMMAND_SUBMITTER, strlen (COMMAND_SUBMITTER));
 }
 
 uint32_t fleet_slots (fleet *of)
@@ -649,7 +644,7 @@ bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char
 {
     size_t n;
     const px_peer_other *others = others_of (of, &n);
-    while (n && (strncmp (others[n - 1].name, SUBMITTER, strlen (SUBMITTER)) == 0 ||
+    while (n && (strncmp (others[n - 1].name, COMMAND_SUBMITTER, strlen (COMMAND_SUBMITTER)) == 0 ||
                  (others[n - 1].same_host && of->plan.head.spares_host) ||
                  is_out (context, others[n - 1].name)))
         n--;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/print.h"
+#include "commands/causes.h"
 #include "commands/state.h"
 #include "common/output.h"
 
@@ -13,31 +14,20 @@ enum { BYSTANDERS_MAX = 1024 };
 
 static void tell (const char *host, const char *verb, const char *why)
 {
-    bool lacks = !strncmp (why, COMMAND_LACKS, strlen (COMMAND_LACKS));
-    output_tell ("peer-run: %s %s: %s%s\n", host, verb, lacks ? "it lacks " : "",
-                 why + (lacks ? strlen (COMMAND_LACKS) : 0));
+    char line[PX_WHY_SIZE];
+    causes_print (line, sizeof line, host, verb, why);
+    output_tell ("peer-run: %s\n", line);
 }
 
-/* Return why a peer did not help; NULL = that is no news: it was busy, or the user has left it out. */
+/* Return why a peer did not help; NULL = that is no news. */
 static const char *explain (const struct run *in, const px_bystander *peer)
 {
-    static const char *const causes[] = {
-        [PX_BYSTANDER_UNABLE] = "it cannot run the commands",
-        [PX_BYSTANDER_REFUSES] = "it takes no programs (peerd --programs)",
-        [PX_BYSTANDER_RELEASE] = "its release takes no programs",
-        [PX_BYSTANDER_NO_KEY] = "it takes commands of other hosts and users only with a key",
-        [PX_BYSTANDER_TOO_LARGE] = "it takes no inputs or results of this size",
-        [PX_BYSTANDER_SILENT] = "it did not answer",
-        [PX_BYSTANDER_OLDER] = "its release runs no commands"};
-    bool is_wanted = peer->cause == PX_BYSTANDER_UNABLE ||
-                     (peer->cause == PX_BYSTANDER_UNFIT && in->settings.reserved);
-    if (!strcmp (peer->why, COMMAND_SAME_HOST) || fleet_is_here (in->fleet, peer->peer_name))
+    if (fleet_is_here (in->fleet, peer->peer_name) ||
+        (peer->cause == PX_BYSTANDER_SILENT && px_now_ns () - in->loop_ns < SILENT_NS))
         return NULL;
-    if (peer->cause == PX_BYSTANDER_SILENT && px_now_ns () - in->loop_ns < SILENT_NS)
-        return NULL;
-    if (is_wanted && peer->why[0])
-        return peer->why;
-    return peer->cause < sizeof causes / sizeof *causes ? causes[peer->cause] : NULL;
+    return peer->cause == PX_BYSTANDER_UNFIT && in->settings.reserved && peer->why[0]
+               ? peer->why
+               : causes_explain (peer);
 }
 
 /* Tell of a host at which commands have ended. Return true if it was barred, and write why. */

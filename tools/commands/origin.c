@@ -283,7 +283,7 @@ static bool take_surroundings (origin *to, const origin_plan *plan)
 bool origin_open (origin *made, const origin_plan *plan)
 {
     *made = (origin){.place = {.folder = "", .mark = "", .home = ""}};
-    if (plan->shared || plan->alone) {
+    if (plan->shared || plan->alone || plan->keeps_folder) {
         if (!find_folder (made))
             return false;
         made->place.folder = made->folder;

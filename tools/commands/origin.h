@@ -18,6 +18,8 @@ typedef struct origin_plan {
     size_t n_words;
     uint64_t cpus; /* --cpus */
     bool is_detached;
+    bool
+        keeps_folder; /* commands start at the path of the current directory, though no host shares it */
 } origin_plan;
 
 enum { ORIGIN_LOCALES_MAX = 5 };

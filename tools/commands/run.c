@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/cgroup.h"
+#include "commands/calls/client.h"
 #include "commands/shared/detached.h"
 #include "commands/shared/programs.h"
 #include "commands/state.h"
@@ -365,6 +366,42 @@ static int run_all (struct run *in)
     return helpers_report (in, code) ? code : EXIT_OTHER;
 }
 
+/* Return true for `--shared DIR -n 0 -- PROGRAM ARGUMENT... ::: x` in a cluster, of which `make -j` starts many. */
+static bool is_call (struct run *in, char **argv, int first)
+{
+    const char *const *words = (const char *const *)argv + first;
+    size_t n = sources_n_command (words);
+    in->settings.fleet.join = in->settings.join.n ? in->settings.join.items : NULL;
+    return n > 1 && text_count (words) == n + 2 && !strcmp (words[n], ":::") &&
+           settings_are_of_call (&in->settings, argv, first) &&
+           !fleet_is_alone (&in->settings.fleet) && !variables_function (environ, words[0]);
+}
+
+static int hand_over (struct run *in)
+{
+    fleet_plan *plan = &in->settings.fleet;
+    queue_item only;
+    plan->words = (const char *const *)in->shape.words;
+    plan->head.n_words = text_count (plan->words);
+    const origin_plan from = origin_of (&in->settings, false);
+    if (run_next_item (in, &only) != QUEUE_ITEM)
+        return EXIT_OTHER;
+    const template_values values = run_values (in, &only, 1);
+    char **words = template_fill (in->template, &values);
+    const call_plan call = {CALL_SHARED,
+                            (const char *const *)words,
+                            &in->origin,
+                            {plan->join, plan->key, plan->cluster, plan->need, 0}};
+    bool is_ready =
+        words && setenv ("PARALLEL_SEQ", "1", 1) == 0 && setenv ("PARALLEL_JOBSLOT", "1", 1) == 0;
+    if (!is_ready)
+        run_complain ("command", strerror (ENOMEM));
+    int status = is_ready && origin_open (&in->origin, &from) ? call_run (&call) : -1;
+    inputs_free (&only.inputs);
+    free (words);
+    return status < 0 ? EXIT_OTHER : status != 0;
+}
+
 /* Return the exit status, unless a signal has ended the run. */
 static int clean (struct run *in, int code)
 {
@@ -409,6 +446,8 @@ int commands_run (int argc, char **argv)
         return clean (&run, EXIT_OTHER);
     if (run.settings.dry_run)
         return clean (&run, dry_run (&run));
+    if (is_call (&run, argv, first))
+        return clean (&run, hand_over (&run));
     if (!prepare (&run))
         return clean (&run, EXIT_OTHER);
     if (run.settings.fleet.head.is_detached)

@@ -429,3 +429,18 @@ bool settings_are_among (char **argv, const option_table *others, bool *is_all)
     *is_all = !*word;
     return are_among;
 }
+
+bool settings_are_of_call (const struct settings *read, char **argv, int first)
+{
+    static const char *const names[] = {"--shared", "-n",        "-N",     "--max-args", "--join",
+                                        "--key",    "--cluster", "--need", "--env",      NULL};
+    for (int i = 1; i < first - 1; i++) {
+        const char *const *name = names;
+        while (*name && strncmp (argv[i], *name, strlen (*name)))
+            name++;
+        if (!*name)
+            return false;
+        i += !argv[i][strlen (*name)]; /* its value is the next word */
+    }
+    return read->shared && !read->take;
+}

@@ -14,6 +14,13 @@ const char *cluster_choose (const char *given, bool is_told)
     return is_told ? NULL : "";
 }
 
+bool cluster_is_none (const char *given, bool is_told)
+{
+    char path[PATH_MAX];
+    const char *cluster = cluster_choose (given, is_told);
+    return !is_told && !(cluster && pxi_cluster_find (*cluster ? cluster : NULL, path));
+}
+
 const char *cluster_key (const char *key, const char *cluster, const char *const *join)
 {
     static char path[PATH_MAX];

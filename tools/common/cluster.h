@@ -16,6 +16,8 @@
 
 /* For px_peer_options.cluster. `is_told`: other options say already which peers are meant. */
 const char *cluster_choose (const char *given, bool is_told);
+/* Return true if no other peer is meant: no option names one, and there is no cluster file. */
+bool cluster_is_none (const char *given, bool is_told);
 /* Return the key for peers to join, as pxi_joining_key () does. The text lasts until the next call. */
 const char *cluster_key (const char *key, const char *cluster, const char *const *join);
 /* Where no file was found for what cluster_choose () returned: say if there is one that cannot be read. False: there is

@@ -8,10 +8,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <peerexec/file.h>
 #include <peerexec/peer.h>
 
 #define COMMAND_TASK "command.lead"
 #define COMMAND_DETACHED_TASK "command.all"
+#define COMMAND_CALL_TASK                                                                          \
+    "command.call" /* has a plan and one piece, as blocks, and returns the result */
+#define COMMAND_SUBMITTER "peer-run-" /* begins the names of peers that only submit */
 #define COMMAND_MODULE "px_command.so"
 
 /* Begins each reason of a host that lacks something, as px_job_bystanders_print () expects it. */
@@ -54,6 +58,9 @@ typedef struct command_plan {
     bool same_programs;    /* a host with other versions of the programs runs no commands */
     bool spares_host;      /* no peer on the host of peer-run runs commands */
     bool is_detached;      /* nobody is there to take files that travel by themselves */
+    bool
+        is_call; /* commands/calls/call.h: the words are no template, and all comes back in the result */
+    bool is_mirrored; /* files have their absolute paths: commands/worker/mirror.h */
     char own_peer[PX_NAME_SIZE_MAX + 1]; /* with the slots of peer-run; "" = none */
 } command_plan;
 
@@ -96,6 +103,8 @@ enum {
     NOTE_VARIABLE = '=', /* NAME=VALUE, for this command only */
     NOTE_BARRED = 'x',   /* name of a peer that runs no more commands */
     NOTE_UNIT = 'u',     /* a unit of software is offered: commands/shared/unit.h */
+    NOTE_COVERED = 'c',  /* of a mirror: a folder that has nothing of the host */
+    NOTE_WRITTEN = 'w',  /* and a file that comes back */
     /* Absolute paths, each behind the identity of its folder (commands/shared/absolute.h): */
     NOTE_OWN = '!', /* it leads into the command's own directory, unless the host has that folder */
     NOTE_LINKED = '~', /* the same, with links to what the host has at that path */
@@ -123,6 +132,12 @@ typedef struct command_request {
     uint64_t block_size; /* bytes behind the inputs, for its standard input; 0 = it has none */
     uint64_t files_size; /* behind all these */
 } command_request;
+
+/* The bytes of an ARCHIVE_LARGE of a mirror: the file is a part of a pack. */
+typedef struct mirror_packed {
+    px_file pack;
+    uint64_t offset, size;
+} mirror_packed;
 
 /* The part of a host in the end of a command, as far as it knows. The result's note says more. */
 typedef enum command_fault {

@@ -4,9 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <peerexec/branch.h>
-#include <peerexec/module.h>
-#include <peerexec/talk.h>
+#include <peerexec/peerexec.h>
 
 #include "base/clock.h"
 #include "commands/shared/detached.h"
@@ -106,6 +104,25 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
     return err == PX_EFAILED ? PX_OK : err; /* each failure was told */
 }
 PX_TASK (lead)
+
+/* ---- for a dispatcher ------------------------------------------------------------------------- */
+
+static px_err call (px_task *task, const void *input, size_t input_size)
+{
+    uint64_t plan_size, size, index;
+    px_branch one;
+    px_outcome outcome;
+    const char *at = input, *end = at + input_size, *plan = block_next (&at, end, &plan_size),
+               *piece = plan ? block_next (&at, end, &size) : NULL;
+    if (!piece)
+        return px_task_fail (task, "want a command_plan and a piece");
+    PX_TRY (open_branch (task, (const void *)plan, plan_size, NULL, &one));
+    PX_TRY (px_branch_add (one, run, piece, size));
+    PX_TRY (px_branch_next (one, &index, &outcome));
+    return outcome.code == PX_OK ? px_task_return (task, outcome.bytes, outcome.bytes_size)
+                                 : outcome.code;
+}
+PX_TASK (call)
 
 /* ---- detached --------------------------------------------------------------------------------- */
 

@@ -175,9 +175,9 @@ static px_err return_all (work *of, const int fds[2], const text *files)
         text_push (&of->note, of->setup->differs);
     result->files_size = files->size;
     result->note_size = (uint32_t)of->note.size;
-    bool is_detached = of->plan->is_detached;
-    px_err err = make_result (of, &printed, is_detached ? UINT64_MAX : OUTPUTS_INSIDE_MAX, &bytes);
-    if (err == PX_ETOOBIG && !is_detached)
+    bool is_inside = of->plan->is_detached || of->plan->is_call;
+    px_err err = make_result (of, &printed, is_inside ? UINT64_MAX : OUTPUTS_INSIDE_MAX, &bytes);
+    if (err == PX_ETOOBIG && !is_inside)
         err = make_result (of, &printed, 0, &bytes);
     uint64_t size = result->output_size + result->error_size;
     if (err == PX_ETOOBIG || err == PX_ENOMEM)
@@ -289,6 +289,8 @@ static px_err run_command (work *of)
 {
     char why[PX_WHY_SIZE];
     workspace in = {.files = {0}};
+    if (of->plan->is_mirrored && !setup_has_programs (of, why)) /* before any header travels */
+        return refuse (of, why);
     px_err err =
         of->plan->server ? workspace_share (of->task, &of->place) : workspace_open (&in, of);
     if (err == PX_OK && !setup_has_programs (of, why))

@@ -14,6 +14,7 @@
 
 #include "base/descriptor.h"
 #include "base/print.h"
+#include "commands/calls/call.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows, and all setups */
 static setup *first;
@@ -84,6 +85,8 @@ static void make_environment (setup *made, const work *of)
         put_path (to, place->path);
     if (!has_all)
         put_zone (to, place);
+    if (of->plan->is_call)
+        variables_set (to, CALL_INSIDE, "1");
     for (const char *const *variable = place->environment; *variable; variable++)
         variables_put (to, *variable);
 }
@@ -226,7 +229,7 @@ bool setup_allows (work *of, char why[PX_WHY_SIZE])
         if (!strcmp (note, own))
             snprintf (why, PX_WHY_SIZE, "commands have failed there, and not elsewhere");
     }
-    return !*why && place_is_here (&of->place, why);
+    return !*why && (of->plan->is_mirrored || place_is_here (&of->place, why));
 }
 
 /* Missing libraries show when a command fails, which costs nothing before. But a command that starts at most once, or a
@@ -249,8 +252,8 @@ static void look_for_programs (work *of)
         if (strcmp (version, wanted))
             pxi_format (in->differs, sizeof in->differs, "%s", name);
         if (in->differs[0] && of->plan->same_programs)
-            snprintf (in->refusal, sizeof in->refusal,
-                      COMMAND_LACKS "this version of %s (--same-programs)", in->differs);
+            snprintf (in->refusal, sizeof in->refusal, COMMAND_LACKS "this version of %s%s",
+                      in->differs, of->plan->is_call ? "" : " (--same-programs)");
     }
 }
 

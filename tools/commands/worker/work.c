@@ -65,6 +65,10 @@ char **work_words (const work *of)
 {
     char why[PX_WHY_SIZE];
     const command_plan *plan = of->plan;
+    if (plan->is_call) {
+        char **words = calloc (plan->n_words + 1, sizeof *words);
+        return words ? memcpy (words, of->words, plan->n_words * sizeof *words) : NULL;
+    }
     template_values values = {
         .number = of->request->number, .slot = of->result.slot, .repeats = plan->repeats};
     char **inputs = plan->server ? NULL : work_inputs (of, &values.n_inputs);

@@ -9,6 +9,7 @@
 
 #include "commands/shared/paths.h"
 #include "commands/shared/template.h"
+#include "commands/worker/mirror.h"
 #include "commands/worker/standin.h"
 
 /* Return the input with a backslash in front of each byte that means something in a pattern. */
@@ -64,10 +65,14 @@ px_err workspace_open (workspace *made, work *of)
     command_place *place = &of->place;
     const command_request *request = of->request;
     *made = (workspace){.files = {0}};
-    if (!*place->home)
-        return PX_OK;
     if (request->files_size > of->size - sizeof *request)
         return px_task_fail (of->task, "want a command_request with its files");
+    if (of->plan->is_mirrored) {
+        made->mirror = &of->view;
+        return mirror_open (of);
+    }
+    if (!*place->home)
+        return PX_OK;
     const directory_plan plan = {
         .home = place->home,
         .files = {place->files, (const char *)request + of->size - request->files_size},
@@ -83,6 +88,8 @@ px_err workspace_gather (workspace *from, const work *of)
 {
     px_task *task = of->task;
     template_values values = {.number = of->request->number, .slot = of->result.slot};
+    if (from->mirror && !mirror_collect (of, &from->files))
+        return px_task_fail (task, "the files of a command cannot be read: %s", strerror (errno));
     if (!from->own.folder)
         return PX_OK;
     char **inputs = work_inputs (of, &values.n_inputs);
@@ -102,6 +109,8 @@ px_err workspace_gather (workspace *from, const work *of)
 
 void workspace_close (workspace *of)
 {
+    if (of->mirror)
+        view_close (of->mirror);
     directory_close (&of->own);
     free (of->files.bytes);
 }

@@ -1,4 +1,4 @@
-/* Where one command runs: in the place that all commands have, or in a directory of its own. */
+/* Where one command runs: in the place that all commands have, in a directory of its own, or in a mirror. */
 #ifndef TOOLS_COMMANDS_WORKER_WORKSPACE_H
 #define TOOLS_COMMANDS_WORKER_WORKSPACE_H
 
@@ -7,7 +7,8 @@
 
 typedef struct workspace {
     directory own;
-    text files; /* that come back */
+    view *mirror; /* NULL = none */
+    text files;   /* that come back */
 } workspace;
 
 /* Make the directory, and have the command start there. Return PX_OK, or the error of the task, which is told. */

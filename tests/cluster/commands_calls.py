@@ -1,0 +1,208 @@
+"""make -j on all hosts: peer-cc, and peer-run with one command in a shared directory.
+
+    commands_calls.py BUILD_DIRECTORY      writes TAP; skipped where namespaces are not permitted"""
+
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+
+import harness
+from harness import Lan, Masked, Peerd, Tap
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+SOURCES = {
+    'src/main.c': '#include <stdio.h>\n#include "own.h"\n#include <linked/far.h>\n#define NAMED "named.h"\n'
+                  '#include NAMED\n#if __has_include(<absent.h>) || !__has_include("asked.h")\n#error wrong\n#endif\n'
+                  'int main (void) { int unused; return printf (__FILE__ __TIMESTAMP__ "%d", OWN + FAR + twice (1)); }\n',
+    'src/own.h': '#pragma once\n#include "../src/own.h"\n#define OWN 1\n',
+    'src/named.h': 'static inline int twice (int n) { return 2 * n; }\n',
+    'src/asked.h': '',
+    'elsewhere/far.h': '#define FAR 2\n',
+    'src/plus.cpp': '#include <array>\nint last (std::array<int, 3> &all) { return all.at (2); }\n',
+    'src/bad.c': 'int main (void) { return x; }\n',
+    'src/pasted.c': '#define TEXT(x) #x\n#include TEXT(asked.h)\nint pasted;\n',
+    'src/binary.c': '__asm__ (".incbin \\"src/own.h\\"");\n',
+}
+MAIN = '-Iinc', '-c', 'src/main.c', '-o', 'out/main.o'
+SAME = [('gcc', '-g', '-O2', '-Wall', '-MD', '-MP', *MAIN),
+        ('gcc', '-g3', '-DBRACES={}', '-MMD', '-MF', 'out/deps', '-MT', 'a b', '-ffile-prefix-map=/tmp=/x', *MAIN),
+        ('gcc', '-g', '-include', 'src/own.h', '-Wp,-MD,out/.main.d', '-isystem', 'inc', '-c', 'src/main.c'),
+        ('g++', '-g', '-O1', '-c', 'src/plus.cpp'),
+        *([('gcc', '-g', '-O2', '-march=native', *MAIN)] if os.uname().machine == 'x86_64' else []),
+        *([('clang', '-g', '-Wall', '-MD', *MAIN)] if shutil.which('clang') else [])]
+
+
+def dispatchers():
+    return [pid for pid, command in harness.marked().items() if 'px_dispatch' in command]
+
+
+class Site:
+    """A user with sources, and a host that has none of them, and one more header of its own."""
+
+    def __init__(self, scratch, lan):
+        self.scratch, self.key, self.work = scratch, scratch / 'key', scratch / 'home/a project'
+        self.here, self.there, self.peer = lan.host(), lan.host(), None
+        self.user = harness.user_at(self.here, scratch / 'home')
+        self.user['env'].update(PATH='/usr/bin:/bin')
+        harness.run(BUILD / 'tools/peerd', '--new-key', self.key)
+        for name, text in SOURCES.items():
+            (self.work / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.work / name).write_text(text)
+        for name in 'inc', 'out':
+            (self.work / name).mkdir()
+        (self.work / 'inc/linked').symlink_to(self.work / 'elsewhere')
+
+    @contextlib.contextmanager
+    def worker(self, name, *options, script=':', enter=(), shares=False):
+        own = 'mount -t tmpfs none /usr/local/include && : > /usr/local/include/absent.h'
+        host = Masked(self.there, *([] if shares else [self.scratch / 'home']), script=f'{own} && {script}')
+        host.enter += enter
+        with Peerd(BUILD, self.scratch, name, '--key', self.key, '--listen', f'tcp://{host.address}:*', *options,
+                   host=host, modules=(), cwd='/', env={**harness.without_programs(self.scratch), 'FAR': name,
+                                                        'CPATH': '/usr/local/include'}) as self.peer:
+            try:
+                yield
+            finally:
+                harness.signal_all(dispatchers(), signal.SIGTERM)
+
+    def start(self, *words):
+        return harness.start(*words, cwd=self.work, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                             stderr=subprocess.PIPE, **self.user)
+
+    def call(self, *words):
+        return self.start(BUILD / 'tools/peer-cc', '--key', self.key, '--join', self.peer.address, '-j', 1, *words)
+
+    @contextlib.contextmanager
+    def busy(self):
+        """The only slot of this host is taken. Return a function that frees it, and returns what was said there."""
+        os.mkfifo(gate := self.scratch / 'gate')
+        holder = self.call('sh', '-c', f'cat {gate}')
+        with holder, gate.open('w') as opened:
+            gate.unlink()
+            yield lambda: opened.close() or holder.communicate()[1]
+
+    def end(self, process):
+        """Return exit code, outputs, and the files that were made, which are removed."""
+        outputs = process.communicate(timeout=harness.TIMEOUT_S)
+        made = {path.name: path.read_bytes() for path in [*self.work.glob('out/*'), *self.work.glob('*.o')]}
+        for path in [*self.work.glob('out/*'), *self.work.glob('*.o')]:
+            path.unlink()
+        return process.returncode, *outputs, made
+
+    def compare(self, *words):
+        here, there = self.end(self.start(*words)), self.end(self.call(*words))
+        return here == there, f'{str(here)[:600]}\n{str(there)[:600]}'
+
+
+def elsewhere(site):
+    with site.busy():
+        for words in SAME:
+            yield site.compare(*words), f'as here: {" ".join(words)}'
+        (site.work / 'src/own.h').write_text(SOURCES['src/own.h'].replace('1', '7'))
+        yield site.compare(*SAME[0]), 'after a header has changed'
+        (site.work / 'src/stdio.h').write_text('int printf (const char *, ...);\n')
+        yield site.compare('gcc', '-Isrc', *SAME[0][1:]), 'or hides another one'
+        for words in ('gcc', '--version'), ('gcc', '-E', '-Iinc', 'src/main.c'), ('gcc', '-Iinc', 'src/main.c', '-o', 'out/a'):
+            yield site.compare(*words), f'needs no slot: {" ".join(words)}'
+
+
+def here(site):
+    """Calls that cannot leave, or fail elsewhere, end only when the slot is free."""
+    for words, says in ((('-c', 'src/bad.c'), ''), (('-c', 'src/pasted.c'), ''),
+                        (('-fstack-usage', *MAIN), 'peer-cc: out/main.o stays on this host: -fstack-usage\n'),
+                        (('-c', 'src/binary.c'), 'peer-cc: binary.o stays on this host: its assembler reads '
+                                                 'further files\n')):
+        wanted = site.end(site.start('gcc', *words))
+        with site.worker('far'), site.busy() as free:
+            process = site.call('gcc', *words)
+            behind = site.call('gcc', '-c', 'src/plus.cpp', '-o', 'behind')  # the first call was handled before this one
+            said = behind.communicate(timeout=harness.TIMEOUT_S)[1] if is_connected(process) else ''
+            has_waited = process.poll() is None
+            said += free()
+            code, output, errors, made = site.end(process)
+        errors = said + errors
+        yield (has_waited and says in errors and (code, output, errors.replace(says, ''), made) == wanted,
+               (has_waited, code, errors, wanted[:3])), f'runs here: {" ".join(words)}'
+
+
+def is_connected(process):
+    """Wait until a client has sent its request, and waits for the answer."""
+    return harness.wait_for(lambda: 'poll' in pathlib.Path(f'/proc/{process.pid}/wchan').read_text() and
+                            any('socket' in os.readlink(fd) for fd in pathlib.Path(f'/proc/{process.pid}/fd').iterdir()))
+
+
+def unfit(site, name, says, *options, **more):
+    with site.worker(name, *options, **more), site.busy() as free:
+        process = site.call(*SAME[0])
+        said = process.stderr.readline()
+        free()
+        code = site.end(process)[0]
+    return code == 0 and f'{name} does not help: it lacks {says}' in said, said
+
+
+def frozen(site):
+    with site.worker('far'), site.busy() as free:
+        site.compare(*SAME[0])
+        wanted = site.end(site.start(*SAME[0]))
+        site.peer.signal(signal.SIGSTOP)
+        process = site.call(*SAME[0])
+        is_connected(process)
+        free()
+        yield (site.end(process) == wanted, process), 'a slot here takes over from a frozen host'
+
+
+def wrong(site):
+    done = harness.run(BUILD / 'tools/peer-cc', '--key', site.scratch / 'none', *SAME[0], cwd=site.work, **site.user)
+    yield (done.returncode == 255 and 'none' in done.stderr, done), 'a key that is missing is an error'
+    done = harness.run(BUILD / 'tools/peer-cc', 'no-such-cc', '-c', 'a.c', cwd=site.work, **site.user)
+    yield (done.returncode == 127 and 'no-such-cc' in done.stderr, done), 'and so is a compiler'
+    process = site.start(BUILD / 'tools/peer-cc', *SAME[0])
+    yield (site.end(process) == site.end(site.start(*SAME[0])), process), 'without a cluster it only compiles'
+
+
+def shared(site):
+    """The script of the manual. Each command waits until both hosts have started one."""
+    script = site.work / 'step'
+    script.write_text('echo "${FAR:-here}" >> starts\nuntil grep -q here starts && grep -q far starts; do sleep 0.01; done\n'
+                      'echo "$1"; test "$1" != 3\n')
+    script.chmod(0o755)
+    with site.worker('far', shares=True), \
+            Peerd(BUILD, site.scratch, 'near', '--key', site.key, '--listen', f'tcp://{site.here.address}:*', '--join',
+                  site.peer.address, modules=(), **site.user):
+        calls = [site.start(BUILD / 'tools/peer-run', '--key', site.key, '--join', site.peer.address, '--shared', '/',
+                            '-n', 0, '--', './step', number, ':::', 'x') for number in range(6)]
+        ends = [site.end(process)[:3] for process in calls]
+        yield (ends == [(int(number == 3), f'{number}\n', '') for number in range(6)], ends), 'peer-run uses both hosts'
+        yield (len(dispatchers()) == 1, dispatchers()), 'with one peer for all calls'
+        yield (not [*site.work.glob('.peer-run-*')], 'marks'), 'and leaves no file'
+
+
+def all_cases(site):
+    with site.worker('far'):
+        yield from elsewhere(site)
+    with site.worker('plain', enter=['unshare', '--user', '--map-user=1000', '--map-group=1000']), site.busy():
+        yield site.compare(*SAME[0]), 'a peerd that is not root'
+    yield from here(site)
+    assembler = pathlib.Path(shutil.which('as', path='/usr/bin')).resolve()
+    yield unfit(site, 'other', 'this version of as', script=f'mount --bind /usr/bin/true {assembler}'), 'another assembler'
+    yield unfit(site, 'closed', 'a mount namespace', '--confine'), 'a host without namespaces'
+    yield from frozen(site)
+    yield from shared(site)
+    yield from wrong(site)
+
+
+def main():
+    harness.enter_own_network()
+    tap = Tap()
+    with tempfile.TemporaryDirectory() as directory, Lan() as lan:
+        tap.run((good, what, detail) for (good, detail), what in all_cases(Site(pathlib.Path(directory), lan)))
+        harness.signal_all(dispatchers(), signal.SIGTERM)
+    return tap.end()
+
+
+sys.exit(main())

@@ -1,0 +1,67 @@
+/* peer-cc: a compiler that uses all hosts. It is a client of commands/calls/call.h, and links no peer, to start
+ * quickly. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "commands/calls/client.h"
+#include "commands/calls/compiler.h"
+#include "commands/shared/programs.h"
+#include "common/cluster.h"
+#include "common/output.h"
+
+enum { EXIT_USAGE = 2, EXIT_NOT_STARTED = 126, EXIT_NOT_FOUND = 127, EXIT_OTHER = 255 };
+
+struct settings {
+    list_option join;
+    call_cluster cluster;
+};
+
+#define AT(member) offsetof (struct settings, member)
+static const option_entry ENTRIES[] = {CALL_ENTRIES (
+    AT (join), AT (cluster.key), AT (cluster.cluster), AT (cluster.need), AT (cluster.slots))};
+static const option_table TABLE = {
+    .program = "peer-cc",
+    .usage = "[OPTION]... COMPILER [ARGUMENT]...",
+    .purpose = "Compile with gcc or clang on any host of the cluster: make -j 32 CC='peer-cc cc'.\n"
+               "Hosts need the same compiler, and none of your files.",
+    .entries = ENTRIES,
+    .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
+    .letters = (const option_letter[]){{'j', "jobs"}, {0, NULL}},
+    .epilogue = "Exit codes: that of the compiler; 2 wrong options; 255 other errors.\n",
+};
+
+static int compile (const struct settings *settings, char **words)
+{
+    /* Other hosts get these as they are here. */
+    static const char *const names[] = {CALL_STAYING_VARIABLES, "GCC_COLORS", "GCC_URLS",
+                                        "SOURCE_DATE_EPOCH"};
+    static origin from;
+    const origin_plan place = {
+        .keeps_folder = true, .names = names, .n_names = sizeof names / sizeof *names};
+    call_plan plan = {CALL_COMPILE, (const char *const *)words, &from, settings->cluster};
+    plan.cluster.join = settings->join.items;
+    int status = origin_open (&from, &place) ? call_run (&plan) : -1;
+    origin_close (&from);
+    return status < 0 ? EXIT_OTHER : status;
+}
+
+int main (int argc, char **argv)
+{
+    static struct settings settings;
+    int first;
+    options_end end = options_parse (&TABLE, argc, argv, true, &settings, &first);
+    if (end != OPTIONS_RUN)
+        return end == OPTIONS_SHOWN ? 0 : EXIT_USAGE;
+    if (first == argc) {
+        output_complain ("arguments", "want a compiler, as in make CC='peer-cc cc'");
+        return EXIT_USAGE;
+    }
+    if (compiler_compiles ((const char *const *)argv + first))
+        return compile (&settings, argv + first);
+    execvp (argv[first], argv + first);
+    int error = errno;
+    output_complain (argv[first], strerror (error));
+    return error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
+}

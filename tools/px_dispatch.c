@@ -1,0 +1,95 @@
+/* px_dispatch: the peer behind all calls of one user on one host (commands/calls/call.h). A client starts it, with the
+ * listening socket as its first further descriptor. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <peerexec/peerexec.h>
+
+#include "api/joining.h"
+#include "base/child.h"
+#include "base/print.h"
+#include "commands/calls/call.h"
+#include "commands/calls/dispatcher.h"
+#include "commands/shared/protocol.h"
+#include "common/cluster.h"
+#include "common/executor.h"
+#include "common/local.h"
+
+#define FIRST_NS UINT64_C (300000000) /* for another peer to be heard of */
+enum { OUTPUT_MAX = 1 << 30 };
+
+struct settings {
+    list_option join;
+    const char *key, *cluster, *need;
+    uint64_t slots;
+};
+
+#define AT(member) offsetof (struct settings, member)
+static const option_entry ENTRIES[] = {
+    CALL_ENTRIES (AT (join), AT (key), AT (cluster), AT (need), AT (slots))};
+static const option_table TABLE = {
+    .program = CALL_DISPATCHER,
+    .usage = "[OPTION]...",
+    .purpose = "Serve the calls of peer-cc and peer-run, which start this program.",
+    .entries = ENTRIES,
+    .n_entries = sizeof ENTRIES / sizeof *ENTRIES};
+
+/* The peer only submits. A call is never repeated for being slow: the dispatcher decides that. */
+static px_peer *open_peer (const struct settings *settings, char *why)
+{
+    char module[PATH_MAX], name[PX_NAME_SIZE_MAX + 1], fault[PX_WHY_SIZE];
+    const char *modules[] = {module, NULL};
+    px_peer *peer = NULL;
+    px_peer_options options = PX_PEER_OPTIONS_INIT;
+    pxi_format (name, sizeof name, COMMAND_SUBMITTER "%d-calls", (int)getpid ());
+    module_find (COMMAND_MODULE, module);
+    options.name = name;
+    options.join = settings->join.n ? settings->join.items : NULL;
+    options.key = cluster_key (settings->key, settings->cluster, options.join);
+    options.cluster = cluster_choose (settings->cluster, options.join || options.key);
+    options.listen = pxi_joining_listen (options.key, options.join);
+    options.modules = modules;
+    options.slots = options.guest = 1;
+    options.speculation = 0;
+    options.result_size_max = OUTPUT_MAX;
+    options.busy_file = "/"; /* always there */
+    options.log = NULL;
+    if (settings->need && !pxi_need_check (settings->need, fault))
+        pxi_format (why, PX_WHY_SIZE, "--need: %s", fault);
+    else
+        px_peer_open (&options, &peer, why);
+    return peer;
+}
+
+int main (int argc, char **argv)
+{
+    static struct settings settings;
+    static hosts all;
+    char why[PX_WHY_SIZE] = "";
+    struct rlimit files;
+    int first;
+    options_end end = options_parse (&TABLE, argc, argv, false, &settings, &first);
+    if (end != OPTIONS_RUN)
+        return end == OPTIONS_SHOWN ? 0 : 2;
+    if (fcntl (PXI_CHILD_FD_FIRST, F_SETFD, FD_CLOEXEC) != 0)
+        return fputs (CALL_DISPATCHER ": only peer-cc and peer-run start this program\n", stderr),
+               2;
+    if (getrlimit (RLIMIT_NOFILE, &files) == 0)
+        setrlimit (RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+    all.wanted = settings.need;
+    all.slots_given = (uint32_t)settings.slots;
+    all.peer = open_peer (&settings, why);
+    if (!all.peer || chdir ("/") != 0) {
+        dispatcher_refuse (PXI_CHILD_FD_FIRST, all.peer ? strerror (errno) : why);
+        return 1;
+    }
+    bool is_alone = cluster_is_none (settings.cluster, settings.join.n || settings.key);
+    if (!is_alone && px_peer_wait (all.peer, 1, px_deadline_ns (FIRST_NS)) == PX_OK)
+        local_settle (all.peer);
+    dispatcher_run (PXI_CHILD_FD_FIRST, &all, is_alone);
+    return 0;
+}
