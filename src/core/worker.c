@@ -323,7 +323,8 @@ bool pxi_worker_resend (pxi_core *core, pxi_peer *master, pxi_key key)
     pxi_sent_result *sent = sent_find (core, master, key);
     if (!sent)
         return false;
-    if (core->now_ns - sent->sent_ns <= pxi_view_trip_ns (master) || is_on_its_way (core, sent))
+    /* first: its own bytes can make a round trip longer than the result is kept */
+    if (is_on_its_way (core, sent) || core->now_ns - sent->sent_ns <= pxi_view_trip_ns (master))
         return true;
     if (sent->bare)
         return false;

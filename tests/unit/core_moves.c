@@ -1,4 +1,5 @@
 /* A worker while large messages are on their way. */
+#include "core/members/view.h"
 #include "core_rig.h"
 
 enum { A = 10, B = 11 };
@@ -60,12 +61,13 @@ Test (core, results_whose_numbers_are_those_of_their_masters_are_told_apart)
     rig_free (&rig);
 }
 
-Test (core, a_large_result_is_reported_as_ended_while_it_is_on_its_way)
+static void expect_reports_of_a_large_result (uint64_t rtt_ns)
 {
     struct rig rig = rig_new (1);
     const pxi_key key = {3, 1};
     rig.now_ns = PXI_SECOND;
     meet (&rig, A);
+    pxi_view_rtt (rig.core, pxi_view_find (rig.core, A), rtt_ns);
     serve (&rig, A, key, 40 << 20);
     for (uint32_t i = 0; i < 20; i++) {
         advance (&rig, PXI_SECOND / 2);
@@ -77,6 +79,16 @@ Test (core, a_large_result_is_reported_as_ended_while_it_is_on_its_way)
     advance (&rig, PXI_SECOND / 2);
     cr_expect_eq (ask (&rig, A, key, 0)->n_reports, 0, "nothing is on its way: it is lost");
     rig_free (&rig);
+}
+
+Test (core, a_large_result_is_reported_as_ended_while_it_is_on_its_way)
+{
+    expect_reports_of_a_large_result (PXI_MS);
+}
+
+Test (core, a_large_result_is_reported_also_if_a_round_trip_is_longer_than_results_are_kept)
+{
+    expect_reports_of_a_large_result (PXI_SECOND);
 }
 
 Test (core, a_slot_is_held_while_bytes_arrive_from_its_master)
