@@ -1,13 +1,11 @@
 /* peer-cc: a compiler that uses all hosts. It is a client of commands/calls/call.h, and links no peer, to start
  * quickly. */
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "commands/calls/client.h"
 #include "commands/calls/compiler.h"
-#include "commands/shared/programs.h"
 #include "common/cluster.h"
 #include "common/output.h"
 
@@ -32,21 +30,6 @@ static const option_table TABLE = {
     .epilogue = "Exit codes: that of the compiler; 2 wrong options; 255 other errors.\n",
 };
 
-static int compile (const struct settings *settings, char **words)
-{
-    /* Other hosts get these as they are here. */
-    static const char *const names[] = {CALL_STAYING_VARIABLES, "GCC_COLORS", "GCC_URLS",
-                                        "SOURCE_DATE_EPOCH"};
-    static origin from;
-    const origin_plan place = {
-        .keeps_folder = true, .names = names, .n_names = sizeof names / sizeof *names};
-    call_plan plan = {CALL_COMPILE, (const char *const *)words, &from, settings->cluster};
-    plan.cluster.join = settings->join.items;
-    int status = origin_open (&from, &place) ? call_run (&plan) : -1;
-    origin_close (&from);
-    return status < 0 ? EXIT_OTHER : status;
-}
-
 int main (int argc, char **argv)
 {
     static struct settings settings;
@@ -58,8 +41,11 @@ int main (int argc, char **argv)
         output_complain ("arguments", "want a compiler, as in make CC='peer-cc cc'");
         return EXIT_USAGE;
     }
-    if (compiler_compiles ((const char *const *)argv + first))
-        return compile (&settings, argv + first);
+    settings.cluster.join = settings.join.items;
+    if (compiler_compiles ((const char *const *)argv + first)) {
+        int status = call_compile ((const char *const *)argv + first, &settings.cluster);
+        return status < 0 ? EXIT_OTHER : status;
+    }
     execvp (argv[first], argv + first);
     int error = errno;
     output_complain (argv[first], strerror (error));

@@ -5,6 +5,7 @@
 import contextlib
 import os
 import pathlib
+import shlex
 import shutil
 import signal
 import subprocess
@@ -18,7 +19,8 @@ BUILD = pathlib.Path(sys.argv[1]).resolve()
 SOURCES = {
     'src/main.c': '#include <stdio.h>\n#include "own.h"\n#include <linked/far.h>\n#define NAMED "named.h"\n'
                   '#include NAMED\n#if __has_include(<absent.h>) || !__has_include("asked.h")\n#error wrong\n#endif\n'
-                  'int main (void) { int unused; return printf (__FILE__ __TIMESTAMP__ "%d", OWN + FAR + twice (1)); }\n',
+                  'int main (void) { int unused;\n'
+                  'return printf (__FILE__ __TIMESTAMP__ "%d", OWN + FAR + twice (1)); }\n',
     'src/own.h': '#pragma once\n#include "../src/own.h"\n#define OWN 1\n',
     'src/named.h': 'static inline int twice (int n) { return 2 * n; }\n',
     'src/asked.h': '',
@@ -107,8 +109,23 @@ def elsewhere(site):
         yield site.compare(*SAME[0]), 'after a header has changed'
         (site.work / 'src/stdio.h').write_text('int printf (const char *, ...);\n')
         yield site.compare('gcc', '-Isrc', *SAME[0][1:]), 'or hides another one'
-        for words in ('gcc', '--version'), ('gcc', '-E', '-Iinc', 'src/main.c'), ('gcc', '-Iinc', 'src/main.c', '-o', 'out/a'):
-            yield site.compare(*words), f'needs no slot: {" ".join(words)}'
+        for words in '--version', '-E -Iinc src/main.c', '-Iinc src/main.c -o out/a':
+            yield site.compare('gcc', *words.split()), f'needs no slot: gcc {words}'
+
+
+def in_front(site):
+    """Other ways to the dispatcher, while the slot of this host is taken."""
+    launcher = site.scratch / 'launcher'
+    launcher.write_text(f'#!/bin/sh\nexec {BUILD}/tools/peer-cc --key {site.key} --join {site.peer.address} -j 1 "$@"')
+    launcher.chmod(0o755)
+    with site.busy():
+        if shutil.which('ccache'):
+            ends = [site.end(site.start(*words, *SAME[0]))
+                    for words in ((), ('env', f'CCACHE_PREFIX={launcher}', 'ccache'))]
+            yield (ends[0] == ends[1], ends), 'behind ccache'
+        ends = [site.end(site.start('script', '-qec', shlex.join(map(str, [*words, *SAME[0]])), '/dev/null'))
+                for words in (('env', 'TERM=xterm'), ('env', 'TERM=xterm', launcher))]
+        yield (ends[0] == ends[1] and '\x1b[' in ends[0][1], ends), 'a terminal gets colours'
 
 
 def here(site):
@@ -120,8 +137,9 @@ def here(site):
         wanted = site.end(site.start('gcc', *words))
         with site.worker('far'), site.busy() as free:
             process = site.call('gcc', *words)
-            behind = site.call('gcc', '-c', 'src/plus.cpp', '-o', 'behind')  # the first call was handled before this one
-            said = behind.communicate(timeout=harness.TIMEOUT_S)[1] if is_connected(process) else ''
+            wait_until_asked(process)
+            behind = site.call('gcc', '-c', 'src/plus.cpp', '-o', 'behind')  # it leaves after the first call
+            said = behind.communicate(timeout=harness.TIMEOUT_S)[1]
             has_waited = process.poll() is None
             said += free()
             code, output, errors, made = site.end(process)
@@ -130,10 +148,16 @@ def here(site):
                (has_waited, code, errors, wanted[:3])), f'runs here: {" ".join(words)}'
 
 
-def is_connected(process):
-    """Wait until a client has sent its request, and waits for the answer."""
-    return harness.wait_for(lambda: 'poll' in pathlib.Path(f'/proc/{process.pid}/wchan').read_text() and
-                            any('socket' in os.readlink(fd) for fd in pathlib.Path(f'/proc/{process.pid}/fd').iterdir()))
+def wait_until_asked(process):
+    """A client that sleeps and has a socket has sent its request."""
+    def has_asked():
+        own = pathlib.Path(f'/proc/{process.pid}')
+        with contextlib.suppress(FileNotFoundError):
+            return any('socket' in os.readlink(fd) for fd in (own / 'fd').iterdir()) and \
+                ') S ' in (own / 'stat').read_text()
+        return False
+
+    harness.wait_for(has_asked)
 
 
 def unfit(site, name, says, *options, **more):
@@ -151,7 +175,7 @@ def frozen(site):
         wanted = site.end(site.start(*SAME[0]))
         site.peer.signal(signal.SIGSTOP)
         process = site.call(*SAME[0])
-        is_connected(process)
+        wait_until_asked(process)
         free()
         yield (site.end(process) == wanted, process), 'a slot here takes over from a frozen host'
 
@@ -168,28 +192,33 @@ def wrong(site):
 def shared(site):
     """The script of the manual. Each command waits until both hosts have started one."""
     script = site.work / 'step'
-    script.write_text('echo "${FAR:-here}" >> starts\nuntil grep -q here starts && grep -q far starts; do sleep 0.01; done\n'
+    script.write_text('echo "${FAR:-here}" >> starts\n'
+                      'until grep -q here starts && grep -q far starts; do sleep 0.01; done\n'
                       'echo "$1"; test "$1" != 3\n')
     script.chmod(0o755)
     with site.worker('far', shares=True), \
             Peerd(BUILD, site.scratch, 'near', '--key', site.key, '--listen', f'tcp://{site.here.address}:*', '--join',
                   site.peer.address, modules=(), **site.user):
-        calls = [site.start(BUILD / 'tools/peer-run', '--key', site.key, '--join', site.peer.address, '--shared', '/',
-                            '-n', 0, '--', './step', number, ':::', 'x') for number in range(6)]
+        far = BUILD / 'tools/peer-run', '--key', site.key, '--join', site.peer.address, '--shared', '/', '-n', 0, '--'
+        calls = [site.start(*far, './step', number, ':::', 'x') for number in range(6)]
         ends = [site.end(process)[:3] for process in calls]
         yield (ends == [(int(number == 3), f'{number}\n', '') for number in range(6)], ends), 'peer-run uses both hosts'
         yield (len(dispatchers()) == 1, dispatchers()), 'with one peer for all calls'
+        for words in SAME[0], ('gcc', '-E', 'src/own.h'):
+            script = site.start(*far, *words, ':::', 'x')
+            yield (site.end(script) == site.end(site.start(*words)), words), f'the same script with {" ".join(words)}'
         yield (not [*site.work.glob('.peer-run-*')], 'marks'), 'and leaves no file'
 
 
 def all_cases(site):
     with site.worker('far'):
         yield from elsewhere(site)
+        yield from in_front(site)
     with site.worker('plain', enter=['unshare', '--user', '--map-user=1000', '--map-group=1000']), site.busy():
         yield site.compare(*SAME[0]), 'a peerd that is not root'
     yield from here(site)
     assembler = pathlib.Path(shutil.which('as', path='/usr/bin')).resolve()
-    yield unfit(site, 'other', 'this version of as', script=f'mount --bind /usr/bin/true {assembler}'), 'another assembler'
+    yield unfit(site, 'other', 'this version of as', script=f'mount --bind /bin/true {assembler}'), 'another as'
     yield unfit(site, 'closed', 'a mount namespace', '--confine'), 'a host without namespaces'
     yield from frozen(site)
     yield from shared(site)

@@ -111,8 +111,12 @@ def kept(site, cache):
     before = folders()
     yield site.doubles('solver'), 'again'
     yield (before and folders() == before, before), 'the host gets a unit once'
+    old = cache / f'{"0" * 32}-{5 << 30}'  # the name says that it has 5 GiB
+    write(old / 'unit/file', '')
+    os.utime(old, (1, 1))
     install(pathlib.Path('/opt/solver'), factor=3)
     yield site.doubles('solver', factor=3), 'and anew when it has changed'
+    yield (not old.exists() and before.keys() <= folders().keys(), folders()), 'the oldest unit of a full cache goes'
     write(pathlib.Path('/opt/solver/bin/note'), '#!/bin/sh\necho $1 >> /opt/solver/log\n')
     done = site.run('-j', 1, '--', '/opt/solver/bin/note {} && sleep 0.1', ':::', *range(12))
     lines = sorted(map(int, pathlib.Path('/opt/solver/log').read_text().split()))

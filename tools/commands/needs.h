@@ -1,5 +1,5 @@
-/* Which software of the user a command needs: the programs that it starts, their interpreters, and their libraries, as
- * far as they are not the system's. A virtual environment, one of conda, and /opt/NAME count as a whole.
+/* The software of the user that a command needs: the programs that it starts, their interpreters, and their libraries,
+ * as far as they are not the system's. A virtual environment, one of conda, and /opt/NAME count as a whole.
  *
  * A program that a word names by its path, and that needs nothing beside it, is a file as any other (packing.h). */
 #ifndef TOOLS_COMMANDS_NEEDS_H

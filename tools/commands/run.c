@@ -9,6 +9,7 @@
 
 #include "base/cgroup.h"
 #include "commands/calls/client.h"
+#include "commands/calls/compiler.h"
 #include "commands/shared/detached.h"
 #include "commands/shared/programs.h"
 #include "commands/state.h"
@@ -377,6 +378,7 @@ static bool is_call (struct run *in, char **argv, int first)
            !fleet_is_alone (&in->settings.fleet) && !variables_function (environ, words[0]);
 }
 
+/* A compiler is treated as peer-cc does, since another host may have another one, or another processor. */
 static int hand_over (struct run *in)
 {
     fleet_plan *plan = &in->settings.fleet;
@@ -396,7 +398,11 @@ static int hand_over (struct run *in)
         words && setenv ("PARALLEL_SEQ", "1", 1) == 0 && setenv ("PARALLEL_JOBSLOT", "1", 1) == 0;
     if (!is_ready)
         run_complain ("command", strerror (ENOMEM));
-    int status = is_ready && origin_open (&in->origin, &from) ? call_run (&call) : -1;
+    int status = -1;
+    if (is_ready && compiler_is_named (words[0]))
+        status = call_compile (call.words, &call.cluster);
+    else if (is_ready && origin_open (&in->origin, &from))
+        status = call_run (&call);
     inputs_free (&only.inputs);
     free (words);
     return status < 0 ? EXIT_OTHER : status != 0;

@@ -15,6 +15,7 @@
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "commands/calls/compiler.h"
 #include "commands/shared/archive.h"
 #include "commands/shared/programs.h"
 #include "common/executor.h"
@@ -265,7 +266,7 @@ enum { GOES_ON = -2, IS_LOST = -3 }; /* in place of an exit status */
 
 static int hear (call *of)
 {
-    call_packet packet;
+    call_packet packet = {0};
     text file;
     int status = GOES_ON, error = 0;
     if (!call_receive (of->dispatcher, &packet, &file)) {
@@ -302,8 +303,10 @@ static int wait_for_end (call *of)
 /* A dispatcher that cannot work has said so before it has closed the socket. */
 static int ask (call *of, const text *arguments, const text *request)
 {
+    const char *terminal = getenv ("TERM");
     const call_packet packet = {of->plan->kind, .n_words = (uint32_t)text_count (of->plan->words),
-                                .has_terminal = isatty (STDERR_FILENO) == 1};
+                                .has_terminal = isatty (STDERR_FILENO) && terminal &&
+                                                strcmp (terminal, "dumb")};
     of->dispatcher = reach_dispatcher (arguments, &of->plan->origin->place.from.host);
     if (of->dispatcher < 0)
         return IS_LOST;
@@ -319,7 +322,7 @@ int call_run (const call_plan *plan)
     char program[PATH_MAX], line[PX_WHY_SIZE];
     call own = {plan, -1, PXI_CHILD_NONE, {-1, -1}};
     text arguments = {0}, request = {0};
-    bool is_inside = getenv (CALL_INSIDE) != NULL;
+    bool stays = plan->kind == CALL_HERE || getenv (CALL_INSIDE);
     int status = IS_LOST;
     signal (SIGCHLD, SIG_DFL);
     module_find (CALL_DISPATCHER, program);
@@ -329,11 +332,10 @@ int call_run (const call_plan *plan)
     place_add (&request, &plan->origin->place);
     errno = ENOMEM;
     for (int i = 0;
-         i < TRIES_MAX && status == IS_LOST && !is_inside && !arguments.failed && !request.failed;
-         i++)
+         i < TRIES_MAX && status == IS_LOST && !stays && !arguments.failed && !request.failed; i++)
         status = ask (&own, &arguments, &request);
     pxi_format (line, sizeof line, "this command runs here: %s: %s", program, strerror (errno));
-    if (status == IS_LOST && !is_inside)
+    if (status == IS_LOST && !stays)
         say (line);
     if (status == IS_LOST) {
         int error = start_here (&own, false);
@@ -342,5 +344,20 @@ int call_run (const call_plan *plan)
     pxi_descriptor_close (own.dispatcher);
     free (arguments.bytes);
     free (request.bytes);
+    return status;
+}
+
+int call_compile (const char *const *words, const call_cluster *cluster)
+{
+    /* Other hosts get these as they are here. */
+    static const char *const names[] = {CALL_STAYING_VARIABLES, "GCC_COLORS", "GCC_URLS",
+                                        "SOURCE_DATE_EPOCH"};
+    static origin from;
+    const origin_plan place = {
+        .keeps_folder = true, .names = names, .n_names = sizeof names / sizeof *names};
+    const call_plan plan = {compiler_compiles (words) ? CALL_COMPILE : CALL_HERE, words, &from,
+                            *cluster};
+    int status = origin_open (&from, &place) ? call_run (&plan) : -1;
+    origin_close (&from);
     return status;
 }

@@ -13,7 +13,7 @@ typedef struct call_cluster {
 } call_cluster;
 
 typedef struct call_plan {
-    call_kind kind;
+    call_kind kind;           /* CALL_HERE: no dispatcher is asked */
     const char *const *words; /* NULL last */
     const origin *origin;
     call_cluster cluster;
@@ -21,5 +21,7 @@ typedef struct call_plan {
 
 /* Return the exit status of the command, as a shell has it; -1 = it has not run, and the cause was said. */
 int call_run (const call_plan *plan);
+/* The same for gcc or clang, which need no shared directory. */
+int call_compile (const char *const *words, const call_cluster *cluster);
 
 #endif

@@ -54,6 +54,13 @@ static bool fits (const char *const *patterns, const char *word)
     return *patterns != NULL;
 }
 
+bool compiler_is_named (const char *program)
+{
+    static const char names[] = "?(*-linux-*-)@(cc|c++|gcc|g++|clang|clang++)?(-+([0-9.]))";
+    const char *slash = strrchr (program, '/');
+    return fnmatch (names, slash ? slash + 1 : program, FNM_EXTMATCH) == 0;
+}
+
 bool compiler_compiles (const char *const *words)
 {
     static const char *const others[] = {"-E", "-M", "-MM", "-", NULL};

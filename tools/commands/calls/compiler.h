@@ -18,6 +18,8 @@ typedef struct compilation {
     const char *obstacle; /* the word, or the reason, for which it stays here; NULL = none */
 } compilation;
 
+/* Return true if a program has the name of gcc or clang. */
+bool compiler_is_named (const char *program);
 /* Return true if the command makes objects. All others run at once: linkers, and questions to the compiler. */
 bool compiler_compiles (const char *const *words);
 /* The compilation has pointers to the words. */

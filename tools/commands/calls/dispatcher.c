@@ -173,7 +173,7 @@ static void take_end (dispatcher *by, client *call, uint32_t status)
 
 static void hear (dispatcher *by, client *call)
 {
-    call_packet packet;
+    call_packet packet = {0};
     text file;
     bool is_there = call_receive (call->fd, &packet, &file);
     if (is_there && file.size && !call->request.size) {
@@ -339,7 +339,7 @@ void dispatcher_refuse (int listener, const char *why)
 {
     enum { NEXT_MS = 100 };
     while (poll (&(struct pollfd){.fd = listener, .events = POLLIN}, 1, NEXT_MS) == 1) {
-        call_packet packet;
+        call_packet packet = {0};
         text file = {0};
         int fd = accept4 (listener, NULL, NULL, SOCK_CLOEXEC);
         if (fd < 0)

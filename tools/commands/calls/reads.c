@@ -43,7 +43,7 @@ struct reads {
     node *all, *root;
     pxi_begun *packs[PACKS_MAX];
     size_t n_packs;
-    /* Of the present compilation. */
+    /* The state of the present compilation. */
     uint64_t number;
     reads_list *list;
     text folders, files, covers, visits; /* arrays of pointers to nodes */

@@ -140,6 +140,17 @@ static void make_compilation (request_maker *by, parts *to, const char *const *w
     compiler_free (&read);
 }
 
+/* The command may be a script around a compiler. */
+static void make_shared (parts *to, const char *const *words, text *input, char *why)
+{
+    for (; *words && !compiler_is_native (*words); words++)
+        add_word (to, *words);
+    if (*words)
+        pxi_format (why, PX_WHY_SIZE, "commands with %s stay on this host", *words);
+    else
+        add_input (input, to);
+}
+
 bool request_make (request_maker *by, const call_packet *packet, const text *request, text *input,
                    char why[PX_WHY_SIZE])
 {
@@ -151,10 +162,8 @@ bool request_make (request_maker *by, const call_packet *packet, const text *req
                            .is_call = true}};
     *why = '\0';
     if (words && place_read (at, (size_t)(end - at), &made.place)) {
-        for (size_t i = 0; packet->kind == CALL_SHARED && words[i]; i++)
-            add_word (&made, words[i]);
         if (packet->kind == CALL_SHARED)
-            add_input (input, &made);
+            make_shared (&made, words, input, why);
         else
             make_compilation (by, &made, words, packet->has_terminal, input, why);
     }

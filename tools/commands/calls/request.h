@@ -5,7 +5,7 @@
 #include "commands/calls/call.h"
 #include "commands/calls/reads.h"
 
-/* What the dispatcher knows of this host's compilers and their files. */
+/* The dispatcher's knowledge of this host's compilers and their files. */
 typedef struct request_maker {
     reads *reads;
     toolchain *toolchains;

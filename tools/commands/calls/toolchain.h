@@ -1,4 +1,5 @@
-/* What a compiler of this host tells of itself: its programs, its folders of headers, and what -march=native means. */
+/* A compiler of this host, as it describes itself: its programs, its folders of headers, and what -march=native
+ * means. */
 #ifndef TOOLS_COMMANDS_CALLS_TOOLCHAIN_H
 #define TOOLS_COMMANDS_CALLS_TOOLCHAIN_H
 

@@ -204,12 +204,13 @@ void unit_add_note (text *to, const unit *of, const px_file *archive, const char
 bool unit_read_note (const char *note, const unit *of, px_file *archive, const char **why)
 {
     size_t n = 0;
+    unsigned char *bytes = (unsigned char *)archive;
     if (strncmp (note, of->key, UNIT_KEY_SIZE) || !note[UNIT_KEY_SIZE])
         return false;
     const char *rest = note + UNIT_KEY_SIZE + 1;
     *why = rest[-1] == '!' ? rest : NULL;
     while (!*why && strlen (rest) == 2 * sizeof *archive && n < sizeof *archive &&
-           sscanf (rest + 2 * n, "%2hhx", (unsigned char *)archive + n) == 1)
+           sscanf (rest + 2 * n, "%2hhx", &bytes[n]) == 1)
         n++;
     return *why || n == sizeof *archive;
 }

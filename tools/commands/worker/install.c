@@ -34,7 +34,7 @@ struct installed {
 
 static void remove_all (const char *folder, const char *name)
 {
-    scratch removed;
+    scratch removed = {""};
     pxi_format (removed.path, sizeof removed.path, "%s/%s", folder, name);
     scratch_remove (&removed);
 }
