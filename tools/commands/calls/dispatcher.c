@@ -311,7 +311,7 @@ static void wait_for_news (dispatcher *by, int listener)
 void dispatcher_run (int listener, hosts *with, bool is_alone)
 {
     dispatcher own = {.hosts = with,
-                      .maker = {reads_new (with->peer)},
+                      .maker = {.reads = reads_new (with->peer)},
                       .alone_ns = is_alone ? 0 : px_deadline_ns (ALONE_NS)};
     pxi_list_init (&own.clients);
     if (!own.maker.reads)
