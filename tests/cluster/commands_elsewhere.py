@@ -99,10 +99,11 @@ def hosts_that_cannot(scene):
 
 
 def other_failures(scene):
-    done, starts = scene.both('echo {}; exit 1')
+    counted = '--memfree', 1  # with a limit, no command is repeated for being late
+    done, starts = scene.both('echo {}; exit 1', *counted)
     yield (done.returncode, done.stdout, done.stderr, starts.total()) == (len(INPUTS), ALL, '', len(INPUTS) + 1), \
         'a command that fails everywhere costs one more start', (done, starts)
-    done, starts = scene.both('echo {}; exit 1', '--retries', 2)
+    done, starts = scene.both('echo {}; exit 1', *counted, '--retries', 2)
     yield starts.total() == 2 * len(INPUTS), 'which is one of --retries', (done, starts)
     only_there = 'echo {}; echo "$FAR" > from-{}; [ -z "$FAR" ] || { echo no licence >&2; exit 3; }'
     done, starts = scene.both(only_there, '--halt', 'now,fail=1')
