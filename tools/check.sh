@@ -18,8 +18,8 @@
 # "N passed, N failed, N skipped"; the exit status is 0 only if nothing failed. Everything it writes is in build-check/,
 # one log per stage.
 #
-# The stages cluster, install and compat mostly wait. The others run beside them, one after the other and at a
-# lower priority: so tests that wait go on as soon as they can, and no processor is idle meanwhile.
+# The stages cluster, install and compat mostly wait, and lint and tsan follow them. The others run beside these, one
+# after the other and at a lower priority: so tests that wait go on as soon as they can, and no processor is idle.
 set -u
 
 root=$(cd "$(dirname "$0")/.." && pwd) || exit 2
@@ -488,8 +488,8 @@ run_stages ()
 waiting='' computing=''
 for stage in $stages; do
     case $stage in
-    cluster | install | compat) waiting="$waiting $stage" ;;
-    gcc | packages | parent | lint | asan | tsan | fuzz) computing="$computing $stage" ;;
+    cluster | install | compat | lint | tsan) waiting="$waiting $stage" ;;
+    gcc | packages | parent | asan | fuzz) computing="$computing $stage" ;;
     *)
         say "no stage '$stage': $all_stages" >&2
         exit 2
