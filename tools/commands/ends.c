@@ -209,12 +209,12 @@ static command_fault read_fault (const fleet_end *ended, char why[LIMITS_WHY_SIZ
         }
         at = lack + strlen (lack) + 1;
     }
-    if (fault == FAULT_SURE || fault == FAULT_MAYBE) {
+    bool is_hosts = fault == FAULT_SURE || fault == FAULT_MAYBE;
+    if (is_hosts && *ended->note)
         pxi_format (why, LIMITS_WHY_SIZE, "%s", ended->note);
-        return fault;
-    }
-    causes_last_words (ended->result, why);
-    return FAULT_NONE;
+    else
+        causes_last_words (ended->result, why);
+    return is_hosts ? fault : FAULT_NONE;
 }
 
 /* Start a command again in a lane. Its end stays, in case that no host fits the lane. */

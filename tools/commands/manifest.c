@@ -139,6 +139,17 @@ static manifest_answer offer_file (manifest *to, const char *name, const archive
     return MANIFEST_ADDED;
 }
 
+manifest_answer manifest_offer (manifest *to, const char *folder, const char *name,
+                                char why[PX_WHY_SIZE])
+{
+    char path[2 * PATH_MAX];
+    struct stat status;
+    snprintf (path, sizeof path, "%s/%s", folder, name);
+    return stat (path, &status) == 0
+               ? offer_file (to, path, &(archive_entry){.path = name}, &status, why)
+               : fail (why, path, strerror (errno));
+}
+
 static manifest_answer pack_file (manifest *to, const char *name, int fd,
                                   const archive_entry *entry, const struct stat *status, char *why)
 {

@@ -72,6 +72,9 @@ manifest_answer manifest_add (manifest *to, const manifest *before, const char *
  * into one. */
 manifest_answer manifest_add_name (manifest *to, const manifest *before, const char *name,
                                    char why[PX_WHY_SIZE]);
+/* Have a file of another folder travel by itself, under its name. */
+manifest_answer manifest_offer (manifest *to, const char *folder, const char *name,
+                                char why[PX_WHY_SIZE]);
 /* Return the path of a folder that was taken so, although it has files. NULL = there is none. `before` is what the
  * command has besides, or NULL if that is not known yet. */
 const char *manifest_find_emptied (const manifest *in, const manifest *before);

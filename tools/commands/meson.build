@@ -16,5 +16,6 @@ commands_run_src = files('detach.c', 'ends.c', 'fleet.c', 'helpers.c', 'inplace.
 commands_dispatch_src = files('calls/dispatcher.c', 'calls/hosts.c', 'calls/reads.c', 'calls/request.c', 'calls/toolchain.c')
 
 px_command_src = files('worker/blame.c', 'worker/directory.c', 'worker/install.c', 'worker/launch.c', 'worker/lead.c',
-  'worker/limits.c', 'worker/mirror.c', 'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/standin.c',
+  'worker/limits.c', 'worker/mirror.c', 'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/spool.c',
+  'worker/standin.c',
   'worker/unpack.c', 'worker/view.c', 'worker/witness.c', 'worker/work.c', 'worker/workspace.c')

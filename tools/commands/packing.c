@@ -581,13 +581,27 @@ static bool take_filled (const packing *by, const template_values *values, bool 
     return is_whole && history_take (by->plan.history, to->key, to, &by->shared, why);
 }
 
+/* The packet begins with names, each with a NUL byte. An empty one is the last. */
+static bool take_spooled (const packing *by, const inputs *with, manifest *to, char *why)
+{
+    const char *at = with->block + COMMAND_PACKET_HEAD, *end = with->block + with->block_size;
+    for (; at < end && *at && memchr (at, '\0', (size_t)(end - at)) && !strchr (at, '/');
+         at += strlen (at) + 1) {
+        if (manifest_offer (to, by->plan.spool, at, why) == MANIFEST_FAILED)
+            return false;
+    }
+    snprintf (why, PX_WHY_SIZE,
+              "--spool: a packet has to begin with names of files, and an empty name");
+    return at < end && !*at;
+}
+
 bool packing_take (const packing *by, const inputs *with, uint64_t number, manifest *to,
                    inputs *told, text *notes, char why[PX_WHY_SIZE])
 {
     *to = (manifest){.home = by->plan.home, .carrier = by->plan.carrier};
     *told = (inputs){0};
     if (by->plan.stays)
-        return true;
+        return !by->plan.spool || !*by->plan.spool || take_spooled (by, with, to, why);
     if (!replace_inputs (by, with, to, told, why))
         return false;
     const template_values values = {.inputs = told->items,

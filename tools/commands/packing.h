@@ -24,6 +24,7 @@ typedef struct packing_plan {
     const char *const *with;    /* --with, as of template_text (); NULL last */
     const char *const *returns; /* --return, the same */
     const history *history;     /* in earlier runs; NULL = not known */
+    const char *spool;          /* --spool; "" or NULL = none */
     const needs *needs;         /* programs that keep their paths; NULL = none */
     const manifest_carrier *carrier;
     bool stays;   /* --server: inputs are no words, and name no files */

@@ -119,6 +119,7 @@ bool run_open_fleet (struct run *in)
         return in->fleet != NULL;
     fleet_plan plan = settings->fleet;
     plan.place = &in->origin.place;
+    in->origin.place.spool = settings->spool_path;
     if (in->software.needs.words && *in->origin.place.home)
         plan.words = (const char *const *)in->software.needs.words;
     plan.output = plan.head.streams && !plan.head.is_detached ? live_hear : NULL;

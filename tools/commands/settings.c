@@ -80,6 +80,9 @@ static const option_entry ENTRIES[] = {
     {FLAG ("packets", AT (from.packets),
            "with --server: not lines, but four bytes of length, the\nmost significant first, and "
            "so many bytes")},
+    {TEXT (
+        "spool", AT (spool), "DIR",
+        "with --packets: each packet begins with the names of files in DIR\nthat its task needs")},
     {TEXT ("shared", AT (shared), "DIR",
            "hosts share DIR, which has the current directory in it:\ncommands start there, and no "
            "file is copied")},
@@ -365,6 +368,10 @@ static bool is_right (struct settings *settings, control_limits *limits)
         (settings->from.raw || settings->take != 1 || settings->tag || settings->results))
         return output_complain ("--packets",
                                 "does not go with -0, -n, --tag or --results: it is not text");
+    if (settings->spool && (!settings->from.packets || settings->fleet.head.is_detached))
+        return output_complain ("--spool", "want --server and --packets, and no --detach");
+    if (settings->spool && !realpath (settings->spool, settings->spool_path))
+        return output_complain (settings->spool, strerror (errno));
     if (settings->fleet.n_local && settings->join.n)
         return output_complain ("--local", "does not go with --join");
     if (settings->fleet.n_local && settings->fleet.head.is_detached)

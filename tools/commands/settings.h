@@ -2,6 +2,7 @@
 #ifndef TOOLS_COMMANDS_SETTINGS_H
 #define TOOLS_COMMANDS_SETTINGS_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -19,6 +20,8 @@ struct settings {
     const char *joblog, *halt, *timeout, *delay, *jobs, *delimiter, *separator, *header;
     const char *tag, *results, *block, *json, *load, *memory, *shared;
     const char *mark, *termseq, *reserved, *tmpdir, *software;
+    const char *spool;
+    char spool_path[PATH_MAX];  /* absolute; "" = none */
     char need[PXI_NEED_SIZE];   /* with that of --memory */
     bool has_tries, is_counted; /* --retries and -n were given */
     bool uses_hosts_software;   /* --software host */

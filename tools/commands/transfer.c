@@ -134,6 +134,7 @@ static bool pack (void *context, px_peer *submitter, fleet_plan *to)
                                .with = by->plan.with,
                                .returns = by->plan.returns,
                                .history = by->history,
+                               .spool = place->spool,
                                .needs = by->plan.needs,
                                .carrier = &by->carrier,
                                .stays = to->head.server != COMMAND_ENDS,

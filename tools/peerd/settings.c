@@ -244,6 +244,21 @@ static bool check_limits (const struct settings *from, char *why)
                       "--job-processes, --task-seconds, --task-files, --task-user, --confine)");
 }
 
+/* Programs learn from a further attribute where the page is. The list lasts until the next call. */
+static const char *const *list_attributes (const struct settings *from)
+{
+    static const char *all[LIST_MAX + 2];
+    static char page[64];
+    const char *port = from->http ? strrchr (from->http, ':') : NULL;
+    size_t n = from->attributes.n;
+    memcpy (all, from->attributes.items, n * sizeof *all);
+    if (port && port[1] != '*' && !strpbrk (from->http, " =<>!") &&
+        snprintf (page, sizeof page, "px-page=%s", from->http) < (int)sizeof page)
+        all[n++] = page;
+    all[n] = NULL;
+    return n ? all : NULL;
+}
+
 bool peer_options_fill (const struct settings *from, const char *executor,
                         const char *device_helper, px_peer_options *options, char why[PX_WHY_SIZE])
 {
@@ -254,7 +269,7 @@ bool peer_options_fill (const struct settings *from, const char *executor,
     options->keep_joining = 1;
     options->slots = (uint32_t)from->slots;
     options->modules = from->modules.n ? from->modules.items : NULL;
-    options->attributes = from->attributes.n ? from->attributes.items : NULL;
+    options->attributes = list_attributes (from);
     options->executor = from->in_process ? NULL : executor;
     options->devices = from->devices;
     options->device_helper = device_helper;

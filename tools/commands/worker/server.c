@@ -23,12 +23,14 @@
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "base/child.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "commands/worker/launch.h"
+#include "commands/worker/spool.h"
 #include "commands/worker/workspace.h"
 #include "wire/text.h"
 
@@ -408,6 +410,8 @@ static void give_up (exchange *of, end_kind how, command_result *result)
     result->exit_code = how == END_LATE                    ? -1
                         : how != END_SILENT || !death.code ? EXIT_NO_ANSWER
                                                            : death.code;
+    if (result->exit_code == EX_UNAVAILABLE && !result->is_like_here)
+        result->fault = FAULT_SURE; /* its last line says why */
     if (result->signal)
         result->exit_code = 0;
     else if (how == END_SILENT && !death.code)
@@ -513,7 +517,6 @@ static void answer (exchange *of, command_result *result, text *to)
 {
     place *in = of->place;
     of->start_ns = pxi_clock_ns ();
-    result->serial = of->request->serial;
     result->start_ns = pxi_clock_unix_ns ();
     end_kind how = exchange_message (of, result);
     result->run_ns = pxi_clock_ns () - of->start_ns;
@@ -538,7 +541,8 @@ static bool read_request (const char **at, const char *end, command_request *req
         return false;
     memcpy (request, *at, sizeof *request);
     *at += sizeof *request;
-    return request->block_size <= (size_t)(end - *at);
+    size_t left = (size_t)(end - *at);
+    return request->block_size <= left && request->files_size <= left - request->block_size;
 }
 
 px_err server_answer (work *from)
@@ -548,11 +552,13 @@ px_err server_answer (work *from)
     const char *at = (const char *)from->request, *end = at + from->size;
     command_request request;
     text results = {0};
+    px_err err = PX_OK;
+    bool is_unfit = false; /* this host, so further tasks go back */
     if (strcmp (program_invocation_short_name, "px_exec") != 0) /* nobody would end the programs */
         return px_task_cannot (task, "programs stay only where tasks have processes of their own");
     if (!open_place (in))
         return px_task_fail (task, "no file for standard error: %s", strerror (errno));
-    while (at < end && read_request (&at, end, &request)) {
+    while (err == PX_OK && at < end && read_request (&at, end, &request)) {
         command_result result = from->result;
         exchange of = {.work = from,
                        .task = task,
@@ -561,10 +567,21 @@ px_err server_answer (work *from)
                        .message = at,
                        .size = request.block_size,
                        .is_packet = from->plan->server == COMMAND_PACKETS};
-        answer (&of, &result, &results);
-        at += request.block_size;
+        err = is_unfit ? PX_OK : spool_fetch (from, at + request.block_size, request.files_size);
+        result.serial = request.serial;
+        result.err = is_unfit ? PX_EAGAIN : PX_OK;
+        if (is_unfit)
+            add_result (&results, in, &result, 0);
+        else if (err == PX_OK)
+            answer (&of, &result, &results);
+        is_unfit |= result.fault == FAULT_SURE;
+        at += request.block_size + request.files_size;
     }
-    px_err err = results.failed ? PX_ENOMEM : px_task_return (task, results.bytes, results.size);
+    if (err != PX_OK) {
+        free (results.bytes);
+        return err;
+    }
+    err = results.failed ? PX_ENOMEM : px_task_return (task, results.bytes, results.size);
     free (results.bytes);
     return err == PX_OK ? PX_OK
                         : px_task_fail (task, "the answer has %zu bytes: %s", results.size,

@@ -15,6 +15,7 @@
 #include "base/descriptor.h"
 #include "base/print.h"
 #include "commands/calls/call.h"
+#include "commands/worker/spool.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows, and all setups */
 static setup *first;
@@ -89,6 +90,11 @@ static void make_environment (setup *made, const work *of)
         variables_set (to, CALL_INSIDE, "1");
     for (const char *const *variable = place->environment; *variable; variable++)
         variables_put (to, *variable);
+    if (*place->spool) {
+        char folder[PATH_MAX];
+        spool_folder (of, made->is_like_here, folder);
+        variables_set (to, SPOOL_VARIABLE, folder);
+    }
 }
 
 /* Give the command the variables of its job, of its notes, and its own numbers. */
@@ -158,6 +164,9 @@ static setup *setup_new (const work *of)
     place_host_read (&made->host);
     made->is_own = !strcmp (of->plan->own_peer, px_task_peer_name (of->task));
     made->is_same_host = place->from.pid && place_host_is (&made->host, &place->from.host);
+    made->is_like_here =
+        made->is_own || (made->is_same_host && made->host.user == place->from.host.user &&
+                         made->host.mounts == place->from.host.mounts);
     read_process (made, &place->from);
     make_environment (made, of);
     for (const char *const *locale = place->locales; *locale && !made->is_own; locale++) {
@@ -204,10 +213,7 @@ bool setup_take (work *of)
     pthread_mutex_unlock (&lock);
     if (!of->setup)
         return false;
-    const place_host *own = &of->setup->host, *users = &of->place.from.host;
-    of->result.is_like_here =
-        of->setup->is_own ||
-        (of->setup->is_same_host && own->user == users->user && own->mounts == users->mounts);
+    of->result.is_like_here = of->setup->is_like_here;
     return list_environment (of);
 }
 

@@ -12,6 +12,7 @@ struct setup {
     place_host host;
     bool is_own;       /* this peer has the slots of peer-run */
     bool is_same_host; /* as peer-run, which is still there */
+    bool is_like_here; /* as in command_result */
     variables environment;
     struct rlimit limits[PLACE_LIMITS];
     sigset_t ignored;           /* signals that commands would inherit as ignored */
