@@ -48,7 +48,7 @@ readme_embed = executable('readme_embed', 'readme_embed.c', dependencies: peerex
 readme_self = executable('readme_self', 'readme_self.c', dependencies: peerexec_dep)
 
 # Python
-example_sources += files('python/README.md', 'python/peerexecutor.py', 'python/rates.py')
+example_sources += files('python/README.md', 'python/peerexecutor.py')
 
 install_data(example_sources, 'collatz.cpp', 'readme_embed.c', 'readme_self.c', preserve_path: true,
   install_dir: examplesdir)

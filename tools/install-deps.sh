@@ -15,10 +15,11 @@ packages_package="build-essential debhelper dpkg-dev"
 # A cache for compilers; the other compiler, its formatter, sanitizers, fuzzer and symbolizer; C++ callers, tests;
 # static analysis of C, shell, Python and man pages; a shell that completes options; comparison of binary interfaces;
 # plots of figures; an OpenCL device made of the CPU, and the loader that finds it; a runtime that peer-bench
-# compares with; a browser for the page of peerd. Packages are linted, and installed on a fresh Debian.
+# compares with; a browser for the page of peerd. Packages are linted, and installed on a fresh Debian. Functions of a
+# Python session need cloudpickle.
 packages_check="ccache g++ clang clang-format libclang-rt-14-dev llvm libcriterion-dev cppcheck shellcheck flake8 mypy
     mandoc groff-base zsh abigail-tools gnuplot-nox pocl-opencl-icd ocl-icd-libopencl1 libtbb-dev chromium
-    $packages_package lintian mmdebstrap openssh-client nftables"
+    $packages_package lintian mmdebstrap openssh-client nftables make python3-cloudpickle python3-venv"
 
 install_missing ()
 {

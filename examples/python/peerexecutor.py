@@ -1,88 +1,348 @@
 """An executor of concurrent.futures whose functions run on all hosts of a cluster, by `peer-run --server`.
 
-The script travels with its functions, and so do the modules that it has imported from its folder. As with a
-ProcessPoolExecutor, what only this process should do stands behind `if __name__ == '__main__':`."""
+The script travels with its functions, and so do your modules that it has imported. As with a ProcessPoolExecutor, what
+only this process should do stands behind `if __name__ == '__main__':`.
 
-import base64
+A call is a packet: the names of the files that it needs in the folder of `peer-run --spool`, and its pickle. This file
+and the script are two of these files. Large arguments and shared objects are further ones, which workers map."""
+
 import concurrent.futures
 import contextlib
 import functools
+import html
+import io
 import itertools
+import json
+import mmap
 import os
-import pathlib
 import pickle
 import queue
+import re
 import runpy
+import shutil
+import socket
 import struct
 import subprocess
 import sys
+import sysconfig
+import tempfile
 import threading
 import traceback
 import types
-import zlib
-from typing import IO, Any, Callable, Iterable, Iterator, Optional, TypeVar
+import weakref
+from concurrent.futures import Future
+from typing import IO, Any, Callable, Generic, Iterable, Iterator, NamedTuple, NoReturn, Optional, TypeVar, Union
+
+__all__ = ['PeerExecutor', 'RemoteTraceback', 'Shared']
 
 T = TypeVar('T')
-HEAD = struct.Struct('>IQ')  # of a packet: its length, and the number of the call, which the length includes
-CALL_SIZE = 67_000_000  # bytes that peer-run takes
-WORD_SIZE = 100_000  # Linux starts no program with a word of more than 131,071 bytes
-START = '''
-import base64, pathlib, pickle, sys, tempfile, zlib
-files, script, path = pickle.loads(zlib.decompress(base64.b64decode("".join(sys.argv[1:]))))
-folder = pathlib.Path(tempfile.mkdtemp())
-for name, source in files.items():
-    folder.joinpath(name).parent.mkdir(parents=True, exist_ok=True)
-    folder.joinpath(name).write_bytes(source)
-sys.path[:] = [str(folder), *path]
-import peerexecutor
-peerexecutor.serve(script and str(folder / script))
-'''
+Part = Union[bytes, memoryview]
+LENGTH = struct.Struct('>I')  # of a packet
+CALL = struct.Struct('>Q??')  # its number; whether it has functions by value; whether it is in the last file
+ANSWER = struct.Struct('>Q')  # the number of the call
+LARGE = 1 << 20               # bytes from which on arguments go by a file
+SPOOLED_MAX = 256 << 20       # bytes of such files; submit () waits while there are more
+ALIGNMENT, MIB = 64, 1 << 20
+EXIT_UNFIT = 69               # tells peer-run that this host cannot help
+OWN_NAME = 'peerexecutor.py'
+START = f'''import os, sys
+sys.path.insert(0, os.environ["PEEREXEC_SPOOL"])
+import {OWN_NAME[:-3]}
+{OWN_NAME[:-3]}.Worker(sys.path.pop(0)).serve()'''
 
 
-def write_packet(to: IO[bytes], number: int, content: bytes) -> None:
-    to.write(HEAD.pack(HEAD.size - 4 + len(content), number) + content)
-    to.flush()
+# ---- pickles ----------------------------------------------------------------------------------------------
+
+class Pickled(NamedTuple):
+    """The parts are a table of sizes, the pickle, and its buffers, which are not copied."""
+    parts: list[Part]
+    size: int
+    by_value: bool
+    shared: list['Shared[Any]']
 
 
-def read_packets(source: IO[bytes]) -> Iterator[tuple[int, bytes]]:
-    while head := source.read(HEAD.size):
-        size, number = HEAD.unpack(head)
-        yield number, source.read(size - HEAD.size + 4)
+class SessionPickler(pickle.Pickler):
+    """Workers can load no session, so they find nothing of it by its name."""
+
+    def reducer_override(self, value: Any) -> Any:
+        if isinstance(value, (type, types.FunctionType)) and value.__module__ == '__main__':
+            raise pickle.PicklingError(f'{value.__qualname__} was typed into a session')
+        return NotImplemented
+
+
+pickling = threading.local()  # `shared` gets the shared objects that the present pickle names
+
+
+def dump(value: Any, pickler: Callable[..., pickle.Pickler], by_value: bool) -> Pickled:
+    stream = io.BytesIO()
+    buffers: list[pickle.PickleBuffer] = []
+    shared = pickling.shared = []
+    pickler(stream, 5, buffer_callback=buffers.append).dump(value)
+    pieces = [stream.getbuffer(), *(buffer.raw() for buffer in buffers)]
+    parts: list[Part] = [struct.pack(f'>{len(pieces) + 1}Q', len(pieces), *map(len, pieces)), pieces[0]]
+    size = len(parts[0]) + len(parts[1])
+    for piece in pieces[1:]:
+        parts += bytes(-size % ALIGNMENT), piece
+        size += -size % ALIGNMENT + len(piece)
+    return Pickled(parts, size, by_value, shared)
+
+
+def dumps(value: Any, of_session: bool = False) -> Pickled:
+    try:
+        return dump(value, SessionPickler if of_session else pickle.Pickler, False)
+    except (pickle.PicklingError, AttributeError) as error:
+        try:
+            import cloudpickle  # type: ignore
+        except ImportError:
+            raise pickle.PicklingError(f'{error}: lambdas, closures and functions of a session need cloudpickle, '
+                                       'which this Python lacks (pip install cloudpickle)') from None
+    return dump(value, cloudpickle.CloudPickler, True)
+
+
+def loads(view: memoryview) -> Any:
+    first, *sizes = struct.unpack_from(f'>{struct.unpack_from(">Q", view)[0]}Q', view, 8)
+    begin = 8 * (len(sizes) + 2)
+    buffers, at = [], begin + first
+    for size in sizes:
+        at += -at % ALIGNMENT + size
+        buffers.append(view[at - size:at])
+    return pickle.loads(view[begin:begin + first], buffers=buffers)
+
+
+def write_packet(to: IO[bytes], head: bytes, parts: Iterable[Part], size: int) -> None:
+    to.write(LENGTH.pack(len(head) + size) + head)
+    for part in parts:
+        to.write(part)
+
+
+def read_part(source: Any, size: int) -> Optional[bytearray]:
+    """Arrays in such a part can be written to."""
+    part = bytearray(size)
+    return part if source.readinto(part) == size else None
+
+
+class Shared(Generic[T]):
+    """Stands for an object in arguments: see PeerExecutor.share (). Its file goes with the last reference."""
+
+    def __init__(self, path: str, pickled: Pickled) -> None:
+        self.name, self.size = os.path.basename(path), pickled.size
+        self.by_value, self.shared = pickled.by_value, pickled.shared
+        weakref.finalize(self, remove, path, os.getpid())
+        with open(path, 'wb') as file:
+            for part in pickled.parts:
+                file.write(part)
+
+    def __reduce__(self) -> tuple[Callable[[str], Any], tuple[str]]:
+        pickling.shared += [self, *self.shared]
+        return load_shared, (self.name,)
+
+
+def remove(path: str, owner: int) -> None:
+    """A child of fork () leaves the files alone."""
+    with contextlib.suppress(OSError):
+        if os.getpid() == owner and os.path.isdir(path):
+            shutil.rmtree(path)
+        elif os.getpid() == owner:
+            os.remove(path)
 
 
 # ---- on all hosts -----------------------------------------------------------------------------------------
 
-@functools.lru_cache
-def load(script: str) -> None:
-    """Have the script's functions where pickle looks for them."""
-    main = types.ModuleType('__mp_main__')
-    main.__dict__.update(runpy.run_path(script, run_name='__mp_main__') if script else {})
-    sys.modules['__main__'] = sys.modules['__mp_main__'] = main
+class Script(NamedTuple):
+    """All that a worker needs before its first call, as multiprocessing prepares it with `spawn`."""
+    files: dict[str, bytes]  # by absolute path
+    path: list[str]
+    argv: list[str]
+    main_name: str           # as of python -m
+    main_path: str
+    spool: str
+    version: tuple[int, int]
+    result_max: int
+    initializer: str         # name of its file
+    own_name: str            # of this module, which may lie in a package
 
 
-def answer(script: str, call: bytes) -> bytes:
-    """Return the value and '', or an exception and its traceback."""
-    try:
-        load(script)
-        function, arguments, keywords = pickle.loads(call)
-        return pickle.dumps((function(*arguments, **keywords), ''))
-    except BaseException as error:
-        trace = traceback.format_exc()
-        with contextlib.suppress(Exception):
-            return pickle.dumps((pickle.loads(pickle.dumps(error)), trace))
-        return pickle.dumps((RuntimeError(repr(error)), trace))
+worker: Optional['Worker'] = None
 
 
-def serve(script: str) -> None:
-    with os.fdopen(os.dup(0), 'rb') as calls, os.fdopen(os.dup(1), 'wb') as answers:
-        os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-        os.dup2(2, 1)  # what functions print is no answer
-        for number, call in read_packets(calls):
-            write_packet(answers, number, answer(script, call))
+@functools.lru_cache(maxsize=16)
+def load_shared(name: str) -> Any:
+    assert worker
+    return loads(worker.map_file(name, mmap.ACCESS_READ))
+
+
+class Worker:
+    def __init__(self, spool: str) -> None:
+        global worker
+        worker = self
+        self.spool, self.root, self.script_name = spool, '', ''
+        self.is_loading = False
+        self.script: Script
+        self.failure: Optional[BaseException] = None  # of the script or the initializer
+
+    def map_file(self, name: str, access: int) -> memoryview:
+        with open(os.path.join(self.spool, name), 'rb') as file:
+            return memoryview(mmap.mmap(file.fileno(), 0, access=access))
+
+    def is_elsewhere(self) -> bool:
+        return self.spool != self.script.spool
+
+    @staticmethod
+    def leave(why: str) -> NoReturn:
+        print(why, file=sys.stderr, flush=True)
+        os._exit(EXIT_UNFIT)
+
+    def unpack(self) -> None:
+        """Another host gets the user's modules below a folder that stands for /."""
+        self.root = tempfile.mkdtemp() if self.is_elsewhere() else ''
+        for path, source in self.script.files.items() if self.root else ():
+            os.makedirs(os.path.dirname(self.root + path), exist_ok=True)
+            with open(self.root + path, 'wb') as file:
+                file.write(source)
+        own = [self.root + folder for folder in self.script.path if self.root]
+        hosts = [folder for folder in sys.path if is_installed(folder)] if self.root else []
+        fits = self.script.version == sys.version_info[:2]
+        sys.path[:] = dict.fromkeys([*own, *(self.script.path if fits else []), *hosts])
+        sys.path_importer_cache.clear()
+
+    def load(self, name: str) -> None:
+        """Modules of an earlier script are forgotten: they may have been edited."""
+        for known, module in list(sys.modules.items()) if self.script_name else ():
+            if str(getattr(module, '__dict__', {}).get('__file__')).removeprefix(self.root) in self.script.files:
+                del sys.modules[known]
+        load_shared.cache_clear()
+        self.script, self.script_name, self.failure = Script(*loads(self.map_file(name, mmap.ACCESS_READ))), name, None
+        self.unpack()
+        sys.argv[:] = self.script.argv
+        sys.modules[self.script.own_name] = sys.modules[__name__]
+        main = types.ModuleType('__mp_main__')
+        if self.script.main_name:
+            vars(main).update(runpy.run_module(self.script.main_name, run_name='__mp_main__', alter_sys=True))
+        elif self.script.main_path:
+            vars(main).update(runpy.run_path(self.root + self.script.main_path, run_name='__mp_main__'))
+        sys.modules['__main__'] = sys.modules['__mp_main__'] = main
+
+    def prepare(self, script_name: str, by_value: bool) -> None:
+        is_new = script_name != self.script_name
+        if is_new:
+            self.is_loading = True
+            try:
+                self.load(script_name)
+            except BaseException as error:
+                self.failure = error
+            self.is_loading = False
+        if by_value and self.script.version != sys.version_info[:2]:
+            self.leave('it has Python {}.{}, and lambdas or functions of a session need {}.{}'.format(
+                *sys.version_info[:2], *self.script.version))
+        if is_new and self.script.initializer and not self.failure:
+            try:
+                initializer, arguments = load_shared(self.script.initializer)
+                initializer(*arguments)
+            except BaseException as error:
+                self.failure = error
+        if self.failure:
+            raise self.failure
+
+    def answer(self, names: list[str], by_value: bool, call: Optional[memoryview]) -> Pickled:
+        """Return the value and '', or an exception and its traceback."""
+        function = None
+        try:
+            self.prepare(names[1], by_value)
+            function, arguments, keywords = loads(call or self.map_file(names[-1], mmap.ACCESS_COPY))
+            result = dumps((function(*arguments, **keywords), ''))
+            if result.size > self.script.result_max - (1 << 12):  # peer-run adds some
+                raise ValueError(f'the result has {result.size} bytes, and the limit is {self.script.result_max // MIB}'
+                                 ' MiB: see PeerExecutor(result_mib=...), and peerd --result-mib on other hosts')
+            return result
+        except BaseException as error:
+            if isinstance(error, ImportError) and not function and self.is_elsewhere():
+                self.leave(f'its Python says: {error}')
+            trace = traceback.format_exc()
+            with contextlib.suppress(Exception):
+                result = dumps((error, trace))
+                loads(memoryview(b''.join(result.parts)))
+                return result
+            return dumps((RuntimeError(repr(error)), trace))
+
+    def serve(self) -> None:
+        with os.fdopen(os.dup(0), 'rb') as calls, os.fdopen(os.dup(1), 'wb') as answers:
+            os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+            os.dup2(2, 1)  # what functions print is no answer
+            while (head := calls.read(LENGTH.size)) and (packet := read_part(calls, LENGTH.unpack(head)[0])):
+                end = packet.index(b'\0\0')
+                number, by_value, is_spooled = CALL.unpack_from(packet, end + 2)
+                call = None if is_spooled else memoryview(packet[end + 2 + CALL.size:])
+                result = self.answer(packet[:end].decode().split('\0'), by_value, call)
+                sys.stdout.flush()
+                write_packet(answers, ANSWER.pack(number), result.parts, result.size)
+                answers.flush()
 
 
 def run_chunk(function: Callable[..., T], chunk: list[tuple[Any, ...]]) -> list[T]:
     return [function(*arguments) for arguments in chunk]
+
+
+# ---- the user's modules -----------------------------------------------------------------------------------
+
+@functools.lru_cache(maxsize=None)
+def is_installed(path: str) -> bool:
+    standard = os.path.dirname(os.__file__), sysconfig.get_path('platstdlib')
+    return bool(re.search(r'/(site|dist)-packages(/|$)|/python\d+\.zip$', path)) or \
+        any(f'{path}/'.startswith(f'{folder}/') for folder in standard)
+
+
+def find_main() -> tuple[str, str]:
+    """Return the name of the script as a module, or its path. A session has neither. Nor has a __main__.py, which
+    usually lacks the guard."""
+    main = sys.modules['__main__']
+    name, path = getattr(getattr(main, '__spec__', None), 'name', ''), getattr(main, '__file__', None) or ''
+    if name:
+        return ('', '') if name.rpartition('.')[2] == '__main__' else (name, '')
+    return '', os.path.abspath(path) if os.path.isfile(path) else ''
+
+
+def find_imported(path: str, source: bytes) -> Iterator[str]:
+    """Return the files that a function may import later: its package, and modules beside it."""
+    folder = os.path.dirname(path)
+    names = {name for line in re.findall(rb'(?m)^\s*(?:from|import) .*', source) for name in re.findall(rb'\w+', line)}
+    for name in map(bytes.decode, names):
+        yield from (f'{folder}/{name}.py', f'{folder}/{name}/__init__.py')
+    if os.path.basename(path) == '__init__.py':
+        for name in os.listdir(folder):
+            yield f'{folder}/{name}' if name.endswith('.py') else f'{folder}/{name}/__init__.py'
+
+
+def stamp(path: str) -> Optional[tuple[int, int]]:
+    with contextlib.suppress(OSError):
+        status = os.stat(path)
+        return status.st_mtime_ns, status.st_size
+    return None
+
+
+class Sources:
+    """The files of all modules that are not installed."""
+
+    def __init__(self) -> None:
+        self.files: dict[str, bytes] = {}
+        self.stamps: dict[str, Optional[tuple[int, int]]] = {}
+        self.seen = 0, list(sys.path)
+
+    def update(self) -> bool:
+        """Return whether anything is new."""
+        before, (n_modules, path) = dict(self.files), self.seen
+        self.seen = len(sys.modules), list(sys.path)
+        paths = [path for path, old in self.stamps.items() if stamp(path) != old]
+        for module in list(sys.modules.values()) if n_modules != self.seen[0] else ():
+            file = getattr(module, '__dict__', {}).get('__file__')
+            if isinstance(file, str) and not is_installed(file):
+                paths.append(os.path.abspath(file))
+        while paths:
+            now = stamp(file := paths.pop())
+            if now and now != self.stamps.get(file) and os.path.isfile(file) and file != os.path.abspath(__file__):
+                with open(file, 'rb') as source:
+                    self.stamps[file], self.files[file] = now, source.read()
+                paths += find_imported(file, self.files[file])
+        return self.files != before or path != self.seen[1]
 
 
 # ---- here -------------------------------------------------------------------------------------------------
@@ -91,85 +351,248 @@ class RemoteTraceback(Exception):
     """The cause of an exception that a function has raised elsewhere."""
 
 
-def pack() -> list[str]:
-    """Return the sources of this script as words: so no host needs its files."""
-    installed = {'site-packages', 'dist-packages'}
-    script = pathlib.Path(getattr(sys.modules['__main__'], '__file__', None) or '-').resolve()  # a session: as if here
-    files = {'peerexecutor.py': pathlib.Path(__file__).read_bytes()}
-    for module in list(sys.modules.values()):
-        path = pathlib.Path(getattr(module, '__file__', None) or '/').resolve()
-        if (path.suffix == '.py' and script.parent in path.parents and not installed & set(path.parts)
-                and pathlib.Path(os.__file__).resolve().parent not in path.parents):
-            files[str(path.relative_to(script.parent))] = path.read_bytes()
-    main = script.name if script.name in files else ''
-    text = base64.b64encode(zlib.compress(pickle.dumps((files, main, sys.path)))).decode()
-    return [text[at:at + WORD_SIZE] for at in range(0, len(text), WORD_SIZE)]
+class Results(Iterator[T]):
+    """An iterator that knows its length, so a progress bar does."""
+
+    def __init__(self, results: Iterator[T], n: int) -> None:
+        self.results, self.n = results, n
+
+    def __next__(self) -> T:
+        return next(self.results)
+
+    def __len__(self) -> int:
+        return self.n
+
+
+class Call(NamedTuple):
+    future: 'Future[Any]'
+    files: list[Shared[Any]]  # the script first, and the call itself last if it is large
+    by_value: bool
+    pickle: bytes             # empty if it is large
+
+
+def make_spool(is_shared: bool) -> str:
+    """Make a folder in memory if there is room, and remove those of processes that were killed."""
+    has_memory = os.access('/dev/shm', os.W_OK) and shutil.disk_usage('/dev/shm').free > 8 * SPOOLED_MAX
+    within = os.getcwd() if is_shared else '/dev/shm' if has_memory else tempfile.gettempdir()
+    prefix = f'.peerexec-{os.stat("/proc/self/ns/pid").st_ino}-'
+    for name in [] if is_shared else os.listdir(within):
+        if name.startswith(prefix) and not os.path.exists(f'/proc/{name[len(prefix):].partition("-")[0]}'):
+            shutil.rmtree(os.path.join(within, name), ignore_errors=True)
+    return os.path.realpath(tempfile.mkdtemp(prefix=f'{prefix}{os.getpid()}-', dir=within))
+
+
+def is_own_address(host: str) -> bool:
+    with contextlib.suppress(OSError), socket.create_server((host, 0)):
+        return True
+    return False
+
+
+def cut_chunks(calls: Iterator[tuple[Any, ...]], size: int) -> Iterator[list[tuple[Any, ...]]]:
+    if size < 1:
+        raise ValueError('chunksize must be >= 1.')
+    return iter(lambda: list(itertools.islice(calls, size)), [])
 
 
 class PeerExecutor(concurrent.futures.Executor):
-    """Options are those of peer-run, as in PeerExecutor('--join', 'big-host', '--retries', '3')."""
+    """Options are those of peer-run, as in PeerExecutor('--join', 'big-host', '--retries', '3').
 
-    def __init__(self, *options: str, program: str = 'peer-run', python: str = 'python3') -> None:
+    max_workers    calls that run at once on all hosts together; also as the first argument. None = all slots
+    initializer    is called with `initargs` in each process, before its first call
+    cluster        a cluster file, by its name or its path. None = the usual one
+    progress       show a bar on standard error
+    result_mib     the largest result. Above 64, other hosts need `peerd --result-mib`
+    python         runs the functions. None = the one that runs this process"""
+
+    def __init__(self, *options: Union[str, int], max_workers: Optional[int] = None,
+                 initializer: Optional[Callable[..., object]] = None, initargs: Iterable[Any] = (),
+                 cluster: Union[str, 'os.PathLike[str]', None] = None, progress: bool = False, result_mib: int = 64,
+                 program: str = 'peer-run', python: Optional[str] = None) -> None:
+        if worker and worker.is_loading:
+            raise RuntimeError("each worker runs the script again: put PeerExecutor behind if __name__ == '__main__':")
+        if options and isinstance(options[0], int):
+            max_workers, options = options[0], options[1:]
+        if max_workers is not None and max_workers < 1:
+            raise ValueError('max_workers must be greater than 0')
+        if cluster is not None:
+            options = '--cluster', cluster if isinstance(cluster, str) else os.path.abspath(cluster), *options
+        if not shutil.which(program):
+            raise FileNotFoundError(f'{program} is not in PATH: install peerexec, or name it with program=...')
+        self.options, self.program = list(map(str, options)), program
+        self.max_workers, self.result_max = max_workers, result_mib * MIB
+        self.spool = make_spool(any(option.startswith('--shared') for option in self.options))
+        self.remove_spool = weakref.finalize(self, remove, self.spool, os.getpid())
+        shutil.copyfile(__file__, os.path.join(self.spool, OWN_NAME))
+        self.numbers, self.main, self.sources = itertools.count(), find_main(), Sources()
+        self.initializer = [self.share((initializer, tuple(initargs)))] if initializer else []
+        self.script: list[Shared[Any]] = []
+        self.last_function: Any = None
+        self.lock = threading.Lock()          # protects the script
+        self.changed = threading.Condition()  # protects what follows
+        self.n_spooled = self.n_running = self.n_open = 0  # bytes; calls that peer-run has; calls without an end
+        self.calls: queue.SimpleQueue[Optional[Call]] = queue.SimpleQueue()
+        self.running: dict[int, Call] = {}  # by number
+        self.is_shut = False
+        self.start(python or sys.executable, ['--bar'] if progress else [])
+
+    def start(self, python: str, options: list[str]) -> None:
+        if self.max_workers and self.max_workers < len(os.sched_getaffinity(0)):
+            options += '-j', str(self.max_workers)
         ends, log = os.pipe()
         self.process = subprocess.Popen(
-            [program, *options, '--server', '--packets', '--joblog', f'/dev/fd/{log}', '--', python, '-c', START,
-             *pack()], stdin=subprocess.PIPE, stdout=subprocess.PIPE, pass_fds=[log])
+            [self.program, *options, *self.options, '--server', '--packets', '--spool', self.spool, '--joblog',
+             f'/dev/fd/{log}', '--', python, '-c', START],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, pass_fds=[log], bufsize=1 << 16)
         os.close(log)
-        self.calls: queue.SimpleQueue[Optional[tuple[concurrent.futures.Future[Any], bytes]]] = queue.SimpleQueue()
-        self.futures: dict[int, concurrent.futures.Future[Any]] = {}  # by number, of calls that peer-run has
-        self.is_shut = False
         self.watcher = threading.Thread(target=self.watch, args=[ends], daemon=True)
         self.threads = [threading.Thread(target=work, daemon=True) for work in (self.send, self.receive)]
         for thread in (self.watcher, *self.threads):
             thread.start()
 
-    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> 'concurrent.futures.Future[T]':
+    def share(self, value: T) -> Shared[T]:
+        """Return what stands for this value in the arguments of any number of calls. Each host gets the value once, as
+        it is now. Functions get the value itself, and must not change it: its arrays are read-only."""
+        return self.spool_pickle(dumps(value, not any(self.main)))
+
+    def spool_pickle(self, pickled: Pickled) -> Shared[Any]:
+        return Shared(os.path.join(self.spool, str(next(self.numbers))), pickled)
+
+    def find_script(self, function: Any) -> list[Shared[Any]]:
+        """Look for new and edited modules, unless this call is one of a series. Return the files of all calls."""
+        with self.lock:
+            is_series = function is self.last_function and self.n_open
+            self.last_function = function
+            if not is_series and self.sources.update() or not self.script:
+                script = Script(self.sources.files, [os.path.abspath(folder) for folder in sys.path], sys.argv,
+                                *self.main, self.spool, sys.version_info[:2], self.result_max,
+                                self.initializer[0].name if self.initializer else '', __name__)
+                self.script = [self.spool_pickle(dumps(tuple(script))),
+                               *(file for own in self.initializer for file in (own, *own.shared))]
+            return self.script
+
+    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> 'Future[T]':
+        """The arguments are taken as they are now. If many large ones wait already, this waits, too."""
         if self.is_shut:
             raise RuntimeError('cannot schedule new futures after shutdown')
-        call = pickle.dumps((fn, args, kwargs))
-        if len(call) > CALL_SIZE:
-            raise ValueError(f'the arguments have {len(call)} bytes: at most {CALL_SIZE}')
-        future: concurrent.futures.Future[T] = concurrent.futures.Future()
-        self.calls.put((future, call))
+        pickled = dumps((fn, args, kwargs), not any(self.main))
+        files = [*self.find_script(fn), *dict.fromkeys(pickled.shared)]
+        by_value = pickled.by_value or any(file.by_value for file in files)
+        is_large = pickled.size >= LARGE
+        if is_large:
+            with self.changed:
+                self.changed.wait_for(lambda: self.n_spooled < SPOOLED_MAX or threading.current_thread() in
+                                      (self.watcher, *self.threads))
+            files.append(self.spool_pickle(pickled))
+        with self.changed:
+            self.n_spooled += pickled.size * is_large
+            self.n_open += 1
+        future: Future[T] = Future()
+        self.calls.put(Call(future, files, by_value, b'' if is_large else b''.join(pickled.parts)))
         return future
 
     def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: Optional[float] = None,
-            chunksize: int = 1) -> Iterator[T]:
-        calls = zip(*iterables)
-        chunks = iter(lambda: list(itertools.islice(calls, chunksize)), [])
-        return itertools.chain.from_iterable(super().map(functools.partial(run_chunk, fn), chunks, timeout=timeout))
+            chunksize: int = 1) -> Results[T]:
+        counter = itertools.count()
+        calls = (arguments for arguments, _ in zip(zip(*iterables), counter))
+        results = super().map(functools.partial(run_chunk, fn), cut_chunks(calls, chunksize), timeout=timeout)
+        return Results(itertools.chain.from_iterable(results), next(counter))
+
+    def imap_unordered(self, fn: Callable[[Any], T], iterable: Iterable[Any], chunksize: int = 1,
+                       ahead: int = 4096) -> Iterator[T]:
+        """Yield results as they come. The iterable is read only `ahead` chunks ahead, so it may be endless."""
+        chunks, work = cut_chunks(zip(iterable), chunksize), functools.partial(run_chunk, fn)
+        ended: queue.SimpleQueue[Future[list[T]]] = queue.SimpleQueue()
+        waiting: set[Future[list[T]]] = set()
+        try:
+            while True:
+                while len(waiting) < ahead and ended.empty() and (chunk := next(chunks, None)):
+                    waiting.add(future := self.submit(work, chunk))
+                    future.add_done_callback(ended.put)
+                if not waiting:
+                    return
+                waiting.discard(future := ended.get())
+                yield from future.result()
+        finally:
+            for future in waiting:
+                future.cancel()
+
+    @property
+    def page(self) -> Optional[str]:
+        """The address of a page that shows the cluster; None = no peerd in reach has --http."""
+        named = [word for pair in zip(self.options, self.options[1:]) for word in pair
+                 if pair[0] in ('--join', '--key', '--cluster')]
+        top = os.path.join(os.path.dirname(shutil.which(self.program) or ''), 'peer-top')
+        done = subprocess.run([top, '--once', '--json', *named], capture_output=True, check=False)
+        for peer in json.loads(done.stdout) if done.returncode == 0 else []:
+            host, _, port = peer.get('facts', {}).get('px-page', '').rpartition(':')
+            own = peer['address'].partition('://')[2].rpartition(':')[0]
+            if host and (not re.match(r'127\.|localhost|\[::1\]', host) or is_own_address(own)):
+                return f'http://{own if host in ("0.0.0.0", "[::]") else host}:{port}/'
+        return None
+
+    def _repr_html_(self) -> str:
+        page = html.escape(self.page or '')
+        return f'PeerExecutor: <a href="{page}">{page}</a>' if page else 'PeerExecutor'
+
+    async def __aenter__(self) -> 'PeerExecutor':
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        import asyncio  # which workers need not load
+        await asyncio.get_running_loop().run_in_executor(None, self.shutdown)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         self.is_shut = True
         with contextlib.suppress(queue.Empty):
             while cancel_futures and (call := self.calls.get_nowait()):
-                call[0].cancel()
-                call[0].set_running_or_notify_cancel()  # tells those that wait
+                call.future.cancel()
+                call.future.set_running_or_notify_cancel()  # tells those that wait
+                self.end(call, False)
         self.calls.put(None)
         for thread in self.threads if wait else ():
             thread.join()
+
+    def end(self, call: Call, has_run: bool = True) -> 'Future[Any]':
+        """Count a call out, and give up its files."""
+        with self.changed:
+            self.n_spooled -= 0 if call.pickle else call.files[-1].size
+            self.n_running -= has_run
+            self.n_open -= 1
+            self.changed.notify_all()
+        call.files.clear()
+        return call.future
 
     def send(self) -> None:
         to, numbers = self.process.stdin, itertools.count(1)
         assert to
         while call := self.calls.get():
-            if not call[0].set_running_or_notify_cancel():
-                continue
-            number = next(numbers)
-            self.futures[number] = call[0]
+            with self.changed:
+                self.changed.wait_for(lambda: not self.max_workers or self.n_running < self.max_workers)
+                self.n_running += 1
             try:
-                write_packet(to, number, call[1])
+                if call.future.set_running_or_notify_cancel():
+                    number = next(numbers)
+                    names = '\0'.join([OWN_NAME, *(file.name for file in call.files), '\0']).encode()
+                    self.running[number] = call
+                    write_packet(to, names + CALL.pack(number, call.by_value, not call.pickle), [call.pickle],
+                                 len(call.pickle))
+                else:
+                    self.end(call)
+                if self.max_workers or self.calls.empty():
+                    to.flush()
             except OSError:
                 self.give_up()
         with contextlib.suppress(OSError):
             to.close()
 
     def receive(self) -> None:
-        assert self.process.stdout
-        for number, content in read_packets(self.process.stdout):
-            future = self.futures.pop(number)
+        source = self.process.stdout
+        assert source
+        while len(head := source.read(LENGTH.size + ANSWER.size)) == LENGTH.size + ANSWER.size and \
+                (packet := read_part(source, LENGTH.unpack_from(head)[0] - ANSWER.size)):
+            future = self.end(self.running.pop(ANSWER.unpack_from(head, LENGTH.size)[0]))
             try:
-                value, trace = pickle.loads(content)
+                value, trace = loads(memoryview(packet))
             except Exception as error:
                 value, trace = error, 'its result cannot be read here'
             if trace:
@@ -179,19 +602,24 @@ class PeerExecutor(concurrent.futures.Executor):
                 future.set_result(value)
         self.watcher.join()
         self.give_up()
+        if self.is_shut:
+            self.remove_spool()
 
     def watch(self, ends: int) -> None:
         """Read the job log: a process that ended has no answer."""
         with open(ends, encoding='utf-8') as lines:
             for line in itertools.islice(lines, 1, None):
-                number, *_, code, signal, _ = line.split('\t')
-                if (code, signal) != ('0', '0'):
-                    self.futures.pop(int(number)).set_exception(ChildProcessError(
-                        f'the process of this call has ended: exit code {code}, signal {signal}'))
+                number, host, *_, code, signal, _ = line.split('\t')
+                if (code, signal) == ('0', '0'):
+                    continue
+                why = f'its result may be over peerd --result-mib on {host}; peer-run has said why' if code == '255' \
+                    else f'the process of this call has ended: exit code {code}, signal {signal}'
+                if call := self.running.pop(int(number), None):
+                    self.end(call).set_exception(ChildProcessError(why))
 
     def give_up(self) -> None:
         code = self.process.wait()
         with contextlib.suppress(KeyError):
             while True:
-                self.futures.popitem()[1].set_exception(
+                self.end(self.running.popitem()[1]).set_exception(
                     concurrent.futures.BrokenExecutor(f'peer-run has ended with exit code {code}'))

@@ -5,9 +5,12 @@
 
 The functions below run in other processes, which load this file for them."""
 
+import asyncio
 import concurrent.futures
+import itertools
 import os
 import pathlib
+import pickle
 import re
 import shutil
 import signal
@@ -18,12 +21,15 @@ import threading
 import time
 
 import harness
-from harness import Lan, Tap
+from harness import Lan, Masked, Peerd, Tap
 
 sys.path.append(str(pathlib.Path(__file__).parents[2] / 'examples/python'))
 from peerexecutor import PeerExecutor  # noqa: E402
 
 N = 400
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+DEBIANS = '/usr/bin/python3'  # it has cloudpickle
+begun = []
 
 
 def square(number):
@@ -48,6 +54,28 @@ def end_process(_):
 def ticks(_):
     """From a module that has travelled with this file."""
     return harness.TICK_S
+
+
+def begin(value):
+    begun.append(value)
+
+
+def tell_begun(_):
+    return begun
+
+
+def describe(buffer):
+    """Return the size of a buffer, its last byte, whether it is read-only, and whether it lies in a mapped file."""
+    view = memoryview(buffer)
+    return len(view), view[-1], view.readonly, type(view.obj).__name__ == 'mmap'
+
+
+def count_beside(folder):
+    mark = pathlib.Path(tempfile.mkstemp(dir=folder)[1])
+    time.sleep(0.02)
+    n = len(os.listdir(folder))
+    mark.unlink()
+    return n
 
 
 def failure_of(future):
@@ -86,6 +114,50 @@ def on_one_host(build, _):
     with PeerExecutor('--no-such-option', program=program) as executor:
         failure = failure_of(executor.submit(square, 1))
         yield isinstance(failure, concurrent.futures.BrokenExecutor), 'a wrong option fails all calls', repr(failure)
+
+
+async def in_loop(executor):
+    async with executor:
+        return await asyncio.get_running_loop().run_in_executor(executor, square, 7)
+
+
+def options(build, scratch):
+    here = {'cluster': 'none', 'program': str(build / 'tools/peer-run')}
+    with PeerExecutor(**here, initializer=begin, initargs=[5], result_mib=2) as executor:
+        yield all(found == [5] for found in executor.map(tell_begun, range(20))), 'an initializer runs once'
+        data = bytearray(3 << 20)
+        shared, first = executor.share(pickle.PickleBuffer(data)), executor.submit(describe, pickle.PickleBuffer(data))
+        data[-1] = 7
+        yield first.result() == (len(data), 0, False, True), 'a large argument is mapped, as it was', first.result()
+        found = set(executor.map(describe, [shared] * 9))
+        yield found == {(len(data), 0, True, True)}, 'and so is a shared one, read-only', found
+        failure = failure_of(executor.submit(bytes, 3 << 20))
+        yield re.search(r'31457\d\d bytes.*2 MiB.*result_mib', str(failure)), 'a result over the limit', failure
+        yield len(executor.map(square, range(25), chunksize=10)) == 25, 'a progress bar finds the length'
+        found = sorted(executor.imap_unordered(square, range(N), chunksize=3, ahead=5))
+        yield found == list(map(square, range(N))), 'imap_unordered', found
+        found = list(itertools.islice(executor.imap_unordered(square, itertools.count(), ahead=9), 50))
+        yield len(set(found)) == 50, 'also without an end', found
+    yield not os.path.exists(executor.spool), 'no file is left'
+    (scratch / 'marks').mkdir()
+    with PeerExecutor(2, '-j', 4, '--once', **here) as executor:
+        found = list(executor.map(count_beside, [scratch / 'marks'] * 12))
+        yield max(found) <= 2, 'max_workers', found
+    with PeerExecutor(**here, initializer=divide, initargs=[1]) as executor:
+        yield isinstance(failure_of(executor.submit(square, 1)), ZeroDivisionError), 'an initializer that fails'
+    yield asyncio.run(in_loop(PeerExecutor(**here))) == 49, 'asyncio'
+
+
+def package(build, scratch):
+    python = scratch / 'venv/bin/python'
+    harness.run(DEBIANS, '-m', 'venv', '--without-pip', scratch / 'venv')
+    pip = next(pathlib.Path('/usr/share/python-wheels').glob('pip-*.whl')) / 'pip'
+    done = harness.run(python, pip, 'install', '--no-index', '--no-build-isolation', ROOT / 'packaging/python')
+    yield done.returncode == 0, 'pip installs the package', done
+    done = harness.run(python, '-c', 'import peerexecutor as p, sys\nwith p.PeerExecutor(cluster="none", '
+                       'program=sys.argv[1]) as e: print(*e.map(abs, [-3])); e.submit(lambda: 1)',
+                       build / 'tools/peer-run', cwd='/')
+    yield done.stdout == '3\n' and 'pip install cloudpickle' in done.stderr, 'it says what lambdas need', done
 
 
 def read_me(build, scratch):
@@ -130,6 +202,90 @@ def between_hosts(build, scratch):
             yield len(set(lines)) == 4, 'all three hosts have helped', set(lines)
 
 
+OPEN = 'executor = PeerExecutor(*os.getenv("OPTIONS", "").split())'
+SCRIPTS = {
+    'tool': f'''import os, sys
+from peerexecutor import PeerExecutor
+factor = int(sys.argv[1])
+def scale(x):
+    import later
+    return x * factor + later.OFFSET, os.environ.get('FAR')
+if __name__ == '__main__':
+    {OPEN}
+    print(*executor.map(scale, [2]))''',
+    'later.py': 'OFFSET = 100',
+    'pack/__init__.py': '',
+    'pack/part.py': 'def add(x): return x + 1',
+    'pack/start.py': f'''import os
+from .peerexecutor import PeerExecutor
+from .part import add
+def twice(x): return add(add(x))
+if __name__ == '__main__':
+    {OPEN}
+    print(*executor.map(twice, [1]), *executor.map(len, [executor.share('abc')]))''',
+    'unguarded.py': f'import os\nfrom peerexecutor import PeerExecutor\n{OPEN}\nexecutor.submit(abs, 1).result()',
+}
+SESSION = f'''import dataclasses, importlib, os, pathlib, pickle, later
+from peerexecutor import PeerExecutor
+{OPEN}
+def f(x): return x + 1
+
+print(*executor.map(f, [1, 2]))
+def f(x): return x + later.OFFSET
+
+print(*executor.map(f, [1, 2]))
+_ = pathlib.Path('later.py').write_text('OFFSET = 2000'); _ = importlib.reload(later)
+print(*executor.map(f, [1, 2]))
+Point = dataclasses.make_dataclass('Point', ['x'], namespace={{'__module__': '__main__'}})
+print(executor.submit(lambda p: Point(p.x + 1), Point(1)).result() == Point(2))
+shared = executor.share(pickle.PickleBuffer(bytes(8 << 20)))
+sent = lambda: int(open('/proc/self/net/dev').read().split('eth0:')[1].split()[8])
+before = sent()
+print(*set(executor.map(len, [shared] * 20)), (sent() - before) >> 23, executor.submit(len, bytes(2 << 20)).result())
+print(executor.page)
+executor.shutdown()
+'''
+
+
+def without_files(build, scratch):
+    """The other host has none of the user's files, and runs all calls."""
+    key, home = scratch / 'key', scratch / 'home'
+    for name, text in SCRIPTS.items():
+        (home / name).parent.mkdir(parents=True, exist_ok=True)
+        (home / name).write_text(text)
+    for folder in home, home / 'pack':
+        shutil.copy(ROOT / 'examples/python/peerexecutor.py', folder)
+    other = scratch / 'other'  # a Python that says that it is another one
+    other.mkdir()
+    (other / 'sitecustomize.py').write_text('import sys; sys.version_info = (3, 99, 0)')
+    with Lan() as lan:
+        user, far = harness.user_at(lan.host(), home), Masked(lan.host(), home)
+
+        def start(name, *words, **variables):
+            return Peerd(build, scratch, name, '--key', key, '--listen', f'tcp://{far.address}:*', *words, host=far,
+                         slots=2, modules=(), cwd='/', env={**harness.without_programs(scratch), **variables})
+
+        def python(*words, **more):
+            user['env'].update(OPTIONS=f'--not-here --key {key} --join {peer.address}', PATH=f'{build}/tools:/usr/bin')
+            return harness.run(DEBIANS, *words, cwd=home, **user, **more)
+
+        with start('far', '--http', '0.0.0.0:8080', FAR='far') as peer:
+            done = python('tool', 3)
+            yield done.stdout == "(106, 'far')\n", 'a script with arguments, without .py, that imports later', done
+            done = python('-m', 'pack.start')
+            yield done.stdout == '3 3\n', 'a package with relative imports', done
+            done = python('unguarded.py')
+            yield done.returncode == 1 and "behind if __name__" in done.stderr, 'a script without the guard', done
+            done = python('-iq', input=SESSION, stdin=None)
+            wanted = ['2 3', '101 102', '2001 2002', 'True', f'{8 << 20} 1 {2 << 20}', f'http://{far.address}:8080/']
+            yield done.stdout.splitlines() == wanted, 'a session: functions and modules change, data goes once', done
+        with start('newer', PYTHONPATH=str(other)) as peer:
+            done = python('-c', f'import os\nfrom peerexecutor import *\n{OPEN}\nwith executor: '
+                                'print(*executor.map(abs, [-1])); executor.submit(lambda: 1).result()')
+            yield done.stdout == '1\n' and 'newer stopped helping: it has Python 3.99, and lambdas' in done.stderr, \
+                'a host with another Python helps until a lambda comes', done
+
+
 def main():
     build = pathlib.Path(sys.argv[1]).resolve()
     if 'client' in sys.argv:
@@ -140,7 +296,8 @@ def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
-        parts = [between_hosts] if 'between_hosts' in sys.argv else [on_one_host, read_me]
+        parts = [between_hosts, without_files] if 'between_hosts' in sys.argv else \
+            [on_one_host, options, package, read_me]
         tap.run(*(part(build, scratch) for part in parts))
     return tap.end()
 
