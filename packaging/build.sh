@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes the Debian packages libpeerexec0, libpeerexec-dev and peerexec:
+# Makes the Debian packages libpeerexec0, libpeerexec-dev, peerexec and python3-peerexecutor:
 #
 #     sh packaging/build.sh [-b BUILD] [-v VERSION] [DIRECTORY]
 #

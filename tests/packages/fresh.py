@@ -78,6 +78,9 @@ def makes_a_cluster(machine):
     done = machine.run('peer-run', '--want', '1', '/usr/libexec/peerexec/queens.so', 'queens.count', '--size 9',
                        user='alice')
     yield right(done) and 'solutions 352' in done.stdout, 'a member of the group uses the cluster', says(done)
+    done = machine.run('python3', '-c', 'import peerexecutor as p; print(p.PeerExecutor().submit(pow, 2, 9).result())',
+                       user='alice')
+    yield done.stdout == '512\n', 'also from Python', says(done)
     said = machine.run('journalctl', '--unit=peerd').stdout
     yield 'can read it' not in said, 'peerd has nothing against the group', said
     done = machine.run('cat', file, user='bob')
@@ -102,13 +105,13 @@ def ours(machine, *kinds):
 
 
 def leaves(machine):
-    done = machine.run('dpkg', '--remove', 'peerexec', 'libpeerexec-dev', 'libpeerexec0')
+    done = machine.run('dpkg', '--remove', 'python3-peerexecutor', 'peerexec', 'libpeerexec-dev', 'libpeerexec0')
     yield right(done), 'the packages can be removed', says(done)
     left = ours(machine, '!', '-path', '/etc/peerexec*', '!', '-path', '/var/lib/peerexec*')
     yield not left, 'what they leave is configuration and state', '\n'.join(left)
     done = machine.run('ls', '/var/lib/peerexec/journal')
     yield right(done), 'jobs that wait for another start are still there', says(done)
-    done = machine.run('dpkg', '--purge', 'peerexec', 'libpeerexec-dev', 'libpeerexec0')
+    done = machine.run('dpkg', '--purge', 'python3-peerexecutor', 'peerexec', 'libpeerexec-dev', 'libpeerexec0')
     left = ours(machine)
     yield right(done) and not left, 'purging removes both', says(done) + '\n'.join(left)
 
