@@ -1,5 +1,5 @@
 /* The cache has a folder for each unit, named by its key and its size. A job holds a shared lock on the folder while it
- * uses the unit. Whoever fills or removes the folder holds the lock alone. */
+ * uses the unit. A job that fills or removes the folder holds the lock alone. */
 #include "commands/worker/install.h"
 
 #include <errno.h>
