@@ -57,10 +57,6 @@ def used_s(pids: list[int]) -> float:
     return float(ticks * harness.TICK_S)
 
 
-def dispatchers() -> list[int]:
-    return [pid for pid, command in harness.marked().items() if 'px_dispatch' in command]
-
-
 class Cluster:
     def __init__(self, build: pathlib.Path, scratch: pathlib.Path, hosts: list[Any]) -> None:
         self.build, self.scratch, self.here, self.others = build, scratch, hosts[0], hosts[1:]
@@ -79,13 +75,13 @@ class Cluster:
             try:
                 yield
             finally:
-                harness.signal_all(dispatchers(), signal.SIGTERM)
+                harness.signal_all(harness.dispatchers(), signal.SIGTERM)
 
     def make(self, jobs: int, launcher: str) -> tuple[float, list[float], dict[str, bytes], str]:
         """Return the time, the processor time of each host, digests of the files, and what was printed."""
         def look() -> list[float]:
             own = resource.getrusage(resource.RUSAGE_CHILDREN)
-            return [own.ru_utime + own.ru_stime + used_s(dispatchers()),
+            return [own.ru_utime + own.ru_stime + used_s(harness.dispatchers()),
                     *(used_s([pid, *harness.descendants_of(pid)]) for pid in self.workers)]
 
         before, began = look(), time.monotonic()

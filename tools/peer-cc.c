@@ -6,10 +6,11 @@
 
 #include "commands/calls/client.h"
 #include "commands/calls/compiler.h"
+#include "commands/shared/protocol.h"
 #include "common/cluster.h"
 #include "common/output.h"
 
-enum { EXIT_USAGE = 2, EXIT_NOT_STARTED = 126, EXIT_NOT_FOUND = 127, EXIT_OTHER = 255 };
+enum { EXIT_USAGE = 2, EXIT_OTHER = 255 };
 
 struct settings {
     list_option join;

@@ -39,10 +39,6 @@ SAME = [('gcc', '-g', '-O2', '-Wall', '-MD', '-MP', *MAIN),
         *([('clang', '-g', '-Wall', '-MD', *MAIN)] if shutil.which('clang') else [])]
 
 
-def dispatchers():
-    return [pid for pid, command in harness.marked().items() if 'px_dispatch' in command]
-
-
 class Site:
     """A user with sources, and a host that has none of them, and one more header of its own."""
 
@@ -70,7 +66,7 @@ class Site:
             try:
                 yield
             finally:
-                harness.signal_all(dispatchers(), signal.SIGTERM)
+                harness.signal_all(harness.dispatchers(), signal.SIGTERM)
 
     def start(self, *words):
         return harness.start(*words, cwd=self.work, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -203,7 +199,7 @@ def shared(site):
         calls = [site.start(*far, './step', number, ':::', 'x') for number in range(6)]
         ends = [site.end(process)[:3] for process in calls]
         yield (ends == [(int(number == 3), f'{number}\n', '') for number in range(6)], ends), 'peer-run uses both hosts'
-        yield (len(dispatchers()) == 1, dispatchers()), 'with one peer for all calls'
+        yield (len(harness.dispatchers()) == 1, harness.dispatchers()), 'with one peer for all calls'
         for words in SAME[0], ('gcc', '-E', 'src/own.h'):
             script = site.start(*far, *words, ':::', 'x')
             yield (site.end(script) == site.end(site.start(*words)), words), f'the same script with {" ".join(words)}'
@@ -230,7 +226,7 @@ def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory, Lan() as lan:
         tap.run((good, what, detail) for (good, detail), what in all_cases(Site(pathlib.Path(directory), lan)))
-        harness.signal_all(dispatchers(), signal.SIGTERM)
+        harness.signal_all(harness.dispatchers(), signal.SIGTERM)
     return tap.end()
 
 

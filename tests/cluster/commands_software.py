@@ -43,7 +43,7 @@ class Site:
     """A user with software, and hosts on which the home and /opt are empty."""
 
     def __init__(self, scratch, lan):
-        self.scratch, self.lan, self.key, self.home = scratch, lan, scratch / 'key', scratch / 'users/a lice'
+        self.scratch, self.key, self.home = scratch, scratch / 'key', scratch / 'users/a lice'
         self.here, self.there, self.work = lan.host(), lan.host(), self.home / 'work'
         self.user = harness.user_at(self.here, scratch / 'users')
         self.user['env'].update(HOME=str(self.home), PATH=f'{self.home}/bin:/usr/bin:/bin')

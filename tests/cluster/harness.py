@@ -108,6 +108,10 @@ def marked():
     return found
 
 
+def dispatchers():
+    return [pid for pid, command in marked().items() if 'px_dispatch' in command]
+
+
 def times_of(pid):
     """Processor time."""
     try:

@@ -620,7 +620,7 @@ px_peer *fleet_peer (const fleet *of)
 static bool may_run (const fleet *of, const px_peer_other *peer)
 {
     return !peer->unresponsive && !(peer->same_host && of->plan.head.spares_host) &&
-           strncmp (peer->name, COMMAND_SUBMITTER, strlen (COMMAND_SUBMITTER));
+           !command_is_submitter (peer->name);
 }
 
 uint32_t fleet_slots (fleet *of)
@@ -644,7 +644,7 @@ bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char
 {
     size_t n;
     const px_peer_other *others = others_of (of, &n);
-    while (n && (strncmp (others[n - 1].name, COMMAND_SUBMITTER, strlen (COMMAND_SUBMITTER)) == 0 ||
+    while (n && (command_is_submitter (others[n - 1].name) ||
                  (others[n - 1].same_host && of->plan.head.spares_host) ||
                  is_out (context, others[n - 1].name)))
         n--;

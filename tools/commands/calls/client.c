@@ -18,11 +18,11 @@
 #include "commands/calls/compiler.h"
 #include "commands/shared/archive.h"
 #include "commands/shared/programs.h"
+#include "commands/shared/protocol.h"
 #include "common/executor.h"
 #include "common/output.h"
 
 enum { TRIES_MAX = 4 /* a dispatcher may end just when a call comes */ };
-enum { EXIT_NOT_STARTED = 126, EXIT_NOT_FOUND = 127 };
 
 /* ---- the dispatcher --------------------------------------------------------------------------- */
 

@@ -7,14 +7,15 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <peerexec/file.h>
 #include <peerexec/peer.h>
 
 #define COMMAND_TASK "command.lead"
 #define COMMAND_DETACHED_TASK "command.all"
-#define COMMAND_CALL_TASK                                                                          \
-    "command.call" /* has a plan and one piece, as blocks, and returns the result */
+/* This root has a plan and one piece, as blocks, and returns the result. */
+#define COMMAND_CALL_TASK "command.call"
 #define COMMAND_SUBMITTER "peer-run-" /* begins the names of peers that only submit */
 #define COMMAND_MODULE "px_command.so"
 
@@ -22,6 +23,14 @@
 #define COMMAND_LACKS "the program lacks "
 /* The reason of a peer that leaves the commands to the slots of peer-run, or keeps its host free. */
 #define COMMAND_SAME_HOST "it is on the host of peer-run"
+
+static inline bool command_is_submitter (const char *peer_name)
+{
+    return !strncmp (peer_name, COMMAND_SUBMITTER, strlen (COMMAND_SUBMITTER));
+}
+
+/* The exit codes of a shell for a command that it cannot start. */
+enum { EXIT_NOT_STARTED = 126, EXIT_NOT_FOUND = 127 };
 
 enum { LIMITS_WHY_SIZE = 200, COMMAND_NOTE_SIZE = 1024, COMMAND_SIGNALS_MAX = 8 };
 

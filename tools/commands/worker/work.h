@@ -12,11 +12,7 @@
 
 #pragma weak px_task_show_failure /* release 0.2.0 lacks it */
 
-enum {
-    RUN_SLOTS_MAX = 4096, /* of one host */
-    EXIT_NOT_STARTED = 126,
-    EXIT_NOT_FOUND = 127,
-};
+enum { RUN_SLOTS_MAX = 4096 /* of one host */ };
 
 typedef struct setup setup;
 
