@@ -516,7 +516,13 @@ void pxi_mail_arriving (void *context, pxi_link link)
     PXI_LIST_EACH_OF (const pxi_seen, seen, in_mail, &agent->mail->all_seen) {
         if (seen->link != link && seen->former != link)
             continue;
-        pxi_event event = {.kind = PXI_EV_ARRIVING, .peer = seen->id, .token = seen->incarnation};
+        const pxi_arrival arrival = pxi_transport_arrival (agent->transport, link);
+        pxi_event event = {.kind = PXI_EV_ARRIVING,
+                           .peer = seen->id,
+                           .token = seen->incarnation,
+                           .progress = arrival.got_bytes,
+                           .left_bytes = arrival.left_bytes,
+                           .run_ns = arrival.began_ns ? pxi_clock_ns () - arrival.began_ns : 0};
         pxi_agent_step (agent, &event);
         return;
     }

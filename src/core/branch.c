@@ -12,7 +12,9 @@
 #include "core/bystander.h"
 #include "core/devices/devices.h"
 #include "core/estimate.h"
+#include "core/feed.h"
 #include "core/fit.h"
+#include "core/forecast.h"
 #include "core/members/handshake.h"
 #include "core/pick.h"
 #include "core/place.h"
@@ -234,6 +236,7 @@ void pxi_branch_attempt_free (pxi_core *core, pxi_attempt_state *attempt)
         pxi_ask_count (attempt->peer, -1);
     if (attempt->peer) {
         pxi_list_remove (&attempt->at_peer);
+        pxi_forecast_forget (attempt->peer);
         attempt->peer->n_away--;
         attempt->peer->n_overtaken -= attempt->overtaken;
         subtask->branch->held--;
@@ -604,14 +607,17 @@ static pxi_job *take_result (pxi_core *core, const pxi_peer *from, const pxi_ret
 void pxi_branch_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
     pxi_job *job = NULL;
+    const bool was_fed = pxi_feed_job (core, from) != NULL;
     for (uint32_t i = 0; i < message->n_results; i++) {
         pxi_job *one = take_result (core, from, &message->results[i]);
         job = one ? one : job;
     }
+    if (message->n_slots)
+        pxi_place_is_free (core, from);
     if (job && message->n_slots)
         pxi_place_free_at (core, job, from);
-    else if (job)
-        pxi_place_send_early (core, job, from);
+    pxi_feed (core, from);
+    core->seek_pending |= was_fed && !pxi_pick_full_of_ours (from); /* it keeps no reservation */
 }
 
 /* ---- endings -------------------------------------------------------------------------------- */

@@ -12,6 +12,7 @@
 #include "core/cost.h"
 #include "core/devices/devices.h"
 #include "core/estimate.h"
+#include "core/feed.h"
 #include "core/fit.h"
 #include "core/lasting/lasting.h"
 #include "core/lease.h"
@@ -109,7 +110,7 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     core->config = *config;
     core->self = config->self;
     if (core->self.level > PXI_LEVEL_0_1_0)
-        core->self.flags |= PXI_PEER_RIDERS;
+        core->self.flags |= PXI_PEER_RIDERS | PXI_PEER_EARLY;
     core->now_ns = core->started_ns = core->resumed_ns = config->now_ns;
     /* Six beats to the limit: five may be lost, and the verdict still comes within detect_ns. */
     core->handshake_ns = config->detect_ns / 6;
@@ -428,8 +429,10 @@ static void on_surplus (pxi_core *core, const pxi_event *event)
     pxi_job *job = pxi_job_find (core, event->job);
     if (!job)
         return;
-    if (event->count && !job->place.surplus)
+    if (event->count && !job->place.surplus) {
         job->estimate.waits_ns = core->now_ns;
+        job->estimate.saved_ns = 0;
+    }
     pxi_bystander_waits (core, job);
     job->place.surplus = event->count;
     job->place.dry = false;
@@ -443,12 +446,15 @@ static void on_surplus (pxi_core *core, const pxi_event *event)
 static void on_duration (pxi_core *core, const pxi_event *event)
 {
     pxi_job *job = pxi_job_find (core, event->job);
+    const bool is_new = job && pxi_straggler_is_new (job);
     if (job && event->n_items)
         pxi_device_slot_did (core, job, event->task, event->n_items, event->run_ns);
     else if (job && event->run_ns)
         pxi_straggler_sample (job, event->task, event->run_ns);
     if (!event->n_items) /* core/devices/rank.c learns from chunks */
         pxi_estimate_ran (core, event);
+    if (is_new)
+        pxi_feed_all (core, job);
 }
 
 typedef void event_handler (pxi_core *core, const pxi_event *event);
@@ -533,6 +539,7 @@ void pxi_core_step (pxi_core *core, const pxi_event *event, pxi_actions *actions
 {
     PXI_ASSERT (core && event && actions);
     core->n_actions = 0;
+    core->n_steps++;
     scratch_clear (core);
     pxi_fit_clear (core);
     uint64_t now_ns = pxi_max (event->now_ns, core->now_ns);

@@ -13,7 +13,7 @@ enum {
     HIGH_DEVIATIONS = 3, /* above the mean: nearly all */
     LOW_DEVIATIONS = 2,
     WIDE = 2,          /* times the mean, over the number of samples */
-    BYTES_MIN = 16384, /* fewer say nothing of bandwidth: they go in a round trip */
+    TRIP_RISE = 8,     /* part by which the shortest round trip rises with a longer sample */
     WRONG_RATIO = 128, /* of a declaration that nothing was measured of */
     SPEED_KNOWN = 4,
     SPEED_SURE = 8,
@@ -87,7 +87,7 @@ static void learn_result (pxi_cost_task *task, uint64_t declared, uint64_t resul
     if (!declared)
         return;
     uint64_t error = distance (declared - 1, result_bytes);
-    bool right = error <= pxi_max (result_bytes / 2, BYTES_MIN / 4);
+    bool right = error <= pxi_max (result_bytes / 2, PXI_BULK_BYTES / 4);
     task->results_right += right;
     task->results_wrong += !right;
 }
@@ -193,31 +193,55 @@ uint32_t pxi_cost_quality (const pxi_cost_task *task)
     return sorted[n / 2];
 }
 
-static uint64_t rate_of (uint64_t bytes, uint64_t took_ns)
+uint64_t pxi_cost_rate_of (uint64_t bytes, uint64_t took_ns)
 {
     double rate = (double)bytes * (double)PXI_SECOND / (double)pxi_max (took_ns, LEAST_NS);
     return rate > (double)RATE_MAX ? RATE_MAX : pxi_max ((uint64_t)rate, 1);
 }
 
-static uint64_t move_ns (uint64_t bytes, uint64_t rate)
+uint64_t pxi_cost_move_ns (uint64_t bytes, uint64_t rate)
 {
-    double ns = (double)bytes * (double)PXI_SECOND / (double)rate;
+    double ns = (double)bytes * (double)PXI_SECOND / (double)(rate ? rate : RATE_CAREFUL);
     return ns > (double)TIME_MAX ? TIME_MAX : (uint64_t)ns;
 }
 
-void pxi_cost_link_moved (pxi_cost_link *link, uint64_t now_ns, uint64_t bytes, uint64_t took_ns,
-                          bool alone)
+void pxi_cost_moved (pxi_cost_way *way, uint64_t now_ns, uint64_t bytes, uint64_t took_ns,
+                     bool alone)
 {
-    if (bytes < BYTES_MIN)
+    if (bytes < PXI_BULK_BYTES)
         return;
-    uint64_t rate = rate_of (bytes, took_ns);
-    if (!link->bytes_per_s)
-        link->bytes_per_s = rate;
-    else if (rate > link->bytes_per_s)
-        link->bytes_per_s += (rate - link->bytes_per_s) / 2;
+    uint64_t rate = pxi_cost_rate_of (bytes, took_ns);
+    if (!way->bytes_per_s)
+        way->bytes_per_s = rate;
+    else if (rate > way->bytes_per_s)
+        way->bytes_per_s += (rate - way->bytes_per_s) / 2;
     else if (alone)
-        link->bytes_per_s -= (link->bytes_per_s - rate) / 2;
-    link->measured_ns = now_ns;
+        way->bytes_per_s -= (way->bytes_per_s - rate) / 2;
+    way->measured_ns = now_ns;
+}
+
+uint64_t pxi_cost_rate (const pxi_cost_way *way, uint64_t now_ns)
+{
+    uint64_t ages = pxi_min (pxi_above (now_ns, way->measured_ns) / AGE_NS, AGES_MAX);
+    return pxi_min (way->bytes_per_s << ages, RATE_MAX);
+}
+
+uint64_t pxi_cost_hope (const pxi_cost_way *way, const pxi_cost_way *other, uint64_t now_ns)
+{
+    uint64_t rate = pxi_cost_rate (way->bytes_per_s ? way : other, now_ns);
+    return rate ? rate : RATE_GUESS;
+}
+
+uint64_t pxi_cost_link_rate (const pxi_cost_link *link, uint64_t now_ns)
+{
+    uint64_t out = pxi_cost_rate (&link->out, now_ns), in = pxi_cost_rate (&link->in, now_ns);
+    return out && in ? pxi_min (out, in) : out + in;
+}
+
+void pxi_cost_link_trip (pxi_cost_link *link, uint64_t sample_ns)
+{
+    uint64_t most_ns = link->trip_ns ? link->trip_ns + 1 + link->trip_ns / TRIP_RISE : TIME_MAX;
+    link->trip_ns = pxi_min (sample_ns, most_ns);
 }
 
 void pxi_cost_link_ran (pxi_cost_link *link, uint64_t expected_here_ns, uint64_t run_ns)
@@ -227,19 +251,6 @@ void pxi_cost_link_ran (pxi_cost_link *link, uint64_t expected_here_ns, uint64_t
         (double)pxi_min (run_ns, TIME_MAX) * PXI_COST_ONE / (double)pxi_max (expected_here_ns, 1);
     uint64_t cut = ratio > (double)most ? most : (uint64_t)ratio;
     stat_add (&link->speed, pxi_max (cut, PXI_COST_ONE / SPEED_MOST), SPEED_MEMORY);
-}
-
-uint64_t pxi_cost_link_rate (const pxi_cost_link *link, uint64_t now_ns)
-{
-    uint64_t age_ns = pxi_above (now_ns, link->measured_ns);
-    uint64_t ages = pxi_min (age_ns / AGE_NS, AGES_MAX);
-    return pxi_min (link->bytes_per_s << ages, RATE_MAX);
-}
-
-uint64_t pxi_cost_move_ns (const pxi_cost_link *link, uint64_t now_ns, uint64_t bytes)
-{
-    uint64_t rate = pxi_cost_link_rate (link, now_ns);
-    return move_ns (pxi_min (bytes, BYTES_MAX), rate ? rate : RATE_CAREFUL);
 }
 
 static uint64_t slowness (const pxi_cost_link *link)
@@ -264,69 +275,47 @@ uint64_t pxi_cost_here_ns (const pxi_cost_link *link, uint64_t there_ns)
     return pxi_min (there_ns, TIME_MAX) * PXI_COST_ONE / slowness (link);
 }
 
-void pxi_cost_link_send (pxi_cost_link *link, uint64_t now_ns, uint64_t bytes)
-{
-    uint64_t rate = pxi_cost_link_rate (link, now_ns);
-    uint64_t from_ns = pxi_max (link->free_ns, now_ns);
-    uint64_t takes_ns = rate ? move_ns (pxi_min (bytes, BYTES_MAX), rate) : 0;
-    link->free_ns = from_ns + pxi_min (takes_ns, UINT64_MAX - from_ns);
-}
-
-/* Return the link's rate. An overdue attempt lowers it: so many bytes did not arrive in that time. */
-static uint64_t rate_now (const pxi_cost_link *link, const pxi_cost_question *question)
-{
-    uint64_t known = pxi_cost_link_rate (link, question->now_ns);
-    uint64_t rate = known ? known : RATE_GUESS;
-    if (question->out_bytes_moved < BYTES_MIN)
-        return rate;
-    uint64_t run_ns =
-        pxi_cost_there_ns (link, question->run.mean) + pxi_min (question->trip_ns, TIME_MAX);
-    uint64_t moving_ns = pxi_above (question->out_for_ns, run_ns);
-    return moving_ns > LEAST_NS ? pxi_min (rate, rate_of (question->out_bytes_moved, moving_ns))
-                                : rate;
-}
-
 static uint64_t bytes_of (const pxi_cost_question *question)
 {
     return pxi_min (question->in_bytes, BYTES_MAX) + pxi_min (question->out_bytes, BYTES_MAX);
 }
 
-/* Let one subtask go to a peer whose bandwidth is not known, although it may take longer to transfer than to run. */
+/* A subtask is a try if the link has not been measured, and may be slow enough for the bytes of our subtasks there to
+ * take longer than their runs and half a round trip. */
 static void set_try (const pxi_cost_link *link, const pxi_cost_question *question,
                      pxi_cost_answer *answer)
 {
     uint64_t run_ns = question->run.n ? question->run.low : question->waited_ns;
-    uint64_t feared_ns = move_ns (bytes_of (question), RATE_CAREFUL);
-    answer->is_try = bytes_of (question) >= BYTES_MIN &&
-                     !pxi_cost_link_rate (link, question->now_ns) && feared_ns > run_ns;
+    uint64_t over_ns = pxi_above (pxi_cost_move_ns (bytes_of (question), 0), run_ns);
+    answer->is_try = bytes_of (question) >= PXI_BULK_BYTES &&
+                     !pxi_cost_link_rate (link, question->now_ns) &&
+                     times (over_ns, 1 + (uint64_t)question->n_away) > question->trip_ns / 2;
 }
 
-/* Return the run time there, after our attempts that are there already. */
-static uint64_t runs_ns (const pxi_cost_link *link, const pxi_cost_question *question,
-                         uint64_t here_ns)
+static uint64_t from_now_ns (const pxi_cost_question *question, uint64_t at_ns)
 {
-    uint64_t run_ns = pxi_cost_there_ns (link, here_ns);
-    return run_ns + times (run_ns, question->n_away / pxi_max (question->slots_there, 1));
+    return pxi_min (pxi_above (at_ns, question->now_ns), TIME_MAX);
 }
 
-/* Return the time for both transfers, each after the bytes of earlier attempts. */
-static uint64_t moves_ns (const pxi_cost_link *link, const pxi_cost_question *question)
+/* Return the time until the result is back, if the subtask runs there for `run_ns`. */
+static uint64_t back_ns (const pxi_cost_link *link, const pxi_cost_question *question,
+                         uint64_t run_ns)
 {
-    uint64_t waits_ns = pxi_above (link->free_ns, question->now_ns);
-    uint64_t rate = rate_now (link, question);
-    uint64_t before_bytes = times (pxi_min (question->out_bytes, BYTES_MAX), question->n_away);
-    return pxi_min (waits_ns, TIME_MAX) + move_ns (before_bytes, rate) +
-           move_ns (bytes_of (question), rate) + pxi_min (question->trip_ns, TIME_MAX);
+    const pxi_cost_queue *queue = &question->queue;
+    uint64_t out_rate = pxi_cost_hope (&link->out, &link->in, question->now_ns);
+    uint64_t in_rate = pxi_cost_hope (&link->in, &link->out, question->now_ns);
+    uint64_t left_ns =
+        from_now_ns (question, queue->link_ns) + pxi_cost_move_ns (question->in_bytes, out_rate);
+    uint64_t ends_ns = pxi_max (left_ns, from_now_ns (question, queue->slot_ns)) + run_ns;
+    return pxi_max (ends_ns + pxi_min (question->trip_ns, TIME_MAX),
+                    from_now_ns (question, queue->results_ns)) +
+           pxi_cost_move_ns (question->out_bytes, in_rate);
 }
 
 pxi_cost_answer pxi_cost_ask (const pxi_cost_link *link, const pxi_cost_question *question)
 {
     const pxi_cost_span *run = &question->run;
-    uint64_t moving_ns = moves_ns (link, question);
-    pxi_cost_answer answer = {
-        .here_ns = UINT64_MAX,
-        .moves_ns = moving_ns,
-    };
+    pxi_cost_answer answer = {.here_ns = UINT64_MAX, .moves_ns = back_ns (link, question, 0)};
     set_try (link, question, &answer);
     answer.leaves = !answer.is_try || !question->n_away;
     bool gets_on = question->seen_ns <= SEEN_NS + 2 * run->high; /* slots here end such subtasks */
@@ -334,6 +323,6 @@ pxi_cost_answer pxi_cost_ask (const pxi_cost_link *link, const pxi_cost_question
         return answer;
     answer.here_ns =
         times (run->high, question->n_waiting) / pxi_max (question->n_slots, 1) + run->high;
-    answer.leaves &= moving_ns + runs_ns (link, question, run->low) < answer.here_ns;
+    answer.leaves &= back_ns (link, question, pxi_cost_there_ns (link, run->low)) < answer.here_ns;
     return answer;
 }

@@ -58,30 +58,45 @@ void pxi_cost_tell (pxi_cost_task *task, uint64_t expected_ns, uint64_t real_ns,
 /* Return the median of real over expected times, of PXI_COST_ONE; 0 = nothing was expected yet. */
 uint32_t pxi_cost_quality (const pxi_cost_task *task);
 
-typedef struct pxi_cost_link {
+/* One direction of a link. */
+typedef struct pxi_cost_way {
     uint64_t bytes_per_s; /* 0 = not known */
     uint64_t measured_ns;
-    uint64_t free_ns;    /* when what was sent so far will have gone */
-    pxi_cost_stat speed; /* run time there over that here, of PXI_COST_ONE */
+} pxi_cost_way;
+
+typedef struct pxi_cost_link {
+    pxi_cost_way out, in;
+    uint64_t trip_ns;     /* shortest recent round trip: one that waited behind nothing */
+    uint64_t received_ns; /* time when the peer last confirmed inputs */
+    uint64_t arrives_ns;  /* time when its large message will be here; 0 = not known */
+    pxi_cost_stat speed;  /* run time there over that here, of PXI_COST_ONE */
 } pxi_cost_link;
 
-/* Learn from a transfer. `alone`: no other transfer shared the link. */
-void pxi_cost_link_moved (pxi_cost_link *link, uint64_t now_ns, uint64_t bytes, uint64_t took_ns,
-                          bool alone);
-void pxi_cost_link_ran (pxi_cost_link *link, uint64_t expected_here_ns, uint64_t run_ns);
-/* Return the rate of the link; 0 = unknown. An old measure counts for more than it was, so that the link is measured
- * anew. */
+/* Learn from a transfer. `alone`: it did not wait for anything else. */
+void pxi_cost_moved (pxi_cost_way *way, uint64_t now_ns, uint64_t bytes, uint64_t took_ns,
+                     bool alone);
+/* Return the rate; 0 = unknown. An old measure counts for more than it was, so that the link is measured anew. */
+uint64_t pxi_cost_rate (const pxi_cost_way *way, uint64_t now_ns);
+/* Return the rate to count with. If it is unknown, that is the one of the other direction, or that of a fast link. */
+uint64_t pxi_cost_hope (const pxi_cost_way *way, const pxi_cost_way *other, uint64_t now_ns);
+/* Return the lower known rate of both directions; 0 = none is known. */
 uint64_t pxi_cost_link_rate (const pxi_cost_link *link, uint64_t now_ns);
-/* Return how long the transfer of so many bytes takes. An unknown link is taken for a slow one. */
-uint64_t pxi_cost_move_ns (const pxi_cost_link *link, uint64_t now_ns, uint64_t bytes);
+uint64_t pxi_cost_rate_of (uint64_t bytes, uint64_t took_ns);
+/* Return how long so many bytes take. With rate 0, they take as long as on a slow link. */
+uint64_t pxi_cost_move_ns (uint64_t bytes, uint64_t rate);
+void pxi_cost_link_trip (pxi_cost_link *link, uint64_t sample_ns);
+void pxi_cost_link_ran (pxi_cost_link *link, uint64_t expected_here_ns, uint64_t run_ns);
 /* Return how long a task takes at that peer that takes here_ns here. */
 uint64_t pxi_cost_there_ns (const pxi_cost_link *link, uint64_t here_ns);
 uint64_t pxi_cost_here_ns (const pxi_cost_link *link, uint64_t there_ns);
 /* Return whether the samples of the peer's speed agree. If times of a task vary widely, they say little about the
  * peer. */
 bool pxi_cost_speed_sure (const pxi_cost_link *link);
-/* Note bytes that are sent now: later ones wait for them. */
-void pxi_cost_link_send (pxi_cost_link *link, uint64_t now_ns, uint64_t bytes);
+
+/* The times until which earlier attempts at a peer hold up a further one (core/forecast.c); 0 = they do not. */
+typedef struct pxi_cost_queue {
+    uint64_t link_ns, slot_ns, results_ns;
+} pxi_cost_queue;
 
 /* The question whether a subtask may leave. */
 typedef struct pxi_cost_question {
@@ -92,16 +107,16 @@ typedef struct pxi_cost_question {
     uint64_t waited_ns;
     bool nests;
     uint64_t seen_ns; /* since one was seen to end here; UINT64_MAX = none was since they wait */
-    uint32_t n_waiting, n_slots;          /* here, with this one */
-    uint32_t n_away, slots_there;         /* of ours there already */
-    uint64_t out_for_ns, out_bytes_moved; /* the oldest of them: since when, and what it moves */
+    uint32_t n_waiting, n_slots; /* here, with this one */
+    uint32_t n_away;             /* of ours there already */
+    pxi_cost_queue queue;
 } pxi_cost_question;
 
 typedef struct pxi_cost_answer {
     bool leaves;
     bool is_try;       /* the subtask is sent to measure the link, so one at a time */
     uint64_t here_ns;  /* when its result is expected, from now; UINT64_MAX = not known */
-    uint64_t moves_ns; /* until it is there, and back */
+    uint64_t moves_ns; /* until its result is back, without its own run time */
 } pxi_cost_answer;
 
 pxi_cost_answer pxi_cost_ask (const pxi_cost_link *link, const pxi_cost_question *question);

@@ -9,6 +9,7 @@
  * as large as its subtasks. The oldest subtask leaves first, and is the largest. */
 #include "core/bystander.h"
 #include "core/estimate.h"
+#include "core/forecast.h"
 #include "core/members/view.h"
 #include "core/state.h"
 #include "core/straggler.h"
@@ -17,9 +18,12 @@
 #define TOO_LARGE_NS (10 * PXI_SECOND)
 
 enum {
-    BULK = 16384, /* bytes; the transfer of fewer cannot be told from a round trip */
     /* run times for which a result is awaited that may be arriving; any other is awaited for one */
     ARRIVING_RUNS = 8,
+    BULK_PART = 8,    /* of a round trip that the large inputs or results of a batch may take */
+    TRAVELS_PART = 4, /* of a run time that a repeat has to gain if the input is on its way */
+    SLOWER_PART =
+        32, /* of its time by which a loop may be slower than alone, for lack of knowledge */
 };
 #define STAY_NS (100 * PXI_MS)
 #define NOISE_NS PXI_MS /* by which times of tasks and messages vary on a real host */
@@ -103,16 +107,6 @@ pxi_estimate_key pxi_estimate_key_of (const pxi_subtask *subtask)
                               .declared = subtask->declared};
 }
 
-/* Fill in what the oldest attempt at the peer moves, and how long it has been away. */
-static void oldest_there (const pxi_core *core, const pxi_peer *peer, pxi_cost_question *question)
-{
-    const pxi_attempt_state *oldest = PXI_LIST_FIRST (pxi_attempt_state, at_peer, &peer->away);
-    if (!oldest)
-        return;
-    question->out_for_ns = core->now_ns - oldest->sent_ns;
-    question->out_bytes_moved = oldest->subtask->spec.size_bytes + oldest->expected_bytes;
-}
-
 /* How long it takes here: by the job's own ones, else by all of its task. */
 static pxi_cost_span run_of (pxi_job *job, const pxi_cost_task *cost, const pxi_estimate_key *key)
 {
@@ -120,9 +114,22 @@ static pxi_cost_span run_of (pxi_job *job, const pxi_cost_task *cost, const pxi_
     return own.n ? own : pxi_cost_run (cost, key->size_bytes, key->declared);
 }
 
+pxi_estimate_usual pxi_estimate_usual_of (const pxi_core *core, pxi_job *job)
+{
+    const pxi_estimate_key *key = &job->estimate.usual;
+    const pxi_cost_task *cost = key->known ? find (core, job->module, key->task) : NULL;
+    pxi_estimate_usual usual = {.in_bytes = key->size_bytes};
+    if (!cost || cost->nests)
+        return usual;
+    pxi_cost_span run = run_of (job, cost, key);
+    usual.run_ns = run.n ? run.mean : 0;
+    usual.out_bytes = pxi_cost_result_bytes (cost, key->size_bytes, key->declared);
+    return usual;
+}
+
 /* Estimate a subtask here and at the peer. `n_waiting` subtasks wait here, with this one. */
 static pxi_cost_answer ask (const pxi_core *core, pxi_job *job, const pxi_peer *peer,
-                            const pxi_estimate_key *key, uint32_t n_waiting)
+                            const pxi_estimate_key *key, uint32_t n_waiting, pxi_cost_queue *queue)
 {
     const pxi_cost_task *cost = find (core, job->module, key->task);
     pxi_cost_question question = {
@@ -137,13 +144,12 @@ static pxi_cost_answer ask (const pxi_core *core, pxi_job *job, const pxi_peer *
         .n_waiting = n_waiting,
         .n_slots = pxi_max (pxi_min (job->slots.allowed, core->self.slots), 1),
         .n_away = peer->n_away,
-        .slots_there = peer->record.slots,
     };
     if (cost) {
         question.run = run_of (job, cost, key);
         question.out_bytes = pxi_cost_result_bytes (cost, key->size_bytes, key->declared);
     }
-    oldest_there (core, peer, &question);
+    *queue = question.queue = pxi_forecast (core, peer, question.run.mean, question.out_bytes);
     return pxi_cost_ask (peer->link, &question);
 }
 
@@ -187,19 +193,30 @@ uint32_t pxi_estimate_leaves (const pxi_core *core, pxi_job *job, const pxi_peer
     pxi_estimate_key key = subtask ? pxi_estimate_key_of (subtask) : job->estimate.usual;
     if (!key.known || job->unfit_here || (subtask && subtask->spec.n_items))
         return UINT32_MAX;
-    pxi_cost_answer answer = ask (core, job, peer, &key, n_waiting ? n_waiting : 1);
+    pxi_cost_answer answer =
+        ask (core, job, peer, &key, n_waiting ? n_waiting : 1, &(pxi_cost_queue){0});
     return !answer.leaves ? 0 : answer.is_try ? 1 : UINT32_MAX;
 }
 
-uint32_t pxi_estimate_batch (const pxi_core *core, const pxi_job *job, const pxi_peer *peer,
+uint32_t pxi_estimate_batch (const pxi_core *core, pxi_job *job, const pxi_peer *peer,
                              uint64_t run_ns, uint64_t fit_ns)
 {
-    uint64_t there_ns = run_ns ? pxi_cost_there_ns (peer->link, run_ns) : 1;
-    uint64_t move_ns =
-        1 + pxi_cost_move_ns (peer->link, core->now_ns, job->estimate.usual.size_bytes);
-    uint64_t each_ns = pxi_max (there_ns, move_ns);
-    uint64_t fit = fit_ns / each_ns;
-    return fit < UINT32_MAX ? (uint32_t)fit : UINT32_MAX;
+    const pxi_estimate_usual usual = pxi_estimate_usual_of (core, job);
+    uint64_t bytes = pxi_max (usual.in_bytes, run_ns ? usual.out_bytes : 0);
+    uint64_t move_ns = 1 + pxi_cost_move_ns (bytes, pxi_cost_link_rate (peer->link, core->now_ns));
+    uint64_t fit = fit_ns / pxi_max (pxi_cost_there_ns (peer->link, run_ns), move_ns);
+    if (run_ns && bytes >= PXI_BULK_BYTES) /* the first subtask would wait for the bytes of all */
+        fit = pxi_min (fit, peer->rtt_ns / BULK_PART / move_ns);
+    return pxi_min (fit, UINT32_MAX);
+}
+
+bool pxi_estimate_moves_much (const pxi_core *core, const pxi_subtask *subtask,
+                              const pxi_peer *peer)
+{
+    const pxi_estimate_usual usual = pxi_estimate_usual_of (core, subtask->job);
+    uint64_t bytes = subtask->spec.size_bytes + usual.out_bytes;
+    return bytes >= PXI_BULK_BYTES && usual.run_ns && !subtask->job->unfit_here &&
+           pxi_cost_move_ns (bytes, pxi_cost_link_rate (peer->link, core->now_ns)) > usual.run_ns;
 }
 
 void pxi_estimate_stay (pxi_core *core, pxi_job *job)
@@ -209,46 +226,52 @@ void pxi_estimate_stay (pxi_core *core, pxi_job *job)
     job->estimate.home_until_ns = core->now_ns + STAY_NS;
 }
 
-/* Return the time from which an idle slot here should repeat an attempt that has ended elsewhere, while bytes arrive
- * from its worker. The estimate from when it was sent includes what had to move before it. Only results that are still
- * there share the link with this one. */
-static uint64_t redo_arriving_ns (const pxi_core *core, const pxi_attempt_state *attempt,
-                                  uint64_t ended_ns, const pxi_cost_span *run)
+/* Return how long slots here may wait for attempts away before the loop is slower than alone: the work that other
+ * peers have done, and `n_more` further runs. */
+static uint64_t spare_ns (const pxi_core *core, const pxi_job *job, uint64_t run_ns,
+                          uint32_t n_more)
 {
-    const pxi_peer *peer = attempt->peer;
-    uint64_t from_ns = pxi_max (attempt->runs_ns, ended_ns);
-    uint64_t back_ns = from_ns + pxi_cost_move_ns (peer->link, core->now_ns,
-                                                   peer->n_away * attempt->expected_bytes);
-    bool is_slow = back_ns > core->now_ns + 2 * ARRIVING_RUNS * run->high;
-    /* few samples may be far from the mean */
-    uint64_t awaited_ns = ARRIVING_RUNS * (run->mean + run->high) / 2;
-    return is_slow ? core->now_ns : back_ns + awaited_ns + NOISE_NS;
+    uint64_t slots = pxi_max (pxi_min (job->slots.allowed, core->self.slots), 1);
+    return (job->estimate.saved_ns + n_more * run_ns) / slots +
+           (core->now_ns - job->estimate.waits_ns + run_ns) / SLOWER_PART;
 }
 
-/* If the result is expected so late that 2 `n_runs` runs here would end before, the time is now. Otherwise it is
- * `n_runs` run times after the result should have been back, with all that is not known of it. */
+/* An attempt is repeated at once if its result is expected later than a run here would end, by a margin. The margin
+ * is small if the link holds the attempt up, and vanishes if the loop would else be slower than alone. Any other
+ * attempt is repeated one run time after its result should have been back, with all that is not known of it. */
 uint64_t pxi_estimate_redo_ns (const pxi_core *core, const pxi_attempt_state *attempt, bool arrives)
 {
     const pxi_subtask *subtask = attempt->subtask;
     const pxi_peer *peer = attempt->peer;
+    pxi_job *job = subtask->job;
     pxi_estimate_key key = pxi_estimate_key_of (subtask);
     const pxi_cost_task *cost = find (core, subtask->spec.module, key.task);
-    if (!cost || cost->nests || subtask->job->nests || !peer || subtask->spec.n_items)
+    if (!cost || cost->nests || job->nests || !peer || subtask->spec.n_items)
         return UINT64_MAX;
-    pxi_cost_span run = run_of (subtask->job, cost, &key);
-    if (run.n < PXI_COST_KNOWN)
+    pxi_cost_span run = run_of (job, cost, &key);
+    uint64_t out_bytes = pxi_cost_result_bytes (cost, key.size_bytes, key.declared);
+    bool travels = key.size_bytes >= PXI_BULK_BYTES && pxi_forecast_travels (core, attempt);
+    bool returns = arrives && (attempt->returns || out_bytes >= PXI_BULK_BYTES);
+    if (run.n < (travels || returns ? 1 : PXI_COST_KNOWN))
         return UINT64_MAX;
-    uint64_t n_runs = arrives ? ARRIVING_RUNS : 1;
-    uint64_t turns = 1 + attempt->n_before / (peer->record.slots ? peer->record.slots : 1);
-    uint64_t there_ns = turns * pxi_cost_there_ns (peer->link, run.mean);
-    uint64_t due_ns = 2 * attempt->moves_ns + turns * pxi_cost_there_ns (peer->link, run.high);
-    uint64_t from_ns =
-        attempt->travels_ns > attempt->sent_ns ? attempt->travels_ns : attempt->sent_ns;
-    if (arrives && attempt->returns)
-        return redo_arriving_ns (core, attempt, from_ns + there_ns, &run);
-    if (attempt->sent_ns + attempt->moves_ns + there_ns > core->now_ns + 2 * n_runs * run.high)
+    pxi_forecast (core, peer, run.mean, out_bytes);
+    uint64_t margin_ns = 2 * run.high - run.mean;
+    if (travels)
+        margin_ns = pxi_min (run.mean / TRAVELS_PART, spare_ns (core, job, run.mean, 0));
+    else if (returns)
+        margin_ns = pxi_min (
+            ARRIVING_RUNS * run.mean,
+            spare_ns (core, job, run.mean, job->away.n_attempts - 2 * job->away.n_extra - 1));
+    if (attempt->back_ns > core->now_ns + run.mean + margin_ns + NOISE_NS)
         return core->now_ns;
-    return from_ns + due_ns + n_runs * run.mean + NOISE_NS;
+    if (travels || returns)
+        return core->now_ns + NOISE_NS + run.mean / SLOWER_PART; /* look again */
+    uint64_t due_ns =
+        2 * attempt->moves_ns + pxi_cost_there_ns (peer->link, run.high) *
+                                    (1 + attempt->n_before / pxi_max (peer->record.slots, 1));
+    uint64_t from_ns = pxi_max (pxi_max (attempt->travels_ns, attempt->sent_ns),
+                                attempt->received ? attempt->left_ns : 0);
+    return from_ns + due_ns + (arrives ? ARRIVING_RUNS : 1) * run.mean + NOISE_NS;
 }
 
 void pxi_estimate_sent (pxi_core *core, pxi_attempt_state *attempt)
@@ -256,16 +279,16 @@ void pxi_estimate_sent (pxi_core *core, pxi_attempt_state *attempt)
     pxi_subtask *subtask = attempt->subtask;
     pxi_peer *peer = attempt->peer;
     pxi_estimate_key key = pxi_estimate_key_of (subtask);
-    const pxi_cost_task *cost = find (core, subtask->spec.module, key.task);
+    pxi_cost_queue queue;
     subtask->job->estimate.usual = key;
     attempt->n_before = peer->n_away;
-    attempt->moves_ns = ask (core, subtask->job, peer, &key, 1).moves_ns;
-    if (cost && !cost->nests && !subtask->job->nests) {
-        pxi_cost_span run = run_of (subtask->job, cost, &key);
-        attempt->expected_ns = run.n ? pxi_cost_there_ns (peer->link, run.mean) : 0;
-        attempt->expected_bytes = pxi_cost_result_bytes (cost, key.size_bytes, key.declared);
-    }
-    pxi_cost_link_send (peer->link, core->now_ns, key.size_bytes);
+    attempt->moves_ns = ask (core, subtask->job, peer, &key, 1, &queue).moves_ns;
+    pxi_forecast_sent (core, attempt, queue);
+    if (subtask->job->nests)
+        return;
+    const pxi_estimate_usual usual = pxi_estimate_usual_of (core, subtask->job);
+    attempt->expected_ns = pxi_cost_there_ns (peer->link, usual.run_ns);
+    attempt->expected_bytes = usual.out_bytes;
 }
 
 static void learn_there (pxi_core *core, const pxi_attempt_state *attempt, uint64_t run_ns,
@@ -273,11 +296,8 @@ static void learn_there (pxi_core *core, const pxi_attempt_state *attempt, uint6
 {
     pxi_peer *peer = attempt->peer;
     pxi_estimate_key key = pxi_estimate_key_of (attempt->subtask);
-    uint64_t bytes = key.size_bytes + result_bytes, took_ns = core->now_ns - attempt->sent_ns;
-    uint64_t other_ns = run_ns + peer->rtt_ns;
-    if (bytes >= BULK)
-        pxi_cost_link_moved (peer->link, core->now_ns, bytes,
-                             took_ns > other_ns ? took_ns - other_ns : 0, attempt->n_before == 0);
+    pxi_forecast_returned (core, attempt, run_ns, result_bytes);
+    attempt->subtask->job->estimate.saved_ns += pxi_cost_here_ns (peer->link, run_ns);
     pxi_cost_task *cost = find_or_make (core, attempt->subtask->spec.module, key.task);
     if (!cost || cost->nests)
         return;

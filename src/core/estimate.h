@@ -4,6 +4,13 @@
 
 #include "core/state.h"
 
+/* A subtask like the last one that the executor of a job has handed over. */
+typedef struct pxi_estimate_usual {
+    uint64_t run_ns; /* here; 0 = not known */
+    uint64_t in_bytes, out_bytes;
+} pxi_estimate_usual;
+
+pxi_estimate_usual pxi_estimate_usual_of (const pxi_core *core, pxi_job *job);
 /* Return whether the subtask's inputs, and its result as far as it is known, are within the peer's limits, and whether
  * the peer knows pxi_attempt.once if the subtask has it. If not, the peer is not asked for the module for a while. */
 bool pxi_estimate_fits (pxi_core *core, pxi_peer *peer, const pxi_subtask *subtask);
@@ -13,8 +20,11 @@ uint32_t pxi_estimate_leaves (const pxi_core *core, pxi_job *job, const pxi_peer
                               const pxi_subtask *subtask, uint32_t n_waiting);
 /* Return how many subtasks of `run_ns` each to send to this peer in one message: as many as take up to `fit_ns` to run
  * or to transfer. */
-uint32_t pxi_estimate_batch (const pxi_core *core, const pxi_job *job, const pxi_peer *peer,
+uint32_t pxi_estimate_batch (const pxi_core *core, pxi_job *job, const pxi_peer *peer,
                              uint64_t run_ns, uint64_t fit_ns);
+/* Return whether the bytes of the subtask need longer to and from the peer than it runs. */
+bool pxi_estimate_moves_much (const pxi_core *core, const pxi_subtask *subtask,
+                              const pxi_peer *peer);
 /* Keep the job's subtasks here for a while: sending them away does not pay now. */
 void pxi_estimate_stay (pxi_core *core, pxi_job *job);
 /* Return the time from which an idle slot here should repeat this attempt; UINT64_MAX = never. `arrives`: bytes that

@@ -10,7 +10,8 @@ typedef enum pxi_event_kind {
     /* message arrived: message (already checked by the codec; the bytes of a SHARED have the digest that it names) */
     PXI_EV_MESSAGE,
     PXI_EV_UNREACHABLE, /* the transport could not send to peer: a hint, not a verdict */
-    /* bytes of a large message from peer (token: its incarnation) are arriving; now and then */
+    /* bytes of a large message from peer (token: its incarnation) are arriving; now and then. `progress` bytes have
+     * come in run_ns, and left_bytes have not; all 0 = not known */
     PXI_EV_ARRIVING,
     /* nobody takes connections at address: a peer may speak to us by another way. flag: its host says so, as it does if
      * the peer's process has ended */
@@ -180,7 +181,7 @@ typedef struct pxi_event {
     uint64_t runs;
     uint64_t run;
     uint64_t branch;
-    uint64_t progress;
+    uint64_t progress, left_bytes;
     uint64_t digest;
     pxi_attempt attempt;
     pxi_result result;

@@ -19,7 +19,8 @@ enum {
     PXI_BATCH_MAX = 16,         /* short attempts for one slot: they share a round trip */
     PXI_CARRIED_MAX = 64,       /* the same in a probe, to peers with PXI_PEER_RIDERS */
     PXI_RESULTS_MAX = 32,       /* results in one message */
-    PXI_INLINE_SIZE_MAX = 1200, /* input bytes that ride in a probe: one datagram */
+    PXI_INLINE_SIZE_MAX = 1200, /* input bytes that ride in any probe: one datagram */
+    PXI_BULK_BYTES = 16384,     /* the transfer of fewer cannot be told from a round trip */
     PXI_SLOTS_MAX = 1024,       /* of one peer */
     PXI_VIEW_MAX = 1024,        /* a larger cluster is sampled (docs/protocol.md) */
     PXI_JOBS_MAX = 256,         /* known to one peer at once */
@@ -72,6 +73,8 @@ enum {
     PXI_FINISHED_MAX = 1 << 16, /* results of subtasks that an heir keeps for one root */
     PXI_SHARED_KEPT_MAX = 64,   /* shared inputs that nobody needs now, however small they are */
 };
+#define PXI_EARLY_NS                                                                               \
+    PXI_MS /* for which short attempts may wait at a worker that did not offer a slot */
 /* Shared inputs that nobody needs now: one of the largest by default. The latest is kept whatever its size, or a worker
  * of one slot would fetch it for each subtask. */
 #define PXI_SHARED_KEPT_BYTES (UINT64_C (64) << 20)

@@ -1,8 +1,8 @@
 core_need_src = files('need.c') # also of peer-run
 core_src = core_need_src + files(
-  'adapt.c', 'branch.c', 'bystander.c', 'core.c', 'cost.c', 'crashers.c', 'estimate.c', 'fit.c', 'job.c', 'lease.c',
-  'pick.c', 'place.c', 'reserve.c', 'retry.c', 'shared.c', 'slots.c', 'straggler.c', 'timer.c', 'unable.c',
-  'verify.c', 'why.c', 'worker.c',
+  'adapt.c', 'branch.c', 'bystander.c', 'core.c', 'cost.c', 'crashers.c', 'estimate.c', 'feed.c', 'fit.c',
+  'forecast.c', 'job.c', 'lease.c', 'pick.c', 'place.c', 'reserve.c', 'retry.c', 'shared.c', 'slots.c', 'straggler.c',
+  'timer.c', 'unable.c', 'verify.c', 'why.c', 'worker.c',
   'devices/ask.c', 'devices/chunk.c', 'devices/cut.c', 'devices/device.c', 'devices/rank.c',
   'lasting/heir.c', 'lasting/inherit.c', 'lasting/kept.c', 'lasting/start.c',
   'members/handshake.c', 'members/view.c',

@@ -60,6 +60,8 @@ enum {
     /* it names results of tasks with a version by files, too: exec/reuse.c */
     PXI_PEER_NAMES = 1024,
     PXI_PEER_FORGETS = 2048, /* it understands PXI_REQUEST_REPLACED and PXI_REQUEST_SPREAD */
+    /* it takes subtasks that are sent early (core/feed.c), and confirms a dispatch of large inputs at once */
+    PXI_PEER_EARLY = 4096,
 };
 
 /* The level of messages that a peer understands. Release 0.1.0 does not state one. Each new kind of message raises the
@@ -318,7 +320,7 @@ static inline uint32_t pxi_message_level (pxi_message_kind kind)
  *   LEAVE                 -
  *   REFUSED               err
  *   PROBE                 probe, job, module, n_slots (wanted), reserve, quiet (a peer that keeps a reservation need
- *                         not answer), has_inline and then attempts,
+ *                         not answer), has_inline and then attempts, early (they are for slots that the job has there),
  *                         duration_ns (what each of them takes, about; 0 = not known), level, need
  *                         for a device instead: for_device, task, n_items (that wait to be cut), and neither
  *                         reserve nor attempts
@@ -335,7 +337,7 @@ static inline uint32_t pxi_message_level (pxi_message_kind kind)
  *   DECLINE               lease, probe, job; or device: of the receiver, computes what C does not
  *   RESULT                results, n_slots (free there now; a hint)
  *   CANCEL, HANDSHAKE     keys; HANDSHAKE also sequence
- *   HANDSHAKE_ACK         reports, sequence
+ *   HANDSHAKE_ACK         reports, sequence (0 = unasked: these attempts have come)
  *   FETCH                 shared
  *   SHARED                shared, accepted (its bytes come with it: blob)
  *   BRING                 module, offset (of the part); for the driver also `alone`, which does not travel. From the
@@ -367,7 +369,7 @@ typedef struct pxi_message {
     uint32_t n_slots;
     uint32_t level; /* that the sender understands: its record may not have come yet */
     uint32_t err;   /* px_err */
-    bool reserve, quiet, has_inline, accepted, for_device;
+    bool reserve, quiet, early, has_inline, accepted, for_device;
     uint32_t task, device, device_class;
     uint64_t n_items, memory_bytes;
     uint64_t fixed_ns, item_cost; /* as in pxi_speed; item_cost 0 = not known */

@@ -5,6 +5,7 @@
  *
  * Nothing here changes a peer or the view; only the generator advances. */
 
+#include "core/feed.h"
 #include "core/fit.h"
 #include "core/lease.h"
 #include "core/members/view.h"
@@ -90,7 +91,8 @@ static bool eligible (const pxi_core *core, const pxi_peer *peer, const pxi_job 
         return peer->n_leases == 0 && !pxi_lease_is_wasted (peer) &&
                !pxi_bring_is_wasted (core, peer);
     return !peer->n_questions && !pxi_pick_is_early (core, job, peer) && !pxi_pick_held_up (peer) &&
-           !reserved_at (job, peer) && pxi_pick_fits (core, peer, job);
+           !reserved_at (job, peer) && pxi_pick_fits (core, peer, job) &&
+           pxi_feed_job (core, peer) != job;
 }
 
 bool pxi_pick_full_of_ours (const pxi_peer *peer)

@@ -17,7 +17,9 @@
 #include "core/bystander.h"
 #include "core/devices/devices.h"
 #include "core/estimate.h"
+#include "core/feed.h"
 #include "core/fit.h"
+#include "core/forecast.h"
 #include "core/members/view.h"
 #include "core/pick.h"
 #include "core/place.h"
@@ -43,6 +45,9 @@ enum {
 };
 #define BACKOFF_MIN_NS (1 * PXI_MS)
 #define BACKOFF_MAX_NS (250 * PXI_MS)
+#define JUST_FREE_NS (10 * PXI_MS) /* and two round trips: few peers become busy in that time */
+#define CARRIED_NS                                                                                 \
+    (PXI_MS / 2) /* a transfer that a busy peer may waste, however short the round trip */
 #define CANNOT_MIN_NS PXI_SECOND
 /* pause before a peer is asked again to which inputs are on their way */
 #define INPUTS_PAUSE_NS (100 * PXI_MS)
@@ -102,11 +107,34 @@ static bool is_saturated (const pxi_core *core)
     return core->n_ring || core->full_ratio >= SATURATED;
 }
 
-/* True if subtasks travel in probes. If most peers are busy, they stay takeable here instead, because an offer may come
- * first. */
-static bool carries_subtasks (const pxi_core *core, const pxi_job *job)
+void pxi_place_is_free (const pxi_core *core, pxi_peer *peer)
 {
-    return core->config.inlining && !job->place.large &&
+    peer->free_ns = core->now_ns;
+    peer->feed.refused = false;
+}
+
+bool pxi_place_was_free (const pxi_core *core, const pxi_peer *peer)
+{
+    return peer->free_ns && core->now_ns - peer->free_ns < JUST_FREE_NS + 2 * peer->rtt_ns;
+}
+
+/* True if an input of this size may travel in a probe to the peer (NULL = to any peer). A large one saves a round
+ * trip, and is sent for nothing if the peer is busy. */
+static bool fits_probe (const pxi_core *core, const pxi_peer *peer, uint64_t size_bytes)
+{
+    if (!core->config.inlining || size_bytes <= PXI_INLINE_SIZE_MAX)
+        return core->config.inlining;
+    if (!peer || !pxi_place_was_free (core, peer))
+        return false;
+    uint64_t rate = pxi_cost_hope (&peer->link->out, &peer->link->in, core->now_ns);
+    return pxi_cost_move_ns (size_bytes, rate) <= pxi_max (peer->rtt_ns / 2, CARRIED_NS);
+}
+
+/* True if subtasks travel in probes to the peer (NULL = to any peer). If most peers are busy, they stay takeable here
+ * instead, because an offer may come first. */
+static bool carries_subtasks (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
+{
+    return fits_probe (core, peer, job->place.large) &&
            (job->nests ||
             (!is_saturated (core) && (!job->place.refused || core->busy_ratio < BUSY_RATIO_HIGH)));
 }
@@ -150,7 +178,7 @@ static bool may_ask (pxi_core *core, pxi_job *job)
     uint32_t waiting = job->place.surplus ? job->place.surplus : 1; /* or one that crashed */
     if (!job->nests)
         return job->place.n_seeking < PXI_PROBES_MAX &&
-               (!carries_subtasks (core, job) ||
+               (!carries_subtasks (core, job, NULL) ||
                 job->place.n_seeking - job->place.n_carried < waiting);
     return job->place.n_seeking <
            pxi_min (waiting, job->place.backoff || job->place.n_reserved ? 1 : PARALLEL_MAX);
@@ -252,24 +280,33 @@ static void send_probe (pxi_core *core, pxi_job *job, pxi_peer *peer,
     pxi_probe *probe = pxi_place_question (core, job, peer);
     if (!probe)
         return; /* the next handshakes find that its attempts are missing */
-    question_begin (job, peer);
+    if (ahead)
+        peer->feed.n_probes++;
+    else
+        question_begin (job, peer);
     probe->early = ahead;
     probe->reserve = !ahead && may_reserve (core, job, peer);
     pxi_message *message = pxi_place_probe (core, job, probe);
     pxi_attempt *specs = n_inlined ? pxi_core_scratch (core, n_inlined * sizeof *specs) : NULL;
     if (specs) {
-        job->place.n_carried++;
+        job->place.n_carried += !ahead;
         for (uint32_t i = 0; i < n_inlined; i++) {
             specs[i] = inlined[i]->subtask->spec;
             probe->inlined[i] = specs[i].key;
+            probe->bytes += specs[i].size_bytes;
+            inlined[i]->carried = true;
         }
         probe->n_inlined = n_inlined;
         message->has_inline = true;
         message->attempts = specs;
         message->n_attempts = n_inlined;
-        message->duration_ns = job->nests ? 0 : pxi_straggler_alike_ns (job);
+        message->early = ahead;
+        message->duration_ns = ahead        ? inlined[0]->expected_ns
+                               : job->nests ? 0
+                                            : pxi_straggler_alike_ns (job);
     }
-    SAY (core, "surplus -> probe p%llu to %s%s", SAY_ID (probe->id), pxi_core_name (peer),
+    SAY (core, "%s -> probe p%llu to %s%s", ahead ? "slot free soon" : "surplus",
+         SAY_ID (probe->id), pxi_core_name (peer),
          !specs          ? ""
          : n_inlined > 1 ? " with subtasks"
                          : " with a subtask");
@@ -293,11 +330,6 @@ static void probe_inline (pxi_core *core, pxi_job *job, pxi_peer *peer,
     }
     if (n)
         send_probe (core, job, peer, attempts, n, ahead);
-}
-
-static bool fits_probe (const pxi_core *core, const pxi_subtask *subtask)
-{
-    return core->config.inlining && subtask->spec.size_bytes <= PXI_INLINE_SIZE_MAX;
 }
 
 /* Return a subtask that has crashed, but not at this peer; NULL = none. */
@@ -343,10 +375,10 @@ static uint32_t batch_for (const pxi_core *core, pxi_job *job, const pxi_peer *p
 static void ask (pxi_core *core, pxi_job *job, pxi_peer *peer)
 {
     pxi_subtask *again = retry_for (job, peer);
-    if (again && fits_probe (core, again)) {
+    if (again && fits_probe (core, peer, again->spec.size_bytes)) {
         pxi_list_remove (&again->in_retry);
         probe_inline (core, job, peer, &again, 1, false);
-    } else if (again || !carries_subtasks (core, job)) {
+    } else if (again || !carries_subtasks (core, job, peer)) {
         send_probe (core, job, peer, NULL, 0, false);
     } else {
         take_begin (core, job, peer, 0, batch_for (core, job, peer));
@@ -417,12 +449,16 @@ static void seek (pxi_core *core, pxi_job *job)
     wake_later (core, job);
 }
 
+static bool may_send (pxi_core *core, pxi_job *job, const pxi_peer *peer)
+{
+    return job->place.surplus && core->now_ns >= job->place.short_until_ns && !peer->unresponsive &&
+           !peer->leaving && pxi_pick_fits (core, peer, job) && pxi_branch_room (core) &&
+           pxi_estimate_leaves (core, job, peer, NULL, job->place.surplus);
+}
+
 static bool may_ask_of (pxi_core *core, pxi_job *job, const pxi_peer *peer)
 {
-    return job->place.surplus && core->now_ns >= job->place.short_until_ns && !peer->n_questions &&
-           !peer->unresponsive && !peer->leaving && pxi_pick_fits (core, peer, job) &&
-           pxi_branch_room (core) &&
-           pxi_estimate_leaves (core, job, peer, NULL, job->place.surplus);
+    return !peer->n_questions && pxi_feed_job (core, peer) != job && may_send (core, job, peer);
 }
 
 void pxi_place_free_at (pxi_core *core, pxi_job *job, pxi_peer *peer)
@@ -431,18 +467,14 @@ void pxi_place_free_at (pxi_core *core, pxi_job *job, pxi_peer *peer)
         ask (core, job, peer);
 }
 
-/* Send the next batch of short subtasks while the peer works on one. A peer that has answered busy is not asked
- * before the time it stated, because nothing else limits the rate of these questions. */
-void pxi_place_send_early (pxi_core *core, pxi_job *job, pxi_peer *peer)
+void pxi_place_send_early (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t n)
 {
-    uint32_t slots = peer->record.slots ? peer->record.slots : 1;
-    uint32_t batch = batch_for (core, job, peer);
-    bool early = batch > 1 && peer->n_away <= slots * carried_max (peer) &&
-                 core->now_ns >= peer->busy_until_ns && carries_subtasks (core, job) &&
-                 may_ask_of (core, job, peer);
-    pxi_take *take = early ? take_begin (core, job, peer, 0, batch) : NULL;
+    uint32_t share = 1 + job->place.surplus / (2 * (core->n_responsive + 1));
+    n = pxi_min (pxi_min (n, share), pxi_min (carried_max (peer), room_of (job)));
+    bool may = !pxi_pick_held_up (peer) && may_send (core, job, peer);
+    pxi_take *take = may ? take_begin (core, job, peer, 0, n) : NULL;
     if (take)
-        take->early = true;
+        take->early = peer->feed.taking = true;
 }
 
 void pxi_place_seek_all (pxi_core *core)
@@ -555,11 +587,17 @@ static void dispatch_taken (pxi_core *core, pxi_job *job, const pxi_take *take,
 static bool may_be_carried (pxi_core *core, pxi_job *job, const pxi_take *take,
                             pxi_subtask *subtask, uint32_t n_waiting)
 {
-    bool fits = fits_probe (core, subtask);
+    bool fits = take->early ? !subtask->spec.once && !subtask->spec.n_items &&
+                                  subtask->spec.size_bytes <=
+                                      2 * job->estimate.usual.size_bytes + PXI_INLINE_SIZE_MAX
+                            : fits_probe (core, take->peer, subtask->spec.size_bytes);
     if (pxi_place_still_there (take) && !pxi_branch_full (subtask->branch) && fits &&
         leaves (core, job, take->peer, subtask, n_waiting))
         return true;
-    job->place.large |= !fits;
+    if (!fits && take->early)
+        take->peer->feed.refused = true;
+    else if (!fits)
+        job->place.large = subtask->spec.size_bytes;
     pxi_branch_give_back (core, subtask);
     return false;
 }
@@ -596,6 +634,7 @@ void pxi_place_taken (pxi_core *core, const pxi_event *event)
     pxi_list_remove (&take->in_core);
     pxi_peer *peer = take->peer;
     pxi_job *job = pxi_job_find (core, take->job);
+    const uint32_t n_away = peer ? peer->n_away : 0;
     if (take->device)
         pxi_device_taken (core, job, take, event);
     else
@@ -619,6 +658,10 @@ void pxi_place_taken (pxi_core *core, const pxi_event *event)
             probe_taken (core, job, take, event);
         core->seek_pending = true;
     }
+    if (take->early)
+        peer->feed.taking = false;
+    if (job && !take->device && peer->n_away > n_away)
+        pxi_feed (core, peer);
     pxi_core_release (core, take, sizeof *take);
     if (peer)
         pxi_view_unref (core, peer);
@@ -654,6 +697,11 @@ static pxi_job *job_with_straggler (pxi_core *core, const pxi_peer *peer)
 
 static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_message *offer)
 {
+    if (job && pxi_feed_job (core, from) == job) {
+        SAY (core, "%s free, and fed already -> declined", pxi_core_name (from));
+        pxi_place_decline (core, from, offer->job, offer->lease, 0);
+        return;
+    }
     /* If inputs for all slots of the peer are on their way to it, its lease for them has lapsed, so it offers the slots
      * again. More inputs would only delay those. */
     if (core->sending_ns && from->n_away >= from->record.slots &&
@@ -704,7 +752,7 @@ static void inline_answered (pxi_core *core, const pxi_probe *probe, bool accept
             continue;
         pxi_subtask *subtask = attempt->subtask;
         if (accepted) {
-            attempt->confirmed = true;
+            pxi_forecast_confirm (core, attempt);
             subtask->state = SUBTASK_AWAY;
             SAY (core, "%s free -> s%llu.%u runs there", pxi_core_name (probe->peer),
                  SAY_ID (subtask->id), attempt->number);
@@ -753,7 +801,9 @@ static void uncount (pxi_core *core, const pxi_probe *probe)
 
 static void probe_free (pxi_core *core, pxi_probe *probe)
 {
-    if (probe->spreads || probe->repeats || probe->overdue)
+    if (probe->early)
+        probe->peer->feed.n_probes--;
+    else if (probe->spreads || probe->repeats || probe->overdue)
         probe->peer->n_questions--;
     else
         uncount (core, probe);
@@ -790,19 +840,24 @@ static void on_offer (pxi_core *core, pxi_peer *from, pxi_probe *probe, const px
     if (probe) {
         core->stats.probes_free++;
         heard_busy (core, false);
+        if (!probe->early)
+            pxi_place_is_free (core, from);
+        pxi_forecast_received (core, from, probe->sent_ns, probe->bytes);
         inline_answered (core, probe, message->accepted, PX_OK);
         probe_free (core, probe);
     }
     if (message->lease)
         use_lease (core, job, from, message);
-    else if (job && message->accepted)
-        pxi_place_send_early (core, job, from);
+    if (message->accepted)
+        pxi_feed (core, from);
     core->seek_pending = true;
 }
 
 static void on_busy (pxi_core *core, pxi_peer *from, pxi_probe *probe, const pxi_message *message)
 {
     from->busy_until_ns = core->now_ns + message->duration_ns;
+    from->free_ns = 0;
+    from->feed.refused |= probe && probe->early;
     if (!probe) {
         pxi_job *waiting =
             message->reserve ? NULL : pxi_reserve_refused (core, from, message->probe);
@@ -812,13 +867,15 @@ static void on_busy (pxi_core *core, pxi_peer *from, pxi_probe *probe, const pxi
         return;
     }
     core->stats.probes_busy++;
-    if (!probe->early)
+    const bool may_well_be =
+        probe->early || probe->repeats; /* its answer says nothing of other peers */
+    if (!may_well_be)
         heard_busy (core, true);
     SAY (core, "%s busy%s -> subtask takeable again", pxi_core_name (from),
          message->reserve ? ", keeps a reservation" : "");
     inline_answered (core, probe, false, PX_OK);
     pxi_job *job = pxi_job_find (core, probe->job);
-    if (job && !probe->early) {
+    if (job && !may_well_be) {
         job->place.refused = true;
         job->place.n_busy += probe->reserve;
     }
@@ -853,7 +910,7 @@ void pxi_place_message (pxi_core *core, pxi_peer *from, const pxi_message *messa
     pxi_probe *probe = message->probe ? pxi_map_pointer (&core->probes, message->probe) : NULL;
     if (probe && probe->peer != from)
         probe = NULL;
-    if (probe)
+    if (probe && probe->bytes < PXI_BULK_BYTES)
         pxi_view_rtt (core, from, core->now_ns - probe->sent_ns);
     bool of_device = message->device || (probe && probe->device_key);
     pxi_fit_answered (core, from, probe, message);
@@ -871,11 +928,33 @@ void pxi_place_message (pxi_core *core, pxi_peer *from, const pxi_message *messa
         on_cannot (core, from, probe, message);
 }
 
+/* True if an attempt of the probe is neither confirmed nor given up. Handshakes find out what has become of it. */
+static bool is_in_flight (pxi_core *core, const pxi_probe *probe)
+{
+    for (uint32_t i = 0; i < probe->n_inlined; i++) {
+        const pxi_attempt_state *attempt = pxi_branch_find (core, probe->peer, probe->inlined[i]);
+        if (attempt && !attempt->confirmed)
+            return true;
+    }
+    return false;
+}
+
 /* Handle a probe without an answer. If the peer has sent nothing else either, it gets no new work until it is heard. */
 void pxi_place_probe_lost (pxi_core *core, void *owner)
 {
     pxi_probe *probe = owner;
     pxi_peer *peer = probe->peer;
+    if ((probe->early || probe->bytes >= PXI_BULK_BYTES) && is_in_flight (core, probe)) {
+        pxi_timer_set (core, &probe->timer, pxi_place_probe_lost, probe,
+                       core->now_ns + pxi_view_patience_ns (core, peer));
+        return;
+    }
+    if (probe->early || probe->bytes >= PXI_BULK_BYTES) { /* its transfer may have been stopped */
+        probe_free (core, probe);
+        core->seek_pending = true;
+        pxi_view_unref (core, peer);
+        return;
+    }
     bool waits = pxi_once_is_carried (core, probe);
     core->stats.probes_lost += !probe->overdue;
     if (!probe->overdue)

@@ -10,8 +10,12 @@ void pxi_place_message (pxi_core *core, pxi_peer *from, const pxi_message *messa
 void pxi_place_probe_lost (pxi_core *core, void *probe);
 /* Ask this peer before others: it has just finished an attempt of the job and has a free slot. */
 void pxi_place_free_at (pxi_core *core, pxi_job *job, pxi_peer *peer);
-/* Send the next batch of short subtasks to a peer that is still working on one. */
-void pxi_place_send_early (pxi_core *core, pxi_job *job, pxi_peer *peer);
+/* Note that the peer has a slot that no other job wants. */
+void pxi_place_is_free (const pxi_core *core, pxi_peer *peer);
+/* Return whether it had one a moment ago. */
+bool pxi_place_was_free (const pxi_core *core, const pxi_peer *peer);
+/* Send up to `n` subtasks to a peer whose slots still work on others of the job. */
+void pxi_place_send_early (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t n);
 void pxi_place_forget_peer (pxi_core *core, pxi_peer *peer);
 /* Create a probe and start its timer. The caller sends the message. NULL = out of memory. */
 pxi_probe *pxi_place_question (pxi_core *core, const pxi_job *job, pxi_peer *peer);

@@ -33,7 +33,7 @@ enum {
     LOOK_DOUBLINGS = 3, /* CHARGE_QUANTA from look to look: so nothing goes uncharged */
 };
 #define FULL_OVER_NS PXI_SECOND
-#define EARLY_NS PXI_MS /* what comes before its slot is free waits no longer */
+#define EARLY_STILL_NS (10 * PXI_MS) /* for which a busy host may not run an executor */
 
 /* Add the slot time up to now, before anything changes it. */
 static void charge (pxi_core *core)
@@ -132,23 +132,25 @@ uint32_t pxi_slots_free (const pxi_core *core)
     return with_room (core, pxi_above (n_open (core), taken));
 }
 
-/* Short attempts of a job may come while earlier ones still run, so that its slots are not idle for a round trip after
- * each batch. Not if another job wants the slots. And if no attempt of the job has come or ended for a while, its
- * attempts are not as short as the master thinks. */
+/* Attempts of a job may come while earlier ones still run, so that its slots are not idle for a round trip after each.
+ * Not if another job wants the slots. And if no attempt of the job has come or ended for a while, its attempts are not
+ * as short as the master thinks. Only the master knows when long attempts are due (core/feed.c). */
 bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe)
 {
     const pxi_job *job = pxi_job_find (core, probe->job);
-    if (!job || !probe->has_inline || !probe->duration_ns || core->n_ring || !n_open (core) ||
-        job->runs.n >= EARLY_MAX)
+    if (!job || !probe->has_inline || !probe->duration_ns || !n_open (core) ||
+        core->n_ring > (probe->early ? job->slots.claims : 0) ||
+        job->runs.n >= EARLY_MAX + (uint32_t)core->self.slots)
         return false;
     PXI_LIST_EACH_OF (const pxi_job, other, in_core, &core->all_jobs) {
         if (other != job && busy_of (other) + other->slots.wanted > 0)
             return false;
     }
-    uint64_t moved_ns =
-        job->runs.came_ns > job->runs.ended_ns ? job->runs.came_ns : job->runs.ended_ns;
-    return core->now_ns - moved_ns < EARLY_NS &&
-           job->runs.n * probe->duration_ns < EARLY_NS * core->self.slots;
+    uint64_t still_ns = core->now_ns - pxi_max (job->runs.came_ns, job->runs.ended_ns);
+    if (probe->early)
+        return still_ns < EARLY_STILL_NS + 2 * probe->duration_ns;
+    return still_ns < PXI_EARLY_NS &&
+           job->runs.n * probe->duration_ns < PXI_EARLY_NS * core->self.slots;
 }
 
 uint32_t pxi_slots_free_soon (const pxi_core *core, const pxi_job *job)

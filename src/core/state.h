@@ -67,9 +67,18 @@ typedef struct pxi_peer {
     uint32_t n_unanswered; /* handshakes sent since its last answer to one */
     uint32_t n_hurried;    /* handshakes sent out of turn since it was last heard */
     uint64_t hurried_ns;   /* time of the last of these */
+    uint64_t free_ns; /* time when it last said that it has a free slot; 0 = it was busy since */
+    /* Subtasks that are sent early (core/feed.c). */
+    struct {
+        uint32_t n_probes; /* in flight; they are not among n_questions */
+        bool taking;       /* the executor is asked for the next ones */
+        bool refused;      /* it has answered busy, and not offered a slot since */
+        pxi_timer timer;
+    } feed;
     pxi_list in_core;
     pxi_list away, runs;               /* members: attempt.at_peer, run.at_master */
     struct pxi_cost_link *link;        /* bandwidth of the link, and speed of the peer */
+    struct pxi_walk *walk;             /* its forecast */
     pxi_timer timer;                   /* next handshake, and silence past the limit */
     struct pxi_device_peer *devices;   /* NULL = never asked for a device */
     struct pxi_program_peer *programs; /* NULL = it has refused none, and got none from here */
@@ -130,6 +139,7 @@ typedef struct pxi_job {
     struct {
         uint64_t waits_ns;      /* time since which subtasks wait here; 0 = none waits */
         uint64_t ran_ns;        /* time when a subtask was last seen to end here */
+        uint64_t saved_ns;      /* run time of results that came from other peers since waits_ns */
         uint64_t home_until_ns; /* subtasks stay here until then */
         /* of the last subtask handed over: waiting ones are assumed alike */
         pxi_estimate_key usual;
@@ -139,7 +149,7 @@ typedef struct pxi_job {
         uint32_t surplus; /* subtasks that wait in the executor, as last reported */
         bool dry;         /* the executor has since reported that none waits */
         bool refused;     /* a peer was busy since all subtasks were last placed */
-        bool large;       /* its inputs do not fit a probe, so probes carry none */
+        uint32_t large;   /* size of the last input that did not fit a probe; 0 = all did */
         /* Questions in flight: takes from the executor, and probes. */
         uint32_t n_seeking;  /* all of them */
         uint32_t n_taking;   /* takes */
@@ -220,6 +230,12 @@ typedef struct pxi_attempt_state {
     uint64_t expected_ns, expected_bytes; /* run time there, and size of the result */
     uint64_t moves_ns;                    /* time on its way there and back */
     uint32_t n_before;                    /* attempts of ours that its peer had already */
+    /* The forecast (core/forecast.c). */
+    uint64_t left_ns; /* time when its input has left; measured if `received` */
+    uint64_t slot_ns; /* time when the attempt before it in its slot ended; 0 = not known */
+    uint64_t ends_ns, back_ns; /* as of the last forecast */
+    bool carried;              /* it travels in a probe */
+    bool received;             /* its worker has reported the arrival at once */
     /* number of the first handshake whose answer should list it; 0 = none yet */
     uint64_t handshake;
     uint32_t missing; /* answers to handshakes that should have listed it and did not */
@@ -245,8 +261,9 @@ typedef struct pxi_probe {
     pxi_key inlined[PXI_CARRIED_MAX]; /* attempts that travel in it */
     uint32_t n_inlined;
     uint64_t sent_ns;
-    bool reserve; /* asks a busy peer to keep a reservation */
-    bool early;   /* brings the next batch to a peer that still works on one: it may well be busy */
+    bool reserve;   /* asks a busy peer to keep a reservation */
+    uint64_t bytes; /* of the inputs that travel in it */
+    bool early; /* feeds a peer that still works (core/feed.c); counted in its feed.n_probes only */
     bool spreads; /* asks a peer that lacks the program; not counted in the job's questions */
     /* asks for an idle slot in which a subtask is repeated; not counted there either */
     bool repeats;
@@ -301,7 +318,7 @@ struct pxi_core {
     uint64_t handshake_ns; /* interval between handshakes */
     uint64_t sending_ns;   /* of the message in hand: see pxi_event */
     pxi_heap timers;
-    uint64_t timer_sequence, next_id;
+    uint64_t timer_sequence, next_id, n_steps;
 
     pxi_action *actions; /* result of this step */
     uint32_t n_actions, actions_capacity;

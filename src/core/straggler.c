@@ -140,6 +140,18 @@ pxi_cost_span pxi_straggler_close (pxi_job *job, uint32_t task)
     return job->straggler->close;
 }
 
+bool pxi_straggler_is_new (const pxi_job *job)
+{
+    return job->straggler->n_samples < SAMPLES_MIN;
+}
+
+bool pxi_straggler_agree (const pxi_job *job)
+{
+    uint64_t sorted[SAMPLES_KEPT];
+    uint32_t n = samples_of (job, ANY_TASK, sorted);
+    return !n || sorted[n - 1] <= CLOSE * sorted[0];
+}
+
 /* Cache for late_after_ns (): the subtasks of a job are checked in turn, and most are of the same task. */
 typedef struct verdict {
     bool known;
@@ -291,7 +303,8 @@ static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi
     if (!only || subtask->spec.once || (!only->peer && !only->device) ||
         (only->peer == target && !only->device))
         return false;
-    if (target && pxi_branch_full (subtask->branch))
+    if (target &&
+        (pxi_branch_full (subtask->branch) || pxi_estimate_moves_much (core, subtask, target)))
         return false;
     if (silent (subtask) || is_stuck (core, subtask))
         return true;
@@ -310,20 +323,15 @@ static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi
     return limit_ns != UINT64_MAX && !gets_on && ran_ns > limit_ns;
 }
 
-/* True if an idle slot here is expected to have the result before the worker. *first_ns = the earliest time at which
- * this becomes true for any subtask. A result that may be arriving is awaited for longer: only what is computed much
- * sooner than moved is computed again. */
-static bool is_overdue (const pxi_core *core, const pxi_subtask *subtask, uint64_t *first_ns)
+/* Return the time from which an idle slot here is expected to have the result before the worker; UINT64_MAX = never. */
+static uint64_t overdue_ns (const pxi_core *core, const pxi_subtask *subtask)
 {
     /* The probe that carries it may not be answered yet. */
     bool one = subtask->n_attempts == 1 && subtask->state != SUBTASK_RETRY;
     const pxi_attempt_state *only = one ? first_of (subtask) : NULL;
-    if (!only || !only->peer || subtask->spec.once)
-        return false;
-    bool arrives = runs_until_ns (core, only) < core->now_ns;
-    uint64_t redo_ns = pxi_estimate_redo_ns (core, only, arrives);
-    *first_ns = redo_ns < *first_ns ? redo_ns : *first_ns;
-    return redo_ns <= core->now_ns;
+    if (!only || !only->peer || subtask->spec.once || (subtask->crashes && !core->config.isolated))
+        return UINT64_MAX;
+    return pxi_estimate_redo_ns (core, only, runs_until_ns (core, only) < core->now_ns);
 }
 
 /* Return the oldest late subtask within the budget: the job waits for it first. */
@@ -354,10 +362,12 @@ pxi_subtask *pxi_straggler_pick (pxi_core *core, pxi_job *job, const pxi_peer *p
     return NULL;
 }
 
-/* Return the oldest overdue subtask. NULL = none, and *first_ns is the time when one may be. */
+/* Return the subtask that is overdue and the oldest, or else the newest one that has just become so: its worker would
+ * finish it last. NULL = none, and *first_ns is the time when one may be. */
 static pxi_subtask *overdue (pxi_core *core, pxi_job *job, uint64_t *first_ns)
 {
     *first_ns = UINT64_MAX;
+    pxi_subtask *found = NULL;
     uint32_t looks = OVERDUE_LOOKS;
     bool in_budget = slots_in_budget (core, job) || job->away.n_extra < core->self.slots;
     if (!core->config.speculation || !in_budget)
@@ -365,11 +375,13 @@ static pxi_subtask *overdue (pxi_core *core, pxi_job *job, uint64_t *first_ns)
     PXI_LIST_EACH_OF (pxi_subtask, subtask, in_job, &job->away.subtasks) {
         if (!looks--)
             break;
-        bool may = !subtask->crashes || core->config.isolated;
-        if (may && is_overdue (core, subtask, first_ns))
-            return subtask;
+        uint64_t at_ns = overdue_ns (core, subtask);
+        found = at_ns <= core->now_ns && at_ns <= *first_ns ? subtask : found;
+        *first_ns = pxi_min (at_ns, *first_ns);
+        if (at_ns < core->now_ns)
+            break;
     }
-    return NULL;
+    return found;
 }
 
 static void redo_here (pxi_core *core, pxi_subtask *subtask)

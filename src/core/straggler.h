@@ -32,5 +32,9 @@ uint64_t pxi_straggler_median_ns (const pxi_job *job, uint32_t task); /* 0 = not
 uint64_t pxi_straggler_alike_ns (pxi_job *job);
 /* Estimate the next run time of this task from the last ones of the job; n = 0 if they are too few or vary. */
 pxi_cost_span pxi_straggler_close (pxi_job *job, uint32_t task);
+/* Return whether the job has too few run times for the two functions above. */
+bool pxi_straggler_is_new (const pxi_job *job);
+/* Return whether its last run times are close to each other, however few they are. */
+bool pxi_straggler_agree (const pxi_job *job);
 
 #endif

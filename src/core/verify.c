@@ -384,7 +384,7 @@ static bool ask (pxi_core *core, pxi_job *job)
         pxi_probe *probe = pxi_place_question (core, job, peer);
         if (!probe)
             return false;
-        probe->repeats = probe->early = true;
+        probe->repeats = true;
         peer->n_questions++;
         pxi_place_probe (core, job, probe);
         SAY (core, "a subtask to repeat -> probe p%llu to %s", SAY_ID (probe->id),

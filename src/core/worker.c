@@ -622,6 +622,9 @@ void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_message *messag
         return;
     }
     bool accepted = false;
+    pxi_lease *held = message->early ? pxi_lease_other (core, from) : NULL;
+    if (held) /* the offer has crossed the subtask for that slot */
+        pxi_lease_end (core, held);
     const pxi_unable *unable = pxi_unable_now (core, message->module);
     if (core->draining) {
         pxi_worker_cannot (core, from, message, PX_ESTATE, CANNOT_NS);
@@ -694,6 +697,7 @@ void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_message *mes
         pxi_lease_end (core, lease);
     if (!pxi_fit_here (core, message) && !PXI_MUTANT (NEED_IGNORED))
         n_most = 0; /* this peer was started again, with other facts */
+    pxi_handshake_receipt (core, from, message);
     for (uint32_t i = 0; i < message->n_attempts; i++) {
         const pxi_attempt *spec = &message->attempts[i];
         if (!PXI_MUTANT (DISPATCH_TWICE) && has_come (core, from, spec->key))

@@ -208,6 +208,7 @@ static pxi_assembly_message *message_new (pxi_assembly *assembly)
         return NULL;
     }
     message->number = assembly->header.number;
+    message->began_ns = pxi_clock_ns ();
     pxi_list_add_last (&assembly->messages, &message->in_assembly);
     assembly->n_messages++;
     return message;
@@ -366,6 +367,19 @@ pxi_assembly_state pxi_assembly_read (pxi_assembly *assembly, pxi_channel *chann
 uint64_t pxi_assembly_left (const pxi_assembly *assembly)
 {
     return assembly->stage == STAGE_BYTES ? assembly->left : 0;
+}
+
+pxi_arrival pxi_assembly_arrival (const pxi_assembly *assembly)
+{
+    const pxi_assembly_message *message =
+        PXI_LIST_FIRST (pxi_assembly_message, in_assembly, &assembly->messages);
+    if (!message || (message == assembly->current && assembly->stage == STAGE_SIZES))
+        return (pxi_arrival){0};
+    pxi_arrival arrival = {.got_bytes = message->got, .began_ns = message->began_ns};
+    for (uint32_t i = 0; i < message->n_frames; i++)
+        *(i < message->at ? &arrival.got_bytes : &arrival.left_bytes) += message->sizes[i];
+    arrival.left_bytes -= message->got;
+    return arrival;
 }
 
 uint32_t pxi_assembly_take (pxi_assembly *assembly, pxi_bytes *frames[PXI_FRAMES_MAX])

@@ -36,7 +36,8 @@ typedef struct pxi_assembly_message {
     pxi_list in_assembly;
     uint32_t number, n_frames, at; /* at: the frame whose bytes come next */
     size_t got;                    /* of that frame */
-    uint64_t had;       /* bytes of the largest frame that came with an earlier transfer */
+    uint64_t had; /* bytes of the largest frame that came with an earlier transfer */
+    uint64_t began_ns;
     uint32_t room;      /* frames that `sizes` and `frames` have room for */
     uint64_t *sizes;    /* behind the last: the name of the largest */
     pxi_bytes **frames; /* in the memory of `sizes` */
@@ -73,6 +74,8 @@ void pxi_assembly_fini (pxi_assembly *assembly);
 pxi_assembly_state pxi_assembly_read (pxi_assembly *assembly, pxi_channel *channel);
 /* After PXI_ASSEMBLY_WAIT: bytes that come before anything else; 0 = not known. */
 uint64_t pxi_assembly_left (const pxi_assembly *assembly);
+/* Return the state of the oldest large message. */
+pxi_arrival pxi_assembly_arrival (const pxi_assembly *assembly);
 /* After PXI_ASSEMBLY_MESSAGE: the references are the caller's. Returns how many. */
 uint32_t pxi_assembly_take (pxi_assembly *assembly, pxi_bytes *frames[PXI_FRAMES_MAX]);
 

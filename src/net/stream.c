@@ -104,6 +104,12 @@ uint64_t pxi_stream_sending_since_ns (const pxi_stream *stream, pxi_link of)
     return link ? pxi_sender_since_ns (&link->sender) : 0;
 }
 
+pxi_arrival pxi_stream_arrival (const pxi_stream *stream, pxi_link of)
+{
+    const pxi_stream_link *link = pxi_map_pointer (&stream->by_id, of);
+    return link ? pxi_assembly_arrival (&link->assembly) : (pxi_arrival){0};
+}
+
 uint32_t pxi_stream_waiting (const pxi_stream *stream, pxi_link of)
 {
     const pxi_stream_link *link = pxi_map_pointer (&stream->by_id, of);

@@ -73,6 +73,7 @@ bool pxi_stream_is_heavy (const pxi_stream *stream); /* some of that is large */
 void pxi_stream_drop (pxi_stream *stream, pxi_large large);
 /* Return the time since which large messages may still be in flight; 0 = none is. */
 uint64_t pxi_stream_sending_since_ns (const pxi_stream *stream, pxi_link link);
+pxi_arrival pxi_stream_arrival (const pxi_stream *stream, pxi_link link);
 
 /* Small messages that wait for the link. */
 uint32_t pxi_stream_waiting (const pxi_stream *stream, pxi_link link);

@@ -22,6 +22,12 @@ typedef struct pxi_large {
     uint32_t number; /* 0 = none */
 } pxi_large;
 
+/* How far a large message has come. All 0 = not known. */
+typedef struct pxi_arrival {
+    uint64_t got_bytes, left_bytes;
+    uint64_t began_ns;
+} pxi_arrival;
+
 typedef struct pxi_transport_events {
     /* A whole message: frame 0 is the envelope. The receiver takes the references. */
     void (*received) (void *context, pxi_link link, pxi_bytes **frames, uint32_t n_frames);
@@ -96,6 +102,9 @@ void pxi_transport_drop (pxi_transport *transport, pxi_large large);
 /* Small messages overtake large ones. What was sent along `link` since then may still be on its way; 0 = nothing is,
  * or ZeroMQ has it, which keeps the order. */
 uint64_t pxi_transport_sending_since_ns (const pxi_transport *transport, pxi_link link);
+
+/* Return the state of the oldest large message that is arriving along `link`. */
+pxi_arrival pxi_transport_arrival (const pxi_transport *transport, pxi_link link);
 
 /* How many small messages wait because the peer behind `link` reads slowly. At PXI_OUTBOX_MESSAGES_MAX further ones are
  * refused. */

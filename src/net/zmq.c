@@ -593,6 +593,11 @@ uint64_t pxi_transport_sending_since_ns (const pxi_transport *transport, pxi_lin
     return pxi_stream_sending_since_ns (transport->stream, link);
 }
 
+pxi_arrival pxi_transport_arrival (const pxi_transport *transport, pxi_link link)
+{
+    return pxi_stream_arrival (transport->stream, link);
+}
+
 uint32_t pxi_transport_waiting (const pxi_transport *transport, pxi_link to)
 {
     const pxi_dealer *link = to & INBOUND ? NULL : pxi_map_pointer (&transport->by_id, to);

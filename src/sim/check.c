@@ -628,7 +628,7 @@ static void check_bounds (pxi_sim_peer *peer, const pxi_core_sizes *sizes)
 {
     const pxi_core_config *config = &peer->world->config.core;
     uint32_t n_peers = peer->world->config.n_peers;
-    uint32_t timers_max = n_peers + 2 * sizes->jobs + sizes->probes + sizes->leases +
+    uint32_t timers_max = 2 * n_peers + 2 * sizes->jobs + sizes->probes + sizes->leases +
                           sizes->shared + sizes->programs + 12;
     if (sizes->programs > PXI_BRINGS_MAX)
         pxi_check_broken (peer, "bounded: %u programs are brought at once", sizes->programs);

@@ -151,7 +151,7 @@ typedef struct pxi_parcel { /* a message on its way, with its payloads */
        link breaks (0 = it does not). Times when it began, also by the sender's clock, moved last, and was reported
        last. */
     pxi_list in_transfers;
-    uint64_t left_bytes, part_bytes, lost_at_bytes;
+    uint64_t size_bytes, left_bytes, part_bytes, lost_at_bytes;
     uint64_t begun_ns, sent_ns, moved_ns, reported_ns;
     uint64_t from_incarnation, to_incarnation;
     const pxi_sim_job *best_job;

@@ -2,16 +2,16 @@
  * sent again.
  *
  *   kept        no attempt is given up
- *   repeated    no subtask begins anew while its result arrives, once its worker has had time to say so, unless it is
- *               computed much sooner than moved, or programs travel too
- *   piled       no more inputs are on their way to a peer than it has slots
+ *   repeated    no subtask begins anew whose result will have arrived within a part of its run time, unless programs
+ *               travel too
+ *   piled       no more inputs are on their way to a peer than it has slots, beside those that are sent early
  *
  * In sim/check also `fetched` and `held`. These invariants do not apply to worlds with peers of release 0.1.0, whose
  * large messages block those behind them. */
 
 #include "sim/state.h"
 
-enum { PAYS_RUNS = 4 };         /* the core's estimate may be off by two */
+enum { PAYS_PART = 4 };         /* the core's estimates of run and transfer may be off by two */
 #define MOVES_NS (100 * PXI_MS) /* bytes that came so recently still do */
 
 bool pxi_thrift_applies (const pxi_world *world)
@@ -36,7 +36,7 @@ static bool began_now (const pxi_sim_peer *peer, const pxi_away_look *looks, uin
 /* Return the mean time of the shortest tasks. */
 static uint64_t mean_ns (const pxi_world *world)
 {
-    uint64_t least_ns = UINT64_MAX / PAYS_RUNS;
+    uint64_t least_ns = UINT64_MAX / 1000;
     for (uint32_t i = 0; i < world->config.n_jobs; i++)
         least_ns = pxi_min (least_ns, world->config.jobs[i].tree.leaf.mean_ns);
     return least_ns;
@@ -55,14 +55,16 @@ static bool programs_travel (const pxi_world *world)
 void pxi_thrift_extra (pxi_sim_peer *peer, const pxi_away_look *looks, uint32_t n)
 {
     pxi_world *world = peer->world;
-    uint64_t now_ns = world->time.now_ns, said_ns = world->config.core.detect_ns + PXI_SECOND;
-    uint64_t pays_ns = PAYS_RUNS * mean_ns (world) * 1000 / peer->config->speed_permille;
+    uint64_t now_ns = world->time.now_ns, said_ns = world->config.core.detect_ns / 2;
+    uint64_t pays_ns = mean_ns (world) * 1000 / peer->config->speed_permille / PAYS_PART;
     if (!pxi_thrift_applies (world) || programs_travel (world))
         return;
     PXI_LIST_EACH_OF (pxi_parcel, parcel, in_transfers, &world->transfers) {
         bool moves = parcel->reported_ns && now_ns - parcel->reported_ns <= MOVES_NS;
         if (parcel->to != peer->index || parcel->message.n_results != 1 || !moves ||
-            now_ns - parcel->begun_ns < said_ns || now_ns - parcel->begun_ns > pays_ns)
+            now_ns - parcel->begun_ns < said_ns ||
+            (double)parcel->left_bytes * (double)(now_ns - parcel->begun_ns) >
+                (double)pays_ns * (double)(parcel->size_bytes - parcel->left_bytes))
             continue;
         uint64_t subtask = parcel->message.results[0].key.subtask;
         if (began_now (peer, looks, n, subtask))
@@ -77,7 +79,8 @@ void pxi_thrift_input (pxi_world *world, const pxi_parcel *parcel)
     if (!parcel->message.n_attempts || world->config.notice_ns || !pxi_thrift_applies (world))
         return;
     PXI_LIST_EACH_OF (pxi_parcel, other, in_transfers, &world->transfers) {
-        n += other->from == parcel->from && other->to == parcel->to && other->message.n_attempts;
+        n += other->from == parcel->from && other->to == parcel->to && other->message.n_attempts &&
+             !other->message.early;
     }
     if (n > slots)
         pxi_check_broken (&world->peers[parcel->from],

@@ -46,7 +46,7 @@ static void send_part (pxi_world *world, pxi_parcel *parcel)
 void pxi_transfer_begin (pxi_world *world, pxi_parcel *parcel, uint64_t size_bytes)
 {
     const pxi_sim_peer *from = &world->peers[parcel->from];
-    parcel->left_bytes = size_bytes;
+    parcel->size_bytes = parcel->left_bytes = size_bytes;
     parcel->moved_ns = parcel->begun_ns = world->time.now_ns;
     parcel->sent_ns = pxi_sim_peer_now_ns (from);
     parcel->from_incarnation = from->incarnation;
@@ -81,9 +81,12 @@ static void tell (pxi_world *world, pxi_parcel *parcel)
     if (parcel->reported_ns && now_ns - parcel->reported_ns < TOLD_NS)
         return;
     parcel->reported_ns = now_ns;
-    pxi_sim_peer_event (
-        to,
-        &(pxi_event){.kind = PXI_EV_ARRIVING, .peer = from->id, .token = parcel->from_incarnation});
+    pxi_sim_peer_event (to, &(pxi_event){.kind = PXI_EV_ARRIVING,
+                                         .peer = from->id,
+                                         .token = parcel->from_incarnation,
+                                         .progress = parcel->size_bytes - parcel->left_bytes,
+                                         .left_bytes = parcel->left_bytes,
+                                         .run_ns = now_ns - parcel->begun_ns});
 }
 
 static void part_sent (void *owner)

@@ -68,7 +68,7 @@ enum {
     F_INLINE = 1 << 9, /* has_inline, and then attempts, up to PXI_CARRIED_MAX */
     F_ACCEPTED = 1 << 10,
     F_RESULTS = 1 << 11,
-    F_QUIET = 1 << 12,
+    F_QUIET = 1 << 12, /* also early */
     F_SEQUENCE = 1 << 13,
     F_RECORDS = 1 << 14,
     F_ATTEMPTS = 1 << 15,
@@ -169,6 +169,7 @@ static uint64_t duration_max_ns (pxi_message_kind kind)
     FIELD (F_ERR, err, err)                                                                        \
     FIELD (F_RESERVE, reserve, reserve)                                                            \
     FIELD (F_QUIET, quiet, quiet)                                                                  \
+    FIELD (F_QUIET, early, early)                                                                  \
     FIELD (F_INLINE, has_inline, has_inline)                                                       \
     FIELD (F_ACCEPTED, accepted, accepted)                                                         \
     FIELD (F_SEQUENCE, sequence, sequence)                                                         \

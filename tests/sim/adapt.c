@@ -105,9 +105,10 @@ static void play (const story *of, bool adaptation, uint64_t seed, sums *to)
     config.calm_ns = 1000 * PXI_SECOND;
     config.nodes_max = 1000000;
     pxi_world *world = pxi_world_new (&config);
-    cr_assert (world && pxi_world_run_jobs (world, 1000 * PXI_SECOND));
+    cr_assert_not_null (world);
+    bool is_fine = pxi_world_run_jobs (world, 1000 * PXI_SECOND);
     pxi_world_read (world, &report);
-    cr_assert_eq (report.verdict, PXI_VERDICT_FINE, "%s", report.why);
+    cr_assert (is_fine && report.verdict == PXI_VERDICT_FINE, "%s", report.why);
     to->s += (double)pxi_world_job_ns (world, 0) / 1e9;
     to->messages += (double)pxi_world_n_work (&report);
     to->lost += (double)report.stats.attempts_lost;

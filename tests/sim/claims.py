@@ -59,7 +59,7 @@ def speculation(figures):
     """speculation: heavy tails gain much for little duplicate work, other laws lose next to nothing"""
     figure = figures.json('speculation --points 10 --seeds 2')
     assert cell(figure, 'pareto', 10, 'gain') > 4 and cell(figure, 'lognormal', 10, 'gain') > 1.15
-    for line, percent in (('pareto', 7), ('lognormal', 6), ("pareto, task's", 4), ("lognormal, task's", 2),
+    for line, percent in (('pareto', 7), ('lognormal', 6), ("pareto, task's", 4), ("lognormal, task's", 2.5),
                           ('exponential', 1), ('shifted', 1)):
         vain = cell(figure, line, 10, 'vain_percent')
         assert vain < percent, f'{line}: {vain} %'

@@ -78,6 +78,7 @@ Test (transfers, a_result_that_needs_longer_than_the_detection_time_is_used)
     prepare (&play, 2, 2);
     play.job.tree.result_size = 40 * MB;
     play.config.network.bytes_per_s = 100 * MBIT;
+    play.config.core.speculation = false; /* else the idle slot has the result sooner */
     begin (&play);
     finish (&play);
     cr_expect_eq (play.report.stats.results_received, 1);
@@ -118,18 +119,20 @@ struct shape {
     const char *name;
     uint32_t n_peers, n, run_ms, in, out;
     uint64_t link_mbit, host_mbit;
+    bool
+        is_held_up; /* the last transfers take many run times, so an idle slot repeats their subtasks */
 };
 
 static const struct shape shapes[] = {
-    {"short tasks, large results", 3, 30, 100, 64, 10 * MB, 100, 100},
-    {"short tasks, large inputs", 3, 30, 100, 10 * MB, 64, 100, 100},
-    {"4 rounds of results", 13, 48, 1000, 64, 60 * MB, 1000, 1000},
-    {"4 rounds of results, each on its link", 13, 48, 1000, 64, 60 * MB, 1000, 0},
-    {"4 rounds of inputs", 13, 48, 1000, 60 * MB, 64, 1000, 1000},
-    {"20 rounds", 13, 240, 2000, 64, 6 * MB, 1000, 1000},
-    {"a slow master", 5, 100, 2000, 64, 30 * MB, 1000, 100},
-    {"both ways", 5, 100, 2000, 10 * MB, 10 * MB, 100, 100},
-    {"both ways, long tasks", 5, 50, 5000, 10 * MB, 40 * MB, 100, 100},
+    {"short tasks, large results", 3, 30, 100, 64, 10 * MB, 100, 100, true},
+    {"short tasks, large inputs", 3, 30, 100, 10 * MB, 64, 100, 100, false},
+    {"4 rounds of results", 13, 48, 1000, 64, 60 * MB, 1000, 1000, false},
+    {"4 rounds of results, each on its link", 13, 48, 1000, 64, 60 * MB, 1000, 0, false},
+    {"4 rounds of inputs", 13, 48, 1000, 60 * MB, 64, 1000, 1000, false},
+    {"20 rounds", 13, 240, 2000, 64, 6 * MB, 1000, 1000, false},
+    {"a slow master", 5, 100, 2000, 64, 30 * MB, 1000, 100, true},
+    {"both ways", 5, 100, 2000, 10 * MB, 10 * MB, 100, 100, false},
+    {"both ways, long tasks", 5, 50, 5000, 10 * MB, 40 * MB, 100, 100, false},
 };
 
 /* Slots stand idle for it here and there. What is on its way is neither sent nor computed again. */
@@ -147,7 +150,9 @@ Test (transfers, what_is_on_its_way_is_not_repeated)
         begin (&play);
         finish (&play);
         cr_expect_gt (play.report.stats.results_received, 0, "%s", shape->name);
-        check_thrift (&play, shape->in + shape->out, shape->name);
+        cr_expect_lt (play.report.jobs_ns[0], shape->n * shape->run_ms * PXI_MS, "%s", shape->name);
+        if (!shape->is_held_up)
+            check_thrift (&play, shape->in + shape->out, shape->name);
     }
 }
 

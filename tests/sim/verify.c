@@ -13,6 +13,7 @@ static void add (pxi_world_report *sum, const pxi_world_report *report)
     for (int i = 0; i < PXI_COMPARISONS; i++)
         sum->verified.n[i] += report->verified.n[i];
     sum->stats.results_received += report->stats.results_received;
+    sum->stats.attempts_speculative += report->stats.attempts_speculative;
     sum->stats.verified += report->stats.verified;
     sum->n_tasks += report->n_tasks;
     sum->n_tasks_run += report->n_tasks_run;
@@ -93,7 +94,10 @@ Test (verify, compares_all_that_was_computed_elsewhere_if_asked_to)
 {
     const pxi_tree tree = loop_of (60, ALL_PPM / 2);
     pxi_world_report sum = play_all (&tree, ALL_PPM, 1);
-    cr_assert_eq (sum.verified.n_chosen, sum.stats.results_received);
+    cr_assert_geq (sum.verified.n_chosen, sum.stats.results_received);
+    /* The loser of a race is compared, too. */
+    cr_assert_leq (sum.verified.n_chosen,
+                   sum.stats.results_received + sum.stats.attempts_speculative);
     cr_assert_eq (sum.verified.n[PXI_COMPARED_IMPURE] + sum.verified.n[PXI_COMPARED_ALIKE],
                   sum.verified.n_chosen);
     cr_assert_gt (sum.verified.n[PXI_COMPARED_IMPURE], sum.verified.n_chosen / 3);

@@ -69,6 +69,7 @@ bool __wrap_pxi_transport_is_near (const pxi_transport *transport, pxi_link link
 pxi_large __wrap_pxi_transport_large (const pxi_transport *transport);
 void __wrap_pxi_transport_drop (pxi_transport *transport, pxi_large large);
 uint64_t __wrap_pxi_transport_sending_since_ns (const pxi_transport *transport, pxi_link link);
+pxi_arrival __wrap_pxi_transport_arrival (const pxi_transport *transport, pxi_link link);
 uint32_t __wrap_pxi_transport_waiting (const pxi_transport *transport, pxi_link link);
 int __wrap_pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor);
 void __wrap_pxi_transport_count (const pxi_transport *transport, pxi_transport_stats *stats);
@@ -212,6 +213,11 @@ void __wrap_pxi_transport_drop (pxi_transport *transport, pxi_large large)
 uint64_t __wrap_pxi_transport_sending_since_ns (const pxi_transport *transport, pxi_link link)
 {
     return link == LINK ? rig.sending_since_ns : 0;
+}
+
+pxi_arrival __wrap_pxi_transport_arrival (const pxi_transport *transport, pxi_link link)
+{
+    return (pxi_arrival){0};
 }
 
 uint32_t __wrap_pxi_transport_waiting (const pxi_transport *transport, pxi_link link)

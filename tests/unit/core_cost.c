@@ -116,22 +116,22 @@ Test (core_cost, quality_is_the_median_of_what_it_was_over_what_was_expected)
 Test (core_cost, bandwidth_is_told_from_bytes_and_time_and_not_from_small_ones)
 {
     pxi_cost_link link = {0};
-    pxi_cost_link_moved (&link, PXI_SECOND, 100, PXI_MS, true);
+    pxi_cost_moved (&link.out, PXI_SECOND, 100, PXI_MS, true);
     cr_expect_eq (pxi_cost_link_rate (&link, PXI_SECOND), 0);
-    pxi_cost_link_moved (&link, PXI_SECOND, MIB, PXI_SECOND, true);
+    pxi_cost_moved (&link.out, PXI_SECOND, MIB, PXI_SECOND, true);
     cr_expect_eq (pxi_cost_link_rate (&link, PXI_SECOND), MIB);
-    pxi_cost_link_moved (&link, PXI_SECOND, MIB, 4 * PXI_SECOND, false);
+    pxi_cost_moved (&link.out, PXI_SECOND, MIB, 4 * PXI_SECOND, false);
     cr_expect_eq (pxi_cost_link_rate (&link, PXI_SECOND), MIB, "it shared the link with others");
-    pxi_cost_link_moved (&link, PXI_SECOND, MIB, 4 * PXI_SECOND, true);
+    pxi_cost_moved (&link.out, PXI_SECOND, MIB, 4 * PXI_SECOND, true);
     cr_expect_lt (pxi_cost_link_rate (&link, PXI_SECOND), MIB);
-    pxi_cost_link_moved (&link, PXI_SECOND, MIB, 0, true);
+    pxi_cost_moved (&link.out, PXI_SECOND, MIB, 0, true);
     cr_expect_gt (pxi_cost_link_rate (&link, PXI_SECOND), MIB);
 }
 
 Test (core_cost, what_was_measured_long_ago_is_asked_anew)
 {
     pxi_cost_link link = {0};
-    pxi_cost_link_moved (&link, 0, MIB, PXI_SECOND, true);
+    pxi_cost_moved (&link.out, 0, MIB, PXI_SECOND, true);
     cr_expect_eq (pxi_cost_link_rate (&link, 9 * PXI_SECOND), MIB);
     cr_expect_eq (pxi_cost_link_rate (&link, 30 * PXI_SECOND), 8 * MIB);
     cr_expect_leq (pxi_cost_link_rate (&link, UINT64_MAX), UINT64_C (100000000000));
@@ -142,7 +142,7 @@ Test (core_cost, what_was_measured_long_ago_is_asked_anew)
 Test (core_cost, a_clock_that_goes_back_changes_nothing)
 {
     pxi_cost_link link = {0};
-    pxi_cost_link_moved (&link, 50 * PXI_SECOND, MIB, PXI_SECOND, true);
+    pxi_cost_moved (&link.out, 50 * PXI_SECOND, MIB, PXI_SECOND, true);
     cr_expect_eq (pxi_cost_link_rate (&link, PXI_SECOND), MIB);
 }
 
@@ -198,7 +198,7 @@ Test (core_cost, a_subtask_leaves_if_its_result_is_back_before_a_slot_here_would
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const struct case_of *one = &cases[i];
         pxi_cost_task task = after (one->run_ns, 10, 100);
-        pxi_cost_link link = {.bytes_per_s = one->rate};
+        pxi_cost_link link = {.out.bytes_per_s = one->rate};
         for (uint32_t k = 0; k < 100; k++)
             pxi_cost_link_ran (&link, PXI_MS, one->slowness * PXI_MS);
         pxi_cost_question question = {.trip_ns = one->trip_ns,
@@ -207,7 +207,7 @@ Test (core_cost, a_subtask_leaves_if_its_result_is_back_before_a_slot_here_would
                                       .n_waiting = one->n_waiting,
                                       .n_slots = one->n_slots,
                                       .n_away = one->n_away,
-                                      .slots_there = 1};
+                                      .queue.slot_ns = one->n_away * one->run_ns};
         cr_expect_eq (pxi_cost_ask (&link, &question).leaves, one->leaves, "%s", one->what);
     }
 }
@@ -227,36 +227,25 @@ Test (core_cost, without_a_measured_time_or_where_a_task_nests_nothing_is_kept_h
     cr_expect (pxi_cost_ask (&link, &question).leaves, "something else holds the slots here");
 }
 
-Test (core_cost, what_is_out_for_too_long_tells_that_the_link_is_slow)
+Test (core_cost, a_subtask_waits_for_the_link_the_slot_and_the_results_before_it)
 {
+    const pxi_cost_queue queues[] = {
+        {.link_ns = PXI_SECOND}, {.slot_ns = 2 * PXI_SECOND}, {.results_ns = 3 * PXI_SECOND}};
+    const uint64_t moves_ms[] = {1000 + 100 + 1 + 200, 2000 + 1 + 200, 3000 + 200};
     pxi_cost_task task = after (100 * PXI_MS, 10, 100);
-    pxi_cost_link link = {.bytes_per_s = 100 * MIB};
+    pxi_cost_link link = {.out.bytes_per_s = 10 * MIB, .in.bytes_per_s = 5 * MIB};
     pxi_cost_question question = {.trip_ns = PXI_MS,
                                   .in_bytes = MIB,
+                                  .out_bytes = MIB,
                                   .run = pxi_cost_run (&task, 100, nothing),
-                                  .n_waiting = 20,
-                                  .n_slots = 1,
-                                  .slots_there = 4,
-                                  .out_bytes_moved = MIB,
-                                  .out_for_ns = 110 * PXI_MS};
+                                  .n_waiting = 5,
+                                  .n_slots = 1};
     cr_expect (pxi_cost_ask (&link, &question).leaves);
-    question.out_for_ns = 10 * PXI_SECOND;
-    cr_expect_not (pxi_cost_ask (&link, &question).leaves);
-}
-
-Test (core_cost, what_is_on_its_way_to_a_peer_keeps_the_next_waiting)
-{
-    pxi_cost_task task = after (100 * PXI_MS, 10, 100);
-    pxi_cost_link link = {.bytes_per_s = 10 * MIB};
-    pxi_cost_question question = {.in_bytes = MIB,
-                                  .run = pxi_cost_run (&task, 100, nothing),
-                                  .n_waiting = 10,
-                                  .n_slots = 1,
-                                  .slots_there = 64};
-    uint32_t n = 0;
-    for (; n < 64 && pxi_cost_ask (&link, &question).leaves; n++)
-        pxi_cost_link_send (&link, 0, MIB);
-    cr_expect (n > 5 && n < 15, "%u", n);
+    for (size_t i = 0; i < sizeof queues / sizeof *queues; i++) {
+        question.queue = queues[i];
+        cr_expect_not (pxi_cost_ask (&link, &question).leaves);
+        cr_expect_eq (pxi_cost_ask (&link, &question).moves_ns, moves_ms[i] * PXI_MS);
+    }
 }
 
 Test (core_cost, no_value_overflows)
@@ -268,9 +257,9 @@ Test (core_cost, no_value_overflows)
         uint64_t a = values[i % 5], b = values[i / 5 % 5], c = values[i / 25 % 5],
                  d = values[i / 125];
         pxi_cost_learn (&task, a, (pxi_cost_declared){b, c}, d, a);
-        pxi_cost_link_moved (&link, a, b, c, i % 2);
+        pxi_cost_moved (&link.out, a, b, c, i % 2);
         pxi_cost_link_ran (&link, a, d);
-        pxi_cost_link_send (&link, b, c);
+        pxi_cost_link_trip (&link, c);
         pxi_cost_question question = {.now_ns = a,
                                       .trip_ns = b,
                                       .in_bytes = c,
@@ -278,8 +267,7 @@ Test (core_cost, no_value_overflows)
                                       .run = pxi_cost_run (&task, a, (pxi_cost_declared){b, c}),
                                       .n_waiting = (uint32_t)c,
                                       .n_away = (uint32_t)d,
-                                      .out_for_ns = a,
-                                      .out_bytes_moved = b};
+                                      .queue = {b, c, d}};
         pxi_cost_answer answer = pxi_cost_ask (&link, &question);
         cr_expect_leq (answer.moves_ns, UINT64_C (1)
                                             << 52); /* four times at most the longest time */

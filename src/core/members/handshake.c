@@ -11,6 +11,8 @@
  * suspicion costs a second attempt on an idle slot, a wrong death much more. */
 
 #include "core/branch.h"
+#include "core/feed.h"
+#include "core/forecast.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"
 #include "core/place.h"
@@ -228,9 +230,45 @@ static void confirm (pxi_core *core, pxi_attempt_state *attempt, const pxi_repor
     }
 }
 
+void pxi_handshake_receipt (pxi_core *core, const pxi_peer *master, const pxi_message *dispatch)
+{
+    uint32_t n = 0;
+    pxi_report *reports = NULL;
+    for (uint32_t i = 0; i < dispatch->n_attempts; i++) {
+        if (dispatch->attempts[i].size_bytes < PXI_BULK_BYTES ||
+            !(core->self.flags & PXI_PEER_EARLY))
+            continue;
+        if (reports || (reports = pxi_core_scratch (core, dispatch->n_attempts * sizeof *reports)))
+            reports[n++] = (pxi_report){.key = dispatch->attempts[i].key, .run_ns = 1};
+    }
+    if (n)
+        SEND (core, master, PXI_HANDSHAKE_ACK, .reports = reports, .n_reports = n);
+}
+
+static void take_receipt (pxi_core *core, pxi_peer *worker, const pxi_message *message)
+{
+    uint64_t bytes = 0, sent_ns = 0;
+    for (uint32_t i = 0; i < message->n_reports; i++) {
+        pxi_attempt_state *attempt = pxi_branch_find (core, worker, message->reports[i].key);
+        if (!attempt || attempt->confirmed)
+            continue;
+        pxi_forecast_confirm (core, attempt);
+        bytes += attempt->subtask->spec.size_bytes;
+        sent_ns = attempt->sent_ns;
+    }
+    if (!bytes)
+        return;
+    pxi_forecast_received (core, worker, sent_ns, bytes);
+    pxi_feed (core, worker);
+}
+
 void pxi_handshake_answered (pxi_core *core, pxi_peer *worker, const pxi_message *message)
 {
     worker->n_unanswered = 0;
+    if (!message->sequence) {
+        take_receipt (core, worker, message);
+        return;
+    }
     PXI_LIST_EACH_OF_SAFE (pxi_attempt_state, attempt, at_peer, &worker->away) {
         if (!attempt->handshake || attempt->handshake > message->sequence)
             continue;

@@ -13,6 +13,8 @@ static inline uint64_t pxi_silent_ns (const pxi_core *core, uint64_t since_ns)
 
 void pxi_handshake_begin (pxi_core *core, pxi_peer *peer); /* if not begun yet */
 void pxi_handshake_came (pxi_core *core, pxi_peer *master, const pxi_message *message);
+/* Tell the master at once that the large inputs of this dispatch have come: so it measures the link. */
+void pxi_handshake_receipt (pxi_core *core, const pxi_peer *master, const pxi_message *dispatch);
 void pxi_handshake_answered (pxi_core *core, pxi_peer *worker, const pxi_message *message);
 /* A best value of the job should reach those who share work with this peer. */
 void pxi_handshake_better (pxi_core *core, const pxi_event *event);

@@ -22,6 +22,7 @@
 
 #include "core/cost.h"
 #include "core/devices/devices.h"
+#include "core/forecast.h"
 #include "core/lease.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"
@@ -70,10 +71,11 @@ pxi_peer *pxi_view_find (pxi_core *core, uint64_t id)
     return pxi_map_pointer (&core->peers, id);
 }
 
-/* A peer with its link: one allocation. */
+/* A peer with its parts: one allocation. */
 typedef struct whole_peer {
     pxi_peer peer;
     pxi_cost_link link;
+    pxi_walk walk;
 } whole_peer;
 
 static pxi_peer *peer_new (pxi_core *core, uint64_t id, uint64_t incarnation)
@@ -83,6 +85,7 @@ static pxi_peer *peer_new (pxi_core *core, uint64_t id, uint64_t incarnation)
         return NULL;
     pxi_peer *peer = &whole->peer;
     peer->link = &whole->link;
+    peer->walk = &whole->walk;
     peer->record.id = id;
     peer->record.incarnation = incarnation;
     pxi_list_init (&peer->away);
@@ -185,7 +188,7 @@ static void view_remove (pxi_core *core, uint32_t at)
 static bool has_relations (const pxi_peer *peer)
 {
     return peer->pins || peer->n_away || peer->n_runs || peer->n_questions || peer->n_leases ||
-           peer->n_reservations || peer->n_requests ||
+           peer->n_reservations || peer->n_requests || peer->feed.n_probes ||
            (peer->devices && peer->devices->n_questions);
 }
 
@@ -204,6 +207,7 @@ void pxi_view_unref (pxi_core *core, pxi_peer *peer)
         return;
     set_gone (core, peer, false);
     pxi_timer_clear (core, &peer->timer);
+    pxi_timer_clear (core, &peer->feed.timer);
     pxi_list_remove (&peer->in_core);
     pxi_map_remove (&core->peers, peer->record.id, NULL);
     pxi_ask_forget_peer (core, peer);
@@ -316,6 +320,7 @@ void pxi_view_arriving (pxi_core *core, const pxi_event *event)
         return;
     pxi_view_heard (core, peer);
     peer->arriving_ns = core->now_ns;
+    pxi_forecast_arriving (core, peer, event);
 }
 
 /* The driver reports arriving bytes every 100 ms; many links may share a slow host. */
@@ -327,6 +332,7 @@ bool pxi_view_arrives (const pxi_core *core, const pxi_peer *peer)
 /* RFC 6298, with 1/8 and 1/4. */
 void pxi_view_rtt (pxi_core *core, pxi_peer *peer, uint64_t sample_ns)
 {
+    pxi_cost_link_trip (peer->link, sample_ns);
     if (!peer->rtt_ns) {
         peer->rtt_ns = sample_ns ? sample_ns : 1;
         peer->rtt_var_ns = sample_ns / 2;

@@ -1,0 +1,130 @@
+/* A slot that reports its result and then waits for the next subtask is idle for a round trip and a transfer. If that
+ * is a noticeable part of the run time, the master sends the next subtask early, so that it arrives when the slot comes
+ * free (core/forecast.c knows when). The subtask travels in a probe, and the worker may refuse it like any other.
+ *
+ * The worker gets no stock: a subtask leaves only when it is due, short ones a few at a time. A worker whose slots
+ * another job wants answers busy, and is not fed until it has slots to spare again (pxi_peer.feed.refused). */
+#include "core/branch.h"
+#include "core/estimate.h"
+#include "core/feed.h"
+#include "core/forecast.h"
+#include "core/members/view.h"
+#include "core/place.h"
+#include "core/straggler.h"
+
+enum {
+    WORTH_PART = 16, /* of the run time: a shorter pause of a slot is not worth the risk */
+    VARIED_PART = 2, /* the same if run times vary */
+    BATCH_TRIPS = 4,
+    BATCH_PART = 8,  /* of a long round trip: subtasks that are due within it leave together */
+    MARGIN_PART = 8, /* of a transfer, by which it may take longer than expected */
+};
+#define EAGER_NS (5 * PXI_MS) /* with longer pauses, feeding does not wait for five run times */
+#define NOISE_NS (PXI_MS / 4) /* by which timers and messages are late on a real host */
+#define OLDER_RUN_MAX_NS                                                                           \
+    (PXI_EARLY_NS / 4) /* peers without PXI_PEER_EARLY take no longer ones early */
+
+/* The times of one subtask at a peer. */
+typedef struct passage {
+    pxi_estimate_usual usual;
+    uint64_t in_ns, run_ns, out_ns;
+} passage;
+
+/* Return whether the peer is fed, and fill in `course` if so. If run times vary widely, a subtask may wait behind a
+ * long one. That costs nothing only while enough others wait here. */
+static bool is_fed (const pxi_core *core, pxi_job *job, const pxi_peer *peer, passage *course)
+{
+    const pxi_attempt_state *last =
+        PXI_LIST_AT (peer->away.previous, &peer->away, pxi_attempt_state, at_peer);
+    if (!core->config.inlining || !last || last->subtask->job != job || job->nests ||
+        !peer->record.slots || peer->n_away < peer->record.slots || peer->feed.refused ||
+        last->subtask->spec.n_items || last->subtask->spec.once)
+        return false;
+    const pxi_cost_link *link = peer->link;
+    course->usual = pxi_estimate_usual_of (core, job);
+    course->run_ns = pxi_cost_there_ns (link, course->usual.run_ns);
+    course->in_ns = pxi_cost_move_ns (course->usual.in_bytes,
+                                      pxi_cost_hope (&link->out, &link->in, core->now_ns));
+    course->out_ns = pxi_cost_move_ns (course->usual.out_bytes,
+                                       pxi_cost_hope (&link->in, &link->out, core->now_ns));
+    bool takes =
+        (peer->record.flags & PXI_PEER_EARLY) ||
+        (course->run_ns <= OLDER_RUN_MAX_NS && course->usual.in_bytes <= PXI_INLINE_SIZE_MAX);
+    uint64_t pause_ns = link->trip_ns + course->in_ns + course->out_ns;
+    if (!takes || !course->run_ns || WORTH_PART * pause_ns < course->run_ns)
+        return false;
+    if (pxi_straggler_is_new (job))
+        return pause_ns >= EAGER_NS && pxi_straggler_agree (job);
+    return pxi_straggler_close (job, last->subtask->spec.task).n ||
+           (VARIED_PART * pause_ns >= course->run_ns && pxi_straggler_alike_ns (job) &&
+            job->place.surplus > job->away.n_attempts);
+}
+
+static pxi_job *first_job (const pxi_peer *peer)
+{
+    const pxi_attempt_state *first = PXI_LIST_FIRST (pxi_attempt_state, at_peer, &peer->away);
+    return first ? first->subtask->job : NULL;
+}
+
+pxi_job *pxi_feed_job (const pxi_core *core, const pxi_peer *peer)
+{
+    pxi_job *job = first_job (peer);
+    return job && is_fed (core, job, peer, &(passage){0}) ? job : NULL;
+}
+
+/* Return the time at which the next subtask should leave: it then waits neither for the link, nor for a slot, nor for
+ * the results before its own. */
+static uint64_t due_ns (const pxi_peer *peer, const passage *course, const pxi_cost_queue *queue)
+{
+    uint64_t margin_ns = NOISE_NS + course->in_ns / MARGIN_PART;
+    uint64_t starts_ns =
+        pxi_max (queue->slot_ns, pxi_above (queue->results_ns,
+                                            peer->link->trip_ns + course->run_ns + course->out_ns));
+    return pxi_above (pxi_max (queue->link_ns, pxi_above (starts_ns, course->in_ns)), margin_ns);
+}
+
+/* Return how many subtasks leave together: short ones share a message. */
+static uint32_t n_together (const pxi_peer *peer, const passage *course)
+{
+    uint64_t trip_ns = peer->link->trip_ns;
+    uint64_t span_ns =
+        pxi_max (pxi_min (BATCH_TRIPS * peer->rtt_ns, PXI_EARLY_NS), trip_ns / BATCH_PART);
+    uint64_t each_ns =
+        pxi_max (course->run_ns / peer->record.slots, pxi_max (course->in_ns, course->out_ns));
+    uint64_t n = span_ns / pxi_max (each_ns, 1);
+    return 1 + pxi_min (n, PXI_CARRIED_MAX - 1);
+}
+
+static void feed_again (pxi_core *core, void *peer)
+{
+    pxi_feed (core, peer);
+}
+
+void pxi_feed (pxi_core *core, pxi_peer *peer)
+{
+    const pxi_attempt_state *first = PXI_LIST_FIRST (pxi_attempt_state, at_peer, &peer->away);
+    pxi_job *job = first_job (peer);
+    passage course;
+    pxi_timer_clear (core, &peer->feed.timer);
+    if (!job || !job->place.surplus || peer->feed.taking || !is_fed (core, job, peer, &course))
+        return;
+    if (first->carried && !first->confirmed && !pxi_place_was_free (core, peer))
+        return; /* the peer may be busy */
+    const pxi_cost_queue queue =
+        pxi_forecast (core, peer, course.usual.run_ns, course.usual.out_bytes);
+    uint64_t at_ns = due_ns (peer, &course, &queue);
+    if (at_ns > core->now_ns)
+        pxi_timer_set (core, &peer->feed.timer, feed_again, peer, at_ns);
+    else
+        pxi_place_send_early (core, job, peer, n_together (peer, &course));
+}
+
+void pxi_feed_all (pxi_core *core, const pxi_job *job)
+{
+    PXI_LIST_EACH_OF (const pxi_subtask, subtask, in_job, &job->away.subtasks) {
+        const pxi_attempt_state *attempt =
+            PXI_LIST_FIRST (pxi_attempt_state, in_subtask, &subtask->attempts);
+        if (attempt && attempt->peer && attempt->peer->away.next == &attempt->at_peer)
+            pxi_feed (core, attempt->peer);
+    }
+}
