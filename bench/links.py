@@ -1,92 +1,141 @@
 #!/usr/bin/env python3
-"""Measure whether it pays to send subtasks away: loops of a peer beside another behind a link that a relay slows down.
+"""Measure loops with large inputs, and a large file, between hosts whose links have a rate (tc tbf).
 
-For links of 0, 5 and 50 ms each way, and 1 to 100 MB/s or as fast as the relay is, each of the loops of
-tests/cluster/links.py three ways, in turns: all here (branch number 0), all there (this peer's slot is held), and as
-peerexec decides. Printed are the medians of the repeats, in ms, how many went, and what it took of all here.
+    python3 bench/links.py BUILD [--repeats N] [--only loops|file]
 
-    python3 bench/links.py BUILD [--repeats N] [--json FILE]
+Loops: twelve cells of tests/sim/matrix.c, each alone and beside two helpers, in turns. Every host has one slot, and
+subtasks sleep. Each run is a new process, which knows nothing of links or tasks. The ideal gain is that of helpers and
+a link that never wait: 1 + min (helpers, run time x rate / bytes).
 
-Needs network namespaces of one's own (unshare -n), as the tests with a relay do. Exit: 0; 1 it took over 1.05 of all
-here somewhere, or missed the better of the two by more than half; 2 usage."""
+File: a command at another host with a file of --with, beside a plain TCP connection and a copy on the disk.
+
+Needs root, or namespaces for users. Exit: 0; 1 a loop took over 1.1 times its time alone; 2 usage."""
 
 import argparse
-import json
+import os
 import pathlib
+import shutil
 import statistics
 import sys
 import tempfile
-from typing import Any
+import time
+from typing import Any, Callable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'tests/cluster'))
 
 import harness  # noqa: E402
-from harness import Lan  # noqa: E402
-from links import ALL, BRINGS, COMPUTES, MOVES, TINY, Link, Load, Scene  # noqa: E402
-from relay import Relay  # noqa: E402
+from harness import Lan, Masked, Peerd, run  # noqa: E402
+from links import read  # noqa: E402
 
-LINKS = [Link(delay_ms, rate) for delay_ms in (0, 5, 50) for rate in (1, 10, 100, 0)]
-WORST, MISSED = 1.05, 1.5
-AWAY_MAX_S = 10  # what would take longer there is not tried
-
-
-def away_s(scene: Scene, load: Load, link: Link) -> float | None:
-    """All there; None where it is out of the question."""
-    count, _, size, result_size = map(int, load.words.split())
-    if link.rate and count * max(size, result_size) / (link.rate * 1e6) > AWAY_MAX_S:
-        return None
-    return scene.play(load, link, held=1)[1]
-
-
-def measure(scene: Scene, load: Load, link: Link, repeats: int) -> dict[str, Any]:
-    here, away, decided, back = [], [], [], []
-    for _ in range(repeats):
-        here.append(scene.play(load, link, number=0)[1])
-        away.append(away_s(scene, load, link))
-        n, took_s = scene.play(load, link, ALL)
-        back.append(n)
-        decided.append(took_s)
-    reached = [took_s for took_s in away if took_s is not None]
-    there = statistics.median(reached) if len(reached) == repeats else None
-    return {'load': load.name, 'delay_ms': link.delay_ms, 'mb_per_s': link.rate, 'of': load.count,
-            'here_s': statistics.median(here), 'there_s': there, 'decided_s': statistics.median(decided),
-            'went': statistics.median(back)}
+KB, MB, HELPERS, PORT = 1000, 1000 * 1000, 2, 7000
+# subtasks, ms of each, bytes of each input, Mbit/s
+CELLS = [(3000, 1, KB, 10), (3000, 1, 64 * KB, 100), (3000, 1, 64 * KB, 1000), (400, 10, 64 * KB, 10),
+         (400, 10, 64 * KB, 100), (400, 10, MB, 100), (400, 10, MB, 1000), (60, 100, MB, 100),
+         (60, 100, 8 * MB, 1000), (12, 200, 40 * MB, 100), (4, 1000, 64 * MB, 10), (18, 1000, 64 * MB, 1000)]
+FILE_MIB, FILE_MBITS = 900, (1000, 0)
+RECEIVE = f'''import socket
+server = socket.create_server(("", {PORT + 1}))
+print(flush=True)
+link, room = server.accept()[0], bytearray(1 << 20)
+while link.recv_into(room): pass'''
+SEND = f'''import socket, sys
+link = socket.create_connection((sys.argv[1], {PORT + 1}))
+link.sendfile(open(sys.argv[2], "rb"))
+link.shutdown(socket.SHUT_WR)
+link.recv(1)'''
 
 
-def show(row: dict[str, Any]) -> bool:
-    here, there, decided = row['here_s'], row['there_s'], row['decided_s']
-    better = min(here, there) if there else here
-    fine = decided <= WORST * here and decided <= MISSED * better
-    print(f"{row['load']:9} {row['delay_ms']:5} {row['mb_per_s'] or '-':>6} {here * 1e3:9.1f} "
-          f"{f'{there * 1e3:9.1f}' if there else '        -'} {decided * 1e3:9.1f} {row['went']:6.0f} of "
-          f"{row['of']:<4} {decided / here:6.2f} {'' if fine else '  <--'}", flush=True)
+def set_rate(lan: Any, mbit: int) -> None:
+    """Give every host this rate for what it sends; 0 = any rate."""
+    for host in lan.hosts:
+        run('tc', 'qdisc', 'del', 'dev', 'eth0', 'root', host=host)
+        burst = max(4096, mbit * MB // 8 // 1000)
+        if mbit and run('tc', 'qdisc', 'add', 'dev', 'eth0', 'root', 'tbf', 'rate', f'{mbit}mbit', 'burst', burst,
+                        'latency', '50ms', host=host).returncode:
+            sys.exit('links.py: tc cannot limit the rate of a link: install iproute2')
+
+
+def timed(action: Callable[[], Any]) -> float:
+    began = time.monotonic()
+    done = action()
+    if getattr(done, 'returncode', 0):
+        raise RuntimeError(done)
+    return time.monotonic() - began
+
+
+def measure_loops(build: pathlib.Path, lan: Any, joins: list[Any], repeats: int) -> bool:
+    fine = True
+    print('subtasks    ms     bytes Mbit/s  alone s  helped s  of alone  ideal gain  of it')
+    for count, ms, size, mbit in CELLS:
+        set_rate(lan, mbit)
+        times: list[list[float]] = [[], []]
+        for turn in range(2 * repeats):
+            done = run(build / 'tools/peer-run', '--quiet', '--slots', 1, *(joins if turn % 2 else ['--cluster', 'none']),
+                       build / 'tests/cluster/work.so', 'loads', f'{count} {ms * 1000} {size} 16 0', host=lan.hosts[0])
+            times[turn % 2].append(read(done, count, 'a loop')[1])
+        alone, helped = map(statistics.median, times)
+        ideal = 1 + min(HELPERS, alone / count * mbit * MB / 8 / size)
+        fine &= helped <= 1.1 * alone
+        print(f'{count:8} {ms:5} {size:9} {mbit:6} {alone:8.2f} {helped:9.2f} {helped / alone:9.2f} {ideal:11.2f} '
+              f'{alone / helped / ideal:6.2f}', flush=True)
     return fine
 
 
+def plain_s(lan: Any, path: pathlib.Path) -> float:
+    with harness.start(sys.executable, '-c', RECEIVE, host=lan.hosts[1], stdout=-1) as receiver:
+        receiver.stdout.readline()
+        return timed(lambda: run(sys.executable, '-c', SEND, lan.hosts[1].address, path, host=lan.hosts[0]))
+
+
+def copy(path: pathlib.Path) -> None:
+    with open(path, 'rb') as source, tempfile.TemporaryFile(dir=path.parent) as target:
+        shutil.copyfileobj(source, target, 1 << 20)
+        os.fsync(target.fileno())
+
+
+def measure_file(build: pathlib.Path, lan: Any, joins: list[Any], folder: pathlib.Path, repeats: int) -> None:
+    path = folder / 'large'
+    print('  MiB Mbit/s  disk MB/s  link MB/s  --with MB/s  of the slower')
+    for mbit in FILE_MBITS:
+        set_rate(lan, mbit)
+        rates = []
+        for _ in range(repeats):
+            with open(path, 'wb') as file:  # other bytes each time: hosts keep what they have got
+                file.writelines([os.urandom(1 << 20)] * FILE_MIB)
+                os.fsync(file.fileno())
+            times = timed(lambda: copy(path)), plain_s(lan, path), timed(lambda: run(
+                build / 'tools/peer-run', *joins, '--not-here', '--with', path.name, '--', 'test -s {}', ':::',
+                path.name, host=lan.hosts[0], cwd=folder))
+            rates.append([(FILE_MIB << 20) / MB / each for each in times])
+        disk, link, ours = map(statistics.median, zip(*rates))
+        print(f'{FILE_MIB:5} {mbit or "-":>6} {disk:10.0f} {link:10.0f} {ours:12.0f} {ours / min(disk, link):14.2f}',
+              flush=True)
+
+
 def main() -> int:
-    parser = argparse.ArgumentParser(usage='links.py BUILD [--repeats N] [--json FILE]')
+    parser = argparse.ArgumentParser(usage='links.py BUILD [--repeats N] [--only loops|file]')
     parser.add_argument('build', type=pathlib.Path)
     parser.add_argument('--repeats', type=int, default=3)
-    parser.add_argument('--json', type=pathlib.Path)
+    parser.add_argument('--only', choices=('loops', 'file'))
     given = parser.parse_args()
     harness.enter_own_network()
-    print('load      ms each   MB/s   here ms  there ms decided ms   went          of here')
-    rows, fine = [], True
+    build, fine = given.build.resolve(), True
     with Lan() as lan, tempfile.TemporaryDirectory() as directory:
-        lan.host()
-        relay = Relay(lan)
-        scene = Scene(given.build.resolve(), lan, relay, directory)
-        try:
-            for load in (COMPUTES, MOVES, BRINGS, TINY):
-                for link in LINKS:
-                    rows.append(measure(scene, load, link, given.repeats))
-                    fine &= show(rows[-1])
-            scene.worker.end()
-        finally:
-            scene.worker.kill()
-            relay.stop()
-    if given.json:
-        given.json.write_text(json.dumps(rows, indent=1) + '\n')
+        key, folder = pathlib.Path(directory, 'key'), pathlib.Path(directory, 'files')
+        folder.mkdir()
+        os.environ['XDG_CACHE_HOME'] = directory
+        run(build / 'tools/peerd', '--new-key', key)
+        hosts = [lan.host() for _ in range(1 + HELPERS)]
+        joins = ['--key', key, '--join', f'tcp://{hosts[1].address}:{PORT}']
+
+        def helper(number: int) -> Any:
+            return Peerd(build, directory, f'helper{number}', '--listen', f'tcp://{hosts[number].address}:{PORT}',
+                         *joins[:2 * number], host=Masked(hosts[number], folder), modules=('tests/cluster/work.so',))
+        with helper(1), helper(2):
+            if given.only != 'file':
+                fine = measure_loops(build, lan, joins, given.repeats)
+            if given.only != 'loops':
+                measure_file(build, lan, joins, folder, given.repeats)
     return 0 if fine else 1
 
 

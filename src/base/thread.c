@@ -1,6 +1,7 @@
 /* A new thread inherits its creator's mask, so that no signal can come in before the thread has set one. */
 #include "base/thread.h"
 
+#include <sched.h>
 #include <signal.h>
 
 int pxi_background_start (pthread_t *thread, void *(*run) (void *), void *argument)
@@ -14,4 +15,19 @@ int pxi_background_start (pthread_t *thread, void *(*run) (void *), void *argume
     int result = pthread_create (thread, NULL, run, argument);
     pthread_sigmask (SIG_SETMASK, &before, NULL);
     return result;
+}
+
+/* The kernel moves a thread at once if its affinity no longer has its processor, and leaves it where it is when the
+ * affinity grows again. */
+bool pxi_thread_move_off (pthread_t thread, int processor)
+{
+    cpu_set_t allowed, others;
+    if (processor < 0 || pthread_getaffinity_np (thread, sizeof allowed, &allowed) != 0)
+        return false;
+    others = allowed;
+    CPU_CLR ((size_t)processor, &others);
+    if (!CPU_COUNT (&others) || pthread_setaffinity_np (thread, sizeof others, &others) != 0)
+        return false;
+    pthread_setaffinity_np (thread, sizeof allowed, &allowed);
+    return true;
 }

@@ -14,6 +14,10 @@
  * threads. Returns 0, or the error of pthread_create (). */
 int pxi_background_start (pthread_t *thread, void *(*run) (void *), void *argument);
 
+/* Move a thread that runs, or waits for its turn, from this processor to another one that it may use. Return false if
+ * there is none, or `processor` is -1. */
+bool pxi_thread_move_off (pthread_t thread, int processor);
+
 static inline void pxi_wait_init_condition (pthread_cond_t *changed)
 {
     pthread_condattr_t attributes;

@@ -8,6 +8,7 @@
 #include "core/forecast.h"
 #include "core/members/view.h"
 
+#define HANDLING_NS UINT64_C (5000) /* that a worker needs for an attempt beside its run */
 #define PACE_NS (50 * PXI_MS) /* a message that has arrived for less time does not show its rate */
 
 static pxi_attempt_state *next_of (const pxi_peer *peer, const pxi_attempt_state *attempt)
@@ -63,7 +64,8 @@ static void append (const pxi_core *core, pxi_walk *walk, const givens *given,
     bool may_arrive =
         given->arrives_ns && !waits && (out_bytes >= PXI_BULK_BYTES || attempt->returns);
     attempt->ends_ns = pxi_max (left_ns, slot_ns) +
-                       (attempt->expected_ns ? attempt->expected_ns : given->usual_ns);
+                       (attempt->expected_ns ? attempt->expected_ns : given->usual_ns) +
+                       HANDLING_NS;
     if (!may_arrive)
         attempt->ends_ns = not_before (attempt->ends_ns, pxi_above (given->heard_ns, out_ns));
     attempt->back_ns = pxi_max (attempt->ends_ns + peer->link->trip_ns, queue->results_ns) + out_ns;

@@ -697,7 +697,8 @@ static pxi_job *job_with_straggler (pxi_core *core, const pxi_peer *peer)
 
 static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_message *offer)
 {
-    if (job && pxi_feed_job (core, from) == job) {
+    const pxi_job *fed = pxi_feed_job (core, from);
+    if (fed && (!job || job == fed)) {
         SAY (core, "%s free, and fed already -> declined", pxi_core_name (from));
         pxi_place_decline (core, from, offer->job, offer->lease, 0);
         return;

@@ -245,12 +245,16 @@ static void start_thread (pxi_pool *pool)
         pool->n_starting--;
         pool->threads_refused = true;
         pxi_deque_fini (&thread->deque);
+        return;
     }
+    pxi_thread_move_off (thread->thread, pool->waker_processor);
 }
 
 /* Work is waiting: wake or start a thread if one more may execute, else notify the agent that one is wanted. */
 void pxi_pool_wake (pxi_pool *pool)
 {
+    const pxi_thread *waker = pxi_thread_self ();
+    pool->waker_processor = waker && waker->current ? sched_getcpu () : -1;
     if (pool->lingers && pxi_watch_wake (pool)) {
         return; /* it has its slot */
     } else if (pool->active + pool->n_waking + pool->n_starting < pool->allowed) {
@@ -564,7 +568,12 @@ static void serve (pxi_thread *thread)
     pthread_mutex_lock (&pool->lock);
     pool->n_starting--;
     while (wait_for_work (pool, thread)) {
+        /* The kernel may wake a thread on the processor of its waker, whose task goes on there. */
+        const int taken = pool->active > 1 ? pool->waker_processor : -1;
+        pool->waker_processor = -1;
         pthread_mutex_unlock (&pool->lock);
+        if (taken == sched_getcpu ())
+            pxi_thread_move_off (pthread_self (), taken);
         work (thread);
         pxi_item_trim (thread, ITEMS_CACHED);
         if (thread->fiber)
@@ -740,6 +749,7 @@ int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor)
         return PX_ENOMEM;
     memset (pool, 0, sizeof *pool);
     pool->base.ops = &ops;
+    pool->waker_processor = -1;
     pxi_wait_init (&pool->lock, &pool->wake);
     pxi_heap_init (&pool->sleepers, SLEEPERS_MAX);
     pxi_map_init (&pool->exported, EXPORTED_MAX, config->id_base);

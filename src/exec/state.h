@@ -364,6 +364,7 @@ struct pxi_pool {
     pthread_mutex_t lock; /* protects all fields below */
     pthread_cond_t wake;
     uint32_t active, allowed, n_sleeping, n_waking, n_starting;
+    int waker_processor;       /* of the task that has last woken a thread; -1 = none */
     const pxi_thread *watcher; /* idle thread that runs the receiver's loop; NULL = none */
     bool lingers;              /* the watcher still holds its slot */
     atomic_bool called;        /* the watcher has to return to the pool */

@@ -1,6 +1,6 @@
 """Loops of one peer beside another that is behind a link: what leaves is what is back before a slot here would have
 it. Real peers, and a relay that delays and slows down all between them; asserted is what was done where, never a
-time. bench/links.py measures the same.
+time.
 
     links.py BUILD"""
 
@@ -25,6 +25,7 @@ class Load:
 COMPUTES = Load('computes', 40, 20000)
 MOVES = Load('moves', 60, 5000, 1 << 18)
 BRINGS = Load('brings', 60, 5000, 100, 1 << 18)
+HUGE = Load('huge', 6, 50000, 40 << 20)  # an input takes 40 s at 1 MB/s
 TINY = Load('tiny', 300, 500)
 
 
@@ -45,7 +46,7 @@ class Link:
 CASES = [
     (COMPUTES, Link(0, 0), 0.1, 1), (COMPUTES, Link(50, 1), 0.05, 1),
     (MOVES, Link(0, 0), 0.05, 1), (MOVES, Link(0, 1), 0, 0.1), (MOVES, Link(50, 1), 0, 0.1),
-    (BRINGS, Link(5, 1), 0, 0.1),
+    (BRINGS, Link(5, 1), 0, 0.1), (HUGE, Link(0, 1), 0, 0),
     (TINY, Link(0, 0), 0, 1), (TINY, Link(50, 0), 0, 0.2),
 ]
 

@@ -17,6 +17,7 @@
 #include "base/error.h"
 #include "base/list.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "base/names.h"
 #include "base/print.h"
 #include "german.h"
@@ -386,4 +387,22 @@ Test (share, is_a_percentage_or_a_fraction)
     share = 7;
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         cr_expect (!pxi_share_read (wrong[i], &share) && share > 6, "%s", wrong[i]);
+}
+
+/* ---- threads ---------------------------------------------------------------------------------- */
+
+Test (base_thread, leaves_its_processor_within_its_affinity_which_stays_as_it_was)
+{
+    cpu_set_t before, after, one;
+    cr_assert_eq (sched_getaffinity (0, sizeof before, &before), 0);
+    cr_expect_not (pxi_thread_move_off (pthread_self (), -1));
+    cr_expect_eq (pxi_thread_move_off (pthread_self (), sched_getcpu ()), CPU_COUNT (&before) > 1);
+    cr_assert_eq (sched_getaffinity (0, sizeof after, &after), 0);
+    cr_expect (CPU_EQUAL (&before, &after));
+    const int only = sched_getcpu ();
+    CPU_ZERO (&one);
+    CPU_SET ((size_t)only, &one);
+    cr_assert_eq (sched_setaffinity (0, sizeof one, &one), 0);
+    cr_expect_not (pxi_thread_move_off (pthread_self (), only));
+    cr_expect_eq (sched_getcpu (), only);
 }

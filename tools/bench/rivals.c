@@ -30,6 +30,8 @@ static const test_t tests[] = {
      NULL},
     {"short-loop", "A thirtieth of that loop", "sum", "1000000", "1000", NULL, "bench.sum", "",
      NULL},
+    {"rested-loop", "The short loop after a rest", "rested", "1000000", "1000", NULL,
+     "bench.sum_rested", "", NULL},
     {"queens", "N queens, a task for every queen of the first 3 rows", "queens", "--size 14",
      "--size 8", "queens.so", "queens.count", "", "solutions "},
 };
@@ -163,7 +165,7 @@ static void want (void *context, const char *name)
     while (i < N_TESTS && strcmp (tests[i].name, name) != 0)
         i++;
     if (i == N_TESTS)
-        wrong ("--what", name, "one of fib, t1, t3, loop, short-loop, queens");
+        wrong ("--what", name, "one of fib, t1, t3, loop, short-loop, rested-loop, queens");
     run->wanted[i] = true;
 }
 
@@ -199,7 +201,8 @@ static int rivals_main (bench_t *bench)
     static rivals_run_t run;
     run.bench = bench;
     each_word (&run,
-               bench->settings.what ? bench->settings.what : "fib,t1,t3,loop,short-loop,queens",
+               bench->settings.what ? bench->settings.what
+                                    : "fib,t1,t3,loop,short-loop,rested-loop,queens",
                want);
     plan_set_ups (&run);
     for (uint32_t i = 0; i < N_TESTS; i++) {
@@ -210,7 +213,8 @@ static int rivals_main (bench_t *bench)
 }
 
 static const option_entry rivals_entries[] = {
-    {TEXT ("what", AT (what), "LIST", "of fib, t1, t3, loop, short-loop, queens (all)")},
+    {TEXT ("what", AT (what), "LIST",
+           "of fib, t1, t3, loop, short-loop, rested-loop, queens (all)")},
     {FLAG ("small", AT (small), "little work: shows that all of it runs, in a second")},
 };
 
@@ -225,6 +229,7 @@ const command_t command_rivals = {
         "  t1, t3       Unbalanced Tree Search, a task for every node with children\n"
         "  loop         a sum over 30 million numbers, a nanosecond or less for each\n"
         "  short-loop   the same over 1 million\n"
+        "  rested-loop  the same after a rest of 50 ms, in which all threads fall asleep\n"
         "  queens       14 queens, a task for every queen of the first 3 rows\n"
         "A rival that was not installed when peerexec was built is left out.\n",
     OPTIONS (rivals_entries),

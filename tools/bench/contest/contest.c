@@ -64,11 +64,11 @@ static const struct test {
     const char *name;
     bool (*read) (const char *words, entry_t *entry);
     uint64_t (*run) (const entry_t *entry);
+    long rest_ns;
 } tests[] = {
-    {"fib", read_number, fib},
-    {"uts", read_tree, uts},
-    {"sum", read_number, sum},
-    {"queens", read_board, queens},
+    {"fib", read_number, fib, 0},      {"uts", read_tree, uts, 0},
+    {"sum", read_number, sum, 0},      {"rested", read_number, sum, CONTEST_REST_NS},
+    {"queens", read_board, queens, 0},
 };
 
 static uint64_t now_ns (void)
@@ -87,6 +87,8 @@ bool contest_run (const char *name, const char *words, contest_answer *answer)
     if (test == tests + sizeof tests / sizeof *tests || !test->read (words, &entry))
         return false;
     test->run (&entry);
+    if (test->rest_ns)
+        nanosleep (&(struct timespec){.tv_nsec = test->rest_ns}, NULL);
     uint64_t began_ns = now_ns ();
     answer->value = test->run (&entry);
     answer->duration_ns = now_ns () - began_ns;

@@ -19,6 +19,10 @@ typedef struct contest_answer {
     uint64_t duration_ns, value;
 } contest_answer;
 
+enum {
+    CONTEST_REST_NS = 50000000
+}; /* before the second run of `rested`: all threads fall asleep */
+
 /* Run a test twice, and measure the second run: the first one starts threads and touches memory. `words` are its
  * arguments. False: there is no such test, or it has no such arguments. */
 bool contest_run (const char *test, const char *words, contest_answer *answer);
