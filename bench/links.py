@@ -70,7 +70,8 @@ def measure_loops(build: pathlib.Path, lan: Any, joins: list[Any], repeats: int)
         set_rate(lan, mbit)
         times: list[list[float]] = [[], []]
         for turn in range(2 * repeats):
-            done = run(build / 'tools/peer-run', '--quiet', '--slots', 1, *(joins if turn % 2 else ['--cluster', 'none']),
+            cluster = joins if turn % 2 else ['--cluster', 'none']
+            done = run(build / 'tools/peer-run', '--quiet', '--slots', 1, *cluster,
                        build / 'tests/cluster/work.so', 'loads', f'{count} {ms * 1000} {size} 16 0', host=lan.hosts[0])
             times[turn % 2].append(read(done, count, 'a loop')[1])
         alone, helped = map(statistics.median, times)
