@@ -66,7 +66,7 @@ static const option_entry entries[] = {
              "mean time of a task in the largest of them (5000)")},
     {NUMBER (
         "view", AT (view), "N", PXI_RECORDS_MAX, PXI_VIEW_MAX,
-        "how many peers each one knows at most (1024; of more\nthan 256 peers 128, of more than "
+        "how many peers each one knows at most (1024; of more\nthan 1,024 peers 128, of more than "
         "32,768 peers 64)")},
     {NUMBER ("number", AT (number), "B", 0, PXI_NUMBER_MAX,
              "branch number of every branch (65535)")},
@@ -294,13 +294,16 @@ static void describe (described_t *world, const options_t *options, uint64_t see
                                            .duplicate_ppm = options->duplicate_ppm,
                                            .reorder_ppm = options->reorder_ppm};
     config->core = options->core;
-    if (options->peers > SMALL_WORLD) {
-        config->core.view_max = options->peers > LARGE_WORLD ? VIEW_LARGEST : VIEW_LARGE;
+    if (options->peers > SMALL_WORLD)
         config->sweep_ns = PXI_SECOND;
-    }
+    if (options->peers > PXI_VIEW_MAX)
+        config->core.view_max = options->peers > LARGE_WORLD ? VIEW_LARGEST : VIEW_LARGE;
     if (options->view)
         config->core.view_max = (uint32_t)options->view;
-    uint32_t known = config->core.view_max < KNOWN_MAX ? config->core.view_max : KNOWN_MAX;
+    bool is_sample = config->core.view_max < options->peers &&
+                     options->peers > PXI_VIEW_MAX; /* it is full from the start */
+    uint32_t known =
+        config->core.view_max < KNOWN_MAX || is_sample ? config->core.view_max : KNOWN_MAX;
     config->known = options->peers - 1 < known ? options->peers - 1 : known;
     pxi_fault_rates rates = {.until_ns = faults_until_ns (options, world->jobs),
                              .pause_max_ns = 8 * PXI_SECOND,

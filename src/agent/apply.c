@@ -63,6 +63,7 @@ static apply_fn *const functions[] = {
     [PXI_DO_JOINED] = pxi_joins_answered,
     [PXI_DO_REFUSED] = pxi_joins_refused,
     [PXI_DO_UNREACHED] = pxi_mail_log_unreached,
+    [PXI_DO_CUT_OFF] = pxi_mail_cut_off,
     [PXI_DO_VIEW] = pxi_mail_view_changed,
     [PXI_DO_DRAINED] = drained,
     [PXI_DO_RANGE] = pxi_jobs_range,

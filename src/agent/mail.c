@@ -27,12 +27,14 @@
 #include "base/error.h"
 #include "core/requests/name.h"
 #include "net/address.h"
+#include "net/socket.h"
 #include "wire/chain.h"
 #include "wire/codec.h"
 #include "wire/difference.h"
 
 /* that the actions of one step take, with room for a busy host */
 #define STEP_MAX_NS (100 * PXI_MS)
+#define REST_NS (10 * PXI_SECOND)  /* so links are closed after 30 to 40 s without use */
 #define REFUSED_LINE_NS PXI_SECOND /* one line for all that was refused meanwhile */
 
 /* ---- who has been heard of ------------------------------------------------------------------- */
@@ -188,8 +190,49 @@ px_err pxi_mail_own_address (pxi_agent *agent, const pxi_address *toward, uint32
     if (pxi_address_is_wildcard (address))
         pxi_own_choose (address, toward, n_toward);
     pxi_address_print (address, agent->endpoint);
-    address->stream_port = pxi_transport_stream_port (agent->transport);
+    address->stream_port = pxi_transport_takes_streams (agent->transport) ? address->port : 0;
     return PX_OK;
+}
+
+const char *pxi_mail_address (const pxi_agent *agent)
+{
+    return agent->mail->moved_to[0] ? agent->mail->moved_to : agent->endpoint;
+}
+
+/* A host that has slept may wake with another address. Without any but loopback, its network is not back yet. */
+static void follow_host (pxi_agent *agent, void *unused)
+{
+    pxi_event moved = {.kind = PXI_EV_MOVED};
+    pxi_address stated;
+    if (agent->config.announce ||
+        pxi_address_parse (pxi_mail_address (agent), &stated, NULL) != PX_OK ||
+        pxi_address_parse (pxi_transport_endpoint (agent->transport), &moved.address, NULL) !=
+            PX_OK ||
+        !pxi_address_is_wildcard (&moved.address) || pxi_near_is_this_host (&stated))
+        return;
+    pxi_own_choose (&moved.address, &stated, 1);
+    if (pxi_address_is_loopback (&moved.address))
+        return;
+    moved.address.stream_port =
+        pxi_transport_takes_streams (agent->transport) ? moved.address.port : 0;
+    pxi_address_print (&moved.address, agent->mail->moved_to);
+    pxi_log (&agent->log, PX_LOG_NOTICE, "net",
+             "this host has another address: peers reach this one at %s", agent->mail->moved_to);
+    pxi_agent_step (agent, &moved);
+}
+
+void pxi_mail_cut_off (pxi_agent *agent, const pxi_action *action)
+{
+    pxi_agent_alarm_after (agent, &agent->mail->follow, follow_host, NULL, 0);
+}
+
+void pxi_mail_rest (pxi_agent *agent, void *unused)
+{
+    if (pxi_core_is_hidden (agent->core))
+        follow_host (agent, NULL);
+    else
+        pxi_transport_rest (agent->transport);
+    pxi_agent_alarm_after (agent, &agent->mail->rest, pxi_mail_rest, NULL, REST_NS);
 }
 
 /* ---- receiving ------------------------------------------------------------------------------- */

@@ -2,6 +2,7 @@
 #ifndef PXI_AGENT_MAIL_H
 #define PXI_AGENT_MAIL_H
 
+#include "agent/alarm.h"
 #include "agent/types.h"
 #include "base/list.h"
 #include "base/map.h"
@@ -27,6 +28,8 @@ typedef struct pxi_mail {
     pxi_list all_seen;
     uint64_t n_refused, refused_logged_ns; /* messages, and the time of the last line about them */
     bool unreached_logged;                 /* the log says that others cannot connect to us */
+    char moved_to[64]; /* address of this peer since its host has another one; "" = it has not */
+    pxi_agent_alarm rest, follow;
 } pxi_mail;
 
 void pxi_mail_fini (pxi_agent *agent);
@@ -39,6 +42,12 @@ void pxi_mail_notice (void *context, int level, const char *text);
 void pxi_mail_absent (void *context, const pxi_address *address, const char *text);
 void pxi_mail_unreached (void *context, const pxi_address *address, bool refused);
 
+/* Return the address at which others reach this peer now. */
+const char *pxi_mail_address (const pxi_agent *agent);
+/* No peer is heard: look whether the host has another address. */
+void pxi_mail_cut_off (pxi_agent *agent, const pxi_action *action);
+/* Close links that nobody uses, now and at regular times. */
+void pxi_mail_rest (pxi_agent *agent, void *unused);
 /* Log once that another peer cannot connect to our address. */
 void pxi_mail_log_unreached (pxi_agent *agent, const pxi_action *action);
 void pxi_mail_send (pxi_agent *agent, const pxi_action *action);

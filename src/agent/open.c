@@ -275,6 +275,7 @@ static px_err set_up (pxi_agent *agent, const pxi_address *toward, uint32_t n_to
         return err;
     pxi_recall_open (agent);
     pxi_mail_trace (agent);
+    pxi_mail_rest (agent, NULL);
     pxi_host_begin (agent);
     pxi_neighbours_open (agent);
     pxi_files_begin (agent);

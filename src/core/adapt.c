@@ -8,6 +8,9 @@
  * no limit near which to be careful (unlike TCP's: Jacobson, SIGCOMM 1988; Chiu and Jain, Computer Networks and ISDN
  * Systems 17, 1989).
  *
+ * Until its first fall, a number that nobody has set does not wait for results: it doubles whenever a loop has found
+ * slots for all that it allows. Else a loop of long subtasks would fill a large cluster only after several of them.
+ *
  * "Busy" does not lower the number. In a loaded cluster a branch waits in reservations anyway, and a lower number would
  * be too small when other jobs end.
  *
@@ -25,6 +28,7 @@ void pxi_adapt_down (pxi_adapt *adapt, uint32_t held)
     uint32_t least = pxi_max (adapt->peak, half);
     adapt->number = pxi_min (least, adapt->number);
     adapt->peak = held;
+    adapt->has_fallen = true;
 }
 
 void pxi_adapt_up (pxi_adapt *adapt, uint32_t most)
@@ -56,7 +60,8 @@ static pxi_adapt *ensure (pxi_core *core, const pxi_branch *branch)
     for (uint32_t i = 0; job->adapts && i < PXI_ADAPTS_MAX; i++) {
         if (job->adapts[i].point)
             continue;
-        job->adapts[i] = (pxi_adapt){branch->point, branch->given, branch->given};
+        job->adapts[i] =
+            (pxi_adapt){.point = branch->point, .number = branch->given, .peak = branch->given};
         return &job->adapts[i];
     }
     return NULL;
@@ -122,6 +127,19 @@ bool pxi_adapt_pays (const pxi_core *core, const pxi_attempt_state *attempt, uin
     if (pxi_branch_full (branch))
         branch->full_ns = core->now_ns;
     return branch->full_ns == core->now_ns && away_ns <= 2 * run_ns + TRIPS * attempt->peer->rtt_ns;
+}
+
+void pxi_adapt_widen (pxi_core *core, const pxi_branch *branch, uint32_t n)
+{
+    const pxi_adapt *known = find (branch->job, branch->point);
+    if (branch->held + n <= branch->number || branch->number >= branch->most ||
+        branch->job->nests || (known && known->has_fallen))
+        return;
+    pxi_adapt *adapt = ensure (core, branch);
+    if (!adapt)
+        return;
+    adapt->number = pxi_min (pxi_max (adapt->number, 2 * (branch->held + n)), branch->most);
+    take_numbers (core, branch, adapt);
 }
 
 void pxi_adapt_paid (pxi_core *core, const pxi_branch *branch)

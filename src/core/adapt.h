@@ -11,6 +11,7 @@ typedef struct pxi_adapt {
     uint64_t point;
     uint32_t number; /* in force, at least 1 */
     uint32_t peak;   /* the most that a branch has had away since the number fell last */
+    bool has_fallen;
 } pxi_adapt;
 
 /* Something that was away has broken. `held`: the most that a branch still has away. */
@@ -24,6 +25,8 @@ void pxi_adapt_held (const pxi_branch *branch); /* after one more attempt was se
 void pxi_adapt_broken (pxi_core *core, const pxi_branch *branch);
 /* True if this result suggests a higher number: all attempts that the number allows were away, and it paid. */
 bool pxi_adapt_pays (const pxi_core *core, const pxi_attempt_state *attempt, uint64_t run_ns);
+/* Make room for `n` more attempts, for which slots were found, if the number may rise at once. */
+void pxi_adapt_widen (pxi_core *core, const pxi_branch *branch, uint32_t n);
 void pxi_adapt_paid (pxi_core *core, const pxi_branch *branch);
 
 #endif

@@ -110,7 +110,7 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     core->config = *config;
     core->self = config->self;
     if (core->self.level > PXI_LEVEL_0_1_0)
-        core->self.flags |= PXI_PEER_RIDERS | PXI_PEER_EARLY;
+        core->self.flags |= PXI_PEER_RIDERS | PXI_PEER_EARLY | PXI_PEER_NEWS;
     core->now_ns = core->started_ns = core->resumed_ns = config->now_ns;
     /* Six beats to the limit: five may be lost, and the verdict still comes within detect_ns. */
     core->handshake_ns = config->detect_ns / 6;
@@ -466,6 +466,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_ARRIVING] = pxi_view_arriving,
     [PXI_EV_UNREACHED] = pxi_view_unreached,
     [PXI_EV_JOIN] = pxi_view_join,
+    [PXI_EV_MOVED] = pxi_view_moved,
     [PXI_EV_HOST_BUSY] = on_host_busy,
     [PXI_EV_DRAIN] = on_drain,
     [PXI_EV_MODULE] = pxi_bring_module,

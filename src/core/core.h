@@ -85,6 +85,8 @@ bool pxi_core_understands (const pxi_core *core, uint64_t peer, uint32_t level);
 bool pxi_core_leaves (const pxi_core *core, uint64_t peer);
 /* True if the peer is known, answers, and has not said that it leaves. */
 bool pxi_core_answers (const pxi_core *core, uint64_t peer);
+/* Return whether some peer cannot connect to this one, and so needs the links that this one has made. */
+bool pxi_core_is_hidden (const pxi_core *core);
 /* Return the name of this peer as it lives in the core; "" = not known yet. */
 const char *pxi_core_name_of (const pxi_core *core, uint64_t peer);
 

@@ -98,6 +98,8 @@ typedef enum pxi_event_kind {
     /* count: slots of this peer whose processors other peers of its host use now. peer: one of these that yields its
      * processors in turn, and is asked last; 0 = no further one */
     PXI_EV_NEIGHBOURS,
+
+    PXI_EV_MOVED, /* address: others reach this peer there from now on */
 } pxi_event_kind;
 
 /* Costs that a task declares for one of its inputs; 0 = none. */

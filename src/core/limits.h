@@ -35,10 +35,8 @@ enum {
     PXI_COSTS_MAX = 64,     /* tasks whose cost is remembered: the one not met for longest goes */
     PXI_CRASHERS_MAX = 64,  /* remembered by one peer: more at once are as good as unknown */
     PXI_NUMBER_MAX = 65535, /* branch number */
-    /* that one which nobody has set may rise to: as many as are known */
-    PXI_NUMBER_RISEN_MAX = 1024,
-    PXI_FETCHES_MAX = 4, /* of one peer for a shared input: three may be lost */
-    PXI_BRINGS_MAX = 4,  /* programs that one peer gets at once: they share its link */
+    PXI_FETCHES_MAX = 4,    /* of one peer for a shared input: three may be lost */
+    PXI_BRINGS_MAX = 4,     /* programs that one peer gets at once: they share its link */
     /* large files that one peer gets at once: their parts lie in the memory of the senders */
     PXI_FILES_MAX = 2,
     /* parts of a program on their way at once: the link does not wait for questions */

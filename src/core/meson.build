@@ -5,7 +5,7 @@ core_src = core_need_src + files(
   'timer.c', 'unable.c', 'verify.c', 'why.c', 'worker.c',
   'devices/ask.c', 'devices/chunk.c', 'devices/cut.c', 'devices/device.c', 'devices/rank.c',
   'lasting/heir.c', 'lasting/inherit.c', 'lasting/kept.c', 'lasting/start.c',
-  'members/handshake.c', 'members/view.c',
+  'members/gossip.c', 'members/handshake.c', 'members/news.c', 'members/view.c',
   'programs/bring.c', 'programs/spread.c',
   'requests/chase.c', 'requests/home.c', 'requests/known.c', 'requests/replaced.c', 'requests/request.c')
 # core/limits.h must not be found as <limits.h>.

@@ -13,9 +13,10 @@
 typedef struct pxi_address {
     uint8_t kind; /* 0 = none, 4 = TCP over IPv4, 6 = TCP over IPv6 */
     uint8_t reserved;
-    uint16_t port;        /* host order */
-    uint16_t stream_port; /* a second one, without ZeroMQ; 0 = none, or not known */
-    uint8_t ip[16];       /* network order; IPv4 in the first four */
+    uint16_t port; /* host order */
+    uint16_t
+        stream_port; /* for streams, without ZeroMQ: `port`, or a second one of release 0.2.0; 0 = none, or not known */
+    uint8_t ip[16]; /* network order; IPv4 in the first four */
 } pxi_address;
 
 static inline bool pxi_address_same (const pxi_address *a, const pxi_address *b)
@@ -62,6 +63,8 @@ enum {
     PXI_PEER_FORGETS = 2048, /* it understands PXI_REQUEST_REPLACED and PXI_REQUEST_SPREAD */
     /* it takes subtasks that are sent early (core/feed.c), and confirms a dispatch of large inputs at once */
     PXI_PEER_EARLY = 4096,
+    PXI_PEER_NEWS = 8192,  /* it keeps partners, and passes news on (core/members/news.c) */
+    PXI_PEER_DEAD = 16384, /* the record tells of its death. Only for peers with PXI_PEER_NEWS */
 };
 
 /* The level of messages that a peer understands. Release 0.1.0 does not state one. Each new kind of message raises the
@@ -91,6 +94,8 @@ typedef struct pxi_peer_record {
     uint32_t input_max, result_max; /* bytes that the peer takes; 0 = not said, as release 0.1.0 */
     /* names what results can depend on: equal for equal features; 0 = not said */
     uint32_t processor;
+    uint32_t
+        beat; /* rises within an incarnation if the peer is alive after all, or its record changes */
     uint32_t n_modules;
     uint64_t modules[PXI_PEER_MODULES_MAX]; /* first 8 bytes of each digest, big endian */
     char name[PXI_NAME_SIZE];
@@ -270,6 +275,13 @@ typedef struct pxi_verified {
     uint32_t n[PXI_COMPARISONS];
 } pxi_verified;
 
+/* Why a GOSSIP_REPLY is sent. Values are on the wire. */
+typedef enum pxi_telling {
+    PXI_TELLS_SAMPLE, /* it answers a GOSSIP */
+    PXI_TELLS_NEWS,   /* its records have changed */
+    PXI_TELLS_VIEW,   /* it is a part of the whole view */
+} pxi_telling;
+
 #define PXI_MESSAGES(X)                                                                            \
     X (HELLO, 1)   /* to an address: here I am; answered by WELCOME or REFUSED */                  \
     X (WELCOME, 2) /* own record first, then a sample of the view */                               \
@@ -315,8 +327,9 @@ static inline uint32_t pxi_message_level (pxi_message_kind kind)
 }
 
 /* Which fields each kind uses:
- *   HELLO, WELCOME        records (own first), sequence: a WELCOME repeats that of the HELLO that it answers
- *   GOSSIP, GOSSIP_REPLY  records (own first)
+ *   HELLO, WELCOME        records (own first), checksum, sequence: a WELCOME repeats that of the HELLO that it answers
+ *   GOSSIP, GOSSIP_REPLY  records (own first), checksum (of the sender's view; 0 = none), linked (the receiver is a
+ *                         partner of the sender); GOSSIP also wants_view, GOSSIP_REPLY telling
  *   LEAVE                 -
  *   REFUSED               err
  *   PROBE                 probe, job, module, n_slots (wanted), reserve, quiet (a peer that keeps a reservation need
@@ -370,6 +383,9 @@ typedef struct pxi_message {
     uint32_t level; /* that the sender understands: its record may not have come yet */
     uint32_t err;   /* px_err */
     bool reserve, quiet, early, has_inline, accepted, for_device;
+    bool linked, wants_view;
+    uint32_t telling; /* pxi_telling */
+    uint64_t checksum;
     uint32_t task, device, device_class;
     uint64_t n_items, memory_bytes;
     uint64_t fixed_ns, item_cost; /* as in pxi_speed; item_cost 0 = not known */

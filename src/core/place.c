@@ -13,6 +13,7 @@
  *
  * Only one question to a peer is in flight at a time. Takes count as questions, because they pin their peer
  * (n_questions). */
+#include "core/adapt.h"
 #include "core/branch.h"
 #include "core/bystander.h"
 #include "core/devices/devices.h"
@@ -469,6 +470,8 @@ void pxi_place_free_at (pxi_core *core, pxi_job *job, pxi_peer *peer)
 
 void pxi_place_send_early (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t n)
 {
+    pxi_adapt_widen (core,
+                     PXI_LIST_FIRST (pxi_attempt_state, at_peer, &peer->away)->subtask->branch, n);
     uint32_t share = 1 + job->place.surplus / (2 * (core->n_responsive + 1));
     n = pxi_min (pxi_min (n, share), pxi_min (carried_max (peer), room_of (job)));
     bool may = !pxi_pick_held_up (peer) && may_send (core, job, peer);
@@ -517,6 +520,7 @@ static bool add_to_dispatch (pxi_core *core, pxi_attempt *spec, pxi_subtask *sub
     attempt->late = core->now_ns >= take->until_ns;
     pxi_list_remove (&subtask->in_retry);
     subtask->state = SUBTASK_AWAY;
+    pxi_adapt_widen (core, subtask->branch, 1);
     *spec = subtask->spec;
     SAY (core, "%s free -> s%llu.%u sent%s", pxi_core_name (peer), SAY_ID (subtask->id),
          attempt->number, speculative ? " beside a straggler" : "");
@@ -754,6 +758,7 @@ static void inline_answered (pxi_core *core, const pxi_probe *probe, bool accept
         pxi_subtask *subtask = attempt->subtask;
         if (accepted) {
             pxi_forecast_confirm (core, attempt);
+            pxi_adapt_widen (core, subtask->branch, 1);
             subtask->state = SUBTASK_AWAY;
             SAY (core, "%s free -> s%llu.%u runs there", pxi_core_name (probe->peer),
                  SAY_ID (subtask->id), attempt->number);

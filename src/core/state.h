@@ -68,6 +68,20 @@ typedef struct pxi_peer {
     uint32_t n_hurried;    /* handshakes sent out of turn since it was last heard */
     uint64_t hurried_ns;   /* time of the last of these */
     uint64_t free_ns; /* time when it last said that it has a free slot; 0 = it was busy since */
+    /* Gossip with it, and news of it (core/members/). */
+    struct {
+        bool
+            is_dead; /* as all peers know or will know it; `unresponsive` is this peer's own opinion */
+        bool is_back;        /* it was dead until its present message */
+        bool differs;        /* its checksum differed from ours last time */
+        bool has_own_word;   /* its record came from itself */
+        uint64_t linked_ns;  /* time when it became a partner; 0 = it is none */
+        uint64_t talked_ns;  /* time of the last gossip with it */
+        uint64_t doubted_ns; /* time of the first question that it has not answered; 0 = none */
+        uint64_t doomed_ns;  /* time when the news of its death takes effect; 0 = none waits */
+        uint64_t term;       /* its part of the checksum */
+        pxi_list in_list, in_news;
+    } watch;
     /* Subtasks that are sent early (core/feed.c). */
     struct {
         uint32_t n_probes; /* in flight; they are not among n_questions */

@@ -285,7 +285,7 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch)
                          .branch = atomic_load (&branch->id),
                          .point = id_of_point (pool, item, branch),
                          .number = (uint32_t)branch->number,
-                         .most = branch->rises ? PXI_NUMBER_RISEN_MAX : 0,
+                         .most = branch->rises ? PXI_NUMBER_MAX : 0,
                          .run = pxi_item_run (item)->id,
                          .attempts = item->attempts,
                          .crashes = item->crashes};

@@ -20,6 +20,7 @@ enum {
     HANDSHAKE_IVL_MS = 3000, /* strangers who connect and say nothing are gone after this */
     DRAIN_MS = 200,          /* that closing waits for what was sent last */
 };
+#define PARKED_NS (1 * PXI_SECOND)   /* for a stream to be made */
 #define PATIENCE_NS (1 * PXI_SECOND) /* with a first connection; twice that with the next */
 
 void pxi_dealer_report (pxi_transport *transport, const pxi_dealer *link)
@@ -176,7 +177,7 @@ static void make_room (pxi_transport *transport, uint64_t key)
         link_evict (transport, PXI_LIST_ENTRY (longest_unused, pxi_dealer, in_recent));
 }
 
-pxi_dealer *pxi_dealer_open (pxi_transport *transport, const pxi_address *address)
+pxi_dealer *pxi_dealer_open (pxi_transport *transport, const pxi_address *address, bool is_parked)
 {
     uint64_t key = pxi_address_key (address);
     make_room (transport, key);
@@ -187,11 +188,13 @@ pxi_dealer *pxi_dealer_open (pxi_transport *transport, const pxi_address *addres
     link->address = *address;
     link->hash = key;
     link->patience_ns = PATIENCE_NS;
+    link->is_parked = is_parked;
+    link->due_ns = is_parked ? pxi_clock_ns () + PARKED_NS : 0;
     PXI_LISTS_INIT (&link->source.in_ready, &link->in_recent, &link->in_waiting);
     pxi_outbox_init (&link->outbox);
     if (!pxi_map_put_pointer (&transport->by_id, link->source.id, link) ||
         !pxi_map_put_pointer (&transport->by_address, key, link) ||
-        !pxi_dealer_reach (transport, address)) {
+        !(is_parked || pxi_dealer_reach (transport, address))) {
         pxi_dealer_close (transport, link);
         return NULL;
     }
@@ -239,6 +242,7 @@ px_err pxi_dealer_send (pxi_transport *transport, pxi_dealer *link, pxi_bytes **
 {
     pxi_list_remove (&link->in_recent);
     pxi_list_add_last (&transport->recent, &link->in_recent);
+    link->n_rests = 0;
     bool waits = !link->writable || link->outbox.n_messages > 0;
     int err = waits ? EAGAIN : link_send_now (transport, link, frames, n_frames);
     if (err == EAGAIN && pxi_outbox_add (&link->outbox, frames, n_frames, pxi_clock_ns ())) {
@@ -306,7 +310,8 @@ void pxi_dealer_expire (pxi_transport *transport, uint64_t now_ns)
             continue;
         }
         give_up_late (transport, link, now_ns);
-        if (!link->source.socket)
+        link->is_parked = link->is_parked && now_ns < link->due_ns;
+        if (!link->source.socket && !link->is_parked)
             pxi_dealer_reach (transport, &link->address);
         if (pxi_outbox_expire (&link->outbox, now_ns) == 0)
             continue;
@@ -318,6 +323,15 @@ void pxi_dealer_expire (pxi_transport *transport, uint64_t now_ns)
             pxi_notices_gone (transport, link);
             pxi_dealer_close (transport, link);
         }
+    }
+}
+
+void pxi_dealer_rest (pxi_transport *transport)
+{
+    PXI_LIST_EACH_OF_SAFE (pxi_dealer, link, in_recent, &transport->recent) {
+        if (++link->n_rests >= PXI_RESTS_MAX && !link->outbox.n_messages &&
+            !pxi_moves_on (transport, link->source.id))
+            pxi_dealer_close (transport, link);
     }
 }
 

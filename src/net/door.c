@@ -30,10 +30,9 @@
 
 enum {
     VISITORS_MAX = 1 << 20, /* descriptors end before */
-    EVENTS = ZMQ_EVENT_LISTENING | ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED |
-             ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL |
-             ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH |
-             ZMQ_EVENT_ACCEPT_FAILED,
+    EVENTS = ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED |
+             ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL |
+             ZMQ_EVENT_HANDSHAKE_FAILED_AUTH | ZMQ_EVENT_ACCEPT_FAILED,
 };
 
 typedef struct visitor {
@@ -215,9 +214,6 @@ static void note (pxi_door *door, uint16_t event, uint32_t value)
     case ZMQ_EVENT_ACCEPTED:
         come (door, value);
         break;
-    case ZMQ_EVENT_LISTENING:
-        door->listener = door->listener < 0 ? (int)value : door->listener;
-        break;
     case ZMQ_EVENT_ACCEPT_FAILED:
         make_way (door, value);
         break;
@@ -336,7 +332,6 @@ static bool open_judge (pxi_door *door, void *zmq_context, void *router)
 bool pxi_door_open (pxi_door *door, void *zmq_context, void *router)
 {
     static const char endpoint[] = "inproc://router-monitor";
-    door->listener = -1;
     memset (door->spares, -1, sizeof door->spares);
     have_spares (door);
     pxi_map_init (&door->visitors, VISITORS_MAX, pxi_system_seed ());

@@ -24,7 +24,6 @@ typedef struct pxi_door {
     void *context;
     const pxi_keys *keys;        /* who has one of them is admitted; n = 0: there is none */
     void *monitor, *judge;       /* sockets to be watched; judge is NULL without a key */
-    int listener;                /* that the router was bound to first; -1 = not known yet */
     int spares[PXI_DOOR_SPARES]; /* descriptors for turning somebody away; -1 = in use */
     pxi_map visitors;            /* by descriptor */
     pxi_list all_visitors;

@@ -18,24 +18,23 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include <linux/filter.h>
-#include <netinet/in.h>
-
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "net/part.h"
 #include "net/socket.h"
 
 enum {
     GREETING_SIZE = 64,
     FLOW_SIZE = 64 << 10,
-    BACKLOG = 256,
+    TLS_HANDSHAKE =
+        0x16,          /* the first byte of a stream with a key; without one it is PXI_PART_DROP */
     ACCEPTED_MAX = 64, /* in a row */
     /* of one visitor, before others have their turn; before it is settled one for each step */
     ROUNDS = 8,
     EVENTS_MAX = 64,
 };
 /* then a listener hears of a silent visitor, and reports it as a stranger */
-#define SILENT_NS (1 * PXI_SECOND)
+#define SILENT_NS (2 * PXI_SECOND)
 #define NAME "peerexec-visitor-"
 
 /* Bytes from one socket to the other. */
@@ -49,9 +48,9 @@ typedef struct gate_visitor {
     pxi_list in_gate, in_silent, in_ready;
     int outer, inner; /* inner: -1 = there is none yet */
     char from[64];
-    uint64_t since_ns;
-    uint32_t trial;    /* the way that is tried */
-    size_t greeted;    /* bytes of the greeting that the visitor has got */
+    uint64_t since_ns, number; /* number: in the name of `inner` */
+    uint32_t trial;            /* the way that is tried */
+    size_t greeted;            /* bytes of the greeting that the visitor has got */
     size_t heard;      /* bytes that this listener has sent, up to the end of its greeting */
     bool settled;      /* the listener has more to say: it is the right one */
     gate_flow in, out; /* in: until it is settled, all that the visitor has said */
@@ -74,6 +73,19 @@ bool pxi_gate_whose (const struct sockaddr_storage *at, char from[64], bool *goe
     return true;
 }
 
+int pxi_gate_outer (const pxi_gate *gate, int fd)
+{
+    struct sockaddr_un name = {0};
+    socklen_t size = sizeof name - 1;
+    if (gate->epoll < 0 || getpeername (fd, (struct sockaddr *)&name, &size) != 0 ||
+        name.sun_family != AF_UNIX || strncmp (name.sun_path + 1, NAME, strlen (NAME)) != 0)
+        return -1;
+    uint64_t number = strtoull (name.sun_path + 1 + sizeof NAME, NULL, 16);
+    const gate_visitor *found = PXI_LIST_FIND (gate_visitor, visitor, in_gate, &gate->visitors,
+                                               visitor->inner >= 0 && visitor->number == number);
+    return found ? found->outer : -1;
+}
+
 /* ---- visitors --------------------------------------------------------------------------------- */
 
 static void mark_ready (pxi_gate *gate, gate_visitor *visitor)
@@ -88,7 +100,7 @@ static void part (gate_visitor *gone)
     pxi_list_remove (&gone->in_silent);
     pxi_list_remove (&gone->in_ready);
     pxi_descriptor_close (gone->inner);
-    close (gone->outer);
+    pxi_descriptor_close (gone->outer);
     free (gone);
 }
 
@@ -130,7 +142,7 @@ static bool enter (pxi_gate *gate, gate_visitor *visitor)
     char text[sizeof own.sun_path - 1];
     bool goes_on = visitor->in.end > 0 && visitor->trial + 1 < gate->n_ways;
     snprintf (text, sizeof text, NAME "%c%llx/%s", goes_on ? '+' : '.',
-              (unsigned long long)gate->n_trials++, visitor->from);
+              (unsigned long long)(visitor->number = gate->n_trials++), visitor->from);
     socklen_t own_size = pxi_near_name (&own, text),
               way_size = pxi_near_name (&way, gate->ways[visitor->trial]);
     int fd = pxi_socket_new (AF_UNIX);
@@ -226,8 +238,32 @@ static bool is_over (const gate_flow *flow)
     return flow->ended && flow->begin == flow->end;
 }
 
+/* Return whether the visitor has spoken, or has gone. If it speaks as streams do, it is no longer the gate's: `outer`
+ * is -1. */
+static bool sort (pxi_gate *gate, gate_visitor *visitor)
+{
+    uint8_t first;
+    ssize_t n = recv (visitor->outer, &first, 1, MSG_PEEK | MSG_DONTWAIT);
+    if (n < 0 && (errno == EAGAIN || errno == EINTR))
+        return false;
+    if (n == 1 && (first == TLS_HANDSHAKE || first == PXI_PART_DROP)) {
+        epoll_ctl (gate->epoll, EPOLL_CTL_DEL, visitor->outer, NULL);
+        gate->stream_came (gate->context, visitor->outer);
+        visitor->outer = -1;
+    }
+    return true;
+}
+
 static void serve (pxi_gate *gate, gate_visitor *visitor)
 {
+    if (visitor->outer >= 0 && pxi_list_holds (&visitor->in_silent) && !sort (gate, visitor)) {
+        pxi_list_remove (&visitor->in_ready);
+        return;
+    }
+    if (visitor->outer < 0) {
+        part (visitor);
+        return;
+    }
     bool moved = true, stays = true;
     for (int i = 0; i < (visitor->settled ? ROUNDS : 1) && moved && stays; i++) {
         moved = pass (visitor);
@@ -286,55 +322,29 @@ void pxi_gate_expire (pxi_gate *gate, uint64_t now_ns)
 {
     PXI_LIST_EACH_OF_SAFE (gate_visitor, visitor, in_silent, &gate->silent) {
         if (now_ns - visitor->since_ns < SILENT_NS)
-            return; /* the others are younger */
-        if (!enter (gate, visitor))
+            return;               /* the others are younger */
+        if (sort (gate, visitor)) /* while this process stood still */
+            serve (gate, visitor);
+        else if (!enter (gate, visitor))
             part (visitor);
     }
 }
 
 /* ---- the port --------------------------------------------------------------------------------- */
 
-/* A program of one instruction says which socket of a port gets a connection: here always the second. */
-static bool take_all (int fd)
-{
-    struct sock_filter second = BPF_STMT (BPF_RET | BPF_K, 1);
-    const struct sock_fprog program = {1, &second};
-    return setsockopt (fd, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &program, sizeof program) == 0;
-}
-
-static int listen_beside (int listener)
-{
-    const int on = 1, off = 0; /* connections of the listener stay: SO_REUSEADDR lets them */
-    int six_only = 0;
-    struct sockaddr_storage at;
-    socklen_t size = sizeof at, option_size = sizeof six_only;
-    if (getsockname (listener, (struct sockaddr *)&at, &size) != 0 ||
-        setsockopt (listener, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) != 0)
-        return -1;
-    int fd = pxi_socket_new (at.ss_family);
-    if (fd >= 0 && at.ss_family == AF_INET6 &&
-        getsockopt (listener, IPPROTO_IPV6, IPV6_V6ONLY, &six_only, &option_size) == 0)
-        setsockopt (fd, IPPROTO_IPV6, IPV6_V6ONLY, &six_only, sizeof six_only);
-    if (fd >= 0 && setsockopt (fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-        setsockopt (fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) == 0 &&
-        bind (fd, (struct sockaddr *)&at, size) == 0 && listen (fd, BACKLOG) == 0 && take_all (fd))
-        return fd;
-    int error = errno;
-    pxi_descriptor_close (fd);
-    setsockopt (listener, SOL_SOCKET, SO_REUSEPORT, &off, sizeof off);
-    errno = error;
-    return -1;
-}
-
 bool pxi_gate_open (pxi_gate *gate, int listener)
 {
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
-    *gate = (pxi_gate){.spare = -1};
+    gate->spare = -1;
+    gate->listener = listener;
     PXI_LISTS_INIT (&gate->visitors, &gate->silent, &gate->ready);
     gate->epoll = epoll_create1 (EPOLL_CLOEXEC);
-    gate->listener = gate->epoll >= 0 ? listen_beside (listener) : -1;
+    if (gate->epoll < 0) {
+        pxi_descriptor_close (listener);
+        return false;
+    }
     pxi_accept_spare (&gate->spare);
-    if (gate->listener >= 0 && epoll_ctl (gate->epoll, EPOLL_CTL_ADD, gate->listener, &event) == 0)
+    if (epoll_ctl (gate->epoll, EPOLL_CTL_ADD, gate->listener, &event) == 0)
         return true;
     int error = errno;
     pxi_gate_close (gate);
@@ -348,7 +358,7 @@ void pxi_gate_close (pxi_gate *gate)
         return;
     for (pxi_list *at; (at = pxi_list_first (&gate->visitors));) {
         gate_visitor *visitor = PXI_LIST_ENTRY (at, gate_visitor, in_gate);
-        while (pass (visitor))
+        while (visitor->inner >= 0 && pass (visitor))
             continue;
         part (visitor);
     }

@@ -1,6 +1,8 @@
-/* The port of a ROUTER that serves several keys. A CURVE listener of libzmq has one secret key, and visitors do not say
- * which one they mean. So the gate takes their connections, and passes the bytes to a listener of this process, one for
- * each key: if the first one refuses what a visitor has said, the next one hears it. For rekey.c. One thread. */
+/* The one port of a peer. The gate takes every connection, and knows by its first byte what it speaks. It hands those
+ * of streams over (stream.h), and passes the bytes of all others to a listener of ZeroMQ in this process.
+ *
+ * There is one such listener for each key: a CURVE listener has one secret key, and visitors do not say which one they
+ * mean. If the first listener refuses what a visitor has said, the next one hears it. One thread. */
 #ifndef PXI_NET_GATE_H
 #define PXI_NET_GATE_H
 
@@ -14,6 +16,8 @@ enum { PXI_GATE_NAME_SIZE = 96 };
 typedef struct pxi_gate {
     int epoll; /* polls readable when pxi_gate_step () has something to do; -1 = there is no gate */
     int listener, spare;
+    void (*stream_came) (void *context, int fd); /* takes fd */
+    void *context;
     /* abstract names of listeners, without their leading NUL, in the order in which they are tried */
     char ways[PXI_CLUSTER_KEYS_MAX][PXI_GATE_NAME_SIZE];
     uint32_t n_ways;
@@ -23,8 +27,7 @@ typedef struct pxi_gate {
     uint32_t n_turned_away;
 } pxi_gate;
 
-/* Take over the port at which `listener` listens, without a moment when nobody does: it gets no more connections, and
- * keeps those that it has. False: errno, and nothing has changed. */
+/* Takes `listener` in every case. stream_came and context are set. False: errno. */
 bool pxi_gate_open (pxi_gate *gate, int listener);
 /* Harmless for epoll = -1. After the sockets behind it are closed: what they have sent last still leaves. */
 void pxi_gate_close (pxi_gate *gate);
@@ -38,5 +41,7 @@ void pxi_gate_expire (pxi_gate *gate, uint64_t now_ns);
 /* Say from where the visitor comes for whom the gate has made a connection. `at`: the name of its far end. *goes_on:
  * another key is tried if this one is refused. False: the connection is not the gate's. */
 bool pxi_gate_whose (const struct sockaddr_storage *at, char from[64], bool *goes_on);
+/* Return the socket of the visitor for whom the gate has made this connection; -1 = none. */
+int pxi_gate_outer (const pxi_gate *gate, int fd);
 
 #endif

@@ -100,7 +100,10 @@ void pxi_link_close (pxi_stream *stream, pxi_stream_link *link, pxi_stream_end e
     pxi_address address = link->address;
     pxi_link id = link->id;
     bool told = link->state == PXI_LINK_OPEN || end != PXI_STREAM_GONE;
+    bool was_call = link->state != PXI_LINK_OPEN && address.kind;
     pxi_link_free (stream, link);
+    if (was_call)
+        stream->config.called (stream->config.context, &address, 0);
     if (told)
         stream->config.gone (stream->config.context, &address, id, end);
 }
@@ -122,6 +125,12 @@ pxi_link pxi_stream_find (const pxi_stream *stream, const pxi_address *address)
             return ending->id;
     }
     return 0;
+}
+
+bool pxi_stream_is_calling (const pxi_stream *stream, const pxi_address *address)
+{
+    const pxi_stream_link *link = pxi_map_pointer (&stream->by_address, pxi_address_key (address));
+    return link && link->state != PXI_LINK_OPEN && pxi_address_same (&link->address, address);
 }
 
 bool pxi_stream_address (const pxi_stream *stream, pxi_link link, pxi_address *address)

@@ -18,7 +18,7 @@
 typedef enum pxi_link_state {
     PXI_LINK_CONNECTING,
     PXI_LINK_SHAKING, /* hands, by TLS */
-    PXI_LINK_SILENT,  /* it came to us, and has said nothing yet */
+    PXI_LINK_SILENT,  /* the far end has said nothing yet */
     PXI_LINK_OPEN,
 } pxi_link_state;
 
@@ -34,6 +34,7 @@ typedef struct pxi_stream_link {
     uint64_t called_ns; /* when its successor was tried last */
     uint64_t key;       /* the id of the cluster's key that let it in; 0 = none */
     uint32_t trial;     /* the place of the key that is tried */
+    uint32_t n_rests;   /* calls of pxi_stream_rest () since it was used */
     uint32_t awaited;   /* bytes that it polls readable for; 0 = any */
     pxi_channel channel;
     pxi_sender sender;
@@ -51,10 +52,9 @@ struct pxi_stream {
     pxi_stream_key keys[PXI_CLUSTER_KEYS_MAX]; /* the first one is used */
     uint32_t n_keys;                           /* 1 at least */
     pxi_tls_cluster *tls;                      /* NULL = no key */
-    int epoll, listener;                       /* for other hosts */
+    int epoll;
     pxi_address address; /* as ZeroMQ is bound; kind 0 = this side does not listen */
-    uint16_t port;
-    int spare; /* a descriptor to turn somebody away with */
+    int spare;           /* a descriptor to turn somebody away with */
     uint64_t next_id;
     pxi_map by_id, by_address;
     pxi_list links; /* longest unused first */
@@ -88,6 +88,10 @@ void pxi_link_say (pxi_stream *stream, pxi_stream_link *link, uint8_t kind, uint
 /* ---- opening.c ---- */
 /* The connection was made, or has failed. */
 void pxi_opening_connected (pxi_stream *stream, pxi_stream_link *link);
+/* Close a link that has not become open. */
+void pxi_opening_fail (pxi_stream *stream, pxi_stream_link *link);
+/* The far end has shown that it is a peer. */
+void pxi_opening_greeted (pxi_stream *stream, pxi_stream_link *link);
 /* Go on with the handshake. */
 void pxi_opening_shake (pxi_stream *stream, pxi_stream_link *link);
 /* Accept some connections. The next step takes the others. */

@@ -3,15 +3,16 @@
  * kernel chooses. Every refusal says what to write instead. */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <ifaddrs.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <string.h>
 
 #include <peerexec/peer.h>
-#include <zmq.h>
 
 #include "base/error.h"
 #include "net/address.h"
+#include "net/socket.h"
 #include "net/state.h"
 
 static px_err refuse (char *why, px_err err, const char *listen, const char *reason)
@@ -25,31 +26,41 @@ static bool is_number (const char *host)
     return inet_pton (AF_INET, host, &ip) == 1;
 }
 
-/* The host in the form that zmq_bind () takes. */
-static px_err numeric_host (const pxi_endpoint *endpoint, char host[64], int *six, char *why)
+/* Return whether the interface has an address of IPv4, and set it. */
+static bool find_interface (const char *name, pxi_address *address)
 {
-    pxi_address address = {0};
-    size_t length = strlen (endpoint->host);
-    if (strcmp (endpoint->host, "*") == 0 && pxi_own_is_six_only ()) {
-        *six = true;
-        strcpy (host, "[::]");
-        return PX_OK;
-    }
-    if (!endpoint->bracketed && length < IF_NAMESIZE &&
-        (strcmp (endpoint->host, "*") == 0 || is_number (endpoint->host) ||
-         if_nametoindex (endpoint->host) != 0)) {
-        memcpy (host, endpoint->host, length + 1);
-        return PX_OK;
-    }
+    struct ifaddrs *all = NULL;
+    if (getifaddrs (&all) != 0)
+        return false;
+    const struct ifaddrs *one = all;
+    while (one &&
+           !(one->ifa_addr && one->ifa_addr->sa_family == AF_INET && !strcmp (one->ifa_name, name)))
+        one = one->ifa_next;
+    const bool is_found = one != NULL;
+    if (is_found)
+        memcpy (address->ip, &((const struct sockaddr_in *)(const void *)one->ifa_addr)->sin_addr,
+                4);
+    freeifaddrs (all);
+    return is_found;
+}
+
+static px_err find_host (const char *listen, const pxi_endpoint *endpoint, pxi_address *address,
+                         char *why)
+{
     uint32_t n;
-    px_err err = pxi_endpoint_resolve_all (endpoint, &address, 1, &n, why);
-    if (err != PX_OK)
-        return err;
-    char ip[INET6_ADDRSTRLEN];
-    *six = address.kind == 6;
-    inet_ntop (*six ? AF_INET6 : AF_INET, address.ip, ip, sizeof ip);
-    snprintf (host, 64, *six ? "[%s]" : "%s", ip);
-    return PX_OK;
+    *address = (pxi_address){.kind = 4};
+    if (strcmp (endpoint->host, "*") == 0) {
+        address->kind = pxi_own_is_six_only () ? 6 : 4;
+        return PX_OK;
+    }
+    if (!endpoint->bracketed && inet_pton (AF_INET, endpoint->host, address->ip) == 1)
+        return PX_OK;
+    if (endpoint->bracketed || strlen (endpoint->host) >= IF_NAMESIZE ||
+        !if_nametoindex (endpoint->host))
+        return pxi_endpoint_resolve_all (endpoint, address, 1, &n, why);
+    return find_interface (endpoint->host, address)
+               ? PX_OK
+               : refuse (why, PX_EADDRESS, listen, "not an address of this host");
 }
 
 static px_err bind_error (int err, const char *listen, const pxi_endpoint *endpoint, char *why)
@@ -67,15 +78,8 @@ static px_err bind_error (int err, const char *listen, const pxi_endpoint *endpo
     case EACCES:
         return refuse (why, PX_ESYSTEM, listen, "not allowed: ports below 1024 need privileges");
     default:
-        return refuse (why, PX_ESYSTEM, listen, zmq_strerror (err));
+        return refuse (why, PX_ESYSTEM, listen, strerror (err));
     }
-}
-
-static bool is_open (const char *endpoint)
-{
-    pxi_address address;
-    return pxi_address_parse (endpoint, &address, NULL) != PX_OK ||
-           !pxi_address_is_loopback (&address);
 }
 
 bool pxi_listen_is_apart (const char *listen, const char *endpoint, char text[PX_WHY_SIZE])
@@ -94,27 +98,19 @@ bool pxi_listen_is_apart (const char *listen, const char *endpoint, char text[PX
     return true;
 }
 
-px_err pxi_listen_bind (void *router, const char *listen, char endpoint[PXI_ENDPOINT_SIZE],
-                        bool *open, char *why)
+px_err pxi_listen_bind (const char *listen, int *listener, pxi_address *address, char *why)
 {
     pxi_endpoint parts;
-    char host[64], target[PXI_ENDPOINT_SIZE];
     uint16_t port = 0;
     px_err err = pxi_endpoint_split (listen, &parts, why);
     if (err != PX_OK)
         return err;
     if (strcmp (parts.port, "*") != 0 && !pxi_endpoint_port (parts.port, &port))
         return refuse (why, PX_EADDRESS, listen, "the port is neither a number up to 65535 nor *");
-    int six = false;
-    err = numeric_host (&parts, host, &six, why);
+    err = find_host (listen, &parts, address, why);
     if (err != PX_OK)
         return err;
-    snprintf (target, sizeof target, port == 0 ? "tcp://%s:*" : "tcp://%s:%u", host, port);
-    if (zmq_setsockopt (router, ZMQ_IPV6, &six, sizeof six) != 0 || zmq_bind (router, target) != 0)
-        return bind_error (errno, listen, &parts, why);
-    size_t size = PXI_ENDPOINT_SIZE;
-    if (zmq_getsockopt (router, ZMQ_LAST_ENDPOINT, endpoint, &size) != 0)
-        return refuse (why, PX_ESYSTEM, listen, zmq_strerror (errno));
-    *open = is_open (endpoint);
-    return PX_OK;
+    address->port = port;
+    *listener = pxi_far_listen (address, &address->port);
+    return *listener >= 0 ? PX_OK : bind_error (errno, listen, &parts, why);
 }

@@ -37,9 +37,23 @@ void pxi_moves_heard (pxi_transport *transport, pxi_link link, int fd)
     uint32_t at = 0;
     while (at < PXI_MOVING_MAX && transport->moving[at].link != link)
         at++;
-    if (at == PXI_MOVING_MAX)
-        at = transport->n_moving++ % PXI_MOVING_MAX;
+    if (at < PXI_MOVING_MAX) {
+        transport->moving[at].bytes = transport->moving[at].moved_ns = 0;
+        return;
+    }
+    at = transport->n_moving++ % PXI_MOVING_MAX;
+    int outer = pxi_gate_outer (&transport->gate, fd);
+    fd = outer >= 0 ? outer : fd;
     transport->moving[at] = (pxi_moving){.link = link, .fd = fd, .socket = socket_of (fd)};
+}
+
+bool pxi_moves_on (const pxi_transport *transport, pxi_link link)
+{
+    for (uint32_t i = 0; i < PXI_MOVING_MAX; i++) {
+        if (transport->moving[i].link == link && transport->moving[i].moved_ns)
+            return transport->looked_ns - transport->moving[i].moved_ns < LAST_NS;
+    }
+    return false;
 }
 
 void pxi_transport_look (pxi_transport *transport)

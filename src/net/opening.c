@@ -1,7 +1,8 @@
 /* How links over stream sockets are made. A peer may have only one of this cluster's keys: they are tried in turn.
  *
- * Both ends shake hands by TLS if they have a key. Who has come to us has to say something then: others could have
- * connected to anything. */
+ * Both ends shake hands by TLS if they have a key. Then the caller says a first word. Without a key it waits for one
+ * in return, because whatever forwards the port may not let streams through. Release 0.2.0, which has a second port for
+ * streams, says none. */
 #include <errno.h>
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -55,7 +56,7 @@ pxi_link pxi_stream_open (pxi_stream *stream, const pxi_address *address)
     return link->id;
 }
 
-/* The port is what fails: after a restart the peer has another. */
+/* Return the port that a call goes to. A second port changes when its peer restarts. */
 static pxi_address port_of (const pxi_address *address)
 {
     pxi_address port = *address;
@@ -69,9 +70,11 @@ static void call_far (pxi_stream *stream, const pxi_address *address, uint32_t t
     pxi_stream_link *link = fd >= 0 ? open_link (stream, fd, address, PXI_LINK_CONNECTING) : NULL;
     if (link)
         link->trial = trial;
+    else if (stream->far && address->stream_port == address->port) /* no route, for now */
+        pxi_gone_forget (&stream->failed, address);
 }
 
-/* A firewall may let through ZeroMQ's port alone: the pauses grow. */
+/* A firewall may let through ZeroMQ alone: the pauses grow. */
 pxi_link pxi_stream_call (pxi_stream *stream, const pxi_address *address)
 {
     pxi_address port = port_of (address);
@@ -88,17 +91,26 @@ pxi_link pxi_stream_call (pxi_stream *stream, const pxi_address *address)
 
 /* ---- shaking hands ---------------------------------------------------------------------------- */
 
-static void opened (pxi_stream *stream, pxi_stream_link *link)
+void pxi_opening_greeted (pxi_stream *stream, pxi_stream_link *link)
 {
-    pxi_address port = port_of (&link->address);
-    bool accepted = !link->address.kind;
-    pxi_link_set_state (stream, link, accepted ? PXI_LINK_SILENT : PXI_LINK_OPEN);
-    link->key = link->channel.tls ? pxi_tls_key (link->channel.tls) : 0;
-    pxi_renew_check (stream, link);
-    if (accepted)
+    const pxi_address port = port_of (&link->address);
+    pxi_link_set_state (stream, link, PXI_LINK_OPEN);
+    if (!port.kind)
         return;
     pxi_gone_forget (&stream->failed, &port);
-    pxi_link_say (stream, link, PXI_PART_DROP, 0); /* the next message may take long to come */
+    stream->config.called (stream->config.context, &link->address, link->id);
+}
+
+static void opened (pxi_stream *stream, pxi_stream_link *link)
+{
+    const bool calls = link->address.kind, is_plain = !link->channel.tls;
+    pxi_link_set_state (stream, link, PXI_LINK_SILENT);
+    link->key = is_plain ? 0 : pxi_tls_key (link->channel.tls);
+    pxi_renew_check (stream, link);
+    if (calls || is_plain)
+        pxi_link_say (stream, link, PXI_PART_DROP, 0);
+    if (calls && (!is_plain || link->address.stream_port != link->address.port))
+        pxi_opening_greeted (stream, link);
 }
 
 static void refused (pxi_stream *stream, pxi_stream_link *link, pxi_stream_end end)
@@ -146,18 +158,30 @@ static void begin (pxi_stream *stream, pxi_stream_link *link)
     pxi_link_watch (stream, EPOLL_CTL_MOD, link->channel.fd, EPOLLIN, link->id);
 }
 
+/* If nobody takes connections at a peer's only port, that says nothing against streams: the peer is not there. */
+void pxi_opening_fail (pxi_stream *stream, pxi_stream_link *link)
+{
+    if (link->state == PXI_LINK_CONNECTING && link->address.stream_port == link->address.port)
+        pxi_gone_forget (&stream->failed, &link->address);
+    pxi_link_close (stream, link, PXI_STREAM_GONE);
+}
+
 void pxi_opening_connected (pxi_stream *stream, pxi_stream_link *link)
 {
-    if (pxi_far_error (link->channel.fd) != 0)
-        pxi_link_close (stream, link, PXI_STREAM_GONE);
-    else
+    if (pxi_far_error (link->channel.fd) == 0)
         begin (stream, link);
+    else
+        pxi_opening_fail (stream, link);
 }
 
 /* ---- accepting -------------------------------------------------------------------------------- */
 
-static void welcome_far (pxi_stream *stream, int fd)
+void pxi_stream_welcome (pxi_stream *stream, int fd)
 {
+    if (!stream->far) {
+        close (fd);
+        return;
+    }
     if (stream->n_opening >= OPENING_MAX)
         pxi_link_close (
             stream, PXI_LIST_ENTRY (pxi_list_first (&stream->opening), pxi_stream_link, in_opening),
@@ -182,9 +206,7 @@ void pxi_opening_accept (pxi_stream *stream, int listener)
 {
     for (uint32_t i = 0; i < ACCEPTED_MAX; i++) {
         int fd = pxi_accept (listener, &stream->spare);
-        if (fd >= 0 && listener == stream->listener)
-            welcome_far (stream, fd);
-        else if (fd >= 0)
+        if (fd >= 0)
             welcome_near (stream, listener, fd);
         else if (errno != EMFILE && errno != ENFILE)
             return;

@@ -1,9 +1,8 @@
 /* The keys of a transport, also while it is open. Peers that have an older or newer copy of the key file take part as
  * long as they share one key with this one.
  *
- * With one key the ROUTER's listener has the port. With several it has a listener for each, and a gate before them
- * (gate.c), which stays. A key that was removed lets nobody in from then on. Connections that it had let in have some
- * time to make way for others: zmq_unbind () ends them. */
+ * The ROUTER has a listener for each key, behind the gate (gate.c). A key that was removed lets nobody in from then on.
+ * Connections that it had let in have some time to make way for others: zmq_unbind () ends them. */
 #include "net/transport.h"
 
 #include <errno.h>
@@ -27,7 +26,7 @@ static pxi_served *find_inside (pxi_transport *transport, uint64_t key)
 {
     for (uint32_t i = 0; i < PXI_SERVED_MAX; i++) {
         pxi_served *served = &transport->served[i];
-        if (served->key == key && strncmp (served->endpoint, INSIDE, strlen (INSIDE)) == 0)
+        if (served->key == key && served->endpoint[0])
             return served;
     }
     return NULL;
@@ -66,20 +65,12 @@ static bool listen_inside (pxi_transport *transport, const pxi_cluster_key *key)
     snprintf (served->endpoint, sizeof served->endpoint, INSIDE "peerexec-key-%016llx-%016llx/%.6s",
               (unsigned long long)key->id, (unsigned long long)pxi_system_seed (),
               colon ? colon : "");
-    pxi_key_serve (key, transport->router.socket);
+    if (key->id)
+        pxi_key_serve (key, transport->router.socket);
     if (zmq_bind (transport->router.socket, served->endpoint) != 0)
         return false;
     served->key = key->id;
     return true;
-}
-
-static bool open_gate (pxi_transport *transport)
-{
-    if (transport->gate.epoll >= 0)
-        return true;
-    pxi_door_step (&transport->door); /* it hears of the listener */
-    return pxi_gate_open (&transport->gate, transport->door.listener) &&
-           pxi_wake_watch (transport, transport->gate.epoll, PXI_ID_GATE);
 }
 
 static void set_ways (pxi_transport *transport, const pxi_keys *keys)
@@ -99,16 +90,16 @@ static void set_ways (pxi_transport *transport, const pxi_keys *keys)
 
 px_err pxi_rekey_serve (pxi_transport *transport, const pxi_keys *keys, char *why)
 {
-    bool direct =
-        transport->gate.epoll < 0 && keys->n == 1 && transport->served[0].key == keys->all[0].id;
+    static const pxi_keys none = {.n = 1}; /* a key of the id 0 */
     bool served = true;
-    if (!transport->router.socket || direct)
+    if (!transport->router.socket)
         return PX_OK;
+    keys = keys->n ? keys : &none;
     for (uint32_t i = 0; i < keys->n && served; i++)
         served =
             find_inside (transport, keys->all[i].id) || listen_inside (transport, &keys->all[i]);
-    if (!served || !open_gate (transport))
-        return pxi_fail (PX_ESYSTEM, why, "%s: cannot serve another key: %s", transport->endpoint,
+    if (!served)
+        return pxi_fail (PX_ESYSTEM, why, "%s: cannot let peers in: %s", transport->endpoint,
                          zmq_strerror (errno));
     set_ways (transport, keys);
     return PX_OK;

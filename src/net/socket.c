@@ -155,8 +155,9 @@ int pxi_near_listen (uint64_t key, const pxi_address *address)
 /* ---- peers of other hosts --------------------------------------------------------------------- */
 
 enum {
-    FAR_BACKLOG = 256,
-    KEEPALIVE_S = 5, /* a host that went without a word is noticed, also where nothing is said */
+    FAR_BACKLOG = 1024, /* all peers of a cluster may join at once */
+    KEEPALIVE_S =
+        20, /* a host that went without a word is noticed; partners talk more often than this */
     /* and where something is: by itself the kernel would try for a quarter of an hour */
     UNANSWERED_MS = 10000,
 };
@@ -199,8 +200,10 @@ int pxi_far_listen (const pxi_address *address, uint16_t *port)
     struct sockaddr_storage at;
     socklen_t size = pxi_address_to_socket (address, *port, &at);
     int fd = pxi_socket_new (at.ss_family);
-    if (fd >= 0 && *port)
+    if (fd >= 0) /* connections inherit it, and then do not keep a later listener from their port */
         setsockopt (fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (fd >= 0 && address->kind == 6)
+        setsockopt (fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof (int));
     if (fd < 0 || bind (fd, (struct sockaddr *)&at, size) != 0 || listen (fd, FAR_BACKLOG) != 0 ||
         getsockname (fd, (struct sockaddr *)&at, &size) != 0)
         return pxi_descriptor_close (fd);
@@ -280,11 +283,10 @@ void pxi_inherited_close (const pxi_transport *transport)
     pxi_address address = {0};
     DIR *descriptors = opendir ("/proc/self/fd");
     pxi_address_parse (pxi_transport_endpoint (transport), &address, NULL);
-    uint16_t stream_port = pxi_transport_stream_port (transport);
     for (const struct dirent *entry; (entry = pxi_folder_next (&descriptors));) {
         int fd = (int)strtol (entry->d_name, NULL, 10);
         uint16_t port = listening_port (fd);
-        if (port && (port == address.port || port == stream_port))
+        if (port && port == address.port)
             close (fd);
     }
 }

@@ -49,9 +49,11 @@ typedef struct pxi_dealer {
     uint64_t ends_ns; /* the key is accepted no longer; 0 = the link stays */
     /* when a socket that is not connected yet is given up for a new one */
     uint64_t due_ns, patience_ns;
-    bool writable;  /* as seen last */
-    bool connected; /* was writable once */
-    bool moved;     /* a message went or came since its socket woke us last */
+    uint32_t n_rests; /* calls of pxi_transport_rest () since it was used */
+    bool is_parked;   /* its messages wait for a stream that is being made, until due_ns */
+    bool writable;    /* as seen last */
+    bool connected;   /* was writable once */
+    bool moved;       /* a message went or came since its socket woke us last */
     pxi_outbox outbox;
 } pxi_dealer;
 
@@ -68,7 +70,7 @@ typedef struct pxi_quiet {
 /* A link over ZeroMQ that was heard. */
 typedef struct pxi_moving {
     pxi_link link; /* 0 = a free place */
-    int fd;
+    int fd;        /* of TCP */
     uint64_t socket;
     uint64_t bytes;    /* that its connection had moved at the last look; 0 = no look yet */
     uint64_t moved_ns; /* when the bytes of a large message were last seen to move */
@@ -84,7 +86,7 @@ typedef struct pxi_key_file {
 
 /* A listener of the ROUTER. */
 typedef struct pxi_served {
-    uint64_t key;     /* the id of the key that it serves; 0 = a free place, or there is no key */
+    uint64_t key;     /* the id of the key that it serves; 0 = a free place */
     uint64_t ends_ns; /* the key is accepted no longer; 0 = it stays */
     char endpoint[PXI_ENDPOINT_SIZE];
 } pxi_served;
@@ -163,6 +165,8 @@ int pxi_frames_receive (void *socket, pxi_identity *identity, int *source, pxi_b
 /* ---- moves.c ---- */
 /* A whole message has come by the link, from this descriptor. */
 void pxi_moves_heard (pxi_transport *transport, pxi_link link, int fd);
+/* Return whether a large message was moving on the link at the last look. */
+bool pxi_moves_on (const pxi_transport *transport, pxi_link link);
 
 /* ---- dealer.c ---- */
 /* The options that all ZeroMQ sockets have. */
@@ -171,8 +175,8 @@ void pxi_source_set (void *socket, int option, int value);
 /* As pxi_frames_send (). *events: those of the socket afterwards. */
 int pxi_source_send (pxi_transport *transport, pxi_source *source, const pxi_identity *identity,
                      pxi_bytes *const *frames, uint32_t n_frames, int *events);
-/* NULL: out of memory or descriptors. */
-pxi_dealer *pxi_dealer_open (pxi_transport *transport, const pxi_address *address);
+/* NULL: out of memory or descriptors. A link that is parked connects only if no stream takes its messages. */
+pxi_dealer *pxi_dealer_open (pxi_transport *transport, const pxi_address *address, bool is_parked);
 void pxi_dealer_close (pxi_transport *transport, pxi_dealer *link);
 /* Another link may take its address. */
 void pxi_dealer_hide (pxi_transport *transport, const pxi_dealer *link);
@@ -193,21 +197,21 @@ bool pxi_dealer_reach (pxi_transport *transport, const pxi_address *address);
 void pxi_dealer_reached (pxi_transport *transport, const pxi_address *address);
 /* The connection has gone: report the link and close it. */
 void pxi_dealer_lost (pxi_transport *transport, pxi_dealer *link);
+/* Close links that have not been used for PXI_RESTS_MAX calls. */
+void pxi_dealer_rest (pxi_transport *transport);
 void pxi_dealer_expire (pxi_transport *transport, uint64_t now_ns);
 
 /* ---- listen.c ---- */
 /* Return true if the text names this host, and the name leads to a loopback address here: others look it up elsewhere,
  * and do not find this peer. `text` says so. */
 bool pxi_listen_is_apart (const char *listen, const char *endpoint, char text[PX_WHY_SIZE]);
-/* Bind a ROUTER that has its options. `endpoint` gets the address as bound, with the real port; `open` is true when
- * others than this host can reach it. PX_EADDRESS, PX_EINUSE, PX_ESYSTEM with `why`. */
-px_err pxi_listen_bind (void *router, const char *listen, char endpoint[PXI_ENDPOINT_SIZE],
-                        bool *open, char *why);
+/* Listen. `address` is as bound, with the real port. PX_EADDRESS, PX_EINUSE, PX_ESYSTEM with `why`. */
+px_err pxi_listen_bind (const char *listen, int *listener, pxi_address *address, char *why);
 
 /* ---- rekey.c ---- */
 /* As pxi_keys_read (); warns of a file that others can read. */
 px_err pxi_rekey_read (pxi_transport *transport, const char *path, pxi_keys *keys, char *why);
-/* Let visitors in who have one of these keys. The ROUTER is bound. PX_ESYSTEM: nothing has changed. */
+/* Let visitors in who have one of these keys; n = 0: all. The gate is open. PX_ESYSTEM: nothing has changed. */
 px_err pxi_rekey_serve (pxi_transport *transport, const pxi_keys *keys, char *why);
 /* Somebody else has other keys, or this peer is refused: read the key file again if it has changed. `context` is the
  * transport. */

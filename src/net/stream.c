@@ -1,5 +1,5 @@
 /* A link is used once it is open: a connection to another host has to be made first, and with a key both ends shake
- * hands. Until then messages go by ZeroMQ, and nobody waits.
+ * hands. Until then messages wait for it (zmq.c), or go by a link that there is.
  *
  * Nothing is closed inside a send, except a link that is the longest unused where a new one needs its place: what is
  * found broken is closed by the next step. */
@@ -64,6 +64,7 @@ px_err pxi_stream_send (pxi_stream *stream, pxi_link to, pxi_bytes **frames, uin
         return PX_ENOPEER;
     pxi_list_remove (&link->in_stream);
     pxi_list_add_last (&stream->links, &link->in_stream);
+    link->n_rests = 0;
     large->link = link->id;
     px_err err = pxi_sender_add (&link->sender, frames, n_frames, &large->number);
     if (pxi_sender_waits (&link->sender) && !pxi_list_holds (&link->in_waiting))
@@ -144,8 +145,8 @@ static void expire_opening (pxi_stream *stream, uint64_t now_ns)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_stream_link, link, in_opening, &stream->opening) {
         if (now_ns - link->opened_ns < OPENING_NS)
-            return; /* the others are younger */
-        pxi_link_close (stream, link, link->address.kind ? PXI_STREAM_GONE : PXI_STREAM_STRANGER);
+            return;                      /* the others are younger */
+        pxi_opening_fail (stream, link); /* it has begun as peers do, and may be a slow one */
     }
 }
 
@@ -155,6 +156,20 @@ void pxi_stream_expire (pxi_stream *stream, uint64_t now_ns)
     expire_opening (stream, now_ns);
     pxi_renew_expire (stream, now_ns);
     pxi_kept_expire (&stream->kept, now_ns);
+}
+
+/* Only the sending side ends: what the far end writes before it notices is still read. */
+void pxi_stream_rest (pxi_stream *stream)
+{
+    PXI_LIST_EACH_OF (pxi_stream_link, link, in_stream, &stream->links) {
+        if (!link->address.kind || link->state != PXI_LINK_OPEN ||
+            ++link->n_rests < PXI_RESTS_MAX || pxi_sender_waits (&link->sender) ||
+            link->channel.unsent_size)
+            continue;
+        pxi_link_hide (stream, link);
+        shutdown (link->channel.fd, link->sender.broken ? SHUT_RDWR : SHUT_WR);
+        link->sender.broken = true;
+    }
 }
 
 /* ---- receiving -------------------------------------------------------------------------------- */
@@ -220,8 +235,9 @@ static void serve (pxi_stream *stream, pxi_stream_link *link)
         return;
     }
     bool greets = link->state == PXI_LINK_SILENT && state != PXI_ASSEMBLY_WAIT;
+    link->n_rests = 0;
     if (greets)
-        pxi_link_set_state (stream, link, PXI_LINK_OPEN);
+        pxi_opening_greeted (stream, link);
     await_part (link, state);
     talk_of_kept (stream, link, state);
     if (state != PXI_ASSEMBLY_WAIT &&
@@ -231,7 +247,8 @@ static void serve (pxi_stream *stream, pxi_stream_link *link)
         deliver (stream, link);
     else if (state == PXI_ASSEMBLY_RENEW)
         pxi_renew_hear (stream, link);
-    else if ((state == PXI_ASSEMBLY_PART && !greets) || link->awaited)
+    else if ((state == PXI_ASSEMBLY_PART && link->assembly.header.kind != PXI_PART_DROP) ||
+             link->awaited)
         tell_arriving (stream, link);
 }
 
@@ -287,7 +304,7 @@ static px_err init (pxi_stream *stream)
     pxi_map_init (&stream->by_address, LINKS_MAX, seed);
     PXI_LISTS_INIT (&stream->links, &stream->ready, &stream->dirty, &stream->waiting,
                     &stream->opening, &stream->ending);
-    stream->listener = stream->spare = -1;
+    stream->spare = -1;
     stream->epoll = epoll_create1 (EPOLL_CLOEXEC);
     return stream->epoll < 0 ? PX_ESYSTEM : PX_OK;
 }
@@ -314,11 +331,6 @@ px_err pxi_stream_new (const pxi_stream_config *config, pxi_stream **stream_p)
     if (config->endpoint[0])
         pxi_address_parse (config->endpoint, &stream->address, NULL);
     set_keys (stream, config->keys);
-    if (stream->far && stream->address.kind)
-        stream->listener =
-            pxi_opening_listen (stream, pxi_far_listen (&stream->address, &stream->port));
-    if (stream->listener < 0)
-        stream->port = 0;
     pxi_accept_spare (&stream->spare);
     stream->config.endpoint = NULL; /* the caller's */
     stream->config.keys = NULL;
@@ -337,7 +349,6 @@ void pxi_stream_free (pxi_stream **stream_p)
         pxi_link_free (stream, PXI_LIST_ENTRY (at, pxi_stream_link, in_stream));
     for (uint32_t i = 0; i < stream->n_keys; i++)
         pxi_descriptor_close (stream->keys[i].listener);
-    pxi_descriptor_close (stream->listener);
     pxi_descriptor_close (stream->spare);
     pxi_descriptor_close (stream->epoll);
     pxi_tls_cluster_free (&stream->tls);
@@ -360,7 +371,7 @@ int pxi_stream_fd (const pxi_stream *stream)
     return stream->epoll;
 }
 
-uint16_t pxi_stream_port (const pxi_stream *stream)
+bool pxi_stream_reaches_far (const pxi_stream *stream)
 {
-    return stream->port;
+    return stream->far;
 }

@@ -1,5 +1,5 @@
 /* Links over stream sockets that the loop itself reads and writes, so that a message wakes its receiver and nobody
- * else: to peers of this host, and to the port of their own that peers of other hosts have for it (socket.c).
+ * else: to peers of this host, and to peers of other hosts (socket.c), whose gate hands the connection over.
  * For the transport (zmq.c), which keeps ZeroMQ for joining, and for whoever cannot be reached by one. One thread. */
 #ifndef PXI_NET_STREAM_H
 #define PXI_NET_STREAM_H
@@ -30,6 +30,8 @@ typedef struct pxi_stream_config {
     void (*arriving) (void *context, pxi_link link);
     /* A link was closed. kind 0 = the far end had opened it. Also from pxi_stream_open (): no place to send from. */
     void (*gone) (void *context, const pxi_address *address, pxi_link link, pxi_stream_end end);
+    /* A call of pxi_stream_call () has made `link`, or has failed (0). A failure may be reported from inside a send. */
+    void (*called) (void *context, const pxi_address *address, pxi_link link);
     /* From pxi_stream_step (): another peer has other keys. This one may have them, too: pxi_stream_rekey (). */
     void (*outdated) (void *context);
     /* From pxi_stream_expire (): something waited too long for a peer that does not read. */
@@ -37,7 +39,7 @@ typedef struct pxi_stream_config {
     void *context;
 } pxi_stream_config;
 
-/* PX_ENOMEM, PX_ESYSTEM. That nobody can listen (the name is taken, no port is left) is no error: ZeroMQ is there. */
+/* PX_ENOMEM, PX_ESYSTEM. That nobody can listen (the name is taken) is no error: ZeroMQ is there. */
 px_err pxi_stream_new (const pxi_stream_config *config, pxi_stream **stream_p);
 void pxi_stream_free (pxi_stream **stream_p);
 
@@ -47,8 +49,10 @@ px_err pxi_stream_rekey (pxi_stream *stream, const pxi_keys *keys);
 
 /* Polls readable when pxi_stream_step () has something to do. */
 int pxi_stream_fd (const pxi_stream *stream);
-/* Where peers of other hosts can connect; 0 = nowhere. */
-uint16_t pxi_stream_port (const pxi_stream *stream);
+/* Return whether links to other hosts can be made and taken. */
+bool pxi_stream_reaches_far (const pxi_stream *stream);
+/* Take a connection that has come from another host. */
+void pxi_stream_welcome (pxi_stream *stream, int fd);
 
 /* The link to this address; 0 = none. */
 pxi_link pxi_stream_find (const pxi_stream *stream, const pxi_address *address);
@@ -58,6 +62,8 @@ pxi_link pxi_stream_open (pxi_stream *stream, const pxi_address *address);
  * not long ago. Return the link if the peer is on this host; otherwise 0, and pxi_stream_find () has the link once it
  * is made. */
 pxi_link pxi_stream_call (pxi_stream *stream, const pxi_address *address);
+/* Return whether such a call is in flight. */
+bool pxi_stream_is_calling (const pxi_stream *stream, const pxi_address *address);
 bool pxi_stream_address (const pxi_stream *stream, pxi_link link, pxi_address *address);
 /* True if the other end is a process of our user on this host. */
 bool pxi_stream_is_near (const pxi_stream *stream, pxi_link link);
@@ -84,6 +90,8 @@ void pxi_stream_count (const pxi_stream *stream, pxi_transport_stats *stats);
 /* True: something has a deadline, messages or connections; pxi_stream_expire () now and then. */
 bool pxi_stream_waits (const pxi_stream *stream);
 void pxi_stream_expire (pxi_stream *stream, uint64_t now_ns);
+/* End the links that this side has opened, and that have not been used for PXI_RESTS_MAX calls. */
+void pxi_stream_rest (pxi_stream *stream);
 
 /* At most `budget` messages. True = more is there. */
 bool pxi_stream_step (pxi_stream *stream, uint32_t budget);

@@ -9,6 +9,9 @@
 #include "base/bytes.h"
 #include "core/message.h"
 
+enum {
+    PXI_RESTS_MAX = 4
+}; /* calls of pxi_transport_rest () after which an unused link is closed */
 enum { PXI_FRAMES_MAX = 136 }; /* envelope + 2 per attempt or result of one message */
 
 typedef struct pxi_transport pxi_transport;
@@ -54,7 +57,8 @@ typedef struct pxi_transport_config {
     /* file of the cluster's key, read by pxi_transport_new () only; NULL = none: then nothing is
      * encrypted, and who has a key is not talked to */
     const char *key;
-    uint32_t links_max; /* outgoing links kept; the longest unused is closed first. 0 = 512 */
+    uint32_t
+        links_max; /* outgoing links kept; the longest unused is closed first. 0 = one for each peer of a view */
     pxi_transport_events events;
     void *context;
 } pxi_transport_config;
@@ -93,8 +97,8 @@ bool pxi_transport_is_heavy (const pxi_transport *transport);
 /* While held, small messages wait for others that are about to follow, and leave with them. For microseconds. */
 void pxi_transport_hold (pxi_transport *transport, bool held);
 
-/* The port at which peers of other hosts can connect without ZeroMQ, for this peer's record; 0 = none. */
-uint16_t pxi_transport_stream_port (const pxi_transport *transport);
+/* Return whether peers of other hosts can connect without ZeroMQ, at the same port. */
+bool pxi_transport_takes_streams (const pxi_transport *transport);
 /* The message that was sent last, if it is so large that it goes in parts. */
 pxi_large pxi_transport_large (const pxi_transport *transport);
 /* Nobody wants it any more: what has not been sent of it is not sent. */
@@ -122,6 +126,10 @@ int pxi_transport_fd (const pxi_transport *transport);
 /* Receive and flush: at most `budget` messages, so that the loop stays live. True = more is waiting:
  * call again before sleeping. */
 bool pxi_transport_step (pxi_transport *transport, uint32_t budget);
+
+/* Close links that this side has opened and nobody uses. Call it at regular times. The far end may need them if it
+ * cannot connect to this one. */
+void pxi_transport_rest (pxi_transport *transport);
 
 /* Look whether links over ZeroMQ move a large message. Call it before peers are judged by their silence. */
 void pxi_transport_look (pxi_transport *transport);

@@ -1,9 +1,10 @@
 /* The transport over ZeroMQ.
  *
- * One ROUTER, bound, for everything that comes in; one DEALER per peer that this one speaks to first, so that a peer
- * which restarts at the same address is never taken for its former self by a socket. Answers go back along the
- * connection that the question came by. A link is either the number that the ROUTER gives to a connection (with INBOUND
- * set), so that inbound links need no memory here, or the count of DEALERs opened so far: neither is used twice.
+ * One ROUTER, behind the gate (gate.c), for all of ZeroMQ that comes in; one DEALER per peer that this one speaks to
+ * first, so that a peer which restarts at the same address is never taken for its former self by a socket. Answers go
+ * back along the connection that the question came by. A link is either the number that the ROUTER gives to a
+ * connection (with INBOUND set), so that inbound links need no memory here, or the count of DEALERs opened so far:
+ * neither is used twice.
  *
  * If zmq takes no message now (a link is not connected yet, a peer does not read), the transport keeps it in the link's
  * outbox, which is bounded. zmq itself holds only HWM messages per connection, because it loses them without a word
@@ -14,8 +15,9 @@
  * connect only to addresses where somebody has just taken a connection (reach.c), and never connects again by itself.
  *
  * A peer is reached without ZeroMQ and its thread where that works (stream.c). To a peer of this host a link is tried
- * when one is to be opened; to a peer of another host one is made in the background, once its record has named the
- * port. A message that came that way is answered that way.
+ * when one is to be opened; to a peer of another host one is made once its record has said that it takes streams.
+ * Messages wait for that in a DEALER that is parked, and go by ZeroMQ if it fails. A message that came that way is
+ * answered that way.
  *
  * Waking up. A socket's ZMQ_FD is edge-triggered in effect: any call on the socket may swallow the edge. So a socket is
  * `ready` from its edge on until a receive has said EAGAIN, which leaves the descriptor armed, and after each send its
@@ -46,7 +48,7 @@
 #include "net/state.h"
 
 enum {
-    LINKS_MAX_DEFAULT = 512,
+    LINKS_MAX_DEFAULT = PXI_VIEW_MAX + 64,
     LINK_DESCRIPTORS = 2,   /* a DEALER's signaler and its connection */
     SPARE_DESCRIPTORS = 64, /* this transport's own, and some for the program */
     ROUTER_HWM = 1024,      /* answers of one quantum to one master; there is no outbox behind it */
@@ -146,7 +148,7 @@ px_err pxi_transport_send (pxi_transport *transport, const pxi_address *address,
         return PX_ETOOBIG;
     }
     px_err err = send_stream_known (transport, addressed ? address : NULL, to, frames, n_frames);
-    if (err == PX_ENOPEER && addressed)
+    if (err == PX_ENOPEER && addressed && (!link || link->connected))
         err =
             send_stream (transport, pxi_stream_call (transport->stream, address), frames, n_frames);
     bool elsewhere = link && addressed && !pxi_address_same (&link->address, address);
@@ -160,7 +162,9 @@ px_err pxi_transport_send (pxi_transport *transport, const pxi_address *address,
     if (err != PX_ENOPEER)
         return err;
     if (!link && addressed)
-        link = pxi_dealer_open (transport, address);
+        link = pxi_dealer_open (transport, address,
+                                address->stream_port == address->port &&
+                                    pxi_stream_is_calling (transport->stream, address));
     if (link)
         return pxi_dealer_send (transport, link, frames, n_frames);
     pxi_bytes_release_all (frames, n_frames);
@@ -273,8 +277,10 @@ static void serve (pxi_transport *transport, pxi_source *source)
     }
     pxi_list_remove (&source->in_ready);
     pxi_list_add_last (&transport->ready, &source->in_ready);
-    if (!inbound)
+    if (!inbound) {
         PXI_LIST_ENTRY (source, pxi_dealer, source)->moved = true;
+        PXI_LIST_ENTRY (source, pxi_dealer, source)->n_rests = 0;
+    }
     if (err == 0) {
         const pxi_link link = inbound ? inbound_link (&identity) : source->id;
         if (inbound && transport->door.n_unknown > 0)
@@ -311,6 +317,35 @@ static void stream_gone (void *context, const pxi_address *address, pxi_link lin
     pxi_wake_report (transport, address, link);
 }
 
+/* Send what has waited for the stream by that, or else by ZeroMQ. */
+static void stream_called (void *context, const pxi_address *address, pxi_link made)
+{
+    pxi_transport *transport = context;
+    pxi_dealer *link = pxi_dealer_find (transport, address);
+    if (!link || link->connected || (!made && !link->is_parked))
+        return;
+    link->is_parked = false;
+    if (!made) {
+        pxi_dealer_reach (transport, address);
+        return;
+    }
+    for (pxi_held *held; (held = pxi_outbox_first (&link->outbox));
+         pxi_outbox_pop (&link->outbox)) {
+        for (uint32_t i = 0; i < held->n_frames; i++)
+            pxi_bytes_acquire (held->frames[i]);
+        if (send_stream (transport, made, held->frames, held->n_frames) == PX_ENOPEER)
+            pxi_bytes_release_all (held->frames, held->n_frames);
+    }
+    pxi_dealer_close (transport, link);
+}
+
+static void stream_came (void *context, int fd)
+{
+    pxi_transport *transport = context;
+    pxi_stream_welcome (transport->stream, fd);
+    transport->stream_ready = true;
+}
+
 static px_err system_error (char *why, const char *what)
 {
     if (why)
@@ -327,6 +362,7 @@ static px_err open_stream (pxi_transport *transport, char *why)
                                       .near = !transport->config.tcp_only,
                                       .received = deliver,
                                       .arriving = stream_arriving,
+                                      .called = stream_called,
                                       .outdated = pxi_rekey_look,
                                       .gone = stream_gone,
                                       .dropped = pxi_wake_report,
@@ -484,7 +520,8 @@ static bool make_door (pxi_transport *transport)
 
 static px_err make_router (pxi_transport *transport, const char *listen, char *why)
 {
-    bool open = false;
+    int listener;
+    pxi_address address;
     transport->router.socket = pxi_router_new (transport->context);
     if (!transport->router.socket)
         return system_error (why, "ZeroMQ");
@@ -493,17 +530,20 @@ static px_err make_router (pxi_transport *transport, const char *listen, char *w
     if (!make_door (transport) ||
         !pxi_wake_watch (transport, pxi_wake_fd (transport->router.socket), PXI_ID_ROUTER))
         return system_error (why, "ZeroMQ");
-    px_err err =
-        pxi_listen_bind (transport->router.socket, listen, transport->endpoint, &open, why);
-    if (err == PX_OK && open && !transport->keys.n)
+    px_err err = pxi_listen_bind (listen, &listener, &address, why);
+    if (err != PX_OK)
+        return err;
+    pxi_address_print (&address, transport->endpoint);
+    transport->gate.stream_came = stream_came;
+    transport->gate.context = transport;
+    if (!pxi_gate_open (&transport->gate, listener) ||
+        !pxi_wake_watch (transport, transport->gate.epoll, PXI_ID_GATE))
+        return system_error (why, "descriptors");
+    if (!pxi_address_is_loopback (&address) && !transport->keys.n)
         pxi_notices_open (transport);
     char text[PX_WHY_SIZE];
-    if (err == PX_OK && pxi_listen_is_apart (listen, transport->endpoint, text))
+    if (pxi_listen_is_apart (listen, transport->endpoint, text))
         pxi_notices_say (transport, PX_LOG_WARNING, text);
-    if (err != PX_OK || !transport->keys.n)
-        return err;
-    transport->served[0].key = transport->keys.all[0].id;
-    memcpy (transport->served[0].endpoint, transport->endpoint, sizeof transport->endpoint);
     return pxi_rekey_serve (transport, &transport->keys, why);
 }
 
@@ -573,9 +613,15 @@ const char *pxi_transport_endpoint (const pxi_transport *transport)
     return transport->endpoint;
 }
 
-uint16_t pxi_transport_stream_port (const pxi_transport *transport)
+bool pxi_transport_takes_streams (const pxi_transport *transport)
 {
-    return pxi_stream_port (transport->stream);
+    return transport->endpoint[0] && pxi_stream_reaches_far (transport->stream);
+}
+
+void pxi_transport_rest (pxi_transport *transport)
+{
+    pxi_stream_rest (transport->stream);
+    pxi_dealer_rest (transport);
 }
 
 pxi_large pxi_transport_large (const pxi_transport *transport)

@@ -550,6 +550,8 @@ static void carry_out (pxi_sim_peer *peer, const pxi_action *action)
         if (action->blob)
             blob_forget (peer, action->blob);
         break;
+    case PXI_DO_CUT_OFF: /* virtual hosts keep their addresses */
+        break;
     case PXI_DO_DRAINED:
         peer->drained = true;
         break;

@@ -70,7 +70,7 @@ enum {
     F_RESULTS = 1 << 11,
     F_QUIET = 1 << 12, /* also early */
     F_SEQUENCE = 1 << 13,
-    F_RECORDS = 1 << 14,
+    F_RECORDS = 1 << 14, /* and all else of gossip */
     F_ATTEMPTS = 1 << 15,
     F_KEYS = 1 << 16,
     F_REPORTS = 1 << 17,
@@ -170,6 +170,10 @@ static uint64_t duration_max_ns (pxi_message_kind kind)
     FIELD (F_RESERVE, reserve, reserve)                                                            \
     FIELD (F_QUIET, quiet, quiet)                                                                  \
     FIELD (F_QUIET, early, early)                                                                  \
+    FIELD (F_RECORDS, checksum, checksum)                                                          \
+    FIELD (F_RECORDS, linked, linked)                                                              \
+    FIELD (F_RECORDS, wants_view, wants_view)                                                      \
+    FIELD (F_RECORDS, telling, telling)                                                            \
     FIELD (F_INLINE, has_inline, has_inline)                                                       \
     FIELD (F_ACCEPTED, accepted, accepted)                                                         \
     FIELD (F_SEQUENCE, sequence, sequence)                                                         \
@@ -218,6 +222,7 @@ static void set_plain (const pxi_message *message, uint32_t uses, envelope *out)
     FIELD (level)                                                                                  \
     FIELD (input_max)                                                                              \
     FIELD (result_max)                                                                             \
+    FIELD (beat)                                                                                   \
     FIELD (processor)
 
 static void set_record (const pxi_peer_record *record, Pxi__Wire__PeerRecord *out)

@@ -5,6 +5,7 @@ Nobody notices: the relay has the far host's address on the LAN, and the LAN's a
 socket belongs to the network namespace in which it was made, so one thread with sockets in both is a wire
 between them.
 
+Only ZeroMQ passes: a connection that speaks anything else is closed. So all jobs behind a relay run over ZeroMQ alone.
 Reads as much of ZMTP (rfc.zeromq.org/spec/23) as tells messages apart, and the kind of each from the fixed
 start of our envelope (wire/peerexec.proto)."""
 
@@ -63,7 +64,7 @@ class Stream:
     def __init__(self, link, outward, source, sink):
         self.link, self.outward, self.source, self.sink = link, outward, source, sink
         self.raw, self.queue, self.size, self.last_due = bytearray(), [], 0, 0
-        self.greeting, self.ended = GREETING, False
+        self.greeting, self.ended, self.has_spoken = GREETING, False, False
 
     def unit_size(self):
         """Bytes of the next whole unit at the start of what was read; 0 = not there yet."""
@@ -84,7 +85,9 @@ class Stream:
             return
         except OSError:
             got = b''  # what it had sent before it died is passed on
-        self.ended = not got
+        if not self.has_spoken and got[:1] != b'\xff':  # a stream
+            got = b''
+        self.ended, self.has_spoken = not got, True
         if got and self.link.plain:
             self.put(got)
             return

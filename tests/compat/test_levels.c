@@ -83,8 +83,9 @@ Test (levels, a_peer_says_that_it_takes_more_in_a_probe_by_a_flag_that_release_0
     for (uint32_t level = PXI_LEVEL_0_1_0; level <= PXI_LEVEL; level++) {
         config.self.level = level;
         pxi_core *core = pxi_core_new (&config);
-        cr_assert_eq (core->self.flags,
-                      level > PXI_LEVEL_0_1_0 ? PXI_PEER_RIDERS | PXI_PEER_EARLY : 0);
+        cr_assert_eq (core->self.flags, level > PXI_LEVEL_0_1_0
+                                            ? PXI_PEER_RIDERS | PXI_PEER_EARLY | PXI_PEER_NEWS
+                                            : 0);
         pxi_core_free (&core);
     }
 }
@@ -112,7 +113,7 @@ static void look_at_levels (const pxi_world *world, const pxi_world_peer *peers)
     }
 }
 
-/* Play a tree on peers of which some are of release 0.1.0; return the hash of its trace. */
+/* Play a tree on peers of which some are of release 0.1.0; return how many tasks have run. */
 static uint64_t play (bool mixed)
 {
     pxi_world_peer peers[PEERS] = {0};
@@ -141,11 +142,11 @@ static uint64_t play (bool mixed)
     look_at_levels (world, peers);
     pxi_world_read (world, &report);
     pxi_world_free (&world);
-    cr_expect_neq (report.trace_hash, 0);
-    return report.trace_hash;
+    cr_expect_gt (report.stats.results_received, PEERS);
+    return report.n_tasks_run;
 }
 
-Test (levels, change_nothing_while_there_are_no_messages_beyond_the_first)
+Test (levels, are_known_to_all_and_a_mixed_cluster_does_the_same_work)
 {
     cr_expect_eq (play (true), play (false));
 }

@@ -92,7 +92,8 @@ static void node_open (struct node *node, const char *listen)
         return;
     cr_assert_eq (
         pxi_address_parse (pxi_transport_endpoint (node->transport), &node->address, NULL), PX_OK);
-    node->address.stream_port = pxi_transport_stream_port (node->transport);
+    node->address.stream_port =
+        pxi_transport_takes_streams (node->transport) ? node->address.port : 0;
     cr_assert_neq (node->address.stream_port, 0);
 }
 
@@ -351,7 +352,7 @@ Test (stream, strangers_are_turned_away_and_told_of)
         PUMP_UNTIL (is_closed (fd), &a, NULL);
         close (fd);
         pxi_transport_stats stats;
-        pxi_transport_count (a.transport, &stats);
+        PUMP_UNTIL ((pxi_transport_count (a.transport, &stats), stats.refused > i), &a, NULL);
         cr_expect_eq (stats.refused, i + 1);
         cr_expect_eq (stats.messages_received, 0);
     }

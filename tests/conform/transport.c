@@ -1011,7 +1011,7 @@ Test (transport, a_peer_of_this_host_is_near_though_its_record_names_a_port_for_
     struct node a, b;
     node_start (&a, "tcp://127.0.0.1:*");
     node_start (&b, "");
-    a.address.stream_port = pxi_transport_stream_port (a.transport);
+    a.address.stream_port = pxi_transport_takes_streams (a.transport) ? a.address.port : 0;
     cr_assert_neq (a.address.stream_port, 0);
     cr_assert_eq (node_send (&b, &a.address, 0, "x", 1), PX_OK);
     PUMP_UNTIL (a.n_received == 1, &a, &b);

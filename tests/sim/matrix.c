@@ -38,6 +38,9 @@ static void play (const struct cell *cell, double of_alone[RUNS])
                                            .leaf = {PXI_LAW_CONSTANT, cell->run_ns},
                                            .size_min = in_bytes,
                                            .size_max = in_bytes,
+                                           .numbers = {64},
+                                           .n_numbers = 1,
+                                           .number_most = PXI_NUMBER_MAX,
                                            .result_size = cell->comes_back ? cell->bytes : 64}};
     pxi_world_config config = pxi_world_config_default ();
     config.n_peers = 1 + HELPERS;

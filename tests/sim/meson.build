@@ -54,7 +54,7 @@ shown = {
   'requests': ['requests.c', 120], 'verify': ['verify.c', 120], 'heirs': ['heirs.c', 120], 'outcomes': ['outcomes.c', 120],
   'timed': ['timed.c', 120], 'searches': ['search.c', 120], 'devices': ['devices.c', 120],
   'rivals': ['rivals.c', 120], # the schedulers that experts know, beside ours
-  'adapt': ['adapt.c', 480], 'matrix': ['matrix.c', 240],
+  'adapt': ['adapt.c', 480], 'matrix': ['matrix.c', 240], 'members': ['members.c', 240],
 }
 foreach name, line : shown
   # Sanitizers see most of this in the worlds by seed. Of the core, the others run 11 lines that no test there does.

@@ -15,9 +15,11 @@
 
 #include "key.h"
 #include "leak.h"
+#include "base/descriptor.h"
 #include "net/assembly.h"
 #include "net/reach.h"
 #include "net/sender.h"
+#include "net/socket.h"
 #include "net/stream.h"
 #include "told.h"
 
@@ -316,6 +318,7 @@ Test (net_stories, pauses_grow_until_somebody_is_there)
 struct node {
     char name;
     pxi_stream *stream;
+    int listener;        /* in the place of a gate */
     pxi_address address; /* where others connect */
     pxi_link link;       /* the last that something came by */
     uint32_t n_events;
@@ -355,6 +358,10 @@ static void dropped (void *context, const pxi_address *address, pxi_link link)
     tell ("\n");
 }
 
+static void called (void *context, const pxi_address *address, pxi_link link)
+{
+}
+
 static void outdated (void *context)
 {
     (void)context;
@@ -370,6 +377,7 @@ static void node_open (struct node *node, char name, bool listens)
                                       .links_max = 2,
                                       .received = received,
                                       .arriving = arriving,
+                                      .called = called,
                                       .outdated = outdated,
                                       .gone = gone,
                                       .dropped = dropped,
@@ -377,8 +385,8 @@ static void node_open (struct node *node, char name, bool listens)
     *node = (struct node){.name = name};
     cr_assert_eq (pxi_stream_new (&config, &node->stream), PX_OK);
     node->address = (pxi_address){.kind = 4, .port = (uint16_t)name, .ip = {127, 0, 0, 1}};
-    node->address.stream_port = pxi_stream_port (node->stream);
-    cr_assert_eq (node->address.stream_port != 0, listens);
+    node->listener = listens ? pxi_far_listen (&node->address, &node->address.stream_port) : -1;
+    cr_assert_eq (node->listener >= 0, listens);
 }
 
 static void turn (struct node *nodes, uint32_t n)
@@ -389,8 +397,12 @@ static void turn (struct node *nodes, uint32_t n)
         fds[i] = (struct pollfd){.fd = pxi_stream_fd (nodes[i].stream), .events = POLLIN};
     }
     poll (fds, n, 10);
-    for (uint32_t i = 0; i < n; i++)
+    for (uint32_t i = 0; i < n; i++) {
+        for (int fd;
+             (fd = accept4 (nodes[i].listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0;)
+            pxi_stream_welcome (nodes[i].stream, fd);
         pxi_stream_step (nodes[i].stream, 16);
+    }
 }
 
 #define TURN_UNTIL(condition, nodes, n)                                                            \
@@ -433,10 +445,16 @@ static void send_to (struct node *nodes, uint32_t n, uint32_t from, uint32_t to,
         TURN_UNTIL (nodes[to].n_events > before, nodes, n);
 }
 
+static void node_close (struct node *node)
+{
+    pxi_stream_free (&node->stream);
+    node->listener = pxi_descriptor_close (node->listener);
+}
+
 static void close_nodes (struct node *nodes, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++)
-        pxi_stream_free (&nodes[i].stream);
+        node_close (&nodes[i]);
     now_ns = 0;
     TEST_NO_LEAKS ();
 }
@@ -464,7 +482,7 @@ Test (net_stories, links_come_and_go)
     tell ("%d ", pxi_stream_find (nodes[0].stream, &nodes[1].address) != 0);
     tell ("%d\n", pxi_stream_find (nodes[0].stream, &nodes[2].address) != 0);
     tell ("\n# a peer ends\n");
-    pxi_stream_free (&nodes[3].stream);
+    node_close (&nodes[3]);
     uint32_t before = nodes[0].n_events;
     TURN_UNTIL (nodes[0].n_events > before, nodes, 3);
     send_to (nodes, 3, 0, 3, nodes[3].link, 1);
@@ -556,8 +574,10 @@ static int stranger (const struct node *node)
 
 static bool is_closed (int fd)
 {
-    char byte;
-    ssize_t n = recv (fd, &byte, 1, MSG_DONTWAIT);
+    char greeting[64];
+    ssize_t n;
+    while ((n = recv (fd, greeting, sizeof greeting, MSG_DONTWAIT)) > 0)
+        continue;
     return n == 0 || (n < 0 && errno != EAGAIN);
 }
 

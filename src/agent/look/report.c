@@ -361,7 +361,7 @@ void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
         .files_short = transport.files_short,
         .links = transport.links};
     memcpy (head->name, agent->name, sizeof head->name);
-    snprintf (head->address, sizeof head->address, "%s", agent->endpoint);
+    snprintf (head->address, sizeof head->address, "%s", pxi_mail_address (agent));
     pxi_agent_read_stats (agent, &head->stats);
     pxi_core_why (agent->core, now_ns, head->why, sizeof head->why);
 }

@@ -1,10 +1,9 @@
 /* The view: which peers this one knows, and what it thinks of them.
  *
  * Up to view_max peers all are known (docs/protocol.md). Beyond that the view is a random sample, kept random by
- * exchanging random samples (Cyclon: Voulgaris, Gavidia, van Steen 2005). There is one exchange per interval and
- * peer, whatever the size of the cluster. A peer that does not answer becomes unresponsive, and is later evicted.
- * Hearsay does not bring it back, but its own word or a newer incarnation does. It is asked for that now and then,
- * and when others tell of it.
+ * exchanging random samples (Cyclon: Voulgaris, Gavidia, van Steen 2005). A peer that does not answer
+ * (core/members/gossip.c), or is said to be dead (core/members/news.c), becomes unresponsive, and is later evicted.
+ * Hearsay does not bring it back, but its own word, a later beat or a newer incarnation does.
  *
  * A peer may not be reached at the address that it states: it is in a container, or on another network. It is still
  * used while there is a connection, whichever side opened that. A peer that cannot connect to the address passes the
@@ -33,8 +32,6 @@
 #include "core/worker.h"
 
 enum {
-    MISSED_UNRESPONSIVE = 2, /* gossip rounds */
-    ASK_GONE_EVERY = 8,      /* gossip rounds: what a dead peer costs */
     /* evicted peers that are never forgotten: the other half of a cluster that was cut */
     GONE_KEPT = 16,
     ROOM_DRAWS = 8, /* random draws for a peer that makes room for a newcomer */
@@ -44,15 +41,13 @@ enum {
     NEWCOMERS_MAX = 4,
     INTRODUCED_MAX = 64, /* peers in the view: more of them meet in time */
 };
-#define TOLD_FOR_NS (20 * PXI_SECOND) /* since it was heard: later it may be dead */
+#define TOLD_FOR_NS                                                                                \
+    (20 * PXI_SECOND) /* for which released peers pass on a peer that they have heard */
+#define JOINING_NS (3 * PXI_SECOND) /* in which what a newcomer learns is no news to others */
 #define JOIN_RETRY_NS (250 * PXI_MS)
 /* Rounds at this pace, as long as somebody may wait for the answer; then ever fewer: a host that is down stays so. */
 enum { JOIN_ROUNDS = 16, JOIN_DOUBLINGS = 4 };
-#define DEAD_AFTER_NS (30 * PXI_SECOND)  /* unresponsive this long: out of the view */
-#define GONE_FOR_NS (60 * PXI_SECOND)    /* evicted: hearsay is not believed this long */
-#define FORGOTTEN_NS (3600 * PXI_SECOND) /* evicted: asked now and then this long */
-/* between questions to one that is remembered for longer */
-#define ASK_LOST_NS (600 * PXI_SECOND)
+#define GONE_FOR_NS (60 * PXI_SECOND) /* evicted: hearsay is not believed this long */
 /* a name clash after this is the other side's problem */
 #define REFUSAL_COUNTS_NS (5 * PXI_SECOND)
 #define RTT_FIRST_NS (1 * PXI_MS)
@@ -61,7 +56,6 @@ static const uint64_t GUESSES_NS[] = {3600 * PXI_SECOND, 86400 * PXI_SECOND,
                                       366 * 86400 * PXI_SECOND};
 enum { GUESSES = sizeof GUESSES_NS / sizeof *GUESSES_NS, GUESS_EVERY = 2 };
 
-static void gossip (pxi_core *core, void *owner);
 static void join_tick (pxi_core *core, void *owner);
 
 /* ---- entries -------------------------------------------------------------------------------- */
@@ -88,8 +82,7 @@ static pxi_peer *peer_new (pxi_core *core, uint64_t id, uint64_t incarnation)
     peer->walk = &whole->walk;
     peer->record.id = id;
     peer->record.incarnation = incarnation;
-    pxi_list_init (&peer->away);
-    pxi_list_init (&peer->runs);
+    PXI_LISTS_INIT (&peer->away, &peer->runs, &peer->watch.in_list, &peer->watch.in_news);
     pxi_list_add_last (&core->all_peers, &peer->in_core);
     return peer;
 }
@@ -155,6 +148,8 @@ static void set_marks (pxi_core *core, pxi_peer *peer, bool unresponsive, bool l
     peer->leaves_ns = leaving && !peer->leaving ? core->now_ns : peer->leaves_ns;
     peer->leaving = leaving;
     core->n_responsive += pxi_view_responsive (peer);
+    if (unresponsive || leaving)
+        pxi_gossip_watch (core, peer);
 }
 
 static void set_gone (pxi_core *core, pxi_peer *peer, bool gone)
@@ -162,6 +157,7 @@ static void set_gone (pxi_core *core, pxi_peer *peer, bool gone)
     core->members->n_gone += gone;
     core->members->n_gone -= peer->gone;
     peer->gone = gone;
+    pxi_news_count (core, peer);
 }
 
 static void view_add (pxi_core *core, pxi_peer *peer)
@@ -173,6 +169,8 @@ static void view_add (pxi_core *core, pxi_peer *peer)
     core->view[core->n_view++] = peer;
     core->n_responsive += pxi_view_responsive (peer);
     set_gone (core, peer, false);
+    if (peer->unresponsive || (peer->record.flags & PXI_PEER_GUEST))
+        pxi_gossip_watch (core, peer);
     SAY (core, "%s known -> in the view", pxi_core_name (peer));
 }
 
@@ -183,32 +181,37 @@ static void view_remove (pxi_core *core, uint32_t at)
     core->n_responsive -= pxi_view_responsive (peer);
     core->view[at] = core->view[--core->n_view];
     peer->in_view = false;
+    pxi_news_count (core, peer);
 }
 
-static bool has_relations (const pxi_peer *peer)
+bool pxi_view_has_relations (const pxi_peer *peer)
 {
     return peer->pins || peer->n_away || peer->n_runs || peer->n_questions || peer->n_leases ||
            peer->n_reservations || peer->n_requests || peer->feed.n_probes ||
            (peer->devices && peer->devices->n_questions);
 }
 
-static bool is_remembered (const pxi_core *core, const pxi_peer *gone)
+bool pxi_view_remembers (const pxi_core *core, const pxi_peer *gone)
 {
     if (gone->leaving)
         return core->now_ns - gone->lost_ns < GONE_FOR_NS;
-    return core->now_ns - gone->lost_ns < FORGOTTEN_NS || core->members->n_gone <= GONE_KEPT;
+    return core->now_ns - gone->lost_ns < PXI_FORGOTTEN_NS || core->members->n_gone <= GONE_KEPT ||
+           gone->record.id == core->members->gossip.welcomer;
 }
 
 void pxi_view_unref (pxi_core *core, pxi_peer *peer)
 {
-    if (peer->in_view || has_relations (peer))
+    if (peer->in_view || peer->watch.linked_ns || peer->watch.doubted_ns ||
+        pxi_view_has_relations (peer))
         return;
-    if (peer->gone && is_remembered (core, peer))
+    if (peer->gone && pxi_view_remembers (core, peer))
         return;
     set_gone (core, peer, false);
     pxi_timer_clear (core, &peer->timer);
     pxi_timer_clear (core, &peer->feed.timer);
     pxi_list_remove (&peer->in_core);
+    pxi_list_remove (&peer->watch.in_list);
+    pxi_list_remove (&peer->watch.in_news);
     pxi_map_remove (&core->peers, peer->record.id, NULL);
     pxi_ask_forget_peer (core, peer);
     pxi_spread_forgive (core, peer);
@@ -241,14 +244,24 @@ const pxi_address *pxi_view_address (const pxi_peer *peer)
 }
 
 /* Return the record of the peer as others get it. */
-static pxi_peer_record record_of (const pxi_peer *peer)
+pxi_peer_record pxi_view_record_of (const pxi_peer *peer)
 {
     pxi_peer_record record = peer->record;
     if (peer->unreached && leads_far (&peer->answered_at))
         record.address = peer->answered_at;
     else if (peer->unreached)
         record.flags |= PXI_PEER_UNREACHED;
+    if (peer->watch.is_dead)
+        record.flags |= PXI_PEER_DEAD | (peer->leaving ? PXI_PEER_LEAVING : 0);
     return record;
+}
+
+/* Guests are passed on in small clusters only. A peer hears of itself only that it is dead. */
+bool pxi_view_may_tell (const pxi_core *core, const pxi_peer *peer, const pxi_peer *receiver)
+{
+    return peer->record.address.kind && (peer != receiver || peer->watch.is_dead) &&
+           (!(peer->record.flags & PXI_PEER_GUEST) || pxi_view_is_small (core)) &&
+           may_tell (&peer->record.address, &receiver->record.address);
 }
 
 /* The peer has answered at the address that we called. This need not be the one that its record states. */
@@ -261,8 +274,10 @@ static void note_answered_at (const pxi_core *core, pxi_peer *peer)
     peer->answered_at = (pxi_address){0};
     if (!stated)
         peer->answered_at = core->called;
+    const pxi_address *own = &peer->record.address;
     if (leads_far (&peer->answered_at))
-        peer->answered_at.stream_port = peer->record.address.stream_port;
+        peer->answered_at.stream_port =
+            own->stream_port == own->port ? peer->answered_at.port : own->stream_port;
 }
 
 /* ---- restart, silence, return --------------------------------------------------------------- */
@@ -275,7 +290,11 @@ static void peer_restarted (pxi_core *core, pxi_peer *peer, uint64_t incarnation
     if (!PXI_MUTANT (RESTART_IGNORED))
         pxi_handshake_lost (core, peer, "restarted");
     set_marks (core, peer, false, false);
-    peer->missed = 0;
+    peer->missed = peer->record.beat = 0;
+    peer->watch.is_dead = peer->watch.has_own_word = false;
+    peer->watch.doubted_ns = peer->watch.doomed_ns = 0;
+    pxi_gossip_unlink (core, peer);
+    pxi_news_count (core, peer);
     peer->rtt_ns = peer->rtt_var_ns = peer->busy_until_ns = peer->cannot_until_ns = 0;
     peer->returned_until_ns = peer->n_returned = 0;
     peer->beaten = false;
@@ -296,21 +315,38 @@ void pxi_view_unresponsive (pxi_core *core, pxi_peer *peer)
     SAY (core, "%s silent -> unresponsive", pxi_core_name (peer));
     set_marks (core, peer, true, peer->leaving);
     peer->lost_ns = core->now_ns;
+    pxi_gossip_doubt (core, peer);
     pxi_place_forget_peer (core, peer);
 }
 
-void pxi_view_heard (pxi_core *core, pxi_peer *peer)
+void pxi_view_leaves (pxi_core *core, pxi_peer *peer)
 {
-    peer->heard_ns = core->now_ns;
+    SAY (core, "%s leaves -> no new work for it", pxi_core_name (peer));
+    set_marks (core, peer, peer->unresponsive, true);
+    pxi_place_forget_peer (core, peer);
+}
+
+/* The measures of its link and load are old: ask anew before the peer is ranked (docs/protocol.md, rule 5). */
+static void revive (pxi_core *core, pxi_peer *peer)
+{
     peer->missed = 0;
-    peer->silent_ns = peer->refused_ns = 0;
+    peer->silent_ns = peer->refused_ns = peer->watch.doubted_ns = 0;
     if (!peer->unresponsive)
         return;
-    /* The measures of its link and load are old: ask anew before the peer is ranked (docs/protocol.md, rule 5). */
     SAY (core, "%s answers again -> responsive", pxi_core_name (peer));
     peer->rtt_ns = peer->rtt_var_ns = peer->busy_until_ns = 0;
     *peer->link = (pxi_cost_link){0};
     set_marks (core, peer, false, peer->leaving);
+}
+
+void pxi_view_heard (pxi_core *core, pxi_peer *peer)
+{
+    core->members->gossip.heard_ns = peer->heard_ns = core->now_ns;
+    if (peer->watch.is_dead && !peer->leaving) {
+        peer->watch.is_back = peer->unresponsive;
+        pxi_news_vouch (core, peer);
+    }
+    revive (core, peer);
 }
 
 void pxi_view_arriving (pxi_core *core, const pxi_event *event)
@@ -360,13 +396,15 @@ uint64_t pxi_view_patience_ns (const pxi_core *core, const pxi_peer *peer)
 
 /* ---- records -------------------------------------------------------------------------------- */
 
-static void forget_silent (pxi_core *core, pxi_peer *peer)
+void pxi_view_evict (pxi_core *core, pxi_peer *peer)
 {
     SAY (core, "%s silent too long -> out of the view", pxi_core_name (peer));
     uint32_t at = 0;
     while (core->view[at] != peer)
         at++;
     view_remove (core, at);
+    pxi_gossip_unlink (core, peer);
+    peer->watch.doubted_ns = 0;
     set_gone (core, peer, true);
     peer->lost_ns = core->now_ns;
     pxi_view_unref (core, peer);
@@ -393,10 +431,10 @@ static bool view_make_room (pxi_core *core, uint32_t *n_new)
         return true;
     for (uint32_t draw = 0; draw < ROOM_DRAWS; draw++) {
         uint32_t at = (uint32_t)pxi_prng_below (&core->prng, core->n_view);
-        if (has_relations (core->view[at]))
+        if (pxi_view_has_relations (core->view[at]))
             continue;
         if (core->view[at]->unresponsive) {
-            forget_silent (core, core->view[at]);
+            pxi_view_evict (core, core->view[at]);
             return true;
         }
         if (other == UINT32_MAX || heard_of_ns (core, at) < heard_of_ns (core, other))
@@ -428,15 +466,18 @@ static bool rise_above (pxi_core *core, uint64_t incarnation)
 static void record_of_self (pxi_core *core, const pxi_peer_record *record, uint64_t teller)
 {
     if (record->incarnation == core->self.incarnation) {
+        pxi_news_of_self (core, record);
         if (!(record->flags & PXI_PEER_UNREACHED) ||
             !pxi_address_same (&record->address, &core->self.address))
             return;
+        core->members->gossip.is_hidden = true;
         ACT (core, PXI_DO_UNREACHED, .address = record->address, .peer = teller);
         return;
     }
     if ((record->flags & PXI_PEER_FORMER) && rise_above (core, record->incarnation))
         return;
-    if (record->incarnation < core->self.incarnation || !record->address.kind)
+    if (record->incarnation < core->self.incarnation || !record->address.kind ||
+        (record->flags & PXI_PEER_DEAD))
         return;
     SAY (core, "another peer has our name -> refused");
     pxi_peer other = {.record = *record};
@@ -449,9 +490,20 @@ static void record_update (pxi_peer *peer, const pxi_peer_record *record)
         peer->unreached = false;
         peer->answered_at = (pxi_address){0};
     }
+    const uint32_t beat = pxi_max (peer->record.beat, record->beat);
     peer->record = *record;
+    peer->record.beat = beat;
     peer->record.name[PXI_NAME_SIZE - 1] = 0;
-    peer->record.flags &= (uint16_t) ~(PXI_PEER_LEAVING | PXI_PEER_UNREACHED);
+    peer->record.flags &= (uint16_t) ~(PXI_PEER_LEAVING | PXI_PEER_UNREACHED | PXI_PEER_DEAD);
+}
+
+/* Take a later record from hearsay. The level stays: without a key, hearsay has a lower one (agent/mail.c). */
+static void record_raise (pxi_peer *peer, const pxi_peer_record *record)
+{
+    const uint32_t level = pxi_max (peer->record.level, record->level);
+    peer->watch.has_own_word = pxi_address_same (&peer->record.address, &record->address);
+    record_update (peer, record);
+    peer->record.level = level;
 }
 
 /* Return whether a full view takes newcomers only in place of silent peers. */
@@ -461,27 +513,20 @@ static bool is_closed (const pxi_core *core, uint32_t n_new)
 }
 
 /* A full view is that of a large cluster, however small it is. */
-static bool is_small (const pxi_core *core)
+bool pxi_view_is_small (const pxi_core *core)
 {
     return core->n_view <= INTRODUCED_MAX && !is_full (core);
 }
 
-/* In a small cluster all peers know each other, so a new one is asked soon, and not when its turn comes. */
-static void introduce_soon (pxi_core *core)
-{
-    uint64_t at_ns = core->now_ns + 1 + pxi_prng_below (&core->prng, core->config.introduce_ns);
-    if (core->members->gossip.node.deadline > at_ns)
-        pxi_timer_set (core, &core->members->gossip, gossip, core, at_ns);
-}
-
-/* Gossip evicts one peer in a few rounds, and guests come faster. Those that have left would fill the view, and a
+/* Gossip evicts a peer after a few rounds, and guests may come faster. Those that have left would fill the view, and a
  * sample of it would miss the peers that stay. */
 static void forget_left_guests (pxi_core *core)
 {
     for (uint32_t at = core->n_view; at-- && core->n_responsive < core->n_view;) {
         pxi_peer *peer = core->view[at];
-        if (peer->leaving && (peer->record.flags & PXI_PEER_GUEST) && !has_relations (peer))
-            forget_silent (core, peer);
+        if (peer->leaving && (peer->record.flags & PXI_PEER_GUEST) &&
+            !pxi_view_has_relations (peer))
+            pxi_view_evict (core, peer);
     }
 }
 
@@ -492,8 +537,8 @@ static void enter_view (pxi_core *core, pxi_peer *peer, uint32_t *n_new)
         forget_left_guests (core);
     if (wanted && !is_closed (core, *n_new) && view_make_room (core, n_new))
         view_add (core, peer);
-    if (peer->in_view && !peer->heard_ns && is_small (core))
-        introduce_soon (core);
+    if (peer->in_view && !peer->heard_ns && pxi_view_is_small (core))
+        pxi_gossip_soon (core);
 }
 
 /* A peer that has not answered at one address may do so at another. */
@@ -505,7 +550,7 @@ static void try_address (pxi_core *core, pxi_peer *peer, const pxi_address *addr
         return;
     peer->record.address = *address;
     peer->asked_ns = 0;
-    introduce_soon (core);
+    pxi_gossip_soon (core);
 }
 
 static bool anything_surplus (const pxi_core *core)
@@ -517,9 +562,11 @@ static bool anything_surplus (const pxi_core *core)
     return false;
 }
 
-static pxi_peer_record own_record (const pxi_core *core)
+pxi_peer_record pxi_view_own_record (const pxi_core *core, const pxi_peer *receiver)
 {
     pxi_peer_record record = core->self;
+    if (!may_tell (&record.address, &receiver->record.address))
+        record.address = (pxi_address){0};
     if (core->draining)
         record.flags |= PXI_PEER_LEAVING;
     if (anything_surplus (core))
@@ -542,30 +589,37 @@ static uint32_t draw_sample (pxi_core *core)
     return n;
 }
 
-/* Send the own record first, then a random sample without the receiver, of those that were heard themselves. */
-static void send_records (pxi_core *core, const pxi_peer *receiver, pxi_message_kind kind,
-                          uint64_t sequence)
+/* Released peers have no checksum, and learn from samples alone. */
+static bool wants_sample (const pxi_core *core, const pxi_peer *receiver, pxi_message_kind kind)
 {
-    const pxi_address *to = &receiver->record.address;
+    return kind <= PXI_WELCOME || !(receiver->record.flags & core->self.flags & PXI_PEER_NEWS) ||
+           !core->members->news.n_agreed || receiver->watch.differs || !pxi_news_checksum (core);
+}
+
+pxi_message *pxi_view_send (pxi_core *core, const pxi_peer *receiver, pxi_message_kind kind,
+                            uint64_t sequence)
+{
     pxi_peer_record *records = pxi_core_scratch (core, PXI_RECORDS_MAX * sizeof *records);
     if (!records)
-        return;
-    records[0] = own_record (core);
-    if (!may_tell (&records[0].address, to))
-        records[0].address = (pxi_address){0};
-    uint32_t n = 1, n_drawn = draw_sample (core);
-    if (receiver->unreached) { /* so it learns that others cannot reach it */
+        return NULL;
+    records[0] = pxi_view_own_record (core, receiver);
+    uint32_t n = 1, n_drawn = wants_sample (core, receiver, kind) ? draw_sample (core) : 0;
+    /* The receiver learns that others cannot reach it, and what its beat is. */
+    if (receiver->unreached || (receiver->record.beat && !receiver->watch.is_dead &&
+                                (n_drawn || kind == PXI_GOSSIP_REPLY))) {
         records[n] = receiver->record;
-        records[n++].flags |= PXI_PEER_UNREACHED;
+        records[n++].flags |= receiver->unreached ? PXI_PEER_UNREACHED : 0;
     }
     for (uint32_t i = 0; i < n_drawn && n < PXI_RECORDS_MAX; i++) {
         const pxi_peer *drawn = core->view[i];
         if (drawn->record.id != receiver->record.id && pxi_view_responsive (drawn) &&
-            drawn->heard_ns && core->now_ns - drawn->heard_ns < TOLD_FOR_NS &&
-            may_tell (&drawn->record.address, to))
-            records[n++] = record_of (drawn);
+            !drawn->watch.is_dead && pxi_view_may_tell (core, drawn, receiver))
+            records[n++] = pxi_view_record_of (drawn);
     }
-    SEND (core, receiver, kind, .sequence = sequence, .records = records, .n_records = n);
+    const bool has_news = core->self.flags & PXI_PEER_NEWS;
+    return SEND (core, receiver, kind, .sequence = sequence, .records = records, .n_records = n,
+                 .checksum = has_news ? pxi_news_checksum (core) : 0,
+                 .linked = has_news && receiver->watch.linked_ns);
 }
 
 static void introduce_some (pxi_core *core, pxi_peer *to, const uint64_t *others, uint32_t n_others)
@@ -573,17 +627,16 @@ static void introduce_some (pxi_core *core, pxi_peer *to, const uint64_t *others
     pxi_peer_record *records = pxi_core_scratch (core, PXI_RECORDS_MAX * sizeof *records);
     if (!records)
         return;
-    records[0] = own_record (core);
+    records[0] = pxi_view_own_record (core, to);
     uint32_t n = 1;
     for (uint32_t i = 0; i < n_others; i++) {
         const pxi_peer *other = pxi_view_find (core, others[i]);
         if (other && may_tell (&other->record.address, pxi_view_address (to)))
             records[n++] = other->record;
     }
-    if (!may_tell (&records[0].address, pxi_view_address (to)))
-        records[0].address = (pxi_address){0};
     to->asked_ns = core->now_ns;
-    SEND (core, to, PXI_GOSSIP, .records = records, .n_records = n);
+    SEND (core, to, PXI_GOSSIP, .records = records, .n_records = n,
+          .linked = to->watch.linked_ns != 0);
 }
 
 void pxi_view_introduce (pxi_core *core, pxi_peer *to, const uint64_t *others, uint32_t n)
@@ -593,51 +646,126 @@ void pxi_view_introduce (pxi_core *core, pxi_peer *to, const uint64_t *others, u
         introduce_some (core, to, others + from, n - from < most ? n - from : most);
 }
 
-/* Peers pass on only what they have heard lately (TOLD_FOR_NS). So a peer that was given up here may be alive: ask for
- * its own word. */
+/* A peer that was given up here may be alive, if another one tells of it: ask for its own word. */
 static void ask_vouched (pxi_core *core, pxi_peer *gone)
 {
     if (gone->leaving || core->now_ns - gone->asked_ns < 2 * core->config.gossip_ns)
         return;
     SAY (core, "%s is known to others -> asked again", pxi_core_name (gone));
     gone->asked_ns = core->now_ns;
-    send_records (core, gone, PXI_GOSSIP, 0);
+    pxi_view_send (core, gone, PXI_GOSSIP, 0);
 }
 
-/* `own`: from the peer itself, not hearsay. */
-static void merge_record (pxi_core *core, const pxi_peer_record *record, bool own, uint32_t *n_new)
+/* One message whose records are taken. */
+typedef struct merging {
+    uint64_t teller;
+    uint32_t n_new; /* newcomers that a full view may still take */
+    bool is_news;   /* partners have not heard of a peer that is new to this one */
+    bool is_flood;  /* PXI_TELLS_NEWS */
+    bool is_older;  /* its sender knows nothing of news */
+} merging;
+
+/* A view that is a sample keeps deaths of peers outside it, so that each is passed on once. A peer that was heard
+ * lately is not the one of a later incarnation that died: see is_over (). */
+static void merge_death (pxi_core *core, pxi_peer *peer, const pxi_peer_record *record,
+                         const merging *from)
 {
-    pxi_peer *peer = pxi_view_find (core, record->id);
-    if (peer && record->incarnation < peer->record.incarnation)
+    const bool is_new = !peer;
+    if (is_new && (!from->is_flood || !is_full (core) || core->members->n_gone >= PXI_VIEW_MAX ||
+                   !(peer = peer_new (core, record->id, record->incarnation))))
         return;
-    bool newer = peer && record->incarnation > peer->record.incarnation;
-    if (peer && peer->in_view && peer->record.address.kind && !own && !newer) {
-        try_address (core, peer, &record->address);
-        return;
-    }
-    if (!own && (record->flags & PXI_PEER_LEAVING))
-        return;
-    bool sure = peer && peer->gone && core->now_ns - peer->lost_ns < GONE_FOR_NS;
-    if (sure && !own && !newer) {
-        ask_vouched (core, peer);
-        return;
-    }
-    if (!peer &&
-        (is_closed (core, *n_new) || !(peer = peer_new (core, record->id, record->incarnation))))
+    bool newer = record->incarnation > peer->record.incarnation;
+    if (newer && peer->heard_ns && core->now_ns - peer->heard_ns < TOLD_FOR_NS)
         return;
     peer->pins++;
     if (newer)
         peer_restarted (core, peer, record->incarnation);
-    bool took = pxi_spread_takes (peer);
-    if (own || newer || !peer->record.address.kind)
+    if (is_new || newer)
         record_update (peer, record);
+    if (is_new) {
+        peer->unresponsive = true;
+        peer->lost_ns = core->now_ns;
+        set_gone (core, peer, true);
+    }
+    pxi_news_death (core, peer, record, from->teller);
+    pxi_view_unpin (core, peer);
+}
+
+/* Return whether hearsay of a known peer, with no later state, is dropped. */
+static bool is_known_better (pxi_core *core, pxi_peer *peer, const pxi_peer_record *record,
+                             const merging *from)
+{
+    if (peer->watch.is_dead) {
+        if (from->is_older && peer->unresponsive)
+            ask_vouched (core, peer);
+        return true;
+    }
+    if (peer->in_view && peer->record.address.kind) {
+        try_address (core, peer, &record->address);
+        return true;
+    }
+    bool is_sure = peer->gone && core->now_ns - peer->lost_ns < GONE_FOR_NS;
+    if (is_sure)
+        ask_vouched (core, peer);
+    return is_sure;
+}
+
+/* Return whether others have to hear of the difference. They find out about modules by asking. */
+static bool has_changed (const pxi_peer_record *before, const pxi_peer_record *now)
+{
+    const uint16_t flags = PXI_PEER_DEVICES | PXI_PEER_PROGRAMS;
+    return !pxi_address_same (&before->address, &now->address) || before->slots != now->slots ||
+           ((before->flags ^ now->flags) & flags);
+}
+
+/* `own`: from the peer itself, not hearsay. */
+static void merge_record (pxi_core *core, const pxi_peer_record *record, bool own, merging *from)
+{
+    pxi_peer *peer = pxi_view_find (core, record->id);
+    if (peer && record->incarnation < peer->record.incarnation)
+        return;
+    if (!own && (record->flags & PXI_PEER_DEAD)) {
+        merge_death (core, peer, record, from);
+        return;
+    }
+    const bool newer = peer && record->incarnation > peer->record.incarnation;
+    const bool later = peer && !newer && record->beat > peer->record.beat;
+    if (!own && ((peer && !newer && !later && is_known_better (core, peer, record, from)) ||
+                 (record->flags & PXI_PEER_LEAVING)))
+        return;
+    if (!peer && (is_closed (core, from->n_new) ||
+                  !(peer = peer_new (core, record->id, record->incarnation))))
+        return;
+    peer->pins++;
+    if (newer)
+        peer_restarted (core, peer, record->incarnation);
+    const bool is_first = newer || !peer->record.address.kind, took = pxi_spread_takes (peer);
+    const bool changed =
+        own && !later && peer->watch.has_own_word && has_changed (&peer->record, record);
+    if (later && !peer->leaving && (peer->watch.is_dead || !peer->unreached)) {
+        peer->watch.is_dead = false;
+        peer->watch.doomed_ns = 0;
+        revive (core, peer);
+    }
+    if (own || is_first)
+        record_update (peer, record);
+    else if (later)
+        record_raise (peer, record);
+    peer->watch.has_own_word |= own;
     if (pxi_spread_takes (peer) && !took)
         pxi_spread_look_soon (core);
     bool doubted = !own && !peer->heard_ns && (record->flags & PXI_PEER_UNREACHED);
     peer->lost_ns = doubted ? core->now_ns : peer->lost_ns;
     set_marks (core, peer, peer->unresponsive || doubted,
                own ? (record->flags & PXI_PEER_LEAVING) != 0 : peer->leaving);
-    enter_view (core, peer, n_new);
+    enter_view (core, peer, &from->n_new);
+    pxi_news_count (core, peer);
+    if (peer->leaving)
+        pxi_news_accuse (core, peer);
+    else if (changed)
+        pxi_news_vouch (core, peer);
+    else if (later || (is_first && from->is_news && peer->in_view && !is_full (core)))
+        pxi_news_tell (core, peer, own ? 0 : from->teller);
     if (own && (record->flags & PXI_PEER_SURPLUS) && core->config.volunteers &&
         !pxi_bring_is_wasted (core, peer)) {
         core->volunteer_to = record->id;
@@ -661,7 +789,15 @@ static pxi_peer_record record_of_sender (pxi_core *core, const pxi_peer_record *
 
 static void merge (pxi_core *core, const pxi_message *message)
 {
-    uint32_t n_new = NEWCOMERS_MAX;
+    const bool is_flood = message->telling == PXI_TELLS_NEWS;
+    const uint64_t joined_ns = core->members->news.joined_ns;
+    merging from = {.teller = message->from,
+                    .n_new = NEWCOMERS_MAX,
+                    .is_news = is_flood || message->kind == PXI_HELLO || !joined_ns ||
+                               core->now_ns - joined_ns >= JOINING_NS,
+                    .is_flood = is_flood,
+                    .is_older =
+                        !message->n_records || !(message->records[0].flags & PXI_PEER_NEWS)};
     for (uint32_t i = 0; i < message->n_records; i++)
         pxi_map_prefetch (&core->peers, message->records[i].id);
     for (uint32_t i = 0; i < message->n_records; i++)
@@ -672,9 +808,9 @@ static void merge (pxi_core *core, const pxi_message *message)
             record_of_self (core, record, message->from);
         else if (i == 0 && record->id == message->from) {
             const pxi_peer_record own = record_of_sender (core, record);
-            merge_record (core, &own, true, &n_new);
+            merge_record (core, &own, true, &from);
         } else
-            merge_record (core, record, false, &n_new);
+            merge_record (core, record, false, &from);
     }
 }
 
@@ -683,7 +819,7 @@ static void merge (pxi_core *core, const pxi_message *message)
 static void say_hello (pxi_core *core, const pxi_pending_join *join)
 {
     pxi_peer nobody = {.record.address = join->address};
-    send_records (core, &nobody, PXI_HELLO, join->sequence);
+    pxi_view_send (core, &nobody, PXI_HELLO, join->sequence);
 }
 
 /* Release 0.1.0 does not tell a former self why it gets no answer. */
@@ -752,10 +888,15 @@ static bool join_done (pxi_core *core, uint64_t sequence, pxi_address *joined)
 static void on_welcome (pxi_core *core, const pxi_peer *from, const pxi_message *message)
 {
     pxi_address address;
+    if (!core->members->welcomed)
+        core->members->news.joined_ns = pxi_max (core->now_ns, 1);
     core->members->welcomed = true;
     merge (core, message);
     if (!join_done (core, message->sequence, &address))
         return;
+    core->members->gossip.welcomer = from->record.id;
+    if (!(core->self.flags & PXI_PEER_GUEST)) /* until it has partners, it misses the news */
+        pxi_gossip_soon (core);
     ACT (core, PXI_DO_JOINED, .address = address, .peer = from->record.id,
          .count = core->n_responsive);
     SAY (core, "%s welcomes us -> joined", pxi_core_name (from));
@@ -767,9 +908,10 @@ static void tell_of (pxi_core *core, const pxi_peer *to, const pxi_peer_record *
     pxi_peer_record *records = pxi_core_scratch (core, 2 * sizeof *records);
     if (!records)
         return;
-    records[0] = own_record (core);
+    records[0] = pxi_view_own_record (core, to);
     records[1] = *other;
-    SEND (core, to, PXI_GOSSIP, .records = records, .n_records = 2);
+    SEND (core, to, PXI_GOSSIP, .records = records, .n_records = 2,
+          .linked = to->watch.linked_ns != 0);
 }
 
 /* Return true if the newcomer has to wait: its name belongs to a peer that may be alive. That one is asked. If it stays
@@ -799,7 +941,7 @@ static void answer_stale (pxi_core *core, const pxi_message *message)
         return;
     pxi_peer *known = pxi_view_find (core, message->from);
     pxi_peer unknown = {.record = {.id = message->from, .incarnation = message->from_incarnation}};
-    send_records (core, known ? known : &unknown, PXI_WELCOME, 0);
+    pxi_view_send (core, known ? known : &unknown, PXI_WELCOME, 0);
 }
 
 static bool for_us (pxi_core *core, const pxi_message *message)
@@ -907,7 +1049,32 @@ void pxi_view_unreached (pxi_core *core, const pxi_event *event)
         SAY (core, "%s is not reached at its address -> by its own connection",
              pxi_core_name (peer));
         peer->unreached = true;
+        if (!peer->leaving && (peer->record.flags & PXI_PEER_NEWS))
+            pxi_gossip_ask (core, peer); /* so it learns to keep its links */
     }
+}
+
+/* The next peer that hears the new record tells all. */
+void pxi_view_moved (pxi_core *core, const pxi_event *event)
+{
+    SAY (core, "this host has another address -> told to those that are asked");
+    core->self.address = event->address;
+    core->members->gossip.is_hidden = false;
+}
+
+static void on_gossip (pxi_core *core, pxi_peer *from, const pxi_message *message)
+{
+    merge (core, message);
+    note_answered_at (core, from);
+    if (message->kind == PXI_GOSSIP_REPLY && message->telling != PXI_TELLS_SAMPLE)
+        return;
+    from->watch.talked_ns = core->now_ns;
+    if (message->kind == PXI_GOSSIP_REPLY && from->asked_ns)
+        pxi_view_rtt (core, from, core->now_ns - from->asked_ns);
+    pxi_gossip_heard (core, from, message);
+    pxi_news_compare (core, from, message);
+    if (message->kind == PXI_GOSSIP)
+        pxi_view_send (core, from, PXI_GOSSIP_REPLY, 0);
 }
 
 void pxi_view_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
@@ -915,128 +1082,50 @@ void pxi_view_message (pxi_core *core, pxi_peer *from, const pxi_message *messag
     switch (message->kind) {
     case PXI_HELLO:
         merge (core, message);
-        send_records (core, from, PXI_WELCOME, message->sequence);
+        pxi_view_send (core, from, PXI_WELCOME, message->sequence);
         break;
     case PXI_WELCOME:
         on_welcome (core, from, message);
         break;
     case PXI_GOSSIP:
-        merge (core, message);
-        send_records (core, from, PXI_GOSSIP_REPLY, 0);
-        break;
     case PXI_GOSSIP_REPLY:
-        merge (core, message);
-        if (from->asked_ns)
-            pxi_view_rtt (core, from, core->now_ns - from->asked_ns);
-        break;
+        on_gossip (core, from, message);
+        return;
     case PXI_LEAVE:
-        SAY (core, "%s leaves -> no new work for it", pxi_core_name (from));
-        set_marks (core, from, from->unresponsive, true);
-        pxi_place_forget_peer (core, from);
+        pxi_view_leaves (core, from);
+        pxi_news_accuse (core, from);
         break;
     default:
         break;
     }
     if (message->n_records)
         note_answered_at (core, from);
+    if (message->kind == PXI_WELCOME)
+        pxi_news_compare (core, from, message);
 }
 
-/* ---- gossip --------------------------------------------------------------------------------- */
-
-/* Draw three random peers, and return the one asked longest ago. So the choice stays random, and no peer is
- * forgotten. */
-static pxi_peer *gossip_partner (pxi_core *core)
-{
-    pxi_peer *partner = NULL;
-    for (uint32_t draw = 0; draw < 3; draw++) {
-        pxi_peer *drawn = core->view[pxi_prng_below (&core->prng, core->n_view)];
-        if (!partner || drawn->asked_ns < partner->asked_ns)
-            partner = drawn;
-    }
-    return partner;
-}
-
-/* A peer that has left may have been started again, and only we can tell it of us if nobody else is there. */
-static bool may_ask_gone (const pxi_core *core, const pxi_peer *gone)
-{
-    return (!gone->leaving || !core->n_responsive) &&
-           (core->now_ns - gone->lost_ns < FORGOTTEN_NS ||
-            core->now_ns - gone->asked_ns >= ASK_LOST_NS);
-}
-
-/* Return an evicted peer to ask. After a long partition both sides have evicted each other, so one has to ask first. */
-static pxi_peer *gone_partner (pxi_core *core)
-{
-    pxi_peer *partner = NULL;
-    uint32_t n = 0;
-    if (!core->members->n_gone)
-        return NULL;
-    PXI_LIST_EACH_OF_SAFE (pxi_peer, peer, in_core, &core->all_peers) {
-        if (!peer->gone)
-            continue;
-        if (!is_remembered (core, peer))
-            pxi_view_unref (core, peer);
-        else if (may_ask_gone (core, peer) && pxi_prng_below (&core->prng, ++n) == 0)
-            partner = peer;
-    }
-    return partner;
-}
-
-static bool gave_up (pxi_core *core, pxi_peer *partner)
-{
-    bool answered = partner->heard_ns >= partner->asked_ns || !partner->asked_ns;
-    bool paused = partner->asked_ns < core->resumed_ns;
-    if (answered || paused)
-        return false;
-    if (++partner->missed >= MISSED_UNRESPONSIVE)
-        pxi_view_unresponsive (core, partner);
-    uint64_t dead_after_ns = partner->leaving ? 2 * core->config.gossip_ns : DEAD_AFTER_NS;
-    return partner->unresponsive && core->now_ns - partner->lost_ns > dead_after_ns &&
-           !has_relations (partner);
-}
-
-/* Return a peer of a small cluster that is only known from others; NULL = none. */
-static pxi_peer *stranger_of (const pxi_core *core)
-{
-    for (uint32_t i = 0; i < core->n_view && is_small (core); i++) {
-        if (!core->view[i]->heard_ns && !core->view[i]->asked_ns)
-            return core->view[i];
-    }
-    return NULL;
-}
-
-static void gossip (pxi_core *core, void *owner)
-{
-    pxi_peer *stranger = stranger_of (core);
-    uint64_t interval_ns = stranger ? core->config.introduce_ns : core->config.gossip_ns;
-    uint64_t next_ns = interval_ns * 3 / 4 + pxi_prng_below (&core->prng, interval_ns / 2);
-    pxi_timer_set (core, &core->members->gossip, gossip, core, core->now_ns + next_ns);
-    pxi_peer *gone = ++core->members->n_gossips % ASK_GONE_EVERY ? NULL : gone_partner (core);
-    if (!core->n_view && !gone)
-        return;
-    pxi_peer *partner = gone ? gone : stranger ? stranger : gossip_partner (core);
-    if (!gone && gave_up (core, partner)) {
-        forget_silent (core, partner);
-        return;
-    }
-    partner->asked_ns = core->now_ns;
-    send_records (core, partner, PXI_GOSSIP, 0);
-}
+/* ---- beginning and end ---------------------------------------------------------------------- */
 
 void pxi_view_init (pxi_core *core)
 {
-    uint64_t first_ns = pxi_prng_below (&core->prng, core->config.gossip_ns);
-    pxi_timer_set (core, &core->members->gossip, gossip, core, core->now_ns + first_ns);
+    pxi_gossip_init (core);
+    pxi_news_init (core);
 }
 
+/* Peers that have not heard this one have no link to it. They hear it as news, or have not heard of it at all. */
 void pxi_view_leave (pxi_core *core)
 {
     if (core->draining)
         return;
     core->draining = true;
     SAY (core, "leaving -> says so to all it knows");
-    for (uint32_t i = 0; i < core->n_view; i++)
-        SEND (core, core->view[i], PXI_LEAVE);
+    for (uint32_t i = 0; i < core->n_view; i++) {
+        const pxi_peer *peer = core->view[i];
+        if (pxi_view_is_small (core) || peer->watch.linked_ns ||
+            !(peer->record.flags & PXI_PEER_NEWS) ||
+            (peer->heard_ns && core->now_ns - peer->heard_ns < TOLD_FOR_NS))
+            SEND (core, peer, PXI_LEAVE);
+    }
     while (core->n_ring)
         pxi_lease_unreserve (core, 0);
     pxi_bring_end (core);

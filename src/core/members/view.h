@@ -2,7 +2,11 @@
 #ifndef PXI_CORE_MEMBERS_VIEW_H
 #define PXI_CORE_MEMBERS_VIEW_H
 
+#include "core/members/gossip.h"
+#include "core/members/news.h"
 #include "core/state.h"
+
+#define PXI_FORGOTTEN_NS (3600 * PXI_SECOND) /* for which an evicted peer is remembered */
 
 /* An address that is being joined, with the number of its HELLO. */
 typedef struct pxi_pending_join {
@@ -30,8 +34,10 @@ typedef struct pxi_members {
     uint64_t join_sequence;
     bool welcomed;     /* a peer has welcomed this incarnation */
     uint32_t n_raised; /* times that the incarnation was raised without an answer */
-    uint32_t n_gone, n_gossips;
-    pxi_timer gossip, join;
+    uint32_t n_gone;
+    pxi_timer join;
+    pxi_gossip gossip;
+    pxi_news news;
 } pxi_members;
 
 void pxi_view_init (pxi_core *core);
@@ -54,6 +60,9 @@ static inline uint64_t pxi_view_trip_ns (const pxi_peer *peer)
 uint64_t pxi_view_patience_ns (const pxi_core *core, const pxi_peer *peer);
 void pxi_view_unresponsive (pxi_core *core, pxi_peer *peer);
 void pxi_view_leave (pxi_core *core);
+/* Note that the peer leaves: it gets no new work. */
+void pxi_view_leaves (pxi_core *core, pxi_peer *peer);
+void pxi_view_moved (pxi_core *core, const pxi_event *event);
 /* No process takes connections at the address of the event. */
 void pxi_view_unreached (pxi_core *core, const pxi_event *event);
 /* Tell a peer of others that it may not know. */
@@ -68,5 +77,21 @@ bool pxi_view_understands (const pxi_peer *peer, uint32_t level);
 /* Free the peer if nothing refers to it any more. */
 void pxi_view_unref (pxi_core *core, pxi_peer *peer);
 void pxi_view_unpin (pxi_core *core, pxi_peer *peer);
+
+/* ---- for the files of this folder ---- */
+/* Return whether the cluster is so small that all of its peers meet. */
+bool pxi_view_is_small (const pxi_core *core);
+/* Return whether the peer shares work, questions or promises with this one. */
+bool pxi_view_has_relations (const pxi_peer *peer);
+/* Take a peer out of the view, and remember for a while that it is gone. */
+void pxi_view_evict (pxi_core *core, pxi_peer *peer);
+bool pxi_view_remembers (const pxi_core *core, const pxi_peer *gone);
+/* Return the records of this peer and of another one, as a receiver gets them. */
+pxi_peer_record pxi_view_own_record (const pxi_core *core, const pxi_peer *receiver);
+pxi_peer_record pxi_view_record_of (const pxi_peer *peer);
+bool pxi_view_may_tell (const pxi_core *core, const pxi_peer *peer, const pxi_peer *receiver);
+/* Send this peer's record, with a sample of the view unless the views agree. NULL = out of memory. */
+pxi_message *pxi_view_send (pxi_core *core, const pxi_peer *receiver, pxi_message_kind kind,
+                            uint64_t sequence);
 
 #endif
