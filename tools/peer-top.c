@@ -75,21 +75,20 @@ static void take_activity (void *context, const char *address, const json_t *ans
 /* Ask about everything, and then those that have answered about their activity. */
 static px_err ask (const struct settings *settings, struct top *top, char *why)
 {
-    pxi_status_question question = {.addresses = settings->asked.join.items,
-                                    .n_addresses = settings->asked.join.n,
-                                    .reach = !settings->only,
-                                    .key = settings->asked.key,
-                                    .timeout_ns = ASK_NS,
-                                    .answer = collect,
-                                    .context = top->answers};
+    const pxi_status_question activity = {
+        .about = PXI_STATUS_ACTIVITY, .answer = take_activity, .context = top};
+    const pxi_status_question question = {.next = settings->expect ? NULL : &activity,
+                                          .wants_views = settings->json,
+                                          .addresses = settings->asked.join.items,
+                                          .n_addresses = settings->asked.join.n,
+                                          .reach = !settings->only,
+                                          .key = settings->asked.key,
+                                          .timeout_ns = ASK_NS,
+                                          .answer = collect,
+                                          .context = top->answers};
     json_array_clear (top->answers);
     json_object_clear (top->activity);
     px_err err = pxi_status_collect (&question, NULL, NULL, why);
-    question.about = PXI_STATUS_ACTIVITY;
-    question.answer = take_activity;
-    question.context = top;
-    if (err == PX_OK)
-        pxi_status_collect (&question, NULL, NULL, NULL);
     top->now_ms = pxi_clock_ns () / PXI_MS;
     return err;
 }

@@ -93,6 +93,8 @@ static void note_sender (pxi_agent *agent, const pxi_message *message, pxi_link 
     else if (link != seen->link)
         seen->former = seen->link;
     seen->link = link;
+    seen->has_spoken =
+        message->n_records > 0; /* with its own record, which may name another address */
     seen->incarnation = message->from_incarnation;
     if (message->n_records)
         memcpy (seen->name, message->records[0].name, sizeof seen->name);
@@ -218,6 +220,9 @@ static void follow_host (pxi_agent *agent, void *unused)
     pxi_address_print (&moved.address, agent->mail->moved_to);
     pxi_log (&agent->log, PX_LOG_NOTICE, "net",
              "this host has another address: peers reach this one at %s", agent->mail->moved_to);
+    pxi_transport_reset (agent->transport);
+    PXI_LIST_EACH_OF (pxi_seen, seen, in_mail, &agent->mail->all_seen)
+        seen->link = seen->former = 0;
     pxi_agent_step (agent, &moved);
 }
 
@@ -454,14 +459,14 @@ static void deliver (pxi_agent *agent, pxi_link link, pxi_message *message, pxi_
 }
 
 static void answer_status (pxi_agent *agent, pxi_link link, uint64_t sequence,
-                           const pxi_bytes *question)
+                           const pxi_bytes *question, bool is_alone)
 {
     pxi_follow_masters (agent);
-    if (pxi_activity_asked (agent, link, sequence, question))
+    if (pxi_activity_asked (agent, link, sequence, question, is_alone))
         return;
     pxi_bytes *cancelled = pxi_cancel_answer (agent, link, question);
     pxi_tell (agent, &(pxi_address){0}, link, PXI_STATUS, sequence,
-              cancelled ? cancelled : pxi_report_make (agent, question));
+              cancelled ? cancelled : pxi_report_make (agent, question, is_alone));
 }
 
 /* Report a refusal to callers that wait for a join. The core knows no such peer. */
@@ -510,7 +515,7 @@ static bool take_status (pxi_agent *agent, pxi_link link, pxi_bytes *const *fram
     if (err != PX_OK)
         return false;
     if (status.kind == PXI_STATUS_ASK)
-        answer_status (agent, link, status.sequence, n_frames > 1 ? frames[1] : NULL);
+        answer_status (agent, link, status.sequence, n_frames > 1 ? frames[1] : NULL, n_frames > 2);
     if (status.kind == PXI_TRACE && (n_frames != 2 || !pxi_tracing_receives (agent, frames[1])))
         refuse (agent, "records of a trace that are none");
     if (status.kind == PXI_OUTPUT &&
@@ -586,6 +591,11 @@ void pxi_mail_unreached (void *context, const pxi_address *address, bool refused
     pxi_agent_step (context, &event);
 }
 
+void pxi_mail_reached (void *context, const pxi_address *address)
+{
+    pxi_agent_step (context, &(pxi_event){.kind = PXI_EV_REACHED, .address = *address});
+}
+
 void pxi_mail_log_unreached (pxi_agent *agent, const pxi_action *action)
 {
     char text[64];
@@ -633,16 +643,30 @@ static uint32_t add_pair (pxi_agent *agent, uint64_t handle, uint64_t before, px
     return 2;
 }
 
+/* If the peer has moved, its link leads to where it was, unless it has spoken since the last message to it. */
+static void follow_peer (pxi_seen *seen, const pxi_address *address)
+{
+    if (seen->address.kind && address->kind && !seen->has_spoken &&
+        !pxi_address_same (&seen->address, address))
+        seen->link = 0;
+    seen->address = *address;
+    seen->has_spoken = false;
+}
+
 static void send_frames (pxi_agent *agent, const pxi_action *action, pxi_bytes **frames, uint32_t n)
 {
     /* Two processes may claim one id for a while: a link leads to the one that it came from. */
     const pxi_message *message = &action->message;
-    const pxi_seen *seen = pxi_mail_seen (agent, message->to);
+    pxi_seen *seen = pxi_mail_seen (agent, message->to);
+    if (seen)
+        follow_peer (seen, &action->address);
     bool same = seen && seen->incarnation == message->to_incarnation;
     /* We do not connect anew to a peer that leaves: it may have gone, and the log would call it no peer. */
     const pxi_address *address =
         pxi_core_leaves (agent->core, message->to) ? NULL : &action->address;
     pxi_transport_send (agent->transport, address, same ? seen->link : 0, frames, n);
+    if (same && address && address->kind && message->kind == PXI_GOSSIP_REPLY && message->linked)
+        pxi_transport_try (agent->transport, address, seen->link);
 }
 
 /* Send the answer to a BRING. The core does not know the files of programs: their parts are added here, or the

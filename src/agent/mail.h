@@ -17,8 +17,10 @@ typedef struct pxi_seen {
     uint64_t incarnation; /* of the process behind link */
     pxi_link link;        /* of its last message */
     pxi_link former; /* the one before: large messages may still use it after a change of keys */
-    bool answers;    /* as the view said last: for the log */
-    bool is_missed;  /* the log says that it has gone */
+    pxi_address address; /* that the last message to it went to */
+    bool has_spoken;
+    bool answers;   /* as the view said last: for the log */
+    bool is_missed; /* the log says that it has gone */
     char name[PXI_NAME_SIZE];
     pxi_list in_mail;
 } pxi_seen;
@@ -40,6 +42,7 @@ void pxi_mail_arriving (void *context, pxi_link link);
 void pxi_mail_unreachable (void *context, const pxi_address *address, pxi_link link);
 void pxi_mail_notice (void *context, int level, const char *text);
 void pxi_mail_absent (void *context, const pxi_address *address, const char *text);
+void pxi_mail_reached (void *context, const pxi_address *address);
 void pxi_mail_unreached (void *context, const pxi_address *address, bool refused);
 
 /* Return the address at which others reach this peer now. */

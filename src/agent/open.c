@@ -172,7 +172,8 @@ static px_err open_transport (pxi_agent *agent, char *why)
                    .notice = pxi_mail_notice,
                    .absent = pxi_mail_absent,
                    .arriving = pxi_mail_arriving,
-                   .unreached = pxi_mail_unreached},
+                   .unreached = pxi_mail_unreached,
+                   .reached = pxi_mail_reached},
         .context = agent,
     };
     return pxi_transport_new (&transport, &agent->transport, why);

@@ -466,6 +466,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_ARRIVING] = pxi_view_arriving,
     [PXI_EV_UNREACHED] = pxi_view_unreached,
     [PXI_EV_JOIN] = pxi_view_join,
+    [PXI_EV_REACHED] = pxi_view_reached,
     [PXI_EV_MOVED] = pxi_view_moved,
     [PXI_EV_HOST_BUSY] = on_host_busy,
     [PXI_EV_DRAIN] = on_drain,

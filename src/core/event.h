@@ -99,7 +99,8 @@ typedef enum pxi_event_kind {
      * processors in turn, and is asked last; 0 = no further one */
     PXI_EV_NEIGHBOURS,
 
-    PXI_EV_MOVED, /* address: others reach this peer there from now on */
+    PXI_EV_REACHED, /* address: a peer takes connections there after all */
+    PXI_EV_MOVED,   /* address: others reach this peer there from now on */
 } pxi_event_kind;
 
 /* Costs that a task declares for one of its inputs; 0 = none. */

@@ -152,6 +152,7 @@ static bool link_connect (pxi_transport *transport, pxi_dealer *link)
     }
     PXI_ASSERT (zmq_setsockopt (socket, ZMQ_AFFINITY, &no_thread, sizeof no_thread) == 0);
     link->source.socket = socket;
+    link->was_reached = true;
     link->due_ns = pxi_clock_ns () + link->patience_ns;
     link->patience_ns *= link->trial ? 1 : 2;
     transport->stats.links++;

@@ -39,8 +39,7 @@ typedef struct visitor {
     pxi_list in_all;
     bool known;    /* has sent a message */
     bool was_told; /* the log says already why it goes */
-    bool goes_on;  /* the gate tries another key if this one is refused */
-    char from[64];
+    pxi_gate_note gate;
 } visitor;
 
 /* ---- libzmq's own messages -------------------------------------------------------------------- */
@@ -96,10 +95,10 @@ static void remember (pxi_door *door, uint32_t fd)
         free (come);
         return;
     }
-    come->known = come->was_told = come->goes_on = false;
+    *come = (visitor){.known = false};
     door->n_unknown++;
-    if (!pxi_gate_whose (&at, come->from, &come->goes_on))
-        pxi_far_print (&at, come->from);
+    if (!pxi_gate_whose (&at, &come->gate))
+        pxi_far_print (&at, come->gate.from);
     pxi_list_add_last (&door->all_visitors, &come->in_all);
 }
 
@@ -121,6 +120,8 @@ static const char *words_of (pxi_refusal why, bool with_key)
     case PXI_REFUSED_KEYLESS:
         return with_key ? "has no key, refused: it needs the key file of this cluster, --key FILE"
                         : "has a key and this peer has none: it needs the same, --key FILE";
+    case PXI_REFUSED_SILENT:
+        return "connected, and went away or fell silent before it had shaken hands";
     case PXI_REFUSED_FULL:
         return "was turned away: this process is at its limit of open files";
     case PXI_REFUSED_KEY:
@@ -163,9 +164,12 @@ static bool have_spares (pxi_door *door)
 static void note_gone (pxi_door *door, uint32_t fd)
 {
     const visitor *gone = pxi_map_pointer (&door->visitors, fd);
-    const char *from = gone ? gone->from : "somebody";
-    if (door->was_reset || (gone && (gone->was_told || (gone->goes_on && door->failing))))
+    const char *from = gone ? gone->gate.from : "somebody";
+    const bool is_odd = !gone || gone->gate.is_odd;
+    if (door->was_reset || (gone && (gone->was_told || (gone->gate.goes_on && door->failing))))
         ;
+    else if (door->failing && !door->failure && !is_odd)
+        pxi_door_refuse (door, PXI_REFUSED_SILENT, from);
     else if (door->failing)
         pxi_door_refuse (door, refusal_of (door->failure, door->keys->n > 0), from);
     else if (gone && gone->known)
@@ -174,8 +178,8 @@ static void note_gone (pxi_door *door, uint32_t fd)
         door->n_turned_away--;
     else if (door->n_silent > 0)
         door->n_silent--;
-    else if (!gone || !gone->goes_on)
-        pxi_door_refuse (door, PXI_REFUSED_STRANGER, from);
+    else if (!gone || !gone->gate.goes_on)
+        pxi_door_refuse (door, is_odd ? PXI_REFUSED_STRANGER : PXI_REFUSED_SILENT, from);
     door->failing = door->was_reset = false;
     forget (door, fd);
     have_spares (door);
@@ -201,7 +205,7 @@ static void come (pxi_door *door, uint32_t fd)
     if (have_spares (door))
         return;
     visitor *turned = pxi_map_pointer (&door->visitors, fd);
-    pxi_door_refuse (door, PXI_REFUSED_FULL, turned ? turned->from : "somebody");
+    pxi_door_refuse (door, PXI_REFUSED_FULL, turned ? turned->gate.from : "somebody");
     if (!turned)
         return;
     turned->was_told = true;

@@ -8,7 +8,8 @@
 #include "net/key.h"
 
 typedef enum pxi_refusal {
-    PXI_REFUSED_STRANGER, /* no peer, or one that went while shaking hands */
+    PXI_REFUSED_STRANGER, /* no peer */
+    PXI_REFUSED_SILENT,   /* said nothing that a peer would not, and went or stood still */
     PXI_REFUSED_KEYLESS,  /* one of the two has a key, the other has none */
     PXI_REFUSED_KEY,      /* has another key */
     PXI_REFUSED_FULL,     /* there is no descriptor for another connection */

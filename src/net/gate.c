@@ -26,6 +26,7 @@
 enum {
     GREETING_SIZE = 64,
     FLOW_SIZE = 64 << 10,
+    ZMTP_SIGNATURE = 0xff,
     TLS_HANDSHAKE =
         0x16,          /* the first byte of a stream with a key; without one it is PXI_PART_DROP */
     ACCEPTED_MAX = 64, /* in a row */
@@ -33,7 +34,7 @@ enum {
     ROUNDS = 8,
     EVENTS_MAX = 64,
 };
-/* then a listener hears of a silent visitor, and reports it as a stranger */
+/* then a listener hears of a silent visitor, and ends it */
 #define SILENT_NS (2 * PXI_SECOND)
 #define NAME "peerexec-visitor-"
 
@@ -58,7 +59,7 @@ typedef struct gate_visitor {
 
 /* ---- names ------------------------------------------------------------------------------------ */
 
-bool pxi_gate_whose (const struct sockaddr_storage *at, char from[64], bool *goes_on)
+bool pxi_gate_whose (const struct sockaddr_storage *at, pxi_gate_note *note)
 {
     const struct sockaddr_un *name = (const void *)at;
     char text[sizeof name->sun_path] = "";
@@ -68,8 +69,9 @@ bool pxi_gate_whose (const struct sockaddr_storage *at, char from[64], bool *goe
     const char *slash = strchr (text, '/');
     if (strncmp (text, NAME, strlen (NAME)) != 0 || !slash)
         return false;
-    *goes_on = text[strlen (NAME)] == '+';
-    snprintf (from, 64, "%.63s", slash + 1);
+    note->goes_on = text[strlen (NAME)] == '+';
+    note->is_odd = text[strlen (NAME)] == '?';
+    snprintf (note->from, sizeof note->from, "%.63s", slash + 1);
     return true;
 }
 
@@ -140,8 +142,12 @@ static bool enter (pxi_gate *gate, gate_visitor *visitor)
 {
     struct sockaddr_un own, way;
     char text[sizeof own.sun_path - 1];
+    bool is_odd = visitor->in.end > 0 && visitor->in.bytes[0] != ZMTP_SIGNATURE;
     bool goes_on = visitor->in.end > 0 && visitor->trial + 1 < gate->n_ways;
-    snprintf (text, sizeof text, NAME "%c%llx/%s", goes_on ? '+' : '.',
+    snprintf (text, sizeof text, NAME "%c%llx/%s",
+              goes_on  ? '+'
+              : is_odd ? '?'
+                       : '.',
               (unsigned long long)(visitor->number = gate->n_trials++), visitor->from);
     socklen_t own_size = pxi_near_name (&own, text),
               way_size = pxi_near_name (&way, gate->ways[visitor->trial]);
@@ -352,16 +358,21 @@ bool pxi_gate_open (pxi_gate *gate, int listener)
     return false;
 }
 
-void pxi_gate_close (pxi_gate *gate)
+void pxi_gate_reset (pxi_gate *gate)
 {
-    if (gate->epoll < 0)
-        return;
-    for (pxi_list *at; (at = pxi_list_first (&gate->visitors));) {
+    for (pxi_list *at; gate->epoll >= 0 && (at = pxi_list_first (&gate->visitors));) {
         gate_visitor *visitor = PXI_LIST_ENTRY (at, gate_visitor, in_gate);
         while (visitor->inner >= 0 && pass (visitor))
             continue;
         part (visitor);
     }
+}
+
+void pxi_gate_close (pxi_gate *gate)
+{
+    if (gate->epoll < 0)
+        return;
+    pxi_gate_reset (gate);
     pxi_descriptor_close (gate->listener);
     pxi_descriptor_close (gate->spare);
     close (gate->epoll);

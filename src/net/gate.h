@@ -31,6 +31,8 @@ typedef struct pxi_gate {
 bool pxi_gate_open (pxi_gate *gate, int listener);
 /* Harmless for epoll = -1. After the sockets behind it are closed: what they have sent last still leaves. */
 void pxi_gate_close (pxi_gate *gate);
+/* Close the connections of all visitors, in the same way. */
+void pxi_gate_reset (pxi_gate *gate);
 
 /* True: more is waiting. */
 bool pxi_gate_step (pxi_gate *gate);
@@ -38,9 +40,15 @@ bool pxi_gate_step (pxi_gate *gate);
 bool pxi_gate_waits (const pxi_gate *gate);
 void pxi_gate_expire (pxi_gate *gate, uint64_t now_ns);
 
-/* Say from where the visitor comes for whom the gate has made a connection. `at`: the name of its far end. *goes_on:
- * another key is tried if this one is refused. False: the connection is not the gate's. */
-bool pxi_gate_whose (const struct sockaddr_storage *at, char from[64], bool *goes_on);
+/* What the gate knows of a visitor. */
+typedef struct pxi_gate_note {
+    char from[64];
+    bool goes_on; /* another key is tried if this one is refused */
+    bool is_odd;  /* its first byte is not that of a peer */
+} pxi_gate_note;
+
+/* Read it from `at`, the name of the far end of a connection. False: the connection is not the gate's. */
+bool pxi_gate_whose (const struct sockaddr_storage *at, pxi_gate_note *note);
 /* Return the socket of the visitor for whom the gate has made this connection; -1 = none. */
 int pxi_gate_outer (const pxi_gate *gate, int fd);
 

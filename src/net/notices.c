@@ -32,7 +32,11 @@ void pxi_notices_refused (void *context, pxi_refusal why, const char *what)
                   (unsigned long long)quiet->n_suppressed);
     *quiet = (pxi_quiet){now_ns + NOTICE_PAUSE_NS, 0};
     /* Most of those who leave during the handshake are programs of this cluster whose job has just ended. */
-    pxi_notices_say (transport, why == PXI_REFUSED_STRANGER ? PX_LOG_NOTICE : PX_LOG_WARNING, text);
+    pxi_notices_say (transport,
+                     why == PXI_REFUSED_SILENT     ? PX_LOG_INFO
+                     : why == PXI_REFUSED_STRANGER ? PX_LOG_NOTICE
+                                                   : PX_LOG_WARNING,
+                     text);
 }
 
 void pxi_notices_nonsense (pxi_transport *transport)
@@ -47,9 +51,14 @@ void pxi_notices_gone (pxi_transport *transport, const pxi_dealer *link)
     if (!pxi_gone_may_tell (&transport->gone, &link->address, pxi_clock_ns ()))
         return;
     pxi_address_print (&link->address, endpoint);
-    snprintf (text, sizeof text, "%s: no connection: not a peer, or not there, or %s", endpoint,
-              transport->keys.n ? "without this cluster's key: its log says whom it refuses"
-                                : "of a cluster with a key, and this peer has none");
+    if (!link->was_reached)
+        snprintf (text, sizeof text,
+                  "%s: no connection: nothing listens there, or its host is out of reach",
+                  endpoint);
+    else
+        snprintf (text, sizeof text, "%s: no connection: not a peer, or not there, or %s", endpoint,
+                  transport->keys.n ? "without this cluster's key: its log says whom it refuses"
+                                    : "of a cluster with a key, and this peer has none");
     if (transport->config.events.absent)
         transport->config.events.absent (transport->config.context, &link->address, text);
     else

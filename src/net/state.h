@@ -50,6 +50,7 @@ typedef struct pxi_dealer {
     /* when a socket that is not connected yet is given up for a new one */
     uint64_t due_ns, patience_ns;
     uint32_t n_rests; /* calls of pxi_transport_rest () since it was used */
+    bool was_reached; /* somebody has taken a connection at its address */
     bool is_parked;   /* its messages wait for a stream that is being made, until due_ns */
     bool writable;    /* as seen last */
     bool connected;   /* was writable once */

@@ -172,6 +172,15 @@ void pxi_stream_rest (pxi_stream *stream)
     }
 }
 
+void pxi_stream_reset (pxi_stream *stream)
+{
+    PXI_LIST_EACH_OF_SAFE (pxi_stream_link, link, in_stream, &stream->links) {
+        if (!link->is_near)
+            pxi_link_free (stream, link);
+    }
+    stream->failed = (pxi_gone){0};
+}
+
 /* ---- receiving -------------------------------------------------------------------------------- */
 
 static void deliver (pxi_stream *stream, pxi_stream_link *link)

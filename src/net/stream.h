@@ -92,6 +92,8 @@ bool pxi_stream_waits (const pxi_stream *stream);
 void pxi_stream_expire (pxi_stream *stream, uint64_t now_ns);
 /* End the links that this side has opened, and that have not been used for PXI_RESTS_MAX calls. */
 void pxi_stream_rest (pxi_stream *stream);
+/* End all links to other hosts, and forget which calls have failed. */
+void pxi_stream_reset (pxi_stream *stream);
 
 /* At most `budget` messages. True = more is there. */
 bool pxi_stream_step (pxi_stream *stream, uint32_t budget);

@@ -46,6 +46,8 @@ typedef struct pxi_transport_events {
     /* Nobody takes connections at `address`. A peer that states it may still speak to us by another link. refused: its
      * host says so. */
     void (*unreached) (void *context, const pxi_address *address, bool refused);
+    /* A trial of pxi_transport_try () has found that somebody does. May be NULL. */
+    void (*reached) (void *context, const pxi_address *address);
     /* The key file has changed, and its first key is in use. May be NULL. */
     void (*rekeyed) (void *context);
 } pxi_transport_events;
@@ -90,6 +92,10 @@ const char *pxi_transport_endpoint (const pxi_transport *transport);
 px_err pxi_transport_send (pxi_transport *transport, const pxi_address *address, pxi_link link,
                            pxi_bytes **frames, uint32_t n_frames);
 
+/* Find out, now and then, whether the address that a peer states leads to it, unless `link` to that peer was made
+ * there. */
+void pxi_transport_try (pxi_transport *transport, const pxi_address *address, pxi_link link);
+
 /* Write what was sent since the last step or flush. Call it before sleeping. */
 void pxi_transport_flush (pxi_transport *transport);
 /* True: some of that is large, and sending it takes a while. */
@@ -130,6 +136,9 @@ bool pxi_transport_step (pxi_transport *transport, uint32_t budget);
 /* Close links that this side has opened and nobody uses. Call it at regular times. The far end may need them if it
  * cannot connect to this one. */
 void pxi_transport_rest (pxi_transport *transport);
+
+/* End all links to other hosts: this one has another address, so their bytes would go nowhere for long. */
+void pxi_transport_reset (pxi_transport *transport);
 
 /* Look whether links over ZeroMQ move a large message. Call it before peers are judged by their silence. */
 void pxi_transport_look (pxi_transport *transport);

@@ -136,6 +136,14 @@ static void try_stated (pxi_transport *transport, const pxi_address *address)
         pxi_dealer_reach (transport, address);
 }
 
+void pxi_transport_try (pxi_transport *transport, const pxi_address *address, pxi_link link)
+{
+    pxi_address called;
+    if (is_stream (link) && !pxi_stream_is_near (transport->stream, link) &&
+        !pxi_stream_address (transport->stream, link, &called))
+        try_stated (transport, address);
+}
+
 px_err pxi_transport_send (pxi_transport *transport, const pxi_address *address, pxi_link to,
                            pxi_bytes **frames, uint32_t n_frames)
 {
@@ -191,6 +199,11 @@ static void take_trials (pxi_transport *transport, uint64_t now_ns)
     pxi_address address;
     int error;
     while (pxi_reach_next (&transport->reach, now_ns, &address, &error)) {
+        const bool was_wanted = pxi_dealer_find (transport, &address) != NULL;
+        if (error && was_wanted) /* its peer may be back soon, by a link of its own */
+            pxi_gone_forget (&transport->stated, &address);
+        if (!error && !was_wanted && transport->config.events.reached)
+            transport->config.events.reached (transport->config.context, &address);
         if (!error)
             pxi_dealer_reached (transport, &address);
         else if (transport->config.events.unreached)
@@ -622,6 +635,14 @@ void pxi_transport_rest (pxi_transport *transport)
 {
     pxi_stream_rest (transport->stream);
     pxi_dealer_rest (transport);
+}
+
+void pxi_transport_reset (pxi_transport *transport)
+{
+    pxi_stream_reset (transport->stream);
+    pxi_gate_reset (&transport->gate);
+    for (pxi_list *first; (first = pxi_list_first (&transport->recent));)
+        pxi_dealer_close (transport, PXI_LIST_ENTRY (first, pxi_dealer, in_recent));
 }
 
 pxi_large pxi_transport_large (const pxi_transport *transport)

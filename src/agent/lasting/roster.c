@@ -335,7 +335,7 @@ json_t *pxi_roster_report (pxi_agent *agent, uint64_t *n_left_out)
 static void report (pxi_agent *agent, void *argument)
 {
     pxi_bytes *question = pxi_bytes_copy (PXI_STATUS_JOBS, strlen (PXI_STATUS_JOBS));
-    *(pxi_bytes **)argument = question ? pxi_report_make (agent, question) : NULL;
+    *(pxi_bytes **)argument = question ? pxi_report_make (agent, question, false) : NULL;
     pxi_bytes_release (question);
 }
 

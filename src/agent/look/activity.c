@@ -29,7 +29,7 @@ static bool read_question (const pxi_bytes *question, uint64_t *since_ms, bool *
         return false;
     memcpy (text, pxi_bytes_data (question), size);
     text[size] = 0;
-    *is_alone = strstr (text, " " PXI_STATUS_ALONE) != NULL;
+    *is_alone |= strstr (text, " " PXI_STATUS_ALONE) != NULL;
     *since_ms = text[name_size] == ' ' ? strtoull (text + name_size + 1, NULL, 10) : 0;
     return text[name_size] == ' ' || !text[name_size];
 }
@@ -114,10 +114,9 @@ static void send_answer (pxi_agent *agent, pxi_errand *errand)
 }
 
 bool pxi_activity_asked (pxi_agent *agent, pxi_link link, uint64_t sequence,
-                         const pxi_bytes *question)
+                         const pxi_bytes *question, bool is_alone)
 {
     uint64_t since_ms;
-    bool is_alone;
     if (!read_question (question, &since_ms, &is_alone))
         return false;
     pxi_errand *errand =

@@ -26,7 +26,7 @@ void pxi_look_fini (pxi_agent *agent);
 
 /* Answer the question if it is about the activity of this peer. False: it is about something else. */
 bool pxi_activity_asked (pxi_agent *agent, pxi_link link, uint64_t sequence,
-                         const pxi_bytes *question);
+                         const pxi_bytes *question, bool is_alone);
 
 /* ---- sheets.c: the tables in which executors tell of their work (base/activity.h) ------------ */
 

@@ -98,12 +98,19 @@ static json_t *make_sizes (const pxi_agent *agent)
         {"executions", number (pxi_map_size (&agent->executors))});
 }
 
+static json_t *takes_streams (const pxi_peer_look *look)
+{
+    return json_boolean (look->record.address.kind &&
+                         look->record.address.stream_port == look->record.address.port);
+}
+
 json_t *pxi_report_address (const pxi_peer_look *look)
 {
     char address[64] = "";
     if (look->record.address.kind)
         pxi_address_print (&look->record.address, address);
     return PXI_SET (json_object (), {"address", json_string (address)},
+                    {"streams", takes_streams (look)},
                     {"unresponsive", json_boolean (look->unresponsive)},
                     {"leaving", json_boolean (look->leaving)});
 }
@@ -118,8 +125,8 @@ json_t *pxi_report_peer (const pxi_peer_look *look)
     return PXI_SET (
         json_object (), {"name", json_string (look->record.name)},
         {"id", id_text (look->record.id)}, {"address", json_string (address)},
-        {"slots", number (look->record.slots)}, {"rtt_us", number (look->rtt_ns / 1000)},
-        {"bytes_per_s", number (look->bytes_per_s)},
+        {"streams", takes_streams (look)}, {"slots", number (look->record.slots)},
+        {"rtt_us", number (look->rtt_ns / 1000)}, {"bytes_per_s", number (look->bytes_per_s)},
         {"slowness_permille", number (look->slowness_permille)},
         {"heard_ms_ago", number (heard_ms)}, {"unresponsive", json_boolean (look->unresponsive)},
         {"leaving", json_boolean (look->leaving)}, {"master", json_boolean (look->master)},
@@ -381,7 +388,7 @@ json_t *pxi_report_begin (const pxi_report_head *head)
         {"shares_host", json_boolean (head->shares_host)});
 }
 
-static json_t *make (pxi_agent *agent)
+static json_t *make (pxi_agent *agent, bool is_alone)
 {
     pxi_report_head head;
     pxi_report_read (agent, &head);
@@ -389,11 +396,11 @@ static json_t *make (pxi_agent *agent)
         pxi_report_begin (&head), {"facts", make_facts (agent)}, {"sizes", make_sizes (agent)},
         {"modules", make_modules (agent)}, {"devices", make_devices (agent)},
         {"devices_why", json_string (agent->devices ? agent->devices->why : "")},
-        {"peers", make_peers (agent)}, {"jobs", make_jobs (agent)}, {"runs", make_runs (agent)},
-        {"away", make_away (agent)}, {"costs", make_costs (agent)});
+        {"peers", is_alone ? json_array () : make_peers (agent)}, {"jobs", make_jobs (agent)},
+        {"runs", make_runs (agent)}, {"away", make_away (agent)}, {"costs", make_costs (agent)});
 }
 
-/* Write only addresses, for asking further peers: each of 1,024 peers answers with all that it knows. */
+/* Write only addresses, for asking further peers. */
 static json_t *make_addresses (pxi_agent *agent)
 {
     json_t *array = json_array ();
@@ -408,12 +415,13 @@ static json_t *make_addresses (pxi_agent *agent)
 }
 
 /* Answer a question about jobs only. */
-static json_t *make_roster (pxi_agent *agent)
+static json_t *make_roster (pxi_agent *agent, bool is_alone)
 {
     uint64_t n_left_out;
     json_t *roster = pxi_roster_report (agent, &n_left_out);
     return PXI_SET (json_object (), {"name", json_string (agent->name)},
-                    {"id", id_text (agent->id)}, {"peers", make_addresses (agent)},
+                    {"id", id_text (agent->id)},
+                    {"peers", is_alone ? json_array () : make_addresses (agent)},
                     {"roster", roster}, {"roster_left_out", number (n_left_out)});
 }
 
@@ -428,11 +436,11 @@ pxi_bytes *pxi_report_pack (json_t *answer, size_t size_max)
     return bytes;
 }
 
-pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question)
+pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question, bool is_alone)
 {
     size_t size = sizeof PXI_STATUS_JOBS - 1;
     bool is_about_jobs = pxi_bytes_size (question) == size &&
                          memcmp (pxi_bytes_data (question), PXI_STATUS_JOBS, size) == 0;
-    return pxi_report_pack (is_about_jobs ? make_roster (agent) : make (agent),
+    return pxi_report_pack (is_about_jobs ? make_roster (agent, is_alone) : make (agent, is_alone),
                             PXI_STATUS_SIZE_MAX);
 }

@@ -19,7 +19,7 @@
 #include "net/transport.h"
 #include "wire/codec.h"
 
-enum { REPEATS = 4 };
+enum { REPEATS = 4, VIEWS_MAX = 16 /* peers that are asked for all that they know */ };
 #define GRACE_NS (300 * PXI_MS) /* time to wait for peers that are probably gone */
 
 typedef struct status_target {
@@ -49,15 +49,16 @@ static void ask (pxi_status_watch *watch, uint32_t index)
                   index ? " " PXI_STATUS_ALONE : "");
     else if (watch->question.about)
         snprintf (about, sizeof about, "%s", watch->question.about);
-    pxi_bytes *frames[2] = {
+    const bool is_alone =
+        index >= VIEWS_MAX && index >= watch->question.n_addresses && !watch->question.wants_views;
+    pxi_bytes *frames[] = {
         pxi_codec_encode_status (PXI_STATUS_ASK, watch->from, watch->first + index),
-        pxi_bytes_copy (about, strlen (about))};
-    if (frames[0] && frames[1]) {
-        pxi_transport_send (watch->transport, &target->address, 0, frames, 2);
-        return;
-    }
-    pxi_bytes_release (frames[0]);
-    pxi_bytes_release (frames[1]);
+        pxi_bytes_copy (about, strlen (about)),
+        is_alone ? pxi_bytes_copy (PXI_STATUS_ALONE, strlen (PXI_STATUS_ALONE)) : NULL};
+    if (frames[0] && frames[1])
+        pxi_transport_send (watch->transport, &target->address, 0, frames, frames[2] ? 3 : 2);
+    else
+        pxi_bytes_release_all (frames, 3);
 }
 
 static void add_target (pxi_status_watch *watch, const pxi_address *address, bool is_expected)
@@ -84,8 +85,10 @@ static void add_named (pxi_status_watch *watch, const json_t *answer)
         bool is_gone = json_is_true (json_object_get (peer, "leaving")) ||
                        json_is_true (json_object_get (peer, "unresponsive"));
         pxi_address address;
-        if (text && text[0] && pxi_address_parse (text, &address, NULL) == PX_OK)
-            add_target (watch, &address, !is_gone);
+        if (!text || !text[0] || pxi_address_parse (text, &address, NULL) != PX_OK)
+            continue;
+        address.stream_port = json_is_true (json_object_get (peer, "streams")) ? address.port : 0;
+        add_target (watch, &address, !is_gone);
     }
 }
 
@@ -159,17 +162,40 @@ bool pxi_status_watch_wait (pxi_status_watch *watch, uint64_t deadline_ns)
     }
 }
 
+/* While answers keep coming, the others are probably waiting behind them. */
 static void collect (pxi_status_watch *watch, uint64_t timeout_ns)
 {
-    uint64_t begin_ns = pxi_clock_ns ();
-    for (uint32_t turn = 1; turn <= REPEATS; turn++) {
-        if (pxi_status_watch_wait (watch, begin_ns + timeout_ns / REPEATS * turn))
-            return;
-        for (uint32_t i = 0; turn < REPEATS && i < watch->n_targets; i++) {
+    const uint64_t turn_ns = timeout_ns / REPEATS;
+    uint64_t until_ns = pxi_clock_ns () + turn_ns;
+    for (uint32_t turn = 1; turn <= REPEATS && !pxi_status_watch_wait (watch, until_ns);) {
+        bool is_flowing = watch->n_targets > VIEWS_MAX && watch->heard_ns + turn_ns > until_ns;
+        until_ns = (is_flowing ? watch->heard_ns : until_ns) + turn_ns;
+        if (is_flowing || turn++ == REPEATS)
+            continue;
+        for (uint32_t i = 0; i < watch->n_targets; i++) {
             if (!watch->targets[i].answered)
                 ask (watch, i);
         }
     }
+}
+
+/* Ask those that have answered the next question, under other numbers: late answers to the first one do not count. */
+static void collect_next (pxi_status_watch *watch, const pxi_status_question *next)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < watch->n_targets; i++) {
+        if (watch->targets[i].answered)
+            watch->targets[n++] =
+                (status_target){.address = watch->targets[i].address, .answered = true};
+    }
+    watch->n_targets = n;
+    watch->first += PXI_STATUS_PEERS_MAX;
+    watch->question.reach = false;
+    watch->question.about = next->about;
+    watch->question.answer = next->answer;
+    watch->question.context = next->context;
+    pxi_status_watch_ask (watch);
+    collect (watch, watch->question.timeout_ns);
 }
 
 static px_err add_addresses (pxi_status_watch *watch, char *why)
@@ -271,6 +297,8 @@ px_err pxi_status_collect (const pxi_status_question *question, uint32_t *n_answ
         *n_answers = watch ? watch->n_answers : 0;
     if (n_asked)
         *n_asked = watch ? watch->n_targets : 0;
+    if (err == PX_OK && question->next)
+        collect_next (watch, question->next);
     pxi_status_watch_free (&watch);
     return err;
 }

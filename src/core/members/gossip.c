@@ -15,6 +15,7 @@ enum {
     MISSED_UNRESPONSIVE = 2, /* questions */
     QUIET_ROUNDS = 5,        /* longer than the pauses of a loaded host */
     GUEST_PARTNERS = 3,      /* a guest only needs to hear the news */
+    MET_MAX = 16,            /* peers in the view that all meet */
     DRAWS = 16,              /* for one partner */
     CHANGE_EVERY = 128,      /* rounds: one partner makes way for another */
     ASK_LOST_EVERY = 8,      /* rounds: what dead peers cost */
@@ -27,6 +28,8 @@ enum {
 #define GUEST_NS (10 * PXI_SECOND) /* a guest that is not heard this long may have been killed */
 #define TROUBLED_NS                                                                                \
     (120 * PXI_SECOND) /* after a death, others may have died with all of their partners */
+#define HIDDEN_NS (30 * PXI_SECOND) /* a partner that cannot connect says so more often than this */
+#define HURRY_NS (300 * PXI_SECOND)
 #define ASK_LOST_NS                                                                                \
     (600 * PXI_SECOND) /* between questions to a peer that has been lost for over an hour */
 
@@ -69,7 +72,9 @@ void pxi_gossip_soon (pxi_core *core)
 
 bool pxi_core_is_hidden (const pxi_core *core)
 {
-    return gossip_of (core)->is_hidden || !core->self.address.kind;
+    return (gossip_of (core)->hidden_ns &&
+            core->now_ns - gossip_of (core)->hidden_ns < HIDDEN_NS) ||
+           !core->self.address.kind;
 }
 
 /* ---- partners --------------------------------------------------------------------------------- */
@@ -163,7 +168,8 @@ static void give_up (pxi_core *core, pxi_peer *peer)
         return;
     if (was_partner)
         gossip->troubled_ns = core->now_ns;
-    if (was_partner || (!peer->unreached && (is_troubled || peer->record.beat < STRANGER_BEATS)))
+    if (was_partner || (!peer->unreached && !is_guest (&core->self) &&
+                        (is_troubled || peer->record.beat < STRANGER_BEATS)))
         pxi_news_accuse (core, peer);
 }
 
@@ -258,23 +264,37 @@ static void ask_all_lost (pxi_core *core)
 }
 
 /* If all others have moved to other addresses, the peer that was joined is the one whose address is meant to stay. */
+static void ask_welcomer (pxi_core *core)
+{
+    pxi_peer *welcomer = pxi_view_find (core, gossip_of (core)->welcomer);
+    if (welcomer && !welcomer->leaving)
+        send_question (core, welcomer);
+}
+
+void pxi_gossip_moved (pxi_core *core)
+{
+    gossip_of (core)->hidden_ns = 0;
+    ask_welcomer (core);
+    for (uint32_t i = 0; i < gossip_of (core)->n_partners; i++)
+        send_question (core, gossip_of (core)->partners[i]);
+}
+
+/* A peer that has just been cut off, or has just woken, asks often. */
 static void ask_lost (pxi_core *core)
 {
     pxi_gossip *gossip = gossip_of (core);
-    const bool cut_off = is_cut_off (core), is_fresh = core->n_responsive < core->n_view;
-    if (!is_fresh && !core->members->n_gone)
-        return;
-    pxi_peer *welcomer =
-        cut_off && gossip->n_rounds % 2 ? pxi_view_find (core, gossip->welcomer) : NULL;
-    if (cut_off)
+    const bool cut_off = is_cut_off (core), has_silent = core->n_responsive < core->n_view;
+    const bool hurries =
+        cut_off ? core->now_ns - pxi_max (gossip->heard_ns, core->resumed_ns) < HURRY_NS
+                : has_silent && pxi_view_is_small (core);
+    const uint32_t turn = gossip->n_rounds % (hurries ? 2 : ASK_LOST_EVERY);
+    if (cut_off && gossip->heard_ns && (hurries || !turn))
         ACT (core, PXI_DO_CUT_OFF);
     if (gossip->was_cut_off && !cut_off)
         ask_all_lost (core);
-    else if (welcomer && !welcomer->watch.doubted_ns && !welcomer->leaving)
-        send_question (core, welcomer);
-    else if (gossip->n_rounds %
-                 (cut_off || (is_fresh && pxi_view_is_small (core)) ? 2 : ASK_LOST_EVERY) ==
-             0)
+    else if (cut_off && turn == 1)
+        ask_welcomer (core);
+    else if (!turn && (has_silent || core->members->n_gone))
         ask_one_lost (core);
     gossip->was_cut_off = cut_off;
 }
@@ -319,10 +339,17 @@ static pxi_peer *longest_unheard (const pxi_gossip *gossip)
     return found;
 }
 
-/* Return a peer of a small cluster that is only known from others; NULL = none. */
+/* A guest meets all peers of a small cluster, since its job begins at once. Of peers that start together, each would
+ * meet all that it hears of first, so they meet only in a very small one. */
+bool pxi_gossip_meets_all (const pxi_core *core)
+{
+    return pxi_view_is_small (core) && (is_guest (&core->self) || core->n_view <= MET_MAX);
+}
+
+/* Return a peer to meet that is only known from others; NULL = none. */
 static pxi_peer *stranger_of (const pxi_core *core)
 {
-    for (uint32_t i = 0; i < core->n_view && pxi_view_is_small (core); i++) {
+    for (uint32_t i = 0; i < core->n_view && pxi_gossip_meets_all (core); i++) {
         if (!core->view[i]->heard_ns && !core->view[i]->asked_ns)
             return core->view[i];
     }

@@ -19,19 +19,24 @@ typedef struct pxi_gossip {
     uint64_t troubled_ns; /* time when a partner was last given up; 0 = never */
     uint64_t welcomer;    /* peer that has let this one join */
     bool was_cut_off;     /* no peer was heard for long, and lost peers have not been asked since */
-    bool is_hidden;       /* some peer cannot connect to this one */
+    uint64_t
+        hidden_ns; /* time when a peer last said that it cannot connect to this one; 0 = never */
     pxi_timer timer;
 } pxi_gossip;
 
 void pxi_gossip_init (pxi_core *core);
 /* Begin the next round within config.introduce_ns. */
 void pxi_gossip_soon (pxi_core *core);
+/* Return whether this peer asks each one that it hears of. */
+bool pxi_gossip_meets_all (const pxi_core *core);
 /* Ask the peer, and go on asking if it does not answer. */
 void pxi_gossip_ask (pxi_core *core, pxi_peer *peer);
 /* Look at the peer in each round, until nothing is special about it. */
 void pxi_gossip_watch (pxi_core *core, pxi_peer *peer);
 /* Note that the peer has become unresponsive: ask it for some rounds, and then tell the others. */
 void pxi_gossip_doubt (pxi_core *core, pxi_peer *peer);
+/* Tell those that may still be where they were that this peer has another address. */
+void pxi_gossip_moved (pxi_core *core);
 /* Make the peer a partner if there is room, or end that. */
 void pxi_gossip_link (pxi_core *core, pxi_peer *peer, uint32_t n_max);
 void pxi_gossip_unlink (pxi_core *core, pxi_peer *peer);

@@ -470,7 +470,7 @@ static void record_of_self (pxi_core *core, const pxi_peer_record *record, uint6
         if (!(record->flags & PXI_PEER_UNREACHED) ||
             !pxi_address_same (&record->address, &core->self.address))
             return;
-        core->members->gossip.is_hidden = true;
+        core->members->gossip.hidden_ns = pxi_max (core->now_ns, 1);
         ACT (core, PXI_DO_UNREACHED, .address = record->address, .peer = teller);
         return;
     }
@@ -537,7 +537,7 @@ static void enter_view (pxi_core *core, pxi_peer *peer, uint32_t *n_new)
         forget_left_guests (core);
     if (wanted && !is_closed (core, *n_new) && view_make_room (core, n_new))
         view_add (core, peer);
-    if (peer->in_view && !peer->heard_ns && pxi_view_is_small (core))
+    if (peer->in_view && !peer->heard_ns && pxi_gossip_meets_all (core))
         pxi_gossip_soon (core);
 }
 
@@ -1054,12 +1054,21 @@ void pxi_view_unreached (pxi_core *core, const pxi_event *event)
     }
 }
 
+void pxi_view_reached (pxi_core *core, const pxi_event *event)
+{
+    for (uint32_t i = 0; i < core->n_view; i++) {
+        if (core->view[i]->unreached &&
+            pxi_address_same (&core->view[i]->record.address, &event->address))
+            core->view[i]->unreached = false;
+    }
+}
+
 /* The next peer that hears the new record tells all. */
 void pxi_view_moved (pxi_core *core, const pxi_event *event)
 {
-    SAY (core, "this host has another address -> told to those that are asked");
+    SAY (core, "this host has another address -> partners are told");
     core->self.address = event->address;
-    core->members->gossip.is_hidden = false;
+    pxi_gossip_moved (core);
 }
 
 static void on_gossip (pxi_core *core, pxi_peer *from, const pxi_message *message)

@@ -65,6 +65,7 @@ void pxi_view_leaves (pxi_core *core, pxi_peer *peer);
 void pxi_view_moved (pxi_core *core, const pxi_event *event);
 /* No process takes connections at the address of the event. */
 void pxi_view_unreached (pxi_core *core, const pxi_event *event);
+void pxi_view_reached (pxi_core *core, const pxi_event *event);
 /* Tell a peer of others that it may not know. */
 void pxi_view_introduce (pxi_core *core, pxi_peer *to, const uint64_t *others, uint32_t n);
 /* Return where messages to the peer go. */
