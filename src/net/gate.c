@@ -25,6 +25,7 @@
 
 enum {
     GREETING_SIZE = 64,
+    VERSION_END = 11, /* bytes of a greeting up to its major version */
     FLOW_SIZE = 64 << 10,
     ZMTP_SIGNATURE = 0xff,
     TLS_HANDSHAKE =
@@ -219,6 +220,18 @@ static void sift (gate_visitor *visitor, size_t from)
     visitor->settled = visitor->heard > GREETING_SIZE;
 }
 
+/* A visitor that reads another mechanism in the listener's greeting goes before it has sent the rest of its own. With
+ * an empty mechanism in its place, the listener reports the mismatch, and not merely that somebody has gone. */
+static void complete_greeting (gate_visitor *visitor)
+{
+    gate_flow *in = &visitor->in;
+    if (!in->ended || visitor->settled || visitor->greeted < GREETING_SIZE ||
+        in->end < VERSION_END || in->end >= GREETING_SIZE)
+        return;
+    memset (in->bytes + in->end, 0, GREETING_SIZE - in->end);
+    in->end = GREETING_SIZE;
+}
+
 /* Return whether anything has moved. */
 static bool pass (gate_visitor *visitor)
 {
@@ -226,6 +239,7 @@ static bool pass (gate_visitor *visitor)
     bool moved = fill (visitor->outer, &visitor->in);
     if (visitor->inner < 0)
         return moved;
+    complete_greeting (visitor);
     if (visitor->heard) /* the listener speaks first: by then the door knows who comes */
         moved |= drain (visitor->inner, &visitor->in);
     if (fill (visitor->inner, &visitor->out)) {

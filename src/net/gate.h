@@ -40,7 +40,7 @@ bool pxi_gate_step (pxi_gate *gate);
 bool pxi_gate_waits (const pxi_gate *gate);
 void pxi_gate_expire (pxi_gate *gate, uint64_t now_ns);
 
-/* What the gate knows of a visitor. */
+/* Facts that the gate has about a visitor. */
 typedef struct pxi_gate_note {
     char from[64];
     bool goes_on; /* another key is tried if this one is refused */

@@ -2,8 +2,8 @@
 
     crowd.py BUILD [PEERS]
 
-With PEERS, the switch is off for a minute, and idle peers are measured for half a minute. Figures are comments; asserted
-are counts, and times only with generous bounds."""
+With PEERS, the switch is off for a minute, and idle peers are measured for half a minute. Figures are comments;
+asserted are counts, and times only with generous bounds."""
 
 import contextlib
 import os
@@ -146,8 +146,8 @@ def storms(crowd, off_s):
 
 def work(crowd, each):
     n = len(crowd.members)
-    done, _ = crowd.tool('peer-run', '--slots', 1, '--json', crowd.folder / 'job', crowd.build / 'tests/cluster/work.so',
-                         'loads', f'{each * n} 100000 16 16 0')
+    done, _ = crowd.tool('peer-run', '--slots', 1, '--json', crowd.folder / 'job',
+                         crowd.build / 'tests/cluster/work.so', 'loads', f'{each * n} 100000 16 16 0')
     ideal_s = each * n * 0.1 / (n + 1)
     took_s = int(done.stdout.split()[2]) / 1e9 if done.returncode == 0 else 0
     print(f'# {each * n} subtasks of 100 ms: {took_s:.2f} s, ideal {ideal_s:.2f}')

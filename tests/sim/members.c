@@ -128,7 +128,7 @@ Test (members, a_thousand_idle_peers_talk_to_few_and_all_hear_of_a_death)
     end ();
 }
 
-/* Its partners give it no new work meanwhile. */
+/* Partners give the peer no new work meanwhile. */
 Test (members, a_pause_of_four_seconds_is_no_news)
 {
     begin (200, NULL);

@@ -137,7 +137,7 @@ void pxi_gossip_watch (pxi_core *core, pxi_peer *peer)
 
 void pxi_gossip_doubt (pxi_core *core, pxi_peer *peer)
 {
-    if (!peer->watch.doubted_ns && !peer->watch.is_dead)
+    if (!peer->watch.doubted_ns && (!peer->watch.is_dead || (peer->leaving && !peer->unresponsive)))
         peer->watch.doubted_ns = pxi_max (core->now_ns, 1);
     pxi_gossip_watch (core, peer);
 }

@@ -204,6 +204,12 @@ void pxi_view_unref (pxi_core *core, pxi_peer *peer)
     if (peer->in_view || peer->watch.linked_ns || peer->watch.doubted_ns ||
         pxi_view_has_relations (peer))
         return;
+    /* Outside a view that is a sample, too, a death has to be passed on, and remembered against hearsay. */
+    if (peer->watch.is_dead && !peer->gone && core->members->n_gone < PXI_VIEW_MAX) {
+        peer->unresponsive = true;
+        peer->lost_ns = core->now_ns;
+        set_gone (core, peer, true);
+    }
     if (peer->gone && pxi_view_remembers (core, peer))
         return;
     set_gone (core, peer, false);
@@ -431,8 +437,8 @@ static bool view_make_room (pxi_core *core, uint32_t *n_new)
         return true;
     for (uint32_t draw = 0; draw < ROOM_DRAWS; draw++) {
         uint32_t at = (uint32_t)pxi_prng_below (&core->prng, core->n_view);
-        if (pxi_view_has_relations (core->view[at]))
-            continue;
+        if (pxi_view_has_relations (core->view[at]) || core->view[at]->watch.doubted_ns)
+            continue; /* a doubt has to end in news */
         if (core->view[at]->unresponsive) {
             pxi_view_evict (core, core->view[at]);
             return true;
@@ -671,7 +677,7 @@ static void merge_death (pxi_core *core, pxi_peer *peer, const pxi_peer_record *
                          const merging *from)
 {
     const bool is_new = !peer;
-    if (is_new && (!from->is_flood || !is_full (core) || core->members->n_gone >= PXI_VIEW_MAX ||
+    if (is_new && (!from->is_flood || core->members->n_gone >= PXI_VIEW_MAX ||
                    !(peer = peer_new (core, record->id, record->incarnation))))
         return;
     bool newer = record->incarnation > peer->record.incarnation;
@@ -682,11 +688,6 @@ static void merge_death (pxi_core *core, pxi_peer *peer, const pxi_peer_record *
         peer_restarted (core, peer, record->incarnation);
     if (is_new || newer)
         record_update (peer, record);
-    if (is_new) {
-        peer->unresponsive = true;
-        peer->lost_ns = core->now_ns;
-        set_gone (core, peer, true);
-    }
     pxi_news_death (core, peer, record, from->teller);
     pxi_view_unpin (core, peer);
 }
