@@ -509,7 +509,8 @@ void pxi_worker_progress (pxi_core *core, const pxi_event *event)
     if (!run)
         return;
     run->progress = event->progress;
-    if (run->master && event->progress) /* its like elsewhere will have subtasks too */
+    /* A run that ends counts itself. If it has subtasks, then so will its like elsewhere. */
+    if (run->master && event->progress > 1)
         run->job->nests = run->job->heard_of = true;
 }
 

@@ -181,6 +181,8 @@ scripts = {
      example_apps['uts'], example_modules['uts']]],
   # what people see of a cluster
   'top': [['top.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec, example_modules['pricing']]],
+  # thirty hosts: storms, rest and a wide loop
+  'crowd': [['crowd.py'], 300, [cluster_work, peerd, peer_jobs, peer_run, peer_top]],
   # addresses, on networks of the test's own
   'addresses': [['addresses.py'], 300, [peerd, peer_run, peer_top, px_exec, example_modules['uts']]],
   # on a LAN of the test's own; what is beside chaos, moments or the beacon only makes them harder

@@ -70,8 +70,8 @@ def slow(figures):
     """slow: a tree hardly notices slow peers, speculation helps a loop with 5 % of them"""
     figure = figures.json('slow --points 0,5,10 --seeds 2')
     assert max(column(figure, 'tree', 'makespan_over_ideal')) < 1.09
-    assert cell(figure, 'loop', 5, 'makespan_over_ideal') < 1.38
-    assert cell(figure, 'loop, without speculation', 5, 'makespan_over_ideal') > 1.4
+    helped, unhelped = (cell(figure, line, 5, 'makespan_over_ideal') for line in ('loop', 'loop, without speculation'))
+    assert helped < 1.38 and helped < 0.96 * unhelped, (helped, unhelped)
 
 
 def loss(figures):
