@@ -621,8 +621,13 @@ void pxi_mail_notice (void *context, int level, const char *text)
 void pxi_mail_absent (void *context, const pxi_address *address, const char *text)
 {
     pxi_agent *agent = context;
-    bool is_wanted = pxi_joins_has (agent, address);
-    pxi_log (&agent->log, is_wanted ? PX_LOG_NOTICE : PX_LOG_INFO, "net", "%s", text);
+    const px_log_level level = pxi_joins_has (agent, address) ? PX_LOG_NOTICE : PX_LOG_INFO;
+    char at[64];
+    pxi_address_print (address, at);
+    if (pxi_members_was_at (agent, at))
+        pxi_log (&agent->log, level, "net", "%s: no connection to the peer that was there", at);
+    else
+        pxi_log (&agent->log, level, "net", "%s", text);
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */

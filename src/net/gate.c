@@ -25,7 +25,7 @@
 
 enum {
     GREETING_SIZE = 64,
-    VERSION_END = 11, /* bytes of a greeting up to its major version */
+    SIGNATURE_SIZE = 10,
     FLOW_SIZE = 64 << 10,
     ZMTP_SIGNATURE = 0xff,
     TLS_HANDSHAKE =
@@ -187,12 +187,12 @@ static bool fill (int fd, gate_flow *flow)
 }
 
 /* False: nothing was taken. */
-static bool drain (int fd, gate_flow *flow)
+static bool drain (int fd, gate_flow *flow, size_t end)
 {
-    if (flow->begin == flow->end)
+    if (flow->begin >= end)
         return false;
     ssize_t n =
-        send (fd, flow->bytes + flow->begin, flow->end - flow->begin, MSG_DONTWAIT | MSG_NOSIGNAL);
+        send (fd, flow->bytes + flow->begin, end - flow->begin, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (n < 0 && errno != EAGAIN && errno != EINTR)
         flow->begin = flow->end; /* nobody is there to take it: the end is seen by reading */
     flow->begin += n > 0 ? (size_t)n : 0;
@@ -220,16 +220,14 @@ static void sift (gate_visitor *visitor, size_t from)
     visitor->settled = visitor->heard > GREETING_SIZE;
 }
 
-/* A visitor that reads another mechanism in the listener's greeting goes before it has sent the rest of its own. With
- * an empty mechanism in its place, the listener reports the mismatch, and not merely that somebody has gone. */
-static void complete_greeting (gate_visitor *visitor)
+/* Return how much of the visitor's bytes the listener may have. It gets a signature alone until the greeting is whole.
+ * Else it would send its own too early: a visitor that reads another mechanism there goes without naming its own. */
+static size_t passable (const gate_visitor *visitor)
 {
-    gate_flow *in = &visitor->in;
-    if (!in->ended || visitor->settled || visitor->greeted < GREETING_SIZE ||
-        in->end < VERSION_END || in->end >= GREETING_SIZE)
-        return;
-    memset (in->bytes + in->end, 0, GREETING_SIZE - in->end);
-    in->end = GREETING_SIZE;
+    const gate_flow *in = &visitor->in;
+    bool greets = !visitor->settled && !in->ended && in->end > SIGNATURE_SIZE &&
+                  in->end < GREETING_SIZE && in->bytes[0] == ZMTP_SIGNATURE;
+    return greets ? SIGNATURE_SIZE : in->end;
 }
 
 /* Return whether anything has moved. */
@@ -239,14 +237,13 @@ static bool pass (gate_visitor *visitor)
     bool moved = fill (visitor->outer, &visitor->in);
     if (visitor->inner < 0)
         return moved;
-    complete_greeting (visitor);
     if (visitor->heard) /* the listener speaks first: by then the door knows who comes */
-        moved |= drain (visitor->inner, &visitor->in);
+        moved |= drain (visitor->inner, &visitor->in, passable (visitor));
     if (fill (visitor->inner, &visitor->out)) {
         sift (visitor, from);
         moved = true;
     }
-    moved |= drain (visitor->outer, &visitor->out);
+    moved |= drain (visitor->outer, &visitor->out, visitor->out.end);
     compact (&visitor->out);
     if (visitor->settled)
         compact (&visitor->in);

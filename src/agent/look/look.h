@@ -50,6 +50,8 @@ void pxi_sheets_fail (pxi_agent *agent, pxi_job_id job, const char *task, uint32
 
 /* Return what the core knows of other peers, for the caller to free (). NULL = out of memory: *n is 0. */
 pxi_peer_look *pxi_members_read (pxi_agent *agent, uint32_t *n);
+/* Return whether a member has spoken from this address, so that it had the key. */
+bool pxi_members_was_at (const pxi_agent *agent, const char *address);
 /* Keep what the core tells of the peers that it knows now. */
 void pxi_members_look (pxi_agent *agent, const pxi_peer_look *looks, uint32_t n);
 /* A peer has come with a higher incarnation. */

@@ -92,6 +92,15 @@ void pxi_members_restarted (pxi_agent *agent, uint64_t id)
     warn (agent, member);
 }
 
+bool pxi_members_was_at (const pxi_agent *agent, const char *address)
+{
+    for (uint32_t i = 0; agent->look->members && i < PXI_MEMBERS_MAX; i++) {
+        if (agent->look->members[i].id && strcmp (agent->look->members[i].address, address) == 0)
+            return true;
+    }
+    return false;
+}
+
 static int by_time (const void *a, const void *b)
 {
     const pxi_member *left = a, *right = b;
