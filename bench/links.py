@@ -74,7 +74,7 @@ def measure_loops(build: pathlib.Path, lan: Any, joins: list[Any], repeats: int)
             done = run(build / 'tools/peer-run', '--quiet', '--slots', 1, *cluster,
                        build / 'tests/cluster/work.so', 'loads', f'{count} {ms * 1000} {size} 16 0', host=lan.hosts[0])
             times[turn % 2].append(read(done, count, 'a loop')[1])
-        alone, helped = map(statistics.median, times)
+        alone, helped = (statistics.median(each) for each in times)
         ideal = 1 + min(HELPERS, alone / count * mbit * MB / 8 / size)
         fine &= helped <= 1.1 * alone
         print(f'{count:8} {ms:5} {size:9} {mbit:6} {alone:8.2f} {helped:9.2f} {helped / alone:9.2f} {ideal:11.2f} '
@@ -108,7 +108,7 @@ def measure_file(build: pathlib.Path, lan: Any, joins: list[Any], folder: pathli
                 build / 'tools/peer-run', *joins, '--not-here', '--with', path.name, '--', 'test -s {}', ':::',
                 path.name, host=lan.hosts[0], cwd=folder))
             rates.append([(FILE_MIB << 20) / MB / each for each in times])
-        disk, link, ours = map(statistics.median, zip(*rates))
+        disk, link, ours = (float(statistics.median(each)) for each in zip(*rates))
         print(f'{FILE_MIB:5} {mbit or "-":>6} {disk:10.0f} {link:10.0f} {ours:12.0f} {ours / min(disk, link):14.2f}',
               flush=True)
 
