@@ -22,7 +22,8 @@ static bool is_ready (int fd, short events)
 
 static greeting hear (int fd)
 {
-    static const unsigned char ours[] = {0xff, 0, 0, 0, 0, 0, 0, 0, 1, 0x7f, 3};
+    /* The second byte is padding. It tells the gate that no more will follow (net/gate.c). */
+    static const unsigned char ours[] = {0xff, 1, 0, 0, 0, 0, 0, 0, 1, 0x7f, 3};
     char theirs[MECHANISM_AT + sizeof "CURVE"];
     size_t size = 0;
     ssize_t n = is_ready (fd, POLLOUT) ? send (fd, ours, sizeof ours, MSG_NOSIGNAL) : 0;

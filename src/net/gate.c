@@ -221,12 +221,13 @@ static void sift (gate_visitor *visitor, size_t from)
 }
 
 /* Return how much of the visitor's bytes the listener may have. It gets a signature alone until the greeting is whole.
- * Else it would send its own too early: a visitor that reads another mechanism there goes without naming its own. */
+ * Else it would send its own too early: a visitor that reads another mechanism there goes without naming its own.
+ * One that only asks for the mechanism says so in its padding (api/joining.c). */
 static size_t passable (const gate_visitor *visitor)
 {
     const gate_flow *in = &visitor->in;
     bool greets = !visitor->settled && !in->ended && in->end > SIGNATURE_SIZE &&
-                  in->end < GREETING_SIZE && in->bytes[0] == ZMTP_SIGNATURE;
+                  in->end < GREETING_SIZE && in->bytes[0] == ZMTP_SIGNATURE && !in->bytes[1];
     return greets ? SIGNATURE_SIZE : in->end;
 }
 

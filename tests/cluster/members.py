@@ -95,7 +95,12 @@ def joins(here, there, address):
     """--join alone has the key of the usual file, and its job is like others."""
     job = start(BUILD / 'tools/peer-run', '--join', address, BUILD / 'tests/cluster/work.so', 'lingers', '60 3000',
                 stdout=subprocess.PIPE, stderr=subprocess.PIPE, **there.at)
-    found = wait_for(lambda: json.loads(here.run('peer-jobs', '--json', '--join', address).stdout)['jobs'])
+
+    def jobs():
+        done = here.run('peer-jobs', '--json', '--join', address)
+        assert done.returncode == 0, done
+        return json.loads(done.stdout)['jobs']
+    found = wait_for(jobs)
     yield found[0]['state'] == 'running', 'another host lists a job that was given --join and no key', found
     done = there.run('peer-run', '--cancel', found[0]['id'])
     said = job.communicate(timeout=harness.TIMEOUT_S)[1]

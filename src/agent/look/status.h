@@ -27,45 +27,62 @@ enum {
     PXI_ROSTER_MAX = 1000,         /* jobs in one answer: 250 KB */
 };
 
-/* Called once for each peer that answers, in the order of the answers, on the caller's thread. `answer`, an object,
- * lives for the call. Its members: name, id, incarnation, address, version, host_busy, draining, guest (booleans; a
- * guest is there for jobs of its own only), slots, slots_used host, user, host_id (equal for the peers of one host),
- * shares_host (its slots are the processors of that host) facts {what jobs can need of the host (core/need.h): values,
- * apart by blanks} stats {each name of PX_STATS: number} sizes {runs, subtasks, attempts, branches, leases,
- * reservations, probes, jobs, takes} modules [{name, digest}] devices [{device (its number here), index (as px_device
- * lists it), name, platform, class ("cpu", "gpu", "accelerator"), memory_bytes, state ("off": no helper yet,
- * "starting", "ready", "ending", "quarantined", "absent"), pid (of its helper), running, waiting (chunks), reason (of
- * its last failure), tasks [{task, chunks, items, items_per_s, failures (in a row), why (the last)}]}] devices_why why
- * there is none, though some are wanted peers [{name, id, address, slots, rtt_us, bytes_per_s, slowness_permille (run
- * times there, of those here; 0 = not known), heard_ms_ago, unresponsive, leaving, master, worker}] jobs [{origin,
- * number, module, task, name, mine, age_ms, slots, active, executor_pid (0 = in this process), runs, surplus,
- * bystanders (of a job submitted there: which peers do not help)}] runs [{run, task, job_origin, job_number, master (0
- * = own), attempt, age_ms}] away [{subtask, attempt, peer, job_origin, job_number, age_ms}] costs [{task, n,
- * expected_us, real_us, expected_bytes, real_bytes (sums over n), quality_permille (median of real over expected run
- * time), samples, low_us, usual_us, high_us (of the next one of the size met last, here)}] links number why one
- * sentence: why what waits does not move Ids are decimal strings: they do not fit a JSON number.
+/* Called once for each peer that answers, in the order of the answers, on the caller's thread.
+ * `answer`, an object, lives for the call. Its members:
+ *   name, id, incarnation, address, version, host_busy, draining, guest (booleans; a guest is there for jobs of its own
+ *                only), slots, slots_used
+ *   host, user, host_id (equal for the peers of one host), shares_host (its slots are the processors of that host)
+ *   facts      {what jobs can need of the host (core/need.h): values, apart by blanks}
+ *   stats      {each name of PX_STATS: number}
+ *   sizes      {runs, subtasks, attempts, branches, leases, reservations, probes, jobs, takes}
+ *   modules    [{name, digest}]
+ *   devices    [{device (its number here), index (as px_device lists it), name, platform, class ("cpu", "gpu",
+ *                "accelerator"), memory_bytes, state ("off": no helper yet, "starting", "ready", "ending",
+ *                "quarantined", "absent"), pid (of its helper), running, waiting (chunks), reason (of its last
+ *                failure), tasks [{task, chunks, items, items_per_s, failures (in a row), why (the last)}]}]
+ *   devices_why  why there is none, though some are wanted
+ *   peers      [{name, id, address, streams (it takes them at that port), slots, rtt_us,
+ *                bytes_per_s, slowness_permille (run times there,
+ *                of those here; 0 = not known), heard_ms_ago, unresponsive, leaving, master,
+ *                worker}]
+ *   jobs       [{origin, number, module, task, name, mine, age_ms, slots, active, executor_pid (0 =
+ *                in this process), runs, surplus, bystanders (of a job submitted there: which peers do not help)}]
+ *   runs       [{run, task, job_origin, job_number, master (0 = own), attempt, age_ms}]
+ *   away       [{subtask, attempt, peer, job_origin, job_number, age_ms}]
+ *   costs      [{task, n, expected_us, real_us, expected_bytes, real_bytes (sums over n),
+ *                quality_permille (median of real over expected run time), samples, low_us, usual_us,
+ *                high_us (of the next one of the size met last, here)}]
+ *   links      number
+ *   why        one sentence: why what waits does not move
+ * Ids are decimal strings: they do not fit a JSON number.
  *
- * An answer about jobs has name, id, peers (only with address, streams (it takes them there), unresponsive and
- * leaving), and: roster [{id (26 digits: wire/id.h), name (module.task), submitter, since (Unix time in seconds; 0 =
- * not known), done, known (subtasks), has (what this peer has: it "runs" the root, "keeps" the root, "works" for the
- * job, knows that the job is "done", "failed" or "cancelled", or has "lost" the master that it worked for)}]
- * roster_left_out jobs for which there was no room
+ * An answer about jobs has name, id, peers (only with address, streams, unresponsive and leaving), and:
+ *   roster     [{id (26 digits: wire/id.h), name (module.task), submitter, since (Unix time in seconds; 0 = not known),
+ *                done, known (subtasks), has (what this peer has: it "runs" the root, "keeps" the root, "works" for the
+ *                job, knows that the job is "done", "failed" or "cancelled", or has "lost" the master that it worked
+ *                for)}]
+ *   roster_left_out  jobs for which there was no room
  *
  * An answer about the peer's activity has at most 64 KiB. It has name, id, incarnation, address, version, age_ms,
- * host_busy, draining, files_short, slots, slots_used, stats, links, why, peers (with many, only as above), and: host,
- * user, host_id, shares_host, as above slow [{name, slowness_permille, rtt_ms}]: peers that are slow or far as seen
- * from here; 0 = not in that way clock_ms this peer's monotonic clock, which all times below are readings of kinds
- * [full names of tasks]: other lists name them by their index here, -1 = not known jobs [{id, name, submitter, has (as
- * above), age_ms, done, known (subtasks), why (it is not faster; "" = not known here), bystanders, points [{point,
- * number in force}], kinds [{kind, done, known, running, failed, mean_us}]}] jobs_cut jobs for which there was no room
- * lanes for each slot, what it has done in the last five minutes, the oldest first: [[kind, job (its place in `jobs`;
- * -1 = it has ended), begin_ms, end_ms (0 = still runs), n (subtasks that have ended in it)]]. Short tasks that follow
- * each other share a bar. If the question has a clock_ms, bars that have changed since then come again. lanes_cut true
- * = some bars did not fit failures [{kind, job, peer, attempts, message, at_ms}] of tasks here, the newest first, at
- * most 32 gone members of the last day that are not there: [{name, address, heard_ms_ago, left (true = it has said so),
- * restarts (since this peer has met it)}], the latest first, at most 32 memory {total_bytes, available_bytes,
- * jobs_bytes (resident, of executor processes and what they have started)} distribution_permille share of the processor
- * time of all slots that distribution has taken lately */
+ * host_busy, draining, files_short, slots, slots_used, stats, links, why, peers (with many, only as above), and:
+ *   host, user, host_id, shares_host, as above
+ *   slow       [{name, slowness_permille, rtt_ms}]: peers that are slow or far as seen from here; 0 = not in that way
+ *   clock_ms   this peer's monotonic clock, which all times below are readings of
+ *   kinds      [full names of tasks]: other lists name them by their index here, -1 = not known
+ *   jobs       [{id, name, submitter, has (as above), age_ms, done, known (subtasks), why (it is not faster; "" = not
+ *                known here), bystanders, points [{point, number in force}],
+ *                kinds [{kind, done, known, running, failed, mean_us}]}]
+ *   jobs_cut   jobs for which there was no room
+ *   lanes      for each slot, what it has done in the last five minutes, the oldest first: [[kind, job (its place in
+ *                `jobs`; -1 = it has ended), begin_ms, end_ms (0 = still runs), n (subtasks that have ended in it)]].
+ *                Short tasks that follow each other share a bar. If the question has a clock_ms, bars that have changed
+ *                since then come again.
+ *   lanes_cut  true = some bars did not fit
+ *   failures   [{kind, job, peer, attempts, message, at_ms}] of tasks here, the newest first, at most 32
+ *   gone       members of the last day that are not there: [{name, address, heard_ms_ago, left (true = it has said so),
+ *                restarts (since this peer has met it)}], the latest first, at most 32
+ *   memory     {total_bytes, available_bytes, jobs_bytes (resident, of executor processes and what they have started)}
+ *   distribution_permille  share of the processor time of all slots that distribution has taken lately */
 struct json_t;
 typedef void pxi_status_fn (void *context, const char *address, const struct json_t *answer);
 
