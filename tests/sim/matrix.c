@@ -83,7 +83,7 @@ static void try_cell (const struct cell *cell, double share_min)
               of_alone[1], 1 / of_alone[0] / ideal, 1 / of_alone[1] / ideal, ideal);
     if (getenv ("PX_MATRIX"))
         printf ("# %s\n", what);
-    /* Of two subtasks, the one whose result comes too slowly is repeated only an eighth of its run time later. */
+    /* A subtask whose result comes too slowly is repeated an eighth of its run time after the other has ended. */
     const double most = cell->n == 2 && cell->comes_back ? 1.07 : 1.05;
     cr_expect (of_alone[0] <= 1.1 && of_alone[1] <= most, "slower: %s", what);
     cr_expect (ideal < 1.5 ||
