@@ -183,23 +183,28 @@ Test (members, a_peer_that_leaves_is_out_of_all_views_within_seconds)
     end ();
 }
 
-/* The loop's peer is a guest that joins as its loop begins. The branch number is the default, which rises. */
+/* Return a loop of `n` subtasks of 100 ms. The branch number is the default, which rises. */
+static pxi_tree loop_of (uint32_t n)
+{
+    return (pxi_tree){.kind = PXI_TREE_RANDOM,
+                      .seed = 1,
+                      .depth_max = 1,
+                      .fan_min = n,
+                      .fan_max = n,
+                      .leaf = {PXI_LAW_CONSTANT, 100 * PXI_MS},
+                      .size_min = 64,
+                      .size_max = 64,
+                      .numbers = {64},
+                      .n_numbers = 1,
+                      .number_most = PXI_NUMBER_MAX};
+}
+
+/* The loop's peer is a guest that joins as its loop begins. */
 static void expect_loop (uint32_t n_peers, double most)
 {
     const uint32_t n = 100 * n_peers;
-    const pxi_world_job job = {.peer = n_peers - 1,
-                               .at_ns = 20 * PXI_SECOND + 1,
-                               .tree = {.kind = PXI_TREE_RANDOM,
-                                        .seed = 1,
-                                        .depth_max = 1,
-                                        .fan_min = n,
-                                        .fan_max = n,
-                                        .leaf = {PXI_LAW_CONSTANT, 100 * PXI_MS},
-                                        .size_min = 64,
-                                        .size_max = 64,
-                                        .numbers = {64},
-                                        .n_numbers = 1,
-                                        .number_most = PXI_NUMBER_MAX}};
+    const pxi_world_job job = {
+        .peer = n_peers - 1, .at_ns = 20 * PXI_SECOND + 1, .tree = loop_of (n)};
     peers[n_peers - 1].guest = peers[n_peers - 1].absent = true;
     peers[n_peers - 1].hidden = n_peers <= 64;
     begin (n_peers, &job);
@@ -229,18 +234,7 @@ Test (members, one_loop_fills_1000_peers)
 
 Test (members, one_loop_fills_two_sites)
 {
-    const pxi_world_job job = {.at_ns = 2 * PXI_SECOND,
-                               .tree = {.kind = PXI_TREE_RANDOM,
-                                        .seed = 1,
-                                        .depth_max = 1,
-                                        .fan_min = 1000,
-                                        .fan_max = 1000,
-                                        .leaf = {PXI_LAW_CONSTANT, 100 * PXI_MS},
-                                        .size_min = 64,
-                                        .size_max = 64,
-                                        .numbers = {64},
-                                        .n_numbers = 1,
-                                        .number_most = PXI_NUMBER_MAX}};
+    const pxi_world_job job = {.at_ns = 2 * PXI_SECOND, .tree = loop_of (1000)};
     peers[0].slots = peers[1].slots = 10;
     begin (2, &job);
     pxi_world_fault (world, &(pxi_fault){.kind = PXI_FAULT_SPIKE,
