@@ -509,8 +509,8 @@ void pxi_worker_progress (pxi_core *core, const pxi_event *event)
     if (!run)
         return;
     run->progress = event->progress;
-    /* A run that ends counts itself. If it has subtasks, then so will its like elsewhere. */
-    if (run->master && event->progress > 1)
+    /* If the run has subtasks, then so will its like elsewhere. */
+    if (run->master && event->progress)
         run->job->nests = run->job->heard_of = true;
 }
 

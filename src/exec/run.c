@@ -35,10 +35,17 @@ enum {
 
 /* ---- time and progress ----------------------------------------------------------------------- */
 
+/* A run that ends counts itself. If it has no subtasks, that is no progress: the agent would take it for a tree. */
+static bool has_subtasks (const pxi_pool_run *run)
+{
+    return atomic_load (&run->n_known) > 1 || atomic_load (&run->n_done) > 1 ||
+           atomic_load (&run->n_remote);
+}
+
 static void tell_progress (pxi_pool *pool, pxi_pool_run *run, uint64_t now_ns)
 {
     uint64_t told_ns = atomic_load_explicit (&run->told_ns, memory_order_relaxed);
-    if (now_ns - told_ns < PROGRESS_NS ||
+    if (now_ns - told_ns < PROGRESS_NS || !has_subtasks (run) ||
         !atomic_compare_exchange_strong (&run->told_ns, &told_ns, now_ns))
         return;
     uint64_t n_here = atomic_load (&run->n_done), n_done = n_here + atomic_load (&run->n_remote);

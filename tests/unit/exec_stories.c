@@ -764,3 +764,25 @@ Test (exec_stories, what_is_stopped_says_so)
     wait_end (rig);
     end_story (rig, "stopped");
 }
+
+static _Atomic uint32_t n_progress;
+
+static void count_progress (const pxi_notice *notice)
+{
+    atomic_fetch_add (&n_progress, notice->kind == PXI_NOTE_PROGRESS);
+}
+
+/* The agent takes a run with progress for a tree, and then offers slots to random peers. */
+Test (exec_stories, a_long_leaf_reports_no_progress)
+{
+    rig_at_notice = count_progress;
+    struct rig *rig = rig_new (1, 65536);
+    submit (rig, PXI_COMMAND (RUN, run, .run = ++rig->runs, .task = LASTS, .attempt = 1,
+                              .input = pxi_bytes_new (0)));
+    wait_end (rig);
+    cr_expect_eq (atomic_load (&n_progress), 0);
+    start (rig, LASTS, 0);
+    wait_end (rig);
+    cr_expect_gt (atomic_load (&n_progress), 0, "with a subtask");
+    rig_free (rig);
+}
