@@ -28,6 +28,11 @@ enum {
 #define STAY_NS (100 * PXI_MS)
 #define NOISE_NS PXI_MS /* by which times of tasks and messages vary on a real host */
 
+static uint32_t n_slots_here (const pxi_core *core, const pxi_job *job)
+{
+    return pxi_max (pxi_min (job->slots.allowed, core->self.slots), 1);
+}
+
 static pxi_cost_task *find (const pxi_core *core, uint64_t module, uint32_t task)
 {
     for (uint32_t i = 0; i < core->n_costs; i++) {
@@ -142,7 +147,7 @@ static pxi_cost_answer ask (const pxi_core *core, pxi_job *job, const pxi_peer *
                        ? core->now_ns - job->estimate.ran_ns
                        : UINT64_MAX,
         .n_waiting = n_waiting,
-        .n_slots = pxi_max (pxi_min (job->slots.allowed, core->self.slots), 1),
+        .n_slots = n_slots_here (core, job),
         .n_away = peer->n_away,
     };
     if (cost) {
@@ -231,8 +236,7 @@ void pxi_estimate_stay (pxi_core *core, pxi_job *job)
 static uint64_t spare_ns (const pxi_core *core, const pxi_job *job, uint64_t run_ns,
                           uint32_t n_more)
 {
-    uint64_t slots = pxi_max (pxi_min (job->slots.allowed, core->self.slots), 1);
-    return (job->estimate.saved_ns + n_more * run_ns) / slots +
+    return (job->estimate.saved_ns + n_more * run_ns) / n_slots_here (core, job) +
            (core->now_ns - job->estimate.waits_ns + run_ns) / SLOWER_PART;
 }
 

@@ -15,7 +15,6 @@
 enum {
     WORTH_PART = 16, /* of the run time: a shorter pause of a slot is not worth the risk */
     VARIED_PART = 2, /* the same if run times vary */
-    BATCH_TRIPS = 4,
     BATCH_PART = 8,  /* of a long round trip: subtasks that are due within it leave together */
     MARGIN_PART = 8, /* of a transfer, by which it may take longer than expected */
 };
@@ -60,15 +59,10 @@ static bool is_fed (const pxi_core *core, pxi_job *job, const pxi_peer *peer, pa
             job->place.surplus > job->away.n_attempts);
 }
 
-static pxi_job *first_job (const pxi_peer *peer)
-{
-    const pxi_attempt_state *first = PXI_LIST_FIRST (pxi_attempt_state, at_peer, &peer->away);
-    return first ? first->subtask->job : NULL;
-}
-
 pxi_job *pxi_feed_job (const pxi_core *core, const pxi_peer *peer)
 {
-    pxi_job *job = first_job (peer);
+    const pxi_attempt_state *first = PXI_LIST_FIRST (pxi_attempt_state, at_peer, &peer->away);
+    pxi_job *job = first ? first->subtask->job : NULL;
     return job && is_fed (core, job, peer, &(passage){0}) ? job : NULL;
 }
 
@@ -88,7 +82,7 @@ static uint32_t n_together (const pxi_peer *peer, const passage *course)
 {
     uint64_t trip_ns = peer->link->trip_ns;
     uint64_t span_ns =
-        pxi_max (pxi_min (BATCH_TRIPS * peer->rtt_ns, PXI_EARLY_NS), trip_ns / BATCH_PART);
+        pxi_max (pxi_min (PXI_BATCH_TRIPS * peer->rtt_ns, PXI_EARLY_NS), trip_ns / BATCH_PART);
     uint64_t each_ns =
         pxi_max (course->run_ns / peer->record.slots, pxi_max (course->in_ns, course->out_ns));
     uint64_t n = span_ns / pxi_max (each_ns, 1);
@@ -103,10 +97,12 @@ static void feed_again (pxi_core *core, void *peer)
 void pxi_feed (pxi_core *core, pxi_peer *peer)
 {
     const pxi_attempt_state *first = PXI_LIST_FIRST (pxi_attempt_state, at_peer, &peer->away);
-    pxi_job *job = first_job (peer);
-    passage course;
     pxi_timer_clear (core, &peer->feed.timer);
-    if (!job || !job->place.surplus || peer->feed.taking || !is_fed (core, job, peer, &course))
+    if (!first)
+        return;
+    pxi_job *job = first->subtask->job;
+    passage course;
+    if (!job->place.surplus || peer->feed.taking || !is_fed (core, job, peer, &course))
         return;
     if (first->carried && !first->confirmed && !pxi_place_was_free (core, peer))
         return; /* the peer may be busy */

@@ -71,6 +71,8 @@ enum {
     PXI_FINISHED_MAX = 1 << 16, /* results of subtasks that an heir keeps for one root */
     PXI_SHARED_KEPT_MAX = 64,   /* shared inputs that nobody needs now, however small they are */
 };
+/* run time of a batch in round trips: fetching the next one costs a fifth */
+#define PXI_BATCH_TRIPS 4
 #define PXI_EARLY_NS                                                                               \
     PXI_MS /* for which short attempts may wait at a worker that did not offer a slot */
 /* Shared inputs that nobody needs now: one of the largest by default. The latest is kept whatever its size, or a worker

@@ -42,7 +42,6 @@ enum {
     /* share of busy answers: from then on, probes do not carry refused subtasks */
     BUSY_RATIO_HIGH = 256,
     BACKOFF_STEPS = 10,
-    BATCH_TRIPS = 4, /* run time of a batch in round trips: fetching the next costs a fifth */
 };
 #define BACKOFF_MIN_NS (1 * PXI_MS)
 #define BACKOFF_MAX_NS (250 * PXI_MS)
@@ -360,14 +359,14 @@ static uint32_t carried_max (const pxi_peer *peer)
                                                                      : PXI_BATCH_MAX;
 }
 
-/* Return how many subtasks of a loop to send together: if their run times are alike, as many as take BATCH_TRIPS round
+/* Return how many subtasks of a loop to send together: if their run times are alike, as many as take a few round
  * trips, but few enough to leave some for other peers. */
 static uint32_t batch_for (const pxi_core *core, pxi_job *job, const pxi_peer *peer)
 {
     uint64_t run_ns = job->nests ? 0 : pxi_straggler_alike_ns (job);
     if (!run_ns)
         return 1;
-    uint64_t fit = pxi_estimate_batch (core, job, peer, run_ns, BATCH_TRIPS * peer->rtt_ns);
+    uint64_t fit = pxi_estimate_batch (core, job, peer, run_ns, PXI_BATCH_TRIPS * peer->rtt_ns);
     uint64_t share = job->place.surplus / (2 * (core->n_responsive + 1));
     uint32_t batch = 1 + pxi_min (pxi_min (fit, share), carried_max (peer) - 1);
     return pxi_min (room_of (job), batch);
