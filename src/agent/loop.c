@@ -26,14 +26,16 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "base/number.h"
 
 enum {
     EVENTS_MAX = 64,    /* of one epoll_wait, */
     MESSAGES_MAX = 128, /* of one pass: so that each part of it has its turn */
     PAUSE_MS = 1,       /* between two looks for memory */
 };
-/* between two looks at the program's descriptors, or a second more */
-#define GUARD_NS (100 * PXI_MS)
+#define GUARD_NS (100 * PXI_MS) /* between two looks at the program's descriptors */
+#define GUARD_IDLE_NS                                                                              \
+    (3 * PXI_SECOND / 2)           /* and so much more at rest, so that gossip comes first */
 #define TICK_LATE_NS (20 * PXI_MS) /* a tick may wait this long for mail to be read */
 
 /* ---- events for the core --------------------------------------------------------------------- */
@@ -223,7 +225,7 @@ static uint64_t next_ns (void *context)
     uint64_t alarm_ns = pxi_heap_deadline (&agent->alarms);
     uint64_t device_ns = pxi_devices_wake_ns (agent);
     uint64_t own_ns = device_ns < alarm_ns ? device_ns : alarm_ns;
-    own_ns = agent->guard_ns + PXI_SECOND < own_ns ? agent->guard_ns + PXI_SECOND : own_ns;
+    own_ns = pxi_min (agent->guard_ns + GUARD_IDLE_NS, own_ns);
     own_ns = agent->result_due_ns && agent->result_due_ns < own_ns ? agent->result_due_ns : own_ns;
     return core_ns < own_ns ? core_ns : own_ns;
 }
