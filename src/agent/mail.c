@@ -233,9 +233,8 @@ void pxi_mail_cut_off (pxi_agent *agent, const pxi_action *action)
 
 void pxi_mail_rest (pxi_agent *agent, void *unused)
 {
-    if (pxi_core_is_hidden (agent->core))
-        follow_host (agent, NULL);
-    else
+    follow_host (agent, NULL);
+    if (!pxi_core_is_hidden (agent->core))
         pxi_transport_rest (agent->transport);
     pxi_agent_alarm_after (agent, &agent->mail->rest, pxi_mail_rest, NULL, REST_NS);
 }

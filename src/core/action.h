@@ -69,7 +69,8 @@ typedef enum pxi_action_kind {
     PXI_DO_PROGRAM,
     /* entry: write it to the journal, after all before it. Its blobs stay the core's */
     PXI_DO_RECORD,
-    PXI_DO_CUT_OFF, /* no peer is heard; now and then. If the host has another address now: PXI_EV_MOVED */
+    /* this peer has woken, or hears nobody; now and then. If the host has another address now: PXI_EV_MOVED */
+    PXI_DO_CUT_OFF,
     PXI_DO_DRAINED, /* nothing is left that others need: the process may end */
 } pxi_action_kind;
 

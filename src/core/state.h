@@ -74,6 +74,7 @@ typedef struct pxi_peer {
             is_dead; /* as all peers know or will know it; `unresponsive` is this peer's own opinion */
         bool is_back;        /* it was dead until its present message */
         bool differs;        /* its checksum differed from ours last time */
+        bool has_welcomed;   /* it answered at an address that this peer joined */
         bool has_own_word;   /* its record came from itself */
         uint64_t linked_ns;  /* time when it became a partner; 0 = it is none */
         uint64_t talked_ns;  /* time of the last gossip with it */

@@ -29,7 +29,8 @@
        "power-cut") /* all peers crash; back after duration_ns or a bit later, except one in `factor` */ \
     X (CLOCK, "clock") /* a peer's wall clock is set: duration_ns forward, or with way 1 back */         \
     X (NEIGHBOUR,                                                                                        \
-       "neighbour") /* other peers of a peer's host use `factor` slots; way: one of them, from 1 */
+       "neighbour") /* other peers of a peer's host use `factor` slots; way: one of them, from 1 */      \
+    X (MOVE, "move") /* a peer's host gets another address, in a world with connections */
 
 typedef enum pxi_fault_kind {
 #define PXI_FAULTS_ENUM(name, text) PXI_FAULT_##name,

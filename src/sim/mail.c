@@ -190,27 +190,13 @@ static void post_copy (pxi_world *world, pxi_parcel *parcel, uint64_t at_ns)
         world->last_arrival_ns = at_ns;
 }
 
-/* A hidden peer is reached along the connections that it has made. Who has one tries its address as well. */
-static bool is_reached (pxi_world *world, pxi_sim_peer *from, pxi_sim_peer *to)
-{
-    if (from->config->hidden)
-        from->called |= UINT64_C (1) << to->index;
-    if (!to->config->hidden)
-        return true;
-    bool called = to->called >> from->index & 1;
-    if (!called || !(to->tried >> from->index & 1))
-        pxi_sim_peer_refused (from, to);
-    to->tried |= (uint64_t)called << from->index;
-    return called;
-}
-
 void pxi_mail_post (pxi_world *world, pxi_parcel *parcel)
 {
     static const char *const fates[] = {"", " (lost)", " (cut)", " (queue full)"};
     if (!parcel)
         return;
     pxi_sim_peer *from = &world->peers[parcel->from];
-    if (!is_reached (world, from, &world->peers[parcel->to])) {
+    if (!pxi_sim_is_reached (from, &world->peers[parcel->to])) {
         free (parcel);
         return;
     }
@@ -256,6 +242,8 @@ void pxi_world_send (pxi_world *world, pxi_sim_peer *from, const pxi_action *act
     world->report.n_messages[message->kind]++;
     if (!to)
         pxi_check_broken (from, "%s to nobody", pxi_message_name (message->kind));
+    else if (!pxi_sim_connect (from, to, action))
+        world->network.n_lost++;
     else if (from->config->liar && !world->calm)
         pxi_liar_send (from, to, message);
     else

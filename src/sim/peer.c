@@ -19,13 +19,12 @@ struct queued { /* a notice on its way to the core */
     uint64_t at_ns;
 };
 
-static pxi_address address_of (uint32_t index)
+pxi_address pxi_sim_peer_address (const pxi_sim_peer *peer)
 {
-    pxi_address address = {.kind = 4, .port = 7000, .ip = {10}};
-    address.ip[1] = (uint8_t)(index >> 16);
-    address.ip[2] = (uint8_t)(index >> 8);
-    address.ip[3] = (uint8_t)index;
-    return address;
+    const uint32_t index = peer->index;
+    return (pxi_address){.kind = 4,
+                         .port = 7000 + peer->n_moves,
+                         .ip = {10, (uint8_t)(index >> 16), (uint8_t)(index >> 8), (uint8_t)index}};
 }
 
 uint64_t pxi_sim_peer_own_ns (const pxi_sim_peer *peer)
@@ -336,8 +335,9 @@ void pxi_sim_peer_unreachable (pxi_sim_peer *peer, const pxi_sim_peer *other)
 
 void pxi_sim_peer_refused (pxi_sim_peer *peer, const pxi_sim_peer *other)
 {
-    queue (peer, &(pxi_event){
-                     .kind = PXI_EV_UNREACHED, .address = address_of (other->index), .flag = true});
+    queue (peer, &(pxi_event){.kind = PXI_EV_UNREACHED,
+                              .address = pxi_sim_peer_address (other),
+                              .flag = true});
 }
 
 static void run_on_device (pxi_sim_peer *peer, const pxi_action *action)
@@ -550,7 +550,11 @@ static void carry_out (pxi_sim_peer *peer, const pxi_action *action)
         if (action->blob)
             blob_forget (peer, action->blob);
         break;
-    case PXI_DO_CUT_OFF: /* virtual hosts keep their addresses */
+    case PXI_DO_CUT_OFF:
+        if (peer->n_noticed != peer->n_moves)
+            queue (peer,
+                   &(pxi_event){.kind = PXI_EV_MOVED, .address = pxi_sim_peer_address (peer)});
+        peer->n_noticed = peer->n_moves;
         break;
     case PXI_DO_DRAINED:
         peer->drained = true;
@@ -784,7 +788,7 @@ static pxi_peer_record record_of (const pxi_sim_peer *peer)
     pxi_peer_record record = {
         .id = peer->id,
         .incarnation = peer->incarnation ? peer->incarnation : 1,
-        .address = address_of (peer->index),
+        .address = pxi_sim_peer_address (peer),
         .slots = (uint16_t)peer->config->slots,
         .level = peer->config->older ? PXI_LEVEL_0_1_0 : PXI_LEVEL,
     };
@@ -831,7 +835,8 @@ static void tell_known (pxi_sim_peer *peer)
 
 static void join (pxi_sim_peer *peer, uint32_t other)
 {
-    pxi_event join = {.kind = PXI_EV_JOIN, .address = address_of (other)};
+    pxi_event join = {.kind = PXI_EV_JOIN,
+                      .address = pxi_sim_peer_address (&peer->world->peers[other])};
     pxi_sim_peer_event (peer, &join);
 }
 

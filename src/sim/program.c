@@ -63,13 +63,8 @@ bool pxi_sim_program_helps (const pxi_sim_peer *peer, const pxi_sim_peer *owner)
 
 void pxi_sim_program_start (pxi_sim_peer *peer)
 {
-    const pxi_world_config *config = &peer->world->config;
-    peer->programs = !config->peers[peer->index].no_module;
+    peer->programs = peer->own_programs | !peer->config->no_module;
     peer->on_trial = 0;
-    for (uint32_t i = 0; i < config->n_jobs; i++) {
-        if (config->jobs[i].peer == peer->index)
-            peer->programs |= pxi_sim_program_bit (pxi_sim_program_module (&config->jobs[i]));
-    }
 }
 
 void pxi_sim_program_record (const pxi_sim_peer *peer, pxi_peer_record *record)

@@ -64,12 +64,13 @@ struct pxi_sim_peer {
     bool refuses; /* only its process has ended */
     pxi_sim_journal journal;
     uint32_t n_roots;            /* jobs of it that run */
+    uint64_t own_programs;       /* of the jobs that start here; a bit each */
     uint64_t programs, on_trial; /* that it has, and that it is trying; a bit each */
     /* check: what has come of programs (sim/program.c); NULL = nothing */
     struct pxi_sim_file *files;
-    uint64_t waiting; /* check: programs of the subtasks that wait there */
-    /* if hidden: peers that it has called, and those that then tried its address; a bit each */
-    uint64_t called, tried;
+    uint64_t waiting;            /* check: programs of the subtasks that wait there */
+    uint64_t moved_ns;           /* time when its host last got another address; 0 = never */
+    uint16_t n_moves, n_noticed; /* of the host; of these, those that the core has heard of */
     pxi_core *core;
     pxi_prng prng;
     pxi_alarm wake, resume, notice_alarm;
@@ -189,9 +190,11 @@ struct pxi_world {
     /* check: requests, in order of their first evaluation (sim/requests.c) */
     struct pxi_evaluated *evaluated;
     pxi_map evaluated_by_name; /* check: -> number in these, from 1 */
-    pxi_map done;              /* work that was done, where it is told */
-    pxi_map begun_once;        /* check: tasks that have begun and must never begin again */
-    pxi_map wanted, held;      /* check: scratch of a sweep */
+    pxi_map connections;       /* pair of peers -> time of its last message */
+    pxi_map calls; /* hidden peer and another one -> how far they have got (sim/connections.c) */
+    pxi_map done;  /* work that was done, where it is told */
+    pxi_map begun_once;   /* check: tasks that have begun and must never begin again */
+    pxi_map wanted, held; /* check: scratch of a sweep */
     pxi_away_look away_looks[SIM_LOOKS_MAX]; /* check: scratch, as are these */
     pxi_run_look run_looks[SIM_LOOKS_MAX];
     pxi_peer_look peer_looks[PXI_VIEW_MAX];
@@ -222,6 +225,13 @@ pxi_parcel *pxi_mail_wrap (pxi_sim_peer *from, const pxi_sim_peer *to, const pxi
 pxi_parcel *pxi_mail_copy (const pxi_parcel *parcel);
 void pxi_mail_post (pxi_world *world, pxi_parcel *parcel); /* takes it; NULL is fine */
 
+/* ---- connections.c ---------------------------------------------------------------------------- */
+
+/* Use or open a connection for a message. False: the receiver is no longer at the address. */
+bool pxi_sim_connect (const pxi_sim_peer *from, const pxi_sim_peer *to, const pxi_action *send);
+/* Return false if the receiver is hidden, and has not called the sender. */
+bool pxi_sim_is_reached (pxi_sim_peer *from, const pxi_sim_peer *to);
+
 /* ---- transfer.c ------------------------------------------------------------------------------- */
 
 /* Return whether the parcel, which has this size on the wire, travels in parts. */
@@ -242,6 +252,7 @@ void pxi_liar_forget (pxi_sim_peer *peer);
 /* ---- peer.c ----------------------------------------------------------------------------------- */
 
 void pxi_sim_peer_init (pxi_world *world, pxi_sim_peer *peer, uint32_t index);
+pxi_address pxi_sim_peer_address (const pxi_sim_peer *peer);
 void pxi_sim_peer_start (pxi_sim_peer *peer); /* a new incarnation, which joins somebody */
 void pxi_sim_peer_stop (pxi_sim_peer *peer);  /* all is lost */
 void pxi_sim_peer_event (pxi_sim_peer *peer, const pxi_event *event);

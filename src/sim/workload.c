@@ -65,6 +65,21 @@ uint64_t pxi_workload_longest_ns (const pxi_tree *tree)
     return pxi_max (leaf_ns, law_max_ns (&tree->inner));
 }
 
+pxi_tree pxi_workload_loop (uint32_t n, uint64_t run_ns)
+{
+    return (pxi_tree){.kind = PXI_TREE_RANDOM,
+                      .seed = 1,
+                      .depth_max = 1,
+                      .fan_min = n,
+                      .fan_max = n,
+                      .leaf = {PXI_LAW_CONSTANT, run_ns},
+                      .size_min = 64,
+                      .size_max = 64,
+                      .numbers = {64},
+                      .n_numbers = 1,
+                      .number_most = PXI_NUMBER_MAX};
+}
+
 pxi_node pxi_workload_root (const pxi_tree *tree)
 {
     return (pxi_node){

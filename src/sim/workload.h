@@ -92,6 +92,8 @@ typedef struct pxi_shape {
     uint64_t found;         /* SEARCH: length of the whole way that ends here; 0 = none does */
 } pxi_shape;
 
+/* Return a loop of `n` equal subtasks with small payloads, whose branch number is the default, which rises. */
+pxi_tree pxi_workload_loop (uint32_t n, uint64_t run_ns);
 pxi_node pxi_workload_root (const pxi_tree *tree);
 void pxi_workload_shape (const pxi_tree *tree, const pxi_node *node, pxi_shape *shape);
 /* Child `index` in [0, n_rounds * n_children). */

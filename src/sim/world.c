@@ -358,6 +358,10 @@ static void begin (pxi_world *world, pxi_sim_peer *peer, const pxi_fault *fault)
     case PXI_FAULT_CLOCK:
         peer->wall_ahead_ns += (fault->way == 1 ? -1 : 1) * (int64_t)fault->duration_ns;
         break;
+    case PXI_FAULT_MOVE:
+        peer->n_moves++;
+        peer->moved_ns = world->time.now_ns;
+        break;
     case PXI_FAULT_KINDS:
         break;
     }
@@ -792,6 +796,9 @@ static bool make_jobs (pxi_world *world)
         job->index = i;
         job->config = &config->jobs[i];
         job->crashes_left = job->config->crash_times;
+        pxi_sim_peer *peer = &world->peers[job->config->peer];
+        peer->own_programs |= pxi_sim_program_bit (pxi_sim_program_module (job->config));
+        peer->programs |= peer->own_programs;
         if (!pxi_workload_serial (&job->config->tree, config->nodes_max, job->config->crash_pick,
                                   &job->serial))
             return false;
@@ -815,7 +822,8 @@ pxi_world *pxi_world_new (const pxi_world_config *config)
                       pxi_mix64 (config->seed + 1));
     pxi_prng_init (&world->prng, pxi_mix64 (config->seed + 2));
     pxi_prng_init (&world->damage_prng, pxi_mix64 (config->seed + 3));
-    pxi_map *maps[] = {&world->wanted, &world->held, &world->done, &world->begun_once,
+    pxi_map *maps[] = {&world->wanted,           &world->held,        &world->done,
+                       &world->begun_once,       &world->connections, &world->calls,
                        &world->evaluated_by_name};
     for (size_t i = 0; i < sizeof maps / sizeof *maps; i++)
         pxi_map_init (maps[i], HELD_MAX, 1);
@@ -865,6 +873,8 @@ void pxi_world_free (pxi_world **world_p)
     pxi_map_fini (&world->wanted);
     pxi_map_fini (&world->held);
     pxi_map_fini (&world->done);
+    pxi_map_fini (&world->connections);
+    pxi_map_fini (&world->calls);
     pxi_map_fini (&world->begun_once);
     pxi_map_fini (&world->evaluated_by_name);
     free (world->evaluated);

@@ -50,7 +50,7 @@ typedef struct pxi_world_peer {
     bool older;              /* understands what release 0.1.0 does */
     bool guest;              /* is there for jobs of its own only */
     bool absent;             /* until a fault of kind START or MASS_JOIN */
-    /* takes no connections: others reach it once it has called them. Up to 64 peers */
+    /* takes no connections: others reach it once it has called them */
     bool hidden;
     bool left_behind;  /* gone for good when all is calm */
     pxi_liar liar;     /* until all is calm */
@@ -142,6 +142,7 @@ typedef struct pxi_world_config {
     void *takes_context;
     uint64_t look_ns;   /* a cancelled task looks after so long at most, and ends; 0 = never */
     bool counts_work;   /* done_ns and wasted_ns of the report: keeps in mind all that was done */
+    bool connections;   /* messages need them: for n_control_packets, and faults of kind MOVE */
     bool network_lines; /* trace every message too */
     pxi_world_carry *carry; /* NULL = as it is */
     uint32_t damage_ppm;    /* messages damaged on their way; needs carry */
@@ -183,6 +184,8 @@ typedef struct pxi_world_report {
     uint32_t n_jobs_done, n_jobs_ended; /* ended: cancelled, or their root's peer crashed */
     uint32_t n_crashes;
     uint64_t n_events, n_messages[PXI_MESSAGE_LAST + 1], n_lost, n_duplicated, n_damaged;
+    uint64_t
+        n_control_packets; /* of messages about members and of handshakes, with those of the transport */
     /* a damaged message was taken for a whole one: nothing was checked from then on */
     bool corrupted;
     /* from submission to end, of the first ones; 0 = not over */

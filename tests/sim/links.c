@@ -36,20 +36,14 @@ static struct run play (const struct task *task, const struct setting *setting, 
         peers[i] =
             (pxi_world_peer){.slots = setting->slots, .speed_permille = speed ? speed : 1000};
     }
-    pxi_world_job job = {.at_ns = JOINED_NS,
-                         .tree = {.kind = PXI_TREE_RANDOM,
-                                  .seed = 1,
-                                  .depth_max = 1,
-                                  .fan_min = task->n,
-                                  .fan_max = task->n,
-                                  .leaf = {PXI_LAW_CONSTANT, task->run_ns},
-                                  .size_min = task->size,
-                                  .size_max = task->size,
-                                  .result_size = task->result_size,
-                                  .declared = task->declared,
-                                  .n_declared = task->n_declared,
-                                  .numbers = {number},
-                                  .n_numbers = number != PXI_NUMBER_MAX}};
+    pxi_world_job job = {.at_ns = JOINED_NS, .tree = pxi_workload_loop (task->n, task->run_ns)};
+    job.tree.size_min = job.tree.size_max = task->size;
+    job.tree.result_size = task->result_size;
+    job.tree.declared = task->declared;
+    job.tree.n_declared = task->n_declared;
+    job.tree.numbers[0] = number;
+    job.tree.n_numbers = number != PXI_NUMBER_MAX;
+    job.tree.number_most = 0;
     pxi_world_config config = pxi_world_config_default ();
     config.seed = 7;
     config.n_peers = PEERS;

@@ -25,23 +25,13 @@ static void play (const struct cell *cell, double of_alone[RUNS])
     pxi_world_peer peers[1 + HELPERS];
     pxi_world_job jobs[RUNS];
     uint64_t alone_ns = cell->n * cell->run_ns;
-    uint32_t in_bytes = cell->comes_back ? 64 : cell->bytes;
+    pxi_tree loop = pxi_workload_loop (cell->n, cell->run_ns);
+    loop.size_min = loop.size_max = cell->comes_back ? 64 : cell->bytes;
+    loop.result_size = cell->comes_back ? cell->bytes : 64;
     for (uint32_t i = 0; i <= HELPERS; i++)
         peers[i] = (pxi_world_peer){.slots = 1, .speed_permille = 1000};
     for (uint32_t i = 0; i < RUNS; i++)
-        jobs[i] = (pxi_world_job){.at_ns = JOINED_NS + i * (alone_ns + alone_ns / 5),
-                                  .tree = {.kind = PXI_TREE_RANDOM,
-                                           .seed = 1,
-                                           .depth_max = 1,
-                                           .fan_min = cell->n,
-                                           .fan_max = cell->n,
-                                           .leaf = {PXI_LAW_CONSTANT, cell->run_ns},
-                                           .size_min = in_bytes,
-                                           .size_max = in_bytes,
-                                           .numbers = {64},
-                                           .n_numbers = 1,
-                                           .number_most = PXI_NUMBER_MAX,
-                                           .result_size = cell->comes_back ? cell->bytes : 64}};
+        jobs[i] = (pxi_world_job){.at_ns = JOINED_NS + i * (alone_ns + alone_ns / 5), .tree = loop};
     pxi_world_config config = pxi_world_config_default ();
     config.n_peers = 1 + HELPERS;
     config.peers = peers;

@@ -6,12 +6,13 @@
 #include "leak.h"
 #include "sim/world.h"
 
-enum { PEERS_MAX = 1000, PARTNERS_MAX = 12 };
+enum { PEERS_MAX = 1000, PARTNERS_MAX = 12, PORT = 7000 };
 
 static pxi_world_peer peers[PEERS_MAX];
 static pxi_world_config config;
 static pxi_world *world;
 static uint64_t now_ns;
+static uint16_t n_moves[PEERS_MAX]; /* each raises the port of a peer */
 
 static void pass (double s)
 {
@@ -31,6 +32,7 @@ static void begin (uint32_t n_peers, const pxi_world_job *job)
     config.n_jobs = job != NULL;
     config.nodes_max = 1000000;
     config.join_first = config.unchecked = true;
+    config.connections = !job;
     config.calm_ns = 10000 * PXI_SECOND;
     config.network = (pxi_network_config){.min_ns = PXI_MS / 4};
     world = pxi_world_new (&config);
@@ -45,6 +47,7 @@ static void end (void)
 
 static void fault (pxi_fault_kind kind, uint32_t peer, double duration_s)
 {
+    n_moves[peer] += kind == PXI_FAULT_MOVE;
     pxi_world_fault (world, &(pxi_fault){.kind = kind,
                                          .peer = peer,
                                          .at_ns = now_ns,
@@ -61,7 +64,9 @@ static uint32_t n_wrong (uint32_t only)
         bool is_there[PEERS_MAX] = {false};
         for (uint32_t k = 0, n_looks = core ? pxi_core_peers (core, 0, looks, PEERS_MAX) : 0;
              k < n_looks; k++)
-            is_there[looks[k].record.id - 1] = !looks[k].unresponsive && !looks[k].leaving;
+            is_there[looks[k].record.id - 1] =
+                !looks[k].unresponsive && !looks[k].leaving &&
+                looks[k].record.address.port == PORT + n_moves[looks[k].record.id - 1];
         for (uint32_t k = 0; core && k < config.n_peers; k++)
             n += k != i && (!only || k + 1 == only) &&
                  is_there[k] != (pxi_world_core (world, k) != NULL);
@@ -78,13 +83,6 @@ static void expect_one_cluster (double within_s, const char *what)
     double took_s = (double)(now_ns - from_ns) / 1e9;
     fprintf (stderr, "%u peers, %s: %.1f s\n", config.n_peers, what, took_s);
     cr_expect_leq (took_s, within_s, "%s: %.1f s, %u pairs are wrong", what, took_s, n_wrong (0));
-}
-
-static uint64_t n_messages (void)
-{
-    pxi_world_report report;
-    pxi_world_read (world, &report);
-    return report.stats.messages_sent;
 }
 
 static uint32_t most_heard_within (double s)
@@ -107,11 +105,16 @@ Test (members, a_thousand_idle_peers_talk_to_few_and_all_hear_of_a_death)
     begin (PEERS_MAX, NULL);
     expect_one_cluster (10, "start");
     pass (60);
-    uint64_t before = n_messages ();
+    pxi_world_report from, to;
+    pxi_world_read (world, &from);
     pass (160);
-    double each = (double)(n_messages () - before) / 160 / PEERS_MAX;
-    fprintf (stderr, "%.2f messages a second and peer, %u links\n", each, most_heard_within (40));
-    cr_expect_leq (each, 2.2);
+    pxi_world_read (world, &to);
+    double messages = (double)(to.stats.messages_sent - from.stats.messages_sent) / 160 / PEERS_MAX;
+    double packets = (double)(to.n_control_packets - from.n_control_packets) / 160 / PEERS_MAX;
+    fprintf (stderr, "%.2f messages and %.2f packets a second and peer, %u links\n", messages,
+             packets, most_heard_within (40));
+    cr_expect_leq (messages, 2.2);
+    cr_expect (packets > messages && packets <= 8);
     cr_expect_leq (most_heard_within (40), 16, "links are closed after 40 s without use");
     for (uint32_t victim = 100; victim < 600; victim += 100) {
         fault (PXI_FAULT_CRASH, victim, 0);
@@ -164,8 +167,26 @@ Test (members, storms_end_in_one_cluster)
     expect_one_cluster (10, "one was cut off for a minute");
     for (uint32_t i = 1; i < 200; i++)
         fault (PXI_FAULT_PAUSE, i, 5000 + i % 3);
-    pass (5002);
-    expect_one_cluster (10, "all but one have slept");
+    pass (4000);
+    for (uint32_t i = 1; i < 200; i++)
+        fault (PXI_FAULT_MOVE, i, 0);
+    pass (1002);
+    expect_one_cluster (10, "all but one have slept, and have other addresses");
+    end ();
+}
+
+/* If newcomers were news there, each peer would tell its whole view to all partners. */
+Test (members, a_full_view_tells_no_newcomers)
+{
+    pxi_world_report report;
+    begin (PEERS_MAX, NULL);
+    pxi_world_free (&world);
+    config.join_first = false;
+    config.known = 4 * (config.core.view_max = 128);
+    cr_assert_not_null (world = pxi_world_new (&config));
+    pass (2);
+    pxi_world_read (world, &report);
+    cr_expect_leq (report.stats.messages_sent, 40 * PEERS_MAX);
     end ();
 }
 
@@ -183,30 +204,15 @@ Test (members, a_peer_that_leaves_is_out_of_all_views_within_seconds)
     end ();
 }
 
-/* Return a loop of `n` subtasks of 100 ms. The branch number is the default, which rises. */
-static pxi_tree loop_of (uint32_t n)
-{
-    return (pxi_tree){.kind = PXI_TREE_RANDOM,
-                      .seed = 1,
-                      .depth_max = 1,
-                      .fan_min = n,
-                      .fan_max = n,
-                      .leaf = {PXI_LAW_CONSTANT, 100 * PXI_MS},
-                      .size_min = 64,
-                      .size_max = 64,
-                      .numbers = {64},
-                      .n_numbers = 1,
-                      .number_most = PXI_NUMBER_MAX};
-}
-
-/* The loop's peer is a guest that joins as its loop begins. */
+/* The loop's peer is a hidden guest that joins as its loop begins. */
 static void expect_loop (uint32_t n_peers, double most)
 {
     const uint32_t n = 100 * n_peers;
-    const pxi_world_job job = {
-        .peer = n_peers - 1, .at_ns = 20 * PXI_SECOND + 1, .tree = loop_of (n)};
+    const pxi_world_job job = {.peer = n_peers - 1,
+                               .at_ns = 20 * PXI_SECOND + 1,
+                               .tree = pxi_workload_loop (n, 100 * PXI_MS)};
     peers[n_peers - 1].guest = peers[n_peers - 1].absent = true;
-    peers[n_peers - 1].hidden = n_peers <= 64;
+    peers[n_peers - 1].hidden = true;
     begin (n_peers, &job);
     pass (20);
     fault (PXI_FAULT_START, n_peers - 1, 0);
@@ -234,7 +240,8 @@ Test (members, one_loop_fills_1000_peers)
 
 Test (members, one_loop_fills_two_sites)
 {
-    const pxi_world_job job = {.at_ns = 2 * PXI_SECOND, .tree = loop_of (1000)};
+    const pxi_world_job job = {.at_ns = 2 * PXI_SECOND,
+                               .tree = pxi_workload_loop (1000, 100 * PXI_MS)};
     peers[0].slots = peers[1].slots = 10;
     begin (2, &job);
     pxi_world_fault (world, &(pxi_fault){.kind = PXI_FAULT_SPIKE,

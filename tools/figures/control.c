@@ -1,5 +1,5 @@
 /* Messages about who is there and who is still alive, against the number of peers: no peer's share may grow with the
- * cluster. */
+ * cluster. The packets are those of these messages, with what the transport sends for them (sim/connections.c). */
 #include <math.h>
 #include <stdio.h>
 
@@ -20,6 +20,7 @@ static void run_point (const figure_t *figure, uint32_t line, uint32_t point, ui
     cluster_t cluster;
     pxi_world_report from, to;
     cluster_init (&cluster, figure->settings, n_peers, line == AT_WORK, seed);
+    cluster.config.connections = true;
     if (line == AT_WORK)
         cluster.jobs[0].tree = cluster_split (n_peers * WORK_NS, LEAF_NS);
     cluster_start (&cluster);
@@ -35,6 +36,7 @@ static void run_point (const figure_t *figure, uint32_t line, uint32_t point, ui
     values[1] = (double)members / peer_seconds;
     values[2] = (double)handshakes / peer_seconds;
     values[3] = (double)(work - handshakes) / peer_seconds;
+    values[4] = (double)(to.n_control_packets - from.n_control_packets) / peer_seconds;
     cluster_fini (&cluster);
 }
 
@@ -56,7 +58,7 @@ int command_control (const settings_t *settings)
                        .y = "messages per peer and second",
                        .log_x = true,
                        .lines = {"idle", "at work"},
-                       .values = {"control", "membership", "handshakes", "work"},
+                       .values = {"control", "membership", "handshakes", "work", "packets"},
                        .n_seeds = 2,
                        .run_point = run_point};
     figure_points (&figure, "--peers", settings->peers, "16,64,256,1024,4096", 2, 1e6);

@@ -263,18 +263,20 @@ static void ask_all_lost (pxi_core *core)
     }
 }
 
-/* If all others have moved to other addresses, the peer that was joined is the one whose address is meant to stay. */
-static void ask_welcomer (pxi_core *core)
+/* If all others have moved to other addresses, one of the peers that were joined has an address that is meant to
+ * stay. */
+static void ask_welcomers (pxi_core *core)
 {
-    pxi_peer *welcomer = pxi_view_find (core, gossip_of (core)->welcomer);
-    if (welcomer && !welcomer->leaving)
-        send_question (core, welcomer);
+    PXI_LIST_EACH_OF (pxi_peer, peer, in_core, &core->all_peers) {
+        if (peer->watch.has_welcomed && !peer->leaving)
+            send_question (core, peer);
+    }
 }
 
 void pxi_gossip_moved (pxi_core *core)
 {
     gossip_of (core)->hidden_ns = 0;
-    ask_welcomer (core);
+    ask_welcomers (core);
     for (uint32_t i = 0; i < gossip_of (core)->n_partners; i++)
         send_question (core, gossip_of (core)->partners[i]);
 }
@@ -288,12 +290,13 @@ static void ask_lost (pxi_core *core)
         cut_off ? core->now_ns - pxi_max (gossip->heard_ns, core->resumed_ns) < HURRY_NS
                 : has_silent && pxi_view_is_small (core);
     const uint32_t turn = gossip->n_rounds % (hurries ? 2 : ASK_LOST_EVERY);
-    if (cut_off && gossip->heard_ns && (hurries || !turn))
+    const bool has_woken = core->resumed_ns && core->now_ns - core->resumed_ns < quiet_ns (core);
+    if (has_woken || (cut_off && gossip->heard_ns && (hurries || !turn)))
         ACT (core, PXI_DO_CUT_OFF);
     if (gossip->was_cut_off && !cut_off)
         ask_all_lost (core);
     else if (cut_off && turn == 1)
-        ask_welcomer (core);
+        ask_welcomers (core);
     else if (!turn && (has_silent || core->members->n_gone))
         ask_one_lost (core);
     gossip->was_cut_off = cut_off;

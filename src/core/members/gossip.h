@@ -17,7 +17,6 @@ typedef struct pxi_gossip {
         watched; /* peers that are asked, silent, dead, leaving or guests: pxi_peer.watch.in_list */
     uint64_t heard_ns;    /* time of the last message of any peer */
     uint64_t troubled_ns; /* time when a partner was last given up; 0 = never */
-    uint64_t welcomer;    /* peer that has let this one join */
     bool was_cut_off;     /* no peer was heard for long, and lost peers have not been asked since */
     uint64_t
         hidden_ns; /* time when a peer last said that it cannot connect to this one; 0 = never */

@@ -17,6 +17,7 @@ enum {
     DIFFERED_MIN = 2,       /* comparisons: a single one may have crossed some news */
     AGREED_CALM = 16,       /* comparisons, after which the pauses begin anew */
     PULL_DOUBLINGS = 8,
+    MOVED_ROUNDS = 8, /* after a move, in which one difference is enough */
 };
 
 static pxi_news *news_of (const pxi_core *core)
@@ -96,10 +97,21 @@ static void add (pxi_core *core, letter *open, const pxi_peer *peer)
         post (core, open);
 }
 
+/* A full view is a sample of a large cluster, in which newcomers are no news. */
+static void drop_newcomers (pxi_core *core)
+{
+    PXI_LIST_EACH_OF_SAFE (pxi_peer, peer, watch.in_news, &news_of (core)->untold) {
+        if (!peer->watch.is_dead && !peer->record.beat)
+            pxi_list_remove (&peer->watch.in_news);
+    }
+}
+
 static void tell_partners (pxi_core *core, void *owner)
 {
     pxi_news *news = news_of (core);
     const pxi_gossip *gossip = &core->members->gossip;
+    if (core->n_view == core->config.view_max)
+        drop_newcomers (core);
     for (uint32_t i = 0; i < gossip->n_partners; i++) {
         letter open = {.to = gossip->partners[i], .telling = PXI_TELLS_NEWS};
         if (!takes_news (open.to) || open.to->record.id == news->teller)
@@ -239,6 +251,14 @@ static void pull (pxi_core *core, pxi_peer *from)
         question->wants_view = true;
 }
 
+/* Others may have moved, too, and their news has gone to the former address. */
+void pxi_news_moved (pxi_core *core)
+{
+    news_of (core)->n_pulls = 0;
+    news_of (core)->pull_ns = 0;
+    news_of (core)->moved_ns = pxi_max (core->now_ns, 1);
+}
+
 /* A peer that was dead and speaks again may be the first one from the other side of a partition. It becomes a
  * partner, so that news passes between both sides. */
 void pxi_news_compare (pxi_core *core, pxi_peer *from, const pxi_message *message)
@@ -258,7 +278,9 @@ void pxi_news_compare (pxi_core *core, pxi_peer *from, const pxi_message *messag
     if (!from->watch.differs || core->draining)
         return;
     bool is_calm = core->now_ns - news->changed_ns >= core->config.gossip_ns / 2;
-    bool lasts = (differed || news->n_differed >= DIFFERED_MIN) && is_calm;
+    bool has_moved =
+        news->moved_ns && core->now_ns - news->moved_ns < MOVED_ROUNDS * core->config.gossip_ns;
+    bool lasts = has_moved || ((differed || news->n_differed >= DIFFERED_MIN) && is_calm);
     if (is_back && core->now_ns >= news->pull_ns)
         pxi_gossip_link (core, from, PXI_PARTNERS_ROOM);
     if (message->kind == PXI_WELCOME ? message->sequence && message->n_records == PXI_RECORDS_MAX

@@ -12,12 +12,14 @@ typedef struct pxi_news {
     uint64_t checksum; /* of all other peers that count as alive */
     /* Comparisons of the checksum in a row that have failed, and that have not. */
     uint32_t n_differed, n_agreed;
-    uint32_t n_pulls; /* questions for a whole view since the checksums last agreed for long */
-    uint64_t pull_ns; /* time from which the next one may be asked */
+    uint32_t n_pulls;  /* questions for a whole view since the checksums last agreed for long */
+    uint64_t pull_ns;  /* time from which the next one may be asked */
+    uint64_t moved_ns; /* time when this peer last got another address; 0 = never */
     pxi_timer timer, grace;
 } pxi_news;
 
 void pxi_news_init (pxi_core *core);
+void pxi_news_moved (pxi_core *core);
 /* Return the checksum of the view with this peer; 0 = the view is a sample, which equals no other. */
 uint64_t pxi_news_checksum (const pxi_core *core);
 /* Bring the checksum up to date after the peer's record or state has changed, or before the peer is freed. */

@@ -196,7 +196,7 @@ bool pxi_view_remembers (const pxi_core *core, const pxi_peer *gone)
     if (gone->leaving)
         return core->now_ns - gone->lost_ns < GONE_FOR_NS;
     return core->now_ns - gone->lost_ns < PXI_FORGOTTEN_NS || core->members->n_gone <= GONE_KEPT ||
-           gone->record.id == core->members->gossip.welcomer;
+           gone->watch.has_welcomed;
 }
 
 void pxi_view_unref (pxi_core *core, pxi_peer *peer)
@@ -886,7 +886,7 @@ static bool join_done (pxi_core *core, uint64_t sequence, pxi_address *joined)
     return true;
 }
 
-static void on_welcome (pxi_core *core, const pxi_peer *from, const pxi_message *message)
+static void on_welcome (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
     pxi_address address;
     if (!core->members->welcomed)
@@ -895,7 +895,7 @@ static void on_welcome (pxi_core *core, const pxi_peer *from, const pxi_message 
     merge (core, message);
     if (!join_done (core, message->sequence, &address))
         return;
-    core->members->gossip.welcomer = from->record.id;
+    from->watch.has_welcomed = true;
     if (!(core->self.flags & PXI_PEER_GUEST)) /* until it has partners, it misses the news */
         pxi_gossip_soon (core);
     ACT (core, PXI_DO_JOINED, .address = address, .peer = from->record.id,
@@ -1070,6 +1070,7 @@ void pxi_view_moved (pxi_core *core, const pxi_event *event)
     SAY (core, "this host has another address -> partners are told");
     core->self.address = event->address;
     pxi_gossip_moved (core);
+    pxi_news_moved (core);
 }
 
 static void on_gossip (pxi_core *core, pxi_peer *from, const pxi_message *message)
