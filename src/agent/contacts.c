@@ -16,6 +16,7 @@
 
 #include "agent/joins.h"
 #include "agent/look/look.h"
+#include "agent/look/status.h"
 #include "agent/loop.h"
 #include "agent/state.h"
 #include "base/clock.h"
@@ -24,6 +25,8 @@
 
 #define PAUSE_MIN_NS PXI_SECOND
 #define PAUSE_MAX_NS (30 * PXI_SECOND)
+#define DOUBT_NS                                                                                   \
+    (10 * PXI_SECOND) /* a peer that many join at once may need half of this to answer */
 #define LOOK_NS (10 * PXI_SECOND) /* between two looks whether the peer still answers */
 
 struct lookup {
@@ -47,6 +50,8 @@ typedef struct pxi_contact {
     uint64_t peer;  /* id of the peer that answered there last; 0 = none */
     bool self;      /* this peer itself is there, and nobody else */
     bool is_logged; /* the log says that the name cannot be resolved */
+    uint64_t
+        doubt_ns; /* time from which silence is logged as a fault; 0 = it was, or a peer has answered */
     uint64_t pause_ns;
     struct lookup *lookup; /* NULL: no question is in flight */
     pxi_agent_alarm alarm;
@@ -214,11 +219,23 @@ static bool peer_answers (pxi_agent *agent, uint64_t peer)
     return answers;
 }
 
+static void doubt (pxi_contact *contact)
+{
+    pxi_agent *agent = contact->agent;
+    if (!contact->asked || !contact->doubt_ns || pxi_clock_ns () < contact->doubt_ns)
+        return;
+    contact->doubt_ns = 0;
+    pxi_log (&agent->log, PX_LOG_WARNING, "view",
+             "%s: still no answer: not a peer, or not admitted; %s", contact->text,
+             pxi_status_advice (agent->config.key));
+}
+
 void pxi_contacts_alarm (pxi_agent *agent, void *owner)
 {
     pxi_contact *contact = owner;
     if (agent->draining)
         return;
+    doubt (contact);
     if (contact->lookup && lookup_is_done (contact->lookup)) {
         take_answer (contact);
         pause_longer (contact);
@@ -247,6 +264,7 @@ bool pxi_contacts_answered (pxi_agent *agent, const pxi_address *address, uint64
         }
         leave_addresses (contact);
         contact->peer = peer;
+        contact->doubt_ns = 0;
         contact->self = peer == 0;
         contact->pause_ns = PAUSE_MIN_NS;
         ring_after (contact, LOOK_NS);
@@ -279,6 +297,7 @@ px_err pxi_contacts_add (pxi_agent *agent, const char *text, char *why)
     contact->agent = agent;
     contact->text = strdup (text);
     contact->numeric = numeric;
+    contact->doubt_ns = pxi_clock_ns () + DOUBT_NS;
     contact->pause_ns = PAUSE_MIN_NS;
     pxi_list_add_last (&agent->contacts, &contact->in_agent);
     err = contact->text ? PX_OK : pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));

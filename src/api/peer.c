@@ -303,7 +303,8 @@ static px_err join_cluster (pxi_agent *agent, const px_peer_options *options,
     return PX_OK;
 }
 
-/* The first peer of a cluster may start last, so it is no error that nobody answers. */
+/* The first peer of a cluster may start last, or be busy with many newcomers. So silence is no error, and says nothing
+ * of keys. If it lasts, agent/contacts.c logs that. */
 static px_err keep_joining (pxi_agent *agent, const px_peer_options *options, uint32_t n, char *why)
 {
     char reason[PX_WHY_SIZE] = "";
@@ -317,8 +318,8 @@ static px_err keep_joining (pxi_agent *agent, const px_peer_options *options, ui
         return PX_OK;
     if (err != PX_ENOPEER)
         return pxi_fail (err, why, "%s", reason);
-    pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "view", "%s", reason);
-    pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "view", "goes on alone, and keeps asking");
+    pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "view",
+             "%s: no answer yet: goes on alone, and keeps asking", options->join[0]);
     return PX_OK;
 }
 
