@@ -189,8 +189,8 @@ static bool write_out (pxi_tls *tls)
 
 pxi_tls *pxi_tls_new (pxi_tls_cluster *cluster, int fd, bool client, uint32_t key)
 {
-    /* No tickets: a connection that is opened anew shakes hands anew. */
-    unsigned flags = GNUTLS_NONBLOCK | GNUTLS_NO_SIGNAL | GNUTLS_NO_TICKETS |
+    /* No tickets: a connection that is opened anew shakes hands anew. All peers have the first group. */
+    unsigned flags = GNUTLS_KEY_SHARE_TOP | GNUTLS_NONBLOCK | GNUTLS_NO_SIGNAL | GNUTLS_NO_TICKETS |
                      (client ? GNUTLS_CLIENT : GNUTLS_SERVER);
     pxi_tls *tls = malloc (sizeof *tls);
     if (!tls)
