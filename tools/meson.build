@@ -82,8 +82,8 @@ peer_run = executable('peer-run', 'peer-run.c', api_try_src, commands_run_src,
 peer_jobs = executable('peer-jobs', 'peer-jobs.c', 'common/job_json.c', include_directories: [src_inc, inc],
   dependencies: [peerexec_static_dep, tools_common_dep, jansson_dep], install: true)
 # It joins what peers tell as the page of peerd does.
-peer_top = executable('peer-top', 'peer-top.c', 'top/details.c', 'top/jobs.c', 'top/peers.c',
-  'top/rows.c', 'top/screen.c', 'top/top.c', cluster_src,
+top_src = files('top/details.c', 'top/jobs.c', 'top/peers.c', 'top/rows.c', 'top/top.c')
+peer_top = executable('peer-top', 'peer-top.c', 'top/screen.c', top_src, cluster_src,
   include_directories: [src_inc, inc], dependencies: [peerexec_static_dep, tools_common_dep, jansson_dep], install: true)
 
 # ---- what peer-figures and peer-bench draw and write with ----

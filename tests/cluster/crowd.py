@@ -16,10 +16,11 @@ import sys
 import tempfile
 import time
 
+import browser
 import harness
 from harness import Tap, run, start, wait_for
 
-PORT, ROUTER, LINKS_MAX = 7000, '169.254.1.1', 16
+PORT, PAGE_PORT, ROUTER, LINKS_MAX = 7000, 8000, '169.254.1.1', 16
 BLAME = re.compile('not a peer|another key|no key|key file|shake hands')
 
 
@@ -81,6 +82,7 @@ class Crowd:
         batch(['link set lo up', f'addr add {ROUTER}/32 dev lo'])
         switch(True)
         self.members = [Member(number) for number in range(n)]
+        self.page = ['--http', f'127.0.0.1:{PAGE_PORT}', '--http-token', folder / 'token']
         self.joins = ['--key', self.key, '--join', f'tcp://{self.members[0].address}:{PORT}']
 
     def start(self, members):
@@ -89,7 +91,7 @@ class Crowd:
                 member.process = start(self.build / 'tools/peerd', '--name', f'p{member.number}', '--slots', 1,
                                        '--in-process', '--devices', 'none', '--listen', f'tcp://*:{PORT}', '--module',
                                        self.build / 'tests/cluster/work.so', *self.joins[:4 if member.number else 2],
-                                       host=member, stderr=log)
+                                       *([] if member.number else self.page), host=member, stderr=log)
 
     def tool(self, name, *arguments):
         """Return what a tool did on the first host, and its time."""
@@ -161,10 +163,22 @@ def work(crowd, each):
         yield done.returncode == 0 and is_whole and 'answer' not in done.stderr, f'{name} {arguments} hears all', done
 
 
+def page(crowd):
+    n = sum(bool(member.process) for member in crowd.members)
+    if not browser.find():
+        return
+    with browser.Browser(crowd.members[0]) as shown:
+        shown.open(f'http://127.0.0.1:{PAGE_PORT}/')
+        shown.wait('document.querySelector ("#summary") !== null')
+        took_s = shown.wait(f'/\\b{n} (hosts|peers)/.test (document.querySelector ("#summary").textContent)')
+        print(f'# the page counts all: {took_s:.2f} s')
+        silent = shown.value('document.querySelectorAll ("#hosts > li.silent").length')
+        yield not silent and not shown.said, 'the page shows all, and none as silent', (silent, shown.said)
+
+
 def rest(crowd, measured_s):
-    members = crowd.members
-    members[-1].kill()
-    members = members[:-1]
+    crowd.members[-1].kill()
+    members = crowd.members[:-1]
     yield within('all hear of a death', crowd.is_one)
     yield within(f'idle peers keep {LINKS_MAX} links at most', lambda: max(map(Member.n_links, members)) <= LINKS_MAX)
     if not measured_s:
@@ -192,7 +206,7 @@ def main():
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(
             Crowd(build, pathlib.Path(folder), int(sys.argv[2]) if is_measured else 30)) as crowd:
         tap.run(storms(crowd, 60 * is_measured), work(crowd, 100 if is_measured else 10), rest(crowd, 30 * is_measured),
-                logs(crowd))
+                page(crowd), logs(crowd))
     return tap.end()
 
 

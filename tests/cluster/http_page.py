@@ -93,7 +93,7 @@ def cancel(page, web, job):
 
 # ---- the page alone, with answers of our own ------------------------------------------------------------
 
-def answer(number, names):
+def answer(number, names, hosts):
     """A kind of task, a job, a host and a failure of each name."""
     now_ms = int(time.monotonic() * 1000)
     part = {'done': 1, 'known': 10 ** 6, 'running': 3, 'failed': 2, 'mean_us': 5000}
@@ -105,9 +105,10 @@ def answer(number, names):
                       'known': 10 ** 6, 'why': name, 'bystanders': name, 'user': name, 'from': name,
                       'kinds': [{'kind': i, **part}]}
                      for i, name in enumerate(names)],
-            'hosts': [{'name': name, 'address': f'tcp://{i}', 'state': 'ready', 'heard_ms': now_ms, 'runs': [[i, 3]],
+            'hosts': [{'name': name, 'address': f'tcp://{i}', 'state': 'ready', 'heard_ms': now_ms, 'runs': [[0, 3]],
                        'slots': 2, 'slots_used': 1, 'age_ms': 10 ** 9, 'why': name, 'memory': memory,
-                       'host': name, 'machine': name, 'slow': f'slow: {name}'} for i, name in enumerate(names[:100])],
+                       'host': name, 'machine': name, 'slow': f'slow: {name}'}
+                      for i, name in enumerate(hosts)],
             'unreached': [{'name': 'closed', 'address': NAME, 'why': NAME}],
             'gone': [{'name': name, 'address': name, 'heard_ms_ago': 99999} for name in names],
             'failures': [{'kind': i, 'peer': name, 'attempts': 2, 'message': name, 'at_ms': now_ms}
@@ -116,7 +117,7 @@ def answer(number, names):
 
 class Page(http.server.BaseHTTPRequestHandler):
     folder = None
-    names = [NAME, 'x' * 100]
+    names = hosts = [NAME, 'x' * 100]
 
     def log_message(self, *_):
         pass
@@ -124,7 +125,8 @@ class Page(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         path = self.folder / ('index.html' if self.path == '/' else self.path[1:])
         is_answer = self.path.startswith('/api/')
-        data = json.dumps(answer(time.monotonic_ns(), self.names)).encode() if is_answer else path.read_bytes()
+        made = answer(time.monotonic_ns(), self.names, self.hosts)
+        data = json.dumps(made).encode() if is_answer else path.read_bytes()
         self.send_response(200)
         self.send_header('Content-Type', 'application/json' if is_answer else TYPES[path.suffix])
         self.end_headers()
@@ -163,6 +165,7 @@ def names(source):
 
 def large(page):
     Page.names = [f'job{i}' for i in range(300)]
+    Page.hosts = Page.names[:100]
     page.look()
     page.wait('document.querySelectorAll ("#jobs > li").length === 300')
     height = page.value('document.documentElement.scrollHeight')
@@ -171,6 +174,11 @@ def large(page):
                'find.dispatchEvent (new Event ("input"))}')
     found = page.value('[...document.querySelectorAll ("#jobs h3")].map ((one) => one.textContent)')
     yield found == ['job29'] + [f'job29{i}' for i in range(10)], 'jobs are found by words', found
+    Page.names, Page.hosts = Page.names[:10], [f'host{i}' for i in range(1000)]
+    page.open(page.value('location.href'))
+    took_s = page.wait('document.querySelectorAll ("#hosts > li").length === 1001')
+    print(f'# the page with 1,000 hosts: {took_s:.2f} s')
+    yield not page.said, 'it lists 1,000 hosts', page.said
 
 
 def main():

@@ -53,6 +53,8 @@ units = {
       '../fuzz/wire_samples.c', wire_pb[1]], 'needs': [wire_dep]},
   'tools': {'sources': ['tools_start_time.c', 'tools_top.c', '../../tools/common/start_time.c', '../../tools/top/rows.c',
       wire_text_src], 'needs': [], 'headers': [tools_inc]},
+  'tools-cluster': {'sources': ['tools_cluster.c', top_src, cluster_src, '../../tools/http/snapshot.c'],
+    'needs': [peerexec_static_dep, tools_common_dep, jansson_dep]},
   'commands': {'sources': ['commands_blocks.c', 'commands_control.c', 'commands_files.c', 'commands_joblog.c', 'commands_compiler.c', 'commands_place.c',
       'commands_sources.c', 'commands_template.c', 'commands_verdicts.c', 'commands_window.c', '../../tools/commands/printer.c',
       '../../tools/commands/queue.c', '../../tools/commands/worker/limits.c', '../../tools/common/output.c'],

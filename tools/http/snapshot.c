@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "http/cluster.h"
 
-enum { SHOWN_LANES_MAX = 128, SHOWN_BARS_MAX = 6000, SHOWN_HOSTS_MAX = 256, GONE_MAX = 50 };
+enum { SHOWN_LANES_MAX = 128, SHOWN_BARS_MAX = 6000, SHOWN_HOSTS_MAX = 1024, GONE_MAX = 50 };
 
 static const char *state_of (const struct host *host, bool is_silent)
 {

@@ -1,0 +1,60 @@
+/* The answers of a thousand peers, as peer-top and the page join them. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "top/top.h"
+
+enum { PEERS = 1000, NOW_MS = 1000000 };
+
+static struct top top = {.now_ms = NOW_MS};
+
+static void take (int i)
+{
+    char name[16], address[32], id[32];
+    snprintf (name, sizeof name, "p%d", i);
+    snprintf (address, sizeof address, "tcp://10.0.%d.%d:7000", i / 250, i % 250 + 1);
+    snprintf (id, sizeof id, "%016x", i + 1);
+    json_t *answer =
+        json_pack ("{s:s, s:s, s:s, s:s, s:i, s:i, s:i, s:[s], s:[[[i, i, i, i, i]]]}", "id", id,
+                   "name", name, "address", address, "host", name, "clock_ms", NOW_MS, "slots", 4,
+                   "slots_used", 1, "kinds", "work.load", "lanes", 0, 0, NOW_MS - 500, 0, 1);
+    cr_assert_not_null (answer);
+    json_array_append_new (top.answers, answer);
+    json_object_set (top.activity, id, answer);
+    cluster_take (&top.cluster, address, answer, NOW_MS);
+}
+
+Test (cluster, shows_a_thousand_peers)
+{
+    uint64_t began_ns = pxi_clock_ns (), slots, used;
+    struct text text = {.n = 0};
+    size_t size;
+    top.answers = json_array ();
+    top.activity = json_object ();
+    cr_assert (cluster_init (&top.cluster));
+    for (int i = 0; i < PEERS; i++)
+        take (i);
+    cluster_count_slots (&top.cluster, NOW_MS, &slots, &used);
+    cr_expect (slots == 4 * PEERS && used == PEERS);
+    jobs_write (&top, &text);
+    peers_write (&top, &text);
+    details_write (&top, &text);
+    char *snapshot = snapshot_write (&top.cluster, NOW_MS, &size);
+    fprintf (stderr, "%d answers joined and written: %.0f ms\n", PEERS,
+             (double)(pxi_clock_ns () - began_ns) / 1e6);
+    json_t *page = json_loadb (snapshot, size, 0, NULL);
+    cr_expect_eq (json_array_size (json_object_get (page, "hosts")), PEERS);
+    cr_expect_eq (number_of (page, "hosts_cut"), 0);
+    uint32_t n_rows = 0;
+    for (uint32_t i = 0; i < text.n; i++)
+        n_rows += text.sections[i].n == PEERS;
+    cr_expect_geq (n_rows, 1, "a table has a row for each peer");
+    json_decref (page);
+    free (snapshot);
+    text_free (&text);
+    cluster_fini (&top.cluster);
+    json_decref (top.answers);
+    json_decref (top.activity);
+}
