@@ -39,8 +39,8 @@ typedef struct px_branch_options {
     int32_t number;
     px_reaction_fn *react; /* NULL = keep results for px_branch_result () or px_branch_next () */
     void *react_context;
-    /* subtasks without an outcome; px_branch_add () waits when there are so many. 0 = no limit
-     * without a reaction, 4,096 with one */
+    /* subtasks without an outcome; px_branch_add () waits when there are so many. 0 = 4,096 with
+     * a reaction or with data (data.h), else no limit */
     uint32_t subtasks_max;
     /* bytes that all subtasks can read, see px_task_shared (). Copied when the branch opens, and
      * sent once to each peer that works for it */
@@ -50,11 +50,14 @@ typedef struct px_branch_options {
      * lost, slow, or crashes. With `once` the outcome is then PX_ELOST, and its message names the
      * peer. Since 0.2 */
     int once;
+    /* 1 = results stay on the hosts that computed them, and each outcome has a px_data in place of
+     * the bytes (data.h). Since 0.3 */
+    int64_t stay;
 } px_branch_options;
 
 #define PX_BRANCH_OPTIONS_INIT                                                                     \
     {                                                                                              \
-        sizeof (px_branch_options), PX_NUMBER_DEFAULT, NULL, NULL, 0, NULL, 0, 0                   \
+        sizeof (px_branch_options), PX_NUMBER_DEFAULT, NULL, NULL, 0, NULL, 0, 0, 0                \
     }
 
 /** Open a branch at a branch point.
@@ -67,13 +70,37 @@ typedef struct px_branch_options {
 PX_API px_err px_branch_open (px_task *task, const char *point, const px_branch_options *options,
                               px_branch *branch);
 
+struct px_data;
+
+/** Return the data that subtask `index` has made, in a branch with `stay` (data.h), as px_branch_result () does.
+ *  It is weak because modules also run with the libraries of releases 0.1.0 and 0.2.0.
+ *  Errors:    as px_branch_result (); PX_EFAILED the subtask has failed; PX_ESTATE the branch has no `stay`
+ *  Threads:   the task's own
+ *  Since:     0.3 */
+PX_API px_err px_branch_data (px_branch branch, uint64_t index, struct px_data *data)
+    __attribute__ ((weak));
+
+static px_err px_task_cannot_if_known (px_task *task, const char *format, ...)
+    __attribute__ ((weakref ("px_task_cannot"), unused));
+
+/* Leave a task that makes data to another host, as the release of this one has none. 0.1.0 can only fail it. */
+PX_INLINE px_err px_task_lacks_data (px_task *task)
+{
+    const char *const why = "the task makes data that stays, which needs release 0.3 of peerexec";
+    return px_task_cannot_if_known ? px_task_cannot_if_known (task, "%s", why)
+                                   : px_task_fail_at (task, "", 0, "%s", why);
+}
+
 /* Do what px_branch_open () does, also in a module that runs with the library of release 0.1.0: that one accepts only
  * options of its own size. */
 PX_INLINE px_err px_branch_open_anywhere (px_task *task, const char *point,
                                           const px_branch_options *options, px_branch *branch)
 {
     px_branch_options released;
-    px_err err = px_branch_open (task, point, options, branch);
+    px_err err;
+    if (options && options->size == sizeof *options && options->stay && !px_branch_data)
+        return px_task_lacks_data (task);
+    err = px_branch_open (task, point, options, branch);
     if (err != PX_EINVAL || !options || options->size != sizeof *options || options->once)
         return err;
     released = *options;

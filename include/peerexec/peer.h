@@ -133,6 +133,8 @@ typedef struct px_peer_options {
     const char *journal;
     /* module that other peers may not bring: "command" is that of peer-run -- COMMAND */
     const char *refuse;
+    /* bytes of results that stay (data.h) in memory; further ones go to disk. 0 = 1 GiB. Since 0.3 */
+    uint64_t data_size;
 } px_peer_options;
 
 #define PX_PEER_OPTIONS_INIT                                                                       \
@@ -140,7 +142,7 @@ typedef struct px_peer_options {
         sizeof (px_peer_options), NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL,               \
             PX_LOG_NOTICE, 0, 0, 0, 0, 0, 0.0, NULL, 0, PX_NUMBER_DEFAULT, 1, NULL, 0, NULL, NULL, \
             0, NULL, 0, NULL, 0, 0, 0, 0, NULL, 0, NULL, PX_PROGRAMS_LOADED, 0, NULL, NULL, NULL,  \
-            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL                                            \
+            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0                                         \
     }
 
 /** Open a peer: start its agent, listen, and join a cluster.
@@ -264,7 +266,10 @@ PX_API px_err px_peer_join (px_peer *peer, const char *address);
     X (shared_sent, "shared inputs sent")                                                          \
     X (shared_received, "shared inputs fetched")                                                   \
     X (verified, "subtasks repeated to compare results")                                           \
-    X (verify_ns, "time spent by these repeats")
+    X (verify_ns, "time spent by these repeats")                                                   \
+    X (data_bytes, "bytes of results that stay here now, in memory or on disk")                    \
+    X (data_sent_bytes, "bytes of such results sent to other peers")                               \
+    X (data_redone, "such results that were lost, and computed again")
 
 typedef struct px_stats {
     size_t size; /* set by the caller: sizeof (px_stats) */

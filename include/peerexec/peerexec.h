@@ -29,6 +29,7 @@
  *     module.h     PX_MODULE, PX_TASK: what makes functions known to peers; PX_GLOBAL: variables that travel
  *     branch.h     many subtasks: px_branch_open (), px_for (), px_map (), also with a fold; bytes that all share
  *     spawn.h      px_spawn (), px_sync (): few subtasks, at the cost of a call
+ *     data.h       results that stay on the hosts that computed them, for sorts, joins and pipelines
  *     device.h     loops over arrays, in C and on OpenCL devices
  *     cost.h       what a task can declare about its work
  *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run (); px_main ()
@@ -48,6 +49,7 @@
 #include <peerexec/attach.h>
 #include <peerexec/branch.h>
 #include <peerexec/cost.h>
+#include <peerexec/data.h>
 #include <peerexec/device.h>
 #include <peerexec/error.h>
 #include <peerexec/file.h>

@@ -30,13 +30,15 @@ typedef enum pxi_action_kind {
     PXI_DO_RANGE,
     PXI_DO_QUARANTINE, /* device of this peer: it computes what C does not, as `peer` says */
     /* subtask (attempts, crashes): back to the takeable ones of its job, oldest end. blob (the driver's: no FORGET
-     * follows) or err, device, peer: why that peer, or that device of its, did not do it */
+     * follows) or err, device, peer: why that peer, or that device of its, did not do it. flag: the subtask
+     * stays with the core, and only the reason is told */
     PXI_DO_GIVE_BACK,
     /* branch, flag: on = at its branch number, hand over no more of it; count: the number in force */
     PXI_DO_CAP,
     /* subtask (or, with `root`, the job itself) has its outcome: result, blob, size,  attempts made. The blob is the
      * driver's: no FORGET follows. blob 0: err says  what happened, peer where. flag: the result stays the core's as
-     * well: a FORGET follows. other_blob, which stays the core's: the chain of an earlier attempt that crashed */
+     * well: a FORGET follows. other_blob, which stays the core's: the chain of an earlier attempt that crashed. data:
+     * the name of a result that stays, which is the value of the outcome; id 0 = none */
     PXI_DO_COMPLETE,
     /* subtask of a PXI_EV_REQUESTS: blob, size: the result of its request, which is its outcome. The blob stays the
      * core's. err: instead it fails, as it waits for itself: steps says how. peer has just sent it; 0 = it was here.
@@ -71,6 +73,10 @@ typedef enum pxi_action_kind {
     PXI_DO_RECORD,
     /* this peer has woken, or hears nobody; now and then. If the host has another address now: PXI_EV_MOVED */
     PXI_DO_CUT_OFF,
+    /* job, token: blob has the bytes of `data`, from `offset` on, and stays the core's. blob 0: err says why there are
+     * none. flag: not yet, they are computed again, so the task should give its slot back */
+    PXI_DO_READ,
+    PXI_DO_SPILL,   /* blob: move its bytes from memory to disk */
     PXI_DO_DRAINED, /* nothing is left that others need: the process may end */
 } pxi_action_kind;
 
@@ -103,7 +109,10 @@ typedef struct pxi_action {
     const pxi_entry *entry;
     uint64_t other_blob, other_peer;
     pxi_verified verified;
-    pxi_attempt attempt;
+    union {
+        pxi_attempt attempt;
+        px_data data;
+    };
     pxi_message message;
 } pxi_action;
 

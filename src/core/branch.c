@@ -10,6 +10,7 @@
 #include "core/adapt.h"
 #include "core/branch.h"
 #include "core/bystander.h"
+#include "core/data/data.h"
 #include "core/devices/devices.h"
 #include "core/estimate.h"
 #include "core/feed.h"
@@ -27,13 +28,13 @@
 enum { RETURNED_DOUBLINGS = 8 }; /* to a quarter of a second */
 #define MEMORY_PAUSE_NS (10 * PXI_MS)
 #define RETURNED_PAUSE_NS PXI_MS
-#define OWN_BRANCHES (UINT64_C (1) << 63) /* no driver numbers its branches so */
-#define CANNOT_NS (30 * PXI_SECOND)       /* pause for a peer that lacks the module, */
-#define UNABLE_NS PXI_SECOND /* and for one that has it and cannot start it: that may pass */
+#define CANNOT_NS (30 * PXI_SECOND) /* pause for a peer that lacks the module, */
+#define UNABLE_NS PXI_SECOND        /* and for one that has it and cannot start it: that may pass */
 
 bool pxi_branch_room (const pxi_core *core)
 {
-    return core->n_attempts + pxi_map_size (&core->runs) < core->config.attempts_max;
+    return core->n_attempts + pxi_map_size (&core->runs) < core->config.attempts_max ||
+           core->data->overdraws;
 }
 
 bool pxi_branch_full (const pxi_branch *branch)
@@ -100,7 +101,7 @@ static pxi_action *hand_back (pxi_core *core, pxi_job *job, pxi_key key, uint64_
     return action;
 }
 
-static pxi_subtask *subtask_new (pxi_core *core, pxi_job *job, const pxi_taken *taken)
+static pxi_subtask *subtask_alloc (pxi_core *core, pxi_job *job, const pxi_taken *taken)
 {
     pxi_branch *branch = branch_ensure (core, job, taken);
     if (!branch)
@@ -121,22 +122,16 @@ static pxi_subtask *subtask_new (pxi_core *core, pxi_job *job, const pxi_taken *
     return NULL;
 }
 
-pxi_subtask *pxi_branch_subtask (pxi_core *core, pxi_job *job, const pxi_taken *taken)
+pxi_subtask *pxi_branch_subtask_new (pxi_core *core, pxi_job *job, const pxi_taken *taken)
 {
-    pxi_key key = {taken->subtask, taken->attempts};
-    pxi_subtask *subtask = subtask_new (core, job, taken);
-    if (!subtask) {
-        job->place.short_until_ns = core->now_ns + MEMORY_PAUSE_NS; /* else it would come at once */
-        hand_back (core, job, key, taken->branch, taken->crashes);
-        pxi_core_forget (core, taken->attempt.blob);
-        pxi_core_forget (core, taken->attempt.shared_blob);
+    pxi_subtask *subtask = subtask_alloc (core, job, taken);
+    if (!subtask)
         return NULL;
-    }
     subtask->id = taken->subtask;
     subtask->job = job;
     subtask->spec = taken->attempt;
     subtask->spec.shared_blob = subtask->shared ? subtask->shared->blob : 0;
-    subtask->spec.key = key;
+    subtask->spec.key = (pxi_key){taken->subtask, taken->attempts};
     subtask->crashes = taken->crashes;
     subtask->declared = taken->declared;
     subtask->limit_ns = taken->limit_ns < UINT64_MAX / 4 ? taken->limit_ns : 0;
@@ -150,6 +145,19 @@ pxi_subtask *pxi_branch_subtask (pxi_core *core, pxi_job *job, const pxi_taken *
     return subtask;
 }
 
+pxi_subtask *pxi_branch_subtask (pxi_core *core, pxi_job *job, const pxi_taken *taken)
+{
+    pxi_subtask *subtask = pxi_branch_subtask_new (core, job, taken);
+    if (subtask)
+        return subtask;
+    job->place.short_until_ns = core->now_ns + MEMORY_PAUSE_NS; /* else it would come at once */
+    hand_back (core, job, (pxi_key){taken->subtask, taken->attempts}, taken->branch,
+               taken->crashes);
+    pxi_core_forget (core, taken->attempt.blob);
+    pxi_core_forget (core, taken->attempt.shared_blob);
+    return NULL;
+}
+
 static void subtask_free (pxi_core *core, pxi_subtask *subtask)
 {
     PXI_ASSERT (pxi_list_is_empty (&subtask->attempts));
@@ -161,7 +169,10 @@ static void subtask_free (pxi_core *core, pxi_subtask *subtask)
     pxi_list_remove (&subtask->in_retry);
     pxi_map_remove (&core->subtasks, subtask->id, NULL);
     pxi_core_forget (core, subtask->crash.blob);
-    pxi_core_forget (core, subtask->spec.blob);
+    if (subtask->recipe)
+        pxi_recipe_leave (core, subtask);
+    else
+        pxi_core_forget (core, subtask->spec.blob);
     if (subtask->shared)
         pxi_shared_leave (core, subtask->shared);
     pxi_core_release (core, subtask, sizeof *subtask);
@@ -306,6 +317,13 @@ void pxi_branch_return (pxi_core *core, pxi_subtask *subtask, const pxi_returned
                         uint64_t peer, uint32_t err)
 {
     PXI_ASSERT (pxi_list_is_empty (&subtask->attempts));
+    if (subtask->recipe) {
+        if (why->blob)
+            ACT (core, PXI_DO_GIVE_BACK, .job = subtask->job->id, .subtask = subtask->id,
+                 .blob = why->blob, .peer = peer, .flag = true);
+        pxi_near_queue (core, subtask);
+        return;
+    }
     if (subtask->spec.n_items)
         subtask->job->range->n_items += subtask->spec.n_items;
     pxi_action *action =
@@ -337,14 +355,26 @@ void pxi_branch_complete (pxi_core *core, pxi_subtask *subtask, const pxi_return
     bool again = PXI_MUTANT (RESULT_TWICE) && subtask->n_attempts > 0;
     if (!again)
         cancel_all_attempts (core, subtask, true);
-    ACT (core, PXI_DO_COMPLETE, .job = subtask->job->id, .subtask = subtask->id,
-         .run = subtask->run, .branch = subtask->branch->id, .task = subtask->spec.task,
-         .result = returned->result, .run_ns = returned->run_ns, .blob = returned->blob,
-         .size_bytes = returned->size_bytes, .device = returned->device, .first = returned->first,
-         .attempts = subtask->spec.key.attempt, .peer = peer ? peer->record.id : core->self.id,
-         .err = subtask->over_limit ? PX_ETIMEOUT : pxi_branch_err (returned->result),
-         .flag = subtask->first != NULL,
-         .other_blob = returned->result == PXI_RESULT_OK ? subtask->crash.blob : 0);
+    pxi_action complete = {
+        .kind = PXI_DO_COMPLETE,
+        .job = subtask->job->id,
+        .subtask = subtask->id,
+        .run = subtask->run,
+        .branch = subtask->branch->id,
+        .task = subtask->spec.task,
+        .result = returned->result,
+        .run_ns = returned->run_ns,
+        .blob = returned->blob,
+        .size_bytes = returned->size_bytes,
+        .device = returned->device,
+        .first = returned->first,
+        .attempts = subtask->spec.key.attempt,
+        .peer = peer ? peer->record.id : core->self.id,
+        .err = subtask->over_limit ? PX_ETIMEOUT : pxi_branch_err (returned->result),
+        .flag = subtask->first != NULL,
+        .other_blob = returned->result == PXI_RESULT_OK ? subtask->crash.blob : 0};
+    if (!subtask->recipe || pxi_recipe_done (core, subtask, returned, &complete))
+        pxi_core_act (core, &complete);
     if (subtask->first)
         pxi_verify_begin (core, subtask);
     else if (!again)
@@ -354,7 +384,7 @@ void pxi_branch_complete (pxi_core *core, pxi_subtask *subtask, const pxi_return
 bool pxi_branch_set_aside (pxi_core *core, pxi_subtask *subtask)
 {
     pxi_job *job = subtask->job;
-    const pxi_taken aside = {.branch = OWN_BRANCHES | job->verify->number,
+    const pxi_taken aside = {.branch = PXI_REPEAT_BRANCHES | job->verify->number,
                              .number = PXI_NUMBER_MAX};
     pxi_branch *before = subtask->branch, *branch = branch_ensure (core, job, &aside);
     if (!branch)
@@ -547,6 +577,12 @@ void pxi_branch_result (pxi_core *core, pxi_attempt_state *attempt, const pxi_re
             pxi_retry_crashed (core, subtask, where, returned);
         return;
     case PXI_RESULT_CANNOT:
+        if (!where && subtask->recipe) { /* as a subtask that its executor runs by itself */
+            pxi_returned failed = *returned;
+            failed.result = PXI_RESULT_FAILED;
+            won (core, attempt, &failed);
+            return;
+        }
         if (where) {
             where->cannot_module = subtask->spec.module;
             where->cannot_until_ns =
@@ -611,12 +647,15 @@ void pxi_branch_message (pxi_core *core, pxi_peer *from, const pxi_message *mess
     for (uint32_t i = 0; i < message->n_results; i++) {
         pxi_job *one = take_result (core, from, &message->results[i]);
         job = one ? one : job;
+        if (message->results[i].stayed.sum)
+            pxi_recipe_drop_unused (core, from, &message->results[i]);
     }
     if (message->n_slots)
         pxi_place_is_free (core, from);
     if (job && message->n_slots)
         pxi_place_free_at (core, job, from);
     pxi_feed (core, from);
+    core->seek_pending |= core->data->n_queued > 0;
     core->seek_pending |= was_fed && !pxi_pick_full_of_ours (from); /* it keeps no reservation */
 }
 
@@ -640,10 +679,12 @@ void pxi_branch_closed (pxi_core *core, const pxi_event *event)
         SAY (core, "branch b%llu closed -> what is away is cancelled", SAY_ID (id));
     while ((branch = pxi_map_pointer (&core->branches, id)))
         pxi_branch_drop (core, PXI_LIST_FIRST (pxi_subtask, in_branch, &branch->subtasks));
+    pxi_recipe_close (core, id);
 }
 
 void pxi_branch_end_job (pxi_core *core, pxi_job *job)
 {
+    pxi_recipe_close_job (core, job);
     for (pxi_list *link; (link = pxi_list_first (&job->away.branches));)
         pxi_branch_closed (core,
                            &(pxi_event){.branch = PXI_LIST_ENTRY (link, pxi_branch, in_job)->id});

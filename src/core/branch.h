@@ -4,6 +4,13 @@
 
 #include "core/state.h"
 
+/* Bits in the ids of the core's own branches. No driver numbers its branches so. */
+#define PXI_REPEAT_BRANCHES (UINT64_C (1) << 63)
+#define PXI_REDONE_BRANCHES (UINT64_C (1) << 62)
+
+/* Make a subtask. NULL = out of memory, and nothing has changed. */
+pxi_subtask *pxi_branch_subtask_new (pxi_core *core, pxi_job *job, const pxi_taken *taken);
+/* The same; without memory the subtask goes back to its executor. */
 pxi_subtask *pxi_branch_subtask (pxi_core *core, pxi_job *job, const pxi_taken *taken);
 pxi_attempt_state *pxi_branch_attempt (pxi_core *core, pxi_subtask *subtask, pxi_peer *peer,
                                        bool speculative);

@@ -10,6 +10,7 @@
 #include <peerexec/job.h>
 
 #include "core/bystander.h"
+#include "core/data/data.h"
 #include "core/devices/devices.h"
 #include "core/fit.h"
 #include "core/lasting/lasting.h"
@@ -31,7 +32,7 @@ enum {
 
 static bool waits (const pxi_job *job)
 {
-    return job->place.surplus && !job->place.dry;
+    return (job->place.surplus && !job->place.dry) || job->data->n_queued;
 }
 
 /* Return for how long subtasks of the job have waited in all. */

@@ -17,7 +17,7 @@ typedef struct pxi_job_bystanders {
     } of[PXI_BYSTANDERS_MAX];
 } pxi_job_bystanders;
 
-/* Call this before place.surplus or place.dry of the job changes. */
+/* Call this before place.surplus, place.dry or data->n_queued of the job changes. */
 void pxi_bystander_waits (const pxi_core *core, pxi_job *job);
 /* Note what a peer said to a question. */
 void pxi_bystander_answered (pxi_core *core, const pxi_peer *from, const pxi_probe *probe,

@@ -10,6 +10,7 @@
 #include "core/branch.h"
 #include "core/bystander.h"
 #include "core/cost.h"
+#include "core/data/data.h"
 #include "core/devices/devices.h"
 #include "core/estimate.h"
 #include "core/feed.h"
@@ -58,6 +59,7 @@ pxi_core_config pxi_core_config_default (void)
         .attempts_max = PXI_ATTEMPTS_MAX,
         .shared_size_max = PXI_SHARED_SIZE_MAX,
         .known_bytes_max = PXI_KNOWN_BYTES,
+        .data_bytes_max = PXI_DATA_BYTES,
         .outcome_ns = PXI_OUTCOME_NS,
         .part_bytes = PXI_PART_BYTES,
         .redo_percent = 10,
@@ -87,6 +89,7 @@ typedef struct whole_core {
     pxi_programs programs;
     pxi_requests requests;
     pxi_lasting lasting;
+    pxi_core_data data;
     pxi_reservation ring[PXI_RESERVATIONS_MAX];
     pxi_former former[PXI_FORMER_MAX];
     pxi_unable unable[PXI_PEER_MODULES_MAX];
@@ -104,13 +107,14 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     core->programs = &whole->programs;
     core->requests = &whole->requests;
     core->lasting = &whole->lasting;
+    core->data = &whole->data;
     core->ring = whole->ring;
     core->former = whole->former;
     core->unable = whole->unable;
     core->config = *config;
     core->self = config->self;
     if (core->self.level > PXI_LEVEL_0_1_0)
-        core->self.flags |= PXI_PEER_RIDERS | PXI_PEER_EARLY | PXI_PEER_NEWS;
+        core->self.flags |= PXI_PEER_RIDERS | PXI_PEER_EARLY | PXI_PEER_NEWS | PXI_PEER_DATA;
     core->now_ns = core->started_ns = core->resumed_ns = config->now_ns;
     /* Six beats to the limit: five may be lost, and the verdict still comes within detect_ns. */
     core->handshake_ns = config->detect_ns / 6;
@@ -130,6 +134,7 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         pxi_list_init (lists[i]);
     pxi_request_init (core->requests, config->seed);
+    pxi_data_init (core);
     core->view = pxi_core_alloc (core, config->view_max * sizeof *core->view);
     if (core->view)
         pxi_view_init (core);
@@ -181,6 +186,7 @@ void pxi_core_free (pxi_core **core_p)
     if (!core)
         return;
     *core_p = NULL;
+    pxi_data_free_all (core);
     PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs)
         job_clear (core, job);
     PXI_CORE_FREE_ALL (&core->all_jobs, pxi_job, in_core);
@@ -364,6 +370,7 @@ static message_handler *const message_handlers[PXI_MESSAGE_LAST + 1] = {
     [PXI_REQUEST] = pxi_home_message,     [PXI_ANSWER] = pxi_request_message,
     [PXI_VERIFIED] = pxi_verify_message,  [PXI_CHASE] = pxi_chase_message,
     [PXI_INHERIT] = pxi_inherit_message,  [PXI_HEIR] = pxi_heir_message,
+    [PXI_DATA] = pxi_data_message,
 };
 
 static void dispatch_message (pxi_core *core, const pxi_message *message)
@@ -371,8 +378,10 @@ static void dispatch_message (pxi_core *core, const pxi_message *message)
     pxi_peer *from = pxi_view_sender (core, message);
     if (!from) {
         pxi_core_forget (core, message->blob);
-        for (uint32_t i = 0; i < message->n_results; i++)
+        for (uint32_t i = 0; i < message->n_results; i++) {
             pxi_core_forget (core, message->results[i].blob);
+            pxi_core_forget (core, message->results[i].stayed.blob);
+        }
         for (uint32_t i = 0; i < message->n_attempts; i++)
             pxi_core_forget (core, message->attempts[i].blob);
         return;
@@ -499,6 +508,8 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_RESTORE] = pxi_kept_restore,
     [PXI_EV_BETTER] = pxi_handshake_better,
     [PXI_EV_NEIGHBOURS] = pxi_slots_beside,
+    [PXI_EV_HANDED] = pxi_recipe_handed,
+    [PXI_EV_READ] = pxi_read_event,
 };
 
 static void tell_view (pxi_core *core)
@@ -530,6 +541,8 @@ static void finish_step (pxi_core *core)
         pxi_verify_flush (core);
     if (core->close_pending)
         pxi_job_close_unused (core);
+    if (core->data->n_queued && (core->slots_pending || core->seek_pending))
+        pxi_near_start_here (core);
     if (core->slots_pending)
         pxi_slots_deal (core);
     if (core->seek_pending)
@@ -597,7 +610,7 @@ void pxi_core_stats (const pxi_core *core, px_stats *stats)
     stats->jobs = core->n_jobs;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
         stats->slots_used += job->slots.active;
-        stats->waiting += job->place.surplus;
+        stats->waiting += job->place.surplus + job->data->n_queued;
     }
     PXI_LIST_EACH_OF (const pxi_run, run, in_core, &core->all_runs)
         stats->attempts_here += run->master != NULL;
@@ -685,7 +698,7 @@ void pxi_core_sizes_read (const pxi_core *core, pxi_core_sizes *sizes)
 {
     *sizes = (pxi_core_sizes){
         .runs = pxi_map_size (&core->runs),
-        .subtasks = pxi_map_size (&core->subtasks) - core->n_repeats,
+        .subtasks = pxi_map_size (&core->subtasks) - core->n_repeats - core->data->n_redone,
         .repeats = core->n_repeats,
         .attempts = core->n_attempts,
         .branches = pxi_map_size (&core->branches),
@@ -704,6 +717,11 @@ void pxi_core_sizes_read (const pxi_core *core, pxi_core_sizes *sizes)
         .slots_leased = core->slots_leased,
         .kept_roots = core->lasting->n_roots,
         .finished = core->lasting->n_finished,
+        .recipes = core->data->n_recipes,
+        .named = core->data->n_named,
+        .held = pxi_map_size (&core->data->held),
+        .reads = pxi_map_size (&core->data->reads),
+        .copies = core->data->n_copies,
         .timers = core->timers.n_nodes,
         .memory_bytes = core->memory_bytes,
         .n_speculative = core->stats.attempts_speculative,

@@ -38,6 +38,8 @@ typedef struct pxi_core_config {
     uint64_t known_bytes_max;
     /* time for which outcomes of jobs with copies are kept; default PXI_OUTCOME_NS */
     uint64_t outcome_ns;
+    uint64_t
+        data_bytes_max; /* of results that stay in this peer's memory; default PXI_DATA_BYTES */
     uint64_t shared_size_max; /* of a shared input that this peer fetches, in bytes */
     /* of a program that travels: the same at all peers; default PXI_PART_BYTES */
     uint64_t part_bytes;
@@ -73,6 +75,11 @@ bool pxi_core_awaits (const pxi_core *core, const pxi_shared_name *name);
 
 /* Return whether the core waits for this part of a program. If not, the driver need not look at its bytes. */
 bool pxi_core_awaits_part (const pxi_core *core, const pxi_message *program);
+
+/* Return whether the result of this subtask stays. If its bytes come, the driver then makes a receipt of them. */
+bool pxi_core_stays (const pxi_core *core, uint64_t subtask);
+/* Return whether a result that stays fits into this peer's memory. */
+bool pxi_core_has_room (const pxi_core *core, uint64_t size_bytes);
 
 /* A run of this job has crashed here: its attempts are wanted with digests. */
 bool pxi_core_remembers (const pxi_core *core, pxi_job_id job);
@@ -197,8 +204,10 @@ typedef struct pxi_core_sizes {
     uint32_t known; /* results kept: these do not return to zero */
     /* jobs whose root other peers have, too, or whose outcome is wanted here */
     uint32_t kept_roots;
-    uint32_t finished;    /* results that are kept for these */
-    uint32_t device_runs; /* of runs: on this peer's devices */
+    uint32_t finished;                     /* results that are kept for these */
+    uint32_t recipes, held, reads, copies; /* of data */
+    uint32_t named;                        /* by these recipes */
+    uint32_t device_runs;                  /* of runs: on this peer's devices */
     uint32_t device_slots_held, device_slots_leased,
         device_slots_taking; /* held: by leases, takes and device_runs */
     uint64_t memory_bytes;

@@ -37,7 +37,7 @@ static bool is_fed (const pxi_core *core, pxi_job *job, const pxi_peer *peer, pa
         PXI_LIST_AT (peer->away.previous, &peer->away, pxi_attempt_state, at_peer);
     if (!core->config.inlining || !last || last->subtask->job != job || job->nests ||
         !peer->record.slots || peer->n_away < peer->record.slots || peer->feed.refused ||
-        last->subtask->spec.n_items || last->subtask->spec.once)
+        last->subtask->spec.n_items || last->subtask->spec.once || last->subtask->recipe)
         return false;
     const pxi_cost_link *link = peer->link;
     course->usual = pxi_estimate_usual_of (core, job);

@@ -69,6 +69,8 @@ enum {
     PXI_COPIES_MAX = 8,
     PXI_KEPT_ROOTS_MAX = 1024,  /* jobs that one peer runs, is the heir of or waits for */
     PXI_FINISHED_MAX = 1 << 16, /* results of subtasks that an heir keeps for one root */
+    PXI_DATA_MAX = 1 << 18,     /* results that one peer owns, that it holds, and that it reads */
+    PXI_DATA_FILES_MAX = 16384, /* of these on its disk: Linux lets a process map 65,530 files */
     PXI_SHARED_KEPT_MAX = 64,   /* shared inputs that nobody needs now, however small they are */
 };
 /* run time of a batch in round trips: fetching the next one costs a fifth */
@@ -83,6 +85,7 @@ enum {
 /* of a result that goes to its home; larger ones stay where they are */
 #define PXI_ANSWER_BYTES (UINT64_C (64) << 10)
 #define PXI_KNOWN_BYTES (UINT64_C (64) << 20)    /* of results that one peer keeps, by default */
+#define PXI_DATA_BYTES (UINT64_C (1) << 30)      /* of data in one peer's memory, by default */
 #define PXI_OUTCOMES_BYTES (UINT64_C (64) << 20) /* of outcomes of jobs that one peer keeps */
 #define PXI_OUTCOME_NS (24 * 3600 * PXI_SECOND)  /* for which an outcome is kept, by default */
 #define PXI_FINISHED_BYTES (UINT64_C (64) << 20) /* of results that an heir keeps for one root */

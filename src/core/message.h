@@ -8,6 +8,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include <peerexec/data.h>
+
 #include "core/limits.h"
 
 typedef struct pxi_address {
@@ -65,6 +67,7 @@ enum {
     PXI_PEER_EARLY = 4096,
     PXI_PEER_NEWS = 8192,  /* it keeps partners, and passes news on (core/members/news.c) */
     PXI_PEER_DEAD = 16384, /* the record tells of its death. Only for peers with PXI_PEER_NEWS */
+    PXI_PEER_DATA = 32768, /* it holds and reads data (core/data/), and understands DATA */
 };
 
 /* The level of messages that a peer understands. Release 0.1.0 does not state one. Each new kind of message raises the
@@ -204,6 +207,13 @@ static inline bool pxi_same_key (pxi_key a, pxi_key b)
     return a.subtask == b.subtask && a.attempt == b.attempt;
 }
 
+/* The fate of the result of an attempt. The values are on the wire. A peer without PXI_PEER_DATA returns it. */
+typedef enum pxi_stays {
+    PXI_STAYS_NOT,
+    PXI_STAYS_THERE,   /* its worker holds it if it can, and returns a receipt */
+    PXI_STAYS_RECEIPT, /* only the receipt is wanted, to compare it */
+} pxi_stays;
+
 typedef struct pxi_attempt {
     pxi_key key;
     pxi_job_id job;
@@ -217,6 +227,7 @@ typedef struct pxi_attempt {
     uint64_t digest;  /* of the payload, by the driver: see pxi_core_remembers (). 0 = not known */
     uint64_t n_items; /* a chunk of a range: how many indices it has. 0 = no chunk */
     uint32_t device;  /* where it runs at its worker: 0 = a slot, in C; from 1: that device */
+    uint32_t n_data;  /* names of data, with which its payload begins */
     pxi_request_name request; /* that its master computes by it; all 0 = none */
     pxi_request_name parent;  /* nearest request above it, which needs it; all 0 = none */
     pxi_trail trail;
@@ -224,6 +235,7 @@ typedef struct pxi_attempt {
     uint32_t verify_ppm;
     /* its subtask never starts again once it may have started (core/retry.c). Only for peers of PXI_LEVEL_ONCE */
     bool once;
+    uint8_t stays;  /* pxi_stays */
     uint16_t wants; /* flags that its worker must have; not on the wire */
 } pxi_attempt;
 
@@ -237,6 +249,34 @@ typedef enum pxi_result {
     PXI_RESULT_CANNOT = 5,   /* its host lacks the module, or what the task needs */
 } pxi_result;
 
+#define PXI_DATA_MARK UINT64_C (0xf561746164207870) /* of a px_data that names something */
+
+enum { PXI_RECEIPT_BYTES = 16 }; /* size and checksum, big endian */
+
+/* The bytes of a result that stays. The payload of that result is a receipt, which is equal for equal bytes. */
+typedef struct pxi_stayed {
+    uint64_t size_bytes;
+    uint64_t sum; /* checksum; 0 = the result does not stay */
+    /* The rest is not on the wire. */
+    uint64_t blob;  /* local handle of the bytes; 0 = their worker holds them */
+    bool is_file;   /* they are on disk already, and too many for a message */
+    bool fits_disk; /* the driver has room for PXI_DO_SPILL */
+} pxi_stayed;
+
+/* Words of a DATA message. Their values are on the wire. */
+typedef enum pxi_data_word {
+    /* send these bytes. To a master it has the key of its attempt, and data.holder has not delivered */
+    PXI_DATA_READ = 1,
+    PXI_DATA_PART = 2,      /* to a READ: the bytes */
+    PXI_DATA_NONE = 3,      /* to a READ without a key: they are not here */
+    PXI_DATA_ELSEWHERE = 4, /* from their owner: data.holder has them */
+    PXI_DATA_WAIT = 5,      /* they are being computed again */
+    PXI_DATA_GONE = 6,      /* they will not come: err says why */
+    PXI_DATA_HOLD = 7,      /* to an owner: the sender holds the results of these attempts */
+    PXI_DATA_DROP = 8,      /* to a holder: drop these; the answer to each HOLD */
+    PXI_DATA_WORD_LAST = PXI_DATA_DROP,
+} pxi_data_word;
+
 /* The result of one attempt, worker to master. */
 typedef struct pxi_returned {
     pxi_key key;
@@ -248,6 +288,7 @@ typedef struct pxi_returned {
     uint32_t device;       /* that it was done on, or that failed it; 0 = a slot */
     bool first;            /* something was compiled in it: its time says nothing of the next */
     pxi_request_name name; /* INHERIT: of the subtask, within its job; else all 0 */
+    pxi_stayed stayed;
 } pxi_returned;
 
 typedef struct pxi_report { /* of one attempt in hand, worker to master */
@@ -308,7 +349,8 @@ typedef enum pxi_telling {
     X (VERIFIED, 23)      /* to the peer of a job's root: which results the sender has compared */ \
     X (CHASE, 24)         /* from home to home: looks for requests that wait for each other */     \
     X (INHERIT, 25)       /* to an heir: the root of a job, or results of its subtasks */          \
-    X (HEIR, 26)          /* to an INHERIT: what has come */
+    X (HEIR, 26)          /* to an INHERIT: what has come */                                       \
+    X (DATA, 27)          /* about results that stay; only for peers with PXI_PEER_DATA */
 
 typedef enum pxi_message_kind {
 #define PXI_MESSAGES_ENUM(name, value) PXI_##name = value,
@@ -316,14 +358,14 @@ typedef enum pxi_message_kind {
 #undef PXI_MESSAGES_ENUM
 } pxi_message_kind;
 
-#define PXI_MESSAGE_LAST PXI_HEIR
+#define PXI_MESSAGE_LAST PXI_DATA
 
 /* The lowest level of peers that understand a kind. A new kind is added here with its level. */
 static inline uint32_t pxi_message_level (pxi_message_kind kind)
 {
-    return kind <= PXI_SHARED    ? PXI_LEVEL_0_1_0
-           : kind <= PXI_PROGRAM ? PXI_LEVEL_PROGRAMS
-                                 : PXI_LEVEL_RESULTS;
+    return kind <= PXI_SHARED || kind == PXI_DATA ? PXI_LEVEL_0_1_0
+           : kind <= PXI_PROGRAM                  ? PXI_LEVEL_PROGRAMS
+                                                  : PXI_LEVEL_RESULTS;
 }
 
 /* Which fields each kind uses:
@@ -367,7 +409,9 @@ static inline uint32_t pxi_message_level (pxi_message_kind kind)
  *                         reserve (the root has not begun: it waits for the start time of its job)
  *   HEIR                  job, accepted (the sender has the root), sequence (number of the last result in the INHERIT),
  *                         err (the sender cannot be an heir; PX_ESTALE: the peer `home` has taken over the root, and
- *                         sequence is the number of its run). With sequence UINT64_MAX: does the root run there? */
+ *                         sequence is the number of its run). With sequence UINT64_MAX: does the root run there?
+ *   DATA                  word; keys, or data and sequence (number of the read); err; accepted (bytes come with it:
+ *                         blob). For the sender's driver also offset, at which the bytes begin in the blob */
 typedef struct pxi_message {
     pxi_message_kind kind;
     uint64_t from, from_incarnation; /* sender */
@@ -396,6 +440,8 @@ typedef struct pxi_message {
     bool alone;                  /* ask for it even if another peer of this host is getting it */
     uint64_t blob;               /* local handle of the shared input, or of the part */
     pxi_shared_name shared;
+    uint32_t word; /* pxi_data_word */
+    px_data data;
 
     uint32_t n_heirs; /* the peer that runs the root, then its heirs; 0 = to be chosen */
     uint64_t heirs[1 + PXI_COPIES_MAX];
@@ -427,12 +473,13 @@ static inline bool pxi_message_of_requests (const pxi_message *message)
     return message->kind == PXI_REQUEST || message->kind == PXI_ANSWER;
 }
 
-/* Return whether the message brings a shared input, a part of a program, a known result or a difference, as its only
- * payload frame. */
+/* Return whether the message brings a shared input, a part of a program, a known result, a difference or data, as its
+ * only payload frame. */
 static inline bool pxi_message_has_file (const pxi_message *message)
 {
     return (message->kind == PXI_SHARED || message->kind == PXI_PROGRAM ||
-            message->kind == PXI_VERIFIED || pxi_message_of_requests (message)) &&
+            message->kind == PXI_VERIFIED || message->kind == PXI_DATA ||
+            pxi_message_of_requests (message)) &&
            message->accepted;
 }
 

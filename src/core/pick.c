@@ -80,8 +80,15 @@ bool pxi_pick_held_up (const pxi_peer *peer)
     return peer->n_overtaken && HELD_UP_PART * peer->n_overtaken >= peer->record.slots;
 }
 
-/* Return true if the peer may get a probe for the job, or an offer of slots (job NULL). Each peer has at most
- * one of our probes: a second one would wait behind the first. */
+/* Each peer has at most one of our probes: a second one would wait behind the first. */
+bool pxi_pick_may_ask (const pxi_core *core, const pxi_peer *peer, const pxi_job *job)
+{
+    return !peer->n_questions && !pxi_pick_is_early (core, job, peer) && !pxi_pick_held_up (peer) &&
+           !reserved_at (job, peer) && pxi_pick_fits (core, peer, job) &&
+           pxi_feed_job (core, peer) != job;
+}
+
+/* Return true if the peer may get a probe for the job, or an offer of slots (job NULL). */
 static bool eligible (const pxi_core *core, const pxi_peer *peer, const pxi_job *job,
                       uint64_t avoid)
 {
@@ -90,9 +97,7 @@ static bool eligible (const pxi_core *core, const pxi_peer *peer, const pxi_job 
     if (!job)
         return peer->n_leases == 0 && !pxi_lease_is_wasted (peer) &&
                !pxi_bring_is_wasted (core, peer);
-    return !peer->n_questions && !pxi_pick_is_early (core, job, peer) && !pxi_pick_held_up (peer) &&
-           !reserved_at (job, peer) && pxi_pick_fits (core, peer, job) &&
-           pxi_feed_job (core, peer) != job;
+    return pxi_pick_may_ask (core, peer, job);
 }
 
 bool pxi_pick_full_of_ours (const pxi_peer *peer)

@@ -9,6 +9,8 @@ bool pxi_pick_names (const pxi_peer *peer, uint64_t module);
 /* True if the peer may get subtasks of this job now: it has the module, is not known to be unfit, and has not lately
  * handed back subtasks after offering slots for them. */
 bool pxi_pick_fits (const pxi_core *core, const pxi_peer *peer, const pxi_job *job);
+/* True if a peer that answers may get a probe for the job now. */
+bool pxi_pick_may_ask (const pxi_core *core, const pxi_peer *peer, const pxi_job *job);
 /* True if so many of our subtasks are late at the peer that a new one would be late too. */
 bool pxi_pick_held_up (const pxi_peer *peer);
 /* True if our own subtasks fill all slots of the peer: it would answer a probe with busy. */

@@ -16,6 +16,7 @@
 #include "core/adapt.h"
 #include "core/branch.h"
 #include "core/bystander.h"
+#include "core/data/data.h"
 #include "core/devices/devices.h"
 #include "core/estimate.h"
 #include "core/feed.h"
@@ -142,6 +143,11 @@ static bool carries_subtasks (const pxi_core *core, const pxi_job *job, const px
 static bool has_work (const pxi_job *job)
 {
     return job->place.surplus || !pxi_list_is_empty (&job->away.retry);
+}
+
+bool pxi_place_has_work (const pxi_job *job)
+{
+    return has_work (job) || job->data->n_queued;
 }
 
 /* Set the timer for the time when the job may ask again. */
@@ -273,6 +279,18 @@ pxi_message *pxi_place_probe (pxi_core *core, const pxi_job *job, const pxi_prob
                  .reserve = probe->reserve, .need = pxi_fit_need (job));
 }
 
+bool pxi_place_ask (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t n_slots)
+{
+    pxi_probe *probe = pxi_place_question (core, job, peer);
+    if (!probe)
+        return false;
+    question_begin (job, peer);
+    probe->reserve = core->config.reservations;
+    pxi_place_probe (core, job, probe)->n_slots = pxi_min (n_slots, PXI_DISPATCH_MAX);
+    SAY (core, "subtasks with data -> probe p%llu to %s", SAY_ID (probe->id), pxi_core_name (peer));
+    return true;
+}
+
 /* Send a probe with n_inlined subtasks; 0 = only the question. */
 static void send_probe (pxi_core *core, pxi_job *job, pxi_peer *peer,
                         pxi_attempt_state *const *inlined, uint32_t n_inlined, bool ahead)
@@ -336,7 +354,8 @@ static void probe_inline (pxi_core *core, pxi_job *job, pxi_peer *peer,
 static pxi_subtask *retry_for (const pxi_job *job, const pxi_peer *peer)
 {
     PXI_LIST_EACH_OF (pxi_subtask, subtask, in_retry, &job->away.retry) {
-        if (pxi_retry_avoids (subtask) != peer->record.id && !pxi_branch_full (subtask->branch))
+        if (pxi_retry_avoids (subtask) != peer->record.id && !pxi_branch_full (subtask->branch) &&
+            !(subtask->spec.wants & ~peer->record.flags))
             return subtask;
     }
     return NULL;
@@ -407,7 +426,7 @@ static void hedge (pxi_core *core, pxi_job *job)
     }
 }
 
-/* Return a random peer to which sending pays; NULL = none. The estimate can refuse a peer, but does not choose one. */
+/* Return a random peer to which sending pays; NULL = none. */
 static pxi_peer *pick_for (pxi_core *core, pxi_job *job)
 {
     /* If only subtasks that crashed wait, the peer where the first of them did need not be asked. */
@@ -485,13 +504,15 @@ void pxi_place_seek_all (pxi_core *core)
     PXI_LIST_EACH_OF_SAFE (pxi_job, job, in_core, &core->all_jobs) {
         if (has_work (job))
             seek (core, job);
-        if (has_work (job) || job->range->n_items || pxi_spread_wants (job))
+        if (job->data->n_queued)
+            pxi_near_seek (core, job);
+        if (pxi_place_has_work (job) || job->range->n_items || pxi_spread_wants (job))
             pxi_spread_seek (core, job);
         if (job->range->n_items)
             pxi_device_seek (core, job);
         if (job->place.n_seeking) {
             hedge (core, job);
-        } else if (!has_work (job) && !job->nests) {
+        } else if (!pxi_place_has_work (job) && !job->nests) {
             pxi_reserve_end (core, job); /* nothing waits that could use an offer */
             job->place.refused = false;
             job->place.n_busy = 0;
@@ -672,8 +693,7 @@ void pxi_place_taken (pxi_core *core, const pxi_event *event)
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
-/* True if subtasks of the job may go to a peer that has not been asked for it. */
-static bool may_send_to (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
+bool pxi_place_may_send_to (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
 {
     return pxi_pick_fits (core, peer, job) && pxi_fit_of (core, job, peer) == PXI_FITS;
 }
@@ -682,7 +702,7 @@ static bool may_send_to (const pxi_core *core, const pxi_job *job, const pxi_pee
 static pxi_job *job_for (const pxi_core *core, const pxi_peer *peer)
 {
     PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
-        if (has_work (job) && may_send_to (core, job, peer))
+        if (has_work (job) && pxi_place_may_send_to (core, job, peer))
             return job;
     }
     return NULL;
@@ -692,7 +712,7 @@ static pxi_job *job_for (const pxi_core *core, const pxi_peer *peer)
 static pxi_job *job_with_straggler (pxi_core *core, const pxi_peer *peer)
 {
     PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
-        if (may_send_to (core, job, peer) && pxi_straggler_pick (core, job, peer))
+        if (pxi_place_may_send_to (core, job, peer) && pxi_straggler_pick (core, job, peer))
             return job;
     }
     return NULL;
@@ -715,6 +735,8 @@ static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_m
         pxi_place_decline (core, from, offer->job, offer->lease, 0);
         return;
     }
+    if (core->data->n_queued && pxi_near_dispatch (core, job, from, offer))
+        return;
     if (!job || !has_work (job))
         job = job_for (core, from);
     if (!job)

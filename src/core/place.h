@@ -16,6 +16,12 @@ void pxi_place_is_free (const pxi_core *core, pxi_peer *peer);
 bool pxi_place_was_free (const pxi_core *core, const pxi_peer *peer);
 /* Send up to `n` subtasks to a peer whose slots still work on others of the job. */
 void pxi_place_send_early (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t n);
+/* Return whether subtasks of the job wait for a peer, in its executor or in the core. */
+bool pxi_place_has_work (const pxi_job *job);
+/* True if subtasks of the job may go to a peer that has not been asked for it. */
+bool pxi_place_may_send_to (const pxi_core *core, const pxi_job *job, const pxi_peer *peer);
+/* Ask a peer for slots, or else for a reservation. False = out of memory. */
+bool pxi_place_ask (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t n_slots);
 void pxi_place_forget_peer (pxi_core *core, pxi_peer *peer);
 /* Create a probe and start its timer. The caller sends the message. NULL = out of memory. */
 pxi_probe *pxi_place_question (pxi_core *core, const pxi_job *job, pxi_peer *peer);

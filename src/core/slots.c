@@ -63,7 +63,7 @@ void pxi_slots_keep (pxi_core *core, const pxi_job *job)
 
 /* ---- busy or free --------------------------------------------------------------------------- */
 
-static uint32_t busy_of (const pxi_job *job)
+uint32_t pxi_slots_busy (const pxi_job *job)
 {
     uint64_t not_taken_up = job->slots.sent - job->slots.taken;
     return job->slots.active + pxi_min (not_taken_up, job->runs.n);
@@ -73,7 +73,7 @@ static uint32_t slots_used (const pxi_core *core)
 {
     uint32_t used = 0;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
-        used += busy_of (job);
+        used += pxi_slots_busy (job);
     return used;
 }
 
@@ -101,7 +101,7 @@ uint32_t pxi_core_slots_held (const pxi_core *core)
     uint32_t held = core->slots_leased;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
         bool grows = job->place.surplus && !job->place.dry && !job->unfit_here;
-        held += pxi_max (busy_of (job), grows ? job->slots.allowed : 0);
+        held += pxi_max (pxi_slots_busy (job), grows ? job->slots.allowed : 0);
     }
     return pxi_min (held, core->self.slots);
 }
@@ -143,7 +143,7 @@ bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe)
         job->runs.n >= EARLY_MAX + (uint32_t)core->self.slots)
         return false;
     PXI_LIST_EACH_OF (const pxi_job, other, in_core, &core->all_jobs) {
-        if (other != job && busy_of (other) + other->slots.wanted > 0)
+        if (other != job && pxi_slots_busy (other) + other->slots.wanted > 0)
             return false;
     }
     uint64_t still_ns = core->now_ns - pxi_max (job->runs.came_ns, job->runs.ended_ns);
@@ -155,7 +155,7 @@ bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe)
 
 uint32_t pxi_slots_free_soon (const pxi_core *core, const pxi_job *job)
 {
-    bool others_wait = busy_of (job) > job->slots.active; /* runs that came with it */
+    bool others_wait = pxi_slots_busy (job) > job->slots.active; /* runs that came with it */
     if (core->n_ring || core->draining || core->host_busy || job->place.surplus || others_wait)
         return 0;
     PXI_LIST_EACH_OF (const pxi_job, other, in_core, &core->all_jobs) {
@@ -186,7 +186,7 @@ static void raise_floor (pxi_core *core)
 {
     uint64_t least_ns = UINT64_MAX;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
-        bool wants = busy_of (job) + job->slots.wanted + job->slots.claims > 0;
+        bool wants = pxi_slots_busy (job) + job->slots.wanted + job->slots.claims > 0;
         if (wants && job->slots.had_ns < least_ns)
             least_ns = job->slots.had_ns;
     }
@@ -255,7 +255,7 @@ static uint32_t claimants (pxi_core *core, claimant *all)
     bool may_claim = n_dealt (core) == n_open (core);
     PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
         uint32_t claims = may_claim ? job->slots.claims : 0;
-        uint32_t demand = busy_of (job) + job->slots.wanted + job->place.n_carried;
+        uint32_t demand = pxi_slots_busy (job) + job->slots.wanted + job->place.n_carried;
         if (n < PXI_JOBS_MAX)
             all[n++] = (claimant){job, job->id, demand, claims, 0, job->slots.had_ns};
     }
@@ -299,7 +299,7 @@ static void sort (const pxi_core *core, claimant *all, uint32_t n)
 static uint32_t promised (const pxi_core *core, const pxi_job *job)
 {
     bool just_come = job && core->now_ns - job->runs.came_ns < core->config.quantum_ns;
-    return just_come ? busy_of (job) - job->slots.active : 0;
+    return just_come ? pxi_slots_busy (job) - job->slots.active : 0;
 }
 
 /* Deal `n_slots` in order, after those that are promised. True when not all demands could be met. */

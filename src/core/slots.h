@@ -16,6 +16,8 @@ enum { PXI_FORMER_MAX = 16 }; /* jobs that have left and whose slot time is reme
 void pxi_slots_deal (pxi_core *core); /* jobs, leases, reservations; at the end of a step */
 void pxi_slots_active (pxi_core *core, const pxi_event *event);
 void pxi_slots_beside (pxi_core *core, const pxi_event *event);
+/* Return the slots that a job uses: threads that execute, and runs that none has taken up. */
+uint32_t pxi_slots_busy (const pxi_job *job);
 uint32_t pxi_slots_free (const pxi_core *core);
 /* Return whether the job may use a slot here that is free, and has nothing else for it. */
 bool pxi_slots_idle (const pxi_core *core, const pxi_job *job);

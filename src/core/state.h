@@ -27,6 +27,7 @@
 typedef struct pxi_peer {
     /* First the fields that are read for many peers when one is chosen. */
     bool in_view, unresponsive, leaving;
+    uint64_t holds_ns;    /* time when it last said that it holds results of ours */
     uint64_t silent_ns;   /* time when it had left several questions unanswered; 0 = it answers */
     bool gone;            /* evicted from the view; kept so that hearsay does not bring it back */
     uint64_t leaves_ns;   /* time when it was first heard that it leaves */
@@ -57,7 +58,8 @@ typedef struct pxi_peer {
     /* The relations with this peer: attempts of ours there, runs here for it, questions to it, leases and reservations
      * for it. Any of them keeps it from being freed. */
     uint32_t n_away, n_runs, n_questions, n_leases, n_reservations;
-    uint32_t n_requests;   /* requests of ours whose home it is; they keep it, too */
+    uint32_t n_requests; /* requests of ours whose home it is; they keep it, too */
+    uint32_t n_data; /* results of ours that it holds, and one if we hold any of its; the same */
     uint32_t n_overtaken;  /* of n_away: late attempts that are being repeated elsewhere */
     bool beaten;           /* it lost such a race, and has delivered nothing in time since */
     uint32_t pins;         /* held by the present step */
@@ -185,6 +187,7 @@ typedef struct pxi_job {
     struct pxi_job_verify *verify;
     struct pxi_job_range *range;
     struct pxi_job_straggler *straggler;
+    struct pxi_job_data *data;
 } pxi_job;
 
 typedef struct pxi_branch {
@@ -207,6 +210,7 @@ typedef enum subtask_state {
     SUBTASK_AWAY,     /* at least one attempt is in hand somewhere */
     SUBTASK_RETRY,    /* it crashed, and waits for another peer */
     SUBTASK_REPEATED, /* it has its outcome, and is repeated or waits for that */
+    SUBTASK_QUEUED,   /* it makes or names data, and waits in the core */
 } subtask_state;
 
 typedef struct pxi_subtask {
@@ -229,8 +233,10 @@ typedef struct pxi_subtask {
     bool over_limit;
     pxi_list attempts;
     uint32_t n_attempts;
-    bool sampled;            /* its result will be compared with that of a repeat */
-    struct pxi_first *first; /* NULL = it has no outcome yet */
+    bool sampled;              /* its result will be compared with that of a repeat */
+    struct pxi_first *first;   /* NULL = it has no outcome yet */
+    struct pxi_recipe *recipe; /* NULL = it neither makes nor names data */
+    bool is_redone;            /* it computes a lost result again */
 } pxi_subtask;
 
 /* One attempt at a subtask of ours: at another peer, on a device, or (local != 0) repeated here. */
@@ -402,6 +408,7 @@ struct pxi_core {
     struct pxi_programs *programs;
     struct pxi_requests *requests;
     struct pxi_lasting *lasting;
+    struct pxi_core_data *data;
 
     struct pxi_devices *devices; /* NULL = none reported yet */
     pxi_timer device_timer;

@@ -304,7 +304,8 @@ static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi
         (only->peer == target && !only->device))
         return false;
     if (target &&
-        (pxi_branch_full (subtask->branch) || pxi_estimate_moves_much (core, subtask, target)))
+        (pxi_branch_full (subtask->branch) || (subtask->spec.wants & ~target->record.flags) ||
+         pxi_estimate_moves_much (core, subtask, target)))
         return false;
     if (silent (subtask) || is_stuck (core, subtask))
         return true;
@@ -329,7 +330,8 @@ static uint64_t overdue_ns (const pxi_core *core, const pxi_subtask *subtask)
     /* The probe that carries it may not be answered yet. */
     bool one = subtask->n_attempts == 1 && subtask->state != SUBTASK_RETRY;
     const pxi_attempt_state *only = one ? first_of (subtask) : NULL;
-    if (!only || !only->peer || subtask->spec.once || (subtask->crashes && !core->config.isolated))
+    if (!only || !only->peer || subtask->spec.once || subtask->recipe ||
+        (subtask->crashes && !core->config.isolated))
         return UINT64_MAX;
     return pxi_estimate_redo_ns (core, only, runs_until_ns (core, only) < core->now_ns);
 }

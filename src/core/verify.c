@@ -138,8 +138,8 @@ void pxi_verify_keep (pxi_core *core, const pxi_attempt_state *winner, const pxi
     bool chosen = subtask->sampled && winner->peer;
     bool raced = subtask->n_attempts > 1;
     uint64_t bytes = (uint64_t)returned->size_bytes + subtask->spec.size_bytes;
-    if ((!chosen && !raced) || returned->result != PXI_RESULT_OK || winner->device ||
-        !returned->blob)
+    if ((!chosen && !raced) || subtask->is_redone || returned->result != PXI_RESULT_OK ||
+        winner->device || !returned->blob)
         return;
     const pxi_peer_record *where = winner->peer ? &winner->peer->record : &core->self;
     bool fits = core->verify_bytes + bytes <= PXI_VERIFY_BYTES;
@@ -178,6 +178,7 @@ void pxi_verify_begin (pxi_core *core, pxi_subtask *subtask)
     subtask->state = SUBTASK_REPEATED;
     subtask->crashes = 0;
     subtask->spec.verify_ppm = 0;
+    subtask->spec.stays = subtask->spec.stays ? PXI_STAYS_RECEIPT : PXI_STAYS_NOT;
     subtask->spec.request = (pxi_request_name){{0, 0}}; /* else the known result would be taken */
     if (first->chosen)
         changed (core, job);
@@ -246,7 +247,9 @@ void pxi_verify_result (pxi_core *core, pxi_attempt_state *attempt, const pxi_re
                  returned->result == PXI_RESULT_CRASHED;
     core->stats.verify_ns += returned->run_ns;
     pxi_branch_attempt_free (core, attempt);
-    if (ended)
+    if (ended && returned->result != PXI_RESULT_OK && subtask->spec.n_data)
+        pxi_verify_gives_up (core, subtask); /* the branch of its data may have closed */
+    else if (ended)
         compare (core, subtask, where, returned);
     else
         pxi_verify_undone (core, subtask);
@@ -308,6 +311,7 @@ static bool is_like (const pxi_core *core, const pxi_subtask *subtask, const pxi
     if (peer && !core->config.isolated && is_here (core, subtask->job))
         return false;
     return record->id != subtask->first->peer &&
+           (!peer || !(subtask->spec.wants & ~record->flags)) &&
            (record->processor == subtask->first->processor || PXI_MUTANT (PROCESSOR_IGNORED));
 }
 

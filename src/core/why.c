@@ -2,9 +2,15 @@
  * here. */
 #include <stdio.h>
 
+#include "core/data/data.h"
 #include "core/programs/programs.h"
 #include "core/state.h"
 #include "core/verify.h"
+
+static uint32_t n_waiting (const pxi_job *job)
+{
+    return job->place.surplus + job->data->n_queued;
+}
 
 /* Return why subtasks of the job that wait do not leave. */
 static const char *why_waiting (const pxi_core *core, const pxi_job *job)
@@ -21,6 +27,8 @@ static const char *why_waiting (const pxi_core *core, const pxi_job *job)
         return "no known peer answers";
     if (job->spread->n)
         return "peers are getting the program";
+    if (!pxi_list_is_empty (&job->data->queues))
+        return "the peers that have their data are busy, and moving it would take longer";
     return job->need ? "no responsive peer fits what the job needs"
                      : "no responsive peer has the module";
 }
@@ -40,8 +48,8 @@ void pxi_core_why (const pxi_core *core, uint64_t now_ns, char *text, uint32_t t
 {
     snprintf (text, text_size, "nothing waits");
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
-        if (job->place.surplus) {
-            snprintf (text, text_size, "%u subtasks wait: %s", job->place.surplus,
+        if (n_waiting (job)) {
+            snprintf (text, text_size, "%u subtasks wait: %s", n_waiting (job),
                       why_waiting (core, job));
             return;
         }
@@ -63,8 +71,8 @@ void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id id, cha
     text[0] = 0;
     if (!job)
         return;
-    if (job->place.surplus)
-        snprintf (text, text_size, "%u subtasks wait: %s", job->place.surplus,
+    if (n_waiting (job))
+        snprintf (text, text_size, "%u subtasks wait: %s", n_waiting (job),
                   why_waiting (core, job));
     else if (job->runs.n && !job->slots.active && !job->away.n_attempts)
         snprintf (text, text_size, "%u attempts wait for a slot: %s", job->runs.n,

@@ -6,6 +6,7 @@
 #include "core/branch.h"
 #include "core/bystander.h"
 #include "core/crashers.h"
+#include "core/data/data.h"
 #include "core/devices/devices.h"
 #include "core/fit.h"
 #include "core/lasting/lasting.h"
@@ -137,6 +138,7 @@ static void run_detach (pxi_run *run)
 static void run_free (pxi_core *core, pxi_run *run)
 {
     run_detach (run);
+    pxi_read_end_run (core, run->id);
     pxi_list_remove (&run->in_core);
     pxi_map_remove (&core->runs, run->id, NULL);
     run->job->runs.n--;
@@ -375,7 +377,8 @@ static pxi_returned returned_of (const pxi_run *run, const pxi_event *event)
                           .run_ns = event->run_ns,
                           .blob = event->blob,
                           .device = run->spec.device,
-                          .first = event->first};
+                          .first = event->first,
+                          .stayed = event->stayed};
 }
 
 static void finished_for_master (pxi_core *core, pxi_run *run, const pxi_event *event)
@@ -384,15 +387,17 @@ static void finished_for_master (pxi_core *core, pxi_run *run, const pxi_event *
          pxi_core_name (run->master));
     pxi_returned returned = returned_of (run, event);
     uint32_t size_max = run->master->record.result_max;
-    if (size_max && event->size_bytes > size_max && event->result == PXI_RESULT_OK) {
+    if (event->stayed.sum)
+        pxi_hold_result (core, run, event, &returned);
+    if (size_max && returned.size_bytes > size_max && returned.result == PXI_RESULT_OK) {
         /* The master would refuse the message. Its own run of the subtask says what is wrong. */
-        pxi_core_forget (core, event->blob);
+        pxi_core_forget (core, returned.blob);
         returned = (pxi_returned){.key = run->spec.key,
                                   .result = pxi_once_unless (&run->spec, PXI_RESULT_CANNOT)};
     }
     gather (core, run->master, &returned);
     core->returning_slots = pxi_slots_free_soon (core, run->job);
-    if (core->n_returning == PXI_RESULTS_MAX || event->size_bytes > PXI_INLINE_SIZE_MAX)
+    if (core->n_returning == PXI_RESULTS_MAX || returned.size_bytes > PXI_INLINE_SIZE_MAX)
         pxi_worker_flush (core);
 }
 
@@ -463,6 +468,8 @@ void pxi_worker_finished (pxi_core *core, const pxi_event *event)
         pxi_core_forget (core, event->blob);
         pxi_core_forget (core, event->copy);
         pxi_core_forget (core, event->outcome);
+        pxi_core_forget (core, event->stayed.blob);
+        pxi_core_forget (core, event->whole);
         return;
     }
     pxi_job *job = run->job;
@@ -492,6 +499,11 @@ void pxi_worker_finished (pxi_core *core, const pxi_event *event)
         finished_for_master (core, run, event);
     } else {
         pxi_core_forget (core, event->blob);
+    }
+    if (event->stayed.sum && !run->master) {
+        const pxi_returned returned = returned_of (run, event);
+        pxi_recipe_drop_unused (core, NULL, &returned);
+        pxi_core_forget (core, event->whole);
     }
     if (event->copy)
         pxi_request_ran (core, run, event);

@@ -23,7 +23,7 @@
  *   bounded     timers and memory, programs on their way
  *   quiet       nothing is left when all is over
  *
- * and those of sim/custody and sim/sweep. */
+ * and those of sim/custody, sim/data and sim/sweep. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -104,8 +104,13 @@ void pxi_check_root (pxi_world *world, pxi_sim_job *job, const pxi_action *actio
     if (payload->made.lost) {
         bool is_calm = pxi_check_is_undisturbed (world) && !world->config.n_faults &&
                        !job->config->crash_times;
-        if (!tree->once_levels || is_calm)
-            pxi_check_broken (peer, "once: job j%u lacks a subtask, and nothing went wrong",
+        bool may_differ = tree->data_ppm && (tree->impure_ppm || job->config->crash_times);
+        bool may_starve = tree->data_ppm && world->config.short_of_memory;
+        if (((!tree->once_levels && !may_differ) || is_calm) && !may_starve)
+            pxi_check_broken (peer,
+                              tree->once_levels
+                                  ? "once: job j%u lacks a subtask, and nothing went wrong"
+                                  : "read: job j%u lacks data, and nothing went wrong",
                               job->index + 1);
         pxi_world_job_over (world, job, PXI_JOB_DONE);
         return;
@@ -629,18 +634,21 @@ static void check_bounds (pxi_sim_peer *peer, const pxi_core_sizes *sizes)
     const pxi_core_config *config = &peer->world->config.core;
     uint32_t n_peers = peer->world->config.n_peers;
     uint32_t timers_max = 2 * n_peers + 2 * sizes->jobs + sizes->probes + sizes->leases +
-                          sizes->shared + sizes->programs + 12;
+                          sizes->shared + sizes->programs + sizes->reads + 12;
+    if (sizes->recipes || sizes->held || sizes->copies)
+        timers_max += sizes->jobs + 2;
     if (sizes->programs > PXI_BRINGS_MAX)
         pxi_check_broken (peer, "bounded: %u programs are brought at once", sizes->programs);
     if (sizes->timers > timers_max)
         pxi_check_broken (peer, "bounded: %u timers, %u explained", sizes->timers, timers_max);
-    if (sizes->attempts > config->attempts_max)
+    if (sizes->attempts > config->attempts_max + sizes->recipes)
         pxi_check_broken (peer, "bounded: %u attempts of %u", sizes->attempts,
                           config->attempts_max);
     uint64_t objects = (uint64_t)sizes->runs + sizes->subtasks + sizes->attempts + sizes->branches +
                        sizes->leases + sizes->probes + sizes->takes + sizes->shared +
                        sizes->requests + sizes->claims + sizes->needs + sizes->known +
-                       sizes->finished + sizes->repeats;
+                       sizes->finished + sizes->repeats + 2 * sizes->recipes + sizes->named / 8 +
+                       sizes->held + sizes->reads + sizes->copies;
     uint64_t memory_bytes = MEMORY_REST_BYTES + MEMORY_SENT_BYTES + n_peers * MEMORY_PEER_BYTES +
                             config->view_max * sizeof (void *) + objects * MEMORY_OBJECT_BYTES +
                             (uint64_t)(sizes->jobs + sizes->kept_roots) * MEMORY_JOB_BYTES;
@@ -687,6 +695,7 @@ void pxi_check_turn (pxi_sim_peer *peer)
         pxi_check_broken (peer, "slots: %u threads may execute and %u are leased of %u", n_allowed,
                           sizes.slots_leased, slots);
     check_bounds (peer, &sizes);
+    pxi_sim_data_check (peer);
     if (n_away != sizes.subtasks)
         pxi_check_broken (peer, "conserved: %u subtasks away, %u in the core's hands", n_away,
                           sizes.subtasks);
@@ -726,6 +735,10 @@ static void check_peer_quiet (const pxi_sim_peer *peer)
         {"claims", sizes.claims},
         {"needs", sizes.needs},
         {"roots kept", sizes.kept_roots},
+        {"recipes", sizes.recipes},
+        {"results held", sizes.held},
+        {"reads", sizes.reads},
+        {"copies of data", sizes.copies},
         {"blobs", pxi_map_size (&peer->blobs) - sizes.known},
     };
     for (size_t i = 0; i < sizeof left / sizeof *left; i++) {

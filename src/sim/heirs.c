@@ -25,7 +25,7 @@ uint64_t pxi_sim_heir_blob (pxi_sim_peer *peer, const pxi_event *finished)
 static void check_same (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_payload *payload)
 {
     pxi_world *world = peer->world;
-    bool lost = payload->made.lost && job->config->tree.once_levels;
+    bool lost = payload->made.lost && (job->config->tree.once_levels || job->config->tree.data_ppm);
     bool sure = !job->cancelled && !job->config->crash_times && !world->falsified && !lost;
     bool answer = !payload->ended && payload->hash == job->serial.hash &&
                   payload->result == job->serial.result;

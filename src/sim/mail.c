@@ -43,7 +43,7 @@ static pxi_payload payload_of (pxi_sim_peer *from, uint64_t blob, const char *wh
 static uint32_t n_payloads_of (const pxi_message *message)
 {
     if (message->kind == PXI_PROGRAM || message->kind == PXI_VERIFIED ||
-        pxi_message_of_requests (message))
+        message->kind == PXI_DATA || pxi_message_of_requests (message))
         return message->accepted;
     return message->kind == PXI_SHARED ? message->blob != 0
                                        : message->n_attempts + message->n_results;
@@ -104,6 +104,9 @@ static pxi_parcel *parcel_new (pxi_sim_peer *from, uint32_t to, const pxi_messag
             parcel->payloads[i] = payload_of (from, blob, pxi_message_name (sent->kind));
         else if (sent->kind == PXI_PROGRAM)
             parcel->payloads[i] = pxi_sim_program_part (from->world, sent);
+        if (blob && sent->kind == PXI_DATA)
+            parcel->payloads[i] =
+                pxi_sim_data_part (&parcel->payloads[i], sent->offset, sent->data.size);
         if (i < message->n_results)
             parcel->results[i].blob = blob != 0;
     }

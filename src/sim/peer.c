@@ -83,6 +83,7 @@ uint64_t pxi_sim_peer_blob (pxi_sim_peer *peer, const pxi_payload *payload)
 {
     pxi_payload *copy = pxi_sim_zeroed (1, sizeof *copy);
     *copy = *payload;
+    copy->room = PXI_ROOM_NONE;
     bool put = pxi_map_put_pointer (&peer->blobs, ++peer->next_blob, copy);
     PXI_ASSERT (put);
     return peer->next_blob;
@@ -90,6 +91,7 @@ uint64_t pxi_sim_peer_blob (pxi_sim_peer *peer, const pxi_payload *payload)
 
 static void blob_forget (pxi_sim_peer *peer, uint64_t blob)
 {
+    pxi_sim_data_forget (peer, blob);
     pxi_payload *payload = pxi_map_remove_pointer (&peer->blobs, blob);
     if (!payload)
         pxi_check_broken (peer, "blob %llu forgotten, and not there", (ull)blob);
@@ -138,6 +140,7 @@ static void queued_free (struct queued *queued)
 {
     pxi_list_remove (&queued->in_peer);
     free ((void *)queued->event.taken);
+    free ((void *)queued->event.data);
     free ((void *)queued->event.requests);
     free (queued);
 }
@@ -301,6 +304,7 @@ static pxi_sim_executor *executor_new (pxi_sim_peer *peer, pxi_sim_job *job)
         .peer = peer->id,
         .processor = peer->config->processor,
         .devices = peer->config->n_devices > 0,
+        .names = peer->config->older ? NULL : &job->names,
         .next_id = &peer->next_id,
         .port = &executor->port,
     };
@@ -373,7 +377,8 @@ void pxi_sim_peer_run (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_action *a
     pxi_virtual_expect (executor->virtual, action, action->root && job->config->copies);
     if (action->flag)
         pxi_virtual_refuse (executor->virtual, action->run, PXI_RESULT_CRASHED);
-    else if (peer->unable && !executor->root)
+    else if (peer->unable && !executor->root &&
+             (action->peer || !(action->attempt.stays || action->attempt.n_data)))
         cannot_run (peer, executor, action);
     else
         pxi_virtual_run (executor->virtual, action->run, action->attempt.blob,
@@ -432,6 +437,15 @@ static void do_complete (pxi_sim_peer *peer, pxi_virtual *virtual, const pxi_act
         blob_forget (peer, action->blob);
 }
 
+static void do_read (pxi_sim_peer *peer, pxi_virtual *virtual, const pxi_action *action)
+{
+    const pxi_payload *bytes = pxi_map_pointer (&peer->blobs, action->blob);
+    pxi_payload part = {0};
+    if (bytes)
+        part = pxi_sim_data_part (bytes, action->offset, action->data.size);
+    pxi_virtual_data (virtual, action, action->blob ? &part : NULL);
+}
+
 static void close_job (pxi_sim_peer *peer, pxi_sim_executor *executor)
 {
     pxi_virtual_look look;
@@ -476,7 +490,8 @@ static void for_executor (pxi_sim_peer *peer, const pxi_action *action)
         pxi_virtual_range (virtual, action->count);
         break;
     case PXI_DO_GIVE_BACK:
-        pxi_virtual_give_back (virtual, action->subtask, action->attempts, action->crashes);
+        if (!action->flag)
+            pxi_virtual_give_back (virtual, action->subtask, action->attempts, action->crashes);
         if (action->blob)
             blob_forget (peer, action->blob);
         break;
@@ -488,6 +503,9 @@ static void for_executor (pxi_sim_peer *peer, const pxi_action *action)
         break;
     case PXI_DO_ANSWER:
         pxi_virtual_answer (virtual, action, pxi_map_pointer (&peer->blobs, action->blob));
+        break;
+    case PXI_DO_READ:
+        do_read (peer, virtual, action);
         break;
     case PXI_DO_SLOTS:
         pxi_virtual_slots (virtual, action->count);
@@ -527,6 +545,10 @@ static void carry_out (pxi_sim_peer *peer, const pxi_action *action)
     case PXI_DO_QUARANTINE:
         peer->quarantined |= UINT64_C (1) << action->device;
         break;
+    case PXI_DO_SPILL:
+        pxi_sim_data_spill (peer, action->blob);
+        break;
+    case PXI_DO_READ:
     case PXI_DO_RANGE:
     case PXI_DO_TAKE:
     case PXI_DO_GIVE_BACK:
@@ -582,6 +604,7 @@ static void step (pxi_sim_peer *peer, const pxi_event *event)
     pxi_event now = *event;
     now.now_ns = pxi_sim_peer_now_ns (peer);
     world->report.n_events++;
+    pxi_sim_data_before_step (peer, &now);
     if (!world->config.unchecked)
         pxi_check_before_step (peer, &now, &before);
     pxi_core_step (peer->core, &now, &actions);
@@ -655,7 +678,8 @@ static bool is_refused (const pxi_sim_peer *peer, const pxi_parcel *parcel)
     const pxi_message *message = &parcel->message;
     if (!pxi_message_has_file (message))
         return false;
-    if (pxi_message_of_requests (message) || message->kind == PXI_VERIFIED)
+    if (pxi_message_of_requests (message) || message->kind == PXI_VERIFIED ||
+        message->kind == PXI_DATA)
         return !parcel->n_payloads;
     bool same =
         parcel->n_payloads &&
@@ -675,6 +699,9 @@ static void unpack (pxi_sim_peer *peer, pxi_parcel *parcel)
     }
     for (uint32_t i = 0; i < message->n_results; i++) {
         pxi_returned *returned = &parcel->results[i];
+        if (message->kind == PXI_RESULT && returned->result == PXI_RESULT_OK && returned->blob &&
+            !returned->stayed.sum && pxi_core_stays (peer->core, returned->key.subtask))
+            returned->stayed = pxi_sim_data_keep (peer, &parcel->payloads[i]);
         returned->blob = returned->blob ? pxi_sim_peer_blob (peer, &parcel->payloads[i]) : 0;
     }
     if (pxi_message_has_file (message) && parcel->n_payloads)
@@ -918,7 +945,7 @@ void pxi_sim_peer_stop (pxi_sim_peer *peer)
     pxi_core_stats (peer->core, &stats);
     stats.peers_known = stats.peers_unresponsive = stats.slots = 0; /* states, not counts */
     stats.slots_used = stats.leases = stats.attempts_here = stats.attempts_away = 0;
-    stats.jobs = stats.waiting = 0;
+    stats.jobs = stats.waiting = stats.data_bytes = 0;
     pxi_world_add_stats (&world->report.stats, &stats);
     peer->up = false;
     pxi_sim_journal_crash (peer);
@@ -935,6 +962,7 @@ void pxi_sim_peer_stop (pxi_sim_peer *peer)
     for (uint64_t blob = 1; pxi_map_size (&peer->blobs) && blob <= peer->next_blob; blob++)
         free (pxi_map_remove_pointer (&peer->blobs, blob));
     pxi_map_fini (&peer->blobs);
+    peer->data_bytes = peer->disk_bytes = 0;
     pxi_check_forget (peer);
     pxi_core_free (&peer->core);
     end_its_jobs (peer);

@@ -87,7 +87,8 @@ struct pxi_sim_peer {
     uint64_t device_free_ns[PXI_WORLD_DEVICES_MAX];
     pxi_map blobs; /* -> pxi_payload */
     uint64_t next_blob, next_id;
-    uint64_t resumed_own_ns;             /* check: its own time when it last resumed */
+    uint64_t data_bytes, disk_bytes; /* check: of data, in memory for other peers, and on disk */
+    uint64_t resumed_own_ns;         /* check: its own time when it last resumed */
     uint64_t paused_until_ns, frozen_ns; /* 0 = not paused; sum of all pauses */
     pxi_list leases;                     /* check */
     /* check: leases that should have lapsed, less those that have */
@@ -134,6 +135,7 @@ struct pxi_sim_job {
     uint32_t n_begun;    /* times that its root has begun, if it has a start time */
     uint64_t done_ns;
     pxi_verified verified;
+    pxi_names names;
     pxi_alarm alarm;
 };
 
@@ -314,6 +316,18 @@ void pxi_sim_program_take (pxi_sim_peer *peer, const pxi_action *action, const p
 bool pxi_sim_program_knows (const pxi_sim_peer *peer, const pxi_sim_peer *other);
 void pxi_sim_program_check (pxi_sim_peer *peer, const pxi_event *event, const pxi_actions *actions,
                             bool undisturbed);
+
+/* ---- data.c ----------------------------------------------------------------------------------- */
+
+/* Keep the bytes of a result that stays, and make the result its receipt. */
+pxi_stayed pxi_sim_data_keep (pxi_sim_peer *peer, pxi_payload *result);
+/* Give a FINISHED with `flag`, whose result stays, its receipt. Count the bytes that an event brings. */
+void pxi_sim_data_before_step (pxi_sim_peer *peer, pxi_event *event);
+void pxi_sim_data_spill (pxi_sim_peer *peer, uint64_t blob);
+void pxi_sim_data_forget (pxi_sim_peer *peer, uint64_t blob);
+/* Return a part of some bytes; its hash is 0 if they do not have it. */
+pxi_payload pxi_sim_data_part (const pxi_payload *bytes, uint64_t offset, uint64_t size);
+void pxi_sim_data_check (const pxi_sim_peer *peer);
 
 /* ---- need.c ----------------------------------------------------------------------------------- */
 

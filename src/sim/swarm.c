@@ -774,13 +774,68 @@ static void draw_heirs_with_journals (pxi_swarm *swarm, uint64_t seed)
     draw_journals (swarm, seed);
 }
 
+static void draw_data_tree (pxi_world_job *job, pxi_prng *prng, uint32_t size_bytes)
+{
+    pxi_tree *tree = &job->tree;
+    pxi_serial serial;
+    tree->kind = PXI_TREE_RANDOM;
+    tree->depth_max = (uint32_t)between (prng, 1, 3);
+    tree->fan_max =
+        (uint32_t)between (prng, 2, tree->depth_max == 1 ? 60 : 8 / tree->depth_max + 1);
+    tree->fan_min = one_in (prng, 2) ? tree->fan_max : 1;
+    tree->rounds_max = (uint32_t)between (prng, 2, 4);
+    tree->data_ppm = one_in (prng, 2) ? 1000000 : 500000;
+    tree->n_named = (uint32_t)(one_in (prng, 2) ? 0 : between (prng, 1, 2));
+    tree->result_size = one_in (prng, 10) ? 1000 : size_bytes;
+    tree->impure_ppm = one_in (prng, 4) ? 500000 : 0;
+    tree->once_levels = 0;
+    make_fit (tree, &serial);
+    job->crash_pick = pxi_prng_below (prng, serial.n_nodes);
+}
+
+/* The faults and limits of a world, without peers that lie. Jobs last as long as faults do, since data is lost only
+ * between two branches. Some worlds have heirs, compare results, or have a hidden peer. */
+static void draw_data (pxi_swarm *swarm, uint64_t seed)
+{
+    pxi_prng prng = drawn_from (seed, UINT64_C (0x64617461));
+    pxi_world_config *config = &swarm->config;
+    bool one_slot = one_in (&prng, 3), older = one_in (&prng, 5), compares = one_in (&prng, 5);
+    uint32_t size_bytes = (uint32_t)(2000 * magnitude (&prng, 2));
+    if (one_in (&prng, 5))
+        (one_in (&prng, 2) ? draw_heirs : draw_heirs_with_journals) (swarm, seed);
+    else if (one_in (&prng, 5))
+        draw_hidden (swarm, seed);
+    if (config->network.bytes_per_s)
+        config->network.bytes_per_s = pxi_max (config->network.bytes_per_s, 300 * size_bytes);
+    if (one_in (&prng, 2))
+        config->core.data_bytes_max = size_bytes * between (&prng, 0, 12);
+    uint64_t n_slots = 0;
+    for (uint32_t i = 0; i < config->n_peers; i++) {
+        pxi_world_peer *peer = &swarm->peers[i];
+        peer->liar = PXI_LIAR_NONE;
+        /* A virtual older peer would report comparisons, and so pass for one that can be an heir. */
+        peer->older = older && !compares && !is_root (swarm, i) && one_in (&prng, 2);
+        peer->slots = one_slot ? 1 : peer->slots;
+        peer->disk_bytes = one_in (&prng, 2) ? 0 : size_bytes * between (&prng, 1, 12);
+        n_slots += peer->slots;
+    }
+    for (uint32_t i = 0; i < config->n_jobs; i++) {
+        pxi_world_job *job = &swarm->jobs[i];
+        pxi_serial serial;
+        job->verify_ppm = compares ? 300000 : 0;
+        draw_data_tree (job, &prng, size_bytes);
+        pxi_workload_serial (&job->tree, NODES_MAX, 0, &serial);
+        make_last (&job->tree, n_slots * config->calm_ns / config->n_jobs / 4, &serial);
+    }
+}
+
 void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
 {
     static void (*const kinds[]) (pxi_swarm * swarm, uint64_t seed) = {
         draw_ranges,   draw_large, draw_hidden,
         draw_programs, draw_needs, draw_requests,
         draw_verify,   draw_heirs, draw_heirs_with_journals,
-        draw_once,     draw_files};
+        draw_once,     draw_files, draw_data};
     enum { N_KINDS = sizeof kinds / sizeof *kinds };
     uint64_t kind = seed / PXI_SWARM_FROM (1); /* 0 = none of these */
     draw (swarm, seed);
@@ -835,6 +890,7 @@ static const struct part {
     {JOBS ("starts", start_ns)},
     {JOBS ("once", tree.once_levels)},
     {WORLD ("files", n_files)},
+    {JOBS ("data", tree.data_ppm)},
 };
 enum { N_PARTS = sizeof parts / sizeof *parts };
 

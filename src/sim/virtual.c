@@ -13,6 +13,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/list.h"
 #include "base/map.h"
@@ -26,7 +27,9 @@ enum {
     DURATIONS_EVERY_MS = 10, /* at most 100 samples a second, as the port says */
     PROGRESS_EVERY_MS = 100,
     RESULT_BYTES = 16,
-    KEPT_FROM_MS = 10, /* shorter subtasks of a root are not kept for a repetition */
+    NAMED_MAX = 3,       /* drawn parts that one subtask names */
+    READS_MAX = 1 << 16, /* of one task */
+    KEPT_FROM_MS = 10,   /* shorter subtasks of a root are not kept for a repetition */
 };
 
 /* A broken contract of the core. */
@@ -48,7 +51,8 @@ typedef struct vsubtask {
     pxi_made made;
     bool computes; /* its request, so that the core is told its outcome */
     uint64_t answered_ns;
-    pxi_list in_chunks; /* of a range: in memory of its own */
+    uint32_t first_named, n_named; /* as in pxi_node */
+    pxi_list in_chunks;            /* of a range: in memory of its own */
 } vsubtask;
 
 /* A data-parallel branch. */
@@ -63,11 +67,12 @@ typedef struct vrange {
 
 struct vbranch {
     pxi_list in_open, in_takeable;
+    vbranch *earlier; /* among the branches of its task that are open for their data */
     pxi_list waiting; /* oldest first */
     struct frame *owner;
     uint64_t id;
     uint32_t number, n_subtasks, n_done, n_waiting;
-    bool capped, handed_over;
+    bool capped, handed_over, stays;
     vrange *range; /* NULL: its subtasks are these */
     vsubtask subtasks[];
 };
@@ -89,8 +94,12 @@ struct frame { /* a started task */
     pxi_burst burst;
     pxi_list in_ready, in_executing;
     vrun *run;
-    vsubtask *subtask; /* NULL: the root of its run, or cancelled */
-    vbranch *branch;   /* open one */
+    vsubtask *subtask;  /* NULL: the root of its run, or cancelled */
+    vbranch *branch;    /* open one */
+    vbranch *staying;   /* the last one that is open for its data */
+    px_data *made_data; /* by these, in the order of their subtasks; id 0 = none */
+    uint32_t n_read;    /* of the data that it names */
+    bool reads;         /* the next one; it executes meanwhile, unless it has given its slot back */
     pxi_node node;
     pxi_shape shape;
     phase phase;
@@ -314,6 +323,7 @@ static void run_finished (pxi_virtual *executor, vrun *run, pxi_result result,
                     .result = result,
                     .run_ns = run_ns,
                     .blob = blob,
+                    .flag = result == PXI_RESULT_OK && run->node.stays && executor->config.names,
                     .copy = known ? executor->port->blob_new (executor->port->context, payload) : 0,
                     .digest = result == PXI_RESULT_CRASHED ? pxi_virtual_digest (&run->node) : 0,
                     .size_bytes = payload ? payload->size_bytes : 0});
@@ -395,7 +405,7 @@ static bool is_kept (const pxi_virtual *executor, const vbranch *branch)
     const vrun *run = branch->owner->run;
     return executor->kept_root && run->id == executor->kept_root && run->root == branch->owner &&
            !branch->range && !pxi_workload_shares (executor->config.tree) &&
-           !executor->config.tree->once_levels;
+           !executor->config.tree->once_levels && !branch->owner->shape.stays;
 }
 
 static uint32_t index_of (const vsubtask *subtask);
@@ -492,6 +502,120 @@ static void settled (pxi_virtual *executor, vsubtask *subtask)
     pxi_map_put (&executor->answered, subtask->id, 1);
 }
 
+/* ---- data ------------------------------------------------------------------------------------- */
+
+static void add_name (pxi_virtual *executor, vsubtask *subtask, px_data data, uint64_t offset,
+                      uint64_t size)
+{
+    pxi_names *names = executor->config.names;
+    if (!data.id)
+        return;
+    if (names->n == names->capacity) {
+        names->capacity = 2 * names->capacity + 64;
+        names->all = realloc (names->all, names->capacity * sizeof *names->all);
+        PXI_ASSERT (names->all);
+    }
+    if (!subtask->n_named++)
+        subtask->first_named = names->n;
+    names->all[names->n++] = px_data_part (data, offset, size);
+}
+
+static void add_drawn (pxi_virtual *executor, vsubtask *subtask, px_data data, pxi_prng *prng)
+{
+    uint64_t offset = pxi_prng_below (prng, 2) ? 0 : pxi_prng_below (prng, data.size + 1);
+    uint64_t left = data.size - offset;
+    add_name (executor, subtask, data, offset,
+              pxi_prng_below (prng, 2) ? left : pxi_prng_below (prng, left + 1));
+}
+
+/* Give a subtask data of the earlier branches of its task, or some of those that the task was given. */
+static void name_data (pxi_virtual *executor, vsubtask *subtask)
+{
+    const struct frame *owner = subtask->branch->owner;
+    uint32_t n = owner->shape.n_children, n_made = owner->made_data ? owner->round * n : 0;
+    uint32_t n_named = executor->config.tree->n_named;
+    pxi_prng prng;
+    pxi_prng_init (&prng, owner->node.state + index_of (subtask));
+    if (owner->node.n_named && !n_named && pxi_prng_below (&prng, 2))
+        add_drawn (executor, subtask, executor->config.names->all[owner->node.first_named], &prng);
+    if (!n_made)
+        return;
+    const px_data *before = &owner->made_data[n_made - n];
+    if (n_named == 1)
+        add_name (executor, subtask, before[subtask->index], 0, before[subtask->index].size);
+    for (uint32_t i = 0; n_named > 1 && i < n; i++)
+        add_name (executor, subtask, before[i], before[i].size / n * subtask->index,
+                  before[i].size / n);
+    for (uint64_t i = n_named ? 0 : pxi_prng_between (&prng, 1, NAMED_MAX); i > 0; i--)
+        add_drawn (executor, subtask, owner->made_data[pxi_prng_below (&prng, n_made)], &prng);
+}
+
+static bool has_data (const vsubtask *subtask)
+{
+    return subtask->branch->stays || subtask->n_named;
+}
+
+static void hand_over (pxi_virtual *executor, vsubtask *subtask, pxi_taken *taken);
+
+/* Hand over a subtask that makes or names data. */
+static void hand_to_core (pxi_virtual *executor, vsubtask *subtask)
+{
+    pxi_taken *taken = pxi_sim_zeroed (1, sizeof *taken);
+    px_data *named = pxi_sim_zeroed (subtask->n_named + 1, sizeof *named);
+    if (subtask->n_named)
+        memcpy (named, &executor->config.names->all[subtask->first_named],
+                subtask->n_named * sizeof *named);
+    pxi_list_remove (&subtask->in_waiting);
+    hand_over (executor, subtask, taken);
+    notice (executor, (pxi_event){.kind = PXI_EV_HANDED, .taken = taken, .data = named});
+}
+
+/* Hand over the subtasks of a new branch that make or name data. Return how many do. */
+static uint32_t hand_data (pxi_virtual *executor, vbranch *branch)
+{
+    struct frame *owner = branch->owner;
+    const pxi_shape *shape = &owner->shape;
+    uint32_t n = 0;
+    if (!executor->config.names || !executor->config.tree->data_ppm)
+        return 0;
+    branch->stays = shape->stays && owner->round + 1 < shape->n_rounds;
+    if (branch->stays && !owner->made_data)
+        owner->made_data =
+            pxi_sim_zeroed (shape->n_rounds * shape->n_children, sizeof *owner->made_data);
+    for (uint32_t i = 0; i < branch->n_subtasks; i++) {
+        vsubtask *subtask = &branch->subtasks[i];
+        name_data (executor, subtask);
+        if (has_data (subtask))
+            hand_to_core (executor, subtask);
+        n += has_data (subtask);
+    }
+    return n;
+}
+
+static uint64_t token_of (const struct frame *frame)
+{
+    return frame->run->id * READS_MAX + frame->n_read;
+}
+
+static const px_data *next_named (const pxi_virtual *executor, const struct frame *frame)
+{
+    return &executor->config.names->all[frame->node.first_named + frame->n_read];
+}
+
+static void tell_read (pxi_virtual *executor, struct frame *frame, bool reads)
+{
+    px_data *data = pxi_sim_zeroed (1, sizeof *data);
+    *data = *next_named (executor, frame);
+    frame->reads = reads;
+    notice (executor, (pxi_event){.kind = PXI_EV_READ,
+                                  .run = frame->run->id,
+                                  .token = token_of (frame),
+                                  .data = data,
+                                  .flag = !reads});
+}
+
+/* ---- beginning and end of branches ------------------------------------------------------------ */
+
 static vbranch *branch_new (pxi_virtual *executor, struct frame *frame, uint32_t n_subtasks)
 {
     vbranch *branch = pxi_sim_zeroed (1, sizeof *branch + n_subtasks * sizeof branch->subtasks[0]);
@@ -519,7 +643,8 @@ static void branch_open (pxi_virtual *executor, struct frame *frame)
     }
     if (frame->subtask)
         tell_nests (executor);
-    count_waiting (executor, branch, (int32_t)(n - ask (executor, branch)));
+    count_waiting (executor, branch,
+                   (int32_t)(n - ask (executor, branch) - hand_data (executor, branch)));
     executor->hint = branch;
 }
 
@@ -584,8 +709,18 @@ static void evaluation (const pxi_virtual *executor, struct frame *frame, pxi_ev
 
 /* ---- frames ----------------------------------------------------------------------------------- */
 
+/* Close the branches that a task has kept open for their data. */
+static void close_staying (pxi_virtual *executor, struct frame *frame)
+{
+    for (vbranch *branch; (branch = frame->staying);) {
+        frame->staying = branch->earlier;
+        branch_free (executor, branch);
+    }
+}
+
 static void frame_free (struct frame *frame)
 {
+    free (frame->made_data);
     PXI_ASSERT (!frame->executing);
     PXI_ASSERT (!frame->branch);
     pxi_list_remove (&frame->in_ready);
@@ -595,6 +730,7 @@ static void frame_free (struct frame *frame)
 }
 
 static void frame_cancel (pxi_virtual *executor, struct frame *frame);
+static void burst_over (pxi_virtual *executor, struct frame *frame);
 
 /* Cancels what has no outcome. The frames of started subtasks forget the branch: an executing one goes
  * on to its next boundary, as a task of a real pool does. */
@@ -632,6 +768,11 @@ static void frame_cancel (pxi_virtual *executor, struct frame *frame)
     frame->subtask = NULL;
     if (frame->branch)
         branch_cancel (executor, frame->branch);
+    close_staying (executor, frame);
+    if (frame->reads && frame->executing)
+        burst_over (executor, frame);
+    if (frame->reads)
+        tell_read (executor, frame, false);
     frame->burst.cancelled = true;
     if (frame->executing)
         executor->port->burst_cancel (executor->port->context, &frame->burst);
@@ -672,6 +813,7 @@ static void make (pxi_virtual *executor, struct frame *frame)
 static void task_finished (pxi_virtual *executor, struct frame *frame)
 {
     make (executor, frame);
+    close_staying (executor, frame);
     vrun *run = frame->run;
     vsubtask *subtask = frame->subtask;
     pxi_result result = frame->shape.fails ? PXI_RESULT_FAILED : PXI_RESULT_OK;
@@ -701,6 +843,8 @@ static void task_finished (pxi_virtual *executor, struct frame *frame)
     pxi_payload payload = {
         .hash = hash, .result = result, .size_bytes = result_size (executor), .made = made};
     payload.made.unsure |= executor->config.tree->kind == PXI_TREE_SEARCH;
+    if (run->node.stays && executor->config.tree->stayed_size)
+        payload.size_bytes = executor->config.tree->stayed_size;
     run_finished (executor, run, result, &payload);
 }
 
@@ -721,10 +865,15 @@ static void branch_joined (pxi_virtual *executor, vbranch *branch)
         owner->made.unsure |= subtask->made.unsure || subtask->result > PXI_RESULT_FAILED;
         owner->made.lost |= subtask->made.lost;
     }
-    if (branch->n_done < branch->n_subtasks)
+    if (branch->stays) {
+        branch->earlier = owner->staying;
+        owner->staying = branch;
+        owner->branch = NULL;
+    } else if (branch->n_done < branch->n_subtasks) {
         branch_cancel (executor, branch);
-    else
+    } else {
         branch_free (executor, branch);
+    }
     owner->round++;
     owner->phase = owner->round < owner->shape.n_rounds ? BETWEEN : AFTER;
     pxi_list_add_last (&executor->ready, &owner->in_ready);
@@ -764,8 +913,11 @@ static pxi_node node_of (const pxi_virtual *executor, const vsubtask *subtask)
         const pxi_cut_chunk *cut = &subtask->branch->range->cut.chunks[subtask->index];
         return pxi_workload_chunk (&owner->node, executor->config.tree, cut->begin, cut->end);
     }
-    return pxi_workload_child (executor->config.tree, &owner->node, &owner->shape,
-                               index_of (subtask));
+    pxi_node node =
+        pxi_workload_child (executor->config.tree, &owner->node, &owner->shape, index_of (subtask));
+    node.first_named = subtask->first_named;
+    node.n_named = subtask->n_named;
+    return node;
 }
 
 /* A chunk has ended: who was refused may ask again. */
@@ -925,9 +1077,22 @@ static struct frame *pick (pxi_virtual *executor, bool continuing)
     return chunk ? start_subtask (executor, chunk) : NULL;
 }
 
+static void take_slot (pxi_virtual *executor, struct frame *frame)
+{
+    frame->executing = true;
+    frame->run->n_executing++;
+    executor->n_executing++;
+    pxi_list_add_last (&executor->executing, &frame->in_executing);
+}
+
 static void execute (pxi_virtual *executor, struct frame *frame)
 {
     void *context = executor->port->context;
+    if (frame->n_read < frame->node.n_named) {
+        take_slot (executor, frame);
+        tell_read (executor, frame, true);
+        return;
+    }
     if (frame->phase == BEFORE && pxi_workload_is_once (executor->config.tree, &frame->node))
         executor->port->starts_once (context, frame->node.state);
     if (frame->phase == BEFORE && executor->port->crashes (context, frame->node.state)) {
@@ -944,10 +1109,7 @@ static void execute (pxi_virtual *executor, struct frame *frame)
         phase_end (executor, frame);
         return;
     }
-    frame->executing = true;
-    frame->run->n_executing++;
-    executor->n_executing++;
-    pxi_list_add_last (&executor->executing, &frame->in_executing);
+    take_slot (executor, frame);
     frame->burst.executor = executor;
     frame->burst.length_ns = length_ns;
     frame->burst.work = pxi_mix64 (frame->node.state + frame->node.begin + (frame->phase == AFTER));
@@ -1078,7 +1240,7 @@ static void hand_over (pxi_virtual *executor, vsubtask *subtask, pxi_taken *take
     pxi_payload input = {.node = node_of (executor, subtask)};
     pxi_shape shape;
     pxi_workload_shape (executor->config.tree, &input.node, &shape);
-    input.size_bytes = shape.size_bytes;
+    input.size_bytes = shape.size_bytes + subtask->n_named * (uint32_t)sizeof (px_data);
     subtask->state = AWAY;
     branch->handed_over = true;
     pxi_list_add_last (&executor->all_away, &subtask->in_away);
@@ -1100,7 +1262,9 @@ static void hand_over (pxi_virtual *executor, vsubtask *subtask, pxi_taken *take
         .attempt = {.key = {.subtask = subtask->id},
                     .job = executor->config.job,
                     .module = executor->config.module,
-                    .size_bytes = shape.size_bytes,
+                    .size_bytes = input.size_bytes,
+                    .stays = branch->stays ? PXI_STAYS_THERE : PXI_STAYS_NOT,
+                    .n_data = subtask->n_named,
                     .digest = pxi_virtual_digest (&input.node),
                     .blob = executor->port->blob_new (executor->port->context, &input),
                     .shared = input.node.shared,
@@ -1184,6 +1348,10 @@ void pxi_virtual_give_back (pxi_virtual *executor, uint64_t id, uint32_t attempt
     subtask->state = WAITING;
     subtask->attempts = attempts;
     subtask->crashes = crashes;
+    if (has_data (subtask)) {
+        hand_to_core (executor, subtask);
+        return;
+    }
     pxi_list_add_first (&subtask->branch->waiting, &subtask->in_waiting);
     count_waiting (executor, subtask->branch, 1);
     settle (executor, false);
@@ -1224,6 +1392,8 @@ void pxi_virtual_complete (pxi_virtual *executor, const pxi_action *complete,
     uint64_t hash = payload ? payload->hash : 0;
     subtask->made = payload ? payload->made : (pxi_made){0};
     subtask->made.lost |= complete->result == PXI_RESULT_LOST;
+    if (subtask->branch->stays)
+        subtask->branch->owner->made_data[index_of (subtask)] = complete->data;
     const pxi_who who = {complete->peer, complete->device};
     if (complete->result == PXI_RESULT_OK)
         tell_kept (executor, subtask, hash, complete->run_ns);
@@ -1281,6 +1451,41 @@ void pxi_virtual_answer (pxi_virtual *executor, const pxi_action *answer, const 
     settle (executor, false);
 }
 
+static void check_mixed (pxi_virtual *executor, const px_data *named, const pxi_action *read,
+                         const pxi_payload *bytes)
+{
+    const px_data *got = &read->data;
+    bool is_whole = named->size == named->result_size && got->size == got->result_size;
+    if (bytes->hash != got->sum || bytes->offset != named->offset || got->id != named->id ||
+        (!is_whole && (got->sum != named->sum || got->size != named->size)))
+        BROKEN (executor, "mixed: a task gets other bytes than it has asked for");
+}
+
+void pxi_virtual_data (pxi_virtual *executor, const pxi_action *read, const pxi_payload *bytes)
+{
+    const vrun *run = run_find (executor, read->token / READS_MAX);
+    struct frame *frame = run ? run->root : NULL;
+    if (!frame || !frame->reads || token_of (frame) != read->token)
+        return; /* it was stopped, and the core has not heard yet that it reads no more */
+    bool has_slot = frame->executing;
+    if (has_slot)
+        burst_over (executor, frame);
+    frame->reads = read->flag;
+    if (bytes) {
+        check_mixed (executor, next_named (executor, frame), read, bytes);
+        frame->made.unsure |= read->data.sum != next_named (executor, frame)->sum;
+        frame->n_read++;
+        if (has_slot)
+            execute (executor, frame);
+        else
+            pxi_list_add_last (&executor->ready, &frame->in_ready);
+    } else if (!read->flag) {
+        frame->shape.fails = frame->made.lost = frame->made.unsure = true;
+        task_finished (executor, frame);
+    }
+    settle (executor, true);
+}
+
 void pxi_virtual_slots (pxi_virtual *executor, uint32_t count)
 {
     if (count > executor->config.slots)
@@ -1313,7 +1518,8 @@ static void drop_bursts (pxi_virtual *executor)
 {
     for (pxi_list *link; (link = pxi_list_first (&executor->executing));) {
         struct frame *frame = PXI_LIST_ENTRY (link, struct frame, in_executing);
-        executor->port->burst_drop (executor->port->context, &frame->burst);
+        if (!frame->reads)
+            executor->port->burst_drop (executor->port->context, &frame->burst);
         burst_over (executor, frame);
         if (frame->cancelled)
             frame_free (frame);

@@ -19,17 +19,27 @@ typedef struct pxi_made {
     uint64_t print;
     uint32_t processors; /* kinds that took part, a bit each */
     bool unsure;         /* a task below crashed, so another evaluation may give another result */
-    bool lost;           /* a task below starts at most once, and was lost */
+    bool lost; /* a task below starts at most once and was lost, or could not read its data */
 } pxi_made;
 
-/* A payload, which a blob stands for: the input of a task (node), an outcome (hash, result), or a shared input
- * (shared). */
+/* The room that a payload counts against (sim/data.c). */
+typedef enum pxi_room { PXI_ROOM_NONE, PXI_ROOM_MEMORY, PXI_ROOM_DISK } pxi_room;
+
+/* Names of data that the subtasks of one job were given, at all peers. It only grows. */
+typedef struct pxi_names {
+    px_data *all;
+    uint32_t n, capacity;
+} pxi_names;
+
+/* A payload, which a blob stands for: the input of a task (node), an outcome (hash, result), a shared input (shared),
+ * or bytes of a data (hash, offset). */
 typedef struct pxi_payload {
     pxi_node node;
     pxi_shared_name shared;
     uint64_t hash;
     pxi_result result;
-    uint32_t size_bytes;
+    uint32_t size_bytes, offset;
+    uint8_t room; /* pxi_room */
     pxi_made made;
     bool cyclic;    /* it fails, since a request waits for itself */
     bool cancelled; /* what a stopped run leaves: must never become anybody's outcome */
@@ -60,7 +70,8 @@ typedef struct pxi_burst {
 /* Functions of the peer that a virtual executor calls. */
 typedef struct pxi_virtual_port {
     void *context;
-    /* To the core, in order. Arrays in event->taken and event->requests are the receiver's to free (). */
+    /* To the core, in order. Arrays in event->taken, data and requests are the receiver's to free (). A FINISHED
+     * has `flag` if its result stays. */
     void (*notice) (void *context, const pxi_event *event);
     void (*burst) (void *context, pxi_burst *burst);
     void (*burst_drop) (void *context, pxi_burst *burst);   /* its alarm must not fire any more */
@@ -84,6 +95,7 @@ typedef struct pxi_virtual_config {
     uint32_t processor; /* its kind */
     bool devices;       /* of the peer: its slots wait for the word whether they take chunks */
     uint32_t slots;     /* threads at most */
+    pxi_names *names;   /* NULL = its peer knows no data */
     uint64_t *next_id;  /* of subtasks and branches; the peer's */
     const pxi_virtual_port *port;
 } pxi_virtual_config;
@@ -112,6 +124,8 @@ void pxi_virtual_complete (pxi_virtual *executor, const pxi_action *complete,
                            const pxi_payload *payload);
 /* `known` is the outcome of a subtask that asked for it; NULL = the subtask is to be run. */
 void pxi_virtual_answer (pxi_virtual *executor, const pxi_action *answer, const pxi_payload *known);
+/* PXI_DO_READ. `bytes` NULL = there are none. */
+void pxi_virtual_data (pxi_virtual *executor, const pxi_action *read, const pxi_payload *bytes);
 void pxi_virtual_slots (pxi_virtual *executor, uint32_t count);
 
 /* Return a number in place of the digest of an input's bytes. */

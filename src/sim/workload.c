@@ -144,7 +144,7 @@ void pxi_workload_shape (const pxi_tree *tree, const pxi_node *node, pxi_shape *
     *shape = (pxi_shape){
         .number = number_of (tree, node, &prng),
         .size_bytes = (uint32_t)pxi_prng_between (&prng, tree->size_min, tree->size_max),
-        .fails = pxi_prng_chance (&prng, tree->fail_ppm) && node->depth > 0,
+        .fails = pxi_prng_chance (&prng, tree->fail_ppm) && node->depth > 0 && !node->stays,
         .first_only = pxi_prng_chance (&prng, tree->first_ppm) && !leaf,
     };
     uint64_t drawn_ns = pxi_law_draw (leaf ? &tree->leaf : &tree->inner, &prng);
@@ -173,6 +173,9 @@ void pxi_workload_shape (const pxi_tree *tree, const pxi_node *node, pxi_shape *
     uint64_t rounds_max = tree->rounds_max && !shape->first_only ? tree->rounds_max : 1;
     shape->n_rounds = (uint32_t)pxi_prng_between (&prng, 1, rounds_max);
     shape->n_children = (uint32_t)pxi_prng_between (&prng, tree->fan_min, tree->fan_max);
+    if (tree->n_named)
+        shape->n_rounds = (uint32_t)rounds_max;
+    shape->stays = tree->data_ppm && pxi_prng_chance (&prng, tree->data_ppm);
 }
 
 void pxi_workload_cut (const pxi_node *node, uint64_t best, pxi_shape *shape)
@@ -258,6 +261,7 @@ static pxi_node next_child (const pxi_tree *tree, const pxi_node *node, const px
     pxi_node child = {.state = has_requests (tree) ? request_state (tree, node, index)
                                                    : child_state (node, index),
                       .depth = node->depth + 1,
+                      .stays = shape->stays && index < (shape->n_rounds - 1) * shape->n_children,
                       .shared = shape->shared};
     if (tree->kind == PXI_TREE_SPLIT)
         child.work_ns = child_work_ns (node, shape->n_children, index, sums);

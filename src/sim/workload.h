@@ -72,15 +72,24 @@ typedef struct pxi_tree {
     uint32_t shared_ppm;                       /* tasks whose subtasks have a shared input, */
     uint32_t shared_kinds;                     /* one of so many, */
     uint32_t shared_size_min, shared_size_max; /* of so many bytes; least 0 = 1 */
+    /* RANDOM: tasks with several branches, of which all but the last have results that stay. Subtasks of the later
+     * ones name parts of these, and pass some on */
+    uint32_t data_ppm;
+    uint32_t stayed_size; /* bytes of a result that stays; 0 = as the others */
+    uint32_t
+        n_named; /* by each subtask: 0 = up to three drawn parts; 1 = the whole result before it, as in a pipeline;
+                         more = its own part of each result of the branch before, as in an exchange */
 } pxi_tree;
 
 typedef struct pxi_node {
     uint64_t state;
     uint64_t work_ns; /* SPLIT, LIST */
     uint32_t depth;
-    pxi_shared_name shared;  /* its branch's, which it must be given */
-    uint64_t begin, n_items; /* of a chunk; 0 = it is none */
-    uint64_t length;         /* SEARCH: so far; 0 = it is no search */
+    bool stays;                    /* its result does */
+    uint32_t first_named, n_named; /* data that it reads, in the names of its job */
+    pxi_shared_name shared;        /* its branch's, which it must be given */
+    uint64_t begin, n_items;       /* of a chunk; 0 = it is none */
+    uint64_t length;               /* SEARCH: so far; 0 = it is no search */
 } pxi_node;
 
 typedef struct pxi_shape {
@@ -88,6 +97,7 @@ typedef struct pxi_shape {
     uint32_t number, size_bytes;
     uint64_t before_ns, after_ns; /* run time before the first branch and after the last */
     bool first_only, fails;
+    bool stays;             /* results of its branches do, except of the last */
     pxi_shared_name shared; /* of its branches */
     uint64_t found;         /* SEARCH: length of the whole way that ends here; 0 = none does */
 } pxi_shape;

@@ -578,11 +578,11 @@ uint64_t pxi_world_patience_ns (const pxi_world *world)
            pxi_sim_start_left_ns (world) + pxi_sim_files_left_ns (world);
 }
 
-/* Return how long peers keep the shared inputs of jobs; 0 = no job has any. */
+/* Return how long peers keep the shared inputs of jobs, and copies of their data; 0 = no job has any. */
 static uint64_t shared_kept_ns (const pxi_world *world)
 {
     for (uint32_t i = 0; i < world->config.n_jobs; i++) {
-        if (world->config.jobs[i].tree.shared_ppm)
+        if (world->config.jobs[i].tree.shared_ppm || world->config.jobs[i].tree.data_ppm)
             return PXI_SHARED_KEPT_NS;
     }
     return 0;
@@ -877,6 +877,8 @@ void pxi_world_free (pxi_world **world_p)
     pxi_map_fini (&world->calls);
     pxi_map_fini (&world->begun_once);
     pxi_map_fini (&world->evaluated_by_name);
+    for (uint32_t i = 0; world->jobs && i < world->config.n_jobs; i++)
+        free (world->jobs[i].names.all);
     free (world->evaluated);
     free (world->peers);
     free (world->jobs);

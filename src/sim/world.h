@@ -59,8 +59,9 @@ typedef struct pxi_world_peer {
     int64_t wall_ahead_ns;
     uint32_t n_devices;
     pxi_world_device devices[PXI_WORLD_DEVICES_MAX];
-    const char *facts;  /* as in pxi_core_config */
-    uint32_t processor; /* its kind, up to 31; others may give other results */
+    const char *facts;   /* as in pxi_core_config */
+    uint32_t processor;  /* its kind, up to 31; others may give other results */
+    uint64_t disk_bytes; /* for data that does not fit its memory */
 } pxi_world_peer;
 
 typedef struct pxi_world_job {

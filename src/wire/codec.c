@@ -29,9 +29,9 @@ typedef Pxi__Wire__Envelope envelope;
 enum {
     /* Largest forms on the wire, tags and lengths included. */
     /* every single field of an envelope at once, all best values, a need, steps */
-    PLAIN_SIZE_MAX = 1576,
+    PLAIN_SIZE_MAX = 1650,
     RECORD_SIZE_MAX = 69 + 8 * PXI_PEER_MODULES_MAX + PXI_NAME_SIZE,
-    ATTEMPT_SIZE_MAX = 190,
+    ATTEMPT_SIZE_MAX = 200,
     KEY_SIZE_MAX = 8 + 5, /* fixed64, varint of 32 bits */
     REPORT_SIZE_MAX = KEY_SIZE_MAX + 10 + 10,
     REQUEST_SIZE_MAX = 16 + 1 + 8,
@@ -88,6 +88,7 @@ enum {
     F_HEIRS = 1 << 29, /* also names of results */
     F_HOME = 1 << 30,  /* of an outcome */
 };
+#define F_DATA (UINT32_C (1) << 31) /* word and data */
 
 typedef struct form {
     uint32_t uses;
@@ -127,6 +128,7 @@ static const form forms[] = {
                          F_RESULTS | F_RESERVE,
                      F_TO | F_JOB},
     [PXI_HEIR] = {F_JOB | F_HOME | F_ACCEPTED | F_SEQUENCE | F_ERR, F_TO | F_JOB},
+    [PXI_DATA] = {F_DATA | F_KEYS | F_SEQUENCE | F_ERR | F_ACCEPTED, F_TO},
 };
 #define N_FORMS (sizeof forms / sizeof forms[0])
 
@@ -192,7 +194,14 @@ static uint64_t duration_max_ns (pxi_message_kind kind)
     FIELD (F_LEVEL, level, level)                                                                  \
     FIELD (F_OFFSET, offset, offset)                                                               \
     FIELD (F_FILE, file_bytes, file_bytes)                                                         \
-    FIELD (F_HOME, home, home)
+    FIELD (F_HOME, home, home)                                                                     \
+    FIELD (F_DATA, word, word)                                                                     \
+    FIELD (F_DATA, data_id, data.id)                                                               \
+    FIELD (F_DATA, data_sum, data.sum)                                                             \
+    FIELD (F_DATA, data_offset, data.offset)                                                       \
+    FIELD (F_DATA, data_size, data.size)                                                           \
+    FIELD (F_DATA, data_result_size, data.result_size)                                             \
+    FIELD (F_DATA, data_holder, data.holder)
 
 static void set_plain (const pxi_message *message, uint32_t uses, envelope *out)
 {
@@ -266,7 +275,9 @@ static void set_record (const pxi_peer_record *record, Pxi__Wire__PeerRecord *ou
     FIELD (trail_high, trail.kept.digest[0])                                                       \
     FIELD (trail_low, trail.kept.digest[1])                                                        \
     FIELD (verify_ppm, verify_ppm)                                                                 \
-    FIELD (once, once)
+    FIELD (once, once)                                                                             \
+    FIELD (stays, stays)                                                                           \
+    FIELD (n_data, n_data)
 
 static void set_attempt (const pxi_attempt *attempt, Pxi__Wire__Attempt *out)
 {
@@ -305,15 +316,21 @@ static void set_results (pxi_arena *arena, const pxi_message *message, bool with
 {
     size_t n = message->n_results;
     const pxi_returned *results = message->results;
-    bool any_device = false;
+    bool any_device = false, any_stays = false;
     PXI_ASSERT (n <= PXI_RESULTS_MAX);
     SET_COLUMN (out, key_subtasks, arena, n, results[at].key.subtask);
     SET_COLUMN (out, key_attempts, arena, n, results[at].key.attempt);
     SET_COLUMN (out, results, arena, n, results[at].result);
     SET_COLUMN (out, result_run_ns, arena, n, results[at].run_ns);
     SET_COLUMN (out, result_sizes, arena, n, results[at].size_bytes);
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
         any_device |= results[i].device != 0;
+        any_stays |= results[i].stayed.sum != 0;
+    }
+    if (any_stays) {
+        SET_COLUMN (out, stayed_sizes, arena, n, results[at].stayed.size_bytes);
+        SET_COLUMN (out, stayed_sums, arena, n, results[at].stayed.sum);
+    }
     if (any_device) { /* most results are of slots, and have nothing to say here */
         SET_COLUMN (out, result_devices, arena, n, results[at].device);
         SET_COLUMN (out, result_first, arena, n, results[at].first);
@@ -549,11 +566,26 @@ static px_err check_known (const pxi_message *message, char *why)
     return PX_OK;
 }
 
+static px_err check_data (const pxi_message *message, char *why)
+{
+    const px_data *data = &message->data;
+    CHECK (message->word >= 1 && message->word <= PXI_DATA_WORD_LAST,
+           "word %u about data is not known", message->word);
+    CHECK (message->accepted == (message->word == PXI_DATA_PART),
+           "bytes with word %u about data, or a part without", message->word);
+    CHECK ((message->err != 0) == (message->word == PXI_DATA_GONE),
+           "err is %u with word %u about data", message->err, message->word);
+    CHECK (data->offset <= data->result_size && data->size <= data->result_size - data->offset,
+           "a part that does not lie within its data");
+    return PX_OK;
+}
+
 /* Check what the table cannot say. */
 static px_err check_kind (const pxi_message *message, char *why)
 {
     TRY (message->kind == PXI_PROBE          ? check_device_probe (message, why)
          : message->kind == PXI_OFFER        ? check_device_offer (message, why)
+         : message->kind == PXI_DATA         ? check_data (message, why)
          : pxi_message_of_requests (message) ? check_known (message, why)
                                              : PX_OK);
     if (message->kind == PXI_OFFER)
@@ -656,7 +688,10 @@ static px_err take_attempt (const Pxi__Wire__Attempt *in, pxi_attempt *attempt, 
     CHECK (in->device == 0 || in->n_items != 0, "an attempt of 0 items on a device");
     CHECK (in->verify_ppm <= 1000000, "an attempt of whose subtasks %u ppm are repeated",
            in->verify_ppm);
-#define TAKE_ATTEMPT(field, member) attempt->member = in->field;
+    CHECK (in->stays <= PXI_STAYS_RECEIPT, "an attempt with stays %u", in->stays);
+    CHECK (in->n_data <= in->size_bytes / sizeof (px_data),
+           "an attempt that names %u data in %u bytes", in->n_data, in->size_bytes);
+#define TAKE_ATTEMPT(field, member) attempt->member = (__typeof__ (attempt->member))in->field;
     ATTEMPT_FIELDS (TAKE_ATTEMPT)
     return PX_OK;
 }
@@ -722,6 +757,17 @@ static px_err take_result_devices (const envelope *in, pxi_returned *results, ch
     return PX_OK;
 }
 
+static px_err take_stayed (const envelope *in, pxi_returned *results, char *why)
+{
+    size_t n = in->n_stayed_sums;
+    CHECK ((n == 0 || n == in->n_results) && n == in->n_stayed_sizes,
+           "%zu results with %zu checksums and %zu sizes of data", in->n_results, n,
+           in->n_stayed_sizes);
+    TAKE_COLUMN (in, stayed_sizes, results, stayed.size_bytes);
+    TAKE_COLUMN (in, stayed_sums, results, stayed.sum);
+    return PX_OK;
+}
+
 static px_err take_results (const envelope *in, const form *kind, pxi_decoded *decoded, char *why)
 {
     size_t n = in->n_key_subtasks;
@@ -741,7 +787,7 @@ static px_err take_results (const envelope *in, const form *kind, pxi_decoded *d
     TAKE_COLUMN (in, result_run_ns, results, run_ns);
     TRY (take_result_devices (in, results, why));
     if (!(kind->uses & F_HEIRS))
-        return PX_OK;
+        return take_stayed (in, results, why);
     CHECK (in->n_result_high == n && in->n_result_low == n,
            "%zu results with %zu and %zu halves of names", n, in->n_result_high, in->n_result_low);
     TAKE_COLUMN (in, result_high, results, name.digest[0]);

@@ -83,9 +83,9 @@ Test (levels, a_peer_says_that_it_takes_more_in_a_probe_by_a_flag_that_release_0
     for (uint32_t level = PXI_LEVEL_0_1_0; level <= PXI_LEVEL; level++) {
         config.self.level = level;
         pxi_core *core = pxi_core_new (&config);
-        cr_assert_eq (core->self.flags, level > PXI_LEVEL_0_1_0
-                                            ? PXI_PEER_RIDERS | PXI_PEER_EARLY | PXI_PEER_NEWS
-                                            : 0);
+        cr_assert_eq (core->self.flags, level > PXI_LEVEL_0_1_0 ? PXI_PEER_RIDERS | PXI_PEER_EARLY |
+                                                                      PXI_PEER_NEWS | PXI_PEER_DATA
+                                                                : 0);
         pxi_core_free (&core);
     }
 }

@@ -125,6 +125,9 @@ static const struct {
     {PXI_INHERIT, 1, 2},
     {PXI_INHERIT, PXI_RESULTS_MAX, 2 * PXI_RESULTS_MAX},
     {PXI_HEIR, 0, 0},
+    {PXI_DATA, 0, 1},
+    {PXI_DATA, 1, 0},
+    {PXI_DATA, PXI_KEYS_MAX, 0},
 };
 
 uint32_t wire_sample_count (void)
@@ -150,6 +153,7 @@ static void add_array (pxi_message *message, uint32_t n)
         break;
     case PXI_CANCEL:
     case PXI_HANDSHAKE:
+    case PXI_DATA:
         message->n_keys = n;
         message->keys = n ? keys : NULL;
         break;
@@ -249,6 +253,21 @@ static void add_result (pxi_message *message)
     message->duration_ns = 3600 * PXI_SECOND;
 }
 
+static void add_data (pxi_message *message, bool has_bytes)
+{
+    message->word = has_bytes              ? PXI_DATA_PART
+                    : message->n_keys == 1 ? PXI_DATA_READ
+                                           : PXI_DATA_DROP;
+    message->accepted = has_bytes;
+    message->sequence = UINT64_MAX;
+    message->data = (px_data){.size = INT64_MAX,
+                              .offset = INT64_MAX,
+                              .id = UINT64_MAX,
+                              .result_size = UINT64_MAX,
+                              .sum = UINT64_MAX,
+                              .holder = UINT64_MAX};
+}
+
 static void make_for_device (pxi_message *message)
 {
     message->reserve = message->accepted = false;
@@ -294,6 +313,8 @@ void wire_sample (uint32_t index, pxi_message *message, uint32_t *n_payloads)
         add_result (message);
     if (message->kind == PXI_VERIFIED)
         add_counts (message, samples[index].n_payloads);
+    if (message->kind == PXI_DATA)
+        add_data (message, samples[index].n_payloads);
     add_bests (message, index % (PXI_BESTS_MAX + 1));
     *n_payloads = samples[index].n_payloads;
 }

@@ -8,7 +8,8 @@
 /*  NAME (DEVICE_...: of the worlds with devices; LARGE_...: of those with large payloads; BRING_...: of those with
     programs; NEED_...: of those with needs; REQUEST_...: of those with requests; PROCESSOR_...: of those that compare
     results; HEIR_...: of those with copies; ONCE_...: of those whose subtasks start at most once; FILE_...: of those
-    with large files), seed of a world that is red without it, what is taken away */
+    with large files; DATA_...: of those with results that stay), seed of a world that is red without it,
+    what is taken away */
 #define PX_MUTANTS(X)                                                                              \
     X (FORMER_SENDER, 37, "messages of a former self are dropped")                                 \
     X (FORMER_RECEIVER, 20, "messages for a former self are dropped")                              \
@@ -59,6 +60,14 @@
     X (ONCE_AGAIN, 3, "a subtask that starts at most once and was lost is not started again")      \
     X (FILE_ONCE, 1, "a part of a large file that has not come is asked for again")                \
     X (FILE_GIVEN_UP, 1, "a task hears that its file does not come")                               \
+    X (DATA_MIXED, 72, "a part of a result that was computed again must have the same bytes")      \
+    X (DATA_ANY_BYTES, 41, "a holder sends only the computation that is asked for")                \
+    X (DATA_ANY_PART, 5, "a copy serves only the bytes that it has")                               \
+    X (DATA_ROOM_IGNORED, 1, "results without room go to disk, or travel home")                    \
+    X (DATA_SLOT_KEPT, 79, "a task that waits for lost data gives its slot back")                  \
+    X (DATA_NOT_REDONE, 7, "a lost result is computed again")                                      \
+    X (DATA_ASKED_ONCE, 1, "data that has not come is asked for again")                            \
+    X (DATA_HELD_FOREVER, 33, "the data of a lost owner is dropped")                               \
     X (DEVICE_LEASE_KEPT, 2, "a lease of a device ends with its slots")                            \
     X (DEVICE_OVERBOOKED, 2, "a device has no more chunks than slots")
 

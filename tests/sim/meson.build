@@ -33,6 +33,7 @@ foreach kind, number : {
     'journals': '9', # the same, with journals and a power cut
     'once': '10',    # subtasks that start at most once
     'files': '11',   # large files that tasks want
+    'data': '12',    # results that stay
   }
   first = number + '000000000'
   worlds += {kind: [first + '001..' + first + '500', first + '001..' + first + '020'],
@@ -54,7 +55,7 @@ shown = {
   'requests': ['requests.c', 120], 'verify': ['verify.c', 120], 'heirs': ['heirs.c', 120], 'outcomes': ['outcomes.c', 120],
   'timed': ['timed.c', 120], 'searches': ['search.c', 120], 'devices': ['devices.c', 120],
   'rivals': ['rivals.c', 120], # the schedulers that experts know, beside ours
-  'adapt': ['adapt.c', 480], 'matrix': ['matrix.c', 240], 'members': ['members.c', 240],
+  'adapt': ['adapt.c', 480], 'matrix': ['matrix.c', 240], 'members': ['members.c', 240], 'data': ['data.c', 120],
 }
 foreach name, line : shown
   # Sanitizers see most of this in the worlds by seed. Of the core, the others run 11 lines that no test there does.

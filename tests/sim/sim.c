@@ -766,7 +766,7 @@ Test (load, of_200_peers_for_a_minute_every_answer_is_right_and_the_counts_agree
     cr_assert_eq (report.n_jobs_done, config.n_jobs);
     cr_assert_eq (report.n_jobs_ended, 0);
     counts_agree (&report);
-    cr_assert (report.memory_bytes / some_load.n_peers < 72 * 1024, "%llu bytes per peer",
+    cr_assert (report.memory_bytes / some_load.n_peers < 73 * 1024, "%llu bytes per peer",
                (unsigned long long)(report.memory_bytes / some_load.n_peers));
     free (jobs);
     TEST_NO_LEAKS ();

@@ -84,7 +84,7 @@ SPOIL (no_from, in->has_from = false)
 SPOIL (no_incarnation, in->from_incarnation = 0)
 SPOIL (no_to, in->has_to = false)
 SPOIL (kind_0, in->kind = 0)
-SPOIL (kind_27, in->kind = PXI_MESSAGE_LAST + 1)
+SPOIL (kind_28, in->kind = PXI_MESSAGE_LAST + 1)
 SPOIL (kind_big, in->kind = UINT32_MAX)
 SPOIL (no_probe, in->probe = 0)
 SPOIL (no_job, in->job_origin = 0)
@@ -191,7 +191,7 @@ static const wrong wrongs[] = {
     {"incarnation", PXI_LEAVE, no_incarnation},
     {"receiver", PXI_LEAVE, no_to},
     {"kind 0", PXI_LEAVE, kind_0},
-    {"kind 27", PXI_LEAVE, kind_27},
+    {"kind 28", PXI_LEAVE, kind_28},
     {"kind 4294967295", PXI_LEAVE, kind_big},
     {"probe", PXI_BUSY, no_probe},
     {"job", PXI_PROBE, no_job},

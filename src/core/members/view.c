@@ -187,7 +187,7 @@ static void view_remove (pxi_core *core, uint32_t at)
 bool pxi_view_has_relations (const pxi_peer *peer)
 {
     return peer->pins || peer->n_away || peer->n_runs || peer->n_questions || peer->n_leases ||
-           peer->n_reservations || peer->n_requests || peer->feed.n_probes ||
+           peer->n_reservations || peer->n_requests || peer->n_data || peer->feed.n_probes ||
            (peer->devices && peer->devices->n_questions);
 }
 

@@ -122,8 +122,7 @@ bool pxi_spread_wants (const pxi_job *job)
  * without any are not. */
 static bool may_take (const pxi_core *core, pxi_job *job, const pxi_peer *peer)
 {
-    bool for_slots =
-        job->place.surplus || pxi_spread_wants (job) || !pxi_list_is_empty (&job->away.retry);
+    bool for_slots = pxi_place_has_work (job) || pxi_spread_wants (job);
     bool has_it = pxi_pick_names (peer, job->module);
     /* The job wants peers, and this one has not said whether it fits what the job needs. */
     bool has_to_say = pxi_spread_wants (job) && pxi_fit_of (core, job, peer) == PXI_FIT_OPEN;

@@ -1,0 +1,32 @@
+/* The data of one core from beginning to end, and which file handles which word of a DATA message. */
+#include "core/data/state.h"
+
+void pxi_data_init (pxi_core *core)
+{
+    pxi_core_data *data = core->data;
+    pxi_map *maps[] = {&data->recipes, &data->held, &data->wanted, &data->branches, &data->reads};
+    for (size_t i = 0; i < sizeof maps / sizeof *maps; i++)
+        pxi_map_init (maps[i], PXI_DATA_MAX, core->config.seed);
+    PXI_LISTS_INIT (&data->all_branches, &data->owners, &data->all_reads, &data->copies);
+}
+
+void pxi_data_free_all (pxi_core *core)
+{
+    pxi_core_data *data = core->data;
+    pxi_recipe_free_all (core);
+    pxi_hold_free_all (core);
+    pxi_read_free_all (core);
+    pxi_map *maps[] = {&data->recipes, &data->held, &data->wanted, &data->branches, &data->reads};
+    for (size_t i = 0; i < sizeof maps / sizeof *maps; i++)
+        pxi_map_fini (maps[i]);
+}
+
+void pxi_data_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
+{
+    if (message->word == PXI_DATA_HOLD)
+        pxi_recipe_listed (core, from, message);
+    else if (message->word == PXI_DATA_DROP)
+        pxi_hold_answered (core, from, message);
+    else
+        pxi_read_message (core, from, message);
+}

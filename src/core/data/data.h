@@ -1,0 +1,86 @@
+/* Data: results that stay at their workers (docs/protocol.md, rule 18).
+ *
+ * The master of a subtask is the *owner* of its result, and keeps the subtask as a *recipe* (recipe.c). The worker is
+ * its *holder* (hold.c). A peer whose task wants the bytes is a *reader* (read.c). Subtasks that make or name data wait
+ * in the core, which sends each to where its bytes are (near.c). */
+#ifndef PXI_CORE_DATA_DATA_H
+#define PXI_CORE_DATA_DATA_H
+
+#include "core/state.h"
+
+enum { PXI_SHUNNED_MAX = 8 };
+
+/* All data of one core. */
+typedef struct pxi_core_data {
+    pxi_map recipes, held, wanted; /* by the id of the data */
+    pxi_map branches;              /* by their id: those with recipes */
+    pxi_map reads;                 /* by their number */
+    pxi_list all_branches, owners, all_reads;
+    pxi_list copies; /* of bytes that other peers hold, least recently used first */
+    /* The latest holders that have not answered a question. They are not asked for a while. */
+    struct {
+        uint64_t peer, until_ns;
+    } shunned[PXI_SHUNNED_MAX];
+    uint32_t n_shunned; /* so far */
+    uint32_t n_on_disk; /* of the results that are held */
+    pxi_timer hold_timer, copy_timer;
+    uint64_t held_bytes, copy_bytes; /* in memory */
+    uint32_t n_recipes, n_named, n_copies;
+    uint32_t n_queued; /* subtasks of all jobs */
+    uint32_t n_redone; /* subtasks that compute lost data again: their executors do not know them */
+    bool overdraws;    /* a subtask starts here now, with or without room for its attempt */
+} pxi_core_data;
+
+/* Waiting subtasks of a job, oldest first. */
+typedef struct pxi_queue {
+    pxi_list in_job, recipes;
+    uint64_t peer; /* that has most of their bytes; 0 = none */
+    uint32_t n;
+    uint64_t moved_ns; /* time when it began, or when its peer last took one */
+} pxi_queue;
+
+/* The subtasks of one job that wait for a slot. */
+typedef struct pxi_job_data {
+    pxi_list queues;    /* one for each peer that is nearest to some */
+    pxi_queue anywhere; /* for those with few bytes to read */
+    pxi_queue here;     /* for those that may not leave */
+    uint32_t n_queued;
+    pxi_timer timer;
+} pxi_job_data;
+
+void pxi_data_init (pxi_core *core);
+void pxi_data_free_all (pxi_core *core);
+void pxi_data_message (pxi_core *core, pxi_peer *from, const pxi_message *message);
+
+/* ---- the owner ---- */
+void pxi_recipe_handed (pxi_core *core, const pxi_event *event);
+/* Note the outcome of a subtask with a recipe, and add its data to the action. Return false if its executor has one. */
+bool pxi_recipe_done (pxi_core *core, const pxi_subtask *subtask, const pxi_returned *returned,
+                      pxi_action *complete);
+/* Have the bytes of a result dropped if no recipe has taken them. `from` NULL = they were computed here. */
+void pxi_recipe_drop_unused (pxi_core *core, const pxi_peer *from, const pxi_returned *returned);
+/* The subtask is about to be freed. */
+void pxi_recipe_leave (pxi_core *core, pxi_subtask *subtask);
+void pxi_recipe_close (pxi_core *core, uint64_t branch);
+void pxi_recipe_close_job (pxi_core *core, const pxi_job *job);
+
+/* ---- the holder ---- */
+/* Keep the result of a run for its master, or make `returned` carry its bytes. Takes the event's payloads. */
+void pxi_hold_result (pxi_core *core, const pxi_run *run, const pxi_event *finished,
+                      pxi_returned *returned);
+
+/* ---- the reader ---- */
+void pxi_read_event (pxi_core *core, const pxi_event *event);
+void pxi_read_end_run (pxi_core *core, uint64_t run);
+
+/* ---- placing ---- */
+/* Let a subtask without an attempt wait for a slot. */
+void pxi_near_queue (pxi_core *core, pxi_subtask *subtask);
+/* Start subtasks in free slots of this peer. */
+void pxi_near_start_here (pxi_core *core);
+/* Ask peers for slots. */
+void pxi_near_seek (pxi_core *core, pxi_job *job);
+/* Use slots that a peer has offered, for `job` if it is not NULL. Return false if nothing suits that peer. */
+bool pxi_near_dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const pxi_message *offer);
+
+#endif

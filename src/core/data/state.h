@@ -1,0 +1,88 @@
+/* The structs of this folder, and what its files call in each other. */
+#ifndef PXI_CORE_DATA_STATE_H
+#define PXI_CORE_DATA_STATE_H
+
+#include "core/data/data.h"
+
+/* A subtask that makes data or names some. If its result stays, the recipe outlives the subtask. */
+typedef struct pxi_recipe {
+    uint64_t id; /* of its result */
+    pxi_job *job;
+    pxi_taken taken;           /* as it was handed over; the input's blob is the recipe's */
+    struct pxi_shared *shared; /* NULL = none */
+    pxi_list in_branch;        /* in no list = it is freed with its subtask */
+    pxi_subtask *subtask;      /* that computes it, or repeats it to compare; NULL = none */
+    bool is_done;              /* the executor has an outcome */
+    uint32_t err;              /* why the result is gone for good, px_err; 0 = it is not */
+    /* The result. */
+    uint32_t attempt; /* that made it; 0 = there is none now */
+    uint64_t size_bytes, sum;
+    pxi_peer *holder; /* NULL = this peer */
+    uint64_t incarnation;
+    /* While its subtask waits. */
+    pxi_queue *queue;    /* NULL = it waits for a lost result, or not at all */
+    pxi_list in_queue;   /* or among the `blocked` of that result */
+    uint64_t near_bytes; /* that the queue's peer has of what it names */
+    pxi_list blocked;    /* recipes that wait until this result is computed again */
+    uint32_t n_named;
+    px_data named[];
+} pxi_recipe;
+
+/* A result that this peer holds. */
+typedef struct pxi_held {
+    uint64_t id;
+    pxi_key key;
+    pxi_stayed bytes;
+    bool in_memory;
+    pxi_list in_owner;
+    struct pxi_owner *owner;
+} pxi_held;
+
+/* Return the id of the result of a subtask. */
+static inline uint64_t pxi_data_id (const pxi_peer_record *master, uint64_t subtask)
+{
+    return pxi_mix64 (subtask ^ pxi_mix64 (master->id ^ pxi_mix64 (master->incarnation))) | 1;
+}
+
+/* A peer whose record has not come yet may know data. If it does not, it refuses the message. */
+static inline bool pxi_data_is_known_to (const pxi_peer *peer)
+{
+    return (peer->record.flags & PXI_PEER_DATA) || !peer->record.slots;
+}
+
+/* ---- recipe.c ---- */
+pxi_recipe *pxi_recipe_find (const pxi_core *core, uint64_t id);
+/* Return whether the result can be read now. If it is lost, have it computed again. */
+bool pxi_recipe_has_result (pxi_core *core, pxi_recipe *recipe);
+/* The holder has said that it does not have the result of this attempt. */
+void pxi_recipe_missing (pxi_recipe *recipe, uint32_t attempt);
+/* Return the name of the whole result as it is now. */
+px_data pxi_recipe_data (const pxi_core *core, const pxi_recipe *recipe);
+/* Answer a holder's list of results. */
+void pxi_recipe_listed (pxi_core *core, pxi_peer *holder, const pxi_message *message);
+void pxi_recipe_free_all (pxi_core *core);
+
+/* ---- hold.c ---- */
+/* Return the result with this id, if its bytes have this checksum; else NULL. */
+const pxi_held *pxi_hold_find (const pxi_core *core, uint64_t id, uint64_t sum);
+/* Keep the result of a subtask of ours, with or without room. False = out of memory. */
+bool pxi_hold_own (pxi_core *core, pxi_key key, const pxi_stayed *bytes);
+void pxi_hold_drop (pxi_core *core, const pxi_peer_record *owner, pxi_key key);
+void pxi_hold_answered (pxi_core *core, const pxi_peer *owner, const pxi_message *message);
+void pxi_hold_free_all (pxi_core *core);
+
+/* ---- read.c ---- */
+void pxi_read_message (pxi_core *core, pxi_peer *from, const pxi_message *message);
+/* The recipe with this id has a result, has failed, or is gone: have its reads go on. */
+void pxi_read_again (pxi_core *core, uint64_t id);
+/* Drop copies until results that are held have their room. */
+void pxi_read_trim (pxi_core *core);
+void pxi_read_free_all (pxi_core *core);
+
+/* ---- near.c ---- */
+/* Take a recipe out of its queue, or out of the list in which it waits for a lost result. */
+void pxi_near_remove (pxi_core *core, pxi_recipe *recipe);
+/* Queue the subtasks that have waited for this result. */
+void pxi_near_unblock (pxi_core *core, pxi_recipe *recipe);
+
+#endif
