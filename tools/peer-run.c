@@ -99,6 +99,7 @@ static const option_entry ENTRIES[] = {
     SIZE_ENTRIES (AT (each.input_mib), AT (each.result_mib)),
     STACK_ENTRY (AT (each.stack_kib)),
     RESULTS_ENTRIES (AT (results_mib), AT (each.keep_results), AT (each.keep_results_mib)),
+    DATA_ENTRY (AT (each.data_mib)),
     {FLAG ("compute-again", AT (compute_again),
            "replace kept results of shared tasks, and use none")},
     {REAL ("timeout", AT (timeout_s), "SECONDS", 0.001, 1e9,
@@ -561,6 +562,7 @@ static int run_on (const struct settings *settings, struct local_cluster *local,
     options.with = settings->with.items;
     options.also = settings->also.items;
     options.executor = executor;
+    options.data_size = settings->each.data_mib << 20;
     options.results_size = settings->results_mib << 20;
     options.keep_results = settings->each.keep_results;
     options.keep_results_size = settings->each.keep_results_mib << 20;

@@ -114,6 +114,28 @@
         begin, end, PX_NUMBER_OF (PX_CALLS (name).px_results),                                     \
         PX_RESULTS (PX_CALLS (name).px_results, total))
 
+/** Do what PX_MAP () does in a task, and leave the results on the hosts that computed them (data.h):
+ *  PX_MAP_STAY (px_task *, function, const input_type *, n, px_data *made). They stay until the task returns.
+ *  Since:     0.3 */
+#define PX_MAP_STAY(task, name, items, n, made)                                                    \
+    px_map_data (PX_POINTER (px_task, task), #name, PX_CALLS (name).px_typed->function,            \
+                 PX_ITEMS (PX_CALLS (name).px_items, items), PX_CALLS (name).px_typed->input_size, \
+                 NULL, n, made)
+
+/** Do the same with inputs that stay. Each call runs where its input is, if it can:
+ *  PX_MAP_DATA (px_task *, function, const px_data *from, n, px_data *made).
+ *  Since:     0.3 */
+#define PX_MAP_DATA(task, name, from, n, made)                                                     \
+    px_map_data (PX_POINTER (px_task, task), #name, PX_CALLS (name).px_typed->function, NULL, 0,   \
+                 from, n, made)
+
+/** Run a function for each of n inputs that stay, and fold its results into a total, in their order:
+ *  PX_FOLD_DATA (px_task *, function, const px_data *from, n, px_reduce_fn *, void *total).
+ *  Since:     0.3 */
+#define PX_FOLD_DATA(task, name, from, n, reduce, total)                                           \
+    px_fold_data (PX_POINTER (px_task, task), #name, PX_CALLS (name).px_typed->function, from, n,  \
+                  reduce, total)
+
 /* The handle of a spawned subtask of a function, from PX_SPAWN () to PX_SYNC (). */
 #define PX_SUBTASK(name) __typeof__ (*PX_CALLS (name).px_handle)
 

@@ -2,6 +2,7 @@
 #ifndef PEEREXEC_TYPED_PARTS_H
 #define PEEREXEC_TYPED_PARTS_H
 
+#include <peerexec/data.h>
 #include <peerexec/job.h>
 #include <peerexec/spawn.h>
 
@@ -166,7 +167,8 @@ PX_API px_err px_sum_typed (px_where where, const px_typed_task *typed, uint64_t
                             uint64_t end, px_addend number, void *total);
 
 /** Run a typed task whose input has another size than one value has: the root of a map or a sum that was called from
- *  main (). It is weak because modules also run with the library of release 0.1.0, which does not have it.
+ *  main (), or a subtask whose input is a data. It is weak because modules also run with the library of release 0.1.0,
+ *  which does not have it.
  *  Errors:    PX_EFAILED the input is neither; as px_map () and px_for ()
  *  Threads:   the task's own
  *  Since:     0.2 */

@@ -73,6 +73,8 @@ static apply_fn *const functions[] = {
     [PXI_DO_VERIFIED] = pxi_compare_keep,
     [PXI_DO_ANSWER] = pxi_requests_answer,
     [PXI_DO_OUTCOME] = pxi_outcomes_hear,
+    [PXI_DO_READ] = pxi_data_answer,
+    [PXI_DO_SPILL] = pxi_data_spill,
     [PXI_DO_RECORD] = pxi_recorder_write,
 };
 

@@ -9,8 +9,9 @@
 #include "core/limits.h"
 
 enum {
-    /* An input and a result for each attempt, results kept for sending again, crash reports, and known results. */
-    BLOBS_MAX = 4 * PXI_ATTEMPTS_MAX + PXI_KNOWN_MAX,
+    /* An input and a result for each attempt, results kept for sending again, crash reports, known results, and
+     * data with its recipes. */
+    BLOBS_MAX = 4 * PXI_ATTEMPTS_MAX + PXI_KNOWN_MAX + 3 * PXI_DATA_MAX,
     BLOBS_FIRST = 64,
 };
 
@@ -107,16 +108,18 @@ void pxi_blobs_forget (pxi_blobs *blobs, uint64_t handle)
     release (&blob);
 }
 
+void pxi_blobs_replace (pxi_blobs *blobs, uint64_t handle, pxi_bytes *first)
+{
+    pxi_blob_place *place = find (blobs, handle);
+    if (!place)
+        return;
+    pxi_bytes_release (place->blob.first);
+    place->blob.first = pxi_bytes_acquire (first);
+}
+
 uint32_t pxi_blobs_count (const pxi_blobs *blobs)
 {
     return blobs->n_used;
-}
-
-pxi_bytes *pxi_blob_aligned (pxi_bytes *bytes)
-{
-    if ((uintptr_t)pxi_bytes_data (bytes) % 16 == 0)
-        return pxi_bytes_acquire (bytes);
-    return pxi_bytes_copy (pxi_bytes_data (bytes), pxi_bytes_size (bytes));
 }
 
 pxi_shared_name pxi_blob_shared_name (const pxi_bytes *bytes)

@@ -31,11 +31,9 @@ pxi_blob pxi_blobs_get (const pxi_blobs *blobs, uint64_t handle);
 /* Return the payload with its references, which are the caller's. The handle is gone. */
 pxi_blob pxi_blobs_take (pxi_blobs *blobs, uint64_t handle);
 void pxi_blobs_forget (pxi_blobs *blobs, uint64_t handle);
+/* Put equal bytes in place of a value, if the payload is still there. The reference stays the caller's. */
+void pxi_blobs_replace (pxi_blobs *blobs, uint64_t handle, pxi_bytes *first);
 uint32_t pxi_blobs_count (const pxi_blobs *blobs);
-
-/* Return the bytes at an address that is a multiple of 16, as tasks are promised: a received frame lies where the
- * transport put it. NULL = out of memory, or `bytes` is NULL. */
-pxi_bytes *pxi_blob_aligned (pxi_bytes *bytes);
 
 /* Return the name of shared bytes, which is the same at all peers. Reads all bytes: about a millisecond each. */
 pxi_shared_name pxi_blob_shared_name (const pxi_bytes *bytes);

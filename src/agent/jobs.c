@@ -313,7 +313,7 @@ pxi_agent_run *pxi_jobs_run_new (pxi_agent *agent, const pxi_module *module,
 static void begin_run (pxi_agent *agent, pxi_agent_executor *executor, const pxi_action *action)
 {
     pxi_blob blob = pxi_blobs_get (&agent->blobs, action->attempt.blob);
-    pxi_bytes *input = pxi_blob_aligned (blob.second);
+    pxi_bytes *input = pxi_bytes_aligned (blob.second);
     pxi_agent_run *run =
         input || !blob.second ? pxi_jobs_run_new (agent, executor->module, action) : NULL;
     if (!run) {
@@ -339,7 +339,8 @@ static void begin_run (pxi_agent *agent, pxi_agent_executor *executor, const pxi
             pxi_is_request (&action->attempt.request) || pxi_is_request (&action->attempt.parent),
         .more = agent->runs_follow, .elsewhere = action->elsewhere,
         .keeps = action->root && pxi_core_root (agent->core, action->job).tells_outcome,
-        .repeats = action->repeats, .talks = run->talks, .input = input,
+        .repeats = action->repeats, .talks = run->talks, .stays = action->attempt.stays != 0,
+        .n_data = action->attempt.n_data, .input = input,
         .shared = pxi_bytes_acquire (shared.second), .shared_id = action->attempt.shared_blob,
         .trail = action->attempt.trail);
     pxi_executors_submit (executor, command);
@@ -532,8 +533,12 @@ void pxi_jobs_give_back (pxi_agent *agent, const pxi_action *action)
         pxi_bytes_release (blob.second);
         return;
     }
-    pxi_printing_settle (agent, executor, action);
     pxi_notices_returned (agent, executor->module, action->peer, blob.second);
+    if (action->flag) {
+        pxi_bytes_release (blob.second);
+        return;
+    }
+    pxi_printing_settle (agent, executor, action);
     pxi_bytes *why = !action->blob && action->err ? refusal (agent, executor, action) : blob.second;
     pxi_command command =
         PXI_COMMAND (GIVE_BACK, give_back, .subtask = action->subtask, .attempts = action->attempts,
@@ -592,6 +597,11 @@ static void complete_subtask (pxi_agent *agent, const pxi_action *action)
     else if (action->other_blob)
         outcome.chain = pxi_notices_survived (
             blob.second, pxi_blobs_get (&agent->blobs, action->other_blob).second);
+    if (action->data.id) {
+        pxi_bytes_release (outcome.value);
+        outcome.value = pxi_bytes_copy (&action->data, sizeof action->data);
+        outcome.code = outcome.value ? outcome.code : PX_ENOMEM;
+    }
     bool bound = action->peer != agent->id &&
                  !pxi_core_understands (agent->core, action->peer, PXI_LEVEL_RESULTS);
     pxi_command command =

@@ -25,8 +25,10 @@ typedef struct pxi_agent_run {
     /* of a repeat here that has lost its race: the peer that has won, and the run that the subtask is below */
     uint64_t beaten_by, below;
     bool root, stopped;
-    bool talks; /* with its application, so it cannot be repeated */
-    bool bound; /* its result is for its job only */
+    bool talks;   /* with its application, so it cannot be repeated */
+    bool bound;   /* its result is for its job only */
+    bool is_file; /* its result stays, and is on disk */
+    uint64_t sum; /* of a result that stays; 0 = not known */
     uint64_t
         n_counted; /* subtasks that it has done here and that agent->subtasks_run has counted */
     bool device_failed, device_banned, first; /* on a device: see PXI_EV_FINISHED */

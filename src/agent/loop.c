@@ -61,7 +61,7 @@ static void step_later (pxi_agent *agent, const pxi_event *event)
      * the contract needs are there or the process cannot go on. */
     PXI_ASSERT (later != NULL);
     PXI_ASSERT (!event->message && !event->taken && !event->devices && !event->requests);
-    PXI_ASSERT (!event->need && !event->entry);
+    PXI_ASSERT (!event->need && !event->entry && !event->data);
     later->event = *event;
     pxi_list_add_last (&agent->later, &later->in_agent);
 }

@@ -283,7 +283,7 @@ static bool results_are_valid (const pxi_agent *agent, const pxi_message *messag
 static bool is_idle_gift (const pxi_agent *agent, const pxi_message *message)
 {
     if (!pxi_message_has_file (message) || pxi_message_of_requests (message) ||
-        message->kind == PXI_VERIFIED)
+        message->kind == PXI_VERIFIED || message->kind == PXI_DATA)
         return false;
     return message->kind == PXI_SHARED ? !pxi_core_awaits (agent->core, &message->shared)
                                        : !pxi_core_awaits_part (agent->core, message);
@@ -297,6 +297,8 @@ static bool file_is_valid (const pxi_agent *agent, const pxi_message *message,
     uint64_t left = message->file_bytes - message->offset;
     if (message->kind == PXI_VERIFIED)
         return size <= PXI_DIFFERENCE_SIZE_MAX;
+    if (message->kind == PXI_DATA)
+        return size == message->data.size && size <= agent->config.result_size_max;
     if (message->kind == PXI_SHARED) { /* the message names its size and its digest */
         if (size != message->shared.size_bytes || size > agent->config.input_size_max)
             return false;
@@ -361,11 +363,17 @@ static bool take_results (pxi_agent *agent, const pxi_message *message, pxi_byte
     for (uint32_t i = 0; i < message->n_results; i++) {
         uint32_t code = pxi_apply_code (results[i].result, payloads[2 * i + 1]);
         results[i].err = code;
-        results[i].blob = make_blob (agent, payloads + 2 * i, code);
+        bool stays = message->kind == PXI_RESULT && code == PX_OK && !results[i].stayed.sum &&
+                     pxi_core_stays (agent->core, results[i].key.subtask);
+        if (!stays || pxi_data_keep (agent, &payloads[2 * i], 0, &results[i].stayed))
+            results[i].blob = make_blob (agent, payloads + 2 * i, code);
+        results[i].size_bytes = stays ? PXI_RECEIPT_BYTES : results[i].size_bytes;
         if (results[i].blob)
             continue;
-        while (i--)
-            pxi_blobs_forget (&agent->blobs, results[i].blob);
+        for (uint32_t j = 0; j <= i; j++) {
+            pxi_blobs_forget (&agent->blobs, results[j].blob);
+            pxi_blobs_forget (&agent->blobs, results[j].stayed.blob);
+        }
         return false;
     }
     return true;
@@ -376,10 +384,10 @@ static bool take_file (pxi_agent *agent, pxi_message *message, pxi_bytes **paylo
     if (!pxi_message_has_file (message))
         return true;
     bool is_value = pxi_message_of_requests (message) || message->kind == PXI_VERIFIED;
-    pxi_bytes *bytes = message->kind == PXI_SHARED || is_value ? pxi_blob_aligned (payloads[0])
+    pxi_bytes *bytes = message->kind == PXI_SHARED || is_value ? pxi_bytes_aligned (payloads[0])
                                                                : pxi_bytes_acquire (payloads[0]);
     pxi_blob blob = {.second = bytes};
-    if (is_value)
+    if (is_value || message->kind == PXI_DATA)
         blob = (pxi_blob){.first = bytes};
     if (is_value && bytes)
         pxi_recall_hear (agent, message, bytes);
@@ -729,6 +737,12 @@ void pxi_mail_send (pxi_agent *agent, const pxi_action *action)
         return;
     if (message->kind == PXI_PROGRAM) {
         send_program (agent, action);
+        return;
+    }
+    if (message->kind == PXI_DATA && message->accepted) {
+        pxi_bytes *part = pxi_data_part (agent, message->blob, message->offset, message->data.size);
+        if (part) /* else the reader asks again */
+            pxi_mail_send_part (agent, action, part);
         return;
     }
     pxi_tracing_sends (agent, action);

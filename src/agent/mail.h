@@ -54,7 +54,7 @@ void pxi_mail_rest (pxi_agent *agent, void *unused);
 /* Log once that another peer cannot connect to our address. */
 void pxi_mail_log_unreached (pxi_agent *agent, const pxi_action *action);
 void pxi_mail_send (pxi_agent *agent, const pxi_action *action);
-/* Send the answer to a BRING with this part, whose reference is taken. NULL = the part cannot be had here. */
+/* Send a PROGRAM or DATA with this part, whose reference is taken. NULL = the part cannot be had here. */
 void pxi_mail_send_part (pxi_agent *agent, const pxi_action *action, pxi_bytes *part);
 /* Return NULL for a peer that has never sent anything. */
 pxi_seen *pxi_mail_seen (pxi_agent *agent, uint64_t id);

@@ -11,7 +11,7 @@ agent_src = files(
   'process/deaths.c', 'process/executors.c', 'process/frame.c', 'process/lines.c', 'process/outputs.c',
   'process/pipe.c', 'process/printing.c', 'process/process.c', 'process/processes.c', 'process/serve.c',
   'process/unsettled.c',
-  'travel/deliveries.c', 'travel/files.c', 'travel/offers.c', 'travel/programs.c', 'travel/transfers.c',
+  'travel/data.c', 'travel/deliveries.c', 'travel/files.c', 'travel/offers.c', 'travel/programs.c', 'travel/transfers.c',
   'travel/travel.c',
 )
 agent_lib = static_library('pxagent', agent_src,

@@ -5,6 +5,7 @@
 #include "agent/notices.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -134,8 +135,10 @@ void pxi_notices_finish_run (pxi_agent *agent, pxi_agent_run *run, pxi_result re
                        .device = run->attempt.device,
                        .device_failed = run->device_failed,
                        .device_banned = run->device_banned,
-                       .first = run->first,
-                       .size_bytes = (uint32_t)pxi_bytes_size (outcome->value)};
+                       .first = run->first};
+    bool is_kept = !run->attempt.stays || result != PXI_RESULT_OK ||
+                   pxi_data_finished (agent, run, outcome, &event);
+    event.size_bytes = (uint32_t)pxi_bytes_size (outcome->value);
     bool shares = result == PXI_RESULT_OK && !run->bound && pxi_is_request (&run->attempt.request);
     pxi_bytes *copy = shares ? pxi_bytes_acquire (outcome->value) : NULL;
     event.blob =
@@ -146,9 +149,13 @@ void pxi_notices_finish_run (pxi_agent *agent, pxi_agent_run *run, pxi_result re
         pxi_bytes_release (copy);
     if (run->root)
         event.outcome = pxi_outcomes_put (agent, run, &event);
-    if (!event.blob) {
+    if (!event.blob || !is_kept) {
+        const uint64_t blobs[] = {event.blob, event.whole, event.stayed.blob};
+        for (size_t i = 0; i < sizeof blobs / sizeof *blobs; i++)
+            pxi_blobs_forget (&agent->blobs, blobs[i]);
         event.result = PXI_RESULT_LOST;
-        event.size_bytes = 0;
+        event.blob = event.whole = event.size_bytes = 0;
+        event.stayed = (pxi_stayed){0};
     }
     free (run);
     pxi_agent_step (agent, &event);
@@ -177,6 +184,24 @@ static void count_subtasks (pxi_agent *agent, pxi_agent_run *run, const pxi_note
     count_on (agent, run, n_here);
 }
 
+/* Make the file of a result that stays its value. Without that, the run has failed. */
+static void map_result (pxi_agent *agent, pxi_agent_run *run, pxi_note_finished *finished)
+{
+    char why[PXI_TEXT_MAX];
+    pxi_outcome *outcome = &finished->outcome;
+    pxi_bytes_release (outcome->value);
+    outcome->value = pxi_bytes_map (finished->fd);
+    run->is_file = outcome->value != NULL;
+    if (run->is_file)
+        return;
+    pxi_format (why, sizeof why, "the file of its result cannot be kept: %s", strerror (errno));
+    pxi_bytes_release (outcome->chain);
+    finished->result = PXI_RESULT_FAILED;
+    outcome->code = PX_ESYSTEM;
+    outcome->chain = pxi_notices_failure (agent, run->module, run->attempt.task,
+                                          run->attempt.key.attempt, PX_ESYSTEM, why);
+}
+
 static void on_finished (pxi_agent *agent, pxi_agent_executor *executor,
                          pxi_note_finished *finished)
 {
@@ -187,6 +212,9 @@ static void on_finished (pxi_agent *agent, pxi_agent_executor *executor,
     count_subtasks (agent, run, finished);
     executor->quick = finished->run_ns < PXI_QUICK_NS;
     run->bound = finished->bound;
+    run->sum = finished->sum;
+    if (finished->fd && run->attempt.stays && finished->result == PXI_RESULT_OK)
+        map_result (agent, run, finished);
     agent->result_due_ns = 0;
     pxi_outcome outcome = finished->outcome;
     if (run->root && !outcome.chain) { /* it had no subtasks */
@@ -278,7 +306,9 @@ static bool complete_taken (pxi_agent *agent, pxi_agent_executor *executor, pxi_
 {
     pxi_agent_job *job = executor->job;
     bool valid = job && is_of (executor, taken->subtask) && is_of (executor, taken->branch) &&
-                 taken->attempt.task < executor->module->n_tasks;
+                 taken->attempt.task < executor->module->n_tasks &&
+                 taken->attempt.stays <= PXI_STAYS_THERE &&
+                 taken->attempt.n_data <= pxi_bytes_size (input) / sizeof (px_data);
     agent_branch *branch = valid ? note_branch (agent, executor, taken->branch) : NULL;
     if (branch && !branch->shared && shared &&
         pxi_bytes_size (shared) <= agent->config.input_size_max) {
@@ -373,6 +403,37 @@ static void tell_others (pxi_agent *agent, pxi_agent_executor *executor, uint32_
         pxi_agent_step (agent, &event);
 }
 
+/* Complete the subtask at this place of a notice, or give it back. Return whether it has left. */
+static bool take_item (pxi_agent *agent, pxi_agent_executor *executor, const pxi_note_taken *batch,
+                       uint32_t at)
+{
+    pxi_taken *taken = &batch->items[at];
+    pxi_bytes *input = batch->inputs[taken->attempt.blob];
+    batch->inputs[taken->attempt.blob] = NULL;
+    if (complete_taken (agent, executor, taken, input, batch->shared ? batch->shared[at] : NULL))
+        return true;
+    if (executor->job && is_of (executor, taken->subtask))
+        pxi_executors_submit (executor,
+                              PXI_COMMAND (GIVE_BACK, give_back, .subtask = taken->subtask,
+                                           .attempts = taken->attempts, .crashes = taken->crashes));
+    return false;
+}
+
+/* Take subtasks that make or name data. */
+static void on_handed (pxi_agent *agent, pxi_agent_executor *executor, const pxi_note_taken *batch)
+{
+    for (uint32_t i = 0; i < batch->n; i++) {
+        if (!take_item (agent, executor, batch, i))
+            continue;
+        const pxi_taken *taken = &batch->items[i];
+        const pxi_bytes *input = pxi_blobs_get (&agent->blobs, taken->attempt.blob).second;
+        pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_HANDED,
+                                            .job = executor->job_id,
+                                            .taken = taken,
+                                            .data = pxi_bytes_data (input)});
+    }
+}
+
 static void on_taken (pxi_agent *agent, pxi_agent_executor *executor, const pxi_note_taken *batch)
 {
     pxi_agent_take *take = PXI_LIST_FIND (pxi_agent_take, at, in_executor, &executor->takes,
@@ -381,16 +442,10 @@ static void on_taken (pxi_agent *agent, pxi_agent_executor *executor, const pxi_
         return;
     uint32_t n = 0;
     for (uint32_t i = 0; i < batch->n; i++) {
-        pxi_taken *taken = &batch->items[i];
-        pxi_bytes *input = batch->inputs[taken->attempt.blob];
-        batch->inputs[taken->attempt.blob] = NULL;
-        pxi_bytes *shared = batch->shared ? batch->shared[i] : NULL;
-        if (complete_taken (agent, executor, taken, input, shared))
-            batch->items[n++] = *taken;
-        else if (is_of (executor, taken->subtask))
-            pxi_executors_submit (
-                executor, PXI_COMMAND (GIVE_BACK, give_back, .subtask = taken->subtask,
-                                       .attempts = taken->attempts, .crashes = taken->crashes));
+        pxi_attempt *attempt = &batch->items[i].attempt;
+        attempt->n_data = attempt->stays = 0; /* padding, in programs of 0.1.0 and 0.2.0 */
+        if (take_item (agent, executor, batch, i))
+            batch->items[n++] = batch->items[i];
     }
     if (hold (executor, take, batch, n))
         return;
@@ -673,7 +728,7 @@ void pxi_notices_take (pxi_agent *agent, uint64_t number, pxi_notice *notice)
         on_surplus (agent, executor, &notice->surplus);
         break;
     case PXI_NOTE_TAKEN:
-        on_taken (agent, executor, &notice->taken);
+        (notice->taken.token ? on_taken : on_handed) (agent, executor, &notice->taken);
         break;
     case PXI_NOTE_ACTIVE:
         on_active (agent, executor, &notice->active);
@@ -714,6 +769,9 @@ void pxi_notices_take (pxi_agent *agent, uint64_t number, pxi_notice *notice)
         break;
     case PXI_NOTE_FILE:
         pxi_files_ask (agent, executor, &notice->file);
+        break;
+    case PXI_NOTE_READ:
+        pxi_data_ask (agent, executor, &notice->read);
         break;
     case PXI_NOTE_CLOSED:
         on_closed (agent, executor);

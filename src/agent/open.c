@@ -239,6 +239,8 @@ static px_err open_core (pxi_agent *agent, const pxi_address *address, char *why
     config.has_journal = agent->recorder != NULL;
     config.clocked = true;
     config.known_bytes_max = agent->config.results_size;
+    if (agent->config.data_size)
+        config.data_bytes_max = agent->config.data_size;
     if (agent->config.outcomes_ns)
         config.outcome_ns = agent->config.outcomes_ns;
     agent->facts = pxi_facts_new (&agent->config);

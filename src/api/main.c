@@ -145,6 +145,7 @@ static px_peer_options options_of (main_settings *from)
     given.input_size_max = numbers[INPUT_MIB] << 20;
     given.result_size_max = numbers[RESULT_MIB] << 20;
     given.results_size = (uint64_t)numbers[RESULTS_MIB] << 20;
+    given.data_size = (uint64_t)numbers[DATA_MIB] << 20;
     given.keep_results = from->texts[KEEP_RESULTS];
     given.keep_results_size = (uint64_t)numbers[KEEP_MIB] << 20;
     given.guest = !numbers[SERVE];

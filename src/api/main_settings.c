@@ -58,6 +58,8 @@ static const struct {
     [RESULTS_MIB] = {OPTION ("--px-results-mib", "MIB",
                              "memory for results of shared tasks; default: 64"),
                      .is_for_copies = true, NUMBER ("MiB", 0, RESULTS_MIB_MAX)},
+    [DATA_MIB] = {OPTION ("--px-data-mib", "MIB", "memory for results that stay; default: 1024"),
+                  .is_for_copies = true, NUMBER ("MiB", 1, RESULTS_MIB_MAX)},
     [KEEP_RESULTS] = {OPTION ("--px-keep-results", "DIR",
                               "keep results of shared tasks for later runs"),
                       .is_for_copies = true},
@@ -70,11 +72,11 @@ static const struct {
 
 bool pxi_main_settings_help (const char *program)
 {
-    static const int order[] = {BAR,         TRY,          SLOTS,     PROCESSES,     LOCAL,
-                                WITH,        ALSO,         NEED,      WANT,          VERIFY,
-                                CLUSTER,     JOIN,         KEY,       LISTEN,        NAME,
-                                SERVE,       DEVICES,      STACK_KIB, INPUT_MIB,     RESULT_MIB,
-                                RESULTS_MIB, KEEP_RESULTS, KEEP_MIB,  COMPUTE_AGAIN, HELP};
+    static const int order[] = {
+        BAR,      TRY,          SLOTS,    PROCESSES,     LOCAL,     WITH,       ALSO,
+        NEED,     WANT,         VERIFY,   CLUSTER,       JOIN,      KEY,        LISTEN,
+        NAME,     SERVE,        DEVICES,  STACK_KIB,     INPUT_MIB, RESULT_MIB, RESULTS_MIB,
+        DATA_MIB, KEEP_RESULTS, KEEP_MIB, COMPUTE_AGAIN, HELP};
     static_assert (sizeof order / sizeof *order == N_OPTIONS - 1, "all but WITH_PARENT");
     printf ("usage: %s [--px-OPTION...] [ARGUMENT...]\n\n"
             "This program runs its tasks on the processors of this host, and on all hosts of\n"

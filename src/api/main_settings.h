@@ -13,7 +13,17 @@ enum { JOINS_MAX = 16, LOCAL_MAX = 64 };
 
 /* Options: texts, then numbers, of which the last are sizes, then those without a value. */
 enum { LISTEN, NAME, KEY, CLUSTER, DEVICES, KEEP_RESULTS, NEED, VERIFY, JOIN, WITH, ALSO, N_TEXTS };
-enum { SLOTS = N_TEXTS, LOCAL, WANT, STACK_KIB, INPUT_MIB, RESULT_MIB, RESULTS_MIB, KEEP_MIB };
+enum {
+    SLOTS = N_TEXTS,
+    LOCAL,
+    WANT,
+    STACK_KIB,
+    INPUT_MIB,
+    RESULT_MIB,
+    RESULTS_MIB,
+    DATA_MIB,
+    KEEP_MIB
+};
 enum { HELP = KEEP_MIB + 1, BAR, PROCESSES, TRY, SERVE, COMPUTE_AGAIN, WITH_PARENT, N_OPTIONS };
 
 enum { COPY_WORDS = 7 }; /* of each copy, before the options that are for copies */

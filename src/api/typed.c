@@ -171,11 +171,29 @@ static bool is_order (const px_typed_task *typed, const order *given, size_t siz
     return given->kind == ORDER_SUM && size == sizeof *given && is_number (given->number);
 }
 
+/* Run a typed task whose input is the data that it was given. */
+static px_err run_on_data (px_task *task, const px_typed_task *typed, const px_data *data)
+{
+    const void *input;
+    void *result;
+    size_t size;
+    PX_TRY (px_data_read (task, data, &input, &size));
+    if (size != typed->input_size)
+        return px_task_fail_at (task, "", 0, "a data of %zu bytes, but its input has %u", size,
+                                typed->input_size);
+    PX_TRY (px_task_result (task, typed->result_size, &result));
+    return typed->typed (task, input, result);
+}
+
 px_err px_root_typed (px_task *task, const px_typed_task *typed, const void *input,
                       size_t input_size)
 {
     const order *given = input;
     void *results;
+    size_t n_data;
+    const px_data *data = px_task_data (task, &n_data);
+    if (n_data == 1 && !input_size)
+        return run_on_data (task, typed, data);
     if (!is_order (typed, given, input_size))
         return px_task_fail_at (task, "", 0, "an input of %zu bytes, not %u", input_size,
                                 typed->input_size);

@@ -1,10 +1,12 @@
-/* One allocation holds the count and the data. Any thread may acquire and release: only the count changes after
- * making. */
+/* One allocation holds the count and the data, or what a part is of. Any thread may acquire and release: only the count
+ * changes after making. */
 #include "base/bytes.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 
 #include "base/assert.h"
 
@@ -12,6 +14,8 @@ enum { ALIGNMENT = 16 };
 
 struct pxi_bytes {
     atomic_uint references;
+    enum { OWN, PART, MAPPED } kind;
+    void *data;
     size_t size;
     atomic_ullong name; /* 0 = none */
 } __attribute__ ((aligned (ALIGNMENT)));
@@ -27,6 +31,8 @@ pxi_bytes *pxi_bytes_new (size_t size)
     if (!bytes)
         return NULL;
     atomic_init (&bytes->references, 1);
+    bytes->kind = OWN;
+    bytes->data = bytes + 1;
     bytes->size = size;
     atomic_init (&bytes->name, 0);
     return bytes;
@@ -38,6 +44,44 @@ pxi_bytes *pxi_bytes_copy (const void *data, size_t size)
     if (bytes && size)
         memcpy (bytes + 1, data, size);
     return bytes;
+}
+
+pxi_bytes *pxi_bytes_part (pxi_bytes *whole, size_t offset, size_t size)
+{
+    if (!whole || offset > whole->size || size > whole->size - offset)
+        return NULL;
+    if (size == whole->size)
+        return pxi_bytes_acquire (whole);
+    pxi_bytes *part = pxi_bytes_copy (&whole, sizeof (pxi_bytes *));
+    if (!part)
+        return NULL;
+    part->kind = PART;
+    part->data = (char *)pxi_bytes_acquire (whole)->data + offset;
+    part->size = size;
+    return part;
+}
+
+pxi_bytes *pxi_bytes_map (int fd)
+{
+    struct stat status;
+    pxi_bytes *bytes = fstat (fd, &status) == 0 ? pxi_bytes_new (0) : NULL;
+    if (!bytes)
+        return NULL;
+    bytes->size = (size_t)status.st_size;
+    bytes->data = mmap (NULL, bytes->size, PROT_READ, MAP_SHARED, fd, 0);
+    if (bytes->data == MAP_FAILED) {
+        free (bytes);
+        return NULL;
+    }
+    bytes->kind = MAPPED;
+    return bytes;
+}
+
+pxi_bytes *pxi_bytes_aligned (pxi_bytes *bytes)
+{
+    if ((uintptr_t)pxi_bytes_data (bytes) % ALIGNMENT == 0)
+        return pxi_bytes_acquire (bytes);
+    return pxi_bytes_copy (bytes->data, bytes->size);
 }
 
 pxi_bytes *pxi_bytes_acquire (pxi_bytes *bytes)
@@ -58,13 +102,19 @@ void pxi_bytes_release (pxi_bytes *bytes)
     /* Release: this holder's reads come before the free. Acquire: the freeing thread sees them done. */
     unsigned before = atomic_fetch_sub_explicit (&bytes->references, 1, memory_order_acq_rel);
     PXI_ASSERT (before > 0);
-    if (before == 1)
-        free (bytes);
+    if (before > 1)
+        return;
+    if (bytes->kind == PART) {
+        pxi_bytes_release (*(pxi_bytes **)(bytes + 1));
+    } else if (bytes->kind == MAPPED) {
+        munmap (bytes->data, bytes->size);
+    }
+    free (bytes);
 }
 
 void *pxi_bytes_data (const pxi_bytes *bytes)
 {
-    return bytes ? (void *)(bytes + 1) : NULL;
+    return bytes ? bytes->data : NULL;
 }
 
 size_t pxi_bytes_size (const pxi_bytes *bytes)

@@ -13,6 +13,12 @@ typedef struct pxi_bytes pxi_bytes;
 pxi_bytes *pxi_bytes_new (size_t size);
 /* A copy of `size` bytes. */
 pxi_bytes *pxi_bytes_copy (const void *data, size_t size);
+/* A part of other bytes, which it keeps; it need not be aligned. NULL = out of memory, or they have no such part. */
+pxi_bytes *pxi_bytes_part (pxi_bytes *whole, size_t offset, size_t size);
+/* A file that nobody shortens, and that is not empty. `fd` stays the caller's. NULL: errno says why. */
+pxi_bytes *pxi_bytes_map (int fd);
+/* Return the bytes or a copy at a multiple of 16, as tasks are promised. NULL = out of memory, or `bytes` is NULL. */
+pxi_bytes *pxi_bytes_aligned (pxi_bytes *bytes);
 pxi_bytes *pxi_bytes_acquire (pxi_bytes *bytes);
 /* NULL is fine. */
 void pxi_bytes_release (pxi_bytes *bytes);

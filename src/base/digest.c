@@ -1,10 +1,12 @@
-/* SHA-256 by nettle. Files are read, not mapped: a file that is cut short while mapped is SIGBUS. */
+/* SHA-256 and UMAC by nettle. Files are read, not mapped: a file that is cut short while mapped is SIGBUS. */
 #include "base/digest.h"
 
+#include <endian.h>
 #include <fcntl.h>
 #include <stdlib.h>
 
 #include <nettle/sha2.h>
+#include <nettle/umac.h>
 
 #include "base/descriptor.h"
 #include "base/file.h"
@@ -92,4 +94,36 @@ uint64_t pxi_digest_key (const pxi_digest *digest)
     for (int i = 0; i < 8; i++)
         key = key << 8 | digest->bytes[i];
     return key;
+}
+
+static void checksum_begin (struct umac64_ctx *context)
+{
+    umac64_set_key (context, (const uint8_t *)"peerexec data v1");
+}
+
+static uint64_t checksum_end (struct umac64_ctx *context)
+{
+    uint64_t sum;
+    umac64_digest (context, sizeof sum, (uint8_t *)&sum);
+    return sum ? be64toh (sum) : 1;
+}
+
+uint64_t pxi_checksum (const void *bytes, size_t size)
+{
+    struct umac64_ctx context;
+    checksum_begin (&context);
+    if (size)
+        umac64_update (&context, size, bytes);
+    return checksum_end (&context);
+}
+
+uint64_t pxi_checksum_file (int fd)
+{
+    struct umac64_ctx context;
+    uint8_t chunk[CHUNK_SIZE];
+    ssize_t size;
+    checksum_begin (&context);
+    for (off_t at = 0; (size = pxi_file_read_at (fd, chunk, CHUNK_SIZE, at)) > 0; at += size)
+        umac64_update (&context, (size_t)size, chunk);
+    return size < 0 ? 0 : checksum_end (&context);
 }

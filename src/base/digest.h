@@ -1,4 +1,4 @@
-/* SHA-256: what tells one module's code from another's. */
+/* SHA-256: what tells one module's code from another's. And a checksum for large results. */
 #ifndef PXI_BASE_DIGEST_H
 #define PXI_BASE_DIGEST_H
 
@@ -34,5 +34,10 @@ void pxi_digesting_end (pxi_digesting **digesting_p, pxi_digest *digest);
 void pxi_digest_hex (const pxi_digest *digest, char text[PXI_DIGEST_HEX_SIZE]);
 /* The first 8 bytes, big endian: what peer records and messages carry. */
 uint64_t pxi_digest_key (const pxi_digest *digest);
+
+/* Return a checksum that is not 0, several times faster than a digest. Bytes can be made to collide on purpose. */
+uint64_t pxi_checksum (const void *bytes, size_t size);
+/* The same for an open file. 0 = it cannot be read. */
+uint64_t pxi_checksum_file (int fd);
 
 #endif

@@ -18,6 +18,7 @@
 #include "base/prng.h"
 #include "exec/away.h"
 #include "exec/branch.h"
+#include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/pool.h"
@@ -309,6 +310,31 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch)
     return true;
 }
 
+static bool make_room (pxi_note_taken *batch, uint32_t count)
+{
+    batch->items = calloc (count ? count : 1, sizeof *batch->items);
+    batch->inputs = calloc (count ? count : 1, sizeof (pxi_bytes *));
+    batch->shared = calloc (count ? count : 1, sizeof (pxi_bytes *));
+    return batch->items && batch->inputs && batch->shared;
+}
+
+px_err pxi_away_hand (pxi_pool *pool, pxi_item *item)
+{
+    pxi_notice notice = {.kind = PXI_NOTE_TAKEN};
+    atomic_store (&pxi_item_run (item)->has_data, true);
+    if (pxi_item_is_unwanted (item))
+        return PX_ECANCELLED; /* nothing would withdraw it */
+    if (!make_room (&notice.taken, 1) || !hand_over (pool, item, &notice.taken)) {
+        pxi_notice_release (&notice);
+        return PX_ENOMEM;
+    }
+    pxi_attempt *attempt = &notice.taken.items[0].attempt;
+    attempt->stays = item->branch->stays ? PXI_STAYS_THERE : PXI_STAYS_NOT;
+    attempt->n_data = (uint32_t)pxi_item_n_data (item);
+    pxi_pool_notify (pool, &notice);
+    return PX_OK;
+}
+
 /* Hand over subtasks that were given back or set aside, which are the oldest. */
 static void take_side (pxi_pool *pool, pxi_note_taken *batch, uint32_t count)
 {
@@ -385,10 +411,7 @@ static pxi_item *take (pxi_pool *pool, const pxi_cmd_take *command, pxi_item *ch
     uint32_t count = most_of (pool, command);
     bool for_slots = !command->who.device;
     pxi_note_taken batch = {.token = command->token};
-    batch.items = calloc (count ? count : 1, sizeof *batch.items);
-    batch.inputs = calloc (count ? count : 1, sizeof (pxi_bytes *));
-    batch.shared = calloc (count ? count : 1, sizeof (pxi_bytes *));
-    bool has_room = batch.items && batch.inputs && batch.shared;
+    bool has_room = make_room (&batch, count);
     take_chunks (pool, command, chunks, has_room ? &batch : NULL, &left);
     if (has_room && for_slots) {
         uint64_t most = (uint64_t)batch.n + pxi_pool_surplus (pool);
@@ -440,7 +463,7 @@ static void note_why (pxi_item *item, const pxi_bytes *bytes)
 }
 
 /* Let a subtask that was not done elsewhere wait again. A chunk goes back to its range instead; its item is returned,
- * to be completed. */
+ * to be completed. So is one with data that cannot be handed over again. */
 pxi_item *pxi_away_give_back (pxi_pool *pool, const pxi_cmd_give_back *command)
 {
     pxi_item *item = pxi_map_remove_pointer (&pool->exported, command->subtask);
@@ -458,6 +481,11 @@ pxi_item *pxi_away_give_back (pxi_pool *pool, const pxi_cmd_give_back *command)
     }
     item->attempts = command->attempts;
     item->crashes = command->crashes;
+    if (pxi_item_has_data (item)) {
+        item->next = NULL;
+        item->code = pxi_away_hand (pool, item);
+        return item->code == PX_OK ? NULL : item;
+    }
     item->next = pool->side.first;
     pool->side.first = item;
     if (!pool->side.last)
@@ -594,7 +622,7 @@ pxi_item *pxi_away_complete (pxi_pool *pool, pxi_cmd_complete *command)
     if (item->kept)
         item->kept->run_ns = command->run_ns;
     item->next = set_outcome (pool, item, command);
-    if (!command->known)
+    if (!command->known && (command->who.peer != pool->config.peer_id || !pxi_item_has_data (item)))
         count_point (pool, item, branch_of (pool, item), (px_job_point){.elsewhere = 1});
     if (pxi_item_is_chunk (item))
         pxi_chunk_ended (pool, item, &command->who);
@@ -626,6 +654,17 @@ pxi_item *pxi_away_withdraw_locked (pxi_pool *pool, pxi_open_branch *branch, pxi
     atomic_store (&branch->id, 0);
     branch->offered = false;
     pxi_pool_notify (pool, &notice);
+    return withdrawn;
+}
+
+pxi_item *pxi_away_withdraw_unwanted (pxi_pool *pool, pxi_pool_run *run)
+{
+    pxi_item *withdrawn = NULL;
+    PXI_LIST_EACH_OF_SAFE (pxi_open_branch, branch, in_away, &run->away) {
+        const pxi_item *first = PXI_LIST_FIRST (pxi_item, in_exported, &branch->exported);
+        if (first && pxi_item_has_data (first) && pxi_item_is_unwanted (first))
+            withdrawn = pxi_away_withdraw_locked (pool, branch, withdrawn);
+    }
     return withdrawn;
 }
 

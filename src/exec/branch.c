@@ -10,6 +10,7 @@
 #include "base/sized.h"
 #include "exec/away.h"
 #include "exec/branch.h"
+#include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/pool.h"
@@ -22,7 +23,7 @@
 #undef px_branch_open /* what modules call in its place calls this one */
 
 enum {
-    SUBTASKS_WITH_REACTION = 4096,
+    SUBTASKS_OPEN = 4096, /* with a reaction or with data, by default */
     ID_SHIFT = 48,
     BULKY_SIZE = 4 << 20, /* an input that takes milliseconds to send */
     STOCKED_FROM = 256,   /* subtasks of a branch: more are likely to follow */
@@ -180,6 +181,8 @@ px_err px_branch_open (px_task *task, const char *point, const px_branch_options
     pxi_task_check_thread (task);
     if (pxi_task_is_cancelled (task))
         return PX_ECANCELLED;
+    if (options.stay && !task->fiber->pool->config.has_data)
+        return px_task_lacks_data (task);
     pxi_bytes *shared;
     px_err err = options.once ? check_once (task, point) : PX_OK;
     err = err == PX_OK ? take_shared (task, &options, &shared) : err;
@@ -201,10 +204,11 @@ px_err px_branch_open (px_task *task, const char *point, const px_branch_options
     open->react = options.react;
     open->react_context = options.react_context;
     open->once = options.once;
-    open->keeps = !task->item->owner && task->fiber->run->keeper && !open->once;
+    open->keeps = !task->item->owner && task->fiber->run->keeper && !open->once && !options.stay;
+    open->stays = options.stay != 0;
     open->subtasks_max = options.subtasks_max;
     if (!open->subtasks_max && options.react)
-        open->subtasks_max = SUBTASKS_WITH_REACTION;
+        open->subtasks_max = SUBTASKS_OPEN;
     pxi_task_make_busy (task);
     task->item->busy |= BUSY_BRANCHED;
     open->next = task->branches;
@@ -548,15 +552,14 @@ static bool asks (pxi_pool *pool, const pxi_open_branch *branch, pxi_item *item)
     return branch->reuses ? pxi_reuse_ask (pool, item) : pxi_keep_ask (pool, item);
 }
 
-static px_err push (pxi_open_branch *branch, const void *input, size_t input_size)
+/* Return the next subtask of a branch, without its input. NULL = out of memory. */
+static inline pxi_item *next_item (pxi_open_branch *branch, pxi_thread *thread)
 {
-    pxi_fiber *fiber = branch->task->fiber;
-    pxi_thread *thread = fiber->thread;
     if (__builtin_expect (!thread->items, 0) && branch->n_added >= STOCKED_FROM)
         pxi_item_stock (thread, branch->n_added);
     pxi_item *item = items_room (branch) ? pxi_item_new (thread) : NULL;
     if (!item)
-        return PX_ENOMEM;
+        return NULL;
     if (branch->n_added >= STOCKED_FROM && thread->items)
         pxi_item_prefetch (thread->items); /* the next one */
     item->typed = NULL;
@@ -565,6 +568,24 @@ static px_err push (pxi_open_branch *branch, const void *input, size_t input_siz
     item->branch = branch;
     item->function = branch->call;
     item->task = branch->function_index;
+    return item;
+}
+
+static inline void count_added (pxi_open_branch *branch, pxi_thread *thread, pxi_item *item)
+{
+    if (!branch->react)
+        branch->items[branch->n_added] = item;
+    branch->n_added++;
+    thread->n_known += !branch->counted;
+}
+
+static px_err push (pxi_open_branch *branch, const void *input, size_t input_size)
+{
+    pxi_fiber *fiber = branch->task->fiber;
+    pxi_thread *thread = fiber->thread;
+    pxi_item *item = next_item (branch, thread);
+    if (!item)
+        return PX_ENOMEM;
     bool has_room = pxi_item_set_input (item, input, input_size);
     bool waits = has_room && __builtin_expect (branch->reuses || branch->keeps, 0) &&
                  asks (fiber->pool, branch, item);
@@ -572,10 +593,7 @@ static px_err push (pxi_open_branch *branch, const void *input, size_t input_siz
         free_unused (fiber, item);
         return PX_ENOMEM;
     }
-    if (!branch->react)
-        branch->items[branch->n_added] = item;
-    branch->n_added++;
-    thread->n_known += !branch->counted;
+    count_added (branch, thread, item);
     if (__builtin_expect (input_size > ITEM_INPUT_LARGE, 0)) {
         /* until it is alerted: at worst a small one is sent by others, too */
         thread->bulky |= input_size > BULKY_SIZE;
@@ -583,6 +601,27 @@ static px_err push (pxi_open_branch *branch, const void *input, size_t input_siz
     }
     pxi_pool_pushed (fiber->pool, thread);
     return PX_OK;
+}
+
+/* Give the core a subtask that makes or names data. */
+static px_err hand (pxi_open_branch *branch, const void *input, size_t input_size,
+                    const px_data *data, size_t n)
+{
+    pxi_fiber *fiber = branch->task->fiber;
+    pxi_item *item = next_item (branch, fiber->thread);
+    if (!item)
+        return PX_ENOMEM;
+    px_err err = pxi_data_set_input (item, data, n, input, input_size) ? PX_OK : PX_ENOMEM;
+    if (err == PX_OK && !(branch->keeps && pxi_keep_ask (fiber->pool, item))) {
+        pthread_mutex_lock (&fiber->pool->lock);
+        err = pxi_away_hand (fiber->pool, item);
+        pthread_mutex_unlock (&fiber->pool->lock);
+    }
+    if (err == PX_OK)
+        count_added (branch, fiber->thread, item);
+    else
+        free_unused (fiber, item);
+    return err;
 }
 
 /* Threads count for themselves, and the run hears of it at their next look at the clock. That may be after the first
@@ -612,21 +651,48 @@ void pxi_branch_offer (px_branch handle)
         pxi_deque_offer (deque);
 }
 
+/* Check a subtask, and wait until the branch has fewer than `open_max` without an outcome; 0 = any number. */
+static inline px_err prepare (pxi_open_branch *branch, px_task_fn *function, const void *input,
+                              size_t size, uint32_t open_max)
+{
+    pxi_task_check_thread (branch->task);
+    px_err err = can_add (branch, input, size);
+    if (err != PX_OK)
+        return err;
+    if (!know_function (branch, function))
+        return pxi_task_refuse_function (branch->task, function);
+    if (open_max && branch->n_added - branch->n_done >= open_max && !branch->in_reaction)
+        advance (branch, open_max - 1, false);
+    return branch->err;
+}
+
 px_err px_branch_add (px_branch handle, px_task_fn *function, const void *input, size_t input_size)
 {
     pxi_open_branch *branch = pxi_branch_look_up (handle);
     if (!branch)
         return PX_ESTALE;
-    pxi_task_check_thread (branch->task);
-    px_err err = can_add (branch, input, input_size);
-    if (err != PX_OK)
-        return err;
-    if (!know_function (branch, function))
-        return pxi_task_refuse_function (branch->task, function);
-    if (branch->subtasks_max && branch->n_added - branch->n_done >= branch->subtasks_max &&
-        !branch->in_reaction)
-        advance (branch, branch->subtasks_max - 1, false);
-    return branch->err != PX_OK ? branch->err : push (branch, input, input_size);
+    if (__builtin_expect (branch->stays, 0))
+        return px_branch_add_data (handle, function, input, input_size, NULL, 0);
+    px_err err = prepare (branch, function, input, input_size, branch->subtasks_max);
+    return err != PX_OK ? err : push (branch, input, input_size);
+}
+
+px_err px_branch_add_data (px_branch handle, px_task_fn *function, const void *input,
+                           size_t input_size, const px_data *data, size_t n)
+{
+    pxi_open_branch *branch = pxi_branch_look_up (handle);
+    if (!branch)
+        return PX_ESTALE;
+    if (!n && !branch->stays)
+        return px_branch_add (handle, function, input, input_size);
+    px_err err = pxi_data_check (branch->task, data, n);
+    if (err == PX_OK)
+        err = prepare (branch, function, input, input_size,
+                       branch->subtasks_max ? branch->subtasks_max : SUBTASKS_OPEN);
+    if (err == PX_OK)
+        err = check_size (branch->task, "an input with its data's names",
+                          input_size + n * sizeof *data);
+    return err != PX_OK ? err : hand (branch, input, input_size, data, n);
 }
 
 /* ---- join and results ------------------------------------------------------------------------ */
@@ -669,6 +735,18 @@ px_err px_branch_result (px_branch handle, uint64_t index, px_outcome *outcome)
     if (!item->finished)
         return PX_EAGAIN;
     outcome_of (item, outcome);
+    return PX_OK;
+}
+
+px_err px_branch_data (px_branch handle, uint64_t index, px_data *data)
+{
+    px_outcome outcome;
+    px_err err = data ? px_branch_result (handle, index, &outcome) : PX_EINVAL;
+    if (err != PX_OK || !pxi_branch_look_up (handle)->stays)
+        return err != PX_OK ? err : PX_ESTATE;
+    if (!px_outcome_data (&outcome))
+        return PX_EFAILED;
+    *data = *px_outcome_data (&outcome);
     return PX_OK;
 }
 

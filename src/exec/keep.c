@@ -5,6 +5,9 @@
  * to compute are told to the agent. If the root is repeated, each subtask waits for the agent's answer, like one that
  * has left, and then gets its result or is run.
  *
+ * Data has other ids in each run. So a subtask is named by the checksums of what it reads, and no result is kept that
+ * stays, or that has a name of data in it.
+ *
  * Chunks of ranges are cut anew in each run, and px_spawn () is too quick to name anything. Shared results
  * (exec/reuse.c) are known by other means.
  *
@@ -16,6 +19,7 @@
 #include "base/prng.h"
 #include "core/requests/name.h"
 #include "exec/away.h"
+#include "exec/data.h"
 #include "exec/pool.h"
 #include "exec/reuse.h"
 #include "exec/task.h"
@@ -61,6 +65,11 @@ static bool name_item (pxi_keeper *keeper, const pxi_item *item, pxi_request_nam
 {
     uint64_t n_before = 0;
     *name = pxi_reuse_name (&item->branch->task_name, item->input, item->input_size);
+    for (size_t i = 0; i < pxi_item_n_data (item); i++) {
+        const px_data *data = &pxi_item_data (item)[i];
+        const uint64_t read[] = {data->sum, data->offset, data->size};
+        *name = pxi_reuse_name (name, read, sizeof read);
+    }
     pxi_map_get (&keeper->equal, name->digest[0], &n_before);
     if (!pxi_map_put (&keeper->equal, name->digest[0], n_before + 1))
         return false;
@@ -105,6 +114,14 @@ static void tell (pxi_pool *pool, const pxi_item *item, uint64_t run_ns)
     pthread_mutex_unlock (&pool->lock);
 }
 
+static bool names_data (const pxi_item *item)
+{
+    const uint64_t mark = PXI_DATA_MARK;
+    return atomic_load (&pxi_item_run (item)->has_data) &&
+           memmem (item->result ? pxi_bytes_data (item->result) : item->inline_result,
+                   item->result_size, &mark, sizeof mark);
+}
+
 void pxi_keep_end (pxi_pool *pool, pxi_item *item)
 {
     const pxi_kept_subtask *kept = item->kept;
@@ -113,7 +130,7 @@ void pxi_keep_end (pxi_pool *pool, pxi_item *item)
     uint64_t run_ns = kept->run_ns     ? kept->run_ns
                       : kept->began_ns ? pxi_clock_ns () - kept->began_ns
                                        : 0;
-    if (item->code == PX_OK && run_ns >= WORTH_NS)
+    if (item->code == PX_OK && run_ns >= WORTH_NS && !names_data (item))
         tell (pool, item, run_ns);
     free (item->kept);
     item->kept = NULL;

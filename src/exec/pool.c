@@ -20,6 +20,7 @@
 #include "base/thread.h"
 #include "exec/away.h"
 #include "exec/branch.h"
+#include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/pool.h"
@@ -653,6 +654,9 @@ static void submit (pxi_executor *executor, pxi_command *command)
     case PXI_CMD_FILE:
         pxi_file_answer (pool, &command->file);
         break;
+    case PXI_CMD_READ:
+        pxi_read_answer (pool, &command->read);
+        break;
     case PXI_CMD_CLOSE:
         ended_items = pxi_run_stop_all (pool);
         /* Tasks that still run may use every slot to come to their end. */
@@ -755,6 +759,7 @@ int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor)
     pxi_map_init (&pool->exported, EXPORTED_MAX, config->id_base);
     pxi_map_init (&pool->away, EXPORTED_MAX, config->id_base);
     pxi_list_init (&pool->runs);
+    pxi_list_init (&pool->reads);
     pxi_list_init (&pool->ranges);
     pxi_reuse_begin (pool, config->id_base);
     atomic_store (&pool->next_sleep_ns, UINT64_MAX);

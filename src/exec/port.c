@@ -37,6 +37,8 @@ void pxi_command_release (pxi_command *command)
     } else if (command->kind == PXI_CMD_FILE) {
         close_file (&command->file.fd);
         release (&command->file.text);
+    } else if (command->kind == PXI_CMD_READ) {
+        release (&command->read.bytes);
     }
 }
 
@@ -54,6 +56,8 @@ static void release_taken (pxi_note_taken *taken)
 
 void pxi_notice_release (pxi_notice *notice)
 {
+    if (notice->kind == PXI_NOTE_FINISHED)
+        close_file (&notice->finished.fd);
     if (notice->kind == PXI_NOTE_TAKEN)
         release_taken (&notice->taken);
     else if (notice->kind == PXI_NOTE_FINISHED)

@@ -45,6 +45,7 @@ typedef enum pxi_command_kind {
     PXI_CMD_TELL,     /* something for the root that its application talks with */
     PXI_CMD_FILE,     /* the answer to a PXI_NOTE_FILE */
     PXI_CMD_CLOSE,    /* last command: stop everything, then PXI_NOTE_CLOSED */
+    PXI_CMD_READ,     /* the answer to a PXI_NOTE_READ */
 } pxi_command_kind;
 
 typedef struct pxi_cmd_run {
@@ -58,6 +59,8 @@ typedef struct pxi_cmd_run {
     bool keeps;       /* tell results of its own subtasks (PXI_NOTE_KEEP) */
     bool talks;       /* its application talks with it: TELL and TOLD */
     bool repeats;     /* with `keeps`: ask for them before they run (PXI_NOTE_RECALL) */
+    bool stays;       /* its result does: see pxi_note_finished */
+    uint32_t n_data;  /* names of data, with which `input` begins */
     pxi_bytes *input;
     pxi_bytes *shared;  /* NULL = its branch has none */
     uint64_t shared_id; /* names the shared bytes while they are known, so that they pass once */
@@ -124,6 +127,13 @@ typedef struct pxi_cmd_file {
     pxi_bytes *text; /* with its NUL: where the file is, or why there is none; NULL = not known */
 } pxi_cmd_file;
 
+typedef struct pxi_cmd_read {
+    uint64_t token;
+    uint32_t err;     /* px_err */
+    bool waits;       /* the bytes are computed again, and a further answer follows */
+    pxi_bytes *bytes; /* NULL = none */
+} pxi_cmd_read;
+
 /* Moved to the executor on submit: it then owns all references in the command. */
 typedef struct pxi_command {
     pxi_command_kind kind;
@@ -142,6 +152,7 @@ typedef struct pxi_command {
         } slots;
         pxi_cmd_tell tell;
         pxi_cmd_file file;
+        pxi_cmd_read read;
     };
 } pxi_command;
 
@@ -173,6 +184,7 @@ typedef enum pxi_notice_kind {
     PXI_NOTE_RECALL,
     PXI_NOTE_TOLD, /* a root tells its application something, or has heard something */
     PXI_NOTE_FILE, /* a task waits for a large file */
+    PXI_NOTE_READ, /* a task waits for the bytes of a data */
 } pxi_notice_kind;
 
 /* Sent when the count becomes non-zero, not for every change; ACTIVE tells that none is left. If a range is for
@@ -187,7 +199,7 @@ typedef struct pxi_note_surplus {
 
 /* If fewer came than were asked for, this counts as SURPLUS 0 told, except for a device. */
 typedef struct pxi_note_taken {
-    uint64_t token;
+    uint64_t token;     /* 0 = nobody has asked: the subtasks make or name data */
     uint32_t n;         /* subtasks handed over; may be 0 */
     uint32_t n_waiting; /* about how many still wait */
     pxi_taken *items;   /* job and module of each attempt are filled by the receiver */
@@ -209,7 +221,9 @@ typedef struct pxi_note_finished {
     uint64_t run, run_ns;
     pxi_result result;
     pxi_outcome outcome;
-    bool bound; /* as in pxi_chain */
+    bool bound;   /* as in pxi_chain */
+    uint64_t sum; /* checksum of a result that stays; 0 = none */
+    int fd;       /* file without a name that has such a result, in place of the value; 0 = none */
 } pxi_note_finished;
 
 typedef struct pxi_note_progress {
@@ -291,6 +305,13 @@ typedef struct pxi_note_file {
     px_file file;
 } pxi_note_file;
 
+typedef struct pxi_note_read {
+    uint64_t run;
+    uint64_t token; /* names the question; an id as those of subtasks */
+    bool forget;    /* the task does not wait any longer */
+    px_data data;
+} pxi_note_read;
+
 #define PXI_NOTE_MINE UINT64_MAX
 
 /* Moved to the receiver: it releases what the notice refers to. */
@@ -315,6 +336,7 @@ typedef struct pxi_notice {
         pxi_note_kept kept;
         pxi_note_told told;
         pxi_note_file file;
+        pxi_note_read read;
     };
 } pxi_notice;
 
@@ -382,6 +404,7 @@ typedef struct pxi_executor_config {
     bool fixed_numbers; /* they do not adapt */
     bool default_rises; /* nobody has set branch_number: where it is too small it may rise */
     bool devices;       /* this peer has some, or looks for them */
+    bool has_data;      /* the agent knows results that stay: those of 0.1.0 and 0.2.0 do not */
     /* subtasks in one PXI_NOTE_TAKEN, if an agent asks for more; 0 = any number */
     uint32_t taken_max;
     pxi_bests *bests;         /* what tasks have found; NULL = the pool has a table of its own */

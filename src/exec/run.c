@@ -12,9 +12,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "exec/away.h"
+#include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/pool.h"
@@ -144,6 +146,8 @@ void pxi_run_note (pxi_pool_run *run, const px_failure *note)
 static void run_free (pxi_pool_run *run)
 {
     pxi_bytes_release (run->shared);
+    if (run->result_fd)
+        close (run->result_fd);
     pxi_keeper_free (run->keeper);
     pxi_talk_free (run->talk);
     free (run->shares);
@@ -247,12 +251,16 @@ static void count_cancel (pxi_pool *pool, pxi_pool_run *run)
 void pxi_run_cancelled (pxi_pool *pool, pxi_pool_run *run)
 {
     count_cancel (pool, run);
-    if (!atomic_load (&pool->range_events) && !pool->elsewhere)
+    if (!atomic_load (&pool->range_events) && !pool->elsewhere && !atomic_load (&run->has_data))
         return; /* there was never a range */
     pthread_mutex_lock (&pool->lock);
     pxi_elsewhere_cancelled (pool);
     pxi_ranges_poke (pool, run);
+    pxi_read_wake (pool, run);
+    pxi_item *withdrawn =
+        atomic_load (&run->has_data) ? pxi_away_withdraw_unwanted (pool, run) : NULL;
     pthread_mutex_unlock (&pool->lock);
+    pxi_item_complete_all (withdrawn);
 }
 
 /* With the lock. Clear the alert when a run with cancelled subtasks is over, unless another run has some. If a count
@@ -286,6 +294,7 @@ static pxi_item *stop (pxi_pool *pool, pxi_pool_run *run, pxi_item *withdrawn)
     pxi_ranges_poke (pool, run);
     pxi_fiber_wake_stopped (pool);
     pxi_talk_wake (pool, run);
+    pxi_read_wake (pool, run);
     for (pxi_list *link; (link = pxi_list_first (&run->away));)
         withdrawn = pxi_away_withdraw_locked (pool, PXI_LIST_ENTRY (link, pxi_open_branch, in_away),
                                               withdrawn);
@@ -326,7 +335,9 @@ void pxi_run_begin (pxi_pool *pool, pxi_cmd_run *command)
         free (item);
         item = NULL;
     }
-    if (!item || command->task >= pool->config.module->n_tasks) {
+    size_t names_size = command->n_data * sizeof (px_data);
+    if (!item || command->task >= pool->config.module->n_tasks ||
+        names_size > pxi_bytes_size (command->input)) {
         pxi_talk_free (talk);
         free (run);
         free (item);
@@ -346,6 +357,8 @@ void pxi_run_begin (pxi_pool *pool, pxi_cmd_run *command)
     run->trail = command->trail;
     run->once = command->once;
     run->is_asked = command->is_asked;
+    run->stays = command->stays;
+    run->has_data = command->n_data > 0;
     run->keeper = command->keeps ? pxi_keeper_new (command->repeats) : NULL;
     run->talk = talk;
     run->told_ns = pxi_clock_ns ();
@@ -359,7 +372,8 @@ void pxi_run_begin (pxi_pool *pool, pxi_cmd_run *command)
     item->function = (px_task_fn *)(uintptr_t)pool->config.module->task_calls[command->task];
     item->input_bytes = command->input;
     item->input = pxi_bytes_data (command->input);
-    item->input_size = pxi_bytes_size (command->input);
+    item->input = names_size ? (const char *)item->input + names_size : item->input;
+    item->input_size = pxi_bytes_size (command->input) - names_size;
     run->shared = command->shared;
     command->input = command->shared = NULL;
     pxi_item_append (&pool->queued, item);
@@ -398,6 +412,9 @@ static void tell_failed (const pxi_pool *pool, pxi_item *item)
 void pxi_run_finished (pxi_pool *pool, pxi_item *item)
 {
     pxi_pool_run *run = item->run;
+    pxi_note_finished stayed = {0};
+    if (run->stays)
+        pxi_data_finish (item, &stayed);
     pthread_mutex_lock (&pool->lock);
     if (run->failed.n)
         tell_failed (pool, item);
@@ -410,8 +427,8 @@ void pxi_run_finished (pxi_pool *pool, pxi_item *item)
     }
     outcome.chain = encode_chain (pool, run, &item->failures, item->bound);
     pxi_notice notice = PXI_NOTICE (FINISHED, finished, .run = run->id, .result = result,
-                                    .run_ns = atomic_load (&run->slot_ns), .outcome = outcome);
-    notice.finished.bound = item->bound;
+                                    .run_ns = atomic_load (&run->slot_ns), .outcome = outcome,
+                                    .bound = item->bound, .sum = stayed.sum, .fd = stayed.fd);
     notice.wait_ns = pool->expects || atomic_load (&pool->queued.n) > 0 ? SOON_NS : 0;
     pxi_list_remove (&run->in_pool);
     if (atomic_load (&run->cancels))

@@ -105,10 +105,13 @@ typedef struct pxi_file_ask pxi_file_ask;
 typedef struct pxi_pool_run {
     uint64_t id;
     uint32_t attempt;
-    bool once, is_asked; /* as in pxi_cmd_run */
-    bool cannot;         /* its task has called px_task_cannot () */
-    pxi_bytes *shared;   /* shared input of its branch, at its master; NULL = none */
-    pxi_trail trail;     /* for subtasks that leave */
+    bool once, is_asked;   /* as in pxi_cmd_run */
+    bool cannot;           /* its task has called px_task_cannot () */
+    bool stays;            /* its result does */
+    _Atomic bool has_data; /* it was given data, or has subtasks that make or name some */
+    int result_fd;         /* file that is its result; 0 = none */
+    pxi_bytes *shared;     /* shared input of its branch, at its master; NULL = none */
+    pxi_trail trail;       /* for subtasks that leave */
     pxi_list in_pool;
     pxi_list away; /* branches of which subtasks have left; under pool->lock */
     _Atomic bool stopped;
@@ -184,7 +187,7 @@ typedef struct pxi_place {
     pxi_item item __attribute__ ((aligned (16)));
 } pxi_place;
 
-/* Failure and time limit of a task. Few tasks have either. */
+/* Failure, time limit and bytes of data of a task. Few tasks have any. */
 struct pxi_trouble {
     pxi_failures causes;
     char *message; /* of px_task_fail () */
@@ -192,6 +195,8 @@ struct pxi_trouble {
     int line;
     uint64_t limit_ns, until_ns; /* time limit, and the time when it ends; 0 = none */
     px_task_fn *stranger; /* last function that the task gave to a branch and that is no task */
+    pxi_bytes **read;     /* by px_data_read () */
+    uint32_t n_read;
 };
 
 /* A branch. Its memory is reused, but not freed while the pool lives: a stale handle then finds another
@@ -204,6 +209,7 @@ struct pxi_open_branch {
     bool named;   /* shared_name is set */
     bool reuses;  /* the results of `function` are shared, so task_name is set */
     bool once;    /* its subtasks never start again once they may have started */
+    bool stays;   /* the results of its subtasks do */
     /* it is one of the root, whose subtasks get names; task_name is set */
     bool keeps;
     struct pxi_open_branch *next; /* next branch of its task, or in a cache */
@@ -393,6 +399,7 @@ struct pxi_pool {
     uint64_t told_chunk_ns;
     pxi_file_ask *file_asks; /* of tasks that wait for files */
     uint64_t n_file_asks;    /* so far */
+    pxi_list reads;          /* of tasks that wait for data */
 };
 
 /* Take the oldest item of a list. NULL = the list is empty. */

@@ -87,8 +87,7 @@ void pxi_failures_fini (pxi_failures *list)
 
 /* ---- execution ------------------------------------------------------------------------------- */
 
-/* NULL: out of memory, the failure goes without. */
-static pxi_trouble *trouble_of (px_task *task)
+pxi_trouble *pxi_task_trouble (px_task *task)
 {
     pxi_task_make_busy (task);
     if (!task->trouble)
@@ -99,6 +98,8 @@ static pxi_trouble *trouble_of (px_task *task)
 static void trouble_free (pxi_trouble *trouble)
 {
     pxi_failures_fini (&trouble->causes);
+    pxi_bytes_release_all (trouble->read, trouble->n_read);
+    free (trouble->read);
     free (trouble->message);
     free (trouble);
 }
@@ -152,7 +153,7 @@ static void describe_failure (px_task *task, px_err code)
  * looked for in a file, so only once where a loop goes on with the same one. */
 px_err pxi_task_refuse_function (px_task *task, px_task_fn *function)
 {
-    pxi_trouble *trouble = trouble_of (task);
+    pxi_trouble *trouble = pxi_task_trouble (task);
     if (!trouble || trouble->stranger == function)
         return PX_ENOTASK;
     trouble->stranger = function;
@@ -173,7 +174,7 @@ static px_err known_code (px_task *task, px_err code)
 {
     if (pxi_err_is_known (code))
         return code;
-    if (!trouble_of (task) || task->trouble->message)
+    if (!pxi_task_trouble (task) || task->trouble->message)
         return PX_EFAILED;
     return px_task_fail_at (
         task, "", 0,
@@ -185,7 +186,7 @@ static px_err known_code (px_task *task, px_err code)
 /* One level deeper when the task ends. */
 void pxi_task_keep_causes (px_task *task, const pxi_item *item)
 {
-    if (trouble_of (task))
+    if (pxi_task_trouble (task))
         pxi_failures_append (&task->trouble->causes, &item->failures, 0);
 }
 
@@ -292,7 +293,7 @@ uint64_t pxi_task_limit_ns (const pxi_pool *pool, const pxi_item *item)
 static void begin_limit (px_task *task)
 {
     uint64_t limit_ns = pxi_task_limit_ns (task->fiber->pool, task->item);
-    pxi_trouble *trouble = limit_ns ? trouble_of (task) : NULL;
+    pxi_trouble *trouble = limit_ns ? pxi_task_trouble (task) : NULL;
     if (!trouble)
         return;
     trouble->limit_ns = limit_ns;
@@ -486,7 +487,7 @@ px_err px_task_return (px_task *task, const void *bytes, size_t size)
 static px_err fail (px_task *task, const char *file, int line, const char *format,
                     va_list arguments)
 {
-    pxi_trouble *trouble = trouble_of (task);
+    pxi_trouble *trouble = pxi_task_trouble (task);
     if (!trouble)
         return PX_EFAILED;
     char *message = malloc (PXI_TEXT_MAX);

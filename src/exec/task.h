@@ -17,6 +17,7 @@ static inline void pxi_task_check_thread (const px_task *task)
 /* task.c */
 void pxi_task_execute (pxi_fiber *fiber, pxi_item *item);
 void pxi_task_end (px_task *task, px_err code);
+pxi_trouble *pxi_task_trouble (px_task *task); /* NULL = out of memory */
 void pxi_task_keep_causes (px_task *task, const pxi_item *item);
 /* an outcome that it did not make on its own stack */
 void pxi_task_hears (px_task *task, const pxi_item *item);

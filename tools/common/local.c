@@ -74,6 +74,7 @@ static bool spawn (struct local_cluster *cluster, const struct local_plan *plan,
     add_number (&arguments, "--result-mib", plan->result_mib);
     add_number (&arguments, "--stack-kib", plan->stack_kib);
     add_number (&arguments, "--keep-results-mib", plan->keep_results_mib);
+    add_number (&arguments, "--data-mib", plan->data_mib);
     if (plan->results_mib)
         snprintf (results_mib, sizeof results_mib, "%" PRIu64, *plan->results_mib); /* 0 = none */
     add (&arguments, "--results-mib", plan->results_mib ? results_mib : NULL);

@@ -33,13 +33,13 @@ struct local_plan {
     uint64_t input_mib, result_mib, stack_kib; /* limits of each; 0 = the default */
     const uint64_t *results_mib; /* of shared results in the memory of each; NULL = the default */
     const char *keep_results;    /* directory for them; NULL = none */
-    uint64_t keep_results_mib;   /* 0 = the default */
-    const char *key;             /* file; NULL = none */
-    bool tcp_only;               /* TCP, though they are on one host */
-    bool warns;                  /* they print warnings, too */
-    const char *devices;         /* of each: "all", or a list; NULL = none */
-    const char *directory;       /* where to make one; NULL = $TMPDIR, or /tmp */
-    bool second_host;            /* on that of hosts.h */
+    uint64_t keep_results_mib, data_mib; /* 0 = the default */
+    const char *key;                     /* file; NULL = none */
+    bool tcp_only;                       /* TCP, though they are on one host */
+    bool warns;                          /* they print warnings, too */
+    const char *devices;                 /* of each: "all", or a list; NULL = none */
+    const char *directory;               /* where to make one; NULL = $TMPDIR, or /tmp */
+    bool second_host;                    /* on that of hosts.h */
 };
 
 /* Start `n` peerd (from beside the running program), named w1, w2, ...; returns when all can be reached.

@@ -81,6 +81,12 @@ enum { RESULTS_MIB = 64 }; /* before the options are read */
         NUMBER ("keep-results-mib", disk_at, "MIB", 1, 1 << 24,                                    \
                 "at most so much in DIR; default 1024")                                            \
     }
+#define DATA_ENTRY(at)                                                                             \
+    {                                                                                              \
+        NUMBER (                                                                                   \
+            "data-mib", at, "MIB", 1, 1 << 20,                                                     \
+            "memory for results that stay on this host; further ones go to\ndisk; default 1024")   \
+    }
 #define DEVICES_ENTRY(at, fallback)                                                                \
     {                                                                                              \
         TEXT ("devices", at, "LIST",                                                               \

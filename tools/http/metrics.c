@@ -14,9 +14,17 @@
 #include "base/names.h"
 
 /* Counters that also fall. A new one of PX_STATS that does so is added here. */
-static const char *const gauges[] = {
-    "peers_known",   "peers_unresponsive", "slots", "slots_used", "leases",
-    "attempts_here", "attempts_away",      "jobs",  "waiting",    NULL};
+static const char *const gauges[] = {"peers_known",
+                                     "peers_unresponsive",
+                                     "slots",
+                                     "slots_used",
+                                     "leases",
+                                     "attempts_here",
+                                     "attempts_away",
+                                     "jobs",
+                                     "waiting",
+                                     "data_bytes",
+                                     NULL};
 
 static const struct {
     const char *name, *text;

@@ -70,6 +70,7 @@ static const option_entry ENTRIES[] = {
     STACK_ENTRY (AT (stack_kib)),
     SIZE_ENTRIES (AT (input_mib), AT (result_mib)),
     RESULTS_ENTRIES (AT (results_mib), AT (keep_results), AT (keep_results_mib)),
+    DATA_ENTRY (AT (data_mib)),
     {REAL ("keep-outcomes", AT (keep_outcomes_h), "HOURS", 0.001, 8760,
            "keep outcomes of jobs that outlive their submitter for this long;\ndefault 24")},
     {TEXT ("journal", AT (journal), "DIR",
@@ -280,6 +281,7 @@ bool peer_options_fill (const struct settings *from, const char *executor,
     options->stack_option = "--stack-kib";
     options->input_size_max = from->input_mib << 20;
     options->result_size_max = from->result_mib << 20;
+    options->data_size = from->data_mib << 20;
     options->results_size = from->results_mib << 20;
     options->keep_results = from->keep_results;
     options->keep_results_size = from->keep_results_mib << 20;

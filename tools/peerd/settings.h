@@ -15,8 +15,8 @@ struct settings {
     const char *listen, *announce, *hosts, *name, *config, *ready_file, *log_level, *log_file,
         *busy_file, *key, *new_key, *cluster, *devices;
     list_option join, modules, attributes;
-    uint64_t slots, input_mib, result_mib, results_mib, keep_results_mib, detect_ms, stack_kib,
-        drain_ms, beacon;
+    uint64_t slots, input_mib, result_mib, results_mib, keep_results_mib, data_mib, detect_ms,
+        stack_kib, drain_ms, beacon;
     double load_max, keep_outcomes_h;
     uint64_t job_memory, job_processes, task_files;
     double task_seconds;

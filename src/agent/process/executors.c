@@ -44,6 +44,7 @@ static void fill_config (pxi_agent_executor *executor, const pxi_spec *spec,
         .branch_number = spec->branch_number != PX_NUMBER_DEFAULT ? spec->branch_number
                                                                   : agent->config.branch_number,
         .devices = agent->devices != NULL,
+        .has_data = true,
         .bests = &executor->bests,
         .origin = agent->origin,
         .notify = pxi_agent_notify,

@@ -15,7 +15,7 @@
 static_assert (PXI_PIPE_TAKEN_MAX * sizeof (pxi_taken) <= PXI_PIPE_META_MAX,
                "a full TAKEN is one frame");
 
-enum { FIELDS_MAX = 14, PARTS_MAX = 2, COMMAND_PARTS = 4 };
+enum { FIELDS_MAX = 16, PARTS_MAX = 2, COMMAND_PARTS = 4 };
 
 /* A number, bool or name of a command or notice, and its place in the header. */
 typedef struct frame_field {
@@ -54,7 +54,9 @@ static const frame_layout commands[] = {
                       {CMD_BIT (run.repeats, 8)},
                       {CMD_BIT (run.talks, 16)},
                       {CMD_BIT (run.once, 32)},
-                      {CMD_BIT (run.is_asked, 64)}},
+                      {CMD_BIT (run.is_asked, 64)},
+                      {CMD_BIT (run.stays, 128)},
+                      {CMD (run.n_data, n_taken)}},
                      {{CMD_PART (run.input, 0)}}},
     [PXI_CMD_STOP] = {{{CMD (stop.run, run)}}, {{0}}},
     [PXI_CMD_TAKE] = {{{CMD (take.token, token)},
@@ -93,6 +95,8 @@ static const frame_layout commands[] = {
     [PXI_CMD_FILE] = {{{CMD (file.token, token)}, {CMD (file.err, code)}},
                       {{CMD_PART (file.text, 1)}}},
     [PXI_CMD_CLOSE] = {{{0}}, {{0}}},
+    [PXI_CMD_READ] = {{{CMD (read.token, token)}, {CMD (read.err, code)}, {CMD (read.waits, flag)}},
+                      {{CMD_PART (read.bytes, 0)}}},
 };
 
 /* TAKEN, and the meta of REQUEST and FILE, have functions of their own. */
@@ -110,7 +114,8 @@ static const frame_layout notices[] = {
                             {NOTE (finished.result, result)},
                             {NOTE (finished.run_ns, run_ns)},
                             {NOTE (finished.outcome.code, code)},
-                            {NOTE (finished.bound, flag)}},
+                            {NOTE (finished.bound, flag)},
+                            {NOTE (finished.sum, token)}},
                            {{NOTE_PART (finished.outcome.value, 0)},
                             {NOTE_PART (finished.outcome.chain, 1)}}},
     [PXI_NOTE_BRANCH_CLOSED] = {{{NOTE (branch_closed.branch, branch)}}, {{0}}},
@@ -158,6 +163,16 @@ static const frame_layout notices[] = {
     [PXI_NOTE_TOLD] = {{{NOTE (told.run, run)}, {NOTE (told.n_heard, done)}},
                        {{NOTE_PART (told.bytes, 0)}}},
     [PXI_NOTE_FILE] = {{{NOTE (file.token, token)}, {NOTE (file.word, count)}}, {{0}}},
+    [PXI_NOTE_READ] = {{{NOTE (read.run, run)},
+                        {NOTE (read.token, token)},
+                        {NOTE (read.forget, flag)},
+                        {NOTE (read.data.size, done)},
+                        {NOTE (read.data.offset, known)},
+                        {NOTE (read.data.id, subtask)},
+                        {NOTE (read.data.result_size, n_items)},
+                        {NOTE (read.data.sum, branch)},
+                        {NOTE (read.data.holder, peer)}},
+                       {{0}}},
 };
 
 /* ---- fields ---------------------------------------------------------------------------------- */
@@ -241,7 +256,7 @@ void pxi_frame_put_command (pxi_frame *frame, const pxi_command *command)
 bool pxi_frame_get_command (pxi_frame *frame, pxi_command *command)
 {
     pxi_frame_header *header = &frame->header;
-    if (header->n_parts != COMMAND_PARTS || header->sub > PXI_CMD_CLOSE)
+    if (header->n_parts != COMMAND_PARTS || header->sub > PXI_CMD_READ)
         return false;
     header->wanted = header->wanted < PX_ANSWERS_MAX ? header->wanted : 0; /* px_answer */
     *command = (pxi_command){.kind = (pxi_command_kind)header->sub};
@@ -346,12 +361,14 @@ void pxi_frame_put_notice (pxi_frame *frame, const pxi_notice *notice)
         put_meta (frame, &notice->file.file, sizeof notice->file.file, true);
         frame->file = notice->file.fd;
     }
+    if (notice->kind == PXI_NOTE_FINISHED)
+        frame->file = notice->finished.fd;
 }
 
 static bool notice_is_valid (const pxi_frame *frame)
 {
     const pxi_frame_header *header = &frame->header;
-    if (header->result > PXI_RESULT_CANNOT || header->sub > PXI_NOTE_FILE ||
+    if (header->result > PXI_RESULT_CANNOT || header->sub > PXI_NOTE_READ ||
         header->sub == PXI_NOTE_DIED) /* which is the peer's to say */
         return false;
     if (header->sub == PXI_NOTE_TAKEN)
@@ -384,6 +401,10 @@ bool pxi_frame_get_notice (pxi_frame *frame, pxi_notice *notice)
     if (notice->kind == PXI_NOTE_FILE) {
         memcpy (&notice->file.file, frame->meta, sizeof notice->file.file);
         notice->file.fd = frame->file;
+        frame->file = 0;
+    }
+    if (notice->kind == PXI_NOTE_FINISHED) {
+        notice->finished.fd = frame->file;
         frame->file = 0;
     }
     return true;

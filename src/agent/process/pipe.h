@@ -31,7 +31,7 @@ typedef enum pxi_frame_kind {
      * for people. In both, part 1 = what the program printed before. */
     PXI_FRAME_READY = 1,
     PXI_FRAME_REFUSED,
-    PXI_FRAME_OPEN,    /* to the process: meta = pxi_open; part 0 = the job's specification */
+    PXI_FRAME_OPEN, /* to the process: meta = pxi_open; part 0 = the job's specification; flag = has_data */
     PXI_FRAME_COMMAND, /* sub = pxi_command_kind */
     PXI_FRAME_NOTICE,  /* sub = pxi_notice_kind */
     PXI_FRAME_STARVED, /* last from the process: it ends, having no memory left */

@@ -194,6 +194,7 @@ static bool open_pool (exec_server *server, const pxi_frame *frame)
         .results_size = open->results_size,
         .branch_number = open->branch_number,
         .devices = open->devices != 0,
+        .has_data = frame->header.flag != 0,
         .taken_max = PXI_PIPE_TAKEN_MAX,
         .bests = server->host.page ? pxi_verdict_bests (server->host.page) : NULL,
         .activity = activity,

@@ -337,8 +337,7 @@ static pxi_errand *errand_new (pxi_agent *agent, void (*work) (pxi_errand *),
     return errand;
 }
 
-/* Open the stock, and look for unused files from then on. */
-static bool open_stock (pxi_agent *agent, char *why)
+bool pxi_files_open_stock (pxi_agent *agent, char *why)
 {
     pxi_agent_files *files = &agent->travel->files;
     if (files->stock.folder[0])
@@ -353,14 +352,14 @@ static bool open_stock (pxi_agent *agent, char *why)
 void pxi_files_begin (pxi_agent *agent)
 {
     if (pxi_stock_is_there (&agent->travel->programs.cache))
-        open_stock (agent, NULL);
+        pxi_files_open_stock (agent, NULL);
 }
 
 /* Begin or continue to get the file. */
 static void begin (pxi_agent *agent, pxi_fetch *fetch)
 {
     char why[PX_WHY_SIZE];
-    if (!open_stock (agent, why)) {
+    if (!pxi_files_open_stock (agent, why)) {
         fail (agent, fetch, PX_ESYSTEM, why);
         return;
     }

@@ -51,6 +51,7 @@ struct pxi_travel {
     pxi_errands unpacks; /* each may take seconds, and errands are done in order */
     pxi_transfer transfers[PXI_TRANSFERS_MAX];
     uint32_t next_transfer;
+    uint64_t spilling_bytes; /* of data that waits for the disk */
 };
 
 /* ---- programs.c ------------------------------------------------------------------------------ */
@@ -75,6 +76,8 @@ static inline bool pxi_file_same (const px_file *a, const px_file *b)
 }
 
 void pxi_files_fini (pxi_agent *agent);
+/* Open the stock, and look for unused files from then on. `why` may be NULL. */
+bool pxi_files_open_stock (pxi_agent *agent, char *why);
 /* Answer a task. Takes `fd`; 0 = none. `text` is where the file is, or why there is none. */
 void pxi_files_answer (pxi_agent *agent, uint64_t executor, uint64_t token, px_err err, int fd,
                        const char *text);

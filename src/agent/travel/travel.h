@@ -1,5 +1,5 @@
-/* Programs and large files (peerexec/file.h) that travel between peers. The loop's thread makes all calls, except where
- * stated. */
+/* Programs, large files (peerexec/file.h) and data that travel between peers. The loop's thread makes all calls, except
+ * where stated. */
 #ifndef PXI_AGENT_TRAVEL_H
 #define PXI_AGENT_TRAVEL_H
 
@@ -10,10 +10,12 @@
 #include "agent/types.h"
 #include "base/bytes.h"
 #include "core/action.h"
+#include "core/event.h"
 #include "exec/port.h"
 #include "module/load.h"
 #include "net/transport.h"
 
+typedef struct pxi_agent_run pxi_agent_run;
 typedef struct pxi_cache pxi_cache;
 typedef struct pxi_delivery pxi_delivery;
 
@@ -90,6 +92,20 @@ px_err pxi_agent_withdraw (pxi_agent *agent, const px_file *file);
 /* As px_job_take_file (). */
 px_err pxi_root_take_file (pxi_root *root, const px_file *file, const char *to, char *why);
 void pxi_deliveries_free (pxi_delivery *first);
+
+/* ---- data.c: the bytes of results that stay -------------------------------------------------- */
+
+/* Keep the bytes of a result, and put their receipt in their place. `sum` 0 = not known. False = out of memory. */
+bool pxi_data_keep (pxi_agent *agent, pxi_bytes **value, uint64_t sum, pxi_stayed *stayed);
+/* Do so for a run that has ended, and add its payloads to the event. */
+bool pxi_data_finished (pxi_agent *agent, const pxi_agent_run *run, pxi_outcome *outcome,
+                        pxi_event *event);
+/* Return a part of the bytes of a data, whose reference is the caller's. NULL = out of memory, or no blob. */
+pxi_bytes *pxi_data_part (const pxi_agent *agent, uint64_t blob, uint64_t offset, uint64_t size);
+/* Take the question of a task, or its word that it no longer waits. */
+void pxi_data_ask (pxi_agent *agent, const pxi_agent_executor *executor, const pxi_note_read *read);
+void pxi_data_answer (pxi_agent *agent, const pxi_action *action); /* PXI_DO_READ */
+void pxi_data_spill (pxi_agent *agent, const pxi_action *action);  /* PXI_DO_SPILL */
 
 /* ---- transfers.c: large messages on their way, which may no longer be wanted ----------------- */
 
