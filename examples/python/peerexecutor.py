@@ -59,6 +59,7 @@ class Pickled(NamedTuple):
     size: int
     by_value: bool
     shared: list['Shared[Any]']
+    awaited: list['Result[Any]']
 
 
 class SessionPickler(pickle.Pickler):
@@ -70,13 +71,14 @@ class SessionPickler(pickle.Pickler):
         return NotImplemented
 
 
-pickling = threading.local()  # `shared` gets the shared objects that the present pickle names
+pickling = threading.local()  # `shared` and `awaited` get the shared objects and futures that the present pickle names
 
 
 def dump(value: Any, pickler: Callable[..., pickle.Pickler], by_value: bool) -> Pickled:
     stream = io.BytesIO()
     buffers: list[pickle.PickleBuffer] = []
     shared = pickling.shared = []
+    awaited = pickling.awaited = []
     pickler(stream, 5, buffer_callback=buffers.append).dump(value)
     pieces = [stream.getbuffer(), *(buffer.raw() for buffer in buffers)]
     parts: list[Part] = [struct.pack(f'>{len(pieces) + 1}Q', len(pieces), *map(len, pieces)), pieces[0]]
@@ -84,7 +86,7 @@ def dump(value: Any, pickler: Callable[..., pickle.Pickler], by_value: bool) -> 
     for piece in pieces[1:]:
         parts += bytes(-size % ALIGNMENT), piece
         size += -size % ALIGNMENT + len(piece)
-    return Pickled(parts, size, by_value, shared)
+    return Pickled(parts, size, by_value, shared, awaited)
 
 
 def dumps(value: Any, of_session: bool = False) -> Pickled:
@@ -134,6 +136,19 @@ class Shared(Generic[T]):
 
     def __reduce__(self) -> tuple[Callable[[str], Any], tuple[str]]:
         pickling.shared += [self, *self.shared]
+        return load_shared, (self.name,)
+
+
+class Result(Future[T]):
+    """A future that can be an argument of other calls, which then get its value as a shared object."""
+
+    def __init__(self, spool: str, number: int) -> None:
+        super().__init__()
+        self.spool, self.name = spool, f'{number}'
+        self.file: Optional[Shared[T]] = None
+
+    def __reduce__(self) -> tuple[Callable[[str], Any], tuple[str]]:
+        pickling.awaited.append(self)
         return load_shared, (self.name,)
 
 
@@ -369,6 +384,7 @@ class Call(NamedTuple):
     files: list[Shared[Any]]  # the script first, and the call itself last if it is large
     by_value: bool
     pickle: bytes             # empty if it is large
+    awaited: tuple[Result[Any], ...] = ()  # futures among its arguments, which have all ended
 
 
 def make_spool(is_shared: bool) -> str:
@@ -432,7 +448,8 @@ class PeerExecutor(concurrent.futures.Executor):
         self.n_spooled = self.n_running = self.n_open = 0  # bytes; calls that peer-run has; calls without an end
         self.calls: queue.SimpleQueue[Optional[Call]] = queue.SimpleQueue()
         self.running: dict[int, Call] = {}  # by number
-        self.is_shut = False
+        self.held: set[Future[Any]] = set()  # calls that wait for futures among their arguments
+        self.is_shut = self.is_ending = False  # shutdown () was called; the thread that sends knows it
         self.start(python or sys.executable, ['--bar'] if progress else [])
 
     def start(self, python: str, options: list[str]) -> None:
@@ -452,10 +469,16 @@ class PeerExecutor(concurrent.futures.Executor):
     def share(self, value: T) -> Shared[T]:
         """Return what stands for this value in the arguments of any number of calls. Each host gets the value once, as
         it is now. Functions get the value itself, and must not change it: its arrays are read-only."""
-        return self.spool_pickle(dumps(value, not any(self.main)))
+        return self.share_as(value, '')
 
-    def spool_pickle(self, pickled: Pickled) -> Shared[Any]:
-        return Shared(os.path.join(self.spool, str(next(self.numbers))), pickled)
+    def share_as(self, value: T, name: str) -> Shared[T]:
+        pickled = dumps(value, not any(self.main))
+        if pickled.awaited:
+            raise pickle.PicklingError('a shared object cannot contain futures: give them to submit()')
+        return self.spool_pickle(pickled, name)
+
+    def spool_pickle(self, pickled: Pickled, name: str = '') -> Shared[Any]:
+        return Shared(os.path.join(self.spool, name or str(next(self.numbers))), pickled)
 
     def find_script(self, function: Any) -> list[Shared[Any]]:
         """Look for new and edited modules, unless this call is one of a series. Return the files of all calls."""
@@ -471,10 +494,13 @@ class PeerExecutor(concurrent.futures.Executor):
             return self.script
 
     def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> 'Future[T]':
-        """The arguments are taken as they are now. If many large ones wait already, this waits, too."""
+        """The arguments are taken as they are now. If many large ones wait already, this waits, too. A future of this
+        executor among them stands for its value, as a shared object does: the call begins when it is there."""
         if self.is_shut:
             raise RuntimeError('cannot schedule new futures after shutdown')
         pickled = dumps((fn, args, kwargs), not any(self.main))
+        if any(other.spool != self.spool for other in pickled.awaited):
+            raise pickle.PicklingError('a future of another executor cannot be an argument: give its result()')
         files = [*self.find_script(fn), *dict.fromkeys(pickled.shared)]
         by_value = pickled.by_value or any(file.by_value for file in files)
         is_large = pickled.size >= LARGE
@@ -486,9 +512,51 @@ class PeerExecutor(concurrent.futures.Executor):
         with self.changed:
             self.n_spooled += pickled.size * is_large
             self.n_open += 1
-        future: Future[T] = Future()
-        self.calls.put(Call(future, files, by_value, b'' if is_large else b''.join(pickled.parts)))
+        future: Result[T] = Result(self.spool, next(self.numbers))
+        call = Call(future, files, by_value, b'' if is_large else b''.join(pickled.parts))
+        if pickled.awaited:
+            self.hold(call, set(pickled.awaited))
+        else:
+            self.calls.put(call)
         return future
+
+    def hold(self, call: Call, awaited: set[Result[Any]]) -> None:
+        """The thread that sends goes on with the call, so a long chain of failures is no deep recursion."""
+        left = itertools.count(len(awaited) - 1, -1)
+        with self.changed:
+            self.held.add(call.future)
+        for future in awaited:
+            future.add_done_callback(lambda _: next(left) or self.calls.put(call._replace(awaited=tuple(awaited))))
+
+    def add_values(self, call: Call) -> Optional[Call]:
+        """Return the call with the values of its futures. None = one of them has none, so the call has ended alike."""
+        try:
+            for future in call.awaited:
+                future.file = future.file or self.share_as(future.result(), future.name)
+                call.files[1:1] = future.file, *future.file.shared
+            return call._replace(by_value=call.by_value or any(file.by_value for file in call.files))
+        except BaseException as error:
+            if isinstance(error, concurrent.futures.CancelledError):
+                call.future.cancel()
+            if self.end(call, False).set_running_or_notify_cancel():
+                call.future.set_exception(error)
+            return None
+        finally:
+            with self.changed:
+                self.held.discard(call.future)
+
+    def next_call(self) -> Optional[Call]:
+        """None = the executor is shut down, and no call is left. Whatever was written is sent before a wait."""
+        while True:
+            if self.calls.empty():
+                with contextlib.suppress(OSError):
+                    self.process.stdin and self.process.stdin.flush()
+                if self.is_ending and not self.held:
+                    return None
+            call = self.calls.get()
+            self.is_ending |= not call
+            if call and (call := self.add_values(call) if call.awaited else call):
+                return call
 
     def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: Optional[float] = None,
             chunksize: int = 1) -> Results[T]:
@@ -543,6 +611,10 @@ class PeerExecutor(concurrent.futures.Executor):
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         self.is_shut = True
+        with self.changed:
+            held = list(self.held) if cancel_futures else []
+        for future in held:
+            future.cancel()
         with contextlib.suppress(queue.Empty):
             while cancel_futures and (call := self.calls.get_nowait()):
                 call.future.cancel()
@@ -558,6 +630,7 @@ class PeerExecutor(concurrent.futures.Executor):
             self.n_spooled -= 0 if call.pickle else call.files[-1].size
             self.n_running -= has_run
             self.n_open -= 1
+            self.held.discard(call.future)
             self.changed.notify_all()
         call.files.clear()
         return call.future
@@ -565,7 +638,7 @@ class PeerExecutor(concurrent.futures.Executor):
     def send(self) -> None:
         to, numbers = self.process.stdin, itertools.count(1)
         assert to
-        while call := self.calls.get():
+        while call := self.next_call():
             with self.changed:
                 self.changed.wait_for(lambda: not self.max_workers or self.n_running < self.max_workers)
                 self.n_running += 1
@@ -578,7 +651,7 @@ class PeerExecutor(concurrent.futures.Executor):
                                  len(call.pickle))
                 else:
                     self.end(call)
-                if self.max_workers or self.calls.empty():
+                if self.max_workers:
                     to.flush()
             except OSError:
                 self.give_up()

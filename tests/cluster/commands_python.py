@@ -116,6 +116,22 @@ def on_one_host(build, _):
         yield isinstance(failure, concurrent.futures.BrokenExecutor), 'a wrong option fails all calls', repr(failure)
 
 
+def futures_as_arguments(build, _):
+    with PeerExecutor('--cluster', 'none', program=str(build / 'tools/peer-run')) as executor:
+        large, squares = executor.submit(bytes, 3 << 20), [executor.submit(square, number) for number in range(10)]
+        found = [executor.submit(len, large), executor.submit(sum, squares), executor.submit(divide, 9, by=squares[3])]
+        found = [future.result(harness.TIMEOUT_S) for future in found]
+        yield found == [3 << 20, 285, 1], 'futures among the arguments stand for their values', found
+        last = executor.submit(divide, 1)
+        for _ in range(2000):
+            last = executor.submit(square, last)
+        yield isinstance(failure_of(last), ZeroDivisionError), 'a failure goes down a chain', repr(failure_of(last))
+        last = executor.submit(slow_square, 2)
+        for _ in range(20):
+            last = executor.submit(list, last)
+    yield last.done() and last.result()[1] == 4, 'the end waits for calls that wait for others', last
+
+
 async def in_loop(executor):
     async with executor:
         return await asyncio.get_running_loop().run_in_executor(executor, square, 7)
@@ -297,7 +313,7 @@ def main():
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
         parts = [between_hosts, without_files] if 'between_hosts' in sys.argv else \
-            [on_one_host, options, package, read_me]
+            [on_one_host, futures_as_arguments, options, package, read_me]
         tap.run(*(part(build, scratch) for part in parts))
     return tap.end()
 
