@@ -38,7 +38,7 @@ endforeach
 
 # Short programs, by typed calls
 example_programs = {}
-foreach name : ['clock', 'first', 'fold', 'loop', 'recurrence', 'sweep', 'sum', 'tree']
+foreach name : ['clock', 'first', 'fold', 'loop', 'pictures', 'records', 'recurrence', 'sweep', 'sum', 'tree', 'words']
   example_sources += files(name + '.c')
   example_programs += {name: executable(name, name + '.c', dependencies: [peerexec_dep, m_dep])}
 endforeach
@@ -50,5 +50,5 @@ readme_self = executable('readme_self', 'readme_self.c', dependencies: peerexec_
 # Python
 example_sources += files('python/README.md', 'python/peerexecutor.py')
 
-install_data(example_sources, 'collatz.cpp', 'readme_embed.c', 'readme_self.c', preserve_path: true,
+install_data(example_sources, 'buckets.h', 'collatz.cpp', 'readme_embed.c', 'readme_self.c', preserve_path: true,
   install_dir: examplesdir)

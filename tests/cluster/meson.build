@@ -61,6 +61,9 @@ cluster_wrong_clock = shared_module('wrong_clock', 'wrong_clock.c', name_prefix:
 # ---- subtasks that start at most once ----
 cluster_mails = shared_module('mails', 'mails.c', name_prefix: '', dependencies: peerexec_dep)
 
+# ---- results that stay ----
+cluster_stays = shared_module('stays', 'stays.c', name_prefix: '', dependencies: peerexec_dep)
+
 # ---- what a job leaves ----
 cluster_programs = shared_module('programs', 'programs.c', name_prefix: '', dependencies: peerexec_dep)
 
@@ -101,6 +104,8 @@ scripts = {
   'commands-calls': [['commands_calls.py'], 120, [peerd, peer_cc, peer_run, px_command, px_exec]],
   'commands-software': [['commands_software.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'files-between-hosts': [['files.py'], 120, [cluster_courier, peerd, px_exec, px_program]],
+  'data': [['data.py'], 300, [cluster_stays, peerd, peer_run, peer_top, px_exec, px_program, example_programs['pictures'],
+    example_programs['records'], example_programs['words']]],
   # jobs that outlive their submitter
   'heirs': [['heirs.py'], 300, [cluster_job, cluster_work, peerd, peer_run, px_exec]],
   'timed': [['timed.py'], 300, [cluster_work, cluster_wrong_clock, peerd, peer_jobs, peer_run, px_exec]],
@@ -229,6 +234,9 @@ test('compat-months', python, protocol: 'tap', suite: 'compat', timeout: 400, pr
   depends: months_needs)
 # An hour from a seed of its own: ninja months
 run_target('months', command: [python] + months + ['--seconds', '3600'], depends: months_needs)
+
+test('compat-data', python, protocol: 'tap', suite: 'compat', timeout: 120,
+  args: [files('data.py'), meson.project_build_root(), released_builds], depends: [cluster_stays, peerd, peer_run, peer_top, px_exec])
 
 # ---- another key for a cluster that works ----
 test('compat-keys', python, protocol: 'tap', suite: 'compat', timeout: 300,
