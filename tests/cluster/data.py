@@ -38,8 +38,8 @@ class Cluster(contextlib.ExitStack):
         journal = ['--journal', self.directory / f'journal{number}'] if self.journals else []
         return self.enter_context(Peerd(
             build, self.directory, f'w{number}', '--key', self.key, '--listen', f'tcp://{host.address}:*', *joins,
-            '--detect-ms', 1000, '--devices', 'none', *journal, *self.arguments, host=host, modules=[MODULE],
-            env=harness.without_programs(self.directory)))
+            '--detect-ms', 1000, '--devices', 'none', *journal, *self.arguments, host=host,
+            modules=[MODULE] if build == BUILD else [], env=harness.without_programs(self.directory)))
 
     def command(self, *words):
         address = next(peer.address for peer in self.peers if peer.process.poll() is None)
@@ -188,10 +188,12 @@ def examples(hosts):
 
 
 def released(hosts, builds):
+    """No release can load the module by itself: it lacks the calls. 0.2.0 fetches it, and 0.1.0 does not."""
     with Cluster(hosts, builds=[BUILD, *builds]) as cluster:
-        said = cluster.end(cluster.made('plain', by=[peer.name for peer in cluster.peers]))
-        yield is_right(said), 'peers of the releases make data, which travels to its owner', cluster.detail(said)
-        yield {*sum(cluster.marks('use').values(), [])} <= {'here', 'w0'}, 'and get no subtask that names data', \
+        said = cluster.end(cluster.made('plain', by=['w0', 'w2']))
+        yield is_right(said), 'a peer of 0.2.0 makes data, which travels to its owner', cluster.detail(said)
+        yield 'has a release that takes no programs' in said, 'one of 0.1.0 is named as no help', said
+        yield {*sum(cluster.marks('use').values(), [])} <= {'here', 'w0'}, 'neither gets a subtask with data', \
             cluster.detail(said)
 
 

@@ -24,6 +24,7 @@ TICK_S = 1 / os.sysconf('SC_CLK_TCK')
 MARK = 'PX_TEST_MARK'  # inherited by everything that a test starts
 # Profiles of the user who runs the test are not the test's. Peers find OpenCL devices only with_devices ().
 ENVIRONMENT = dict(os.environ, XDG_DATA_HOME='/dev/null', OCL_ICD_VENDORS='/nonexistent', **{MARK: str(os.getpid())})
+ENVIRONMENT.pop('LD_LIBRARY_PATH', None)  # with which the releases' tools would run today's library
 ADDRESSES_MAX = 40  # of a LAN; a host has the one of its number, until it moves
 INSIDE = 'PX_TEST_NETWORK'
 

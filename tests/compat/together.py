@@ -33,7 +33,6 @@ if __name__ == '__main__':
     with PeerExecutor('--cluster', 'none', program=sys.argv[1], python=sys.executable) as executor:
         print(*executor.map(square, range(5)))
 '''
-ENVIRONMENT.pop('LD_LIBRARY_PATH', None)  # with which the releases' tools would run today's library
 
 
 def named(build):
