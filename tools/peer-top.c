@@ -31,7 +31,7 @@ struct settings {
 static const option_entry ENTRIES[] = {
     ASKED_ENTRIES (AT (asked)),
     {FLAG ("once", AT (once), "print once and end; otherwise once a second")},
-    {FLAG ("only", AT (only), "ask none but these; otherwise also those they name")},
+    {FLAG ("only", AT (only), "ask only the peers of --join, not those that they know")},
     {TEXT ("sort", AT (sort), "KEY", "peers and jobs by name, busy, memory, age or done")},
     {TEXT ("filter", AT (filter), "TEXT", "only peers and jobs with TEXT in a name")},
     {NUMBER ("expect", AT (expect), "N", 1, PXI_STATUS_PEERS_MAX,

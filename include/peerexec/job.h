@@ -61,7 +61,7 @@ typedef struct px_job_options {
      * is clear that fewer are. Wait for so many peers first: px_peer_wait (). 0 = any number */
     uint32_t want;
     /* hosts that may run subtasks, at any depth, as "memory>=4G gpu=a100"; all words must hold.
-     * docs/tasks.md lists the names. If no host in reach fits, the job fails with PX_ENOBODY. The
+     * docs/hosts.md lists the names. If no host in reach fits, the job fails with PX_ENOBODY. The
      * root runs here in any case. NULL = any host */
     const char *need;
     /* 1 = results of shared tasks that are kept from earlier jobs are replaced */
@@ -300,7 +300,7 @@ PX_API void px_job_free (px_job **job);
  *  `--px-compute-again` replaces them. `--px-results-mib MIB` bounds what is kept in memory (px_peer_options).
  *  `--px-input-mib MIB` and `--px-result-mib MIB` allow larger inputs and results of tasks, up to 1024.
  *  Units:     returns the exit code of `run`; 2 if an option is wrong; 1 if the peer cannot open; 5 for --px-want; 6 if
- *             `run` returned 0 and --px-verify has found an impure task; for --px-try see docs/tasks.md
+ *             `run` returned 0 and --px-verify has found an impure task; for --px-try see docs/rules.md
  *  Threads:   the program's main; handles SIGTERM and SIGINT while serving, and SIGSEGV while serving or while
  *             `run` has jobs, to name the task if a stack has overflowed, unless the program has a handler
  *  Since:     0.1 */

@@ -46,7 +46,7 @@ typedef struct option_entry {
 #define KEY_ENTRY(at)                                                                              \
     {                                                                                              \
         TEXT ("key", at, "FILE",                                                                   \
-              "the cluster's key file ('peerd --new-key FILE' makes one):\nonly who has it can "   \
+              "the cluster's key file ('peerd --new-key FILE' makes one):\nonly its holders can "  \
               "take part, and TCP is encrypted")                                                   \
     }
 /* The limits of a peer. */
@@ -75,11 +75,12 @@ typedef struct option_entry {
 enum { RESULTS_MIB = 64 }; /* before the options are read */
 #define RESULTS_ENTRIES(memory_at, folder_at, disk_at)                                             \
     {NUMBER ("results-mib", memory_at, "MIB", 0, 1 << 20,                                          \
-             "keep so much of the results of shared tasks in memory; default\n64, 0 = none")},     \
-        {TEXT ("keep-results", folder_at, "DIR", "keep them in DIR, too, for later runs")},        \
+             "memory for results of shared tasks; default 64, 0 = none")},                         \
+        {TEXT ("keep-results", folder_at, "DIR",                                                   \
+               "keep results of shared tasks in DIR, for later runs")},                            \
     {                                                                                              \
         NUMBER ("keep-results-mib", disk_at, "MIB", 1, 1 << 24,                                    \
-                "at most so much in DIR; default 1024")                                            \
+                "largest size of that DIR; default 1024")                                          \
     }
 #define DATA_ENTRY(at)                                                                             \
     {                                                                                              \
@@ -90,7 +91,7 @@ enum { RESULTS_MIB = 64 }; /* before the options are read */
 #define DEVICES_ENTRY(at, fallback)                                                                \
     {                                                                                              \
         TEXT ("devices", at, "LIST",                                                               \
-              "OpenCL devices for data-parallel tasks: all, none, or some,\nby indices and parts " \
+              "OpenCL devices for data-parallel tasks: all, none, or some,\nby numbers and parts " \
               "of names, as 0,geforce; default " fallback)                                         \
     }
 

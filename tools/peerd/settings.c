@@ -50,21 +50,21 @@ static const option_entry ENTRIES[] = {
            "what this host has, as gpu=a100, for jobs that need it (peer-run\n--need); may be "
            "given several times")},
     DEVICES_ENTRY (AT (devices), "all"),
-    {TEXT ("name", AT (name), "NAME", "of this peer, unique in the cluster")},
+    {TEXT ("name", AT (name), "NAME", "name of this peer, unique in the cluster")},
     {TEXT ("config", AT (config), "FILE",
            "settings in ZPL: lines 'key = value' with these options' names;\nflags win over the "
            "file")},
     {TEXT ("ready-file", AT (ready_file), "FILE",
            "written, with the address, when this peer can be reached")},
     {REAL ("load-max", AT (load_max), "LOAD", 0, 1e6,
-           "say busy while others' work makes the load average higher")},
+           "refuse new tasks while other programs keep the load average\nabove LOAD")},
     {TEXT ("http", AT (http), "ADDRESS:PORT",
            "serve a page that shows the cluster, and metrics for Prometheus,\nas 127.0.0.1:8080; "
            "elsewhere than on loopback, reading needs the token")},
     {TEXT ("http-token", AT (http_token), "FILE",
            "the token for cancelling jobs on that page; made if it is missing;\ndefault "
            "~/.config/peerexec/http-token")},
-    {TEXT ("busy-file", AT (busy_file), "FILE", "say busy while this file exists")},
+    {TEXT ("busy-file", AT (busy_file), "FILE", "refuse new tasks while this file exists")},
     {NUMBER ("detect-ms", AT (detect_ms), "MS", DETECT_MIN_MS, DETECT_MAX_MS,
              "give a silent peer up after this; default 2500")},
     STACK_ENTRY (AT (stack_kib)),
