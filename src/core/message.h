@@ -71,7 +71,7 @@ enum {
 };
 
 /* The level of messages that a peer understands. Release 0.1.0 does not state one. Each new kind of message raises the
- * last level by one and is sent only to peers of that level: see pxi_message_level () and docs/compatibility.md. */
+ * last level by one and is sent only to peers of that level: see pxi_message_level () and src/extending.md. */
 enum {
     PXI_LEVEL_0_1_0 = 0,
     PXI_LEVEL_SAID = 1,    /* says its level, and understands nothing more */

@@ -16,6 +16,7 @@ import harness
 from harness import Lan, Peerd, Tap, wait_for
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+MANUAL = pathlib.Path(__file__).parents[2] / 'docs'
 PROGRAM = BUILD / 'tests/cluster/beginner'
 POINTER = 'the input has a pointer, which means nothing on another host'
 PROCESSORS = sorted(os.sched_getaffinity(0))[:2]
@@ -116,7 +117,7 @@ def needs(hosts, n):
     done = hosts.run('host', 2, 300, '--px-bar')
     yield re.fullmatch(r'\[#+\] 100%  2/2 subtasks  \d+ s\n', done.stderr), '--px-bar shows the progress', done
     listed = set(re.findall('--px-[a-z-]+', harness.run(PROGRAM, '--px-help').stdout))
-    told = set(re.findall('--px-[a-z-]+', (pathlib.Path(__file__).parents[2] / 'docs/tasks.md').read_text()))
+    told = set(re.findall('--px-[a-z-]+', ''.join(page.read_text() for page in MANUAL.glob('*.md'))))
     yield '--px-slots' in listed and told <= listed, '--px-help lists the options of the manual', told - listed
 
 

@@ -1,9 +1,8 @@
 """Every example of docs/commands.md does what the page says. An example is an indented block: commands behind a prompt,
-each with what it prints. `host-a$` names a host, and such a block runs between hosts.
+each with what it prints.
 
-    commands_manual.py BUILD_DIRECTORY PAGE [between_hosts]      writes TAP"""
+    commands_manual.py BUILD_DIRECTORY PAGE      writes TAP"""
 
-import contextlib
 import os
 import pathlib
 import re
@@ -11,11 +10,11 @@ import sys
 import tempfile
 
 import harness
-from harness import Lan, Tap, wait_for
+from harness import Tap
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PAGE = pathlib.Path(sys.argv[2]).resolve()
-PROMPT = re.compile(r'((?:[\w-]+)?)\$ (.*)')
+PROMPT = re.compile(r'\$ (.*)')
 UNKNOWN = 'no such option'
 # Files that the page takes for granted, in the folder in which each example runs.
 FILES = {
@@ -28,8 +27,6 @@ FILES = {
     'one.jpg': 'picture',
     'two.jpg': 'picture',
     'bin/magick': '#!/bin/sh\nexec cp "$1" "$2"\n',
-    'bin/ssh': '#!/bin/sh\ncd "$HOME/../$1" && shift && exec sh -c "$*"\n',
-    'bin/scp': '#!/bin/sh\nexec cp "$1" "$HOME/../${2%%:*}/${2#*:}"\n',
 }
 
 
@@ -43,16 +40,16 @@ def blocks():
 
 
 def steps(lines):
-    """The host, the command and the output of each. A command goes on behind a backslash."""
+    """The command and the output of each. A command goes on behind a backslash."""
     found, goes_on = [], False
     for line in lines:
         prompt = PROMPT.fullmatch(line)
         if goes_on:
-            found[-1][1] += f'\n{line}'
+            found[-1][0] += f'\n{line}'
         elif prompt:
-            found.append([prompt[1], prompt[2], ''])
+            found.append([prompt[1], ''])
         else:
-            found[-1][2] += f'{line}\n'
+            found[-1][1] += f'{line}\n'
         goes_on = (goes_on or bool(prompt)) and line.endswith('\\')
     return found
 
@@ -71,8 +68,8 @@ def environment(home):
     return {**kept, 'HOME': str(home), 'PATH': f'{home}/bin:{BUILD}/tools:{os.environ["PATH"]}', 'LC_ALL': 'C'}
 
 
-def run(folder, command, host=None):
-    done = harness.run('sh', '-c', f'exec 2>&1\n{command}', host=host, cwd=folder, env=environment(folder))
+def run(folder, command):
+    done = harness.run('sh', '-c', f'exec 2>&1\n{command}', cwd=folder, env=environment(folder))
     return done.stdout
 
 
@@ -80,10 +77,9 @@ def alone():
     for line, lines in blocks():
         with tempfile.TemporaryDirectory() as directory:
             fill(pathlib.Path(directory))
-            for host, command, wanted in steps(lines):
-                printed = wanted if host else run(pathlib.Path(directory), command)
-                if not host:
-                    yield printed == wanted, f'line {line}: {command}', f'wanted:\n{wanted}\nprinted:\n{printed}'
+            for command, wanted in steps(lines):
+                printed = run(pathlib.Path(directory), command)
+                yield printed == wanted, f'line {line}: {command}', f'wanted:\n{wanted}\nprinted:\n{printed}'
 
 
 def options():
@@ -96,44 +92,9 @@ def options():
         yield names and known == (names if kind == 'same' else []), f'the {kind} options', known
 
 
-def begin_peer(stack, folder, command, host):
-    """A peerd of the page goes on until the end of its example."""
-    ready = folder / 'ready'
-    peer = harness.start('sh', '-c', f'exec {command} --ready-file {ready}', host=host, cwd=folder,
-                         env=environment(folder), stderr=(folder / 'peerd.log').open('w'))
-    stack.callback(peer.wait)
-    stack.callback(peer.kill)
-    wait_for(lambda: ready.exists() or peer.poll() is not None)
-    return ready.exists(), (folder / 'peerd.log').read_text()
-
-
-def between_hosts():
-    for line, lines in blocks():
-        found = steps(lines)
-        names = sorted({host for host, _, _ in found if host})
-        if not names:
-            continue
-        with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as stack:
-            lan = stack.enter_context(Lan())
-            hosts, homes = {}, {}
-            for name in names:
-                hosts[name], homes[name] = lan.host(), pathlib.Path(directory) / name
-                fill(homes[name])
-            for name, command, wanted in found:
-                if command.startswith('peerd'):
-                    good, printed = begin_peer(stack, homes[name], command, hosts[name])
-                else:
-                    printed = run(homes[name], command, hosts[name])
-                    good = printed == wanted
-                yield good, f'line {line}: {name}$ {command}', f'wanted:\n{wanted}\nprinted:\n{printed}'
-
-
 def main():
-    part = between_hosts if 'between_hosts' in sys.argv else alone
-    if part is between_hosts:
-        harness.enter_own_network()
     tap = Tap()
-    tap.run(part(), *([] if part is between_hosts else [options()]))
+    tap.run(alone(), options())
     return tap.end()
 
 

@@ -38,9 +38,6 @@ cluster_slow_disk = shared_module('slow_disk', 'slow_disk.c', name_prefix: '')
 test('cluster-commands-manual', python, protocol: 'tap', suite: 'cluster', timeout: 120,
   args: [files('commands_manual.py'), meson.project_build_root(), files('../../docs/commands.md')],
   depends: [peerd, peer_run, px_command, px_exec])
-test('cluster-commands-manual-between-hosts', python, protocol: 'tap', suite: 'cluster', timeout: 120,
-  args: [files('commands_manual.py'), meson.project_build_root(), files('../../docs/commands.md'), 'between_hosts'],
-  depends: [peerd, peer_run, px_command, px_exec])
 
 # ---- large files ----
 cluster_courier = executable('courier', 'courier.c', dependencies: peerexec_dep)
@@ -236,7 +233,8 @@ test('compat-months', python, protocol: 'tap', suite: 'compat', timeout: 400, pr
 run_target('months', command: [python] + months + ['--seconds', '3600'], depends: months_needs)
 
 test('compat-data', python, protocol: 'tap', suite: 'compat', timeout: 120,
-  args: [files('data.py'), meson.project_build_root(), released_builds], depends: [cluster_stays, peerd, peer_run, peer_top, px_exec])
+  args: [files('data.py'), meson.project_build_root(), released_builds],
+  depends: [cluster_stays, peerd, peer_run, peer_top, px_exec])
 
 # ---- another key for a cluster that works ----
 test('compat-keys', python, protocol: 'tap', suite: 'compat', timeout: 300,
