@@ -1,5 +1,6 @@
 """Names in the documents exist: files, functions, tests, checkers of the simulator, mutants, constants and their
-values, options and commands. What comments cite exists too: documents, and rules of the protocol.
+values, options and commands. What comments cite exists too: documents, and rules of the protocol. Numbers of
+the manual are those of the code and of the measurements, and the manual stays short.
 
     documents.py SOURCE_ROOT BUILD_ROOT      writes TAP
 
@@ -15,6 +16,29 @@ import sys
 FOLDERS = ('src', 'include', 'tools', 'bench', 'tests', 'examples', 'docs', 'packaging')
 SOURCES = ('.c', '.h', '.py', '.sh', '.proto', '.build')
 ABOUT_THE_SOURCE = ('src/README.md', 'src/decisions.md', 'docs/protocol.md')
+MANUAL_WORDS_MAX, SENTENCE_WORDS_MAX = 21800, 25
+MS, SECOND, MIB, GIB, LIMITS = 10 ** 6, 10 ** 9, 1 << 20, 1 << 30, 'src/core/limits.h'
+# page, its words with a place for the number, file and name of the constant, unit
+CLAIMS = [
+    ('README.md', 'missed after {} seconds', 'src/core/core.c', '.detect_ns', SECOND),
+    ('README.md', 'at most {} MiB', LIMITS, 'PXI_SIZE_MAX_DEFAULT', MIB),
+    ('docs/guarantees.md', 'after {} s at most', 'src/core/core.c', '.detect_ns', SECOND),
+    ('docs/guarantees.md', 'is tried {} times', LIMITS, 'PXI_CRASHES_MAX', 1),
+    ('docs/guarantees.md', 'killed after {} s', 'src/agent/jobs.c', 'STOP_NS', SECOND),
+    ('docs/guarantees.md', 'waiting work within {} s', 'src/sim/sweep.c', 'IDLE_NS', SECOND),
+    ('docs/data.md', 'may have [{} MiB]', LIMITS, 'PXI_SIZE_MAX_DEFAULT', MIB),
+    ('docs/data.md', 'keeps {} GiB in memory', LIMITS, 'PXI_DATA_BYTES', GIB),
+    ('docs/data.md', 'at most {} results', LIMITS, 'PXI_DATA_MAX', 1),
+    ('docs/network.md', 'results of {} MiB at most', LIMITS, 'PXI_SIZE_MAX_DEFAULT', MIB),
+    ('docs/protocol.md', 'all others up to {}', LIMITS, 'PXI_VIEW_MAX', 1),
+    ('docs/shared.md', 'by default {} MiB', LIMITS, 'PXI_KNOWN_BYTES', MIB),
+    ('docs/shared.md', 'by default {} GiB', 'src/api/peer.c', 'KEEP_SIZE', GIB),
+    ('docs/shared.md', 'hangs for {} s', 'src/agent/recall.c', 'LATE_NS', SECOND),
+    ('docs/jobs.md', 'took {} ms or more', 'src/exec/keep.c', 'WORTH_NS', MS),
+    ('docs/tasks.md', 'up to {} names', 'src/base/best.h', 'PXI_BESTS_MAX', 1),
+    ('docs/tuning.md', 'begins at {}', 'src/api/peer.c', 'BRANCH_NUMBER', 1),
+    ('docs/commands.md', 'may have {} MiB, and so', 'tools/commands/shared/detached.h', 'DETACHED_SIZE_MAX', MIB),
+]
 
 
 class Project:
@@ -29,6 +53,10 @@ class Project:
         self.words = set(re.findall(r'\w+', self.text))
         tests = json.loads((build / 'meson-info/intro-tests.json').read_text())
         self.tests = {test['name'] for test in tests}
+        seeds = [test['cmd'][-1] for test in tests if test['name'].startswith('seeds')]
+        ranges = [re.fullmatch(r'(\d+)\.\.(\d+)', word) for word in seeds]
+        self.n_worlds = sum(int(found[2]) - int(found[1]) + 1 for found in ranges if found)
+        self.is_plain = 'seeds 1..250' in self.tests  # builds with sanitizers play fewer
         self.suites = {suite.split(':')[-1] for test in tests for suite in test['suite']}
         targets = json.loads((build / 'meson-info/intro-targets.json').read_text())
         self.targets = {target['name'] for target in targets}
@@ -103,17 +131,17 @@ def constants_exist(project):
 
 
 def constants_have_their_values(project):
-    rows = re.findall(r'^\| `([^`]+)` \| `([^`]+)` \| `([^`]+)` \|$', project.read('docs/guarantees.md'), re.M)
+    rows = re.findall(r'^\| `([^`]+)` \| `([^`]+)` \| `([^`]+)` \|$', project.read('tests/README.md'), re.M)
     if not rows:
-        yield 'docs/guarantees.md has no constants'
+        yield 'tests/README.md has no constants'
     for name, value, path in rows:
         if not re.search(r'(?<!\w)%s\b[ \\\n=(]+%s\b' % (re.escape(name), re.escape(value)), project.read(path)):
-            yield f'docs/guarantees.md: {name} is not {value} in {path}'
+            yield f'tests/README.md: {name} is not {value} in {path}'
 
 
 def named(project, kind):
     """Return the names that follow the word: `one`, `two` and `three`."""
-    text = project.read('docs/guarantees.md')
+    text = project.read('tests/README.md')
     for names in re.findall(r'\b%ss? ((?:`\w+`(?:,? and |, )?)+)' % kind, text):
         yield from re.findall(r'`(\w+)`', names)
 
@@ -124,15 +152,15 @@ def checkers_exist(project):
     said = ''.join(project.read('src/sim', name) for name in files)
     for name in named(project, 'checker'):
         if f'"{name}: ' not in said:
-            yield f'docs/guarantees.md: no checker {name}'
+            yield f'tests/README.md: no checker {name}'
     for name in sorted(set(re.findall(r'"([a-z]+): [^"]*"', said)) - set(named(project, 'checker'))):
-        yield f'docs/guarantees.md says nothing of the checker {name}'
+        yield f'tests/README.md says nothing of the checker {name}'
 
 
 def mutants_exist(project):
     mutants = set(re.findall(r'^ +X \((\w+), \d+,', project.read('tests/mutants/mutants.h'), re.M))
     for name in sorted(set(named(project, 'mutant')) ^ mutants):
-        yield f'{name} is in one of docs/guarantees.md and tests/mutants/mutants.h only'
+        yield f'{name} is in one of tests/README.md and tests/mutants/mutants.h only'
 
 
 def options_exist(project):
@@ -172,8 +200,62 @@ def comments_cite_what_is_there(project):
                 yield f'{project.where(path)} cites rule {numbers} of docs/protocol.md, which has {len(rules)}'
 
 
+def sentences(text):
+    """Return the sentences of prose, lists and cells of tables. A `quote` is one word, and a link is its text."""
+    text = re.sub(r'^```.*?^```|<!--.*?-->', '', text, flags=re.S | re.M)
+    text = re.sub(r'(?<=\n\n)(?:    .*\n)+', '', text)
+    text = re.sub(r'\]\([^)]*\)', ']', text)
+    text = re.sub(r'`[^`]*`', lambda quote: re.sub(r'[\s|]', '_', quote[0]), text)
+    return [' '.join(part.split()) for part in re.split(r'(?<=[.?!])[*")]*\s|\||\n\n|\n *(?:-|\d+\.|#+) ', text)]
+
+
+def n_words(sentence):
+    """Names of options and tests in a list are no prose."""
+    return sum(bool(re.search(r'\w', word)) and not word.startswith('-')
+               for word in re.sub(r'`[^`]*`(?:[,;]? `[^`]*`)+', '`list`', sentence).split())
+
+
+def the_manual_is_short(project):
+    pages = sorted((project.source / 'docs').glob('*.md'))
+    n = sum(len(page.read_text(encoding='utf-8').split()) for page in pages)
+    if n > MANUAL_WORDS_MAX:
+        yield f'docs/*.md has {n} words: want at most {MANUAL_WORDS_MAX}'
+    for page in [project.source / 'README.md', project.source / 'tests/README.md', *pages]:
+        for sentence in sentences(page.read_text(encoding='utf-8')):
+            if n_words(sentence) > SENTENCE_WORDS_MAX:
+                yield f'{project.where(page)}: {n_words(sentence)} words in "{sentence}"'
+
+
+def constant(project, path, name):
+    """Return the value of a macro, enumerator or member. Times are in nanoseconds."""
+    text = re.search(r'(?<!\w)%s(?: =|(?= )) *(?:\\\n)?([^,/;}\n]+)' % re.escape(name), project.read(path))[1]
+    return eval(re.sub(r'UINT\d+_C', '', text), {'__builtins__': {}, 'PXI_MS': 10 ** 6, 'PXI_SECOND': 10 ** 9})
+
+
+def numbers_are_those_of_the_code(project):
+    for page, phrase, path, name, unit in CLAIMS:
+        wanted = phrase.format(f'{constant(project, path, name) / unit:,g}')
+        if wanted not in ' '.join(project.read(page).split()):
+            yield f'{page} does not say "{wanted}", as {name} in {path} does'
+    if f'in {project.n_worlds:,} worlds' not in ' '.join(project.read('tests/README.md').split()) and project.is_plain:
+        yield f'tests/README.md does not say "in {project.n_worlds:,} worlds"'
+
+
+def headlines_are_those_of_the_measurements(project):
+    """Each number in the figures of the README stands in the page that its row links to."""
+    table = project.read('README.md').partition('## Figures')[2]
+    rows = re.findall(r'^\| \[.*?\]\((.*?)#.*?\) \| (.*) \|$', table, re.M)
+    if not rows:
+        yield 'README.md has no figures'
+    for page, figures in rows:
+        for number in re.findall(r'\d[\d,]*(?:\.\d+)?', figures):
+            if not re.search(r'(?<![\d.,])%s(?![\d]|[.,]\d)' % re.escape(number.rstrip(',')), project.read(page)):
+                yield f'README.md: {number} is not in {page}'
+
+
 CHECKS = [files_exist, links_lead_somewhere, tests_exist, constants_exist, constants_have_their_values, checkers_exist,
-          mutants_exist, options_exist, names_in_the_source_exist, comments_cite_what_is_there, commands_exist]
+          mutants_exist, options_exist, names_in_the_source_exist, comments_cite_what_is_there, commands_exist,
+          the_manual_is_short, numbers_are_those_of_the_code, headlines_are_those_of_the_measurements]
 
 
 def main():
