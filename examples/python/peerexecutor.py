@@ -523,10 +523,14 @@ class PeerExecutor(concurrent.futures.Executor):
     def hold(self, call: Call, awaited: set[Result[Any]]) -> None:
         """The thread that sends goes on with the call, so a long chain of failures is no deep recursion."""
         left = itertools.count(len(awaited) - 1, -1)
+
+        def count(_: object) -> None:
+            if next(left) == 0:
+                self.calls.put(call._replace(awaited=tuple(awaited)))
         with self.changed:
             self.held.add(call.future)
         for future in awaited:
-            future.add_done_callback(lambda _: next(left) or self.calls.put(call._replace(awaited=tuple(awaited))))
+            future.add_done_callback(count)
 
     def add_values(self, call: Call) -> Optional[Call]:
         """Return the call with the values of its futures. None = one of them has none, so the call has ended alike."""
