@@ -2,6 +2,7 @@
  * it is not made, or a message is dropped and said to be, and nothing is kept. */
 #include <criterion/criterion.h>
 #include <poll.h>
+#include <time.h>
 
 #include <peerexec/peer.h>
 
@@ -47,7 +48,7 @@ static void exchange (pxi_transport *a, pxi_transport *b, const int *n_received)
 {
     pxi_address address;
     cr_assert_eq (pxi_address_parse (pxi_transport_endpoint (b), &address, NULL), PX_OK);
-    for (int tries = 0; *n_received == 0 && tries < 50; tries++) {
+    for (time_t end = time (NULL) + 20; *n_received == 0 && time (NULL) < end;) {
         pxi_bytes *frame = pxi_bytes_new (100);
         if (frame) {
             px_err err = pxi_transport_send (a, &address, 0, &frame, 1);
