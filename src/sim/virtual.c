@@ -604,9 +604,11 @@ static const px_data *next_named (const pxi_virtual *executor, const struct fram
 
 static void tell_read (pxi_virtual *executor, struct frame *frame, bool reads)
 {
+    frame->reads = reads;
+    if (executor->silent)
+        return;
     px_data *data = pxi_sim_zeroed (1, sizeof *data);
     *data = *next_named (executor, frame);
-    frame->reads = reads;
     notice (executor, (pxi_event){.kind = PXI_EV_READ,
                                   .run = frame->run->id,
                                   .token = token_of (frame),
