@@ -251,6 +251,11 @@ typedef enum pxi_result {
 
 #define PXI_DATA_MARK UINT64_C (0xf561746164207870) /* of a px_data that names something */
 
+static inline bool pxi_data_is_within_result (const px_data *data)
+{
+    return data->offset <= data->result_size && data->size <= data->result_size - data->offset;
+}
+
 enum { PXI_RECEIPT_BYTES = 16 }; /* size and checksum, big endian */
 
 /* The bytes of a result that stays. The payload of that result is a receipt, which is equal for equal bytes. */

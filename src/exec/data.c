@@ -17,8 +17,7 @@
 
 static bool is_valid (const px_data *data)
 {
-    return data->mark == PXI_DATA_MARK && data->offset <= data->result_size &&
-           data->size <= data->result_size - data->offset;
+    return data->mark == PXI_DATA_MARK && pxi_data_is_within_result (data);
 }
 
 px_err pxi_data_check (px_task *task, const px_data *data, size_t n)

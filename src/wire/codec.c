@@ -575,8 +575,7 @@ static px_err check_data (const pxi_message *message, char *why)
            "bytes with word %u about data, or a part without", message->word);
     CHECK ((message->err != 0) == (message->word == PXI_DATA_GONE),
            "err is %u with word %u about data", message->err, message->word);
-    CHECK (data->offset <= data->result_size && data->size <= data->result_size - data->offset,
-           "a part that does not lie within its data");
+    CHECK (pxi_data_is_within_result (data), "a part that does not lie within its data");
     return PX_OK;
 }
 

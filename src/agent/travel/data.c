@@ -123,7 +123,7 @@ void pxi_data_ask (pxi_agent *agent, const pxi_agent_executor *executor, const p
     const pxi_agent_run *run = pxi_map_pointer (&agent->runs, read->run);
     const px_data *data = &read->data;
     if (!run || run->executor != executor || read->token >> PXI_ID_BITS != executor->number ||
-        data->offset > data->result_size || data->size > data->result_size - data->offset)
+        !pxi_data_is_within_result (data))
         return;
     pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_READ,
                                         .job = executor->job_id,
