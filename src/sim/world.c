@@ -45,6 +45,18 @@ pxi_world_config pxi_world_config_default (void)
     return config;
 }
 
+pxi_world_config pxi_world_config_one_job (uint64_t seed, const pxi_world_peer *peers,
+                                           uint32_t n_peers, const pxi_world_job *job)
+{
+    pxi_world_config config = pxi_world_config_default ();
+    config.seed = seed;
+    config.n_peers = n_peers;
+    config.peers = peers;
+    config.n_jobs = 1;
+    config.jobs = job;
+    return config;
+}
+
 bool pxi_world_without (pxi_core_config *core, const char *feature)
 {
     static const char *const names[] = {

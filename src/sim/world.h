@@ -158,6 +158,9 @@ typedef struct pxi_world_config {
 
 /* Calm, on 4 peers of 2 slots without a job; the caller fills what it wants. */
 pxi_world_config pxi_world_config_default (void);
+/* The same with these peers and one job, which the caller keeps. */
+pxi_world_config pxi_world_config_one_job (uint64_t seed, const pxi_world_peer *peers,
+                                           uint32_t n_peers, const pxi_world_job *job);
 
 /* Switch a feature of the core off. False: it has none of this name. */
 bool pxi_world_without (pxi_core_config *core, const char *feature);

@@ -129,12 +129,7 @@ static uint64_t play (bool mixed)
                                   .fan_max = 4,
                                   .leaf = {PXI_LAW_CONSTANT, 10 * PXI_MS}}};
     pxi_world_report report;
-    pxi_world_config config = pxi_world_config_default ();
-    config.seed = 3;
-    config.n_peers = PEERS;
-    config.peers = peers;
-    config.n_jobs = 1;
-    config.jobs = &job;
+    pxi_world_config config = pxi_world_config_one_job (3, peers, PEERS, &job);
     config.sink = ignore_line;
     pxi_world *world = pxi_world_new (&config);
     cr_assert_not_null (world);

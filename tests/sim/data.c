@@ -32,12 +32,7 @@ static found play (uint32_t n_peers, uint32_t how, uint32_t n_steps, uint64_t by
     job.tree.data_ppm = 1000000;
     job.tree.n_named = how;
     job.tree.stayed_size = SIZE;
-    pxi_world_config config = pxi_world_config_default ();
-    config.seed = 7;
-    config.n_peers = n_peers;
-    config.peers = peers;
-    config.n_jobs = 1;
-    config.jobs = &job;
+    pxi_world_config config = pxi_world_config_one_job (7, peers, n_peers, &job);
     config.network = (pxi_network_config){.min_ns = PXI_MS / 10, .bytes_per_s = bytes_per_s};
     config.calm_ns = 1000 * PXI_SECOND;
     pxi_world *world = pxi_world_new (&config);

@@ -44,12 +44,7 @@ static struct run play (const struct task *task, const struct setting *setting, 
     job.tree.numbers[0] = number;
     job.tree.n_numbers = number != PXI_NUMBER_MAX;
     job.tree.number_most = 0;
-    pxi_world_config config = pxi_world_config_default ();
-    config.seed = 7;
-    config.n_peers = PEERS;
-    config.peers = peers;
-    config.n_jobs = 1;
-    config.jobs = &job;
+    pxi_world_config config = pxi_world_config_one_job (7, peers, PEERS, &job);
     config.network =
         (pxi_network_config){.min_ns = setting->trip_ns / 2, .bytes_per_s = setting->bytes_per_s};
     config.calm_ns = 1000 * PXI_SECOND;
