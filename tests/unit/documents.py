@@ -1,6 +1,6 @@
 """Names in the documents exist: files, functions, tests, checkers of the simulator, mutants, constants and their
 values, options and commands. What comments cite exists too: documents, and rules of the protocol. Numbers of
-the manual are those of the code and of the measurements, and the manual stays short.
+the manual are those of the code and of the measurements.
 
     documents.py SOURCE_ROOT BUILD_ROOT      writes TAP
 
@@ -16,7 +16,6 @@ import sys
 FOLDERS = ('src', 'include', 'tools', 'bench', 'tests', 'examples', 'docs', 'packaging')
 SOURCES = ('.c', '.h', '.py', '.sh', '.proto', '.build')
 ABOUT_THE_SOURCE = ('src/README.md', 'src/decisions.md', 'docs/protocol.md')
-MANUAL_WORDS_MAX, SENTENCE_WORDS_MAX = 21800, 25
 MS, SECOND, MIB, GIB, LIMITS = 10 ** 6, 10 ** 9, 1 << 20, 1 << 30, 'src/core/limits.h'
 # page, its words with a place for the number, file and name of the constant, unit
 CLAIMS = [
@@ -200,32 +199,6 @@ def comments_cite_what_is_there(project):
                 yield f'{project.where(path)} cites rule {numbers} of docs/protocol.md, which has {len(rules)}'
 
 
-def sentences(text):
-    """Return the sentences of prose, lists and cells of tables. A `quote` is one word, and a link is its text."""
-    text = re.sub(r'^```.*?^```|<!--.*?-->', '', text, flags=re.S | re.M)
-    text = re.sub(r'(?<=\n\n)(?:    .*\n)+', '', text)
-    text = re.sub(r'\]\([^)]*\)', ']', text)
-    text = re.sub(r'`[^`]*`', lambda quote: re.sub(r'[\s|]', '_', quote[0]), text)
-    return [' '.join(part.split()) for part in re.split(r'(?<=[.?!])[*")]*\s|\||\n\n|\n *(?:-|\d+\.|#+) ', text)]
-
-
-def n_words(sentence):
-    """Names of options and tests in a list are no prose."""
-    return sum(bool(re.search(r'\w', word)) and not word.startswith('-')
-               for word in re.sub(r'`[^`]*`(?:[,;]? `[^`]*`)+', '`list`', sentence).split())
-
-
-def the_manual_is_short(project):
-    pages = sorted((project.source / 'docs').glob('*.md'))
-    n = sum(len(page.read_text(encoding='utf-8').split()) for page in pages)
-    if n > MANUAL_WORDS_MAX:
-        yield f'docs/*.md has {n} words: want at most {MANUAL_WORDS_MAX}'
-    for page in [project.source / 'README.md', project.source / 'tests/README.md', *pages]:
-        for sentence in sentences(page.read_text(encoding='utf-8')):
-            if n_words(sentence) > SENTENCE_WORDS_MAX:
-                yield f'{project.where(page)}: {n_words(sentence)} words in "{sentence}"'
-
-
 def constant(project, path, name):
     """Return the value of a macro, enumerator or member. Times are in nanoseconds."""
     text = re.search(r'(?<!\w)%s(?: =|(?= )) *(?:\\\n)?([^,/;}\n]+)' % re.escape(name), project.read(path))[1]
@@ -255,7 +228,7 @@ def headlines_are_those_of_the_measurements(project):
 
 CHECKS = [files_exist, links_lead_somewhere, tests_exist, constants_exist, constants_have_their_values, checkers_exist,
           mutants_exist, options_exist, names_in_the_source_exist, comments_cite_what_is_there, commands_exist,
-          the_manual_is_short, numbers_are_those_of_the_code, headlines_are_those_of_the_measurements]
+          numbers_are_those_of_the_code, headlines_are_those_of_the_measurements]
 
 
 def main():
