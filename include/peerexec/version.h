@@ -3,9 +3,9 @@
 #define PEEREXEC_VERSION_H
 
 #define PX_VERSION_MAJOR 0
-#define PX_VERSION_MINOR 3
+#define PX_VERSION_MINOR 4
 #define PX_VERSION_PATCH 0
-#define PX_VERSION_TEXT "0.3.0"
+#define PX_VERSION_TEXT "0.4.0"
 
 /* Number of the binary interface between modules and the library. A module with another number is refused. */
 #define PX_MODULE_ABI 1
@@ -20,7 +20,15 @@
 #define PX_INLINE static inline
 #endif
 
-/* Definitions in such a section form a table, which the linker makes. */
+/* Places a definition in a table that the linker builds. Only the table's bounds are referenced, so the entries have to be
+ * protected from --gc-sections. */
+#if defined(__has_attribute)
+#if __has_attribute(retain)
+#define PX_IN_SECTION(name) __attribute__ ((used, retain, section (name)))
+#endif
+#endif
+#ifndef PX_IN_SECTION
 #define PX_IN_SECTION(name) __attribute__ ((used, section (name)))
+#endif
 
 #endif
