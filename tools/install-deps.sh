@@ -16,10 +16,12 @@ packages_package="build-essential debhelper dpkg-dev"
 # static analysis of C, shell, Python and man pages; a shell that completes options; comparison of binary interfaces;
 # plots of figures; an OpenCL device made of the CPU, and the loader that finds it; a runtime that peer-bench
 # compares with; a browser for the page of peerd. Packages are linted, and installed on a fresh Debian. Functions of a
-# Python session need cloudpickle.
+# Python session need cloudpickle. Programs are also linked with lld and edited with patchelf, and Oclgrind is a second
+# OpenCL implementation.
 packages_check="ccache g++ clang clang-format libclang-rt-14-dev llvm libcriterion-dev cppcheck shellcheck flake8 mypy
     mandoc groff-base zsh abigail-tools gnuplot-nox pocl-opencl-icd ocl-icd-libopencl1 libtbb-dev chromium
-    $packages_package lintian mmdebstrap openssh-client nftables make python3-cloudpickle python3-venv"
+    $packages_package lintian mmdebstrap openssh-client nftables make python3-cloudpickle python3-venv
+    lld patchelf oclgrind"
 
 install_missing ()
 {
