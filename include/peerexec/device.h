@@ -162,10 +162,8 @@ typedef struct px_range_def {
         return px_range_run (task, &px_range_def_##task_name, input, input_size);                  \
     }                                                                                              \
     PX_TASK (task_name)                                                                            \
-    __attribute__ ((                                                                               \
-        used,                                                                                      \
-        section ("px_range_defs"))) static const px_range_def *const px_range_entry_##task_name =  \
-        &px_range_def_##task_name;
+    PX_IN_SECTION ("px_range_defs")                                                                \
+    static const px_range_def *const px_range_entry_##task_name = &px_range_def_##task_name;
 
 /** Run one chunk in C. Tasks registered by PX_RANGE_TASK call this.
  *  Errors:    PX_EFAILED the input is not a chunk of this task; errors of the implementation; PX_ENOMEM

@@ -34,9 +34,8 @@ extern "C" {
                                   : px_task_return (px_caller, &px_value, sizeof px_value);        \
     }                                                                                              \
     static const px_task_def px_task_def_##name_ = {#name_, px_whole_##name_};                     \
-    __attribute__ ((                                                                               \
-        used, section ("px_task_defs"))) static const px_task_def *const px_task_entry_##name_ =   \
-        &px_task_def_##name_;                                                                      \
+    PX_IN_SECTION ("px_task_defs")                                                                 \
+    static const px_task_def *const px_task_entry_##name_ = &px_task_def_##name_;                  \
     PX_CATCH (px_whole_##name_)                                                                    \
     __attribute__ ((unused)) static void px_clearing_##name_ (void *px_input)                      \
     {                                                                                              \
