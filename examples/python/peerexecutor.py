@@ -6,6 +6,7 @@ only this process should do stands behind `if __name__ == '__main__':`.
 A call is a packet: the names of the files that it needs in the folder of `peer-run --spool`, and its pickle. This file
 and the script are two of these files. Large arguments and shared objects are further ones, which workers map."""
 
+import atexit
 import concurrent.futures
 import contextlib
 import functools
@@ -129,7 +130,7 @@ class Shared(Generic[T]):
     def __init__(self, path: str, pickled: Pickled) -> None:
         self.name, self.size = os.path.basename(path), pickled.size
         self.by_value, self.shared = pickled.by_value, pickled.shared
-        weakref.finalize(self, remove, path, os.getpid())
+        weakref.finalize(self, remove, path, os.getpid()).atexit = False  # calls that finish at exit still need it
         with open(path, 'wb') as file:
             for part in pickled.parts:
                 file.write(part)
@@ -381,10 +382,130 @@ class Results(Iterator[T]):
 
 class Call(NamedTuple):
     future: 'Future[Any]'
+    runner: 'Runner'          # the current one when the call was submitted
     files: list[Shared[Any]]  # the script first, and the call itself last if it is large
     by_value: bool
     pickle: bytes             # empty if it is large
     awaited: tuple[Result[Any], ...] = ()  # futures among its arguments, which have all ended
+
+
+class Runner:
+    """One `peer-run` process. Every call given to send () is completed, whenever and however the process exits."""
+
+    def __init__(self, command: list[str], program: list[str], cwd: str,
+                 end: Callable[[Call], 'Future[Any]']) -> None:
+        ends, log = os.pipe()
+        self.process = subprocess.Popen([*command, '--joblog', f'/dev/fd/{log}', '--', *program], stdin=subprocess.PIPE,
+                                        stdout=subprocess.PIPE, pass_fds=[log], cwd=cwd, bufsize=1 << 16)
+        os.close(log)
+        assert self.process.stdin and self.process.stdout
+        self.input, self.output, self.end = self.process.stdin, self.process.stdout, end
+        self.numbers = itertools.count(1)
+        self.running: dict[int, Call] = {}    # by number; whoever removes a call completes it
+        self.exit_code: Optional[int] = None  # set once all output is read
+        self.watcher = threading.Thread(target=self.watch, args=[ends], daemon=True)
+        self.receiver = threading.Thread(target=self.receive, daemon=True)
+        self.watcher.start()
+        self.receiver.start()
+
+    def was_killed(self) -> bool:
+        return self.exit_code is not None and self.exit_code < 0
+
+    def send(self, call: Call) -> None:
+        number = next(self.numbers)
+        names = '\0'.join([OWN_NAME, *(file.name for file in call.files), '\0']).encode()
+        self.running[number] = call
+        if self.exit_code is not None:
+            self.fail_all()
+            return
+        with contextlib.suppress(OSError, ValueError):  # the process is exiting, and receive () will fail the call
+            write_packet(self.input, names + CALL.pack(number, call.by_value, not call.pickle), [call.pickle],
+                         len(call.pickle))
+
+    def flush(self) -> None:
+        with contextlib.suppress(OSError, ValueError):
+            self.input.flush()
+
+    def close_input(self) -> None:
+        with contextlib.suppress(OSError):
+            self.input.close()
+
+    def close(self) -> None:
+        """Wait for the calls that were sent, and for the process."""
+        self.close_input()
+        self.receiver.join()
+
+    def disown(self) -> None:
+        """Drop a forked child's copy of the input, which would keep `peer-run` waiting for more calls."""
+        with contextlib.suppress(ValueError), open(os.devnull, 'wb') as null:
+            os.dup2(null.fileno(), self.input.fileno(), inheritable=False)
+
+    def receive(self) -> None:
+        with self.output as source:
+            while len(head := source.read(LENGTH.size + ANSWER.size)) == LENGTH.size + ANSWER.size and \
+                    (packet := read_part(source, LENGTH.unpack_from(head)[0] - ANSWER.size)):
+                if call := self.running.pop(ANSWER.unpack_from(head, LENGTH.size)[0], None):
+                    complete(self.end(call), packet)
+        self.watcher.join()
+        self.exit_code = self.process.wait()
+        self.fail_all()
+        self.close_input()
+
+    def watch(self, ends: int) -> None:
+        """Read the job log: a process that ended has no answer."""
+        with open(ends, encoding='utf-8', errors='replace') as lines:
+            for line in itertools.islice(lines, 1, None):
+                number, host, *_, code, signal, _ = line.split('\t')
+                if (code, signal) == ('0', '0'):
+                    continue
+                why = f'its result may be over peerd --result-mib on {host}; peer-run has said why' if code == '255' \
+                    else f'the process of this call has ended: exit code {code}, signal {signal}'
+                if call := self.running.pop(int(number), None):
+                    self.end(call).set_exception(ChildProcessError(why))
+
+    def fail_all(self) -> None:
+        code = self.process.returncode
+        how = f'was stopped by signal {-code}' if code < 0 else f'has ended with exit code {code}'
+        with contextlib.suppress(KeyError):
+            while True:
+                self.end(self.running.popitem()[1]).set_exception(concurrent.futures.BrokenExecutor(f'peer-run {how}'))
+
+
+def complete(future: 'Future[Any]', answer: bytearray) -> None:
+    try:
+        value, trace = loads(memoryview(answer))
+    except BaseException as error:
+        value, trace = error, 'its result cannot be read here'
+    if trace:
+        BaseException.__setattr__(value, '__cause__', RemoteTraceback(f'\n{trace}'))  # its class may be frozen
+        future.set_exception(value)
+    else:
+        future.set_result(value)
+
+
+executors: set['PeerExecutor'] = set()  # those whose calls have not all ended
+
+
+def shut_down_all() -> None:
+    for executor in list(executors):
+        executor.shutdown()
+
+
+def after_main_thread() -> None:
+    """Finish pending calls before any atexit handler removes what they need, unless other threads may submit more."""
+    if all(thread.daemon or thread is threading.current_thread() for thread in threading.enumerate()):
+        shut_down_all()
+
+
+def after_fork() -> None:
+    while executors:
+        executors.pop().runner.disown()
+
+
+atexit.register(shut_down_all)
+with contextlib.suppress(AttributeError, RuntimeError):  # the hook of concurrent.futures; refused once Python exits
+    threading._register_atexit(after_main_thread)  # type: ignore[attr-defined]
+os.register_at_fork(after_in_child=after_fork)
 
 
 def make_spool(is_shared: bool) -> str:
@@ -432,12 +553,12 @@ class PeerExecutor(concurrent.futures.Executor):
             raise ValueError('max_workers must be greater than 0')
         if cluster is not None:
             options = '--cluster', cluster if isinstance(cluster, str) else os.path.abspath(cluster), *options
-        if not shutil.which(program):
+        if not (found := shutil.which(program)):
             raise FileNotFoundError(f'{program} is not in PATH: install peerexec, or name it with program=...')
         self.options, self.program = list(map(str, options)), program
         self.max_workers, self.result_max = max_workers, result_mib * MIB
         self.spool = make_spool(any(option.startswith('--shared') for option in self.options))
-        self.remove_spool = weakref.finalize(self, remove, self.spool, os.getpid())
+        remove_spool = weakref.finalize(self, remove, self.spool, os.getpid())  # if this constructor fails
         shutil.copyfile(__file__, os.path.join(self.spool, OWN_NAME))
         self.numbers, self.main, self.sources = itertools.count(), find_main(), Sources()
         self.initializer = [self.share((initializer, tuple(initargs)))] if initializer else []
@@ -447,24 +568,23 @@ class PeerExecutor(concurrent.futures.Executor):
         self.changed = threading.Condition()  # protects what follows
         self.n_spooled = self.n_running = self.n_open = 0  # bytes; calls that peer-run has; calls without an end
         self.calls: queue.SimpleQueue[Optional[Call]] = queue.SimpleQueue()
-        self.running: dict[int, Call] = {}  # by number
         self.held: set[Future[Any]] = set()  # calls that wait for futures among their arguments
         self.is_shut = self.is_ending = False  # shutdown () was called; the thread that sends knows it
-        self.start(python or sys.executable, ['--bar'] if progress else [])
+        sys.modules['__mp_main__'] = sys.modules['__main__']  # the workers' name for the script, as in multiprocessing
+        limit = ['-j', str(max_workers)] if max_workers and max_workers < len(os.sched_getaffinity(0)) else []
+        command = [os.path.abspath(found), *['--bar'] * progress, *limit, *self.options,
+                   '--server', '--packets', '--spool', self.spool]
+        self.start_runner = functools.partial(Runner, command, [python or sys.executable, '-c', START],
+                                              os.getcwd(), self.end)
+        self.runner = self.start_runner()
+        self.sender = threading.Thread(target=self.send, daemon=True)
+        remove_spool.detach()
+        executors.add(self)
+        self.sender.start()
 
-    def start(self, python: str, options: list[str]) -> None:
-        if self.max_workers and self.max_workers < len(os.sched_getaffinity(0)):
-            options += '-j', str(self.max_workers)
-        ends, log = os.pipe()
-        self.process = subprocess.Popen(
-            [self.program, *options, *self.options, '--server', '--packets', '--spool', self.spool, '--joblog',
-             f'/dev/fd/{log}', '--', python, '-c', START],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, pass_fds=[log], bufsize=1 << 16)
-        os.close(log)
-        self.watcher = threading.Thread(target=self.watch, args=[ends], daemon=True)
-        self.threads = [threading.Thread(target=work, daemon=True) for work in (self.send, self.receive)]
-        for thread in (self.watcher, *self.threads):
-            thread.start()
+    def is_own_thread(self) -> bool:
+        """Return whether this is a callback of a future, which must not wait for other calls."""
+        return threading.current_thread() in (self.sender, self.runner.watcher, self.runner.receiver)
 
     def share(self, value: T) -> Shared[T]:
         """Return what stands for this value in the arguments of any number of calls. Each host gets the value once, as
@@ -493,11 +613,14 @@ class PeerExecutor(concurrent.futures.Executor):
                                *(file for own in self.initializer for file in (own, *own.shared))]
             return self.script
 
+    def refuse_if_shut(self) -> None:
+        if self.is_shut:
+            raise RuntimeError('cannot schedule new futures after shutdown')
+
     def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> 'Future[T]':
         """The arguments are taken as they are now. If many large ones wait already, this waits, too. A future of this
         executor among them stands for its value, as a shared object does: the call begins when it is there."""
-        if self.is_shut:
-            raise RuntimeError('cannot schedule new futures after shutdown')
+        self.refuse_if_shut()
         pickled = dumps((fn, args, kwargs), not any(self.main))
         if any(other.spool != self.spool for other in pickled.awaited):
             raise pickle.PicklingError('a future of another executor cannot be an argument: give its result()')
@@ -506,18 +629,20 @@ class PeerExecutor(concurrent.futures.Executor):
         is_large = pickled.size >= LARGE
         if is_large:
             with self.changed:
-                self.changed.wait_for(lambda: self.n_spooled < SPOOLED_MAX or threading.current_thread() in
-                                      (self.watcher, *self.threads))
+                self.changed.wait_for(lambda: self.n_spooled < SPOOLED_MAX or self.is_own_thread())
             files.append(self.spool_pickle(pickled))
+        future: Result[T] = Result(self.spool, next(self.numbers))
         with self.changed:
+            self.refuse_if_shut()
+            if self.runner.was_killed() and not self.is_own_thread():  # as by Ctrl-C, which ends all earlier calls
+                self.runner = self.start_runner()
+            call = Call(future, self.runner, files, by_value, b'' if is_large else b''.join(pickled.parts))
             self.n_spooled += pickled.size * is_large
             self.n_open += 1
-        future: Result[T] = Result(self.spool, next(self.numbers))
-        call = Call(future, files, by_value, b'' if is_large else b''.join(pickled.parts))
-        if pickled.awaited:
-            self.hold(call, set(pickled.awaited))
-        else:
-            self.calls.put(call)
+            if pickled.awaited:
+                self.hold(call, set(pickled.awaited))
+            else:
+                self.calls.put(call)
         return future
 
     def hold(self, call: Call, awaited: set[Result[Any]]) -> None:
@@ -553,8 +678,7 @@ class PeerExecutor(concurrent.futures.Executor):
         """None = the executor is shut down, and no call is left. Whatever was written is sent before a wait."""
         while True:
             if self.calls.empty():
-                with contextlib.suppress(OSError):
-                    self.process.stdin and self.process.stdin.flush()
+                self.runner.flush()
                 if self.is_ending and not self.held:
                     return None
             call = self.calls.get()
@@ -614,8 +738,8 @@ class PeerExecutor(concurrent.futures.Executor):
         await asyncio.get_running_loop().run_in_executor(None, self.shutdown)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        self.is_shut = True
         with self.changed:
+            self.is_shut = True
             held = list(self.held) if cancel_futures else []
         for future in held:
             future.cancel()
@@ -625,8 +749,8 @@ class PeerExecutor(concurrent.futures.Executor):
                 call.future.set_running_or_notify_cancel()  # tells those that wait
                 self.end(call, False)
         self.calls.put(None)
-        for thread in self.threads if wait else ():
-            thread.join()
+        if wait and not self.is_own_thread():
+            self.sender.join()
 
     def end(self, call: Call, has_run: bool = True) -> 'Future[Any]':
         """Count a call out, and give up its files."""
@@ -640,63 +764,16 @@ class PeerExecutor(concurrent.futures.Executor):
         return call.future
 
     def send(self) -> None:
-        to, numbers = self.process.stdin, itertools.count(1)
-        assert to
         while call := self.next_call():
             with self.changed:
                 self.changed.wait_for(lambda: not self.max_workers or self.n_running < self.max_workers)
                 self.n_running += 1
-            try:
-                if call.future.set_running_or_notify_cancel():
-                    number = next(numbers)
-                    names = '\0'.join([OWN_NAME, *(file.name for file in call.files), '\0']).encode()
-                    self.running[number] = call
-                    write_packet(to, names + CALL.pack(number, call.by_value, not call.pickle), [call.pickle],
-                                 len(call.pickle))
-                else:
-                    self.end(call)
-                if self.max_workers:
-                    to.flush()
-            except OSError:
-                self.give_up()
-        with contextlib.suppress(OSError):
-            to.close()
-
-    def receive(self) -> None:
-        source = self.process.stdout
-        assert source
-        while len(head := source.read(LENGTH.size + ANSWER.size)) == LENGTH.size + ANSWER.size and \
-                (packet := read_part(source, LENGTH.unpack_from(head)[0] - ANSWER.size)):
-            future = self.end(self.running.pop(ANSWER.unpack_from(head, LENGTH.size)[0]))
-            try:
-                value, trace = loads(memoryview(packet))
-            except Exception as error:
-                value, trace = error, 'its result cannot be read here'
-            if trace:
-                value.__cause__ = RemoteTraceback(f'\n{trace}')
-                future.set_exception(value)
+            if call.future.set_running_or_notify_cancel():
+                call.runner.send(call)
             else:
-                future.set_result(value)
-        self.watcher.join()
-        self.give_up()
-        if self.is_shut:
-            self.remove_spool()
-
-    def watch(self, ends: int) -> None:
-        """Read the job log: a process that ended has no answer."""
-        with open(ends, encoding='utf-8') as lines:
-            for line in itertools.islice(lines, 1, None):
-                number, host, *_, code, signal, _ = line.split('\t')
-                if (code, signal) == ('0', '0'):
-                    continue
-                why = f'its result may be over peerd --result-mib on {host}; peer-run has said why' if code == '255' \
-                    else f'the process of this call has ended: exit code {code}, signal {signal}'
-                if call := self.running.pop(int(number), None):
-                    self.end(call).set_exception(ChildProcessError(why))
-
-    def give_up(self) -> None:
-        code = self.process.wait()
-        with contextlib.suppress(KeyError):
-            while True:
-                self.end(self.running.popitem()[1]).set_exception(
-                    concurrent.futures.BrokenExecutor(f'peer-run has ended with exit code {code}'))
+                self.end(call)
+            if self.max_workers:
+                call.runner.flush()
+        self.runner.close()
+        remove(self.spool, os.getpid())
+        executors.discard(self)

@@ -164,6 +164,82 @@ def options(build, scratch):
     yield asyncio.run(in_loop(PeerExecutor(**here))) == 49, 'asyncio'
 
 
+PRELUDE = '''import atexit, dataclasses, enum, multiprocessing, os, pathlib, signal, sys, tempfile, threading, time
+from peerexecutor import PeerExecutor
+
+@dataclasses.dataclass
+class Fit:
+    slope: int
+class Colour(enum.Enum):
+    RED = 1
+class Singular(ValueError):
+    pass
+def fit(x):
+    if not x:
+        raise Singular(Fit(x))
+    return Fit(x), Colour.RED
+def save(path, data=b''):
+    time.sleep(0.02)
+    pathlib.Path(path).write_bytes(data[:1])
+def save_all(folder):
+    for number in range(8):
+        executor.submit(save, f'{folder}/{number}', executor.share(b'x') if number % 2 else b'x' * (1 << 20))
+def count(folder):
+    print(sum(path.read_bytes() == b'x' for path in pathlib.Path(folder).iterdir()))
+def stop(kill):
+    executor.submit(abs, -1).result()
+    pending = [executor.submit(time.sleep, 600) for _ in range(50)]
+    try:
+        kill()
+    except KeyboardInterrupt:
+        pass
+    print(all(future.exception() for future in pending))
+    executor.runner.receiver.join()
+    print(executor.submit(abs, -2).result())
+def interrupt():
+    os.killpg(0, signal.SIGINT)
+    time.sleep(600)
+
+if __name__ == '__main__':
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    folder = tempfile.mkdtemp(dir='.')
+    atexit.register(lambda: os.listdir(folder) and count(folder))
+    executor = PeerExecutor(cluster='none', program=sys.argv[1])
+    folder = os.path.abspath(folder)
+    '''
+# what, the script's last line, its output
+ENDINGS = [
+    ('results may be instances of its classes', 'print(executor.submit(fit, 2).result() == (Fit(2), Colour.RED))',
+     'True'),
+    ('so may exceptions', 'e = executor.submit(fit, 0).exception(); print(type(e) is Singular, e.args == (Fit(0),))',
+     'True True'),
+    ('pending calls finish before atexit handlers run', 'save_all(folder)', '8'),
+    ('also after shutdown(wait=False)', 'save_all(folder); executor.shutdown(wait=False)', '8'),
+    ('also after sys.exit()', 'save_all(folder); sys.exit()', '8'),
+    ('a thread may submit after the main thread has ended',
+     'atexit.register(executor.shutdown); '
+     'threading.Thread(target=lambda: (threading.main_thread().join(), save_all(folder))).start()', '8'),
+    ('a forked pool does not block the exit',
+     'pool = multiprocessing.get_context("fork").Pool(1); save_all(folder)', '8'),
+    ('Ctrl-C fails pending calls, and the next call works', 'stop(interrupt)', 'True 2'),
+    ('and so does the death of peer-run', 'stop(executor.runner.process.kill)', 'True 2'),
+    ('calls fail, however late, if peer-run refused its options',
+     'other = PeerExecutor("--no-such-option", program=sys.argv[1]); '
+     'print(*(type(other.submit(abs, 1).exception()).__name__ for _ in range(3)))', 'BrokenExecutor ' * 3),
+]
+
+
+def scripts(build, scratch):
+    """What a script can rely on with ProcessPoolExecutor."""
+    folder = scratch / 'scripts'
+    folder.mkdir()
+    shutil.copy(ROOT / 'examples/python/peerexecutor.py', folder)
+    for what, line, wanted in ENDINGS:
+        (folder / 'script.py').write_text(PRELUDE + line)
+        done = harness.run(sys.executable, 'script.py', build / 'tools/peer-run', cwd=folder, start_new_session=True)
+        yield done.returncode == 0 and done.stdout.split() == wanted.split(), f'a script: {what}', done
+
+
 def package(build, scratch):
     python = scratch / 'venv/bin/python'
     harness.run(DEBIANS, '-m', 'venv', '--without-pip', scratch / 'venv')
@@ -313,7 +389,7 @@ def main():
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
         parts = [between_hosts, without_files] if 'between_hosts' in sys.argv else \
-            [on_one_host, futures_as_arguments, options, package, read_me]
+            [on_one_host, futures_as_arguments, options, scripts, package, read_me]
         tap.run(*(part(build, scratch) for part in parts))
     return tap.end()
 
