@@ -5,6 +5,7 @@
 
 #include <math.h>
 #include <nettle/sha1.h>
+#include <nettle/version.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -45,7 +46,11 @@ static void hash_seed (uint32_t seed, uint32_t out[5])
     put32 (bytes + 16, seed);
     sha1_init (&context);
     sha1_update (&context, sizeof bytes, bytes);
+#if NETTLE_VERSION_MAJOR >= 4
+    sha1_digest (&context, digest);
+#else
     sha1_digest (&context, sizeof digest, digest);
+#endif
     for (int i = 0; i < 5; i++) {
         memcpy (&out[i], digest + 4 * i, 4);
         out[i] = __builtin_bswap32 (out[i]);

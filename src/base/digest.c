@@ -7,6 +7,7 @@
 
 #include <nettle/sha2.h>
 #include <nettle/umac.h>
+#include <nettle/version.h>
 
 #include "base/descriptor.h"
 #include "base/file.h"
@@ -14,6 +15,13 @@
 _Static_assert(PXI_DIGEST_SIZE == SHA256_DIGEST_SIZE, "one size of digest");
 
 enum { CHUNK_SIZE = 16384 };
+
+/* Call one of Nettle's *_digest () functions. Since Nettle 4 they take no length, and write the whole digest. */
+#if NETTLE_VERSION_MAJOR >= 4
+#define FINISH(function, context, size, to) function (context, to)
+#else
+#define FINISH(function, context, size, to) function (context, size, to)
+#endif
 
 px_err pxi_digest_open_file (int fd, pxi_digest *digest)
 {
@@ -25,7 +33,7 @@ px_err pxi_digest_open_file (int fd, pxi_digest *digest)
         sha256_update (&context, (size_t)size, chunk);
     if (size < 0)
         return PX_ESYSTEM;
-    sha256_digest (&context, PXI_DIGEST_SIZE, digest->bytes);
+    FINISH (sha256_digest, &context, PXI_DIGEST_SIZE, digest->bytes);
     return PX_OK;
 }
 
@@ -45,7 +53,7 @@ void pxi_digest_parts (const pxi_digest_part *parts, uint32_t n, pxi_digest *dig
     sha256_init (&context);
     for (uint32_t i = 0; i < n; i++)
         sha256_update (&context, parts[i].size, parts[i].bytes);
-    sha256_digest (&context, PXI_DIGEST_SIZE, digest->bytes);
+    FINISH (sha256_digest, &context, PXI_DIGEST_SIZE, digest->bytes);
 }
 
 void pxi_digest_bytes (const void *bytes, size_t size, pxi_digest *digest)
@@ -73,7 +81,7 @@ void pxi_digesting_add (pxi_digesting *digesting, const void *bytes, size_t size
 void pxi_digesting_end (pxi_digesting **digesting_p, pxi_digest *digest)
 {
     if (*digesting_p && digest)
-        sha256_digest (&(*digesting_p)->context, PXI_DIGEST_SIZE, digest->bytes);
+        FINISH (sha256_digest, &(*digesting_p)->context, PXI_DIGEST_SIZE, digest->bytes);
     free (*digesting_p);
     *digesting_p = NULL;
 }
@@ -104,7 +112,7 @@ static void checksum_begin (struct umac64_ctx *context)
 static uint64_t checksum_end (struct umac64_ctx *context)
 {
     uint64_t sum;
-    umac64_digest (context, sizeof sum, (uint8_t *)&sum);
+    FINISH (umac64_digest, context, sizeof sum, (uint8_t *)&sum);
     return sum ? be64toh (sum) : 1;
 }
 
