@@ -10,6 +10,7 @@
 #include "net/router.h"
 
 #include <dlfcn.h>
+#include <errno.h>
 #include <limits.h>
 #include <link.h>
 #include <sched.h>
@@ -48,15 +49,8 @@ static uintptr_t *find_entry (const struct link_map *image, int64_t table, int64
     return NULL;
 }
 
-/* Some distributions have libzmq's table made read-only once it is filled. */
-static bool open_page (uintptr_t *entry)
-{
-    uintptr_t size = (uintptr_t)sysconf (_SC_PAGESIZE);
-    return mprotect ((void *)((uintptr_t)entry & ~(size - 1)), size, PROT_READ | PROT_WRITE) == 0;
-}
-
 /* Return where the object that `in` lies in keeps the address of a function that it calls by this name: what is written
- * there is called from then on, by that object only. NULL = it calls none, or the place cannot be written. */
+ * there is called from then on, by that object only. NULL = it calls none. */
 static uintptr_t *find_import (const void *in, const char *name)
 {
     struct link_map *image = NULL;
@@ -64,9 +58,54 @@ static uintptr_t *find_import (const void *in, const char *name)
     if (!dladdr1 (in, &info, (void **)&image, RTLD_DL_LINKMAP) || !image)
         return NULL;
     uintptr_t *entry = find_entry (image, DT_JMPREL, DT_PLTRELSZ, name);
-    if (!entry)
-        entry = find_entry (image, DT_RELA, DT_RELASZ, name);
-    return entry && open_page (entry) ? entry : NULL;
+    return entry ? entry : find_entry (image, DT_RELA, DT_RELASZ, name);
+}
+
+/* ---- writing an entry ------------------------------------------------------------------------- */
+
+typedef struct exchange {
+    uintptr_t *entry, expected, wanted;
+    bool is_done;
+} exchange;
+
+/* Return the object's segment of this type that contains the address; NULL = none. */
+static const ElfW (Phdr) *
+    find_segment (const struct dl_phdr_info *info, uint32_t type, uintptr_t at)
+{
+    for (int i = 0; i < info->dlpi_phnum; i++) {
+        const ElfW (Phdr) *segment = &info->dlpi_phdr[i];
+        if (segment->p_type == type && at - (info->dlpi_addr + segment->p_vaddr) < segment->p_memsz)
+            return segment;
+    }
+    return NULL;
+}
+
+/* With full RELRO, the dynamic linker has made the table read-only, up to the last whole page of that segment. The
+ * page is then writable only for this one write. */
+static int exchange_in (struct dl_phdr_info *info, size_t info_size, void *context)
+{
+    exchange *of = context;
+    const uintptr_t at = (uintptr_t)of->entry, size = (uintptr_t)sysconf (_SC_PAGESIZE);
+    const uintptr_t page = at & ~(size - 1);
+    if (!find_segment (info, PT_LOAD, at))
+        return 0;
+    const ElfW (Phdr) *relro = find_segment (info, PT_GNU_RELRO, page + size - 1);
+    if (relro && mprotect ((void *)page, size, PROT_READ | PROT_WRITE) != 0)
+        return 1;
+    of->is_done = __atomic_compare_exchange_n (of->entry, &of->expected, of->wanted, false,
+                                               __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE);
+    if (relro)
+        mprotect ((void *)page, size, PROT_READ);
+    return 1;
+}
+
+/* Write `wanted` if the entry is `expected`, and return whether that was done. dl_iterate_phdr () runs one callback at
+ * a time in the whole process, so no thread protects the page while another one is about to write. */
+static bool exchange_entry (uintptr_t *entry, uintptr_t expected, uintptr_t wanted)
+{
+    exchange of = {entry, expected, wanted, false};
+    dl_iterate_phdr (exchange_in, &of);
+    return of.is_done;
 }
 
 /* ---- taking its entry ------------------------------------------------------------------------- */
@@ -79,19 +118,17 @@ static int draw (void)
     return (int)(pxi_system_seed () & INT_MAX);
 }
 
-/* Return what was there. */
+/* Return what was there; 0 = the entry was not taken. */
 static uintptr_t take_entry (uintptr_t *entry)
 {
     const uintptr_t own = (uintptr_t)draw;
-    uintptr_t before = __atomic_load_n (entry, __ATOMIC_ACQUIRE);
     for (int i = 0; i < YIELDS_MAX; i++) {
-        if (before != own && __atomic_compare_exchange_n (entry, &before, own, false,
-                                                          __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
-            break;
+        const uintptr_t before = __atomic_load_n (entry, __ATOMIC_ACQUIRE);
+        if (before != own && exchange_entry (entry, before, own))
+            return before;
         sched_yield ();
-        before = __atomic_load_n (entry, __ATOMIC_ACQUIRE);
     }
-    return before;
+    return 0;
 }
 
 void *pxi_router_new (void *context)
@@ -99,7 +136,9 @@ void *pxi_router_new (void *context)
     uintptr_t *entry = find_import ((const void *)(uintptr_t)zmq_version, "rand");
     uintptr_t before = entry ? take_entry (entry) : 0;
     void *socket = zmq_socket (context, ZMQ_ROUTER);
-    if (entry)
-        __atomic_store_n (entry, before, __ATOMIC_RELEASE);
+    const int error = errno;
+    if (before)
+        exchange_entry (entry, (uintptr_t)draw, before);
+    errno = error;
     return socket;
 }

@@ -5,6 +5,13 @@ test('host-state', executable('host-state', 'host_state.c',
     include_directories: inc, dependencies: [peerexec_dep, criterion_dep]),
   protocol: 'tap', args: tap_args, suite: 'conform')
 
+# Debian links libzmq with partial RELRO, other distributions with full RELRO.
+relro_zmq = shared_library('relro_zmq', 'relro_zmq.c', link_args: ['-Wl,-z,relro,-z,now'],
+  dependencies: zmq_dep.partial_dependency(compile_args: true), gnu_symbol_visibility: 'default')
+test('relro', executable('relro', 'relro.c', objects: net_lib.extract_objects('router.c'), link_with: relro_zmq, pie: true,
+    dependencies: [base_dep, dl_dep, thread_dep, criterion_dep]),
+  protocol: 'tap', args: tap_args, suite: 'conform')
+
 # ---- the transport ----
 # The same promises by TCP alone, with links of this host beside it, and encrypted. Most tests wait for a time-out of
 # some seconds, so several run at once.
