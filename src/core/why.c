@@ -4,6 +4,7 @@
 
 #include "core/data/data.h"
 #include "core/programs/programs.h"
+#include "core/slots.h"
 #include "core/state.h"
 #include "core/verify.h"
 
@@ -44,9 +45,54 @@ static void print_away (const pxi_job *job, uint64_t now_ns, char *text, uint32_
               first ? (uint32_t)((now_ns - first->sent_ns) / PXI_MS) : 0);
 }
 
+/* Return how many tasks of the job could execute now if they had a thread. */
+static uint32_t n_ready (const pxi_job *job)
+{
+    uint32_t n_unstarted = pxi_slots_busy (job) - job->slots.active;
+    return pxi_max (pxi_above (n_unstarted, job->runs.n_waiting), job->slots.wanted);
+}
+
+static bool lacks_slot (const pxi_job *job)
+{
+    return n_ready (job) && !job->slots.allowed;
+}
+
+static uint32_t n_on_devices (const pxi_core *core, const pxi_job *job)
+{
+    uint32_t n = 0;
+    PXI_LIST_EACH_OF (const pxi_run, run, in_core, &core->all_runs)
+        n += run->job == job && run->spec.device;
+    return n;
+}
+
+/* Write why no thread executes a task of a job that has runs at this peer. */
+static void print_inactive (const pxi_core *core, const pxi_job *job, char *text,
+                            uint32_t text_size)
+{
+    const pxi_run *root = job->runs.root ? pxi_map_pointer (&core->runs, job->runs.root) : NULL;
+    uint32_t n_chunks = n_on_devices (core, job);
+    if (root && root->held)
+        snprintf (text, text_size, "a job waits for its start time");
+    else if (lacks_slot (job))
+        snprintf (text, text_size, "%u attempts wait for a slot: %s", n_ready (job),
+                  core->host_busy  ? "this host's owner wants it for himself"
+                  : core->n_beside ? "other programs of this host use its processors"
+                                   : "other jobs have the slots here");
+    else if (n_ready (job))
+        snprintf (text, text_size, "%u attempts are starting", n_ready (job));
+    else if (job->runs.n_waiting)
+        snprintf (text, text_size, "%u attempts wait for their broadcast data",
+                  job->runs.n_waiting);
+    else if (n_chunks)
+        snprintf (text, text_size, "%u chunks run on devices", n_chunks);
+    else
+        snprintf (text, text_size, "%u attempts are suspended: they sleep, or wait for input",
+                  job->runs.n);
+}
+
 void pxi_core_why (const pxi_core *core, uint64_t now_ns, char *text, uint32_t text_size)
 {
-    snprintf (text, text_size, "nothing waits");
+    const pxi_job *inactive = NULL; /* one that is short of slots matters most */
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
         if (n_waiting (job)) {
             snprintf (text, text_size, "%u subtasks wait: %s", n_waiting (job),
@@ -57,10 +103,13 @@ void pxi_core_why (const pxi_core *core, uint64_t now_ns, char *text, uint32_t t
             print_away (job, now_ns, text, text_size);
             return;
         }
-        if (job->runs.n && !job->slots.active)
-            snprintf (text, text_size, "%u attempts wait for a slot (%u allowed of %u)",
-                      job->runs.n, job->slots.allowed, core->self.slots);
+        if (job->runs.n && !job->slots.active && (!inactive || lacks_slot (job)))
+            inactive = job;
     }
+    if (inactive)
+        print_inactive (core, inactive, text, text_size);
+    else
+        snprintf (text, text_size, "nothing waits");
 }
 
 void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id id, char *text,
@@ -75,10 +124,7 @@ void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id id, cha
         snprintf (text, text_size, "%u subtasks wait: %s", n_waiting (job),
                   why_waiting (core, job));
     else if (job->runs.n && !job->slots.active && !job->away.n_attempts)
-        snprintf (text, text_size, "%u attempts wait for a slot: %s", job->runs.n,
-                  core->host_busy  ? "this host's owner wants it for himself"
-                  : core->n_beside ? "other programs of this host use its processors"
-                                   : "other jobs have the slots here");
+        print_inactive (core, job, text, text_size);
     else if (!job->slots.active && !pxi_list_is_empty (&job->away.subtasks))
         print_away (job, now_ns, text, text_size);
     else if (job->slots.active && job->runs.root)

@@ -97,7 +97,7 @@ static void join (json_t *job, const struct host *host, const json_t *told)
         json_object_set_new (job, "weight", json_integer (weight));
         json_object_set_new (job, "state", json_string (job_json_state (parts[weight - 1].state)));
     }
-    if (weight == weigh ("runs")) { /* others know only why they do not do more */
+    if (weight >= weigh ("waits")) { /* others know only why they do not do more */
         for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
             json_object_set (job, reasons[i], json_object_get (told, reasons[i]));
         json_object_set (job, "host", json_object_get (host->told, "name"));
