@@ -58,3 +58,32 @@ Test (cluster, shows_a_thousand_peers)
     json_decref (top.answers);
     json_decref (top.activity);
 }
+
+/* Expect that the snapshot shows `n` running tasks on the first host, and that its bar ends at `end_ms`. */
+static void expect_running (uint64_t now_ms, size_t n, json_int_t end_ms)
+{
+    size_t size;
+    char *snapshot = snapshot_write (&top.cluster, now_ms, &size);
+    json_t *page = json_loadb (snapshot, size, 0, NULL);
+    const json_t *host = json_array_get (json_object_get (page, "hosts"), 0),
+                 *lane = json_array_get (json_object_get (page, "lanes"), 0),
+                 *bar = json_array_get (json_object_get (lane, "bars"), 0);
+    cr_expect_eq (json_array_size (json_object_get (host, "runs")), n);
+    cr_expect_eq (number_of (host, "slots_used"), n);
+    cr_expect_eq (json_integer_value (json_array_get (bar, 3)), end_ms);
+    json_decref (page);
+    free (snapshot);
+}
+
+Test (cluster, shows_no_running_tasks_on_a_host_that_does_not_answer)
+{
+    top.answers = json_array ();
+    top.activity = json_object ();
+    cr_assert (cluster_init (&top.cluster));
+    take (0);
+    expect_running (NOW_MS, 1, 0);
+    expect_running (NOW_MS + silent_after_ms (&top.cluster) + 1, 0, NOW_MS);
+    cluster_fini (&top.cluster);
+    json_decref (top.answers);
+    json_decref (top.activity);
+}

@@ -21,13 +21,13 @@ static const char *state_of (const struct host *host, bool is_silent)
                                                 : "ready";
 }
 
-/* [[kind, how many run], ...] */
-static json_t *count_runs (const struct host *host)
+/* [[kind, how many run], ...]. No task is known to run on a host that does not answer. */
+static json_t *count_runs (const struct host *host, bool is_silent)
 {
     int32_t kinds[32];
     json_int_t counts[32];
     uint32_t n = 0;
-    for (uint32_t i = 0; i < host->n_lanes; i++) {
+    for (uint32_t i = 0; !is_silent && i < host->n_lanes; i++) {
         const struct lane *at = &host->lanes[i];
         uint32_t k = 0;
         if (!at->n || at->bars[at->n - 1].end_ms)
@@ -56,10 +56,12 @@ static json_t *make_host (const struct host *host, bool is_silent, const json_t 
     json_t *made =
         json_pack ("{s:s, s:s, s:I, s:o, s:b, s:b}", "address", host->address, "state",
                    state_of (host, is_silent), "heard_ms", (json_int_t)host->heard_ms, "runs",
-                   count_runs (host), "older", !json_object_get (host->told, "clock_ms"), "guest",
-                   is_set (host->told, "guest"));
+                   count_runs (host, is_silent), "older", !json_object_get (host->told, "clock_ms"),
+                   "guest", is_set (host->told, "guest"));
     for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
         json_object_set (made, copied[i], json_object_get (host->told, copied[i]));
+    if (is_silent)
+        json_object_set_new (made, "slots_used", json_integer (0));
     json_object_set_new (made, "machine",
                          json_string (cluster_machine (host->told, host->address, machine)));
     json_object_set (made, "slow", json_object_get (slow, text_of (host->told, "name")));
@@ -131,8 +133,9 @@ static int32_t find_job (const uint64_t *jobs, uint32_t n_jobs, uint64_t key)
     return -1;
 }
 
+/* Write the bars of a slot. An open bar ends at `silent_since_ms`, which is 0 if its host answers. */
 static void write_lane (FILE *to, const struct lane *lane, uint32_t n_max, const uint64_t *jobs,
-                        uint32_t n_jobs)
+                        uint32_t n_jobs, uint64_t silent_since_ms)
 {
     uint64_t shortest_ms = lane->n > n_max ? 2 * WINDOW_MS / n_max : 0;
     for (uint32_t i = 0, n = 0; i < lane->n; n++) {
@@ -144,6 +147,8 @@ static void write_lane (FILE *to, const struct lane *lane, uint32_t n_max, const
             shown.end_ms = next->end_ms;
             shown.n += next->n;
         }
+        if (!shown.end_ms && silent_since_ms)
+            shown.end_ms = silent_since_ms > shown.begin_ms ? silent_since_ms : shown.begin_ms;
         fprintf (to, "%s[%d,%d,%" PRIu64 ",%" PRIu64 ",%" PRIu64 "]", n ? "," : "", shown.kind,
                  find_job (jobs, n_jobs, shown.job), shown.begin_ms, shown.end_ms, shown.n);
     }
@@ -151,7 +156,7 @@ static void write_lane (FILE *to, const struct lane *lane, uint32_t n_max, const
 
 /* Return how many there was no room for. Each host has a part of the room, so none is missing. */
 static uint32_t write_lanes (FILE *to, const struct cluster *cluster, const uint64_t *jobs,
-                             uint32_t n_jobs)
+                             uint32_t n_jobs, uint64_t now_ms)
 {
     uint32_t n_all = 0, n_shown = 0, n_hosts = cluster->n_hosts ? cluster->n_hosts : 1;
     for (uint32_t i = 0; i < cluster->n_hosts; i++)
@@ -160,9 +165,10 @@ static uint32_t write_lanes (FILE *to, const struct cluster *cluster, const uint
     uint32_t n_bars = SHOWN_BARS_MAX / (n_all < SHOWN_LANES_MAX ? n_all + 1 : SHOWN_LANES_MAX);
     for (uint32_t i = 0; i < cluster->n_hosts; i++) {
         const struct host *host = cluster->hosts[i];
+        bool is_silent = now_ms - host->heard_ms > silent_after_ms (cluster);
         for (uint32_t k = 0; k < host->n_lanes && k < n_each && n_shown < SHOWN_LANES_MAX; k++) {
             fprintf (to, "%s{\"host\":%u,\"slot\":%u,\"bars\":[", n_shown++ ? "," : "", i, k);
-            write_lane (to, &host->lanes[k], n_bars, jobs, n_jobs);
+            write_lane (to, &host->lanes[k], n_bars, jobs, n_jobs, is_silent ? host->heard_ms : 0);
             fputs ("]}", to);
         }
     }
@@ -208,7 +214,7 @@ char *snapshot_write (struct cluster *cluster, uint64_t now_ms, size_t *size)
         (json_int_t)n_jobs_cut, "gone", make_gone (cluster));
     json_object_set_new (rest, "hosts_cut", json_integer (add_hosts (rest, cluster, now_ms)));
     fputs ("{\"lanes\":[", to);
-    uint32_t n_lanes_cut = write_lanes (to, cluster, keys, n_jobs);
+    uint32_t n_lanes_cut = write_lanes (to, cluster, keys, n_jobs, now_ms);
     fprintf (to, "],\"lanes_cut\":%u,", n_lanes_cut);
     json_dumpf (rest, to, JSON_COMPACT | JSON_EMBED);
     fputc ('}', to);
