@@ -19,6 +19,19 @@ void pxi_activity_begin_job (pxi_activity *table, uint32_t n_lanes)
     }
 }
 
+void pxi_activity_end_job (pxi_activity *table, uint32_t n_lanes, uint64_t now_ns)
+{
+    for (uint32_t i = 0; i < n_lanes; i++) {
+        pxi_pen pen = {.lane = &table->lanes[i]};
+        uint64_t since_ms = get (&pen.lane->since_ms);
+        if (!since_ms)
+            continue;
+        if (since_ms <= now_ns / MS_NS)
+            pxi_pen_spent (&pen, get (&pen.lane->task), since_ms * MS_NS, now_ns, 1);
+        pxi_pen_rests (&pen);
+    }
+}
+
 /* ---- writing ------------------------------------------------------------------------------------ */
 
 void pxi_pen_runs (pxi_pen *pen, uint32_t task, uint64_t now_ns)

@@ -71,6 +71,9 @@ static inline size_t pxi_activity_size (uint32_t n_lanes)
 
 /* Forget what was counted for the last job. Nobody may use the table meanwhile. */
 void pxi_activity_begin_job (pxi_activity *table, uint32_t n_lanes);
+/* End the bars that are still open, which an executor leaves behind if it crashes or is killed. Nobody may write to the
+ * table meanwhile. */
+void pxi_activity_end_job (pxi_activity *table, uint32_t n_lanes, uint64_t now_ns);
 
 /* ---- writing: each lane by its own thread ------------------------------------------------------- */
 

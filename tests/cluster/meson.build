@@ -182,6 +182,7 @@ scripts = {
     [peerd, peer_bench, peer_jobs, peer_run, peer_top, peer_tune, px_command, px_exec, px_device,
      example_apps['uts'], example_modules['uts']]],
   # what people see of a cluster
+  'activity': [['activity.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec]],
   'top': [['top.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec, example_modules['pricing']]],
   # thirty hosts: storms, rest and a wide loop
   'crowd': [['crowd.py'], 300, [cluster_work, peerd, peer_jobs, peer_run, peer_top]],

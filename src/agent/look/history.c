@@ -189,6 +189,18 @@ static void put (pxi_history *history, const new_bar *added)
     added->place->n = added->n;
 }
 
+/* End the open bars that no lane has taken back: their sheets were dropped since the last answer. Such a bar ends when
+ * its task was last seen running. */
+static void end_orphans (pxi_history *history)
+{
+    for (uint32_t i = 0; i < history->n_slots; i++) {
+        const pxi_slot_history *slot = &history->slots[i];
+        pxi_slot_bar *last = slot->n ? &slot->bars[slot->n - 1] : NULL;
+        if (last && !last->end_ms)
+            last->end_ms = last->begin_ms > history->taken_ms ? last->begin_ms : history->taken_ms;
+    }
+}
+
 void pxi_history_take (pxi_history *history, const pxi_activity_look *look)
 {
     new_bars found = {0};
@@ -200,6 +212,8 @@ void pxi_history_take (pxi_history *history, const pxi_activity_look *look)
             read_lane (history, from, lane, look->now_ms, &found);
         from->sheet->read_ms = look->now_ms;
     }
+    end_orphans (history);
+    history->taken_ms = look->now_ms;
     if (found.n)
         qsort (found.items, found.n, sizeof *found.items, by_begin);
     for (size_t i = 0; i < found.n; i++)

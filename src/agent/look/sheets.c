@@ -175,9 +175,11 @@ void pxi_sheets_return (pxi_agent *agent, pxi_sheet *sheet)
 {
     if (!sheet)
         return;
+    uint64_t now_ns = pxi_clock_ns ();
     read_failures (agent, sheet);
+    pxi_activity_end_job (sheet->table, sheet->n_lanes, now_ns);
     sheet->job = (pxi_job_id){0};
-    sheet->idle_ms = pxi_clock_ns () / PXI_MS;
+    sheet->idle_ms = now_ns / PXI_MS;
     pxi_sheet_release (sheet);
     trim (agent, sheet->idle_ms);
 }

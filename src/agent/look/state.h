@@ -175,6 +175,7 @@ typedef struct pxi_slot_history {
  * and stay where they are. Only the thread that answers questions uses it. */
 typedef struct pxi_history {
     pxi_distribution distribution;
+    uint64_t taken_ms; /* time of the last pxi_history_take () */
     uint32_t n_kinds;
     char kinds[PXI_HISTORY_KINDS_MAX][PXI_FULL_NAME_SIZE];
     uint32_t n_slots;
