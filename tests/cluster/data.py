@@ -188,13 +188,19 @@ def examples(hosts):
 
 
 def released(hosts, builds):
-    """No release can load the module by itself: it lacks the calls. 0.2.0 fetches it, and 0.1.0 does not."""
-    with Cluster(hosts, builds=[BUILD, *builds]) as cluster:
+    """The first two releases lack the calls to load the module by themselves. 0.2.0 fetches it, and 0.1.0 does not."""
+    with Cluster(hosts, builds=[BUILD, *builds[:2]]) as cluster:
         said = cluster.end(cluster.made('plain', by=['w0', 'w2']))
         yield is_right(said), 'a peer of 0.2.0 makes data, which travels to its owner', cluster.detail(said)
         yield 'has a release that takes no programs' in said, 'one of 0.1.0 is named as no help', said
         yield {*sum(cluster.marks('use').values(), [])} <= {'here', 'w0'}, 'neither gets a subtask with data', \
             cluster.detail(said)
+    with Cluster(hosts, builds=[BUILD, builds[2]]) as cluster:
+        job = cluster.made('plain')
+        held = {peer.name: cluster.status(peer)['stats']['data_bytes'] for peer in cluster.peers}
+        said = cluster.end(job)
+        yield is_right(said) and held['w1'] > 0, 'a peer of 0.3.0 holds resident results that others read', \
+            (held, cluster.detail(said))
 
 
 def main():

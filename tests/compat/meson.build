@@ -21,7 +21,7 @@ endif
 options_shim = shared_module('options_shim', 'options_shim.c', name_prefix: '')
 test('compat-options', python, protocol: 'tap', suite: 'compat', timeout: 60,
   args: [files('options.py'), meson.project_build_root(), options_shim],
-  depends: [peerd, peer_run, peer_jobs, peer_top, peer_sim, peer_tune, peer_figures, peer_bench])
+  depends: [peerd, peer_run, peer_cc, peer_jobs, peer_top, peer_sim, peer_tune, peer_figures, peer_bench])
 
 # ---- the library as it will be when public structs have more fields ----
 grown_headers = []
@@ -41,10 +41,12 @@ test('compat-program-newer', newer_program, protocol: 'tap', suite: 'compat', ti
 
 # ---- programs and modules that were compiled with the headers of a release ----
 released_mains = [] # those of px_main ()
-foreach release, main : {'0.1.0': 'readme_self', '0.2.0': 'recurrence'}
+foreach release, mains : {'0.1.0': ['readme_self'], '0.2.0': ['recurrence'], '0.3.0': ['pictures', 'squares']}
   released = {'include_directories': include_directories('released' / release, 'released/examples'),
     'link_with': peerexec_shared, 'c_args': ['-w'], 'build_by_default': false}
-  released_mains += executable(main, 'released/examples' / main + '.c', kwargs: released)
+  foreach main : mains
+    released_mains += executable(main, 'released/examples' / main + '.c', kwargs: released)
+  endforeach
   program = executable('program-' + release, 'program.c', kwargs: released)
   test('compat-program-' + release, program, protocol: 'tap', suite: 'compat', timeout: 120)
   test('compat-program-' + release + '-later', program, protocol: 'tap', suite: 'compat', timeout: 120,
@@ -62,6 +64,9 @@ test('compat-outputs', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('outputs.py'), meson.project_build_root()],
   depends: [peerd, peer_run, peer_jobs, peer_top, peer_sim, peer_tune, peer_figures, peer_bench, bench_module,
             px_command, px_device, px_exec, px_program, outputs_of])
+test('compat-command-lines', python, protocol: 'tap', suite: 'compat', timeout: 300,
+  args: [files('command_lines.py'), meson.project_build_root(), released_builds],
+  depends: [peerd, peer_cc, peer_run, peer_top, px_command, px_exec])
 test('compat-together', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('together.py'), meson.project_build_root(), released_builds],
   depends: [peerd, peer_run, peer_top, px_command, px_exec, px_program, released_mains, example_modules['queens'],

@@ -14,7 +14,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
-from harness import Peerd, Tap, run, start, top, with_devices  # noqa: E402
+from harness import Peerd, Tap, run, start, top, wait_for, with_devices  # noqa: E402
 from http_api import Web  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -84,6 +84,10 @@ def of_busy_peers(scratch, wanted):
     with Peerd(BUILD, scratch, 'a', '--devices', 'all', '--http', '127.0.0.1:*', '--http-token', scratch / 'token',
                modules=modules, env=with_devices()) as first, \
             Peerd(BUILD, scratch, 'b', '--devices', 'none', '--join', first.address, modules=modules):
+        with Peerd(BUILD, scratch, 'shy', '--announce', '127.0.0.1:1', '--tcp-only', '--join', first.address) as peer:
+            unreached = wait_for(lambda: Web(first).cluster()['unreached'])
+            seen |= {f'peerd /api/v1/cluster: {key}' for key in keys_of(unreached, 'unreached')}
+            peer.end()
         jobs = []
         while not jobs or (not wanted <= seen and time.monotonic() < until):
             if not jobs or all(job.poll() is not None for job in jobs):

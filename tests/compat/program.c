@@ -7,6 +7,7 @@
  * The same file is the module that its tasks come from. */
 #include <peerexec/peerexec.h>
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -441,6 +442,127 @@ static void look_at_0_2_0 (px_peer *peer)
 }
 #endif
 
+/* ---- what release 0.3.0 added ----------------------------------------------------------------- */
+
+#ifdef PX_MAP_STAY
+static uint64_t factor;
+PX_GLOBAL (factor);
+
+static uint64_t look_up (uint64_t index)
+{
+    size_t size;
+    const uint64_t *table = (const uint64_t *)px_shared (&size);
+    return index < size / sizeof *table ? factor * table[index] : 0;
+}
+PX_FUNCTION (look_up, uint64_t, uint64_t)
+
+static void add_bytes (void *total, const void *bytes, size_t size)
+{
+    if (size == sizeof (uint64_t))
+        *(uint64_t *)total += *(const uint64_t *)bytes;
+}
+
+static px_err pipeline (px_task *task, const void *input, size_t input_size)
+{
+    uint64_t items[10], sum = 0;
+    px_data made[10];
+    (void)input, (void)input_size;
+    for (uint64_t i = 0; i < 10; i++)
+        items[i] = 8 * i;
+    PX_TRY (PX_MAP_STAY (task, half, items, 10, made));
+    PX_TRY (PX_MAP_DATA (task, half, made, 10, made));
+    PX_TRY (PX_FOLD_DATA (task, half, made, 10, add_bytes, &sum));
+    return px_task_return (task, &sum, sizeof sum);
+}
+PX_TASK (pipeline)
+
+/* Return the bytes of the given data references, by way of a file. */
+static px_err concatenate (px_task *task, const void *input, size_t input_size)
+{
+    char path[] = "/tmp/program-XXXXXX";
+    size_t n;
+    const px_data *given = px_task_data (task, &n);
+    int fd = mkstemp (path);
+    px_err err = px_data_write (task, given, n, fd);
+    (void)input, (void)input_size;
+    close (fd);
+    return err != PX_OK ? err : px_task_return_file (task, path);
+}
+PX_TASK (concatenate)
+
+static px_err keep_resident (px_task *task, px_task_fn *function, const char *text,
+                             const px_data *given, size_t n, px_data *made)
+{
+    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
+    px_branch branch;
+    px_outcome outcome;
+    options.stay = 1;
+    PX_TRY (px_branch_open (task, "program.resident", &options, &branch));
+    PX_TRY (px_branch_add_data (branch, function, text, strlen (text), given, n));
+    PX_TRY (px_branch_join (branch));
+    PX_TRY (px_branch_result (branch, 0, &outcome));
+    PX_TRY (px_branch_data (branch, 0, made));
+    return px_outcome_data (&outcome)->size == made->size ? PX_OK : PX_EMALFORMED;
+}
+
+static px_err swap_halves (px_task *task, const void *input, size_t input_size)
+{
+    px_data *whole = (px_data *)guarded (sizeof *whole), parts[2], swapped;
+    char copied[8];
+    const void *bytes;
+    size_t size;
+    uint64_t good;
+    px_err err = keep_resident (task, same, "abcdefgh", NULL, 0, whole);
+    (void)input, (void)input_size;
+    good = is_whole (whole, sizeof *whole) && px_task_peer_slots (task) == 2;
+    parts[0] = px_data_part (*whole, 4, 4);
+    parts[1] = px_data_part (*whole, 0, 4);
+    free (whole);
+    PX_TRY (err);
+    PX_TRY (keep_resident (task, concatenate, "", parts, 2, &swapped));
+    PX_TRY (px_data_copy (task, parts, 2, copied));
+    PX_TRY (px_data_read (task, &swapped, &bytes, &size));
+    good =
+        good && size == 8 && memcmp (bytes, "efghabcd", 8) == 0 && memcmp (copied, bytes, 8) == 0;
+    px_data_release (task, bytes);
+    px_task_show_failure (task, "shown only");
+    return px_task_return (task, &good, sizeof good);
+}
+PX_TASK (swap_halves)
+
+static void look_at_descriptor (px_peer *peer)
+{
+    struct pollfd ended = {-1, POLLIN, 0};
+    px_outcome outcome;
+    px_job *job = NULL;
+    check (px_job_submit (peer, "program.same", "x", 1, NULL, &job) == PX_OK &&
+               px_job_fd (job, &ended.fd) == PX_OK && poll (&ended, 1, 60000) == 1 &&
+               px_job_wait (job, 0, &outcome) == PX_OK && outcome.code == PX_OK,
+           "px_job_fd () is readable when the job has ended");
+    px_job_free (&job);
+}
+
+static void look_at_0_3_0 (px_peer *peer)
+{
+    const uint64_t table[] = {5, 6, 7}, in[] = {2, 0};
+    uint64_t out[2] = {0, 0}, result = 0;
+    factor = 10;
+    check (PX_MAP_SHARED (peer, look_up, in, 2, out, table, sizeof table) == PX_OK &&
+               out[0] == 70 && out[1] == 50,
+           "PX_MAP_SHARED () and PX_GLOBAL ()");
+    check (run (peer, "program.pipeline", 0, &result, NULL) == PX_OK && result == 45,
+           "typed calls with resident results");
+    check (run (peer, "program.swap_halves", 0, &result, NULL) == PX_OK && result == 1,
+           "every function of data.h");
+    look_at_descriptor (peer);
+}
+#else
+static void look_at_0_3_0 (px_peer *peer)
+{
+    (void)peer;
+}
+#endif
+
 int main (void)
 {
     static const char *const names[OTHERS + 1] = {"other0", "other1", "other2", "other3"};
@@ -458,6 +580,7 @@ int main (void)
     check (run (peer, "program.endless", 0, &result, NULL) == PX_ETIMEOUT,
            "the limit of a declared cost");
     look_at_0_2_0 (peer);
+    look_at_0_3_0 (peer);
     for (int i = 0; i <= OTHERS; i++)
         px_peer_close (&others[i], 0);
     px_peer_close (&peer, 0);

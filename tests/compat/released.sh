@@ -11,10 +11,11 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 mkdir -p "$1"
 directory=$(cd "$1" && pwd)
 
-# build VERSION COMMIT
+# build VERSION COMMIT [TARGET...]
 build ()
 {
     to=$directory/$1 commit=$2
+    shift 2
     if [ -e "$to/built" ] && [ "$(cat "$to/built")" = "$commit" ]; then
         return
     fi
@@ -27,10 +28,10 @@ build ()
     git -C "$root" archive "$commit" | tar -x -C "$to/source"
     # Warnings of later compilers are no matter here; abidiff reads the debug information.
     CC_LD=gold meson setup "$to/build" "$to/source" --buildtype=debug -Dwerror=false -Dtests=disabled
-    ninja -C "$to/build" src/libpeerexec.so.0.1.0 tools/peerd tools/peer-run tools/px_exec tools/peer-top \
-        examples/bogosity.so
+    ninja -C "$to/build" tools/peerd tools/peer-run tools/px_exec tools/peer-top examples/bogosity.so "$@"
     echo "$commit" >"$to/built"
 }
 
 build 0.1.0 d2300d7fbc45f94329b86233e531598a0cbc3eab
 build 0.2.0 e616c4c64ddd1235c7d695f8cd1455bda9bfc1a5
+build 0.3.0 72aac0ea9a44465a48478b96cc1bce6c46831663 tools/peer-cc tools/px_dispatch

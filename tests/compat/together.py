@@ -9,6 +9,7 @@ import json
 import pathlib
 import shutil
 import socket
+import subprocess
 import sys
 import tempfile
 
@@ -17,7 +18,8 @@ import harness  # noqa: E402
 from harness import ENVIRONMENT, Peerd, Tap, run, top, wait_for  # noqa: E402
 
 TODAY = pathlib.Path(sys.argv[1]).resolve()
-FIRST, SECOND = RELEASES = [pathlib.Path(sys.argv[2]).resolve() / name / 'build' for name in ('0.1.0', '0.2.0')]
+RELEASES = [pathlib.Path(sys.argv[2]).resolve() / name / 'build' for name in ('0.1.0', '0.2.0', '0.3.0')]
+FIRST, SECOND, THIRD = RELEASES
 FILES = pathlib.Path(__file__).parent / 'released/files'
 MODULE = FIRST / 'examples/bogosity.so'  # one file for all: peers exchange tasks of the same one only
 LOOP = 33, '--width 32 --depth 1 --sleep 20'
@@ -80,9 +82,9 @@ def run_commands(build, scratch, *options):
             all((folder / f'{name}.out').read_text() == f'{name}\nprices\n' for name in inputs)
         peers = json.loads((folder / 'summary').read_text())['peers'] if good else []
         return good, {peer['peer'] for peer in peers}, done
-    good, workers, done = harness.again_until(lambda found: not found[0] or len(found[1]) > 1, attempt)
+    good, workers, done = harness.again_until(lambda found: not found[0] or len(found[1]) > 2, attempt)
     yield good, f'commands of {named(build)} have their files', done
-    yield workers == {'0.2.0', 'today'}, 'at peers of both versions that run commands', workers
+    yield workers == {'0.2.0', '0.3.0', 'today'}, 'at peers of all versions that run commands', workers
     done = run(build / 'tools/peer-run', *options, '--not-here', '-k', '--server', '--', sys.executable, '-c', DOUBLES,
                ':::', *range(20))
     yield done.stdout.split() == [str(2 * n) for n in range(20)], 'and programs that stay', done
@@ -96,8 +98,9 @@ def cluster(scratch):
         address = f'tcp://127.0.0.1:{free.getsockname()[1]}'
     with Peerd(SECOND, scratch, '0.2.0', '--new-cluster', '--cluster', key, '--listen', address, **here) as second, \
             Peerd(FIRST, scratch, '0.1.0', '--key', key, '--join', second.address, **here) as first, \
+            Peerd(THIRD, scratch, '0.3.0', '--key', key, '--join', first.address, **here) as third, \
             Peerd(TODAY, scratch, 'today', '--key', key, '--join', first.address, **here) as today:
-        wait_for(lambda: [peer['stats']['peers_known'] for peer in top(TODAY, first.address, '--key', key)] == [2] * 3)
+        wait_for(lambda: [peer['stats']['peers_known'] for peer in top(TODAY, first.address, '--key', key)] == [3] * 4)
         for build in builds:
             for what, loop in (('a loop', LOOP), ('a tree', TREE)):
                 good, why = submit_shared(build, scratch, '--key', key, '--join', first.address, loop=loop,
@@ -105,9 +108,9 @@ def cluster(scratch):
                 yield good, f'{what}: submitted at {named(build)}, shared with all', why
             told = {found['name'] for found in top(build, first.address, '--key', key)}
             yield told == set(map(named, builds)), f'all answer peer-top of {named(build)}', told
-        for build in (SECOND, TODAY):
+        for build in (SECOND, THIRD, TODAY):
             yield from run_commands(build, scratch, '--key', key, '--join', first.address)
-        told = refusals(first, second, today)
+        told = refusals(first, second, third, today)
         yield not told, 'there was no message that anybody refused', told
 
 
@@ -185,14 +188,24 @@ def px_main_of_0_2_0(scratch):
     yield found == ['16', '0', '16'], 'results that 0.2.0 has kept without files are found', found
 
 
-def journals(scratch):
-    """All peers of 0.2.0 are killed at once. Those of today go on with their job."""
+def px_main_of_0_3_0(scratch):
+    program, words = TODAY / 'tests/compat/pictures', ('--px-cluster', 'none', '--px-slots', 1, 4)
+    alone = run(program, *words, env=with_library(THIRD))
+    done = run(program, '--px-processes', '--px-bar', '--px-data-mib', 1, '--px-local', 1, *words)
+    yield done.stdout == alone.stdout and done.stdout.endswith(' edges\n'), \
+        'px_main () with the further options of 0.3.0', (alone, done)
+    done = run(TODAY / 'tests/compat/squares', '--px-processes', *words[:-1])
+    yield done.stdout == '49\n', 'PX_PROGRAM_INIT () prepares an executor process', done
+
+
+def journals(release, scratch):
+    """All peers of a release are killed at once. Those of today go on with their job."""
     def begin(build):
         first = Peerd(build, scratch, 'j1', '--journal', scratch / 'journal1', modules=(MODULE,))
         return first, Peerd(build, scratch, 'j2', '--journal', scratch / 'journal2', '--join', first.address,
                             modules=(MODULE,))
-    peers = begin(SECOND)
-    left = run(SECOND / 'tools/peer-run', '--quiet', '--join', peers[0].address, '--detach', MODULE, 'tree',
+    peers = begin(release)
+    left = run(release / 'tools/peer-run', '--quiet', '--join', peers[0].address, '--detach', MODULE, 'tree',
                '--width 20 --depth 1 --sleep 200')
     for peer in peers:
         peer.kill()
@@ -200,19 +213,50 @@ def journals(scratch):
     done = run(TODAY / 'tools/peer-run', '--quiet', '--join', peers[0].address, '--attach', left.stdout.strip())
     for peer in peers:
         peer.kill()
-    yield done.stdout.startswith('21 tasks '), 'a job in journals of 0.2.0 goes on', (left, done)
+    yield done.stdout.startswith('21 tasks '), f'a job in journals of {named(release)} goes on', (left, done)
 
 
-def logs(scratch):
+def logs(release, scratch):
     """A run of commands skips those that the last one has done."""
     log, results = scratch / 'joblog', scratch / 'results'
-    run(SECOND / 'tools/peer-run', '--joblog', log, '--', 'test {} != b', ':::', *'abc')
-    run(SECOND / 'tools/peer-run', '--results', results, '--', 'echo {}', ':::', *'ab')
+    run(release / 'tools/peer-run', '--joblog', log, '--', 'test {} != b', ':::', *'abc')
+    run(release / 'tools/peer-run', '--results', results, '--', 'echo {}', ':::', *'ab')
     done = run(TODAY / 'tools/peer-run', '--joblog', log, '--resume-failed', '--', 'echo again: {}', ':::', *'abc')
-    yield done.stdout == 'again: b\n', 'a job log of 0.2.0 says what has failed', done
+    yield done.stdout == 'again: b\n', f'a job log of {named(release)} says what has failed', done
     run(TODAY / 'tools/peer-run', '--results', results, '--resume', '--', 'echo again: {}', ':::', *'abc')
     found = [(results / '1' / name / 'stdout').read_text() for name in 'abc']
-    yield found == ['a\n', 'b\n', 'again: c\n'], 'results of 0.2.0 are not computed again', found
+    yield found == ['a\n', 'b\n', 'again: c\n'], f'results of {named(release)} are not computed again', found
+
+
+def service_files(scratch):
+    """The service keeps its name and its dashboard token through an upgrade."""
+    state, found = scratch / 'state', []
+    state.mkdir()
+    for build in THIRD, TODAY:
+        ready = state / f'{named(build)}.ready'
+        peer = harness.start(build / 'tools/peerd', '--cluster', 'none', '--http', '127.0.0.1:*', '--ready-file', ready,
+                             env=dict(ENVIRONMENT, STATE_DIRECTORY=str(state)), stderr=subprocess.DEVNULL)
+        wait_for(lambda: ready.exists() or peer.poll() is not None)
+        found.append((top(TODAY, ready.read_text().strip())[0]['name'], (state / 'http-token').read_text()))
+        peer.terminate()
+        peer.wait(timeout=harness.TIMEOUT_S)
+    yield found[0] == found[1] and (state / 'name').read_text() == f'{found[0][0]}\n', \
+        'the name and the token of a service of 0.3.0 stay', found
+
+
+def attached(scratch):
+    """A result's files are applied once, whichever version attached first."""
+    folder, key = scratch / 'attached', scratch / 'attached.key'
+    folder.mkdir()
+    here = {'cwd': folder, 'env': harness.without_programs(scratch)}
+    run(TODAY / 'tools/peerd', '--new-key', key)
+    with Peerd(TODAY, scratch, 'keeper', '--key', key, modules=(), env=harness.without_programs(scratch)) as peer:
+        options = '--key', key, '--join', peer.address
+        job = run(THIRD / 'tools/peer-run', *options, '--detach', '--', 'echo {}; echo {} >>table', ':::', 'a', **here)
+        done = [run(build / 'tools/peer-run', *options, '--attach', job.stdout.strip(), **here)
+                for build in (THIRD, TODAY)]
+    yield [one.stdout for one in done] == ['a\n'] * 2 and (folder / 'table').read_text() == 'a\n', \
+        'after --attach of 0.3.0, that of today appends nothing again', (job, done)
 
 
 def scripts(scratch):
@@ -251,8 +295,11 @@ def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
-        parts = cluster, needs, programs, modules, px_main, px_main_of_0_2_0, journals, logs, scripts, files
+        parts = cluster, needs, programs, modules, px_main, px_main_of_0_2_0, px_main_of_0_3_0, service_files, \
+            attached, scripts, files
         tap.run(*(part(scratch) for part in parts))
+        tap.run(*(part(release, pathlib.Path(tempfile.mkdtemp(dir=scratch)))
+                  for release in (SECOND, THIRD) for part in (journals, logs)))
     return tap.end()
 
 

@@ -9,9 +9,9 @@ import sys
 
 # They say their size, or a function is told it: new fields may follow the old ones. All others are arrays' elements or
 # of unknown size: they never change.
-GROWING = {'px_branch_options', 'px_cost_def', 'px_executor_host', 'px_job_info', 'px_job_options', 'px_job_progress',
-           'px_job_verified', 'px_module_def', 'px_output', 'px_peer_options', 'px_peer_other', 'px_range_def',
-           'px_range_options', 'px_reuse_def', 'px_stats'}
+GROWING = {'px_branch_options', 'px_cost_def', 'px_executor_host', 'px_global_def', 'px_job_info', 'px_job_options',
+           'px_job_progress', 'px_job_verified', 'px_module_def', 'px_output', 'px_peer_options', 'px_peer_other',
+           'px_range_def', 'px_range_options', 'px_reuse_def', 'px_stats'}
 STRUCT = re.compile(r'(struct (px_\w+) \{\n.*?)(^\})', re.M | re.S)
 
 

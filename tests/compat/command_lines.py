@@ -1,0 +1,67 @@
+"""Command lines and scripts that worked with a release print the same today, on one host and in a cluster.
+
+    command_lines.py BUILD_DIRECTORY RELEASED      writes TAP
+
+released/command_lines.txt has the lines with their output. If released.sh has built release 0.3.0 in RELEASED, the
+lines also run with that release, which proves that the expected output is the release's, and the release's Python file
+runs with today's tools."""
+
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
+import harness  # noqa: E402
+
+HERE = pathlib.Path(__file__).resolve().parent
+TODAY, RELEASE = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[2]).resolve() / '0.3.0'
+
+
+def sessions():
+    """Yield lists of [command, output]."""
+    for block in (HERE / 'released/command_lines.txt').read_text().split('\n\n'):
+        steps = []
+        for line in block.splitlines():
+            if line.startswith('$ '):
+                steps.append([line[2:], ''])
+            elif not line.startswith('# '):
+                steps[-1][1] += f'{line}\n'
+        yield steps
+
+
+def executor_of(source):
+    return next(path for name in ('tools', 'examples') if (path := source / name / 'python/peerexecutor.py').exists())
+
+
+def replay(what, build, executor, in_cluster=False, only=''):
+    with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as stack:
+        home = pathlib.Path(directory)
+        environment = harness.user_at(None, home)['env']
+        environment.update(PATH=f'{build}/tools:{os.environ["PATH"]}', LC_ALL='C')
+        if in_cluster:
+            stack.enter_context(harness.Peerd(build, home, 'worker', '--new-cluster', '--listen', 'tcp://127.0.0.1:*',
+                                              modules=(), slots=2, env=environment))
+        for number, steps in enumerate(sessions()):
+            folder = shutil.copytree(HERE / 'released/user', home / str(number))
+            shutil.copy(executor, folder)
+            for command, wanted in (step for step in steps if only in step[0]):
+                done = harness.run('sh', '-c', command, cwd=folder, env=environment)
+                yield done.stdout == wanted, f'{what}: {command.replace("#", "")}', f'wanted {wanted!r}\n{done}'
+        harness.signal_all(harness.dispatchers(), signal.SIGTERM)
+
+
+def main():
+    tap, executor = harness.Tap(), executor_of(HERE.parents[1])
+    tap.run(replay('alone', TODAY, executor), replay('in a cluster', TODAY, executor, in_cluster=True))
+    if (RELEASE / 'built').exists():
+        executor = executor_of(RELEASE / 'source')
+        tap.run(replay('release 0.3.0', RELEASE / 'build', executor),
+                replay('Python file of 0.3.0', TODAY, executor, in_cluster=True, only='calls.py'))
+    return tap.end()
+
+
+sys.exit(main())

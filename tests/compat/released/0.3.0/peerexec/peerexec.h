@@ -1,0 +1,21 @@
+#ifndef PEEREXEC_H
+#define PEEREXEC_H
+#include <peerexec/attach.h>
+#include <peerexec/branch.h>
+#include <peerexec/cost.h>
+#include <peerexec/data.h>
+#include <peerexec/device.h>
+#include <peerexec/error.h>
+#include <peerexec/file.h>
+#include <peerexec/job.h>
+#include <peerexec/key.h>
+#include <peerexec/module.h>
+#include <peerexec/peer.h>
+#include <peerexec/service.h>
+#include <peerexec/spawn.h>
+#include <peerexec/talk.h>
+#include <peerexec/task.h>
+#include <peerexec/typed.h>
+#include <peerexec/verify.h>
+#include <peerexec/version.h>
+#endif
