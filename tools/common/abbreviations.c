@@ -73,6 +73,14 @@ static const released releases[] = {
     {"peer-bench survive", " calls seconds "},
     {"peer-bench rivals", " what small "},
     {0},
+    /* 0.3.0 */
+    {"peerd", " data-mib "},
+    {"peer-run", " try data-mib "},
+    {"peer-run", /* -- COMMAND */
+     " csv fill link replace max-procs cpus memory same-programs software spool line-buffer lb "
+     "group termseq print-command dryrun tmpdir will-cite "},
+    {"peer-cc", " join key cluster need jobs help version "},
+    {0},
 };
 
 /* Return the number of the release in which an option came, from 0. Options of no release have the highest one. */
