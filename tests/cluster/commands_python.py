@@ -230,7 +230,7 @@ ENDINGS = [
 
 
 def scripts(build, scratch):
-    """What a script can rely on with ProcessPoolExecutor."""
+    """Scripts behave as they do with ProcessPoolExecutor."""
     folder = scratch / 'scripts'
     folder.mkdir()
     shutil.copy(ROOT / 'examples/python/peerexecutor.py', folder)

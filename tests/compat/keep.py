@@ -33,7 +33,7 @@ def main():
         (headers / path.name).write_text(without_comments(path.read_text()))
     symbols = subprocess.run(['nm', '-D', '--defined-only', '--format=just-symbols', f'{build}/src/libpeerexec.so'],
                              check=True, stdout=subprocess.PIPE, text=True).stdout.split()
-    (KEPT / 'symbols.txt').write_text(''.join(f'{name}\n' for name in sorted(symbols)))
+    (KEPT / 'symbols.txt').write_text(''.join(f'{name}\n' for name in sorted(symbols) if name.startswith('px_')))
     (KEPT / 'options.txt').write_text(lines_of(HERE / 'options.py', build, shim, '--print'))
     (KEPT / 'keys.txt').write_text(lines_of(HERE / 'outputs.py', build, '--print'))
 
