@@ -114,6 +114,15 @@ bool pxi_file_copy (int from, off_t at, off_t size, int to)
     return n || !size || size == PXI_FILE_REST;
 }
 
+pxi_lock_result pxi_file_lock (int fd, int how)
+{
+    while (flock (fd, how) != 0) {
+        if (errno != EINTR)
+            return errno == EWOULDBLOCK ? PXI_LOCK_BUSY : PXI_LOCK_UNAVAILABLE;
+    }
+    return PXI_LOCK_DONE;
+}
+
 /* ---- replacing -------------------------------------------------------------------------------- */
 
 static bool can_be_replaced (const struct stat *old, pxi_file_rule rule)

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/file.h>
 #include <sys/types.h>
 
 #include "base/bytes.h"
@@ -33,6 +34,15 @@ bool pxi_file_write_at (int fd, const void *bytes, size_t size, off_t at);
 /* Copy `size` bytes from `at` on to the offset of another file. False with EIO: the file is shorter. PXI_FILE_REST
  * copies up to the end. A file that is copied whole shares its blocks with the copy if the file system can. */
 bool pxi_file_copy (int from, off_t at, off_t size, int to);
+
+typedef enum pxi_lock_result {
+    PXI_LOCK_DONE,
+    PXI_LOCK_BUSY, /* with LOCK_NB: another holder is in the way. Only this is worth a retry */
+    PXI_LOCK_UNAVAILABLE, /* errno says why. Lustre, and NFS without its lock service, have no locks */
+} pxi_lock_result;
+
+/* Lock or unlock a file or directory; `how` is as for flock (), which no other file calls. */
+pxi_lock_result pxi_file_lock (int fd, int how);
 
 /* ---- replacing -------------------------------------------------------------------------------- */
 

@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -32,7 +31,7 @@ static int open_folder (const char *path)
     int fd = pxi_child_fd (open (path, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (fd >= 0)
         /* some file systems have no locks: there a folder may go while it is used */
-        flock (fd, LOCK_SH);
+        pxi_file_lock (fd, LOCK_SH);
     return fd;
 }
 
@@ -284,7 +283,7 @@ static bool remove_unused (const char *folder)
     int fd = open (folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return true;
-    bool is_used = flock (fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    bool is_used = pxi_file_lock (fd, LOCK_EX | LOCK_NB) == PXI_LOCK_BUSY;
     if (!is_used)
         remove_folder (folder, fd);
     close (fd);

@@ -6,10 +6,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -18,7 +18,7 @@
 #include "base/file.h"
 #include "module/files.h"
 
-enum { KEY_TEXT_SIZE = 17, REMOVED_MAX = 100, TRIES_MAX = 10 };
+enum { KEY_TEXT_SIZE = 17, REMOVED_MAX = 100, TRIES_MAX = 10, STALE_S = 86400 };
 enum { FOLDER_MODE = 0711, PARENTS_MODE = 0755, FILE_MODE = 0555 };
 
 /* ---- the folder ------------------------------------------------------------------------------- */
@@ -195,10 +195,23 @@ static int open_to_lock (const char *path)
     return fd;
 }
 
+/* Return true if a file has not been written or looked up for a day, by the clock of its file system. */
+static bool is_stale (int fd, const char *path)
+{
+    char folder[PATH_MAX];
+    struct stat file, now;
+    snprintf (folder, sizeof folder, "%s", path);
+    const char *above = dirname (folder);
+    return fstat (fd, &file) == 0 && utimensat (AT_FDCWD, above, NULL, 0) == 0 &&
+           stat (above, &now) == 0 && now.st_ctime - file.st_ctime > STALE_S;
+}
+
+/* Without locks, nothing shows who uses a file. Its age decides, or the cache would grow for ever. */
 int pxi_cache_claim (const char *path)
 {
     int fd = open_to_lock (path);
-    if (fd >= 0 && flock (fd, LOCK_EX | LOCK_NB) == 0)
+    pxi_lock_result lock = fd >= 0 ? pxi_file_lock (fd, LOCK_EX | LOCK_NB) : PXI_LOCK_BUSY;
+    if (lock == PXI_LOCK_DONE || (lock == PXI_LOCK_UNAVAILABLE && is_stale (fd, path)))
         return fd;
     return pxi_descriptor_close (fd);
 }
@@ -227,7 +240,8 @@ px_err pxi_cache_begin (const pxi_cache *cache, pxi_begun *begun, char *why)
         begun->fd = pxi_standard_avoid (mkostemp (begun->path, O_CLOEXEC));
         if (begun->fd < 0)
             return pxi_cache_fail (cache, why);
-        flock (begun->fd, LOCK_EX); /* at once, or after pxi_coming_sweep () has removed the file */
+        /* at once, or after pxi_coming_sweep () has removed the file */
+        pxi_file_lock (begun->fd, LOCK_EX);
         if (fstat (begun->fd, &status) == 0 && status.st_nlink > 0)
             return PX_OK;
         close (begun->fd);
@@ -283,7 +297,7 @@ static int open_locked (const char *path, uint64_t *size)
         int fd = pxi_standard_avoid (open (path, O_RDWR | O_CREAT | O_CLOEXEC, 0600));
         if (fd < 0)
             return -1;
-        int error = flock (fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
+        int error = pxi_file_lock (fd, LOCK_EX | LOCK_NB) == PXI_LOCK_DONE ? 0 : errno;
         bool same =
             fstat (fd, &ours) == 0 && stat (path, &found) == 0 && ours.st_ino == found.st_ino;
         if (same && !error)

@@ -16,7 +16,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -418,14 +417,19 @@ static px_err lock (pxi_journal *journal, char *why)
     snprintf (path, sizeof path, "%s/lock", journal->config.folder);
     journal->lock =
         pxi_standard_avoid (open (path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
-    if (journal->lock >= 0 && flock (journal->lock, LOCK_EX | LOCK_NB) == 0)
+    if (journal->lock < 0)
+        return pxi_fail (PX_ESYSTEM, why, "journal in %s: %s", journal->config.folder,
+                         strerror (errno));
+    pxi_lock_result result = pxi_file_lock (journal->lock, LOCK_EX | LOCK_NB);
+    if (result == PXI_LOCK_DONE)
         return PX_OK;
-    if (journal->lock >= 0 && errno == EWOULDBLOCK)
+    if (result == PXI_LOCK_BUSY)
         return pxi_fail (PX_EAGAIN, why,
                          "journal in %s: another peer uses it: each peer needs a folder of its own",
                          journal->config.folder);
-    return pxi_fail (PX_ESYSTEM, why, "journal in %s: %s", journal->config.folder,
-                     strerror (errno));
+    return pxi_fail (PX_ESYSTEM, why,
+                     "journal in %s: no file locks (%s): choose a directory on a local disk",
+                     journal->config.folder, strerror (errno));
 }
 
 px_err pxi_journal_open (const pxi_journal_config *config, pxi_journal **journal_p, char *why)

@@ -12,7 +12,6 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -155,9 +154,8 @@ static px_err check_owner (int fd)
 /* The lock goes with the process. */
 static px_err lock (int fd)
 {
-    if (flock (fd, LOCK_EX | LOCK_NB) == 0)
-        return PX_OK;
-    return errno == EWOULDBLOCK ? PX_EAGAIN : PX_ESYSTEM;
+    pxi_lock_result result = pxi_file_lock (fd, LOCK_EX | LOCK_NB);
+    return result == PXI_LOCK_DONE ? PX_OK : result == PXI_LOCK_BUSY ? PX_EAGAIN : PX_ESYSTEM;
 }
 
 static px_err open_file (pxi_records *records, const char *path, const char *kind,

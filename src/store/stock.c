@@ -9,7 +9,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -46,7 +45,7 @@ static int open_locked (const char *path)
 {
     int fd = pxi_standard_avoid (open (path, O_RDONLY | O_CLOEXEC));
     if (fd >= 0)
-        flock (fd, LOCK_SH); /* who has an exclusive one keeps it for a moment */
+        pxi_file_lock (fd, LOCK_SH); /* who has an exclusive one keeps it for a moment */
     return fd;
 }
 
@@ -82,7 +81,7 @@ px_err pxi_stock_keep (const pxi_cache *stock, pxi_coming **coming_p, const pxi_
     pxi_digest_hex (digest, name);
     pxi_cache_path (stock, name, path);
     note_use (begun.fd, true);
-    flock (begun.fd, LOCK_SH);
+    pxi_file_lock (begun.fd, LOCK_SH);
     if (fchmod (begun.fd, MODE) != 0 || rename (begun.path, path) != 0) {
         err = pxi_cache_fail (stock, why);
         pxi_cache_forget (&begun);
@@ -117,7 +116,7 @@ static int make_beside (const char *to, char path[PATH_MAX])
 /* False: others use the file, or the two paths are of different file systems. `fd` loses its lock. */
 static bool move (int fd, const char *path, const char *to, mode_t mode)
 {
-    flock (fd, LOCK_UN);
+    pxi_file_lock (fd, LOCK_UN);
     int own = pxi_cache_claim (path);
     if (own < 0)
         return false;

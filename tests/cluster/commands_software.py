@@ -145,6 +145,8 @@ def all_cases(site):
     with site.worker('closed', '--confine') as cache:
         yield stays(site, says='your /opt/solver: no mount namespace for it'), 'a host without namespaces'
         yield (not cache.exists(), cache), 'gets no unit'
+    with site.worker('lustre', enter=[str(BUILD / 'tests/cluster/deny'), 'enosys', 'flock', '--']):
+        yield stays(site, says='your /opt/solver: its cache has no file locks'), 'a host without flock () is left out'
     shutil.copytree('/opt/solver', site.scratch / 'copy', symlinks=True)
     with site.worker('own', '--confine', script=f'cp -a {site.scratch}/copy /opt/solver'):
         yield site.doubles('/opt/solver/bin/twice', options=['--software', '1k']), 'a host uses its own equal copy'

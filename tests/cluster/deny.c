@@ -21,7 +21,7 @@ static const struct {
     {"getrandom", SYS_getrandom},         {"membarrier", SYS_membarrier},
     {"memfd_create", SYS_memfd_create},   {"pidfd_open", SYS_pidfd_open},
     {"faccessat2", SYS_faccessat2},       {"seccomp", SYS_seccomp},
-    {"inotify_init1", SYS_inotify_init1},
+    {"inotify_init1", SYS_inotify_init1}, {"flock", SYS_flock},
 };
 
 static int number_of (const char *name)

@@ -346,12 +346,20 @@ def tools_stay_in_the_locale_of_c(project):
                     yield '%s takes a locale' % project.where(path, number)
 
 
+def files_are_locked_by_one_function(project):
+    """pxi_file_lock () tells a lock that is busy from a file system without locks, where a retry would never end."""
+    for folder in ('src', 'tools'):
+        for path in sources(project.source / folder, '.c', '.h'):
+            if re.search(r'\b(flock|lockf) \([^)]', read(path)) and project.where(path) != 'src/base/file.c':
+                yield '%s does not use pxi_file_lock ()' % project.where(path)
+
+
 CHECKS = [
     layers_include_downwards, rivals_know_nothing_of_the_core, core_includes_only_what_computes,
     public_headers_include_only_each_other, examples_use_the_public_interface_only,
     public_functions_say_who_may_call_them, public_headers_are_short, the_version_is_the_same_everywhere,
     lines_fit_and_nothing_is_left_to_do, comments_begin_with_a_noun_or_a_verb, files_open_with_what_they_decide,
-    the_wall_clock_decides_nothing, tools_stay_in_the_locale_of_c,
+    the_wall_clock_decides_nothing, tools_stay_in_the_locale_of_c, files_are_locked_by_one_function,
     core_needs_only_memory_and_computing, library_leaves_its_host_alone,
     library_has_no_mutable_globals, library_shows_what_px_api_marks,
     internal_functions_have_the_prefix, peerd_has_no_second_library,

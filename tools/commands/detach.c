@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -237,7 +236,7 @@ static void open_list (struct kept *of)
     snprintf (path, sizeof path, "%s/%016" PRIx64, cache.folder, of->head.nonce);
     of->list = open (path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (of->list >= 0)
-        flock (of->list, LOCK_EX); /* one --attach at a time */
+        pxi_file_lock (of->list, LOCK_EX); /* one --attach at a time */
     for (uint64_t noted;
          of->list >= 0 && pxi_file_read (of->list, &noted, sizeof noted) == sizeof noted;) {
         kept_command *found = find (of, noted / 2);

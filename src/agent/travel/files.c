@@ -10,7 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "agent/alarm.h"
@@ -156,7 +155,7 @@ static int open_again (int fd)
     snprintf (path, sizeof path, "/proc/self/fd/%d", fd);
     int again = pxi_standard_avoid (open (path, O_RDONLY | O_CLOEXEC));
     if (again >= 0)
-        flock (again, LOCK_SH);
+        pxi_file_lock (again, LOCK_SH);
     return again;
 }
 

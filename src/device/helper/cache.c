@@ -10,7 +10,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -89,7 +88,7 @@ int pxi_cache_lock (const char *directory, const pxi_digest *digest)
     int fd = path_of (path, directory, digest, "lock")
                  ? open (path, O_RDWR | O_CREAT | O_CLOEXEC, 0600)
                  : -1;
-    return fd >= 0 && flock (fd, LOCK_EX) != 0 ? pxi_descriptor_close (fd) : fd;
+    return fd >= 0 && pxi_file_lock (fd, LOCK_EX) != PXI_LOCK_DONE ? pxi_descriptor_close (fd) : fd;
 }
 
 bool pxi_cache_is_marked (const char *directory, const pxi_digest *digest, const char *what)

@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "base/descriptor.h"
@@ -22,6 +21,7 @@
 
 #define CACHE_BYTES (UINT64_C (4) << 30) /* of units that no job uses */
 #define NEW "new"                        /* has a unit until it is whole */
+#define NO_LOCKS "its cache has no file locks: give peerd a local disk by XDG_CACHE_HOME"
 enum { LOOK_MS = 20 /* between two looks at a unit that another job gets */, MIB_SHIFT = 20 };
 
 struct installed {
@@ -49,8 +49,9 @@ static uint64_t find_oldest (const pxi_cache *cache, char name[NAME_MAX + 1], in
         struct stat status;
         const char *size = strchr (next->d_name, '-');
         int fd = openat (dirfd (folder), next->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        bool is_unused =
-            size && fd >= 0 && flock (fd, LOCK_EX | LOCK_NB) == 0 && fstat (fd, &status) == 0;
+        bool is_unused = size && fd >= 0 &&
+                         pxi_file_lock (fd, LOCK_EX | LOCK_NB) == PXI_LOCK_DONE &&
+                         fstat (fd, &status) == 0;
         all += is_unused ? strtoull (size + 1, NULL, 10) : 0;
         if (!is_unused || (*oldest >= 0 && status.st_mtime >= least)) {
             pxi_descriptor_close (fd);
@@ -86,7 +87,8 @@ static bool has_unit (int folder)
     return faccessat (folder, UNIT_NAME, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-/* Return the unit's folder with a shared lock if it has the unit, else with an exclusive one. -1: errno says why. */
+/* Return the unit's folder with a shared lock if it has the unit, else with an exclusive one. -1: errno says why;
+ * ENOLCK = the file system has no locks. */
 static int lock_folder (const installed *wanted, px_task *task)
 {
     while (!px_task_cancelled (task)) {
@@ -97,10 +99,17 @@ static int lock_folder (const installed *wanted, px_task *task)
         if (fd < 0 && errno != ENOENT)
             return -1;
         bool is_whole = has_unit (fd);
-        if (flock (fd, (is_whole ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0 && fstat (fd, &status) == 0 &&
-            status.st_nlink && has_unit (fd) == is_whole)
+        pxi_lock_result lock = fd < 0
+                                   ? PXI_LOCK_BUSY /* another job has just removed it */
+                                   : pxi_file_lock (fd, (is_whole ? LOCK_SH : LOCK_EX) | LOCK_NB);
+        if (lock == PXI_LOCK_DONE && fstat (fd, &status) == 0 && status.st_nlink &&
+            has_unit (fd) == is_whole)
             return fd;
         pxi_descriptor_close (fd);
+        if (lock == PXI_LOCK_UNAVAILABLE) {
+            rmdir (wanted->folder);
+            return errno = ENOLCK, -1;
+        }
         poll (NULL, 0, LOOK_MS);
     }
     errno = ECANCELED;
@@ -115,7 +124,7 @@ static bool unpack (const installed *wanted, int folder, int archive)
         mkdirat (folder, NEW, S_IRWXU) == 0 ? openat (folder, NEW, O_RDONLY | O_CLOEXEC) : -1;
     bool is_whole = fresh >= 0 && unit_unpack (archive, fresh) && syncfs (fresh) == 0 &&
                     renameat (fresh, UNIT_NAME, folder, UNIT_NAME) == 0 &&
-                    flock (folder, LOCK_SH) == 0;
+                    pxi_file_lock (folder, LOCK_SH) == PXI_LOCK_DONE;
     int error = errno;
     pxi_descriptor_close (fresh);
     remove_all (wanted->folder, NEW);
@@ -171,7 +180,7 @@ static install_answer get (installed *wanted, work *of, char *why)
                 wanted->unit.key, wanted->unit.size);
     int folder = lock_folder (wanted, of->task);
     if (folder < 0)
-        return cannot (&wanted->unit, strerror (errno), why);
+        return cannot (&wanted->unit, errno == ENOLCK ? NO_LOCKS : strerror (errno), why);
     if (!has_unit (folder))
         make_room (&cache);
     install_answer answer = has_unit (folder) ? INSTALL_DONE : fetch (wanted, of, folder, why);
