@@ -78,6 +78,9 @@ def fill(site):
     install(home / 'loaded')
     install(pathlib.Path('/opt/solver'), '-Wl,-rpath,$ORIGIN/../lib')
     (home / 'bin/solver').symlink_to('/opt/solver/bin/twice')
+    write(pathlib.Path('/opt/large/data'), 'x' * (1 << 20))
+    write(pathlib.Path('/opt/large/bin/scale'), '#!/bin/sh\necho $(($1 * 2))\n')
+    os.utime('/opt/large/bin/scale', (1000, 1000))
     write(home / 'conda/bin/scaled', '#!/bin/sh\necho $(($1 * $(cat "$CONDA_PREFIX/share/factor")))\n')
     for name, text in ('share/factor', '2'), ('conda-meta/history', ''), ('pkgs/large', 'x' * (2 << 20)):
         write(home / 'conda' / name, text, 0o644)
@@ -124,6 +127,22 @@ def kept(site, cache):
     install(pathlib.Path('/opt/solver'))
 
 
+def same_size_and_time(site):
+    """Files have equal times after tar or git checkout, and cp -p keeps the time of a changed file."""
+    def put(path, factor):
+        write(path, f'#!/bin/sh\necho $(($1 * {factor}))\n')
+        os.utime(path, (1000, 1000))
+
+    for name, factor in ('five', 5), ('seven', 7), ('five', 9):
+        put(site.home / 'bin' / name, factor)
+        yield site.doubles(name, factor=factor), f'scripts of one size and time are told apart: {name}, {factor}'
+    memos = site.home / '.cache/peerexec/digests'
+    large, known = pathlib.Path('/opt/large/bin/scale'), set(memos.glob('*'))
+    harness.wait_for(lambda: site.doubles(large) and set(memos.glob('*')) - known)
+    put(large, 4)
+    yield site.doubles(large, factor=4), 'so is a change in a large unit whose digest is in the cache'
+
+
 def stays(site, *options, says):
     command = '/opt/solver/bin/twice {}; sleep 0.2'
     done = site.run('-j', 1, *options, '--', command, ':::', 1, 2, 3, 4)
@@ -134,6 +153,7 @@ def all_cases(site):
     with site.worker('root') as cache:
         yield from kinds(site)
         yield from kept(site, cache)
+        yield from same_size_and_time(site)
         yield stays(site, '--software', '1k', says='your /opt/solver: its 1 MiB are more than --software allows'), \
             'above the limit, commands stay here'
         done = site.run('--not-here', '--software', 'host', '--', 'double', ':::', 1)

@@ -60,9 +60,10 @@ static socklen_t name_socket (const text *arguments, const place_host *host,
     pxi_digest digest;
     const char *home = getenv ("HOME"), *settings = getenv ("XDG_CONFIG_HOME");
     stat (arguments->bytes, &program);
-    pxi_format (rest, sizeof rest, "%llu %llu %lld %s %s", (unsigned long long)host->user,
-                (unsigned long long)host->mounts, (long long)archive_time (&program.st_mtim),
-                home ? home : "", settings ? settings : "");
+    pxi_format (rest, sizeof rest, "%llu %llu %llu %lld %s %s", (unsigned long long)host->user,
+                (unsigned long long)host->mounts, (unsigned long long)program.st_ino,
+                (long long)archive_time (&program.st_ctim), home ? home : "",
+                settings ? settings : "");
     pxi_digest_parts (
         (const pxi_digest_part[]){{arguments->bytes, arguments->size}, {rest, strlen (rest)}}, 2,
         &digest);

@@ -12,6 +12,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/digest.h"
 #include "base/file.h"
@@ -19,6 +20,13 @@
 #include "base/prng.h"
 #include "commands/shared/archive.h"
 #include "commands/shared/paths.h"
+#include "store/cache.h"
+
+enum {
+    CHUNK_SIZE = 65536,
+    MEMO_SIZE_MIN = 1 << 20, /* a smaller unit is read each time */
+};
+#define SETTLED_NS INT64_C (2000000000) /* the coarsest timestamps of any file system */
 
 uint64_t unit_identity (const char *path)
 {
@@ -32,7 +40,9 @@ uint64_t unit_identity (const char *path)
 
 typedef struct walk {
     unit *of;
-    int to; /* the archive; -1 = none is written */
+    bool reads;         /* the key is made of contents; else of inodes and timestamps */
+    int to;             /* the archive, if it reads; -1 = none is written */
+    int64_t changed_ns; /* the latest ctime */
     pxi_digesting *digesting;
     bool is_conda;
 } walk;
@@ -43,9 +53,9 @@ static int by_name (const FTSENT **a, const FTSENT **b)
 }
 
 /* Python writes these while it runs. They travel, but two hosts have the same unit without them. */
-static bool is_derived (const FTSENT *found)
+static bool is_derived (const walk *in, const FTSENT *found)
 {
-    return strstr (found->fts_path, "/__pycache__") != NULL;
+    return strstr (found->fts_path + strlen (in->of->path), "/__pycache__") != NULL;
 }
 
 static bool is_left_out (const walk *in, const FTSENT *found)
@@ -56,23 +66,45 @@ static bool is_left_out (const walk *in, const FTSENT *found)
     /* conda keeps its downloads and all other environments in the first one */
     if (in->is_conda && found->fts_level == 1 && (!strcmp (name, "pkgs") || !strcmp (name, "envs")))
         return true;
-    return (in->to < 0 && is_derived (found)) ||
+    return (in->to < 0 && is_derived (in, found)) ||
            (!(found->fts_statp->st_mode & S_IROTH) && access (found->fts_path, R_OK) != 0);
 }
 
-static bool write_entry (int to, const char *path, const archive_entry *entry)
+static bool write_head (int to, const archive_entry *entry)
 {
     text head = {0};
-    int from = entry->kind == ARCHIVE_FILE ? open (path, O_RDONLY | O_CLOEXEC) : -1;
-    if (entry->kind == ARCHIVE_FILE && from < 0)
-        return false;
-    (from < 0 ? archive_add : archive_add_head) (&head, entry);
+    (entry->kind == ARCHIVE_FILE ? archive_add_head : archive_add) (&head, entry);
     errno = ENOMEM;
-    bool is_written = !head.failed && pxi_file_write (to, head.bytes, head.size) &&
-                      (from < 0 || pxi_file_copy (from, 0, (off_t)entry->size, to));
-    pxi_descriptor_close (from);
+    bool is_written = !head.failed && pxi_file_write (to, head.bytes, head.size);
     free (head.bytes);
     return is_written;
+}
+
+/* Read a file once, so that the archive has exactly the bytes of the digest. `digesting` may be NULL, and `to` -1. */
+static bool read_content (const char *path, uint64_t size, pxi_digesting *digesting, int to)
+{
+    char chunk[CHUNK_SIZE];
+    int from = open (path, O_RDONLY | O_CLOEXEC);
+    bool is_whole = from >= 0;
+    for (size_t n; is_whole && (n = size < sizeof chunk ? (size_t)size : sizeof chunk); size -= n) {
+        errno = ESTALE; /* if the file has become shorter */
+        is_whole = pxi_file_read (from, chunk, n) == (ssize_t)n &&
+                   (to < 0 || pxi_file_write (to, chunk, n));
+        if (is_whole && digesting)
+            pxi_digesting_add (digesting, chunk, n);
+    }
+    pxi_descriptor_close (from);
+    return is_whole;
+}
+
+/* No program can set a ctime, so this changes with each write to the file. */
+static void add_inode (walk *in, const struct stat *status)
+{
+    int64_t changed_ns = archive_time (&status->st_ctim);
+    const uint64_t facts[] = {status->st_dev, status->st_ino, (uint64_t)changed_ns,
+                              (uint64_t)archive_time (&status->st_mtim)};
+    pxi_digesting_add (in->digesting, facts, sizeof facts);
+    in->changed_ns = changed_ns > in->changed_ns ? changed_ns : in->changed_ns;
 }
 
 static bool take (walk *in, const FTSENT *found)
@@ -93,18 +125,26 @@ static bool take (walk *in, const FTSENT *found)
         entry =
             (archive_entry){ARCHIVE_LINK, .path = name, .bytes = target, .size = (uint64_t)size};
     }
-    if (!is_derived (found)) {
-        const uint64_t facts[] = {entry.kind, entry.mode, entry.size, (uint64_t)entry.mtime_ns};
-        pxi_digesting_add (in->digesting, name, strlen (name) + 1);
-        pxi_digesting_add (in->digesting, facts, sizeof facts);
-        pxi_digesting_add (in->digesting, target, entry.bytes ? entry.size : 0);
+    pxi_digesting *digesting = is_derived (in, found) ? NULL : in->digesting;
+    if (digesting) {
+        const uint64_t facts[] = {entry.kind, entry.mode, entry.size};
+        pxi_digesting_add (digesting, name, strlen (name) + 1);
+        pxi_digesting_add (digesting, facts, sizeof facts);
+        pxi_digesting_add (digesting, target, entry.bytes ? entry.size : 0);
         in->of->size += entry.size;
     }
-    return in->to < 0 || write_entry (in->to, found->fts_path, &entry);
+    if (in->to >= 0 && !write_head (in->to, &entry))
+        return false;
+    if (entry.kind == ARCHIVE_FILE && in->reads)
+        return read_content (found->fts_path, entry.size, digesting, in->to);
+    if (entry.kind == ARCHIVE_FILE)
+        add_inode (in, status);
+    return true;
 }
 
-static bool walk_all (const char *path, unit *of, int to)
+static bool walk_all (const char *path, walk *in)
 {
+    unit *of = in->of;
     char mark[PATH_MAX], key[PXI_DIGEST_HEX_SIZE];
     char *const names[] = {(char *)(uintptr_t)path, NULL};
     pxi_digest digest;
@@ -112,19 +152,20 @@ static bool walk_all (const char *path, unit *of, int to)
     if (!of->identity)
         return false;
     pxi_format (mark, sizeof mark, "%s/conda-meta", path);
-    walk in = {of, to, pxi_digesting_new (), access (mark, F_OK) == 0};
-    FTS *all = in.digesting ? fts_open (names, FTS_NOCHDIR | FTS_PHYSICAL, by_name) : NULL;
+    in->digesting = pxi_digesting_new ();
+    in->is_conda = access (mark, F_OK) == 0;
+    FTS *all = in->digesting ? fts_open (names, FTS_NOCHDIR | FTS_PHYSICAL, by_name) : NULL;
     bool is_whole = all != NULL;
     for (FTSENT *found; is_whole && (found = fts_read (all));) {
-        if (!is_left_out (&in, found))
-            is_whole = take (&in, found);
+        if (!is_left_out (in, found))
+            is_whole = take (in, found);
         else if (found->fts_info == FTS_D)
             fts_set (all, found, FTS_SKIP);
     }
     int error = errno;
     if (all)
         fts_close (all);
-    pxi_digesting_end (&in.digesting, &digest);
+    pxi_digesting_end (&in->digesting, &digest);
     if (is_whole) {
         pxi_digest_hex (&digest, key);
         memcpy (of->key, key, UNIT_KEY_SIZE);
@@ -133,15 +174,69 @@ static bool walk_all (const char *path, unit *of, int to)
     return is_whole;
 }
 
+/* ---- the key ---------------------------------------------------------------------------------- */
+
+/* An environment has gigabytes. So, as in the index of git, the user's cache keeps the key of each large unit beside a
+ * digest of its inodes and timestamps. */
+typedef struct memo {
+    char state[UNIT_KEY_SIZE], key[UNIT_KEY_SIZE];
+} memo;
+
+/* Hosts may share the cache, and have different files at one path. False: there is no cache. */
+static bool name_memo (const char *path, char file[PATH_MAX])
+{
+    char why[PX_WHY_SIZE], host[HOST_NAME_MAX + 1] = "", name[PXI_DIGEST_HEX_SIZE];
+    pxi_cache cache;
+    pxi_digest digest;
+    if (pxi_cache_open_folder (&cache, NULL, "digests", why) != PX_OK)
+        return false;
+    gethostname (host, sizeof host - 1);
+    pxi_digest_parts ((const pxi_digest_part[]){{host, sizeof host}, {path, strlen (path)}}, 2,
+                      &digest);
+    pxi_digest_hex (&digest, name);
+    pxi_cache_path (&cache, name, file);
+    return true;
+}
+
+/* Replace the key of the inodes by that of the contents. False: the memo is missing, damaged or out of date. */
+static bool recall (const char *file, unit *seen)
+{
+    memo known;
+    int fd = open (file, O_RDONLY | O_CLOEXEC);
+    bool is_known = fd >= 0 && pxi_file_read (fd, &known, sizeof known) == sizeof known &&
+                    !memcmp (known.state, seen->key, UNIT_KEY_SIZE) &&
+                    !memchr (known.key, 0, UNIT_KEY_SIZE);
+    pxi_descriptor_close (fd);
+    if (is_known)
+        memcpy (seen->key, known.key, UNIT_KEY_SIZE);
+    return is_known;
+}
+
 bool unit_look (const char *path, unit *seen)
 {
-    return walk_all (path, seen, -1);
+    char file[PATH_MAX];
+    memo made;
+    int64_t begun_ns = (int64_t)pxi_clock_unix_ns ();
+    walk inodes = {.of = seen, .to = -1};
+    if (!walk_all (path, &inodes))
+        return false;
+    bool has_memo = seen->size >= MEMO_SIZE_MIN && name_memo (path, file);
+    if (has_memo && recall (file, seen))
+        return true;
+    memcpy (made.state, seen->key, UNIT_KEY_SIZE);
+    if (!walk_all (path, &(walk){.of = seen, .reads = true, .to = -1}))
+        return false;
+    memcpy (made.key, seen->key, UNIT_KEY_SIZE);
+    /* A file that has just changed can change again within the same timestamp. */
+    if (has_memo && begun_ns - inodes.changed_ns > SETTLED_NS)
+        pxi_file_put (file, &made, sizeof made, PXI_FILE_ANEW);
+    return true;
 }
 
 bool unit_pack (const unit *packed, int to)
 {
     unit now;
-    if (!walk_all (packed->path, &now, to))
+    if (!walk_all (packed->path, &(walk){.of = &now, .reads = true, .to = to}))
         return false;
     errno = ESTALE;
     return !strcmp (now.key, packed->key);

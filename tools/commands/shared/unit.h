@@ -1,6 +1,5 @@
 /* A unit of software: a file, a symbolic link, or a folder with all that is in it, which commands find at the same
- * absolute path on every host. It is known by a digest of names, sizes and times, so nobody reads its files for
- * that. */
+ * absolute path on every host. Its key is a digest of the names, modes and contents of its files. */
 #ifndef TOOLS_COMMANDS_SHARED_UNIT_H
 #define TOOLS_COMMANDS_SHARED_UNIT_H
 
@@ -23,7 +22,8 @@ typedef struct unit {
 
 /* Return the identity of what is at the path; 0 = nothing is. */
 uint64_t unit_identity (const char *path);
-/* Look at what is at the path. False: errno says why. */
+/* Describe the unit at the path. A large one is read only if it has changed since the last call on this host.
+ * False: errno says why. */
 bool unit_look (const char *path, unit *seen);
 /* Write a unit to an open file, as an archive. False: errno says why; ESTALE = it has changed. */
 bool unit_pack (const unit *packed, int to);
