@@ -113,6 +113,10 @@ def first_use():
     yield (done.returncode and b'write -- in front' in done.stderr, done), 'a missing -- is named'
     done = run('--header', ':', '--', 'echo', '{nmae}', ':::', 'name', 'a')
     yield (done.returncode == 255 and b'{nmae}: no header' in done.stderr, done), 'so is a name that no header has'
+    for option in ('--tagstring', '--results', '--with', '--return', '--'):
+        done = run(option, '{= s/a/b/ =}', *['--'][:option != '--'], 'echo', ':::', 'a')
+        yield (done.returncode == 255 and b'Perl expressions' in done.stderr and not done.stdout, done), \
+            f'a Perl expression after {option} is refused'
     done = run('-k', '-v', '--will-cite', '--group', '--max-procs', 2, '-N', 2, '--', 'echo', 'x{}y', ':::', 'a', 'b')
     yield (done.stdout == b'echo xay xby\nxay xby\n', done), '-v prints the command in front of its output'
 

@@ -179,6 +179,45 @@ Test (commands_template, places_that_no_quoting_makes_safe_are_refused)
     }
 }
 
+Test (commands_template, replacement_strings_that_only_gnu_parallel_has_are_refused)
+{
+    static const struct {
+        const char *words[WORDS_MAX], *refused;
+    } cases[] = {
+        {{"mv", "{}", "{= s:IMG:trip: =}"}, "{= s:IMG:trip: =}: "},
+        {{"mv", "{}", "new/{=1s/a{2}//=}.jpg"}, "{=1s/a{2}//=}: "},
+        {{"mv", "{}", "{=", "s/a/b/;", "=}"}, "{= s/a/b/; =}: "},
+        {{"mv {} \"{=uc=}\""}, "{=uc=}: "},
+        {{"sh", "-c", "echo {==}"}, "{==}: "},
+        {{"mv", "{}", "{0}.old"}, "{0}: "},
+        {{"mv", "{}", "{1 .}"}, "{1 .}: "},
+        {{"mv", "{}", "{1#}"}, "{1#}: "},
+        {{"mv", "{}", "{+/}/new/{/}"}, "{+/}: "},
+        {{"mv", "{}", "{2/..}"}, "{2/..}: "},
+        {{"gunzip < {} > {..}"}, "{..}: "},
+        {{"echo", "{#}/{##}"}, "{##}: "},
+        {{"echo", "{}", "{.}{/}{//}{/.}{#}{%}{1}{-1/.}{01}"}, NULL},
+        {{"awk", "{print $1} /x/ {n += 1} END {print n}"}, NULL},
+        {{"sed", "-n", "/a/{=;p};/b/{p;=};/c/{=}"}, NULL},
+        {{"python3", "-c", "print('{0} {:2} {...}'.format(1, 2), f'{x=}', {0})"}, NULL},
+        {{"python3 -c 'print(\"{0}\".format(1))' {}"}, NULL},
+        {{"echo ${0} ${##} ${x%.c} {1..3} {a,b} {}{,.old}; { true; }"}, NULL},
+        {{"grep", "-E", "^a{0}b{1,2}$"}, NULL},
+        {{"date", "+{%F}"}, NULL},
+        {{"echo", "{=", "{", "{1"}, NULL},
+        {{NULL}, NULL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char why[PX_WHY_SIZE] = "";
+        const char *refused = cases[i].refused;
+        bool is_supported = template_is_supported (cases[i].words, count (cases[i].words), why);
+        cr_expect (refused ? !is_supported && !strncmp (why, refused, strlen (refused))
+                           : is_supported,
+                   "case %zu: %s", i, why);
+    }
+    TEST_NO_LEAKS ();
+}
+
 Test (commands_template, a_shell_is_started_only_for_strings_that_need_one)
 {
     static const struct {

@@ -262,6 +262,27 @@ static bool open_outputs (struct run *in)
     return !in->to || in->results || !run_complain ("--results", why);
 }
 
+static bool is_supported (const char *what, const char *const *words, size_t n_words)
+{
+    char why[PX_WHY_SIZE];
+    return template_is_supported (words, n_words, why) || !run_complain (what, why);
+}
+
+/* Check every text in which inputs are replaced. */
+static bool are_supported (const struct run *in)
+{
+    const char *const *words = (const char *const *)in->shape.words, *tag = in->tag, *to = in->to;
+    const struct settings *settings = &in->settings;
+    bool is_right = is_supported ("command", words, text_count (words)) &&
+                    is_supported ("--tagstring", &tag, tag != NULL) &&
+                    is_supported ("--results", &to, to != NULL);
+    for (size_t i = 0; is_right && i < settings->with.n; i++)
+        is_right = is_supported ("--with", &settings->with.items[i], 1);
+    for (size_t i = 0; is_right && i < settings->returns.n; i++)
+        is_right = is_supported ("--return", &settings->returns.items[i], 1);
+    return is_right;
+}
+
 static char *line_for_log (const void *context, const queue_item *item)
 {
     return run_line (context, item, 1);
@@ -449,7 +470,7 @@ int commands_run (int argc, char **argv)
     if (read == OPTIONS_SHOWN)
         return 0;
     if (read != OPTIONS_RUN || !read_sources (&run, (const char *const *)argv + first) ||
-        !open_outputs (&run) || !open_queue (&run))
+        !open_outputs (&run) || !are_supported (&run) || !open_queue (&run))
         return clean (&run, EXIT_OTHER);
     if (run.settings.dry_run)
         return clean (&run, dry_run (&run));

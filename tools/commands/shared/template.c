@@ -1,5 +1,6 @@
 #include "commands/shared/template.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -249,6 +250,85 @@ void template_free (template **of)
         free ((*of)->pieces);
     free (*of);
     *of = NULL;
+}
+
+/* ---- replacement strings that only GNU parallel has ------------------------------------------- */
+
+enum { SHOWN_MAX = 60 };
+
+/* Return the size of a Perl expression, {= ... =}, at `open`; 0 = there is none. sed has a command =, as in {=;p}. */
+static size_t perl_size (const char *open)
+{
+    if (open[1] != '=' || strchr (";}", open[2 + strspn (open + 2, " ")]))
+        return 0;
+    const char *close = strstr (open + 2, "=}");
+    return close ? (size_t)(close - open) + 2 : 0;
+}
+
+/* Return the size of a string of --plus, or of a positional one such as {0} or {1 .}; 0 = there is none at `open`. */
+static size_t other_size (const char *open)
+{
+    static const char *const forms[] = {"+/",   "+.", "+..", "+...", "..",       "...",  "/..",
+                                        "/...", "##", "0%",  "0#",   "choose_k", "uniq", NULL};
+    piece place;
+    size_t size = strcspn (open + 1, "{}");
+    if (open[1 + size] != '}' ||
+        (size <= INDEX_DIGITS_MAX + 3 && read_place (open + 1, size, &place)))
+        return 0;
+    size_t minus = open[1] == '-', digits = strspn (open + 1 + minus, "0123456789");
+    size_t index = digits ? minus + digits + strspn (open + 1 + minus + digits, " \t") : 0;
+    const char *form = open + 1 + index;
+    bool is_found = digits && !isdigit ((unsigned char)*form) && size - index <= 2 &&
+                    read_place (form, size - index, &place);
+    for (const char *const *known = forms; *known && !is_found; known++)
+        is_found = strlen (*known) == size - index && !memcmp (*known, form, size - index);
+    return is_found ? size + 2 : 0;
+}
+
+/* Return true if the braces stand in what looks like a file name: an argument that is no program text, or an unquoted
+ * word of a shell command. Elsewhere {0} or {...} belongs to Python, C, a regular expression or the shell. */
+static bool is_in_name (const char *word, const char *open, size_t size, bool is_script)
+{
+    static const char code[] = " \t\n'\"`\\$()[]<>;|&*?^";
+    shell_state state = {0};
+    size_t before = (size_t)(open - word);
+    if (!is_script)
+        return strcspn (word, code) >= before && !strpbrk (open + size, code);
+    shell_read (&state, word, before);
+    return !state.n_open && !state.escaped && !state.broken && (!before || open[-1] != '$');
+}
+
+bool template_is_supported (const char *const *words, size_t n_words, char why[PX_WHY_SIZE])
+{
+    text all = {0}; /* an expression may span words */
+    const char *found = NULL, *advice = NULL;
+    size_t size = 0;
+    for (size_t i = 0; i < n_words; i++) {
+        text_put (&all, words[i]);
+        text_put (&all, " ");
+    }
+    for (const char *at = all.failed ? NULL : all.bytes; !found && at && (at = strchr (at, '{'));
+         at++) {
+        found = (size = perl_size (at)) ? at : NULL;
+        advice = "Perl expressions of GNU parallel are not supported: use {.}, {/}, {//} or {/.}, "
+                 "or a shell command, as 'mv {} \"$(echo {} | sed s/old/new/)\"'";
+    }
+    for (size_t i = 0; i < n_words; i++) {
+        for (const char *at = words[i]; !found && (at = strchr (at, '{')); at++) {
+            size = other_size (at);
+            found = size && is_in_name (words[i], at, size, n_words == 1) ? at : NULL;
+            advice = "this replacement string of GNU parallel is not supported: use {}, {.}, {/}, "
+                     "{//}, {/.}, {#}, {%} or {1}. If it is text, write the command as one string "
+                     "and put the braces in quotes";
+        }
+    }
+    if (found)
+        snprintf (why, PX_WHY_SIZE, "%.*s: %s", size < SHOWN_MAX ? (int)size : SHOWN_MAX, found,
+                  advice);
+    else if (all.failed)
+        snprintf (why, PX_WHY_SIZE, "%s", strerror (ENOMEM));
+    free (all.bytes);
+    return !found && !all.failed;
 }
 
 /* ---- parts of an input ------------------------------------------------------------------------ */

@@ -56,6 +56,10 @@ bool template_has_places (const template *of);
 /* Return true if the words of a command tell its inputs, and do not depend on its slot. */
 bool template_tells_inputs (const template *of);
 
+/* Return false if these words have a replacement string of GNU parallel that is not implemented. It would stay as text,
+ * the same for all inputs, and `mv` would move all files to one name. `why` names it. */
+bool template_is_supported (const char *const *words, size_t n_words, char why[PX_WHY_SIZE]);
+
 typedef struct template_values {
     char *const *inputs;
     size_t n_inputs;
