@@ -43,17 +43,19 @@ Test (commands_joblog, lines_have_the_columns_of_gnu_parallel)
                                                .received = 3,
                                                .exit_code = 1,
                                                .command = "echo x"}));
-    cr_expect (joblog_add (log, &(joblog_line){.number = 1,
-                                               .host = "h1",
-                                               .start_ns = 1000000,
-                                               .run_ns = 1234567000000000,
-                                               .exit_code = -1,
-                                               .signal = 15,
-                                               .command = "a\tb\nc"}));
+    cr_expect (
+        joblog_add (log, &(joblog_line){.number = 1,
+                                        .host = "h1",
+                                        .start_ns = 1000000,
+                                        .run_ns = 1234567000000000,
+                                        .exit_code = -1,
+                                        .signal = 15,
+                                        .command = "a\tb\nc \033[2J\r\xc2\x9b \xff \xc3\xa4"}));
     joblog_close (&log);
     read_file (fd, text);
     cr_expect_str_eq (
-        text, HEADER LINE ("2", "1", "0") "1\th1\t0.001\t1234567.000\t0\t0\t-1\t15\ta\tb\\nc\n");
+        text, HEADER LINE ("2", "1", "0") "1\th1\t0.001\t1234567.000\t0\t0\t-1\t15\t"
+                                          "a\\tb\\nc \\x1b[2J\\x0d\\xc2\\x9b \\xff \xc3\xa4\n");
     TEST_NO_LEAKS ();
 }
 
@@ -73,6 +75,8 @@ Test (commands_joblog, a_log_says_what_is_left_to_do)
         {LINES, JOBLOG_RESUME_FAILED, "14", LINES},
         {LINES "5\t:\t1797772902.529\t  ", JOBLOG_RESUME, "1234", LINES},
         {LINES "5", JOBLOG_RESUME_FAILED, "14", LINES},
+        {LINES "\n \t\r\n", JOBLOG_RESUME, "1234", LINES "\n \t\r\n"},
+        {"\xEF\xBB\xBF" LINES, JOBLOG_RESUME, "1234", "\xEF\xBB\xBF" LINES},
         {"Seq\tHo", JOBLOG_RESUME, "", HEADER},
         {HEADER, JOBLOG_RESUME, "", HEADER},
     };
@@ -91,6 +95,29 @@ Test (commands_joblog, a_log_says_what_is_left_to_do)
         cr_expect_str_eq (text, cases[i].left, "case %zu: %s", i, text);
         close (fd);
     }
+    TEST_NO_LEAKS ();
+}
+
+Test (commands_joblog, commands_are_found_however_they_were_logged)
+{
+#define START "1\t:\t1.5\t0.5\t0\t0\t0\t0\t"
+    static const char text[] =
+        "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand\r\n"           //
+        START "echo crlf\r\n" START "echo 'raw\t\033\xff'\n" START "echo 'new\\t\\x1b\\xff\\n'\n" //
+        START "echo\\tbare\n" START "echo gnu\\\tstyle\n" START "echo 'gnu\0line'\n";
+    static const char *const commands[] = {
+        "echo crlf",  "echo 'raw\t\033\xff'", "echo 'new\t\033\xff\n'",
+        "echo\tbare", "echo 'gnu\tstyle'",    "echo 'gnu\nline'"};
+    char path[PATH_SIZE], why[PX_WHY_SIZE] = "";
+    int fd = make_file ("", path);
+    cr_assert_eq (write (fd, text, sizeof text - 1), sizeof text - 1);
+    joblog *log = joblog_open (path, JOBLOG_RESUME, why);
+    cr_assert_not_null (log, "%s", why);
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+        cr_expect (joblog_take (log, commands[i]), "case %zu", i);
+    cr_expect_not (joblog_has (log, "echo 'raw \033\xff'"));
+    joblog_close (&log);
+    close (fd);
     TEST_NO_LEAKS ();
 }
 
@@ -116,5 +143,7 @@ Test (commands_joblog, other_files_are_left_alone)
     char why[PX_WHY_SIZE] = "";
     cr_expect_null (joblog_open ("/nowhere/log", JOBLOG_NEW, why));
     cr_expect_str_eq (why, "No such file or directory");
+    cr_expect_null (joblog_open ("/dev/zero", JOBLOG_RESUME, why));
+    cr_expect_str_eq (why, "line 1 is not the first line of a job log");
     TEST_NO_LEAKS ();
 }

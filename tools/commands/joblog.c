@@ -11,10 +11,15 @@
 #include "base/error.h"
 #include "base/file.h"
 #include "base/prng.h"
+#include "commands/shared/shell.h"
+#include "wire/text.h"
 
-#define HEADER "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand\n"
+#define HEADER "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand"
+#define MARK "\xEF\xBB\xBF" /* the byte-order mark, in UTF-8 */
 #define SECOND UINT64_C (1000000000)
 #define MILLISECOND UINT64_C (1000000)
+
+enum { LINE_SIZE_MAX = 64 << 20 /* far more than the arguments of a program can have */ };
 
 typedef struct record {
     uint64_t number;
@@ -47,29 +52,46 @@ static bool read_column (const char *line, int column, int64_t *value)
     return end > line && *end == '\t' && !errno;
 }
 
-/* Return a number for a command that does not depend on how its words are quoted. A blank in quotes differs from one
- * between words. A newline counts as \n, which the log has for it. */
+/* Write the next character of a command as the log has it, and move *at past it. GNU parallel logs a newline as NUL. */
+static void escape_next (const char **at, const char *end, char escaped[8])
+{
+    unsigned char byte = (unsigned char)**at;
+    size_t size =
+        byte < 0x80 ? byte >= ' ' && byte != 0x7f : pxi_text_shown (*at, (size_t)(end - *at));
+    if (size)
+        *(char *)mempcpy (escaped, *at, size) = '\0';
+    else if (!byte || byte == '\n' || byte == '\t')
+        strcpy (escaped, byte == '\t' ? "\\t" : "\\n");
+    else
+        snprintf (escaped, 8, "\\x%02x", byte);
+    *at += size ? size : 1;
+}
+
+/* Return a number for a command that depends neither on how its words are quoted, nor on whether its control characters
+ * are escaped: releases up to 0.3 and GNU parallel log them as they are. A blank in quotes differs from one between
+ * words. */
 static uint64_t key_of (const char *command, size_t size)
 {
     uint64_t key = 0;
-    char quote = '\0';
-    for (const char *at = command, *end = at + size; at < end; at++) {
-        bool is_escaped = *at == '\\' && quote != '\'' && at + 1 < end && at[1] != 'n';
+    char quote = '\0', escaped[8];
+    for (const char *at = command, *end = at + size; at < end;) {
+        bool is_escaped = *at == '\\' && quote != '\'' && at + 1 < end && !memchr ("ntx", at[1], 3);
         at += is_escaped;
         if (!is_escaped && (quote ? *at == quote : *at == '\'' || *at == '"')) {
             quote = quote ? '\0' : *at;
+            at++;
             continue;
         }
-        if (*at == '\n')
-            key = pxi_mix64 (key + '\\');
         bool is_quoted = *at == ' ' && (quote || is_escaped);
-        key = pxi_mix64 (key + (*at == '\n' ? 'n' : (unsigned char)*at) + 256U * is_quoted);
+        escape_next (&at, end, escaped);
+        for (const char *byte = escaped; *byte; byte++)
+            key = pxi_mix64 (key + (unsigned char)*byte + 256U * is_quoted);
     }
     return key;
 }
 
 /* Return what is wrong with the line; NULL = nothing. */
-static const char *add_record (joblog *log, const char *line, uint64_t n_lines)
+static const char *add_record (joblog *log, const char *line, size_t size, uint64_t n_lines)
 {
     int64_t number, code, signal;
     if (!read_column (line, 0, &number) || !read_column (line, 6, &code) ||
@@ -86,8 +108,9 @@ static const char *add_record (joblog *log, const char *line, uint64_t n_lines)
     const char *command = line;
     for (int column = 0; column < 8; column++)
         command = strchr (command, '\t') + 1;
-    log->records[log->n++] = (record){(uint64_t)number, n_lines,
-                                      key_of (command, strlen (command) - 1), code || signal, true};
+    log->records[log->n++] =
+        (record){(uint64_t)number, n_lines, key_of (command, size - (size_t)(command - line)),
+                 code || signal, true};
     return NULL;
 }
 
@@ -99,27 +122,59 @@ static int compare (const void *a, const void *b)
     return left->line < right->line ? -1 : left->line > right->line;
 }
 
-/* `size` receives the bytes of all whole lines. A torn line is passed over, but not if another file would lose it. */
+/* Read a line with its LF, and stop at the limit: the file may be endless. False: the file has ended. */
+static bool read_line (FILE *from, text *line, size_t size_max)
+{
+    int byte = 0;
+    line->size = 0;
+    while (byte != '\n' && line->size < size_max && !line->failed &&
+           (byte = getc_unlocked (from)) != EOF)
+        text_add (line, &(char){(char)byte}, 1);
+    return line->size || line->failed;
+}
+
+/* Return what is wrong with the first line, which may be torn; NULL = nothing. */
+static const char *check_header (const char *line, size_t size, bool is_whole)
+{
+    size_t mark = strncmp (line, MARK, strlen (MARK)) ? 0 : strlen (MARK);
+    size -= mark;
+    if ((is_whole ? size == strlen (HEADER) : size <= strlen (HEADER)) &&
+        !memcmp (line + mark, HEADER, size))
+        return NULL;
+    return !strncmp (line, "\xFF\xFE", 2) || !strncmp (line, "\xFE\xFF", 2)
+               ? "is in UTF-16: save the job log as UTF-8"
+               : "is not the first line of a job log";
+}
+
+/* `size` receives the bytes of all whole lines. A torn line is passed over, but not if another file would lose it.
+ * Editors add blank lines, a byte-order mark, and a CR before each LF. */
 static bool read_lines (joblog *log, FILE *from, off_t *size, char *why)
 {
-    char *line = NULL;
-    size_t room = 0;
-    ssize_t length;
+    text line = {0};
     const char *cause = NULL;
     uint64_t n_lines = 0;
-    while (!cause && (length = getline (&line, &room, from)) > 0) {
-        bool is_whole = line[length - 1] == '\n';
-        if (++n_lines > 1 && is_whole)
-            cause = add_record (log, line, n_lines);
-        else if (n_lines == 1 && strncmp (line, HEADER, (size_t)length))
-            cause = "is not the first line of a job log";
-        *size += is_whole ? length : 0;
+    while (!cause && read_line (from, &line, n_lines ? LINE_SIZE_MAX : 2 * sizeof HEADER)) {
+        n_lines++;
+        if (line.failed) {
+            cause = strerror (ENOMEM);
+            break;
+        }
+        bool is_whole = line.bytes[line.size - 1] == '\n';
+        size_t length = line.size - is_whole;
+        length -= length && line.bytes[length - 1] == '\r';
+        if (n_lines == 1)
+            cause = check_header (line.bytes, length, is_whole);
+        else if (line.size == LINE_SIZE_MAX)
+            cause = "is over the limit of 64 MiB";
+        else if (is_whole && strspn (line.bytes, " \t\r") < length)
+            cause = add_record (log, line.bytes, length, n_lines);
+        *size += is_whole ? (off_t)line.size : 0;
     }
     if (cause)
         snprintf (why, PX_WHY_SIZE, "line %" PRIu64 " %s", n_lines, cause);
     else if (ferror (from))
         snprintf (why, PX_WHY_SIZE, "%s", strerror (errno));
-    free (line);
+    free (line.bytes);
     return !cause && !ferror (from);
 }
 
@@ -215,14 +270,12 @@ bool joblog_skips (const joblog *log, uint64_t number)
     return log->mode == JOBLOG_RESUME || !log->records[from - 1].failed;
 }
 
-/* A command with several lines takes one here. */
 static void write_command (FILE *to, const char *command)
 {
-    for (; *command; command++) {
-        if (*command == '\n')
-            fputs ("\\n", to);
-        else
-            fputc (*command, to);
+    char escaped[8];
+    for (const char *end = command + strlen (command); command < end;) {
+        escape_next (&command, end, escaped);
+        fputs (escaped, to);
     }
 }
 
@@ -257,7 +310,7 @@ static bool begin (joblog *log, const char *path, char *why)
     if (log->fd >= 0 && !is_new && !resume (log, path, &size, why))
         return false;
     bool is_ready = log->fd >= 0 && (is_new || ftruncate (log->fd, size) == 0);
-    if (is_ready && (size || pxi_file_write (log->fd, HEADER, strlen (HEADER))))
+    if (is_ready && (size || pxi_file_write (log->fd, HEADER "\n", strlen (HEADER) + 1)))
         return true;
     snprintf (why, PX_WHY_SIZE, "%s", strerror (errno));
     return false;

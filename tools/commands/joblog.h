@@ -1,7 +1,10 @@
 /* --joblog: a line for each command that has ended, in the columns of GNU parallel, whose logs are read as well.
  *
  * Each line is written at once and whole, when the command has ended for good. A process that is killed can leave a
- * torn last line: the next one that resumes removes it, and runs that command again. */
+ * torn last line: the next one that resumes removes it, and runs that command again.
+ *
+ * In a command, a newline is written as \n, a tab as \t, and other control characters and bytes that are not UTF-8 as
+ * \xNN. So each line has nine columns and is safe on a terminal. */
 #ifndef TOOLS_COMMANDS_JOBLOG_H
 #define TOOLS_COMMANDS_JOBLOG_H
 
