@@ -706,8 +706,9 @@ int main (int argc, char **argv)
                                    .progress = !settings.quiet && isatty (STDERR_FILENO)};
     if (!printed_begin (&run.printed))
         return complain (settings.output, strerror (errno));
+    run.input.limit_mib = settings.each.input_mib;
     if (!program_input (argv[first + 2], &run.input))
-        return complain ("standard input", strerror (errno));
+        return complain ("standard input", run.input.why);
     watch_block (&run.watch, "peer-run: cancels everywhere; once more ends at once");
     const char *modules[] = {argv[first], NULL};
     settings.each.n = (uint32_t)settings.local;

@@ -121,6 +121,26 @@ def first_use():
     yield (done.stdout == b'echo xay xby\nxay xby\n', done), '-v prints the command in front of its output'
 
 
+def endless(scratch):
+    """The limit of inputs in memory is a quarter of the address space."""
+    def fed(source, *arguments):
+        return harness.run('sh', '-c', f'{space} {source} | exec "$@" >/dev/null', 'sh', BUILD / 'tools/peer-run',
+                           *arguments)
+
+    space = ''
+    done = fed('cat /dev/zero', '--input-mib', 1, BUILD / 'tests/cluster/work.so', 'print', '-')
+    yield (done.returncode == 2 and 'over the limit of 1 MiB' in done.stderr, done), 'an endless input is refused'
+    space, line, log = 'ulimit -v 200000;', 'yes ' + 'x' * 10000, scratch / 'other'
+    if fed('true', '--version').returncode:  # a sanitizer needs more address space
+        return
+    run('--joblog', log, '--', 'true', ':::', 'a')
+    for options, sources in (['--halt', 'soon,fail=1%'], []), (['--resume', '--joblog', log], []), \
+            (['--link'], []), ([], [':::', 'a', '::::', '-']):
+        done = fed(line, '--dry-run', *options, '--', 'echo', *sources)
+        yield (done.returncode == 255 and 'over the limit of 48 MiB' in done.stderr, done), \
+            f'so is an endless list that has to be held in memory: {(options or sources)[0]}'
+
+
 def tasks():
     done = run('--quiet', '--', BUILD / 'tests/cluster/work.so', 'print', 'this')
     yield (done.returncode == 0 and done.stdout == b'this', done), 'a task of a module is run as one, behind -- too'
@@ -131,7 +151,7 @@ def main():
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
         for part in (names(), output(), slow_inputs(), ends(scratch), limits(scratch), logs(scratch), first_use(),
-                     tasks()):
+                     endless(scratch), tasks()):
             tap.run((good, what, detail) for (good, detail), what in part)
     return tap.end()
 

@@ -42,7 +42,7 @@ static int task_main (bench_t *bench)
     if (!words[0] || !words[1] || (words[2] && words[3]))
         return complain (bench, "arguments", "want PROGRAM TASK [ARG|-]"), EXIT_USAGE;
     if (!program_input (words[2], &run.input))
-        return complain (bench, "standard input", "cannot be read"), EXIT_USAGE;
+        return complain (bench, "standard input", run.input.why), EXIT_USAGE;
     bench->settings.executors = true; /* a program runs in processes of its own only */
     run.word = words[1];
     run.compare = (compare_t){.bench = bench,

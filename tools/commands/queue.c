@@ -10,7 +10,7 @@
 
 enum {
     ANSWERS_MAX = 64 /* at first */,
-    BYTES_MAX = 4 << 20 /* in blocks of --pipe, which may be large */
+    BYTES_MAX = 4 << 20 /* of inputs: blocks of --pipe may be large */
 };
 
 typedef struct answered {
@@ -22,9 +22,10 @@ struct queue {
     queue_plan plan;
     queue_item *items; /* that were read first; NULL = none */
     size_t n_items, next_item;
-    uint64_t n_read, n_skipped; /* commands */
-    uint64_t n_before;          /* that were read before the thread began */
-    bool is_unsure;             /* whether the log has the commands: none is skipped yet */
+    size_t items_size, size_max; /* bytes of their inputs; the limit, also for the ring */
+    uint64_t n_read, n_skipped;  /* commands */
+    uint64_t n_before;           /* that were read before the thread began */
+    bool is_unsure;              /* whether the log has the commands: none is skipped yet */
     bool reads_ahead; /* a thread reads the inputs; else they are read when they are needed */
     void (*news) (void *context);
     void *context;
@@ -34,7 +35,7 @@ struct queue {
     pthread_cond_t taken;
     answered *answers; /* a ring of `room` */
     size_t room, first, n;
-    size_t n_bytes;     /* of their blocks */
+    size_t n_bytes;     /* of their inputs */
     uint64_t n_answers; /* with inputs, ever */
     bool ended;         /* there are no more */
     bool all;           /* the ring grows */
@@ -57,11 +58,11 @@ static bool grow (queue *grown)
     return true;
 }
 
-/* If there is no memory for more, the thread waits until answers are taken. */
+/* At the limit, or if there is no memory for more, the thread waits until answers are taken. */
 static bool has_room (queue *in)
 {
-    bool is_full = in->n == in->room;
-    return (!is_full || (in->all && grow (in))) && (in->all || in->n_bytes <= BYTES_MAX);
+    return in->n_bytes <= (in->all ? in->size_max : BYTES_MAX) &&
+           (in->n < in->room || (in->all && grow (in)));
 }
 
 /* Wait for room and add the answer. Return whether another one is wanted. */
@@ -78,7 +79,7 @@ static bool add (queue *to, answered *added)
         inputs_free (&added->inputs);
     } else {
         to->answers[(to->first + to->n++) % to->room] = *added;
-        to->n_bytes += added->inputs.block_size;
+        to->n_bytes += inputs_size (&added->inputs);
         to->n_answers += added->answer == SOURCES_MORE;
         to->ended = added->answer != SOURCES_MORE;
     }
@@ -113,7 +114,7 @@ static bool take_answer (queue *of, sources_answer *answer, inputs *next, char *
     if (has_answer && *answer == SOURCES_MORE) {
         of->first = (of->first + 1) % of->room;
         of->n--;
-        of->n_bytes -= next->block_size;
+        of->n_bytes -= inputs_size (next);
         if (of->is_full && of->n <= of->room / 2) {
             of->is_full = false;
             pthread_cond_signal (&of->taken);
@@ -151,7 +152,7 @@ queue *queue_new (const queue_plan *plan)
 {
     queue *made = calloc (1, sizeof *made);
     if (made)
-        made->plan = *plan;
+        *made = (queue){.plan = *plan, .size_max = inputs_size_max ()};
     return made;
 }
 
@@ -245,9 +246,19 @@ static queue_answer read_and_add (queue *of, char *why)
 {
     queue_item next;
     queue_answer answer = read_item (of, &next, why);
-    if (answer != QUEUE_ITEM || queue_add (of, &next))
+    if (answer != QUEUE_ITEM)
         return answer;
-    snprintf (why, PX_WHY_SIZE, "%s", strerror (ENOMEM));
+    of->items_size += inputs_size (&next.inputs) + sizeof next;
+    if (!queue_add (of, &next))
+        snprintf (why, PX_WHY_SIZE, "%s", strerror (ENOMEM));
+    else if (of->items_size <= of->size_max)
+        return answer;
+    else
+        snprintf (why, PX_WHY_SIZE,
+                  "they are over the limit of %zu MiB for inputs that are held in memory, since %s",
+                  of->size_max >> 20,
+                  of->is_unsure ? "the job log has none of their commands: name another log"
+                                : "--halt needs their number: give it a count, not a percentage");
     return QUEUE_FAILED;
 }
 

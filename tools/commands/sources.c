@@ -7,7 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
+#include "base/cgroup.h"
+#include "base/number.h"
 #include "commands/blocks.h"
 #include "commands/columns.h"
 #include "commands/shared/protocol.h"
@@ -15,7 +19,9 @@
 #define MARK "\xEF\xBB\xBF" /* the byte-order mark, in UTF-8 */
 enum {
     MARK_SIZE = 3,
-    FILL_SIZE = 120000 /* bytes of a command of -X: it may be one word for a shell */
+    HELD_SIZE_MAX = 1 << 30,
+    OVERHEAD_SIZE = 48, /* of an input in memory: its pointer, and what malloc () adds */
+    FILL_SIZE = 120000  /* bytes of a command of -X: it may be one word for a shell */
 };
 
 /* A list that people have saved. One in UTF-16 with a byte-order mark, as PowerShell and some editors write it, is read
@@ -53,7 +59,8 @@ struct sources {
     size_t n_sources, n_groups;
     sources_plan plan;
     bool begun;
-    blocks *blocks; /* NULL = none */
+    size_t held_size, held_size_max; /* bytes of the inputs that are needed again */
+    blocks *blocks;                  /* NULL = none */
     inputs names;
     inputs pool;        /* -X: inputs that were read ahead */
     size_t n_given;     /* of them */
@@ -327,6 +334,15 @@ static sources_answer read_input (sources *all, source *from, char **input, char
         if (answer != SOURCES_MORE)
             return answer;
     }
+    bool is_held = all->plan.link || from >= all->sources + all->groups[0].n_sources;
+    all->held_size += is_held && from->file ? strlen (text) + OVERHEAD_SIZE : 0;
+    if (all->held_size > all->held_size_max) {
+        fail (why,
+              "%s is over the limit of %zu MiB for inputs that are held in memory: make the "
+              "longest list the first source, without --link",
+              from->name ? from->name : "a source", all->held_size_max >> 20);
+        return SOURCES_FAILED;
+    }
     *input = strdup (text);
     if (*input)
         return SOURCES_MORE;
@@ -372,6 +388,7 @@ sources *sources_new (const sources_plan *plan, char why[PX_WHY_SIZE])
         return NULL;
     }
     all->plan = *plan;
+    all->held_size_max = inputs_size_max ();
     if (plan->take > SOURCES_TAKE_MAX)
         fail (why, "a command gets at most %d inputs", SOURCES_TAKE_MAX);
     else if (add_all (all, plan, why) && begin_whole (all, plan, why) &&
@@ -643,6 +660,23 @@ sources_answer sources_next (sources *all, inputs *next, char why[PX_WHY_SIZE])
         return answer;
     inputs_free (next);
     return SOURCES_FAILED;
+}
+
+size_t inputs_size (const inputs *of)
+{
+    size_t size = of->block_size + OVERHEAD_SIZE;
+    for (size_t i = 0; i < of->n; i++)
+        size += strlen (of->items[i]) + OVERHEAD_SIZE;
+    return size;
+}
+
+size_t inputs_size_max (void)
+{
+    struct rlimit space = {.rlim_cur = RLIM_INFINITY};
+    getrlimit (RLIMIT_AS, &space);
+    uint64_t memory = (uint64_t)sysconf (_SC_PHYS_PAGES) * (uint64_t)sysconf (_SC_PAGESIZE);
+    memory = pxi_min (pxi_min (memory, space.rlim_cur), pxi_cgroup_memory (&pxi_cgroup_own));
+    return pxi_min (memory / 4, HELD_SIZE_MAX);
 }
 
 void inputs_free (inputs *of)

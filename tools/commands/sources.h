@@ -78,6 +78,11 @@ size_t sources_n_inputs (const sources *all);
 void sources_spread (sources *all, uint32_t n_slots);
 /* Read the inputs of the next command; wait for them if they come from a pipe. The caller frees them. */
 sources_answer sources_next (sources *all, inputs *next, char why[PX_WHY_SIZE]);
+/* Return about how many bytes of memory these inputs take. */
+size_t inputs_size (const inputs *of);
+/* Return how many bytes of inputs may be held in memory, since a list may be endless: 1 GiB, or a quarter of the memory
+ * that this process may use. */
+size_t inputs_size_max (void);
 void inputs_free (inputs *of);
 void sources_free (sources **all);
 
