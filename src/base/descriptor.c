@@ -3,11 +3,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
+
+#include <peerexec/peer.h>
 
 #include "base/assert.h"
+#include "base/print.h"
 
 /* Some containers refuse memfd_create (), and not every file system has O_TMPFILE. */
 int pxi_descriptor_memory (const char *what)
@@ -28,6 +33,36 @@ void pxi_descriptor_check (int error)
     if (error == EBADF || error == EINVAL)
         pxi_end_with ("peerexec: a task or this program has closed files that are not its own: is "
                       "one closed twice?\n");
+}
+
+static int files_max (void)
+{
+    struct rlimit limit;
+    return getrlimit (RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < INT_MAX ? (int)limit.rlim_cur
+                                                                              : INT_MAX;
+}
+
+/* The highest numbers are the last to be used, so this is quick unless few are left. */
+unsigned pxi_descriptors_free (unsigned enough)
+{
+    const int error = errno;
+    unsigned n = 0;
+    for (int fd = files_max (); n < enough && fd-- > 0;)
+        n += fcntl (fd, F_GETFD) < 0;
+    errno = error;
+    return n;
+}
+
+void pxi_descriptors_blame (char *why)
+{
+    enum { ADVICE_SIZE = 128 };
+    if (!why)
+        return;
+    const size_t at = strnlen (why, PX_WHY_SIZE - ADVICE_SIZE);
+    pxi_format (why + at, ADVICE_SIZE,
+                "; the limit of open files is %d: raise it with 'ulimit -n', or with LimitNOFILE= "
+                "for a systemd service",
+                files_max ());
 }
 
 int pxi_standard_avoid (int fd)

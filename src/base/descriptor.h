@@ -26,6 +26,11 @@ static inline int pxi_descriptor_close (int fd)
  * end the process with a line that says so, since nothing would wake it again. */
 void pxi_descriptor_check (int error);
 
+/* Return how many more descriptors this process may open, counted up to `enough`. Opens none. */
+unsigned pxi_descriptors_free (unsigned enough);
+/* Append the limit of open files, and how to raise it, to a message of PX_WHY_SIZE bytes. NULL is fine. */
+void pxi_descriptors_blame (char *why);
+
 /* Return the same file under a number above 2, and close `fd` if it had to move. -1 stays -1. */
 int pxi_standard_avoid (int fd);
 /* Open /dev/null under each of the three numbers that is free. For descriptors that other libraries open. */

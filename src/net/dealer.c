@@ -137,6 +137,8 @@ static bool link_connect (pxi_transport *transport, pxi_dealer *link)
     const uint64_t no_thread = UINT64_C (1) << 63; /* for has_lost_connection () */
     char endpoint[64];
     void *socket = zmq_socket (transport->context, ZMQ_DEALER);
+    if (!socket && (errno == EMFILE || errno == ENFILE))
+        pxi_notices_full (transport, &link->address);
     if (!socket)
         return false;
     pxi_source_prepare (transport, socket, DEALER_HWM);
@@ -162,6 +164,8 @@ static bool link_connect (pxi_transport *transport, pxi_dealer *link)
 bool pxi_dealer_reach (pxi_transport *transport, const pxi_address *address)
 {
     bool tried = pxi_reach_try (&transport->reach, address);
+    if (!tried && (errno == EMFILE || errno == ENFILE))
+        pxi_notices_full (transport, address);
     if (transport->reach.n_failed)
         pxi_wake_kick (transport, true);
     pxi_wake_tick (transport, true);

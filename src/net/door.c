@@ -123,7 +123,7 @@ static const char *words_of (pxi_refusal why, bool with_key)
     case PXI_REFUSED_SILENT:
         return "connected, and went away or fell silent before it had shaken hands";
     case PXI_REFUSED_FULL:
-        return "was turned away: this process is at its limit of open files";
+        return "was turned away: this process has no free file descriptor";
     case PXI_REFUSED_KEY:
         return "has another key, refused: it needs the key file of this cluster, --key FILE";
     default:

@@ -4,6 +4,7 @@
 #include <peerexec/peer.h>
 
 #include "base/clock.h"
+#include "base/descriptor.h"
 #include "net/state.h"
 
 #define NOTICE_PAUSE_NS (10 * PXI_SECOND) /* between notices about strangers of one kind */
@@ -14,22 +15,23 @@ void pxi_notices_say (pxi_transport *transport, int level, const char *text)
         transport->config.events.notice (transport->config.context, level, text);
 }
 
-void pxi_notices_refused (void *context, pxi_refusal why, const char *what)
+static void say_seldom (pxi_transport *transport, pxi_refusal why, const char *what)
 {
-    pxi_transport *transport = context;
     pxi_quiet *quiet = &transport->quiet[why];
-    char text[512];
+    char text[PX_WHY_SIZE];
     uint64_t now_ns = pxi_clock_ns ();
-    transport->stats.refused++;
     transport->full_ns = why == PXI_REFUSED_FULL ? now_ns : transport->full_ns;
     if (now_ns < quiet->until_ns) {
         quiet->n_suppressed++;
         return;
     }
-    int n = snprintf (text, sizeof text, "%s: %s", transport->endpoint, what);
+    int n = snprintf (text, sizeof text, "%s%s%s", transport->endpoint,
+                      transport->endpoint[0] ? ": " : "", what);
     if (quiet->n_suppressed > 0 && n > 0 && (size_t)n < sizeof text)
         snprintf (text + n, sizeof text - (size_t)n, " (and %llu more like it)",
                   (unsigned long long)quiet->n_suppressed);
+    if (why == PXI_REFUSED_FULL)
+        pxi_descriptors_blame (text);
     *quiet = (pxi_quiet){now_ns + NOTICE_PAUSE_NS, 0};
     /* Most of those who leave during the handshake are programs of this cluster whose job has just ended. */
     pxi_notices_say (transport,
@@ -37,6 +39,22 @@ void pxi_notices_refused (void *context, pxi_refusal why, const char *what)
                      : why == PXI_REFUSED_STRANGER ? PX_LOG_NOTICE
                                                    : PX_LOG_WARNING,
                      text);
+}
+
+void pxi_notices_refused (void *context, pxi_refusal why, const char *what)
+{
+    pxi_transport *transport = context;
+    transport->stats.refused++;
+    say_seldom (transport, why, what);
+}
+
+void pxi_notices_full (pxi_transport *transport, const pxi_address *address)
+{
+    char endpoint[64], text[160];
+    pxi_address_print (address, endpoint);
+    snprintf (text, sizeof text, "cannot connect to %s: this process has no free file descriptor",
+              endpoint);
+    say_seldom (transport, PXI_REFUSED_FULL, text);
 }
 
 void pxi_notices_nonsense (pxi_transport *transport)

@@ -210,6 +210,8 @@ void pxi_opening_accept (pxi_stream *stream, int listener)
             welcome_near (stream, listener, fd);
         else if (errno != EMFILE && errno != ENFILE)
             return;
+        else if (stream->config.full)
+            stream->config.full (stream->config.context);
     }
 }
 

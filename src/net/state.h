@@ -224,6 +224,8 @@ void pxi_rekey_expire (pxi_transport *transport, uint64_t now_ns);
 void pxi_notices_say (pxi_transport *transport, int level, const char *text);
 /* For a pxi_door; context: the transport. Strangers may come often: one line for many of a kind. */
 void pxi_notices_refused (void *context, pxi_refusal why, const char *what);
+/* No descriptor is left for a connection to the address. */
+void pxi_notices_full (pxi_transport *transport, const pxi_address *address);
 void pxi_notices_nonsense (pxi_transport *transport);
 void pxi_notices_gone (pxi_transport *transport, const pxi_dealer *link);
 /* The transport has no key, and others than this host reach it. */

@@ -36,6 +36,8 @@ typedef struct pxi_stream_config {
     void (*outdated) (void *context);
     /* From pxi_stream_expire (): something waited too long for a peer that does not read. */
     void (*dropped) (void *context, const pxi_address *address, pxi_link link);
+    /* From pxi_stream_step (): a connection was turned away for lack of a descriptor. May be NULL. */
+    void (*full) (void *context);
     void *context;
 } pxi_stream_config;
 

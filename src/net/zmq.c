@@ -53,6 +53,7 @@ enum {
     SPARE_DESCRIPTORS = 64, /* this transport's own, and some for the program */
     ROUTER_HWM = 1024,      /* answers of one quantum to one master; there is no outbox behind it */
     EVENTS_MAX = 64,
+    CONTEXT_DESCRIPTORS = 6, /* of libzmq, its two threads and a first socket */
 };
 /* since somebody was turned away: the process counts as short of files */
 #define FULL_FOR_NS (60 * PXI_SECOND)
@@ -352,6 +353,12 @@ static void stream_called (void *context, const pxi_address *address, pxi_link m
     pxi_dealer_close (transport, link);
 }
 
+static void stream_full (void *context)
+{
+    pxi_transport *transport = context;
+    pxi_door_refuse (&transport->door, PXI_REFUSED_FULL, "a process of this host");
+}
+
 static void stream_came (void *context, int fd)
 {
     pxi_transport *transport = context;
@@ -378,6 +385,7 @@ static px_err open_stream (pxi_transport *transport, char *why)
                                       .called = stream_called,
                                       .outdated = pxi_rekey_look,
                                       .gone = stream_gone,
+                                      .full = stream_full,
                                       .dropped = pxi_wake_report,
                                       .context = transport};
     px_err err = pxi_stream_new (&config, &transport->stream);
@@ -506,9 +514,12 @@ static px_err make_descriptors (pxi_transport *transport, char *why)
     return PX_OK;
 }
 
+/* libzmq aborts the process if one of its threads gets no descriptor. */
 static px_err make_context (pxi_transport *transport, char *why)
 {
-    transport->context = zmq_ctx_new ();
+    errno = EMFILE;
+    if (pxi_descriptors_free (CONTEXT_DESCRIPTORS) == CONTEXT_DESCRIPTORS)
+        transport->context = zmq_ctx_new ();
     if (!transport->context)
         return system_error (why, "ZeroMQ");
     zmq_ctx_set (transport->context, ZMQ_BLOCKY, 0);

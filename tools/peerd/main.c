@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
@@ -17,6 +18,7 @@
 #include <peerexec/service.h>
 
 #include "api/fault.h"
+#include "base/descriptor.h"
 #include "common/beacon.h"
 #include "common/executor.h"
 #include "common/files.h"
@@ -222,24 +224,38 @@ static int fail (const char *why)
     return EXIT_USAGE;
 }
 
+/* Returns 0, or an exit code. */
+static int write_ready_file (const char *path, const px_peer *peer)
+{
+    char why[PX_WHY_SIZE];
+    if (line_file_write (path, px_peer_address (peer)))
+        return 0;
+    const int error = errno;
+    snprintf (why, sizeof why, "%s", strerror (error));
+    if (error == EMFILE)
+        pxi_descriptors_blame (why);
+    output_tell ("peerd: --ready-file: %s: %s\n", path, why);
+    return EXIT_RUN;
+}
+
 /* Open the peer, and serve it to its end. Returns the exit code. */
 static int run (struct served *served, const struct settings *settings,
                 const px_peer_options *options)
 {
     struct beacon *beacon = NULL;
     char why[PX_WHY_SIZE];
+    /* other peers connect at once, and may take all descriptors that are left */
+    const int reserved = settings->ready_file ? eventfd (0, EFD_CLOEXEC) : -1;
     px_peer *peer = open_peer (options);
+    pxi_descriptor_close (reserved);
     served->loop.peer = peer;
     if (!peer)
         return EXIT_RUN;
     int code = settings->beacon ? start_beacon (peer, settings, &beacon) : 0;
     if (code == 0)
         code = web_begin (&served->web, settings, peer, &served->loop);
-    if (code == 0 && settings->ready_file &&
-        !line_file_write (settings->ready_file, px_peer_address (peer))) {
-        output_tell ("peerd: --ready-file: %s: %s\n", settings->ready_file, strerror (errno));
-        code = EXIT_RUN;
-    }
+    if (code == 0 && settings->ready_file)
+        code = write_ready_file (settings->ready_file, peer);
     if (code == 0) {
         snprintf (why, sizeof why, "%s at %s", px_peer_name (peer), px_peer_address (peer));
         say_log (NULL, PX_LOG_NOTICE, "peerd", why);
