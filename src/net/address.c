@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/socket.h>
 
 #include "base/descriptor.h"
@@ -243,12 +244,20 @@ void pxi_own_choose (pxi_address *wildcard, const pxi_address *toward, uint32_t 
 {
     pxi_address found = *wildcard;
     bool six = wildcard->kind == 6; /* it takes connections over IPv4, too */
+    bool is_listed = false; /* `toward` has an address of this host, which is the second choice */
     for (uint32_t i = 0; i < n_toward; i++) {
-        if ((six || toward[i].kind == 4) && find_toward (&found, &toward[i])) {
-            *wildcard = found;
+        pxi_address from = found;
+        if (!(six || toward[i].kind == 4) || !find_toward (&from, &toward[i]))
+            continue;
+        const bool is_own = memcmp (from.ip, toward[i].ip, from.kind == 4 ? 4 : 16) == 0;
+        if (!is_own || !is_listed)
+            *wildcard = from;
+        if (!is_own)
             return;
-        }
+        is_listed = true;
     }
+    if (is_listed)
+        return;
     memset (found.ip, 0, sizeof found.ip);
     if (!find_any (&found, six)) {
         found.kind = 4;
@@ -273,4 +282,14 @@ bool pxi_own_is_six_only (void)
 {
     pxi_address found = {0};
     return find_any (&found, true) && found.kind == 6;
+}
+
+bool pxi_own_is_named (const char *text)
+{
+    char own[256] = "";
+    pxi_endpoint endpoint;
+    if (pxi_endpoint_split (text, &endpoint, NULL) != PX_OK || gethostname (own, sizeof own - 1))
+        return false;
+    const size_t size = strcspn (own, ".");
+    return size == strcspn (endpoint.host, ".") && strncasecmp (own, endpoint.host, size) == 0;
 }

@@ -33,12 +33,17 @@ bool pxi_address_from_socket (pxi_address *address, const struct sockaddr *from)
 /* ---- addresses of this host ------------------------------------------------------------------- */
 
 /* Replace the IP of a wildcard address by one of this host: the one from which packets to the first usable address of
- * `toward` leave, since others are there; otherwise the first that is not loopback, IPv4 if there is any. */
+ * another host in `toward` leave, since others are there; otherwise the first of its own in `toward`; otherwise the
+ * first that is not loopback, IPv4 if there is any. */
 void pxi_own_choose (pxi_address *wildcard, const pxi_address *toward, uint32_t n_toward);
 /* The addresses by which others may reach this host, at most `max`: IPv4, or IPv6 if there is no other. Their port is
  * that of `wanted`. Return how many there are. */
 uint32_t pxi_own_list (const pxi_address *wanted, pxi_address *addresses, uint32_t max);
 /* True if this host has IPv6 addresses for others, and no IPv4. */
 bool pxi_own_is_six_only (void);
+/* Return whether "name:port" has the name of this host, in any domain. Does not ask the resolver. */
+bool pxi_own_is_named (const char *text);
+/* Read an address to listen at (net/listen.c); port 0 = any. May ask the resolver. PX_EADDRESS with `why`. */
+px_err pxi_listen_parse (const char *listen, pxi_address *address, char *why);
 
 #endif

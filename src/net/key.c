@@ -29,7 +29,8 @@
 #include "base/file.h"
 #include "base/text.h"
 
-enum { FILE_SIZE_MAX = 65536, TEXT_LENGTH = PXI_KEY_TEXT_SIZE - 1 };
+/* a cluster file is a key file, and may have thousands of addresses */
+enum { FILE_SIZE_MAX = 2 << 20, TEXT_LENGTH = PXI_KEY_TEXT_SIZE - 1 };
 
 /* ---- reading ---------------------------------------------------------------------------------- */
 

@@ -44,10 +44,21 @@ static bool find_interface (const char *name, pxi_address *address)
     return is_found;
 }
 
+/* Choose the first address of a name that this host has. If it has none, binding will say so. */
+static px_err find_name (const pxi_endpoint *endpoint, pxi_address *address, char *why)
+{
+    pxi_address all[PXI_ADDRESSES_MAX] = {{0}};
+    uint32_t n, at = 0;
+    px_err err = pxi_endpoint_resolve_all (endpoint, all, PXI_ADDRESSES_MAX, &n, why);
+    while (at < n && !pxi_near_is_this_host (&all[at]))
+        at++;
+    *address = all[at < n ? at : 0];
+    return err;
+}
+
 static px_err find_host (const char *listen, const pxi_endpoint *endpoint, pxi_address *address,
                          char *why)
 {
-    uint32_t n;
     *address = (pxi_address){.kind = 4};
     if (strcmp (endpoint->host, "*") == 0) {
         address->kind = pxi_own_is_six_only () ? 6 : 4;
@@ -57,7 +68,7 @@ static px_err find_host (const char *listen, const pxi_endpoint *endpoint, pxi_a
         return PX_OK;
     if (endpoint->bracketed || strlen (endpoint->host) >= IF_NAMESIZE ||
         !if_nametoindex (endpoint->host))
-        return pxi_endpoint_resolve_all (endpoint, address, 1, &n, why);
+        return find_name (endpoint, address, why);
     return find_interface (endpoint->host, address)
                ? PX_OK
                : refuse (why, PX_EADDRESS, listen, "not an address of this host");
@@ -98,7 +109,7 @@ bool pxi_listen_is_apart (const char *listen, const char *endpoint, char text[PX
     return true;
 }
 
-px_err pxi_listen_bind (const char *listen, int *listener, pxi_address *address, char *why)
+px_err pxi_listen_parse (const char *listen, pxi_address *address, char *why)
 {
     pxi_endpoint parts;
     uint16_t port = 0;
@@ -108,9 +119,18 @@ px_err pxi_listen_bind (const char *listen, int *listener, pxi_address *address,
     if (strcmp (parts.port, "*") != 0 && !pxi_endpoint_port (parts.port, &port))
         return refuse (why, PX_EADDRESS, listen, "the port is neither a number up to 65535 nor *");
     err = find_host (listen, &parts, address, why);
+    address->port = port;
+    return err;
+}
+
+px_err pxi_listen_bind (const char *listen, int *listener, pxi_address *address, char *why)
+{
+    pxi_endpoint parts;
+    px_err err = pxi_endpoint_split (listen, &parts, why);
+    if (err == PX_OK)
+        err = pxi_listen_parse (listen, address, why);
     if (err != PX_OK)
         return err;
-    address->port = port;
     *listener = pxi_far_listen (address, &address->port);
     return *listener >= 0 ? PX_OK : bind_error (errno, listen, &parts, why);
 }

@@ -20,20 +20,11 @@ bool pxi_reach_init (pxi_reach *reach)
     return reach->epoll >= 0;
 }
 
-static void hang_up (int fd)
-{
-    const struct linger none = {.l_onoff = 1};
-    if (fd < 0)
-        return;
-    setsockopt (fd, SOL_SOCKET, SO_LINGER, &none, sizeof none);
-    close (fd);
-}
-
 static void trial_free (pxi_reach *reach, pxi_reach_trial *trial)
 {
     reach->n--;
     reach->n_failed -= trial->fd < 0;
-    hang_up (trial->fd);
+    pxi_far_reset (trial->fd);
     trial->address.kind = 0;
 }
 
@@ -74,7 +65,7 @@ bool pxi_reach_try (pxi_reach *reach, const pxi_address *address)
         return false;
     struct epoll_event event = {.events = EPOLLOUT, .data.ptr = trial};
     if (fd >= 0 && epoll_ctl (reach->epoll, EPOLL_CTL_ADD, fd, &event) != 0) {
-        hang_up (fd);
+        pxi_far_reset (fd);
         return false;
     }
     *trial = (pxi_reach_trial){*address, fd, fd < 0 ? errno : ETIMEDOUT, pxi_clock_ns ()};

@@ -95,19 +95,23 @@ static bool is_ip (const struct sockaddr *of, const pxi_address *address)
            memcmp (found.ip, address->ip, found.kind == 4 ? 4 : 16) == 0;
 }
 
+bool pxi_near_is_among (const struct ifaddrs *all, const pxi_address *address)
+{
+    while (all && !(all->ifa_addr && is_ip (all->ifa_addr, address)))
+        all = all->ifa_next;
+    return all || pxi_address_is_wildcard (address) || pxi_address_is_loopback (address);
+}
+
 /* A peer that listens at every address has one name for all, which must not be taken for another host's. That an
  * address can be bound shows nothing: hosts that take over others' addresses let all be bound. */
 bool pxi_near_is_this_host (const pxi_address *address)
 {
     struct ifaddrs *all = NULL;
-    if (pxi_address_is_wildcard (address) || pxi_address_is_loopback (address))
+    if (pxi_near_is_among (NULL, address))
         return true;
     if (getifaddrs (&all) != 0)
         return false;
-    const struct ifaddrs *one = all;
-    while (one && !(one->ifa_addr && is_ip (one->ifa_addr, address)))
-        one = one->ifa_next;
-    bool found = one != NULL;
+    bool found = pxi_near_is_among (all, address);
     freeifaddrs (all);
     return found;
 }
@@ -192,6 +196,15 @@ int pxi_far_connect (const pxi_address *address)
     if (fd >= 0 && (connect (fd, (struct sockaddr *)&at, size) == 0 || errno == EINPROGRESS))
         return fd;
     return pxi_descriptor_close (fd);
+}
+
+void pxi_far_reset (int fd)
+{
+    const struct linger none = {.l_onoff = 1};
+    if (fd < 0)
+        return;
+    setsockopt (fd, SOL_SOCKET, SO_LINGER, &none, sizeof none);
+    close (fd);
 }
 
 int pxi_far_listen (const pxi_address *address, uint16_t *port)

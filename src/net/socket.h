@@ -19,6 +19,9 @@ void pxi_accept_spare (int *spare);
 
 /* The address is one of this host's. Asks the kernel. */
 bool pxi_near_is_this_host (const pxi_address *address);
+/* The same for many addresses, with the result of one getifaddrs (). */
+struct ifaddrs;
+bool pxi_near_is_among (const struct ifaddrs *all, const pxi_address *address);
 
 /* Descriptors that do not block; -1 = nobody of this user listens there on this host; the name is taken. `key`: the id
  * of the cluster's, 0 = none. */
@@ -35,6 +38,8 @@ bool pxi_near_is_own_user (int fd);
 /* Descriptors that do not block; -1, with errno, where it cannot be had. A connection that was begun is made, or has
  * failed, when it polls writable. */
 int pxi_far_connect (const pxi_address *address);
+/* Close a connection by a reset: a peer logs nothing of it, and no port stays in TIME-WAIT. -1 is fine. */
+void pxi_far_reset (int fd);
 /* At the IP of `address`, and at *port; 0 = the kernel chooses one, which *port becomes. */
 int pxi_far_listen (const pxi_address *address, uint16_t *port);
 /* 0, or the errno of a connection that failed. */

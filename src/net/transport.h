@@ -146,6 +146,9 @@ void pxi_transport_look (pxi_transport *transport);
 /* Count what went through the transport since it was made. */
 void pxi_transport_count (const pxi_transport *transport, pxi_transport_stats *stats);
 
+/* Entries of a list of addresses to join, such as a cluster file: four for each peer of a full view. */
+enum { PXI_LISTED_MAX = 4096 };
+
 /* "tcp://1.2.3.4:5", "tcp://[::1]:5", "host:5" (asks the resolver, which may block) <-> address.
  * PX_EADDRESS. Any thread. */
 px_err pxi_address_parse (const char *text, pxi_address *address, char *why);
