@@ -3,7 +3,9 @@
  * is repeated a few times; each answers at most once. A watch keeps the links, and asks again and again.
  *
  * A peer that is leaving or silent, as others see it, is asked as well. But if only such peers have not answered, the
- * collection ends soon: most of them are gone. */
+ * collection ends soon: most of them are gone. The same holds for alternatives, once one of them has answered: the
+ * addresses of one name, or the lines of a cluster file. A long list of alternatives is searched (net/search.c), and
+ * only addresses that accept a connection are asked. */
 #include "agent/look/status.h"
 
 #include <inttypes.h>
@@ -14,23 +16,30 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/descriptor.h"
 #include "base/error.h"
 #include "base/prng.h"
+#include "net/search.h"
 #include "net/transport.h"
 #include "wire/codec.h"
 
 enum { REPEATS = 4, VIEWS_MAX = 16 /* peers that are asked for all that they know */ };
+enum { FILES_MIN = 16 };        /* for a transport that does not listen, and a few links */
 #define GRACE_NS (300 * PXI_MS) /* time to wait for peers that are probably gone */
 
 typedef struct status_target {
     pxi_address address;
     bool answered;
     bool is_expected;  /* others say that the peer is there */
+    bool is_listed;    /* the caller has named the address, so the peer is asked for its view */
+    uint32_t group;    /* of alternatives, of which one has to answer; 0 = none */
+    uint64_t peer;     /* id in its last answer; 0 = none */
     uint64_t clock_ms; /* in its last answer: the next one has what is newer; 0 = none yet */
 } status_target;
 
 struct pxi_status_watch {
     pxi_transport *transport;
+    pxi_search *search;     /* of a long list; NULL = none */
     status_target *targets; /* PXI_STATUS_PEERS_MAX; the sequence of a question is first + index */
     uint32_t n_targets, n_answers;
     uint64_t from, first;
@@ -49,8 +58,7 @@ static void ask (pxi_status_watch *watch, uint32_t index)
                   index ? " " PXI_STATUS_ALONE : "");
     else if (watch->question.about)
         snprintf (about, sizeof about, "%s", watch->question.about);
-    const bool is_alone =
-        index >= VIEWS_MAX && index >= watch->question.n_addresses && !watch->question.wants_views;
+    const bool is_alone = index >= VIEWS_MAX && !target->is_listed && !watch->question.wants_views;
     pxi_bytes *frames[] = {
         pxi_codec_encode_status (PXI_STATUS_ASK, watch->from, watch->first + index),
         pxi_bytes_copy (about, strlen (about)),
@@ -61,19 +69,43 @@ static void ask (pxi_status_watch *watch, uint32_t index)
         pxi_bytes_release_all (frames, 3);
 }
 
-static void add_target (pxi_status_watch *watch, const pxi_address *address, bool is_expected)
+static status_target *find_target (const pxi_status_watch *watch, const pxi_address *address)
 {
     for (uint32_t i = 0; i < watch->n_targets; i++) {
-        if (!pxi_address_same (&watch->targets[i].address, address))
-            continue;
-        watch->targets[i].is_expected |= is_expected;
-        return;
+        if (pxi_address_same (&watch->targets[i].address, address))
+            return &watch->targets[i];
     }
-    if (watch->n_targets == PXI_STATUS_PEERS_MAX)
-        return;
-    watch->targets[watch->n_targets++] =
-        (status_target){.address = *address, .is_expected = is_expected};
-    ask (watch, watch->n_targets - 1);
+    return NULL;
+}
+
+static void add_target (pxi_status_watch *watch, status_target target)
+{
+    status_target *known = find_target (watch, &target.address);
+    if (known) {
+        known->is_expected |= target.is_expected;
+    } else if (watch->n_targets < PXI_STATUS_PEERS_MAX) {
+        watch->targets[watch->n_targets++] = target;
+        ask (watch, watch->n_targets - 1);
+    }
+}
+
+static bool is_new (void *watch, const pxi_candidate *candidate)
+{
+    return !find_target (watch, &candidate->address);
+}
+
+/* Ask the addresses that the search has found. */
+static void add_found (pxi_status_watch *watch)
+{
+    status_target found = {.is_listed = !watch->n_answers};
+    pxi_search_step (watch->search, !watch->n_answers);
+    while (pxi_search_take (watch->search, &found.address))
+        add_target (watch, found);
+}
+
+static bool is_searching (const pxi_status_watch *watch)
+{
+    return watch->search && !pxi_search_is_over (watch->search);
 }
 
 static void add_named (pxi_status_watch *watch, const json_t *answer)
@@ -88,8 +120,23 @@ static void add_named (pxi_status_watch *watch, const json_t *answer)
         if (!text || !text[0] || pxi_address_parse (text, &address, NULL) != PX_OK)
             continue;
         address.stream_port = json_is_true (json_object_get (peer, "streams")) ? address.port : 0;
-        add_target (watch, &address, !is_gone);
+        add_target (watch, (status_target){.address = address, .is_expected = !is_gone});
     }
+}
+
+/* Return whether the same peer has answered at another address. The alternatives of `target` need not answer now. */
+static bool is_repeated (pxi_status_watch *watch, status_target *target, const json_t *answer)
+{
+    const char *id = json_string_value (json_object_get (answer, "id"));
+    const uint32_t group = target->group;
+    bool has_answered = false;
+    target->peer = id ? strtoull (id, NULL, 10) : 0;
+    for (status_target *other = watch->targets; other < watch->targets + watch->n_targets;
+         other++) {
+        has_answered |= other->answered && target->peer && other->peer == target->peer;
+        other->group = other->group == group ? 0 : other->group;
+    }
+    return has_answered;
 }
 
 static void take_answer (pxi_status_watch *watch, uint32_t index, const pxi_bytes *body)
@@ -101,7 +148,8 @@ static void take_answer (pxi_status_watch *watch, uint32_t index, const pxi_byte
     json_t *answer = json_loadb (pxi_bytes_data (body), size, 0, NULL);
     pxi_address_print (&watch->targets[index].address, address);
     if (json_is_object (answer)) {
-        watch->question.answer (watch->question.context, address, answer);
+        if (!is_repeated (watch, &watch->targets[index], answer))
+            watch->question.answer (watch->question.context, address, answer);
         json_int_t clock_ms = json_integer_value (json_object_get (answer, "clock_ms"));
         watch->targets[index].answered = true;
         watch->targets[index].clock_ms = clock_ms > 0 ? (uint64_t)clock_ms : 0;
@@ -140,15 +188,21 @@ static void notice (void *context, int level, const char *text)
 static bool is_complete (const pxi_status_watch *watch, uint64_t now_ns)
 {
     for (uint32_t i = 0; i < watch->n_targets; i++) {
-        if (!watch->targets[i].answered && watch->targets[i].is_expected)
+        const status_target *target = &watch->targets[i];
+        if (!target->answered && (target->is_expected || target->group))
             return false;
     }
-    return watch->n_answers == watch->n_targets || now_ns - watch->heard_ns >= GRACE_NS;
+    if (watch->search && !watch->n_answers)
+        return false;
+    return (watch->n_answers == watch->n_targets && !is_searching (watch)) ||
+           now_ns - watch->heard_ns >= GRACE_NS;
 }
 
 bool pxi_status_watch_wait (pxi_status_watch *watch, uint64_t deadline_ns)
 {
     for (;;) {
+        if (is_searching (watch))
+            add_found (watch);
         while (pxi_transport_step (watch->transport, 64))
             continue;
         uint64_t now_ns = pxi_clock_ns ();
@@ -158,7 +212,8 @@ bool pxi_status_watch_wait (pxi_status_watch *watch, uint64_t deadline_ns)
             return false;
         struct pollfd polled = {.fd = pxi_transport_fd (watch->transport), .events = POLLIN};
         uint64_t wait_ms = (deadline_ns - now_ns) / PXI_MS + 1;
-        poll (&polled, 1, (int)(wait_ms < 50 ? wait_ms : 50));
+        const uint64_t step_ms = is_searching (watch) ? PXI_SEARCH_STEP_MS : 50;
+        poll (&polled, 1, (int)(wait_ms < step_ms ? wait_ms : step_ms));
     }
 }
 
@@ -166,12 +221,17 @@ bool pxi_status_watch_wait (pxi_status_watch *watch, uint64_t deadline_ns)
 static void collect (pxi_status_watch *watch, uint64_t timeout_ns)
 {
     const uint64_t turn_ns = timeout_ns / REPEATS;
+    const uint64_t searched_ns = pxi_clock_ns () + PXI_SEARCH_NS;
+    while (is_searching (watch) && !watch->n_answers && pxi_clock_ns () < searched_ns)
+        pxi_status_watch_wait (watch, pxi_clock_ns () + PXI_SEARCH_STEP_MS * PXI_MS);
     uint64_t until_ns = pxi_clock_ns () + turn_ns;
     for (uint32_t turn = 1; turn <= REPEATS && !pxi_status_watch_wait (watch, until_ns);) {
         bool is_flowing = watch->n_targets > VIEWS_MAX && watch->heard_ns + turn_ns > until_ns;
         until_ns = (is_flowing ? watch->heard_ns : until_ns) + turn_ns;
         if (is_flowing || turn++ == REPEATS)
             continue;
+        if (watch->search && !watch->n_answers && !is_searching (watch))
+            pxi_search_again (watch->search);
         for (uint32_t i = 0; i < watch->n_targets; i++) {
             if (!watch->targets[i].answered)
                 ask (watch, i);
@@ -184,10 +244,12 @@ static void collect_next (pxi_status_watch *watch, const pxi_status_question *ne
 {
     uint32_t n = 0;
     for (uint32_t i = 0; i < watch->n_targets; i++) {
-        if (watch->targets[i].answered)
-            watch->targets[n++] =
-                (status_target){.address = watch->targets[i].address, .answered = true};
+        const status_target was = watch->targets[i];
+        if (was.answered)
+            watch->targets[n++] = (status_target){
+                .address = was.address, .answered = true, .is_listed = was.is_listed};
     }
+    pxi_search_free (&watch->search);
     watch->n_targets = n;
     watch->first += PXI_STATUS_PEERS_MAX;
     watch->question.reach = false;
@@ -198,16 +260,34 @@ static void collect_next (pxi_status_watch *watch, const pxi_status_question *ne
     collect (watch, watch->question.timeout_ns);
 }
 
+/* Add all addresses of a text, as alternatives. */
+static px_err add_listed (pxi_status_watch *watch, const char *text, uint32_t group, char *why)
+{
+    pxi_address all[PXI_ADDRESSES_MAX];
+    uint32_t n;
+    px_err err = pxi_address_parse_all (text, all, PXI_ADDRESSES_MAX, &n, why);
+    for (uint32_t i = 0; i < n; i++)
+        add_target (watch, (status_target){.address = all[i], .is_listed = true, .group = group});
+    return err;
+}
+
 static px_err add_addresses (pxi_status_watch *watch, char *why)
 {
+    const pxi_status_question *question = &watch->question;
     px_err err = PX_OK;
-    for (uint32_t i = 0; i < watch->question.n_addresses && err == PX_OK; i++) {
-        pxi_address address;
-        err = pxi_address_parse (watch->question.addresses[i], &address, why);
-        if (err == PX_OK)
-            add_target (watch, &address, true);
+    bool is_numeric;
+    for (uint32_t i = 0; i < question->n_addresses && err == PX_OK; i++)
+        err = pxi_address_check (question->addresses[i], &is_numeric, why);
+    if (err != PX_OK)
+        return err;
+    if (question->is_any_enough && question->n_addresses > PXI_SHORT_LIST_MAX) {
+        watch->search = pxi_search_new (question->addresses, question->n_addresses, is_new, watch);
+        return watch->search ? PX_OK : pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     }
-    return err;
+    for (uint32_t i = 0; i < question->n_addresses && (err == PX_OK || question->is_any_enough);
+         i++)
+        err = add_listed (watch, question->addresses[i], question->is_any_enough ? 1 : i + 1, why);
+    return question->is_any_enough && watch->n_targets ? PX_OK : err;
 }
 
 px_err pxi_status_watch_new (const pxi_status_question *question, pxi_status_watch **watch_p,
@@ -244,6 +324,7 @@ void pxi_status_watch_free (pxi_status_watch **watch_p)
     pxi_status_watch *watch = *watch_p;
     if (!watch)
         return;
+    pxi_search_free (&watch->search);
     pxi_transport_free (&watch->transport);
     free (watch->targets);
     free (watch);
@@ -256,6 +337,7 @@ void pxi_status_watch_ask (pxi_status_watch *watch)
     for (uint32_t i = 0; i < watch->n_targets; i++) {
         watch->targets[i].is_expected = watch->targets[i].answered;
         watch->targets[i].answered = false;
+        watch->targets[i].group = 0;
         ask (watch, i);
     }
 }
@@ -288,11 +370,14 @@ px_err pxi_status_collect (const pxi_status_question *question, uint32_t *n_answ
                            uint32_t *n_asked, char *why)
 {
     pxi_status_watch *watch = NULL;
+    const bool is_short = pxi_descriptors_free (FILES_MIN) < FILES_MIN;
     px_err err = pxi_status_watch_new (question, &watch, why);
     if (err == PX_OK) {
         collect (watch, question->timeout_ns);
         err = explain (watch, why);
     }
+    if (err != PX_OK && is_short)
+        pxi_descriptors_blame (why);
     if (n_answers)
         *n_answers = watch ? watch->n_answers : 0;
     if (n_asked)

@@ -89,6 +89,8 @@ typedef void pxi_status_fn (void *context, const char *address, const struct jso
 typedef struct pxi_status_question {
     const char *const *addresses; /* "tcp://127.0.0.1:5555" */
     uint32_t n_addresses;
+    /* the addresses are ways into one cluster, as in a cluster file: most may be down, or unknown names */
+    bool is_any_enough;
     bool reach;      /* also every peer that is named in an answer and has an address, each once */
     const char *key; /* file of the cluster's key; NULL = none */
     const char *about; /* PXI_STATUS_JOBS; NULL = everything */
