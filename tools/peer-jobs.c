@@ -122,6 +122,7 @@ int main (int argc, char **argv)
     files_raise_limit ();
     const pxi_status_question question = {.addresses = settings.asked.join.items,
                                           .n_addresses = settings.asked.join.n,
+                                          .is_any_enough = settings.asked.is_any_enough,
                                           .reach = true,
                                           .key = settings.asked.key,
                                           .about = PXI_STATUS_JOBS,

@@ -81,6 +81,7 @@ static px_err ask (const struct settings *settings, struct top *top, char *why)
                                           .wants_views = settings->json,
                                           .addresses = settings->asked.join.items,
                                           .n_addresses = settings->asked.join.n,
+                                          .is_any_enough = settings->asked.is_any_enough,
                                           .reach = !settings->only,
                                           .key = settings->asked.key,
                                           .timeout_ns = ASK_NS,

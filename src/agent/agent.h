@@ -44,6 +44,10 @@ px_err pxi_agent_keep_joining (pxi_agent *agent, const char *text, char *why);
  * refused; PX_ENOPEER. `why` speaks of `texts`. */
 px_err pxi_agent_wait_joined (pxi_agent *agent, const char *const *texts, uint32_t n,
                               uint64_t timeout_ns, char *why);
+/* Wait until a peer has answered, or each address of a long list (agent/discovery.h) has been tried once. */
+void pxi_agent_wait_searched (pxi_agent *agent);
+/* Return whether one of the addresses to join has led to this peer itself. */
+bool pxi_agent_has_met_self (pxi_agent *agent);
 /* Wait until n_peers are known and answer. PX_ETIMEOUT. */
 px_err pxi_agent_wait_peers (pxi_agent *agent, uint32_t n_peers, uint64_t deadline_ns);
 

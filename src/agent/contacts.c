@@ -6,14 +6,13 @@
  * again after growing pauses, and joins the new address if the name has moved. A name may have several addresses: of
  * one peer, of which some may not be reached from here, or of several peers. All are joined at once, until one answers.
  *
- * Thread: the loop's. The resolver may block for half a minute, so each lookup has a thread of its own, and closing the
- * peer does not wait for it. The lookup's lock decides who frees the lookup: the loop if the agent still exists when
- * the resolver has answered, the thread otherwise. */
+ * Thread: the loop's. */
 #include "agent/contacts.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/discovery.h"
 #include "agent/joins.h"
 #include "agent/look/look.h"
 #include "agent/look/status.h"
@@ -21,24 +20,14 @@
 #include "agent/state.h"
 #include "base/clock.h"
 #include "base/error.h"
-#include "base/thread.h"
+#include "net/address.h"
+#include "net/lookup.h"
 
 #define PAUSE_MIN_NS PXI_SECOND
 #define PAUSE_MAX_NS (30 * PXI_SECOND)
 #define DOUBT_NS                                                                                   \
     (10 * PXI_SECOND) /* a peer that many join at once may need half of this to answer */
 #define LOOK_NS (10 * PXI_SECOND) /* between two looks whether the peer still answers */
-
-struct lookup {
-    pthread_mutex_t lock;
-    pxi_agent *agent; /* under lock; NULL = the agent is closed */
-    bool done;        /* under lock: the resolver has answered, and the loop owns the lookup */
-    char *text;
-    px_err err;
-    pxi_address addresses[PXI_ADDRESSES_MAX];
-    uint32_t n;
-    char why[PX_WHY_SIZE];
-};
 
 typedef struct pxi_contact {
     pxi_agent *agent;
@@ -53,19 +42,12 @@ typedef struct pxi_contact {
     uint64_t
         doubt_ns; /* time from which silence is logged as a fault; 0 = it was, or a peer has answered */
     uint64_t pause_ns;
-    struct lookup *lookup; /* NULL: no question is in flight */
+    pxi_lookup *lookup; /* NULL: no question is in flight */
     pxi_agent_alarm alarm;
     pxi_list in_agent;
 } pxi_contact;
 
 /* ---- names ----------------------------------------------------------------------------------- */
-
-static void lookup_free (struct lookup *lookup)
-{
-    pthread_mutex_destroy (&lookup->lock);
-    free (lookup->text);
-    free (lookup);
-}
 
 static void wake_contacts (pxi_agent *agent, void *unused)
 {
@@ -75,56 +57,10 @@ static void wake_contacts (pxi_agent *agent, void *unused)
     }
 }
 
-static void *ask_resolver (void *argument)
+/* On the lookup's thread. If memory is out, the contact's alarm finds the answer later. */
+static void resolved (void *agent)
 {
-    struct lookup *lookup = argument;
-    lookup->err = pxi_address_parse_all (lookup->text, lookup->addresses, PXI_ADDRESSES_MAX,
-                                         &lookup->n, lookup->why);
-    pthread_mutex_lock (&lookup->lock);
-    lookup->done = true;
-    bool orphaned = lookup->agent == NULL;
-    if (!orphaned) /* if memory is out, the contact's alarm finds the answer later */
-        pxi_agent_post (lookup->agent, wake_contacts, NULL);
-    pthread_mutex_unlock (&lookup->lock);
-    if (orphaned)
-        lookup_free (lookup);
-    return NULL;
-}
-
-static struct lookup *lookup_new (pxi_agent *agent, const char *text)
-{
-    struct lookup *lookup = calloc (1, sizeof *lookup);
-    pthread_t thread;
-    if (!lookup)
-        return NULL;
-    pthread_mutex_init (&lookup->lock, NULL);
-    lookup->agent = agent;
-    lookup->text = strdup (text);
-    if (!lookup->text || pxi_background_start (&thread, ask_resolver, lookup) != 0) {
-        lookup_free (lookup);
-        return NULL;
-    }
-    pthread_detach (thread);
-    return lookup;
-}
-
-static bool lookup_is_done (struct lookup *lookup)
-{
-    pthread_mutex_lock (&lookup->lock);
-    bool done = lookup->done;
-    pthread_mutex_unlock (&lookup->lock);
-    return done;
-}
-
-/* Let go of a lookup. If the resolver has not answered, the lookup's thread frees it. */
-static void lookup_leave (struct lookup *lookup)
-{
-    pthread_mutex_lock (&lookup->lock);
-    bool done = lookup->done;
-    lookup->agent = NULL;
-    pthread_mutex_unlock (&lookup->lock);
-    if (done)
-        lookup_free (lookup);
+    pxi_agent_post (agent, wake_contacts, NULL);
 }
 
 /* ---- joining --------------------------------------------------------------------------------- */
@@ -171,6 +107,19 @@ static bool has_moved (const pxi_contact *contact, const pxi_address *addresses,
     return moved;
 }
 
+/* Return whether the address is this peer's, although no connection to it may show that: it is the one that the peer
+ * announces, or the loopback address that /etc/hosts has for this host's name. Other addresses of this peer are
+ * recognised when it receives its own HELLO. */
+static bool is_own (const pxi_contact *contact, const pxi_address *address)
+{
+    pxi_address own;
+    if (pxi_address_parse (contact->agent->endpoint, &own, NULL) != PX_OK)
+        return false;
+    return pxi_address_same (&own, address) ||
+           (own.port == address->port && pxi_address_is_loopback (address) &&
+            !pxi_address_is_loopback (&own) && pxi_own_is_named (contact->text));
+}
+
 static void join_at (pxi_contact *contact, const pxi_address *addresses, uint32_t n)
 {
     pxi_address joined[PXI_ADDRESSES_MAX];
@@ -182,15 +131,17 @@ static void join_at (pxi_contact *contact, const pxi_address *addresses, uint32_
         return;
     contact->asked = true;
     memcpy (joined, contact->addresses, n * sizeof *joined); /* an answer may change the contact */
-    for (uint32_t i = 0; i < n; i++)
-        pxi_joins_begin (contact->agent, &joined[i]);
+    for (uint32_t i = 0; i < n; i++) {
+        if (is_own (contact, &joined[i]))
+            pxi_joins_met_self (contact->agent, &joined[i]);
+        else
+            pxi_joins_begin (contact->agent, &joined[i]);
+    }
 }
 
-static void take_answer (pxi_contact *contact)
+static void take_answer (pxi_contact *contact, const pxi_resolved *lookup)
 {
-    struct lookup *lookup = contact->lookup;
     pxi_log_sink *log = &contact->agent->log;
-    contact->lookup = NULL;
     if (lookup->err != PX_OK) {
         pxi_log (log, contact->is_logged ? PX_LOG_INFO : PX_LOG_WARNING, "view",
                  "%s: %s: asked for again until it is known", contact->text, lookup->why);
@@ -203,7 +154,7 @@ static void take_answer (pxi_contact *contact)
         contact->is_logged = false;
         join_at (contact, lookup->addresses, lookup->n);
     }
-    lookup_free (lookup);
+    pxi_lookup_free (&contact->lookup);
 }
 
 /* ---- looking --------------------------------------------------------------------------------- */
@@ -236,8 +187,9 @@ void pxi_contacts_alarm (pxi_agent *agent, void *owner)
     if (agent->draining)
         return;
     doubt (contact);
-    if (contact->lookup && lookup_is_done (contact->lookup)) {
-        take_answer (contact);
+    const pxi_resolved *answer = contact->lookup ? pxi_lookup_result (contact->lookup) : NULL;
+    if (answer) {
+        take_answer (contact, answer);
         pause_longer (contact);
     } else if (contact->lookup || peer_answers (agent, contact->peer)) {
         ring_after (contact, LOOK_NS);
@@ -245,21 +197,20 @@ void pxi_contacts_alarm (pxi_agent *agent, void *owner)
         if (contact->numeric)
             join_at (contact, contact->addresses, contact->n);
         else
-            contact->lookup = lookup_new (agent, contact->text);
+            contact->lookup = pxi_lookup_new (contact->text, resolved, agent);
         pause_longer (contact);
     }
 }
 
-bool pxi_contacts_answered (pxi_agent *agent, const pxi_address *address, uint64_t peer)
+uint32_t pxi_contacts_answered (pxi_agent *agent, const pxi_address *address, uint64_t peer)
 {
-    bool decides = true;
+    uint32_t n_settled = 0;
     PXI_LIST_EACH_OF (pxi_contact, contact, in_agent, &agent->contacts) {
         uint32_t at = place_of (contact, address);
         if (!contact->asked || at == contact->n)
             continue;
         if (!peer && contact->n > 1) { /* other addresses of the name are still joined */
             contact->addresses[at] = contact->addresses[--contact->n];
-            decides = false;
             continue;
         }
         leave_addresses (contact);
@@ -268,8 +219,9 @@ bool pxi_contacts_answered (pxi_agent *agent, const pxi_address *address, uint64
         contact->self = peer == 0;
         contact->pause_ns = PAUSE_MIN_NS;
         ring_after (contact, LOOK_NS);
+        n_settled++;
     }
-    return decides;
+    return n_settled;
 }
 
 /* ---- beginning and end ----------------------------------------------------------------------- */
@@ -278,8 +230,7 @@ static void contact_free (pxi_contact *contact)
 {
     pxi_agent_alarm_off (contact->agent, &contact->alarm);
     pxi_list_remove (&contact->in_agent);
-    if (contact->lookup)
-        lookup_leave (contact->lookup);
+    pxi_lookup_free (&contact->lookup);
     free (contact->text);
     free (contact);
 }
@@ -312,6 +263,7 @@ px_err pxi_contacts_add (pxi_agent *agent, const char *text, char *why)
 
 void pxi_contacts_fini (pxi_agent *agent)
 {
+    pxi_discovery_fini (agent);
     for (pxi_list *link; (link = pxi_list_first (&agent->contacts));)
         contact_free (PXI_LIST_ENTRY (link, pxi_contact, in_agent));
 }

@@ -11,12 +11,12 @@
 
 /* Add a contact and begin to join it. PX_EADDRESS, with `why`, if the text is not an address; PX_ENOMEM. */
 px_err pxi_contacts_add (pxi_agent *agent, const char *text, char *why);
-/* Note that `peer` has answered at the address; 0 = this peer itself is there. Return false if it is one of several
- * that the name leads to, and the others are still joined. */
-bool pxi_contacts_answered (pxi_agent *agent, const pxi_address *address, uint64_t peer);
+/* Note that `peer` has answered at the address; 0 = this peer itself is there. Return the number of contacts
+ * that this settles: a name with further addresses is not settled by this peer itself. */
+uint32_t pxi_contacts_answered (pxi_agent *agent, const pxi_address *address, uint64_t peer);
 /* Look whether the peer of a contact answers, or ask for its name again. */
 void pxi_contacts_alarm (pxi_agent *agent, void *contact);
-/* Free all contacts. After this call no lookup posts to the agent. */
+/* Free all contacts, and end the search of a long list. After this call no lookup posts to the agent. */
 void pxi_contacts_fini (pxi_agent *agent);
 
 #endif

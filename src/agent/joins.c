@@ -3,11 +3,13 @@
 
 #include "agent/agent.h"
 #include "agent/contacts.h"
+#include "agent/discovery.h"
 #include "agent/look/status.h"
 #include "agent/loop.h"
 #include "agent/state.h"
 #include "base/error.h"
 #include "base/thread.h"
+#include "net/search.h"
 #include "wire/codec.h"
 
 /* ---- the loop -------------------------------------------------------------------------------- */
@@ -40,8 +42,8 @@ void pxi_joins_begin (pxi_agent *agent, const pxi_address *address)
     pxi_event event = {.kind = PXI_EV_JOIN, .address = *address};
     pxi_joins *joins = agent->joins;
     pthread_mutex_lock (&agent->lock);
-    bool is_new = place_of (joins, address) == joins->n;
-    if (is_new && joins->n < PXI_JOINS_MAX)
+    bool is_new = place_of (joins, address) == joins->n && joins->n < PXI_JOINS_MAX;
+    if (is_new)
         joins->all[joins->n++].address = *address;
     pthread_mutex_unlock (&agent->lock);
     if (is_new)
@@ -70,6 +72,7 @@ void pxi_joins_differ (pxi_agent *agent, const pxi_address *address, uint16_t ve
 void pxi_joins_answered (pxi_agent *agent, const pxi_action *action)
 {
     pxi_contacts_answered (agent, &action->address, action->peer);
+    pxi_discovery_answered (agent, &action->address, action->peer);
     char address[64];
     pxi_address_print (&action->address, address);
     pxi_log (&agent->log, PX_LOG_INFO, "view", "joined by way of %s", address);
@@ -79,17 +82,42 @@ void pxi_joins_answered (pxi_agent *agent, const pxi_action *action)
     pthread_mutex_unlock (&agent->lock);
 }
 
+/* No warning: all hosts of a cluster may have the same list of addresses. */
+void pxi_joins_met_self (pxi_agent *agent, const pxi_address *address)
+{
+    char text[64];
+    const bool has_contacts = !pxi_list_is_empty (&agent->contacts);
+    const uint32_t n = has_contacts ? pxi_contacts_answered (agent, address, 0) : 1;
+    pxi_discovery_answered (agent, address, agent->id);
+    pxi_address_print (address, text);
+    pxi_log (&agent->log, PX_LOG_INFO, "view", "%s: %s", text, px_err_text (PX_ESELF));
+    pthread_mutex_lock (&agent->lock);
+    agent->joins->n_self += n;
+    pthread_cond_broadcast (&agent->changed);
+    pthread_mutex_unlock (&agent->lock);
+}
+
+void pxi_joins_searching (pxi_agent *agent, bool is_searching)
+{
+    pthread_mutex_lock (&agent->lock);
+    agent->joins->is_searching = is_searching;
+    pthread_cond_broadcast (&agent->changed);
+    pthread_mutex_unlock (&agent->lock);
+}
+
 void pxi_joins_refused (pxi_agent *agent, const pxi_action *action)
 {
     char address[64] = "a peer";
-    if (action->err == PX_ESELF && !pxi_contacts_answered (agent, &action->address, 0))
+    if (action->err == PX_ESELF) {
+        if (action->address.kind) /* none: the answer to a repeated HELLO */
+            pxi_joins_met_self (agent, &action->address);
         return;
+    }
     if (action->address.kind)
         pxi_address_print (&action->address, address);
     pxi_log (&agent->log, PX_LOG_WARNING, "view", "%s: %s", address,
              px_err_text ((px_err)action->err));
     pthread_mutex_lock (&agent->lock);
-    agent->joins->n_self += action->err == PX_ESELF;
     agent->joins->duplicate |= action->err == PX_EDUPLICATE;
     pthread_cond_broadcast (&agent->changed);
     pthread_mutex_unlock (&agent->lock);
@@ -183,4 +211,22 @@ px_err pxi_agent_wait_joined (pxi_agent *agent, const char *const *texts, uint32
     err = explain (agent, err, texts, n, timeout_ns, why);
     pthread_mutex_unlock (&agent->lock);
     return err;
+}
+
+void pxi_agent_wait_searched (pxi_agent *agent)
+{
+    const uint64_t deadline_ns = px_deadline_ns (PXI_SEARCH_NS);
+    pthread_mutex_lock (&agent->lock);
+    while (agent->joins->is_searching && joined (agent, UINT32_MAX) == PX_EAGAIN &&
+           pxi_wait (&agent->lock, &agent->changed, deadline_ns))
+        continue;
+    pthread_mutex_unlock (&agent->lock);
+}
+
+bool pxi_agent_has_met_self (pxi_agent *agent)
+{
+    pthread_mutex_lock (&agent->lock);
+    const bool has_met = agent->joins->n_self > 0;
+    pthread_mutex_unlock (&agent->lock);
+    return has_met;
 }

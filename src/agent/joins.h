@@ -7,7 +7,7 @@
 #include "agent/types.h"
 #include "core/action.h"
 
-/* Addresses whose refusals are reported: as many as px_peer_open () takes. */
+/* Addresses whose refusals are reported: as many as the core joins at once. */
 enum { PXI_JOINS_MAX = 64 };
 
 /* Under the agent's lock. */
@@ -18,8 +18,11 @@ typedef struct pxi_joins {
             version; /* of the protocol, which the peer there speaks instead of ours; 0 = not known */
     } all[PXI_JOINS_MAX];
     uint32_t n;
-    uint32_t n_joined, n_self; /* answers of other peers, and of this one */
-    bool duplicate;            /* the cluster has a peer of this name already */
+    uint32_t n_joined; /* answers of other peers */
+    uint32_t n_self;   /* addresses, or contacts, at which there is only this peer itself */
+    bool duplicate;    /* the cluster has a peer of this name already */
+    bool is_searching; /* the first pass over a long list is not over */
+    struct pxi_discovery *discovery; /* that search; NULL = none. The loop's, without the lock */
 } pxi_joins;
 
 /* Join an address. On the loop's own thread. */
@@ -29,6 +32,9 @@ bool pxi_joins_has (pxi_agent *agent, const pxi_address *address);
 /* A peer has answered at an address, or has refused this one. */
 void pxi_joins_answered (pxi_agent *agent, const pxi_action *action);
 void pxi_joins_refused (pxi_agent *agent, const pxi_action *action);
+/* The address leads to this peer itself. */
+void pxi_joins_met_self (pxi_agent *agent, const pxi_address *address);
+void pxi_joins_searching (pxi_agent *agent, bool is_searching);
 /* The peer at an address speaks another version of the protocol. */
 void pxi_joins_differ (pxi_agent *agent, const pxi_address *address, uint16_t version);
 

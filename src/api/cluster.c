@@ -1,92 +1,180 @@
 /* A peer that stays (keep_joining) listens at the port that the file names for its host, so that others find it there
- * again. A program that comes and goes leaves that port to it. */
+ * again. A program that comes and goes leaves that port to it.
+ *
+ * All addresses of the file are joined, also those of this host: the agent recognises its own. */
 #include "api/cluster.h"
 
+#include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include <netinet/in.h>
-#include <sys/socket.h>
-
 #include <peerexec/key.h>
 
+#include "agent/look/status.h"
 #include "api/keep.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "net/address.h"
 #include "net/key.h"
+#include "net/search.h"
 #include "net/socket.h"
 #include "net/transport.h"
 
 /* below those that systems give to connections */
 enum { PORT_FIRST = 20000, PORTS = 12000, PORT_TRIALS = 64 };
+enum { OWN_MAX = 16 }; /* addresses of this host in a file that are written, or looked at */
 /* longer than a first answer takes; a program waits for it if all others are off */
 #define ANSWER_NS (1 * PXI_SECOND)
 
-static bool is_free (uint16_t port)
+#define OTHER_NAMES_NS (250 * PXI_MS) /* to resolve them, once one line of this host is known */
+#define ASK_NS (250 * PXI_MS)
+#define EXIT_NS (2 * PXI_SECOND)   /* for a process that no longer answers to release its port */
+#define DRAIN_NS (45 * PXI_SECOND) /* for one that is leaving: peerd's default, and its exit */
+
+/* Try as the transport will, so that connections in TIME-WAIT do not count. */
+static bool is_free (uint8_t kind, uint16_t port)
 {
-    const struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons (port)};
-    int fd = socket (AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool bound = fd >= 0 && bind (fd, (const struct sockaddr *)&at, sizeof at) == 0;
+    const int fd = pxi_far_listen (&(pxi_address){.kind = kind}, &port);
+    const bool is_taken = fd < 0 && (errno == EADDRINUSE || errno == EACCES);
     pxi_descriptor_close (fd);
-    return bound;
+    return !is_taken;
+}
+
+/* ---- the port of this host -------------------------------------------------------------------- */
+
+/* The file's lines for this host, in its order; one for each port. */
+typedef struct own_lines {
+    pxi_candidate all[OWN_MAX];
+    uint32_t n;
+} own_lines;
+
+/* IPv4 is enough for a name that has both kinds of address. A further line with IPv6 needs a listener for both. */
+static bool note_own (void *context, const pxi_candidate *candidate)
+{
+    own_lines *own = context;
+    if (!candidate->is_local)
+        return false;
+    for (pxi_candidate *known = own->all; known < own->all + own->n; known++) {
+        if (known->address.port != candidate->address.port)
+            continue;
+        if (known->entry != candidate->entry && candidate->address.kind == 6)
+            known->address = candidate->address;
+        return false;
+    }
+    if (own->n == OWN_MAX)
+        return false;
+    uint32_t at = own->n++;
+    for (; at && own->all[at - 1].entry > candidate->entry; at--)
+        own->all[at] = own->all[at - 1];
+    own->all[at] = *candidate;
+    return false;
+}
+
+/* Resolve the file's names in parallel. Nothing is connected to. False = out of memory. */
+static bool find_own (const pxi_cluster *file, own_lines *own)
+{
+    const uint64_t began_ns = pxi_clock_ns ();
+    pxi_search *search = pxi_search_new (file->addresses, file->n_addresses, note_own, own);
+    if (!search)
+        return false;
+    for (;;) {
+        pxi_search_step (search, true);
+        if (pxi_search_is_over (search) ||
+            pxi_clock_ns () - began_ns >= (own->n ? OTHER_NAMES_NS : PXI_SEARCH_NS))
+            break;
+        poll (NULL, 0, 1);
+    }
+    pxi_search_free (&search);
+    return true;
+}
+
+static const pxi_address *first_free (const own_lines *own)
+{
+    for (uint32_t i = 0; i < own->n; i++) {
+        if (is_free (own->all[i].address.kind, own->all[i].address.port))
+            return &own->all[i].address;
+    }
+    return NULL;
+}
+
+typedef enum holder { HOLDER_STAYS, HOLDER_UNKNOWN, HOLDER_LEAVES } holder;
+
+/* Ask the processes that have the ports. Return the answer that gives the most hope. */
+static holder ask_holders (const own_lines *own, const char *key)
+{
+    holder best = HOLDER_STAYS;
+    for (uint32_t i = 0; i < own->n && best != HOLDER_LEAVES; i++) {
+        char address[64], *status = NULL;
+        pxi_address_print (&own->all[i].address, address);
+        if (pxi_status_ask (address, key, ASK_NS, &status, NULL) != PX_OK)
+            best = HOLDER_UNKNOWN;
+        else if (strstr (status, "\"draining\":true"))
+            best = HOLDER_LEAVES;
+        free (status);
+    }
+    return best;
+}
+
+/* The peer has no log yet. */
+static void log_waiting (const px_peer_options *options)
+{
+    pxi_log_sink log;
+    pxi_log_init (&log, options->log, options->log_context, options->log_level);
+    pxi_log (&log, PX_LOG_NOTICE, "cluster",
+             "waiting for the previous peer of this host to exit and release its port");
+    pxi_log_end (&log, PXI_SECOND);
+    pxi_log_fini (&log);
+}
+
+/* A peer is often started again before its predecessor has exited. Wait for that, but not for a peer that stays: a host
+ * may have several. Return the line whose port is free; NULL = none. */
+static const pxi_address *wait_for_port (pxi_membership *membership, const own_lines *own,
+                                         const px_peer_options *options)
+{
+    const uint64_t began_ns = pxi_clock_ns ();
+    uint64_t alive_ns = began_ns;
+    const pxi_address *line;
+    while (!(line = first_free (own))) {
+        const uint64_t now_ns = pxi_clock_ns ();
+        if (membership->is_second || now_ns - alive_ns >= EXIT_NS || now_ns - began_ns >= DRAIN_NS)
+            break;
+        const holder found = ask_holders (own, options->key);
+        membership->is_second = found == HOLDER_STAYS;
+        if (found == HOLDER_LEAVES && alive_ns == began_ns)
+            log_waiting (options);
+        if (found == HOLDER_LEAVES)
+            alive_ns = pxi_clock_ns ();
+        if (!membership->is_second)
+            poll (NULL, 0, 50);
+    }
+    return line;
+}
+
+static px_err fill_listen (pxi_membership *membership, px_peer_options *options, char *why)
+{
+    own_lines own = {.n = 0};
+    if (options->keep_joining && !find_own (&membership->file, &own))
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    const pxi_address *line = own.n ? wait_for_port (membership, &own, options) : NULL;
+    if (line)
+        snprintf (membership->listen, sizeof membership->listen, "tcp://%s:%u",
+                  line->kind == 6 ? "[::]" : "*", line->port);
+    else
+        strcpy (membership->listen, "tcp://*:*");
+    membership->taken_port = own.n && !line ? own.all[0].address.port : 0;
+    options->listen = membership->listen;
+    return PX_OK;
 }
 
 /* ---- using a file ----------------------------------------------------------------------------- */
 
-static bool is_own (const char *text, uint16_t *port)
-{
-    pxi_address address;
-    if (pxi_address_parse (text, &address, NULL) != PX_OK || !pxi_near_is_this_host (&address))
-        return false;
-    *port = address.port;
-    return true;
-}
-
-/* Return the port at which the file expects this host's peer; 0 = none. */
-static uint16_t own_port (const pxi_cluster *file)
-{
-    uint16_t port = 0;
-    for (uint32_t i = 0; i < file->n_addresses && !port; i++)
-        is_own (file->addresses[i], &port);
-    return port;
-}
-
-static void fill_listen (pxi_membership *membership, px_peer_options *options)
-{
-    uint16_t port = options->keep_joining ? own_port (&membership->file) : 0;
-    membership->is_home = port && is_free (port); /* else another peer of this host has it */
-    if (membership->is_home)
-        snprintf (membership->listen, sizeof membership->listen, "tcp://*:%u", port);
-    else
-        strcpy (membership->listen, "tcp://*:*");
-    options->listen = membership->listen;
-}
-
-/* Return whether this peer listens at the address, as the file or its options say. */
-static bool is_self (const pxi_membership *membership, const px_peer_options *options,
-                     const char *text)
-{
-    pxi_address listen = {.port = 0};
-    uint16_t port;
-    if (!is_own (text, &port))
-        return false;
-    bool is_told = pxi_address_parse (options->listen, &listen, NULL) == PX_OK && listen.port;
-    return membership->is_home || (is_told && listen.port == port);
-}
-
-/* All but this peer itself. */
 static void fill_joins (pxi_membership *membership, px_peer_options *options)
 {
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < membership->file.n_addresses; i++) {
-        if (!is_self (membership, options, membership->file.addresses[i]))
-            membership->joins[n++] = membership->file.addresses[i];
-    }
-    membership->is_used = n > 0;
-    options->join = n ? membership->joins : NULL;
+    membership->is_used = true;
+    options->join = membership->file.addresses;
     if (!options->join_timeout_ns)
         options->join_timeout_ns = ANSWER_NS;
 }
@@ -111,11 +199,14 @@ px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options,
         return err;
     if (!options->key)
         options->key = membership->file.path;
-    if (!options->listen)
-        fill_listen (membership, options);
     if (!options->join || !options->join[0])
         fill_joins (membership, options);
-    return PX_OK;
+    return options->listen ? PX_OK : fill_listen (membership, options, why);
+}
+
+void pxi_membership_fini (pxi_membership *membership)
+{
+    pxi_cluster_fini (&membership->file);
 }
 
 void pxi_membership_warn (const pxi_membership *membership, pxi_log_sink *log)
@@ -123,6 +214,13 @@ void pxi_membership_warn (const pxi_membership *membership, pxi_log_sink *log)
     if (membership->hidden[0])
         pxi_log (log, PX_LOG_WARNING, "cluster", "%s: this peer is in no cluster",
                  membership->hidden);
+    if (membership->taken_port)
+        pxi_log (log, membership->is_second ? PX_LOG_INFO : PX_LOG_WARNING, "cluster",
+                 "port %u, which %s has for this host, is %s: this peer listens at a random port, "
+                 "where only peers that it joins find it",
+                 membership->taken_port, membership->file.path,
+                 membership->is_second ? "used by another peer of the cluster"
+                                       : "in use by another process, or needs privileges");
 }
 
 /* ---- making one ------------------------------------------------------------------------------- */
@@ -132,30 +230,42 @@ static uint16_t choose_port (void)
     uint64_t seed = pxi_system_seed ();
     for (uint32_t i = 0; i < PORT_TRIALS; i++) {
         uint16_t port = (uint16_t)(PORT_FIRST + (seed + i) % PORTS);
-        if (is_free (port))
+        if (is_free (4, port))
             return port;
     }
     return 0;
 }
 
-static px_err fill_addresses (pxi_cluster *file, const char *listen, char *why)
+/* The addresses of a new file. */
+typedef struct new_lines {
+    char texts[OWN_MAX][64];
+    const char *list[OWN_MAX + 1];
+} new_lines;
+
+static px_err fill_addresses (pxi_cluster *file, new_lines *lines, const char *listen, char *why)
 {
-    pxi_address wanted = {.kind = 4}, addresses[PXI_CLUSTER_ADDRESSES_MAX] = {{0}};
-    px_err err = listen ? pxi_address_parse (listen, &wanted, why) : PX_OK;
+    pxi_address wanted = {.kind = 4}, addresses[OWN_MAX] = {{0}};
+    px_err err = listen ? pxi_listen_parse (listen, &wanted, why) : PX_OK;
+    if (err == PX_OK && listen && !wanted.port)
+        err = pxi_fail (PX_EADDRESS, why, "%.200s: a cluster file needs a port from 1 to 65535",
+                        listen);
     if (err != PX_OK)
         return err;
     wanted.port = wanted.port ? wanted.port : choose_port ();
     addresses[0] = wanted;
     file->n_addresses = 1;
     if (pxi_address_is_wildcard (&wanted))
-        file->n_addresses = pxi_own_list (&wanted, addresses, PXI_CLUSTER_ADDRESSES_MAX);
+        file->n_addresses = pxi_own_list (&wanted, addresses, OWN_MAX);
     if (!file->n_addresses || !wanted.port)
         return pxi_fail (PX_EADDRESS, why,
                          "this host has no address that others can reach: connect it to a network, "
                          "or say at which "
                          "address its peer listens");
-    for (uint32_t i = 0; i < file->n_addresses; i++)
-        pxi_address_print (&addresses[i], file->addresses[i]);
+    for (uint32_t i = 0; i < file->n_addresses; i++) {
+        pxi_address_print (&addresses[i], lines->texts[i]);
+        lines->list[i] = lines->texts[i];
+    }
+    file->addresses = lines->list;
     return PX_OK;
 }
 
@@ -172,6 +282,7 @@ px_err px_cluster_make (const char *cluster, const char *listen, char path[PX_PA
 {
     PXI_KEEP_ERRNO;
     pxi_cluster file = {.n_addresses = 0};
+    new_lines lines = {.list = {NULL}};
     if (!path)
         return pxi_fail (PX_EINVAL, why, "no place for the path given");
     if (pxi_cluster_find (cluster && cluster[0] ? cluster : NULL, file.path))
@@ -183,7 +294,7 @@ px_err px_cluster_make (const char *cluster, const char *listen, char path[PX_PA
         return pxi_fail (PX_ESYSTEM, why,
                          "no folder for the cluster file: set HOME, or give a path");
     fill_name (&file);
-    px_err err = fill_addresses (&file, listen, why);
+    px_err err = fill_addresses (&file, &lines, listen, why);
     if (err == PX_OK)
         err = pxi_cluster_make_folder (file.path, why);
     if (err == PX_OK)

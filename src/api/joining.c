@@ -7,8 +7,9 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/descriptor.h"
 #include "net/address.h"
+#include "net/search.h"
+#include "net/socket.h"
 #include "store/cluster.h"
 
 enum { WAIT_MS = 1000, MECHANISM_AT = 12 };
@@ -37,41 +38,61 @@ static greeting hear (int fd)
     return memcmp (theirs + MECHANISM_AT, "CURVE", sizeof "CURVE") ? GREETING_OPEN : GREETING_KEY;
 }
 
-/* The connection ends by a reset, of which a peer logs nothing. */
-static greeting greet (const char *text)
+static greeting greet (pxi_address address)
 {
-    static const struct linger reset = {.l_onoff = 1};
-    pxi_address address;
-    struct sockaddr_storage at;
-    if (pxi_address_parse (text, &address, NULL) != PX_OK)
-        return GREETING_NONE;
-    socklen_t size = pxi_address_to_socket (&address, address.port, &at);
-    int fd = socket (at.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return GREETING_NONE;
-    setsockopt (fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
-    bool connects = connect (fd, (struct sockaddr *)&at, size) == 0 || errno == EINPROGRESS;
-    greeting heard = connects ? hear (fd) : GREETING_NONE;
-    pxi_descriptor_close (fd);
+    address.stream_port = address.port;
+    const int fd = pxi_far_connect (&address);
+    const greeting heard = fd >= 0 ? hear (fd) : GREETING_NONE;
+    pxi_far_reset (fd);
     return heard;
+}
+
+/* Return the greeting of the first peer that is found. */
+static greeting greet_any (const char *const *join, uint32_t n)
+{
+    const uint64_t deadline_ns = pxi_clock_ns () + PXI_SEARCH_NS;
+    pxi_search *search = pxi_search_new (join, n, NULL, NULL);
+    greeting heard = GREETING_NONE;
+    while (search && heard == GREETING_NONE && !pxi_search_is_over (search) &&
+           pxi_clock_ns () < deadline_ns) {
+        pxi_address found;
+        pxi_search_step (search, true);
+        if (pxi_search_take (search, &found))
+            heard = greet (found);
+        else
+            poll (NULL, 0, 1);
+    }
+    pxi_search_free (&search);
+    return heard;
+}
+
+static uint32_t count (const char *const *join)
+{
+    uint32_t n = 0;
+    while (join && join[n])
+        n++;
+    return n;
 }
 
 const char *pxi_joining_key (const char *key, const char *cluster, const char *const *join,
                              char path[PATH_MAX])
 {
-    greeting heard = GREETING_NONE;
-    if (key || cluster || !join || !join[0] || !pxi_cluster_find (NULL, path))
+    if (key || cluster || !count (join) || !pxi_cluster_find (NULL, path))
         return key;
-    for (; *join && heard == GREETING_NONE; join++)
-        heard = greet (*join);
-    return heard == GREETING_KEY ? path : NULL;
+    return greet_any (join, count (join)) == GREETING_KEY ? path : NULL;
 }
 
 const char *pxi_joining_listen (const char *key, const char *const *join)
 {
-    pxi_address address;
-    for (; key && join && *join; join++) {
-        if (pxi_address_parse (*join, &address, NULL) == PX_OK &&
+    const uint32_t n = key ? count (join) : 0;
+    for (uint32_t i = 0; i < n; i++) {
+        pxi_address address;
+        bool is_numeric;
+        if (pxi_address_check (join[i], &is_numeric, NULL) != PX_OK)
+            continue;
+        if (!is_numeric && n > PXI_SHORT_LIST_MAX) /* so many names are not resolved one by one */
+            return "tcp://*:*";
+        if (pxi_address_parse (join[i], &address, NULL) == PX_OK &&
             !pxi_address_is_loopback (&address))
             return address.kind == 4 ? "tcp://*:*" : "tcp://[::]:*";
     }

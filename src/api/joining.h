@@ -5,7 +5,8 @@
 #include <limits.h>
 
 /* Return `key` if it is given. Else return the usual cluster file, in `path`, if no `cluster` is given and the peers to
- * join want a key. NULL = no key. `join` ends with NULL, or is NULL. Blocks for a second for each silent address. */
+ * join want a key. NULL = no key. `join` ends with NULL, or is NULL. Blocks until a peer is found, or
+ * each address has been tried. */
 const char *pxi_joining_key (const char *key, const char *cluster, const char *const *join,
                              char path[PATH_MAX]);
 /* Return where to listen, so that tools of other hosts reach this peer as they reach one that uses a cluster file.

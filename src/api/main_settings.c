@@ -136,8 +136,10 @@ static bool take_option (main_settings *to, int option, const char *value)
         return pxi_need_check (value, why) || complain (why, name);
     if (option == VERIFY)
         return pxi_share_read (value, &to->verify) || complain (PXI_SHARE_WANTED, name);
-    if (option == JOIN && to->n_joins == JOINS_MAX)
-        return complain ("given more than 16 times", name);
+    if (option == JOIN && to->n_joins == PXI_LISTED_MAX) {
+        snprintf (why, sizeof why, "given more than %d times", PXI_LISTED_MAX);
+        return complain (why, name);
+    }
     if (option == JOIN)
         to->join[to->n_joins++] = value;
     else if (option == WITH)

@@ -7,9 +7,10 @@
 
 #include "api/console.h"
 #include "module/globals.h"
+#include "net/transport.h"
 
 #define STACK_OPTION "--px-stack-kib"
-enum { JOINS_MAX = 16, LOCAL_MAX = 64 };
+enum { LOCAL_MAX = 64 };
 
 /* Options: texts, then numbers, of which the last are sizes, then those without a value. */
 enum { LISTEN, NAME, KEY, CLUSTER, DEVICES, KEEP_RESULTS, NEED, VERIFY, JOIN, WITH, ALSO, N_TEXTS };
@@ -35,7 +36,7 @@ typedef struct main_settings {
     unsigned long numbers[N_OPTIONS];
     char key[PATH_MAX]; /* the usual cluster file, if it is the key of the peers to join */
     double verify;
-    const char *join[JOINS_MAX + 1];
+    const char *join[PXI_LISTED_MAX + 1];
     int n_joins;
     const char **with, **also, **copy; /* each ends with NULL */
     int n_with, n_also, n_copy;

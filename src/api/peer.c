@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/ask.h"
+#include "agent/discovery.h"
 #include "api/bundle.h"
 #include "api/cluster.h"
 #include "api/keep.h"
@@ -24,15 +25,18 @@
 #include "core/need.h"
 #include "exec/barrier.h"
 #include "net/key.h"
+#include "net/search.h"
 #include "net/transport.h"
 
 enum {
     STACK_SIZE_MIN = 16 << 10, /* less does not hold printf () */
     SIZE_MAX_DEFAULT = 64 << 20,
-    JOINS_MAX = 64, /* of one call: as many as the core asks at once */
+    JOINS_MAX = 64, /* as many as the core asks at once */
     BRANCH_NUMBER = 64,
     FILES_MIN = 32, /* for px_exec itself, and for a module that is being loaded */
     PROCESSES_MAX = 4000,
+    OPEN_FILES = 40, /* descriptors that a peer opens at its start, */
+    WORK_FILES = 16, /* and the least that it needs then for some links and an executor */
 };
 static_assert (PROCESSES_MAX < (int)PXI_DESCENDANTS_MAX, "one more is noticed");
 #define STACK_SIZE_MAX ((size_t)1 << 30)
@@ -240,37 +244,60 @@ static px_err load_modules (const px_peer_options *options, pxi_registry **regis
 
 /* ---- joining --------------------------------------------------------------------------------- */
 
-/* Addresses to join now. */
+/* The addresses to join that are known now. Of a list that is searched, they only say which network it means. */
 struct joins {
     pxi_address addresses[JOINS_MAX];
     uint32_t n, n_texts;
+    bool is_searched;
+    bool may_be_first; /* if this peer is listed itself, it is no error that no other one answers */
 };
 
-/* A name may have several addresses; one that may become known later is left alone. */
+static uint32_t count_texts (const char *const *texts)
+{
+    uint32_t n = 0;
+    while (texts && texts[n])
+        n++;
+    return n;
+}
+
+px_err pxi_options_check_joins (const px_peer_options *options, char *why)
+{
+    const uint32_t n = count_texts (options->join);
+    px_err err = PX_OK;
+    bool is_numeric;
+    if (n > PXI_LISTED_MAX)
+        return pxi_fail (PX_EINVAL, why, "more than %d addresses to join", PXI_LISTED_MAX);
+    for (uint32_t i = 0; i < n && err == PX_OK; i++)
+        err = pxi_address_check (options->join[i], &is_numeric, why);
+    return err;
+}
+
+/* A name may have several addresses. One that the agent will resolve is left alone. */
 static px_err parse_join (const char *text, bool keep, struct joins *joins, char *why)
 {
     bool numeric = false;
     uint32_t n = 0, room = JOINS_MAX - joins->n;
     px_err err = pxi_address_check (text, &numeric, why);
-    if (err != PX_OK || (keep && !numeric))
+    joins->is_searched |= room < PXI_ADDRESSES_MAX;
+    if (err != PX_OK || !room || (!numeric && (keep || joins->is_searched)))
         return err;
-    err = pxi_address_parse_all (text, joins->addresses + joins->n,
-                                 room < PXI_ADDRESSES_MAX ? room : PXI_ADDRESSES_MAX, &n, why);
+    err = pxi_address_parse_all (text, joins->addresses + joins->n, numeric ? 1 : PXI_ADDRESSES_MAX,
+                                 &n, why);
     joins->n += n;
     return err;
 }
 
+/* `any`: a program skips the lines of a cluster file that it cannot use. */
 static px_err parse_joins (const px_peer_options *options, bool any, struct joins *joins, char *why)
 {
-    joins->n = 0;
-    for (joins->n_texts = 0; options->join && options->join[joins->n_texts]; joins->n_texts++) {
-        if (joins->n_texts == JOINS_MAX || joins->n == JOINS_MAX)
-            return pxi_fail (PX_EINVAL, why, "more than %d addresses to join", JOINS_MAX);
-        px_err err = parse_join (options->join[joins->n_texts], options->keep_joining, joins, why);
-        if (err != PX_OK && !any)
-            return err;
+    px_err err = any && !options->keep_joining ? PX_OK : pxi_options_check_joins (options, why);
+    joins->n_texts = count_texts (options->join);
+    joins->is_searched = joins->n_texts > PXI_SHORT_LIST_MAX;
+    for (uint32_t i = 0; i < joins->n_texts && err == PX_OK; i++) {
+        err = parse_join (options->join[i], options->keep_joining, joins, why);
+        err = any ? PX_OK : err;
     }
-    return PX_OK;
+    return err;
 }
 
 static px_err wait_joined (pxi_agent *agent, const px_peer_options *options, uint32_t n, char *why)
@@ -281,12 +308,25 @@ static px_err wait_joined (pxi_agent *agent, const px_peer_options *options, uin
                                   or_default (options->join_timeout_ns, JOIN_TIMEOUT_NS), why);
 }
 
+static px_err search (pxi_agent *agent, const char *const *texts, bool keeps, char *why)
+{
+    px_err err = pxi_discovery_start (agent, texts, count_texts (texts), keeps);
+    return err == PX_OK ? PX_OK : pxi_fail (err, why, "%s", px_err_text (err));
+}
+
 static px_err join_all (pxi_agent *agent, const px_peer_options *options, const struct joins *joins,
                         char *why)
 {
-    for (uint32_t i = 0; i < joins->n; i++)
-        pxi_agent_join (agent, &joins->addresses[i]);
-    return wait_joined (agent, options, joins->n, why);
+    if (!joins->is_searched) {
+        for (uint32_t i = 0; i < joins->n; i++)
+            pxi_agent_join (agent, &joins->addresses[i]);
+        return wait_joined (agent, options, joins->n, why);
+    }
+    px_err err = search (agent, options->join, false, why);
+    if (err != PX_OK)
+        return err;
+    pxi_agent_wait_searched (agent);
+    return wait_joined (agent, options, joins->n_texts, why);
 }
 
 /* Join the peers that a cluster file names. If none answers, this peer goes on alone. */
@@ -294,32 +334,45 @@ static px_err join_cluster (pxi_agent *agent, const px_peer_options *options,
                             const struct joins *joins, const char *path, char *why)
 {
     char reason[PX_WHY_SIZE] = "no address of it is known on this network";
-    px_err err = joins->n ? join_all (agent, options, joins, reason) : PX_ENOPEER;
-    if (err != PX_OK && err != PX_ENOPEER && err != PX_ESELF)
+    px_err err =
+        joins->n || joins->is_searched ? join_all (agent, options, joins, reason) : PX_ENOPEER;
+    if (err == PX_OK || err == PX_ESELF)
+        return PX_OK;
+    if (err != PX_ENOPEER)
         return pxi_fail (err, why, "%s", reason);
-    if (err != PX_OK)
-        pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "cluster",
-                 "nobody of the cluster in %s answers, so this peer is alone: %s", path, reason);
+    pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "cluster",
+             "nobody of the cluster in %s answers, so this peer is alone: %s", path, reason);
     return PX_OK;
 }
 
+px_err pxi_keep_joining (pxi_agent *agent, const char *const *texts, char *why)
+{
+    const uint32_t n = count_texts (texts);
+    px_err err = PX_OK;
+    if (n > PXI_SHORT_LIST_MAX)
+        return search (agent, texts, true, why);
+    for (uint32_t i = 0; i < n && err == PX_OK; i++)
+        err = pxi_agent_keep_joining (agent, texts[i], why);
+    return err;
+}
+
 /* The first peer of a cluster may start last, or be busy with many newcomers. So silence is no error, and says nothing
- * of keys. If it lasts, agent/contacts.c logs that. */
+ * of keys. If it lasts, agent/contacts.c logs that. Neither is it an error that the only address is this peer's own:
+ * all hosts may have the same configuration. */
 static px_err keep_joining (pxi_agent *agent, const px_peer_options *options, uint32_t n, char *why)
 {
     char reason[PX_WHY_SIZE] = "";
-    for (uint32_t i = 0; i < n; i++) {
-        px_err err = pxi_agent_keep_joining (agent, options->join[i], why);
-        if (err != PX_OK)
-            return err;
-    }
-    px_err err = wait_joined (agent, options, n, reason);
-    if (err == PX_OK)
+    px_err err = pxi_keep_joining (agent, options->join, why);
+    if (err != PX_OK)
+        return err;
+    err = wait_joined (agent, options, n, reason);
+    if (err == PX_OK || err == PX_ESELF)
         return PX_OK;
     if (err != PX_ENOPEER)
         return pxi_fail (err, why, "%s", reason);
     pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "view",
-             "%s: no answer yet: goes on alone, and keeps asking", options->join[0]);
+             "%s: no answer yet: goes on alone, and keeps asking",
+             n == 1 ? options->join[0] : "the addresses to join");
     return PX_OK;
 }
 
@@ -330,15 +383,18 @@ static px_err join (pxi_agent *agent, const px_peer_options *options,
 {
     if (options->keep_joining)
         return keep_joining (agent, options, joins->n_texts, why);
-    return membership->is_used ? join_cluster (agent, options, joins, membership->file.path, why)
-                               : join_all (agent, options, joins, why);
+    if (membership->is_used)
+        return join_cluster (agent, options, joins, membership->file.path, why);
+    px_err err = join_all (agent, options, joins, why);
+    const bool is_alone = err == PX_ESELF || err == PX_ENOPEER;
+    return is_alone && joins->may_be_first && pxi_agent_has_met_self (agent) ? PX_OK : err;
 }
 
 static px_err open_agent (const px_peer_options *options, const pxi_membership *membership,
-                          pxi_agent **agent, char *why)
+                          bool may_be_first, pxi_agent **agent, char *why)
 {
     char name[PX_NAME_SIZE_MAX + 1];
-    struct joins joins;
+    struct joins joins = {.may_be_first = may_be_first};
     pxi_registry *registry = NULL;
     make_name (name, sizeof name);
     pxi_agent_config config;
@@ -368,36 +424,65 @@ px_err px_key_make (const char *path, char why[PX_WHY_SIZE])
     return path ? pxi_key_make (path, why) : pxi_fail (PX_EINVAL, why, "no path given");
 }
 
-px_err px_peer_open (const px_peer_options *given, px_peer **peer_p, char why[PX_WHY_SIZE])
+static void warn_of_files (pxi_agent *agent)
 {
-    PXI_KEEP_ERRNO;
-    px_peer_options options;
-    if (why)
-        why[0] = '\0';
-    if (!peer_p)
-        return pxi_fail (PX_EINVAL, why, "no place for the peer given");
-    pxi_membership membership;
-    px_err err = pxi_options_copy (given, &options, why);
-    if (err == PX_OK)
-        err = pxi_membership_use (&membership, &options, why);
-    if (err != PX_OK)
-        return err;
+    char text[PX_WHY_SIZE];
+    const unsigned n = pxi_descriptors_free (WORK_FILES);
+    if (n == WORK_FILES)
+        return;
+    pxi_format (text, sizeof text, "only %u file descriptors are left for connections and tasks",
+                n);
+    pxi_descriptors_blame (text);
+    pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "net", "%s", text);
+}
+
+static px_err open_peer (const px_peer_options *options, const pxi_membership *membership,
+                         bool may_be_first, px_peer **peer_p, char *why)
+{
     px_peer *peer = calloc (1, sizeof *peer);
     if (!peer)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     pxi_standard_fill ();
     /* For the pools to come: at once while the program has one thread, 6 to 14 ms (a grace period of the
      * kernel) in the middle of the first job otherwise. */
-    if (!options.executor)
+    if (!options->executor)
         pxi_barrier_register ();
-    err = open_agent (&options, &membership, &peer->agent, why);
+    px_err err = open_agent (options, membership, may_be_first, &peer->agent, why);
     if (err != PX_OK) {
         free (peer);
         return why && why[0] ? err : pxi_fail (err, why, "%s", px_err_text (err));
     }
-    peer->number_rises = options.branch_number == PX_NUMBER_DEFAULT;
+    warn_of_files (peer->agent);
+    peer->number_rises = options->branch_number == PX_NUMBER_DEFAULT;
     *peer_p = peer;
     return PX_OK;
+}
+
+px_err pxi_peer_open (const px_peer_options *given, bool may_be_first, px_peer **peer_p, char *why)
+{
+    PXI_KEEP_ERRNO;
+    px_peer_options options;
+    pxi_membership membership;
+    if (why)
+        why[0] = '\0';
+    if (!peer_p)
+        return pxi_fail (PX_EINVAL, why, "no place for the peer given");
+    px_err err = pxi_options_copy (given, &options, why);
+    if (err != PX_OK)
+        return err;
+    const bool is_short = pxi_descriptors_free (OPEN_FILES) < OPEN_FILES;
+    err = pxi_membership_use (&membership, &options, why);
+    if (err == PX_OK)
+        err = open_peer (&options, &membership, may_be_first, peer_p, why);
+    pxi_membership_fini (&membership);
+    if (err != PX_OK && is_short)
+        pxi_descriptors_blame (why);
+    return err;
+}
+
+px_err px_peer_open (const px_peer_options *given, px_peer **peer_p, char why[PX_WHY_SIZE])
+{
+    return pxi_peer_open (given, false, peer_p, why);
 }
 
 void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)

@@ -27,5 +27,12 @@ px_err pxi_options_copy (const px_peer_options *given, px_peer_options *options,
 /* Make the configuration of an agent, which points into `options`, and check it. Errors as of px_peer_open (). */
 px_err pxi_options_use (const px_peer_options *options, const char *name, pxi_agent_config *config,
                         char *why);
+/* Check the number and the syntax of the addresses to join. PX_EINVAL, PX_EADDRESS with `why`. */
+px_err pxi_options_check_joins (const px_peer_options *options, char *why);
+/* Join these addresses, which end with NULL, for as long as the peer is open. PX_EADDRESS, PX_ENOMEM with `why`. */
+px_err pxi_keep_joining (pxi_agent *agent, const char *const *texts, char *why);
+/* As px_peer_open (). With `may_be_first`, a peer that finds its own address among those to join needs no answer from
+ * another one, so that all hosts can have the same command line. */
+px_err pxi_peer_open (const px_peer_options *given, bool may_be_first, px_peer **peer_p, char *why);
 
 #endif

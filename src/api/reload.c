@@ -7,17 +7,6 @@
 #include "api/keep.h"
 #include "api/peer.h"
 #include "base/error.h"
-#include "net/transport.h"
-
-static px_err check_joins (const px_peer_options *options, char *why)
-{
-    px_err err = PX_OK;
-    for (size_t i = 0; err == PX_OK && options->join && options->join[i]; i++) {
-        bool is_numeric;
-        err = pxi_address_check (options->join[i], &is_numeric, why);
-    }
-    return err;
-}
 
 static px_err reload (pxi_agent *agent, px_peer_options *options, char *why)
 {
@@ -29,15 +18,15 @@ static px_err reload (pxi_agent *agent, px_peer_options *options, char *why)
     if (err == PX_OK)
         err = pxi_options_use (options, pxi_agent_configuration (agent)->name, &config, why);
     if (err == PX_OK)
-        err = check_joins (options, why);
+        err = pxi_options_check_joins (options, why);
     if (err == PX_OK)
         err = pxi_agent_reload (agent, &config, options->modules, why);
-    if (err != PX_OK)
-        return err;
-    pxi_membership_warn (&membership, pxi_agent_log (agent));
-    for (size_t i = 0; options->join && options->join[i]; i++)
-        pxi_agent_keep_joining (agent, options->join[i], NULL); /* has been checked */
-    return PX_OK;
+    if (err == PX_OK) {
+        pxi_membership_warn (&membership, pxi_agent_log (agent));
+        pxi_keep_joining (agent, options->join, NULL); /* has been checked */
+    }
+    pxi_membership_fini (&membership);
+    return err;
 }
 
 px_err px_peer_reload (px_peer *peer, const px_peer_options *given, char why[PX_WHY_SIZE])

@@ -11,8 +11,9 @@
 #include "base/error.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "net/transport.h"
 
-enum { FORMAT = 1, FILE_SIZE_MAX = 65536, FOLDER_MODE = 0700 };
+enum { FORMAT = 1, FILE_SIZE_MAX = 2 << 20, FOLDER_MODE = 0700 };
 #define USUAL_NAME "cluster"
 #define HOST_FOLDER "/etc/peerexec"
 
@@ -82,10 +83,35 @@ static px_err wrong (const char *path, const char *what, char *why)
     return pxi_fail (PX_ECONFIG, why, "cluster file %s: %s", path, what);
 }
 
+/* One allocation has the pointers, and the texts after them. */
+static px_err parse_addresses (const char *text, pxi_cluster *cluster, char *why)
+{
+    char value[PXI_CLUSTER_ADDRESS_SIZE];
+    size_t n = 0, size = 0;
+    pxi_zpl counted = {.at = text}, copied = {.at = text};
+    for (; pxi_zpl_next (&counted, "cluster", "address", value, sizeof value); n++)
+        size += strlen (value) + 1;
+    if (!n)
+        return wrong (cluster->path, "has no address", why);
+    if (n > PXI_LISTED_MAX)
+        return pxi_fail (PX_ECONFIG, why,
+                         "cluster file %s: has %zu addresses, and the limit is %d: remove some",
+                         cluster->path, n, PXI_LISTED_MAX);
+    cluster->addresses = calloc (1, (n + 1) * sizeof *cluster->addresses + size);
+    if (!cluster->addresses)
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    char *to = (char *)(cluster->addresses + n + 1);
+    while (pxi_zpl_next (&copied, "cluster", "address", value, sizeof value)) {
+        cluster->addresses[cluster->n_addresses++] = to;
+        to = stpcpy (to, value) + 1;
+    }
+    return PX_OK;
+}
+
 static px_err parse (const char *text, pxi_cluster *cluster, char *why)
 {
     char value[PXI_CLUSTER_ADDRESS_SIZE] = "";
-    pxi_zpl formats = {.at = text}, names = {.at = text}, addresses = {.at = text};
+    pxi_zpl formats = {.at = text}, names = {.at = text};
     if (!pxi_zpl_next (&formats, "cluster", "format", value, sizeof value))
         return wrong (cluster->path,
                       "has no section 'cluster' with a format: 'peerd --new-cluster' makes one",
@@ -93,12 +119,7 @@ static px_err parse (const char *text, pxi_cluster *cluster, char *why)
     if (atoi (value) != FORMAT)
         return wrong (cluster->path, "is of a later release: install that on this host, too", why);
     pxi_zpl_next (&names, "cluster", "name", cluster->name, sizeof cluster->name);
-    while (pxi_zpl_next (&addresses, "cluster", "address", value, sizeof value)) {
-        if (cluster->n_addresses == PXI_CLUSTER_ADDRESSES_MAX)
-            return wrong (cluster->path, "has more than 16 addresses", why);
-        memcpy (cluster->addresses[cluster->n_addresses++], value, sizeof value);
-    }
-    return cluster->n_addresses ? PX_OK : wrong (cluster->path, "has no address", why);
+    return parse_addresses (text, cluster, why);
 }
 
 px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why)
@@ -118,6 +139,13 @@ px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why)
     err = parse (text.bytes, cluster, why);
     pxi_text_free (&text);
     return err;
+}
+
+void pxi_cluster_fini (pxi_cluster *cluster)
+{
+    free (cluster->addresses);
+    cluster->addresses = NULL;
+    cluster->n_addresses = 0;
 }
 
 /* ---- making ----------------------------------------------------------------------------------- */

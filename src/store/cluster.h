@@ -16,12 +16,12 @@
 
 #include <peerexec/peer.h>
 
-enum { PXI_CLUSTER_ADDRESSES_MAX = 16, PXI_CLUSTER_ADDRESS_SIZE = 272 };
+enum { PXI_CLUSTER_ADDRESS_SIZE = 272 };
 
 typedef struct pxi_cluster {
     char path[PATH_MAX]; /* also of the key */
     char name[PX_NAME_SIZE_MAX + 1];
-    char addresses[PXI_CLUSTER_ADDRESSES_MAX][PXI_CLUSTER_ADDRESS_SIZE];
+    const char **addresses; /* ends with NULL */
     uint32_t n_addresses;
 } pxi_cluster;
 
@@ -30,8 +30,10 @@ typedef struct pxi_cluster {
 bool pxi_cluster_find (const char *name, char path[PATH_MAX]);
 /* Where pxi_cluster_find () finds none: return whether there is one that we cannot read, which `why` names. */
 bool pxi_cluster_is_hidden (const char *name, char *why);
-/* PX_ESYSTEM, PX_ECONFIG with `why` as for pxi_fail (). */
+/* PX_ESYSTEM, PX_ECONFIG with `why` as for pxi_fail (); PX_ENOMEM. */
 px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why);
+/* Free the addresses of a file that was read. Harmless after a failed read, and for zeros. */
+void pxi_cluster_fini (pxi_cluster *cluster);
 /* Make the folder in which a file lies. PX_ESYSTEM with `why`. */
 px_err pxi_cluster_make_folder (const char *path, char *why);
 /* Make a cluster file of the key file at cluster->path. PX_ESYSTEM with `why`. */

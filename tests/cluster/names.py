@@ -120,6 +120,33 @@ def name_with_several_addresses(scratch):
         yield done.returncode == 0, 'also by a program', done.stderr
 
 
+def name_with_two_families(scratch):
+    names = Names(scratch / 'both')
+    names.lead('both-host', '127.0.0.1', '::1')
+
+    def found():
+        return [peer['name'] for peer in harness.top(BUILD, f'both-host:{PORT}', host=names)]
+    with Peerd(BUILD, scratch, 'six', *at('[::1]')) as six:
+        yield not six.address or found() == ['six'], 'a tool asks at each address of a name', six.log.read_text()
+    with Peerd(BUILD, scratch, 'dual', *at('[::]')) as dual:
+        yield not dual.address or found() == ['dual'], 'a peer that answers at both is listed once', found()
+
+
+def many_names(scratch):
+    """One of a thousand names leads to a peer, and few are known at all."""
+    names, file = Names(scratch / 'many'), scratch / 'many/cluster.conf'
+    names.hosts.write_text('127.0.0.1 node700\n' + ''.join(f'10.7.0.{n} node{n}\n' for n in range(1, 100)))
+    harness.run(BUILD / 'tools/peerd', '--new-key', file)
+    with file.open('a') as lines:
+        lines.write('cluster\n    format = 1\n' + ''.join(f'    address = node{n}:{PORT}\n' for n in range(1024)))
+    with Peerd(BUILD, scratch, 'listed', '--cluster', file, host=names) as listed:
+        yield listed.address.endswith(f':{PORT}'), 'a peer finds its line among many names', listed.log.read_text()
+        yield listed.says('cannot resolve 924 of the names'), 'and logs the unknown ones in one line'
+        for tool in ('peer-top', '--once'), ('peer-jobs',), ('peer-run', '--want', 1, UTS, 'tree', '-d 3'):
+            done = harness.run(BUILD / 'tools' / tool[0], '--cluster', file, *tool[1:], host=names)
+            yield done.returncode == 0, f'{tool[0]} finds it', done.stderr
+
+
 def own_name(scratch):
     """As Debian's installer writes it into /etc/hosts."""
     names = Names(scratch / 'own')
@@ -148,7 +175,7 @@ def main():
             harness.skip(f'no mounts of its own here: {tried.stderr}')
         tap.run(*(part(scratch) for part in (name_that_is_known_later, name_that_moves, address_that_comes_back,
                                              silent_name_service, name_with_several_addresses, own_name,
-                                             tools_that_do_not_wait)))
+                                             name_with_two_families, many_names, tools_that_do_not_wait)))
     return tap.end()
 
 

@@ -86,8 +86,9 @@ def names(scratch):
         port = first.address.rsplit(':', 1)[1]
         yield (first.process.poll() is None, ''), 'the first one goes on'
         yield (first.end() == 0, ''), 'and leaves well when told'
-        done = run('peerd', '--listen', f'tcp://127.0.0.1:{port}', '--join', f'127.0.0.1:{port}')
-        yield says(done, 1, 'own'), 'joining oneself is told'
+    own = f'tcp://127.0.0.1:{port}'
+    with Peerd(BUILD, scratch, 'self', '--listen', own, '--join', own) as alone:
+        yield (alone.address == own and alone.end() == 0, alone.log.read_text()), 'a peer may join its own address'
 
 
 def open_address(scratch):

@@ -20,11 +20,9 @@ static void note (void *context, const char *address, const struct json_t *answe
 
 static bool use (bench_t *bench, const pxi_cluster *cluster)
 {
-    const char *addresses[PXI_CLUSTER_ADDRESSES_MAX];
-    for (uint32_t i = 0; i < cluster->n_addresses; i++)
-        addresses[i] = cluster->addresses[i];
-    const pxi_status_question question = {.addresses = addresses,
+    const pxi_status_question question = {.addresses = cluster->addresses,
                                           .n_addresses = cluster->n_addresses,
+                                          .is_any_enough = true,
                                           .key = cluster->path,
                                           .timeout_ns = ANSWER_NS,
                                           .answer = note};

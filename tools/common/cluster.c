@@ -5,7 +5,10 @@
 
 #include "api/joining.h"
 #include "common/output.h"
+#include "net/search.h"
 #include "store/cluster.h"
+
+static_assert ((int)ADDRESS_LIST_MAX == (int)PXI_LISTED_MAX, "a list takes any cluster file");
 
 const char *cluster_choose (const char *given, bool is_told)
 {
@@ -43,6 +46,7 @@ static bool use_cluster (const char *program, struct asked *asked)
     char why[PX_WHY_SIZE], path[PATH_MAX];
     const char *name = cluster_choose (asked->cluster, asked->join.n != 0);
     asked->key = cluster_key (asked->key, asked->cluster, asked->join.items);
+    asked->is_any_enough = !asked->join.n || asked->join.n > PXI_SHORT_LIST_MAX;
     if (!name)
         return true;
     if (!pxi_cluster_find (name[0] ? name : NULL, path) &&

@@ -28,6 +28,7 @@ bool cluster_warn (const char *program, const char *name);
 struct asked {
     list_option join;
     const char *key, *cluster;
+    bool is_any_enough; /* for pxi_status_question: `join` is a cluster file's, or as long */
 };
 
 /* `offset` is that of a struct asked in the tool's settings. */

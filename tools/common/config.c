@@ -181,8 +181,8 @@ bool hosts_read (const char *path, list_option *list, config_texts *texts,
             continue;
         if (!looks_like_address (text))
             good = fail (why, path, n, text, "want an address: host:port");
-        else if (list->n == LIST_MAX)
-            good = fail (why, path, n, text, "more than 64 addresses to join: any few will do");
+        else if (list->n == ADDRESS_LIST_MAX)
+            good = fail (why, path, n, text, "more than 4096 addresses to join: any few will do");
         else
             list->items[list->n++] = keep (texts, text);
     }

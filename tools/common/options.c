@@ -80,8 +80,9 @@ static bool add_to_list (const option_entry *entry, void *settings, const char *
                          size_t size)
 {
     list_option *list = place (entry, settings);
-    if (list->n == LIST_MAX) {
-        snprintf (why, size, "given more than %d times", LIST_MAX);
+    const uint32_t n_max = strcmp (entry->argument, "ADDRESS") ? LIST_MAX : ADDRESS_LIST_MAX;
+    if (list->n == n_max) {
+        snprintf (why, size, "given more than %u times", n_max);
         return false;
     }
     list->items[list->n++] = value;

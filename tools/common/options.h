@@ -6,11 +6,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { LIST_MAX = 64 }; /* values of one repeatable option */
+enum {
+    LIST_MAX = 64,           /* values of one repeatable option, */
+    ADDRESS_LIST_MAX = 4096, /* unless they are an ADDRESS: a list may name every host */
+};
 
 /* NULL-ended, as the library wants its lists. Values point into argv, or are strings of config.h. */
 typedef struct list_option {
-    const char *items[LIST_MAX + 1];
+    const char *items[ADDRESS_LIST_MAX + 1];
     uint32_t n;
 } list_option;
 

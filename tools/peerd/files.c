@@ -16,6 +16,7 @@
 #include "commands/shared/shell.h"
 #include "common/cluster.h"
 #include "common/output.h"
+#include "net/search.h"
 
 int make_key (const char *path)
 {
@@ -99,10 +100,14 @@ bool make_cluster (const struct settings *from)
     return true;
 }
 
-/* A peer that stays does not guess: the peer to join may be off at its next start. */
+/* A peer that stays does not guess: the peer to join may be off at its next start. This is only a hint,
+ * so a long list is not searched for it. */
 void warn_of_key (const struct settings *from)
 {
-    const char *path = from->key ? NULL : cluster_key (NULL, from->cluster, from->join.items);
+    const char *first[PXI_SHORT_LIST_MAX + 1] = {NULL};
+    for (uint32_t i = 0; i < from->join.n && i < PXI_SHORT_LIST_MAX; i++)
+        first[i] = from->join.items[i];
+    const char *path = from->key ? NULL : cluster_key (NULL, from->cluster, first);
     if (path)
         output_tell ("peerd: --join: that peer wants a key: add --key %s\n", path);
 }
