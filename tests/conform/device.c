@@ -259,6 +259,85 @@ Test (device, partial_results_are_one_per_item)
     finish (&rig);
 }
 
+/* Each work group reverses its input twice, through local memory. The loop never ends on an input of 0. */
+static const char grouped[] = "kernel __attribute__ ((reqd_work_group_size (X, Y, 1)))\n"
+                              "void twice (global const int *x, global int *y)\n"
+                              "{\n"
+                              "    local int tile[X];\n"
+                              "    size_t at = get_local_id (0), i = get_group_id (0) * X + at;\n"
+                              "    while (!((volatile global const int *)x)[i])\n"
+                              "        ;\n"
+                              "    tile[X - 1 - at] = x[i];\n"
+                              "    barrier (CLK_LOCAL_MEM_FENCE);\n"
+                              "    y[i] = tile[X - 1 - at] + (int)get_local_size (0);\n"
+                              "}\n";
+
+/* Run the kernel over n items. If that succeeds, expect that its work groups had 48 items. */
+static pxi_device_completion run_grouped (struct device_rig *rig, const char *options, uint32_t n)
+{
+    const pxi_device_program_spec spec = {.source = grouped, .kernel = "twice", .options = options};
+    uint64_t size = n * sizeof (int);
+    pxi_device_run_spec run = {
+        .n_items = n,
+        .limit_ns = 60 * SECOND,
+        .n_args = 2,
+        .args = {{.kind = PXI_DEVICE_ARG_IN, .size = size},
+                 {.kind = PXI_DEVICE_ARG_OUT, .offset = up (size), .size = size}}};
+    uint32_t slot;
+    void *data;
+    cr_assert_eq (pxi_device_program (rig->client, &spec, &run.program), PX_OK);
+    cr_assert_eq (pxi_device_slot (rig->client, up (size) + size + sizeof (int), &slot, &data),
+                  PX_OK);
+    int *x = data, *y = (void *)((char *)data + up (size));
+    for (uint32_t i = 0; i < n; i++)
+        x[i] = (int)(i + n);
+    y[n] = -1;
+    cr_assert_eq (pxi_device_run (rig->client, slot, &run, rig->now_ns), PX_OK);
+    pxi_device_completion completion = device_rig_wait (rig);
+    for (uint32_t i = 0; completion.err == PX_OK && i < n; i++)
+        cr_assert_eq (y[i], (int)(i + n) + 48, "%u of %u: %d", i, n, y[i]);
+    cr_assert_eq (y[n], -1, "padding work items have written behind the output");
+    return completion;
+}
+
+/* The second helper takes the kernel from the cache. Oclgrind logs each access out of bounds. */
+Test (device, a_required_work_group_size_is_used_for_any_number_of_items)
+{
+    need_device ();
+    static const uint32_t sizes[] = {1, 47, 48, 49, 1024, 960, 5};
+    char *directory = cold_cache (), log[512];
+    snprintf (log, sizeof log, "%s/oclgrind.log", directory);
+    setenv ("OCLGRIND_LOG", log, 1);
+    for (int helper = 0; helper < 2; helper++) {
+        struct device_rig rig = rig_new (TEST_CACHE, 0);
+        for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+            pxi_device_completion completion = run_grouped (&rig, "-DX=48 -DY=1", sizes[i]);
+            cr_assert_eq (completion.err, PX_OK, "%u items: %s", sizes[i], completion.text);
+            pxi_device_slot_release (rig.client, completion.slot);
+        }
+        one_blend (&rig, 100);
+        finish (&rig);
+        struct stat info;
+        cr_assert (stat (log, &info) != 0 || info.st_size == 0, "see %s", log);
+    }
+    remove_tree (directory);
+}
+
+Test (device, a_required_work_group_size_that_cannot_be_launched_is_named)
+{
+    need_device ();
+    static const char *const cases[][2] = {{"-DX=8 -DY=8", "reqd_work_group_size (8, 8, 1)"},
+                                           {"-DX=8192 -DY=1", "reqd_work_group_size (8192, 1, 1)"}};
+    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        pxi_device_completion completion = run_grouped (&rig, cases[i][0], 64);
+        cr_assert (completion.program_failed, "%s", completion.text);
+        cr_assert_not_null (strstr (completion.text, cases[i][1]), "%s", completion.text);
+        pxi_device_slot_release (rig.client, completion.slot);
+    }
+    finish (&rig);
+}
+
 /* ---- kernels that go wrong ---------------------------------------------------------------------- */
 
 Test (device, a_kernel_that_does_not_compile_tells_file_and_line)
@@ -385,6 +464,10 @@ Test (device, a_kernel_that_writes_out_of_bounds_is_an_error)
     need_device ();
     struct device_rig rig = rig_new (TEST_CACHE, 0);
     warm_up_wait (&rig);
+    if (strcmp (pxi_device_client_info (rig.client)->platform, "Oclgrind") == 0) {
+        finish (&rig);
+        cr_skip ("Oclgrind reports such a write, drops it, and goes on");
+    }
     begin_wait (&rig, 0, UINT64_C (1) << 42);
     pxi_device_completion completion = device_rig_wait (&rig);
     cr_assert (completion.err == PX_ECRASH || completion.err == PX_EFAILED, "%s",

@@ -46,8 +46,16 @@ endforeach
 
 # ---- devices ----
 # Kernels that were compiled stay in the build directory, and only there.
-test('device', executable('test-conform-device', 'device.c', include_directories: test_inc,
-    dependencies: [device_dep, criterion_dep, m_dep],
-    c_args: ['-DTEST_DEVICE="@0@"'.format(px_device.full_path()),
-             '-DTEST_CACHE="@0@"'.format(meson.current_build_dir() / 'device-cache')]),
-  protocol: 'tap', args: tap_args, suite: 'conform', timeout: 300, depends: px_device)
+conform_device = executable('test-conform-device', 'device.c', include_directories: test_inc,
+  dependencies: [device_dep, criterion_dep, m_dep],
+  c_args: ['-DTEST_DEVICE="@0@"'.format(px_device.full_path()),
+           '-DTEST_CACHE="@0@"'.format(meson.current_build_dir() / 'device-cache')])
+# Oclgrind is a second OpenCL implementation: it checks every access, and has memory of its own, as a GPU has. If it is
+# not installed, the loader finds no device, and the tests are skipped.
+foreach name, variables : {
+  'device': {},
+  'device-oclgrind': {'OCL_ICD_VENDORS': '/usr/lib/oclgrind/liboclgrind-rt-icd.so'},
+}
+  test(name, conform_device, env: variables, protocol: 'tap', args: tap_args, suite: 'conform', timeout: 300,
+    depends: px_device)
+endforeach

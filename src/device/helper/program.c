@@ -95,6 +95,27 @@ static void keep_log (pxi_helper *helper, pxi_helper_program *program)
                                          size, program->log, NULL);
 }
 
+/* Oclgrind ignores the #line of make_text (), and calls every source input.cl. Put the right places into its log. */
+static void correct_places (pxi_helper_program *program, const char *file, uint32_t first_line)
+{
+    char *log = NULL;
+    size_t size;
+    FILE *to = program->log && file[0] ? open_memstream (&log, &size) : NULL;
+    if (!to)
+        return;
+    static const char name[] = "input.cl:";
+    char *rest = program->log;
+    for (char *at; (at = strstr (rest, name));) {
+        fprintf (to, "%.*s", (int)(at - rest), rest);
+        unsigned long line = strtoul (at + sizeof name - 1, &rest, 10);
+        fprintf (to, "%s:%lu", file, line + first_line - 2);
+    }
+    fputs (rest, to);
+    bool is_written = fclose (to) == 0;
+    free (is_written ? program->log : log);
+    program->log = is_written ? log : program->log;
+}
+
 static void from_source (pxi_helper *helper, pxi_helper_program *program, const pxi_bytes *text,
                          const char *options)
 {
@@ -113,22 +134,50 @@ static void from_source (pxi_helper *helper, pxi_helper_program *program, const 
         program->err = PX_EFAILED;
 }
 
-static void take_kernel (pxi_helper *helper, pxi_helper_program *program, const char *name)
+static void reject (pxi_helper_program *program, const char *name, const char *why)
 {
-    cl_int code;
-    program->kernel = helper->cl->CreateKernel (program->program, name, &code);
-    size_t size = 0;
-    if (code == CL_SUCCESS)
-        code = helper->cl->GetKernelWorkGroupInfo (
-            program->kernel, helper->device, CL_KERNEL_WORK_GROUP_SIZE, sizeof size, &size, NULL);
-    program->local_size = size < PXI_HELPER_LOCAL_SIZE ? size : PXI_HELPER_LOCAL_SIZE;
-    if (code == CL_SUCCESS)
-        return;
-    char text[256];
-    snprintf (text, sizeof text, "kernel %.64s: %s", name, pxi_opencl_text (code));
+    char text[512];
+    snprintf (text, sizeof text, "kernel %.64s: %s", name, why);
     free (program->log);
     program->log = strdup (text);
     program->err = PX_EFAILED;
+}
+
+/* Choose the size of the kernel's work groups. `required` is all 0 unless the kernel has reqd_work_group_size. */
+static void choose_local_size (pxi_helper_program *program, const char *name, size_t largest,
+                               const size_t required[3])
+{
+    char why[256];
+    program->has_required_size = required[0] != 0;
+    program->local_size = required[0]                       ? required[0]
+                          : largest < PXI_HELPER_LOCAL_SIZE ? largest
+                                                            : PXI_HELPER_LOCAL_SIZE;
+    if (required[0] <= largest && required[1] <= 1 && required[2] <= 1)
+        return;
+    snprintf (why, sizeof why,
+              "reqd_work_group_size (%zu, %zu, %zu) cannot be launched: ranges have one dimension, "
+              "and this device allows at most (%zu, 1, 1)",
+              required[0], required[1], required[2], largest);
+    reject (program, name, why);
+}
+
+static void take_kernel (pxi_helper *helper, pxi_helper_program *program, const char *name)
+{
+    cl_int code;
+    size_t largest = 0, required[3] = {0};
+    program->kernel = helper->cl->CreateKernel (program->program, name, &code);
+    if (code == CL_SUCCESS)
+        code = helper->cl->GetKernelWorkGroupInfo (program->kernel, helper->device,
+                                                   CL_KERNEL_WORK_GROUP_SIZE, sizeof largest,
+                                                   &largest, NULL);
+    if (code == CL_SUCCESS)
+        code = helper->cl->GetKernelWorkGroupInfo (program->kernel, helper->device,
+                                                   CL_KERNEL_COMPILE_WORK_GROUP_SIZE,
+                                                   sizeof required, required, NULL);
+    if (code == CL_SUCCESS)
+        choose_local_size (program, name, largest, required);
+    else
+        reject (program, name, pxi_opencl_text (code));
 }
 
 static bool build (pxi_helper *helper, pxi_helper_program *program, const pxi_bytes *text,
@@ -166,6 +215,8 @@ void pxi_helper_build (pxi_helper *helper, const pxi_device_message *request,
     program->id = request->id;
     answer->cached = build (helper, program, text, &words);
     pxi_bytes_release (text);
+    if (strcmp (helper->info.platform, "Oclgrind") == 0)
+        correct_places (program, words.file, request->line);
     answer->err = program->err;
     if (program->log && program->log[0])
         pxi_device_message_add (answer, program->log);

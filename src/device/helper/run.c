@@ -6,10 +6,16 @@
  *
  * The items that are no whole work group are launched by themselves, one a group: a kernel needs no
  * test of its index, and there are two sizes that are ever compiled. The first launch with either is
- * made alone, over all processes that use the cache: it compiles. */
+ * made alone, over all processes that use the cache: it compiles.
+ *
+ * A kernel with reqd_work_group_size cannot run in groups of one. Its last group is filled with padding work items
+ * instead. They read copies of the last item's input, and their output is dropped. The shared memory has no room for
+ * them, so a padded chunk is copied on every device. */
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -131,32 +137,56 @@ static bool parts_fit (pxi_helper *helper, const pxi_device_message *request,
     return fits (helper, size, largest, answer);
 }
 
+/* Return the bytes of a part that belong to one work item. */
+static size_t item_size (const pxi_helper_slot *slot, const pxi_device_arg *arg)
+{
+    return (arg->size + slot->n_items - 1) / slot->n_items;
+}
+
+/* Give each padding work item a copy of the last item's input. Zeros could be input that the kernel never ends on. */
+static cl_int write_padding (pxi_helper *helper, const pxi_helper_slot *slot,
+                             const pxi_device_arg *arg, pxi_helper_part *part)
+{
+    size_t size = item_size (slot, arg);
+    const char *last = (const char *)slot->memory.data + arg->offset + arg->size - size;
+    part->padding = malloc (slot->n_padding * size);
+    if (!part->padding)
+        return CL_OUT_OF_HOST_MEMORY;
+    for (uint64_t i = 0; i < slot->n_padding; i++)
+        memcpy ((char *)part->padding + i * size, last, size);
+    return helper->cl->EnqueueWriteBuffer (slot->queue, part->mem, CL_FALSE, arg->size,
+                                           slot->n_padding * size, part->padding, 0, NULL, NULL);
+}
+
 static cl_int make_part (pxi_helper *helper, pxi_helper_slot *slot, const pxi_device_arg *arg,
                          pxi_helper_part *part)
 {
     cl_int code = CL_SUCCESS;
     cl_mem_flags flags = arg->kind == PXI_DEVICE_ARG_IN ? CL_MEM_READ_ONLY : CL_MEM_READ_WRITE;
     char *at = (char *)slot->memory.data + arg->offset;
-    if (helper->info.unified) {
+    size_t size = arg->size + slot->n_padding * item_size (slot, arg);
+    if (slot->is_in_place) {
         part->mem = helper->cl->CreateBuffer (helper->context, flags | CL_MEM_USE_HOST_PTR,
                                               arg->size, at, &code);
         return code;
     }
-    if (part->capacity < arg->size) {
+    if (part->capacity < size) {
         if (part->mem)
             helper->cl->ReleaseMemObject (part->mem);
         part->capacity = 0;
         part->mem =
-            helper->cl->CreateBuffer (helper->context, CL_MEM_READ_WRITE, arg->size, NULL, &code);
+            helper->cl->CreateBuffer (helper->context, CL_MEM_READ_WRITE, size, NULL, &code);
         if (code != CL_SUCCESS) {
             part->mem = NULL;
             return code;
         }
-        part->capacity = arg->size;
+        part->capacity = size;
     }
     if (arg->kind == PXI_DEVICE_ARG_IN)
         code = helper->cl->EnqueueWriteBuffer (slot->queue, part->mem, CL_FALSE, 0, arg->size, at,
                                                0, NULL, NULL);
+    if (arg->kind == PXI_DEVICE_ARG_IN && slot->n_padding && code == CL_SUCCESS)
+        code = write_padding (helper, slot, arg, part);
     return code;
 }
 
@@ -190,7 +220,7 @@ static cl_int fetch_outputs (pxi_helper *helper, pxi_helper_slot *slot,
         pxi_helper_part *part = &slot->parts[i];
         if (arg->kind != PXI_DEVICE_ARG_OUT || !arg->size)
             continue;
-        if (helper->info.unified)
+        if (slot->is_in_place)
             part->mapped = helper->cl->EnqueueMapBuffer (
                 slot->queue, part->mem, CL_FALSE, CL_MAP_READ, 0, arg->size, 0, NULL, NULL, &code);
         else
@@ -281,7 +311,7 @@ static cl_int enqueue (pxi_helper *helper, pxi_helper_slot *slot, pxi_helper_pro
     for (uint32_t i = 0; i < request->n_args && code == CL_SUCCESS; i++)
         code = set_arg (helper, slot, &request->args[i], &slot->parts[i], program->kernel, i);
     if (code == CL_SUCCESS)
-        code = launch_all (helper, slot, program, request->n_items);
+        code = launch_all (helper, slot, program, slot->n_items + slot->n_padding);
     if (code == CL_SUCCESS)
         code = fetch_outputs (helper, slot, request);
     return code == CL_SUCCESS ? watch_end (helper, slot) : code;
@@ -308,10 +338,12 @@ static void slot_clear (pxi_helper *helper, pxi_helper_slot *slot)
         pxi_helper_part *part = &slot->parts[i];
         if (part->mapped)
             helper->cl->EnqueueUnmapMemObject (slot->queue, part->mem, part->mapped, 0, NULL, NULL);
-        part->mapped = NULL;
+        free (part->padding);
+        part->mapped = part->padding = NULL;
         if (part->mem && helper->info.unified) {
             helper->cl->ReleaseMemObject (part->mem);
             part->mem = NULL;
+            part->capacity = 0;
         }
     }
     slot->n_kernels = slot->n_args = 0;
@@ -368,6 +400,10 @@ bool pxi_helper_run (pxi_helper *helper, const pxi_device_message *request,
     slot->first = false;
     slot->began_ns = pxi_clock_ns ();
     slot->n_args = request->n_args;
+    slot->n_items = request->n_items;
+    uint64_t n_rest = request->n_items % program->local_size;
+    slot->n_padding = program->has_required_size && n_rest ? program->local_size - n_rest : 0;
+    slot->is_in_place = helper->info.unified && !slot->n_padding;
     cl_int code = enqueue (helper, slot, program, request);
     if (code == CL_SUCCESS)
         return true;

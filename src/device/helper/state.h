@@ -21,7 +21,8 @@ typedef struct pxi_helper_program {
     cl_program program;
     cl_kernel kernel;
     size_t local_size;
-    px_err err; /* of its build */
+    bool has_required_size; /* reqd_work_group_size: no other size may be launched */
+    px_err err;             /* of its build */
     char *log;
     bool launched[2]; /* with local_size; with 1 */
 } pxi_helper_program;
@@ -35,7 +36,8 @@ typedef struct pxi_helper_buffer {
 typedef struct pxi_helper_part {
     cl_mem mem; /* stays between chunks where the device has memory of its own */
     size_t capacity;
-    void *mapped; /* for reading, where it has not */
+    void *mapped;  /* for reading, where it has not */
+    void *padding; /* input of the padding work items, until the chunk has ended */
 } pxi_helper_part;
 
 typedef struct pxi_helper pxi_helper;
@@ -46,7 +48,10 @@ typedef struct pxi_helper_slot {
     bool busy;
     uint64_t id;
     uint64_t began_ns;
-    bool first; /* a size of work group was compiled: its times say nothing */
+    bool first;         /* a size of work group was compiled: its times say nothing */
+    bool is_in_place;   /* the kernel works on `memory` itself, without copies */
+    uint64_t n_items;   /* work items of the chunk */
+    uint64_t n_padding; /* further work items, which fill the last group of a required size */
     cl_command_queue queue;
     cl_event kernels[2];
     uint32_t n_kernels;
