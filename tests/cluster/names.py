@@ -107,6 +107,10 @@ def silent_name_service(scratch):
             patient.signal(signal.SIGTERM)
             code, took_s = patient.process.wait(timeout=harness.TIMEOUT_S), time.monotonic() - began
             yield code == 0 and took_s < AT_ONCE_S, 'and the peer leaves without an answer', f'{code}: {took_s} s'
+        hosts = scratch / 'silent/list'
+        hosts.write_text(''.join(f'n{n}.example:{PORT}\n' if n != 500 else f'{other.address}\n' for n in range(1024)))
+        with Peerd(BUILD, scratch, 'listed2', '--hosts', hosts, host=names) as listed:
+            yield comes_to_know(listed, 'other2', 'nor does an address wait for a thousand such names')
 
 
 def name_with_several_addresses(scratch):
@@ -154,6 +158,12 @@ def own_name(scratch):
     with Peerd(BUILD, scratch, 'apart', '--listen', f'this-host:{PORT}', host=names) as apart:
         yield apart.says('this-host leads to tcp://127.0.1.1:7431 on this host'), \
             'a peer that listens on a name for loopback says that others cannot reach it', apart.log.read_text()
+    names.lead(socket.gethostname(), '127.0.1.1')
+    harness.ip('addr add 10.6.0.1/32 dev lo')
+    with Peerd(BUILD, scratch, 'named', *at('10.6.0.1'), '--join', f'{socket.gethostname()}:{PORT}',
+               host=names) as named:
+        yield named.end() == 0 and 'no answer' not in named.log.read_text(), \
+            'a peer that is to join this name knows that it means itself', named.log.read_text()
 
 
 def tools_that_do_not_wait(scratch):

@@ -228,6 +228,26 @@ Test (peers, say_that_an_address_is_their_own)
     cr_assert_not_null (strstr (why, "own address"), "%s", why);
 }
 
+Test (peers, find_the_one_peer_of_a_long_list)
+{
+    enum { LISTED = 1024 };
+    char why[PX_WHY_SIZE];
+    const char *join[LISTED + 1] = {NULL};
+    px_peer *first = NULL, *peer = NULL;
+    px_peer_options options = cluster_options (NO_MODULE);
+    cr_assert_eq (px_peer_open (&options, &first, why), PX_OK, "%s", why);
+    for (int i = 0; i < LISTED; i++)
+        join[i] = i == LISTED / 2 ? px_peer_address (first) : i % 2 ? "127.0.0.1:1" : "localhost:1";
+    options.join = join;
+    options.join_timeout_ns = PX_FOREVER;
+    for (options.keep_joining = 0; options.keep_joining < 2; options.keep_joining++) {
+        cr_assert_eq (px_peer_open (&options, &peer, why), PX_OK, "%s", why);
+        cr_expect_eq (px_peer_wait (peer, 1, PX_FOREVER), PX_OK);
+        px_peer_close (&peer, 0);
+    }
+    px_peer_close (&first, 0);
+}
+
 Test (peers, say_that_a_name_is_taken)
 {
     test_cluster cluster = {0};
