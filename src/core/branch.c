@@ -317,11 +317,13 @@ void pxi_branch_return (pxi_core *core, pxi_subtask *subtask, const pxi_returned
                         uint64_t peer, uint32_t err)
 {
     PXI_ASSERT (pxi_list_is_empty (&subtask->attempts));
-    if (subtask->recipe) {
+    const bool is_kept = pxi_retry_keeps (core, subtask);
+    if (is_kept || subtask->recipe) {
         if (why->blob)
             ACT (core, PXI_DO_GIVE_BACK, .job = subtask->job->id, .subtask = subtask->id,
                  .blob = why->blob, .peer = peer, .flag = true);
-        pxi_near_queue (core, subtask);
+        if (!is_kept)
+            pxi_near_queue (core, subtask);
         return;
     }
     if (subtask->spec.n_items)
@@ -474,6 +476,7 @@ static void lost (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned
     pxi_adapt_broken (core, subtask->branch);
     if (!pxi_list_is_empty (&subtask->attempts) || pxi_once_ends (core, subtask, where, why))
         return;
+    pxi_retry_renew (core, subtask);
     if (pxi_retry_keeps (core, subtask))
         return;
     SAY (core, "s%llu has no attempt left -> takeable again", SAY_ID (subtask->id));

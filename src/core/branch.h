@@ -56,7 +56,9 @@ void pxi_retry_crashed (pxi_core *core, pxi_subtask *subtask, const pxi_peer *wh
 void pxi_retry_put_back (pxi_core *core, pxi_subtask *subtask);
 /* End subtasks that have crashed and that no other peer can try. */
 void pxi_retry_look (pxi_core *core, pxi_job *job);
-/* The last attempt of a subtask is lost. Return true if the subtask now waits for a peer, as it may not run here. */
+/* Restart the time for which a crashed subtask waits for a peer. A refusal does not, or the wait would never end. */
+void pxi_retry_renew (const pxi_core *core, pxi_subtask *subtask);
+/* Let a subtask without an attempt wait for a peer if it has crashed and may not run here. Return whether it does. */
 bool pxi_retry_keeps (pxi_core *core, pxi_subtask *subtask);
 /* Return the peer that must not get a subtask that has crashed; 0 = none. */
 uint64_t pxi_retry_avoids (const pxi_subtask *subtask);

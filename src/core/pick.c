@@ -47,11 +47,10 @@ bool pxi_pick_names (const pxi_peer *peer, uint64_t module)
     return false;
 }
 
-bool pxi_pick_fits (const pxi_core *core, const pxi_peer *peer, const pxi_job *job)
+bool pxi_pick_is_able (const pxi_core *core, const pxi_peer *peer, const pxi_job *job)
 {
     uint64_t module = job->module;
-    if (core->now_ns < peer->returned_until_ns ||
-        (peer->cannot_module == module && core->now_ns < peer->cannot_until_ns) ||
+    if ((peer->cannot_module == module && core->now_ns < peer->cannot_until_ns) ||
         !pxi_fit_may_ask (core, job, peer))
         return false;
     if (pxi_pick_names (peer, module))
@@ -62,6 +61,11 @@ bool pxi_pick_fits (const pxi_core *core, const pxi_peer *peer, const pxi_job *j
     if (PXI_MUTANT (BRING_IGNORED) && pxi_spread_takes (peer))
         return true;
     return may_have_it || !peer->record.slots;
+}
+
+bool pxi_pick_fits (const pxi_core *core, const pxi_peer *peer, const pxi_job *job)
+{
+    return core->now_ns >= peer->returned_until_ns && pxi_pick_is_able (core, peer, job);
 }
 
 static bool reserved_at (const pxi_job *job, const pxi_peer *peer)

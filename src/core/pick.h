@@ -6,8 +6,9 @@
 
 /* True if the record of the peer has the module. */
 bool pxi_pick_names (const pxi_peer *peer, uint64_t module);
-/* True if the peer may get subtasks of this job now: it has the module, is not known to be unfit, and has not lately
- * handed back subtasks after offering slots for them. */
+/* True if the peer can run subtasks of this job: it has the module, and has not said that it cannot. */
+bool pxi_pick_is_able (const pxi_core *core, const pxi_peer *peer, const pxi_job *job);
+/* True if it may get them now: it is able, and has not lately handed back subtasks after offering slots for them. */
 bool pxi_pick_fits (const pxi_core *core, const pxi_peer *peer, const pxi_job *job);
 /* True if a peer that answers may get a probe for the job now. */
 bool pxi_pick_may_ask (const pxi_core *core, const pxi_peer *peer, const pxi_job *job);

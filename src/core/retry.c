@@ -2,11 +2,15 @@
  *
  * Such a subtask is not run where it could take others with it. It waits for another peer. If there is none, an
  * isolated executor here tries it, or else the peer where it crashed: its process may have been killed from outside.
- * After PXI_CRASHES_MAX crashes, that is its outcome. */
+ * After PXI_CRASHES_MAX crashes, that is its outcome.
+ *
+ * Invariant: such a subtask goes back to its executor only if it may run there, because the executor never hands it
+ * over again. pxi_branch_return (), the only way back, asks pxi_retry_keeps (). */
 #include "core/branch.h"
 #include "core/crashers.h"
 #include "core/fit.h"
 #include "core/members/view.h"
+#include "core/pick.h"
 #include "core/state.h"
 #include "core/straggler.h"
 
@@ -21,6 +25,11 @@ static void wait_for_another (pxi_core *core, pxi_subtask *subtask)
     pxi_list_add_last (&subtask->job->away.retry, &subtask->in_retry);
     pxi_straggler_watch (core, subtask->job);
     core->seek_pending = true;
+}
+
+void pxi_retry_renew (const pxi_core *core, pxi_subtask *subtask)
+{
+    subtask->retry_until_ns = core->now_ns + RETRY_PATIENCE_NS;
 }
 
 void pxi_retry_crashed (pxi_core *core, pxi_subtask *subtask, const pxi_peer *where,
@@ -44,7 +53,7 @@ void pxi_retry_crashed (pxi_core *core, pxi_subtask *subtask, const pxi_peer *wh
         return;
     SAY (core, "s%llu crashed at %s -> waits for another peer", SAY_ID (subtask->id),
          pxi_core_name (where));
-    subtask->retry_until_ns = core->now_ns + RETRY_PATIENCE_NS;
+    pxi_retry_renew (core, subtask);
     wait_for_another (core, subtask);
 }
 
@@ -63,14 +72,12 @@ static bool may_try_here (pxi_core *core, const pxi_subtask *subtask)
            !pxi_crashers_find (core, &subtask->spec);
 }
 
-/* A subtask that has crashed is not given back: its executor would keep it for the threads here. */
 bool pxi_retry_keeps (pxi_core *core, pxi_subtask *subtask)
 {
     if (!subtask->crashed_at || (core->config.isolated && !subtask->job->unfit_here))
         return false;
     SAY (core, "s%llu has no attempt left, and has crashed before -> waits for a peer",
          SAY_ID (subtask->id));
-    subtask->retry_until_ns = core->now_ns + RETRY_PATIENCE_NS;
     wait_for_another (core, subtask);
     return true;
 }
@@ -86,6 +93,19 @@ static bool has_other_peer (const pxi_core *core, const pxi_subtask *subtask)
     return false;
 }
 
+/* Return whether the subtask waits for a busy peer without a time limit. It does if its job cannot run here, like all
+ * other subtasks of that job. */
+static bool waits_for_slot (const pxi_core *core, const pxi_subtask *subtask)
+{
+    for (uint32_t i = 0; i < core->n_view && subtask->job->unfit_here; i++) {
+        const pxi_peer *peer = core->view[i];
+        if (pxi_view_responsive (peer) && pxi_pick_is_able (core, peer, subtask->job) &&
+            !(subtask->spec.wants & ~peer->record.flags))
+            return true;
+    }
+    return false;
+}
+
 /* Return whether the subtask goes on waiting for a peer. If only the peer where it crashed is left, allow that one. */
 static bool waits (pxi_core *core, pxi_subtask *subtask)
 {
@@ -94,15 +114,16 @@ static bool waits (pxi_core *core, pxi_subtask *subtask)
     bool is_patient = core->now_ns < subtask->retry_until_ns;
     /* While the job's other subtasks take the slots of peers, one will become free. */
     if (subtask->may_return)
-        return core->n_responsive && (is_patient || (answers && subtask->job->away.n_attempts));
+        return core->n_responsive && (is_patient || (answers && subtask->job->away.n_attempts) ||
+                                      waits_for_slot (core, subtask));
     if (is_patient && has_other_peer (core, subtask))
         return true;
     if (!answers || may_try_here (core, subtask))
-        return false;
+        return waits_for_slot (core, subtask);
     SAY (core, "s%llu finds no other peer -> may return to %s", SAY_ID (subtask->id),
          pxi_core_name (crashed_at));
     subtask->may_return = true;
-    subtask->retry_until_ns = core->now_ns + RETRY_PATIENCE_NS;
+    pxi_retry_renew (core, subtask);
     core->seek_pending = true;
     return true;
 }
