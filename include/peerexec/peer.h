@@ -45,14 +45,12 @@ typedef struct px_peer_options {
      * join this one or ask it first */
     const char *listen;
     const char *const *join; /* addresses of some peers of the cluster, NULL-ended; NULL = none */
-    /* tasks that run at once; 0 = processors that this process may use, by its affinity and by the
-     * quota of its control group */
+    /* tasks that run at once; 0 = processors that this process may use, by its affinity and its cgroup's quota */
     uint32_t slots;
     /* shared objects to load and, with `executor`, programs of px_main (), NULL-ended; NULL = none */
     const char *const *modules;
     const px_module_def *module; /* the application's own, &px_module_v1; NULL = none */
-    /* program that runs tasks in processes of their own: px_exec of this installation. NULL = tasks
-     * run in this process */
+    /* program that runs tasks in processes of their own: px_exec of this installation. NULL = in this process */
     const char *executor;
     px_log_fn *log; /* NULL = silent */
     void *log_context;
@@ -112,7 +110,7 @@ typedef struct px_peer_options {
     const char *cluster;
     /* whose tasks run here for other peers. PX_PROGRAMS_ANY needs `executor` */
     px_programs programs;
-    /* 1 = this peer is there for jobs of its own: those of others do not miss its help */
+    /* 1 = this peer is there for jobs of its own: its slots run no jobs of other peers */
     int guest;
     /* paths of files that travel with each module to other hosts, where tasks open them by
      * px_task_file () and libraries among them are found; ends with NULL. NULL = none */
@@ -120,8 +118,7 @@ typedef struct px_peer_options {
     /* paths of further builds of the one module, each for another kind of processor: every host
      * takes the build that fits; ends with NULL. NULL = none */
     const char *const *also;
-    /* what the owner says of this host, for jobs with a need (job.h): "gpu=a100", NULL-ended; NULL
-     * = nothing */
+    /* what the owner says of this host, for jobs with a need (job.h): "gpu=a100", NULL-ended; NULL = nothing */
     const char *const *attributes;
     /* bytes of results of shared tasks (module.h) that are kept in memory; 0 = none */
     uint64_t results_size;
@@ -135,6 +132,8 @@ typedef struct px_peer_options {
     const char *refuse;
     /* bytes of results that stay (data.h) in memory; further ones go to disk. 0 = 1 GiB. Since 0.3 */
     uint64_t data_size;
+    /* name of a peer: this peer is a guest that runs its jobs (one such guest per peer); NULL = none. Since 0.4 */
+    const char *guest_of;
 } px_peer_options;
 
 #define PX_PEER_OPTIONS_INIT                                                                       \
@@ -142,7 +141,7 @@ typedef struct px_peer_options {
         sizeof (px_peer_options), NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL,               \
             PX_LOG_NOTICE, 0, 0, 0, 0, 0, 0.0, NULL, 0, PX_NUMBER_DEFAULT, 1, NULL, 0, NULL, NULL, \
             0, NULL, 0, NULL, 0, 0, 0, 0, NULL, 0, NULL, PX_PROGRAMS_LOADED, 0, NULL, NULL, NULL,  \
-            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0                                         \
+            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0, NULL                                   \
     }
 
 /** Open a peer: start its agent, listen, and join a cluster.
@@ -296,6 +295,7 @@ typedef struct px_peer_other {
     /* speed of its slots, from tasks that ran here and there: 100 = as fast as ours; 0 = not known,
      * or run times vary too widely */
     uint32_t speed_percent;
+    int foreign_guest; /* 1 = it is a guest, and runs no jobs of this peer. Since 0.4 */
 } px_peer_other;
 
 /** Fill up to `n_max` structs of `other_size` bytes each. Use px_peer_others (), which calls this with the right size.

@@ -98,6 +98,8 @@ static bool copy_config (pxi_agent *agent, const pxi_agent_config *config)
     bool copied = true;
     agent->config = *config;
     agent->config.name = agent->name;
+    agent->config.guest |= config->guest_of != NULL;
+    agent->config.guest_of = NULL; /* the caller's; only the id is made of it */
     for (size_t i = find_texts (&agent->config, texts); i-- > 0;) {
         bool is_set = *texts[i] != NULL;
         *texts[i] = is_set ? strdup (*texts[i]) : NULL;
@@ -370,9 +372,12 @@ px_err pxi_agent_new (const pxi_agent_config *config, bool shares_host, const px
     if (!agent)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     pxi_digest digest;
-    pxi_digest_bytes (agent->name, strlen (agent->name), &digest);
+    const char *id_name = config->guest_of ? config->guest_of : agent->name;
+    pxi_digest_bytes (id_name, strlen (id_name), &digest);
     agent->id = pxi_digest_key (&digest);
     agent->id += !agent->id; /* 0 is no peer */
+    if (config->guest_of)
+        agent->id = pxi_guest_id (agent->id);
     agent->incarnation = pxi_clock_unix_ns ();
     agent->started_ns = pxi_clock_ns ();
     agent->process = getpid ();
@@ -541,7 +546,7 @@ static void read_others (pxi_agent *agent, void *argument)
 }
 
 /* Describe a peer. Not in the loop, as this asks the kernel for the host's addresses. */
-static px_peer_other other_of (const pxi_peer_look *look)
+static px_peer_other other_of (const pxi_agent *agent, const pxi_peer_look *look)
 {
     const pxi_address *address = &look->record.address;
     px_peer_other other = {.id = look->record.id,
@@ -550,7 +555,8 @@ static px_peer_other other_of (const pxi_peer_look *look)
                            .unresponsive = look->unresponsive || look->leaving,
                            .same_host = address->kind && pxi_near_is_this_host (address),
                            .rtt_ns = look->rtt_ns,
-                           .devices = (look->record.flags & PXI_PEER_DEVICES) != 0};
+                           .devices = (look->record.flags & PXI_PEER_DEVICES) != 0,
+                           .foreign_guest = !pxi_peer_serves (&look->record, agent->id)};
     if (look->slowness_sure && look->slowness_permille)
         other.speed_percent = (uint32_t)(100000 / look->slowness_permille);
     memcpy (other.name, look->record.name, sizeof other.name);
@@ -566,7 +572,7 @@ size_t pxi_agent_others (pxi_agent *agent, px_peer_other *others, size_t n_max)
         if (question.looks[i].left)
             continue;
         if (n < n_max)
-            others[n] = other_of (&question.looks[i]);
+            others[n] = other_of (agent, &question.looks[i]);
         n++;
     }
     free (question.looks);

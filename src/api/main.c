@@ -209,6 +209,7 @@ static px_peer *open_processes (main_settings *from, px_peer *first)
     px_peer_options given = options_of (from);
     use_executor (&given, &paths);
     given.join = join;
+    given.guest_of = px_peer_name (first);
     given.return_output = 1;
     return open_with (from, &given);
 }

@@ -3,7 +3,8 @@
  * The need travels with every probe and dispatch of the job, at any depth. Each worker decides for itself, by the facts
  * that its driver gave it. A worker that does not fit answers CANNOT with PX_ENOBODY and its distance from fitting. The
  * master keeps these answers per job, and asks an unfit peer again after UNFIT_NS, since devices may be found later. A
- * peer that offers slots unasked gets subtasks only if it is known to fit. Peers that do not know needs are not asked.
+ * peer that offers slots unasked gets subtasks only if it is known to fit. Peers that do not know needs are not asked,
+ * nor are the guests of other processes.
  *
  * The root of a job runs where it was submitted. If that peer does not fit, it runs nothing else of the job, so its
  * subtasks wait for others: `unfit_here`.
@@ -109,6 +110,8 @@ void pxi_fit_returned (const pxi_job *job, const pxi_peer *by)
 pxi_fit pxi_fit_of (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
 {
     uint64_t answer;
+    if (!pxi_peer_serves (&peer->record, job->id.origin))
+        return PXI_FIT_NOT_ASKED;
     if (!job->need)
         return PXI_FITS;
     if (!pxi_view_understands (peer, PXI_LEVEL_NEEDS))

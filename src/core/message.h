@@ -10,6 +10,7 @@
 
 #include <peerexec/data.h>
 
+#include "base/prng.h"
 #include "core/limits.h"
 
 typedef struct pxi_address {
@@ -45,7 +46,7 @@ static inline bool pxi_address_is_loopback (const pxi_address *address)
 /* Flags of a peer. DEVICES: it has some that may be asked for. UNREACHED: the peer that passes the record on could not
  * connect to its address. A peer that finds the flag in its own record learns that others cannot reach it. FORMER: told
  * to a newcomer, what is known of its name from before. PROGRAMS: it takes programs that it lacks
- * (core/programs/bring.c). GUEST: it is there for jobs of its own, and others do not miss its help (core/bystander.c).
+ * (core/programs/bring.c). GUEST: it is there for jobs of its own, and runs no others (pxi_peer_serves ()).
  * RIDERS: it takes up to PXI_CARRIED_MAX subtasks in a probe. This is no level, because peers without a key hide levels
  * from PXI_LEVEL_PROGRAMS on. BATCHES: the same of release 0.2.0, whose executors crash when they hand over so many for
  * a peer with this flag. So no other peer sets it. */
@@ -103,6 +104,21 @@ typedef struct pxi_peer_record {
     uint64_t modules[PXI_PEER_MODULES_MAX]; /* first 8 bytes of each digest, big endian */
     char name[PXI_NAME_SIZE];
 } pxi_peer_record;
+
+/* Return the id of the guest that holds the slots of a submitting process beside its peer `submitter`
+ * (px_peer_options.guest_of). Since it is derived, every master knows whose jobs that guest runs without being told. */
+static inline uint64_t pxi_guest_id (uint64_t submitter)
+{
+    return pxi_mix64 (~submitter) | 1;
+}
+
+/* Return whether the peer runs subtasks of jobs that were submitted at `origin`. A guest runs only those of its own
+ * process: it could neither interrupt other work when its user needs the slot, nor finish that work before it exits. */
+static inline bool pxi_peer_serves (const pxi_peer_record *peer, uint64_t origin)
+{
+    return !(peer->flags & PXI_PEER_GUEST) || peer->id == origin ||
+           peer->id == pxi_guest_id (origin);
+}
 
 typedef struct pxi_job_id {
     uint64_t origin; /* id of the peer where the root runs */

@@ -28,6 +28,8 @@ enum {
     VOLUNTEER_SLOTS = 4,
 };
 #define CANNOT_NS (30 * PXI_SECOND)
+/* short, since the master then asks for no job of that module, not even for the guest's own */
+#define FOREIGN_NS PXI_SECOND
 #define HOST_BUSY_RETRY_NS PXI_SECOND
 #define SENT_FOR_NS(core) (4 * (core)->handshake_ns) /* a lost result is asked for within two */
 
@@ -556,6 +558,13 @@ void pxi_worker_cannot (pxi_core *core, const pxi_peer *to, const pxi_message *p
     SAY (core, "probe from %s -> cannot: %s", pxi_core_name (to), px_err_text ((px_err)err));
 }
 
+/* Return whether this peer runs subtasks of the job. Masters know it from its record, except for those of earlier
+ * releases and those that have no record yet. */
+static bool serves (const pxi_core *core, pxi_job_id job)
+{
+    return pxi_peer_serves (&core->self, job.origin);
+}
+
 static void drop_payloads (pxi_core *core, const pxi_message *message)
 {
     for (uint32_t i = 0; i < message->n_attempts; i++)
@@ -641,6 +650,8 @@ void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_message *messag
     const pxi_unable *unable = pxi_unable_now (core, message->module);
     if (core->draining) {
         pxi_worker_cannot (core, from, message, PX_ESTATE, CANNOT_NS);
+    } else if (!serves (core, message->job)) {
+        pxi_worker_cannot (core, from, message, PX_ESTATE, FOREIGN_NS);
     } else if (!pxi_fit_here (core, message) && !PXI_MUTANT (NEED_IGNORED)) {
         pxi_fit_refuse (core, from, message);
     } else if (!pxi_worker_can (core, message->module)) {
@@ -715,6 +726,8 @@ void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_message *mes
         const pxi_attempt *spec = &message->attempts[i];
         if (!PXI_MUTANT (DISPATCH_TWICE) && has_come (core, from, spec->key))
             pxi_core_forget (core, spec->blob); /* the dispatch came twice */
+        else if (!serves (core, spec->job))
+            hand_back (core, from, spec, PXI_RESULT_RETURNED);
         else if (!pxi_worker_can (core, spec->module))
             hand_back (core, from, spec,
                        pxi_bring_dispatched (core, from, spec->module) ? PXI_RESULT_RETURNED

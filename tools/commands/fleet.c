@@ -156,6 +156,7 @@ static bool open_local (fleet *of, const fleet_plan *plan, const char *module, c
     const char *join[] = {px_peer_address (of->submitter), NULL};
     px_peer_options options = PX_PEER_OPTIONS_INIT;
     options.join = join;
+    options.guest_of = px_peer_name (of->submitter);
     options.cluster = cluster_choose (plan->cluster, plan->join || plan->n_local || plan->key);
     options.slots = plan->slots;
     options.executor = executor;
@@ -616,11 +617,10 @@ px_peer *fleet_peer (const fleet *of)
     return of->submitter;
 }
 
-/* Peers that submit for other runs of peer-run are never free. */
 static bool may_run (const fleet *of, const px_peer_other *peer)
 {
     return !peer->unresponsive && !(peer->same_host && of->plan.head.spares_host) &&
-           !command_is_submitter (peer->name);
+           !peer->foreign_guest;
 }
 
 uint32_t fleet_slots (fleet *of)
@@ -644,9 +644,9 @@ bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char
 {
     size_t n;
     const px_peer_other *others = others_of (of, &n);
-    while (n && (command_is_submitter (others[n - 1].name) ||
-                 (others[n - 1].same_host && of->plan.head.spares_host) ||
-                 is_out (context, others[n - 1].name)))
+    while (n &&
+           (others[n - 1].foreign_guest || (others[n - 1].same_host && of->plan.head.spares_host) ||
+            is_out (context, others[n - 1].name)))
         n--;
     return n > 0;
 }

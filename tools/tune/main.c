@@ -488,6 +488,7 @@ static int open_peer (const settings_t *settings, const struct local_cluster *lo
     options.stack_size = settings->stack_kib * 1024;
     options.stack_option = "--stack-kib";
     options.return_output = 1; /* to nobody: the program runs many times */
+    options.guest = 1;
     px_err err = px_peer_open (&options, &bed->peer, why);
     if (err != PX_OK)
         output_tell ("peer-tune: %s\n", *why ? why : px_err_text (err));

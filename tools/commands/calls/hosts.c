@@ -40,7 +40,7 @@ void hosts_look (hosts *of)
                 of->wanted ? of->wanted : "");
     for (const px_peer_other *peer = others; peer < others + n && peer < others + HOSTS_MAX;
          peer++) {
-        if (peer->unresponsive || command_is_submitter (peer->name))
+        if (peer->unresponsive || peer->foreign_guest)
             continue;
         const call_host *known = find (of, peer->name);
         of->has_others |= !peer->same_host;

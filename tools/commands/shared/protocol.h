@@ -24,11 +24,6 @@
 /* The reason of a peer that leaves the commands to the slots of peer-run, or keeps its host free. */
 #define COMMAND_SAME_HOST "it is on the host of peer-run"
 
-static inline bool command_is_submitter (const char *peer_name)
-{
-    return !strncmp (peer_name, COMMAND_SUBMITTER, strlen (COMMAND_SUBMITTER));
-}
-
 /* The exit codes of a shell for a command that it cannot start. */
 enum { EXIT_NOT_STARTED = 126, EXIT_NOT_FOUND = 127 };
 
