@@ -317,7 +317,7 @@ void pxi_branch_return (pxi_core *core, pxi_subtask *subtask, const pxi_returned
                         uint64_t peer, uint32_t err)
 {
     PXI_ASSERT (pxi_list_is_empty (&subtask->attempts));
-    const bool is_kept = pxi_retry_keeps (core, subtask);
+    const bool is_kept = !PXI_MUTANT (USERS_RETRY_GIVEN_BACK) && pxi_retry_keeps (core, subtask);
     if (is_kept || subtask->recipe) {
         if (why->blob)
             ACT (core, PXI_DO_GIVE_BACK, .job = subtask->job->id, .subtask = subtask->id,

@@ -110,7 +110,7 @@ void pxi_fit_returned (const pxi_job *job, const pxi_peer *by)
 pxi_fit pxi_fit_of (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
 {
     uint64_t answer;
-    if (!pxi_peer_serves (&peer->record, job->id.origin))
+    if (!pxi_peer_serves (&peer->record, job->id.origin) && !PXI_MUTANT (USERS_GUEST_SERVES_ALL))
         return PXI_FIT_NOT_ASKED;
     if (!job->need)
         return PXI_FITS;

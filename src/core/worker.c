@@ -562,7 +562,7 @@ void pxi_worker_cannot (pxi_core *core, const pxi_peer *to, const pxi_message *p
  * releases and those that have no record yet. */
 static bool serves (const pxi_core *core, pxi_job_id job)
 {
-    return pxi_peer_serves (&core->self, job.origin);
+    return pxi_peer_serves (&core->self, job.origin) || PXI_MUTANT (USERS_GUEST_SERVES_ALL);
 }
 
 static void drop_payloads (pxi_core *core, const pxi_message *message)

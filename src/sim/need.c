@@ -1,6 +1,9 @@
 /* Needs of virtual jobs. Checked after each step of a peer:
  *
- *   need    only the root runs at a peer that does not fit; no peer of release 0.1.0, which knows no needs, is asked */
+ *   need      only the root runs at a peer that does not fit; no peer of release 0.1.0, which knows no needs, is asked
+ *   guest     a guest runs only the jobs that were submitted to it
+ *   stranded  a subtask that has crashed is not given back to an executor that may not run it: real executors never
+ *             hand it over again */
 #include "core/need.h"
 #include "sim/state.h"
 
@@ -14,6 +17,16 @@ void pxi_sim_need_runs (const pxi_sim_peer *peer, const pxi_sim_job *job, const 
 {
     if (!run->root && !pxi_sim_need_fits (peer->world, peer->index, job->config))
         pxi_check_broken (peer, "need: a subtask at a peer without %s", job->config->need);
+    if (peer->config->guest && job->config->peer != peer->index)
+        pxi_check_broken (peer, "guest: runs a subtask of j%u", job->index + 1);
+}
+
+void pxi_sim_need_given_back (const pxi_sim_peer *peer, const pxi_sim_job *job,
+                              const pxi_action *back)
+{
+    if (back->crashes && !back->flag && !pxi_sim_need_fits (peer->world, peer->index, job->config))
+        pxi_check_broken (peer, "stranded: s%llu has crashed, and cannot run here",
+                          (ull)back->subtask);
 }
 
 void pxi_sim_need_sent (const pxi_sim_peer *from, const pxi_sim_peer *to,

@@ -380,6 +380,8 @@ void pxi_sim_peer_run (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_action *a
     else if (peer->unable && !executor->root &&
              (action->peer || !(action->attempt.stays || action->attempt.n_data)))
         cannot_run (peer, executor, action);
+    else if (peer->config->other_user && action->peer)
+        pxi_virtual_refuse (executor->virtual, action->run, PXI_RESULT_CANNOT);
     else
         pxi_virtual_run (executor->virtual, action->run, action->attempt.blob,
                          action->attempt.shared_blob);
@@ -490,6 +492,7 @@ static void for_executor (pxi_sim_peer *peer, const pxi_action *action)
         pxi_virtual_range (virtual, action->count);
         break;
     case PXI_DO_GIVE_BACK:
+        pxi_sim_need_given_back (peer, executor->job, action);
         if (!action->flag)
             pxi_virtual_give_back (virtual, action->subtask, action->attempts, action->crashes);
         if (action->blob)

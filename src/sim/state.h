@@ -333,6 +333,8 @@ void pxi_sim_data_check (const pxi_sim_peer *peer);
 
 bool pxi_sim_need_fits (const pxi_world *world, uint32_t peer, const pxi_world_job *job);
 void pxi_sim_need_runs (const pxi_sim_peer *peer, const pxi_sim_job *job, const pxi_action *run);
+void pxi_sim_need_given_back (const pxi_sim_peer *peer, const pxi_sim_job *job,
+                              const pxi_action *back);
 void pxi_sim_need_sent (const pxi_sim_peer *from, const pxi_sim_peer *to,
                         const pxi_message *message);
 

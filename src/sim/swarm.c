@@ -535,7 +535,7 @@ static bool is_dependable (const pxi_swarm *swarm, uint32_t index)
             return false; /* it may never come back */
     }
     return peer->facts && !peer->older && !peer->no_module && !peer->absent && !peer->left_behind &&
-           peer->liar == PXI_LIAR_NONE;
+           peer->liar == PXI_LIAR_NONE && !peer->guest && !peer->other_user;
 }
 
 enum { WAYS_IN_TIME = 10 };
@@ -829,13 +829,43 @@ static void draw_data (pxi_swarm *swarm, uint64_t seed)
     }
 }
 
+/* The faults and limits of a world in which users submit as peer-run does: at guests, whose jobs mostly cannot run
+ * where they were submitted. Some peers belong to another user, and refuse all subtasks. Tasks crash once or twice. */
+static void draw_users (pxi_swarm *swarm, uint64_t seed)
+{
+    pxi_prng prng = drawn_from (seed, UINT64_C (0x7573657273));
+    pxi_world_config *config = &swarm->config;
+    uint32_t n_dependable = 0;
+    for (uint32_t i = 0; i < config->n_peers; i++) {
+        pxi_world_peer *peer = &swarm->peers[i];
+        peer->liar = PXI_LIAR_NONE;
+        peer->guest = i && is_root (swarm, i);
+        peer->other_user = !is_root (swarm, i) && one_in (&prng, 3);
+        peer->facts = is_root (swarm, i) && !one_in (&prng, 3) ? NULL : "gpu=1\n";
+        n_dependable += is_dependable (swarm, i);
+    }
+    bool is_found =
+        n_dependable && config->core.view_max + 1 >= config->n_peers && !is_slow (config);
+    for (uint32_t i = 0; i < config->n_jobs; i++) {
+        pxi_world_job *job = &swarm->jobs[i];
+        pxi_serial serial;
+        job->need = "gpu=1";
+        if (!is_found)
+            swarm->peers[job->peer].facts = "gpu=1\n";
+        pxi_workload_serial (&job->tree, NODES_MAX, 0, &serial);
+        job->crash_times = (uint32_t)between (&prng, 1, 2);
+        job->crash_pick = pxi_prng_below (&prng, serial.n_nodes);
+    }
+}
+
 void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
 {
     static void (*const kinds[]) (pxi_swarm * swarm, uint64_t seed) = {
         draw_ranges,   draw_large, draw_hidden,
         draw_programs, draw_needs, draw_requests,
         draw_verify,   draw_heirs, draw_heirs_with_journals,
-        draw_once,     draw_files, draw_data};
+        draw_once,     draw_files, draw_data,
+        draw_users};
     enum { N_KINDS = sizeof kinds / sizeof *kinds };
     uint64_t kind = seed / PXI_SWARM_FROM (1); /* 0 = none of these */
     draw (swarm, seed);
@@ -891,6 +921,7 @@ static const struct part {
     {JOBS ("once", tree.once_levels)},
     {WORLD ("files", n_files)},
     {JOBS ("data", tree.data_ppm)},
+    {PEERS ("other-users", other_user)},
 };
 enum { N_PARTS = sizeof parts / sizeof *parts };
 

@@ -20,6 +20,7 @@
 #define PXI_SWARM_ONCE_FROM PXI_SWARM_FROM (10)    /* subtasks that start at most once */
 #define PXI_SWARM_FILES_FROM PXI_SWARM_FROM (11)   /* large files that tasks want */
 #define PXI_SWARM_DATA_FROM PXI_SWARM_FROM (12)    /* results that stay */
+#define PXI_SWARM_USERS_FROM PXI_SWARM_FROM (13)   /* guests, and peers of another user */
 
 enum { PXI_SWARM_PEERS_MAX = 12, PXI_SWARM_JOBS_MAX = 4, PXI_SWARM_FILES_MAX = 8 };
 

@@ -49,7 +49,9 @@ typedef struct pxi_world_peer {
     bool takes, unfit;       /* it takes programs that it lacks; it can run none of them */
     bool older;              /* understands what release 0.1.0 does */
     bool guest;              /* is there for jobs of its own only */
-    bool absent;             /* until a fault of kind START or MASS_JOIN */
+    /* belongs to another user of the submitting host: it accepts subtasks, which then say that they cannot run */
+    bool other_user;
+    bool absent; /* until a fault of kind START or MASS_JOIN */
     /* takes no connections: others reach it once it has called them */
     bool hidden;
     bool left_behind;  /* gone for good when all is calm */

@@ -8,8 +8,8 @@
 /*  NAME (DEVICE_...: of the worlds with devices; LARGE_...: of those with large payloads; BRING_...: of those with
     programs; NEED_...: of those with needs; REQUEST_...: of those with requests; PROCESSOR_...: of those that compare
     results; HEIR_...: of those with copies; ONCE_...: of those whose subtasks start at most once; FILE_...: of those
-    with large files; DATA_...: of those with results that stay), seed of a world that is red without it,
-    what is taken away */
+    with large files; DATA_...: of those with results that stay; USERS_...: of those with several users), seed of a
+    world that is red without it, what is taken away */
 #define PX_MUTANTS(X)                                                                              \
     X (FORMER_SENDER, 37, "messages of a former self are dropped")                                 \
     X (FORMER_RECEIVER, 20, "messages for a former self are dropped")                              \
@@ -68,6 +68,8 @@
     X (DATA_NOT_REDONE, 7, "a lost result is computed again")                                      \
     X (DATA_ASKED_ONCE, 1, "data that has not come is asked for again")                            \
     X (DATA_HELD_FOREVER, 33, "the data of a lost owner is dropped")                               \
+    X (USERS_RETRY_GIVEN_BACK, 13, "a crashed subtask that is refused waits for another peer")     \
+    X (USERS_GUEST_SERVES_ALL, 13, "a guest runs only its own jobs")                               \
     X (DEVICE_LEASE_KEPT, 2, "a lease of a device ends with its slots")                            \
     X (DEVICE_OVERBOOKED, 2, "a device has no more chunks than slots")
 
