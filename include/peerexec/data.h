@@ -18,6 +18,7 @@
 #define PEEREXEC_DATA_H
 
 #include <peerexec/branch.h>
+#include <peerexec/typed_values.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -150,12 +151,10 @@ PX_INLINE px_err px_map_data (px_task *task, const char *point, px_task_fn *func
     return err;
 }
 
-/** Run a subtask for each of `n` data, and fold their results into *total by `reduce`, in the order of the data.
- *  Errors:    those of px_branch_add_data () and px_branch_join ()
- *  Threads:   the task's own
- *  Since:     0.3 */
-PX_INLINE px_err px_fold_data (px_task *task, const char *point, px_task_fn *function,
-                               const px_data *from, size_t n, px_reduce_fn *reduce, void *total)
+/* Do what px_fold_data () does, and give `reduce` results of this alignment. PX_FOLD_DATA () calls this. */
+PX_INLINE px_err px_fold_data_aligned (px_task *task, const char *point, px_task_fn *function,
+                                       const px_data *from, size_t n, px_reduce_fn *reduce,
+                                       void *total, size_t alignment)
 {
     px_branch branch;
     px_outcome outcome;
@@ -167,10 +166,29 @@ PX_INLINE px_err px_fold_data (px_task *task, const char *point, px_task_fn *fun
     for (i = 0; i < n && err == PX_OK; i++)
         err = px_branch_add_data (branch, function, NULL, 0, from + i, 1);
     err = err == PX_OK ? px_branch_join (branch) : err;
-    for (i = 0; i < n && err == PX_OK && px_branch_result (branch, i, &outcome) == PX_OK; i++)
-        reduce (total, outcome.bytes, outcome.bytes_size);
+    for (i = 0; i < n && err == PX_OK && px_branch_result (branch, i, &outcome) == PX_OK; i++) {
+        px_staging staging;
+        void *result = px_stage (&staging, outcome.bytes, outcome.bytes_size, alignment);
+        if (result) {
+            px_stage_copy (result, outcome.bytes, outcome.bytes_size);
+            reduce (total, result, outcome.bytes_size);
+        } else {
+            err = PX_ENOMEM;
+        }
+        px_value_free (staging.heap);
+    }
     px_branch_close (branch);
     return err;
+}
+
+/** Run a subtask for each of `n` data, and fold their results into *total by `reduce`, in the order of the data.
+ *  Errors:    those of px_branch_add_data () and px_branch_join ()
+ *  Threads:   the task's own
+ *  Since:     0.3 */
+PX_INLINE px_err px_fold_data (px_task *task, const char *point, px_task_fn *function,
+                               const px_data *from, size_t n, px_reduce_fn *reduce, void *total)
+{
+    return px_fold_data_aligned (task, point, function, from, n, reduce, total, 1);
 }
 
 #ifdef __cplusplus

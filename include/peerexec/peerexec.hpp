@@ -18,6 +18,7 @@
 #define PEEREXEC_HPP
 
 #include <cstring>
+#include <memory>
 #include <peerexec/peerexec.h>
 #include <stdexcept>
 #include <string>
@@ -150,6 +151,40 @@ namespace detail
 template <typename type> struct same { /* an argument that does not take part in deduction */
     typedef type as;
 };
+
+/* The value that a function returns, constructed in place: on the heap if it is large, else on the stack. */
+template <typename type, bool is_large = PX_IS_LARGE (type)> struct local {
+    template <typename source> explicit local (const source &make) : value (make ())
+    {
+    }
+    type value;
+};
+template <typename type> struct local<type, true> {
+    template <typename source>
+    explicit local (const source &make)
+        : memory (px_value_new (sizeof (type), alignof (type)), px_value_free),
+          value (*::new (memory ? memory.get () : throw std::bad_alloc ()) type (make ()))
+    {
+    }
+    ~local ()
+    {
+        value.~type ();
+    }
+    std::unique_ptr<void, void (*) (void *)> memory;
+    type &value;
+};
+
+/* A value that is read from bytes. */
+template <typename type> struct received : local<type> {
+    received (const void *data, size_t size)
+        : local<type> ([=] { return bytes_of<type>::read (data, size); })
+    {
+    }
+    type &&take ()
+    {
+        return std::move (this->value);
+    }
+};
 } // namespace detail
 
 /** A branch whose subtasks return one type. Closed, and its subtasks cancelled, when it goes out of scope. */
@@ -186,7 +221,8 @@ template <typename result> class branch
             check (px_branch_result (branch_, i, &outcome));
             if (outcome.code != PX_OK)
                 throw error (err, text_of (outcome), true);
-            results.push_back (bytes_of<result>::read (outcome.bytes, outcome.bytes_size));
+            results.push_back (
+                detail::received<result> (outcome.bytes, outcome.bytes_size).take ());
         }
         check (err);
         return results;
@@ -286,7 +322,7 @@ template <typename self, typename result, typename in> struct shape<result (self
     typedef result output;
     static result call (const self &run, task &, const void *data, size_t size)
     {
-        return run (bytes_of<input>::read (data, size));
+        return run (received<input> (data, size).take ());
     }
 };
 template <typename self, typename result, typename in>
@@ -295,7 +331,7 @@ struct shape<result (self::*) (task &, in) const> {
     typedef result output;
     static result call (const self &run, task &here, const void *data, size_t size)
     {
-        return run (here, bytes_of<input>::read (data, size));
+        return run (here, received<input> (data, size).take ());
     }
 };
 
@@ -304,9 +340,9 @@ template <typename output> struct returning {
     template <typename lambda>
     static px_err run (const lambda &run, task &here, const void *data, size_t size)
     {
-        const output value = shape<lambda>::call (run, here, data, size);
-        return px_task_return (here, bytes_of<output>::data (value),
-                               bytes_of<output>::size (value));
+        const local<output> made ([&] { return shape<lambda>::call (run, here, data, size); });
+        return px_task_return (here, bytes_of<output>::data (made.value),
+                               bytes_of<output>::size (made.value));
     }
 };
 template <> struct returning<void> {

@@ -26,6 +26,9 @@
  * numbers are converted. They contain no pointers. The padding of structs is cleared on the way, so that equal inputs
  * are equal bytes. (clang cannot do that up to version 15 at least: there, memset () a struct before you fill it.)
  *
+ * Types may have any alignment. The calls keep values of more than 64 KiB on the heap, but a function of PX_FUNCTION
+ * that takes or returns a value has it on its stack, as in any call: use PX_TYPED_TASK for large values.
+ *
  * From main (), each call is a job of its own. If it fails, the log says why: in a program of px_main () that is
  * standard error. */
 #ifndef PEEREXEC_TYPED_H
@@ -42,7 +45,8 @@
     {                                                                                              \
         (void)px_caller;                                                                           \
         PX_RETURN_CATCHING (                                                                       \
-            px_caller, (*(result_type *)px_result = name_ (*(const input_type *)px_input), PX_OK)) \
+            px_caller,                                                                             \
+            (PX_STORE (result_type, px_result, name_ (*(const input_type *)px_input)), PX_OK))     \
     }                                                                                              \
     PX_TYPED_PARTS (name_, input_type, result_type)
 
@@ -84,7 +88,8 @@
 
 /** Run a function somewhere, and wait for its result: PX_RUN (px_peer *, function, input, result_type *). */
 #define PX_RUN(peer, name, input, result)                                                          \
-    PX_CALLS (name).px_running (PX_POINTER (px_peer, peer), input,                                 \
+    PX_CALLS (name).px_running (PX_POINTER (px_peer, peer),                                        \
+                                PX_ARGUMENT (PX_CALLS (name).px_copy, input),                      \
                                 PX_RESULTS (PX_CALLS (name).px_results, result))
 
 /** Run a function for each of n items: PX_MAP (px_peer * or px_task *, function, const input_type *, n, result_type *).
@@ -133,15 +138,15 @@
  *  PX_FOLD_DATA (px_task *, function, const px_data *from, n, px_reduce_fn *, void *total).
  *  Since:     0.3 */
 #define PX_FOLD_DATA(task, name, from, n, reduce, total)                                           \
-    px_fold_data (PX_POINTER (px_task, task), #name, PX_CALLS (name).px_typed->function, from, n,  \
-                  reduce, total)
+    px_fold_data_aligned (PX_POINTER (px_task, task), #name, PX_CALLS (name).px_typed->function,   \
+                          from, n, reduce, total, __alignof__(*PX_CALLS (name).px_results))
 
 /* The handle of a spawned subtask of a function, from PX_SPAWN () to PX_SYNC (). */
 #define PX_SUBTASK(name) __typeof__ (*PX_CALLS (name).px_handle)
 
 /** Do what px_spawn () does: PX_SPAWN (px_task *, function, input, PX_SUBTASK (function) *). */
 #define PX_SPAWN(task, name, input, subtask)                                                       \
-    px_spawning_##name (PX_POINTER (px_task, task), input,                                         \
+    px_spawning_##name (PX_POINTER (px_task, task), PX_ARGUMENT (PX_CALLS (name).px_copy, input),  \
                         PX_POINTER (px_subtask_of_##name, subtask))
 
 /** Do what px_sync () does: PX_SYNC (px_task *, PX_SUBTASK (function) *, result_type *). */

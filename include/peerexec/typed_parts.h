@@ -5,6 +5,7 @@
 #include <peerexec/data.h>
 #include <peerexec/job.h>
 #include <peerexec/spawn.h>
+#include <peerexec/typed_values.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -19,57 +20,98 @@ extern "C" {
         px_subtask any;                                                                            \
         result_type *result; /* only says of which type it is */                                   \
     } px_subtask_of_##name_;                                                                       \
+    typedef PX_PARAMETER (px_input_of_##name_) px_parameter_of_##name_;                            \
     static px_err px_whole_##name_ (px_task *px_caller, const void *px_input, size_t px_size);     \
-    static const px_typed_task name_##_task = {px_typed_##name_, px_whole_##name_, #name_,         \
-                                               (uint32_t)sizeof (input_type),                      \
-                                               (uint32_t)sizeof (result_type)};                    \
+    static px_err px_aligning_##name_ (px_task *px_caller, const void *px_input, void *px_result)  \
+    {                                                                                              \
+        return px_call_aligned (px_typed_##name_, px_caller, px_input, sizeof (input_type),        \
+                                __alignof__(input_type), px_result, sizeof (result_type),          \
+                                __alignof__(result_type));                                         \
+    }                                                                                              \
+    static const px_typed_task name_##_task = {                                                    \
+        PX_IS_OVERALIGNED (input_type) || PX_IS_OVERALIGNED (result_type) ? px_aligning_##name_    \
+                                                                          : px_typed_##name_,      \
+        px_whole_##name_, #name_, (uint32_t)sizeof (input_type), (uint32_t)sizeof (result_type)};  \
     static px_err px_whole_##name_ (px_task *px_caller, const void *px_input, size_t px_size)      \
     {                                                                                              \
-        result_type px_value;                                                                      \
+        PX_TYPE_IF (PX_IS_LARGE (result_type), char, px_result_of_##name_) px_small;               \
+        void *px_value = &px_small;                                                                \
         px_err px_failed;                                                                          \
         if (px_size != sizeof (input_type))                                                        \
             return px_root_of (px_caller, &name_##_task, px_input, px_size);                       \
-        px_failed = px_typed_##name_ (px_caller, px_input, &px_value);                             \
-        return px_failed != PX_OK ? px_failed                                                      \
-                                  : px_task_return (px_caller, &px_value, sizeof px_value);        \
+        if (PX_IS_LARGE (result_type)) {                                                           \
+            px_value = px_value_new (sizeof (result_type), __alignof__(result_type));              \
+            if (!px_value)                                                                         \
+                return PX_ENOMEM;                                                                  \
+            PX_CONSTRUCT (px_result_of_##name_, px_value);                                         \
+        }                                                                                          \
+        px_failed = name_##_task.typed (px_caller, px_input, px_value);                            \
+        if (px_failed == PX_OK)                                                                    \
+            px_failed = px_task_return (px_caller, px_value, sizeof (result_type));                \
+        if (PX_IS_LARGE (result_type))                                                             \
+            px_value_free (px_value);                                                              \
+        return px_failed;                                                                          \
     }                                                                                              \
     static const px_task_def px_task_def_##name_ = {#name_, px_whole_##name_};                     \
     PX_IN_SECTION ("px_task_defs")                                                                 \
     static const px_task_def *const px_task_entry_##name_ = &px_task_def_##name_;                  \
     PX_CATCH (px_whole_##name_)                                                                    \
-    __attribute__ ((unused)) static void px_clearing_##name_ (void *px_input)                      \
+    static void px_clearing_##name_ (void *px_input)                                               \
     {                                                                                              \
         PX_CLEAR_PADDING (input_type, px_input);                                                   \
     }                                                                                              \
-    __attribute__ ((unused)) PX_INLINE px_err px_spawning_##name_ (                                \
-        px_task *px_caller, input_type px_input, px_subtask_of_##name_ *px_handle)                 \
+    static void px_clearing_aligned_##name_ (void *px_input)                                       \
     {                                                                                              \
-        px_clearing_##name_ (&px_input);                                                           \
-        return px_spawn (px_caller, &name_##_task, &px_input, &px_handle->any);                    \
+        px_clear_aligned (px_clearing_##name_, px_input, sizeof (input_type),                      \
+                          __alignof__(input_type));                                                \
+    }                                                                                              \
+    __attribute__ ((unused)) PX_INLINE px_err px_spawning_##name_ (                                \
+        px_task *px_caller, px_parameter_of_##name_ px_input, px_subtask_of_##name_ *px_handle)    \
+    {                                                                                              \
+        PX_WITH_INPUT (name_, px_spawn (px_caller, &name_##_task, px_own, &px_handle->any))        \
     }                                                                                              \
     __attribute__ ((unused)) PX_INLINE px_err px_running_##name_ (                                 \
-        px_peer *px_host, input_type px_input, result_type *px_result)                             \
+        px_peer *px_host, px_parameter_of_##name_ px_input, result_type *px_result)                \
     {                                                                                              \
-        px_clearing_##name_ (&px_input);                                                           \
-        return px_run_typed (px_where_peer (px_host), &name_##_task, &px_input, px_result);        \
+        PX_WITH_INPUT (name_,                                                                      \
+                       px_run_typed (px_where_peer (px_host), &name_##_task, px_own, px_result))   \
     }                                                                                              \
     typedef struct px_calls_of_##name_ {                                                           \
         const px_typed_task *px_typed;                                                             \
         px_clear_fn *px_clear;                                                                     \
-        px_err (*px_running) (px_peer *, input_type, result_type *);                               \
-        const px_input_of_##name_ *px_items; /* these three only say of which types they are */    \
+        px_err (*px_running) (px_peer *, px_parameter_of_##name_, result_type *);                  \
+        const px_input_of_##name_ *px_items; /* these four only say of which types they are */     \
         result_type *px_results;                                                                   \
         px_subtask_of_##name_ *px_handle;                                                          \
+        PX_TYPE_IF (PX_IS_LARGE (input_type), px_input_of_##name_, char) * px_copy;                \
     } px_calls_of_##name_;                                                                         \
     __attribute__ ((unused))                                                                       \
     PX_INLINE px_calls_of_##name_ PX_FUNCTION_is_missing_for_##name_ (void)                        \
     {                                                                                              \
         const px_calls_of_##name_ px_calls = {                                                     \
-            &name_##_task, px_clearing_##name_, px_running_##name_, NULL, NULL, NULL};             \
+            &name_##_task,                                                                         \
+            PX_IS_OVERALIGNED (input_type) ? px_clearing_aligned_##name_ : px_clearing_##name_,    \
+            px_running_##name_,                                                                    \
+            NULL,                                                                                  \
+            NULL,                                                                                  \
+            NULL,                                                                                  \
+            NULL};                                                                                 \
         PX_WARN_UNLESS_TRAVELS (input_type);                                                       \
         PX_WARN_UNLESS_TRAVELS (result_type);                                                      \
         return px_calls;                                                                           \
     }
+
+/* Return the value of `call`, in which px_own points to a copy of the parameter px_input with its padding cleared. */
+#define PX_WITH_INPUT(name_, call)                                                                 \
+    void *px_own = PX_OWN_INPUT (px_input_of_##name_, px_input);                                   \
+    px_err px_failed;                                                                              \
+    if (!px_own)                                                                                   \
+        return PX_ENOMEM;                                                                          \
+    px_clearing_##name_ (px_own);                                                                  \
+    px_failed = call;                                                                              \
+    if (PX_IS_LARGE (px_input_of_##name_))                                                         \
+        px_value_free (px_own);                                                                    \
+    return px_failed;
 
 /* Calls reach their function only by this name. So a compiler has one error for a function that is not registered, and
  * the name is its text. */
@@ -82,19 +124,6 @@ extern "C" {
 #define PX_TYPED_TASK_REUSED(name_, input_type, result_type, task_version, ...)                    \
     PX_TYPED_TASK (name_, input_type, result_type)                                                 \
     PX_REUSE (name_, px_whole_##name_, task_version)
-
-#if defined(__has_builtin)
-#if __has_builtin(__builtin_clear_padding)
-#define PX_CLEARS_PADDING 1
-#endif
-#endif
-#if !defined(PX_CLEARS_PADDING)
-#define PX_CLEAR_PADDING(type, value) (void)(value)
-#elif defined(__cplusplus)
-#define PX_CLEAR_PADDING(type, value) px_padding<type>::clear ((type *)(value))
-#else
-#define PX_CLEAR_PADDING(type, value) __builtin_clear_padding ((type *)(value))
-#endif
 
 /* PX_PROGRAM_INIT () defines this: what main () has set before px_main () is the same on all hosts. */
 extern __attribute__ ((weak, visibility ("default"))) const int px_program_init;
@@ -194,21 +223,6 @@ extern "C++" { /* also where a program includes C headers within extern "C" */
 #define PX_WARN_UNLESS_TRAVELS(type) px_value_of<type>::check ()
 #define PX_WHERE(where) px_where_of (where)
 #define PX_NUMBER_OF(pointer) px_number_of (pointer)
-
-#ifdef PX_CLEARS_PADDING
-/* Compilers refuse to do so for std::pair, for example, which can be sent all the same. */
-template <typename type, bool plain = __is_trivially_copyable(type)> struct px_padding {
-    static void clear (type *value)
-    {
-        __builtin_clear_padding (value);
-    }
-};
-template <typename type> struct px_padding<type, false> {
-    static void clear (type *)
-    {
-    }
-};
-#endif
 
 /* A type with a destructor or virtual functions has pointers inside, as std::string and std::vector do. */
 #ifdef __clang__

@@ -20,8 +20,8 @@
 #define PX_INLINE static inline
 #endif
 
-/* Places a definition in a table that the linker builds. Only the table's bounds are referenced, so the entries have to be
- * protected from --gc-sections. */
+/* Places a definition in a table that the linker builds. Only the table's bounds are referenced, so the entries have
+ * to be protected from --gc-sections. */
 #if defined(__has_attribute)
 #if __has_attribute(retain)
 #define PX_IN_SECTION(name) __attribute__ ((used, retain, section (name)))

@@ -146,6 +146,8 @@ scripts = {
      example_modules['uts']]],
   # what C and C++ promise to functions
   'languages': [['languages.py'], 300, [peerexec_shared]],
+  # types, linkers and code models that programs choose
+  'toolchains': [['toolchains.py'], 300, [peerexec_shared]],
   # the tools
   'tools': [['tools.py'], 300,
     [peerd, peer_run, peer_top, px_exec, example_apps['uts'], example_modules['uts'], test_modules]],
@@ -202,7 +204,7 @@ scripts = {
      example_modules['queens'], example_modules['mandelbrot']]],
 }
 foreach name, line : scripts
-  roots = name in ['languages', 'travel', 'bundle', 'bystanders'] ? [meson.project_source_root()] : []
+  roots = name in ['languages', 'toolchains', 'travel', 'bundle', 'bystanders'] ? [meson.project_source_root()] : []
   test('cluster-' + name, python, protocol: 'tap', suite: 'cluster', timeout: line[1], depends: line[2],
     priority: name in ['must-hold', 'tune', 'bench'] ? 1 : 0, # the longest
     args: [files(line[0][0]), roots, meson.project_build_root(), line[0].length() > 1 ? line[0][1] : []])

@@ -133,7 +133,8 @@ def core_includes_only_what_computes(project):
 
 
 # Public headers that need others, which define their subject.
-PUBLIC_HEADERS_NEED = {'errno.h': {'errno.h'}, 'catch.h': {'cstdlib', 'cxxabi.h', 'exception', 'typeinfo'}}
+PUBLIC_HEADERS_NEED = {'errno.h': {'errno.h'}, 'catch.h': {'cstdlib', 'cxxabi.h', 'exception', 'typeinfo'},
+                       'typed_values.h': {'new'}}
 
 
 def public_headers_include_only_each_other(project):

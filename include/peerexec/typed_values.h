@@ -1,0 +1,180 @@
+/* Memory for the inputs and results of typed calls. Programs use the macros of typed.h, not this header.
+ *
+ * The library aligns its buffers to 16 bytes, so a value with a stricter alignment is copied to aligned memory. A large
+ * value is kept on the heap, never on the stack. Both decisions are made at compile time, so other types pay nothing.
+ * The code is in a header because modules also run with the libraries of earlier releases. */
+#ifndef PEEREXEC_TYPED_VALUES_H
+#define PEEREXEC_TYPED_VALUES_H
+
+#include <peerexec/task.h>
+
+#define PX_IS_LARGE(type) (sizeof (type) > 65536)
+#define PX_IS_OVERALIGNED(type) (__alignof__(type) > 16)
+
+/* Return the first address from `address` on that is a multiple of `alignment`, a power of two. */
+PX_INLINE void *px_align_up (void *address, size_t alignment)
+{
+    return (char *)address + (-(uintptr_t)address & (alignment - 1));
+}
+
+/* Allocate aligned memory, to be freed by px_value_free (). NULL = out of memory. */
+PX_INLINE void *px_value_new (size_t size, size_t alignment)
+{
+    void **block = (void **)__builtin_malloc (sizeof *block + alignment + size), **value;
+    if (!block)
+        return NULL;
+    value = (void **)px_align_up (block + 1, alignment);
+    value[-1] = block;
+    return value;
+}
+
+PX_INLINE void px_value_free (void *value)
+{
+    if (value)
+        __builtin_free (((void **)value)[-1]);
+}
+
+/* Memory that stands in for a misaligned value during one call. */
+typedef struct px_staging {
+    void *heap; /* NULL = none is allocated */
+    char buffer[256];
+} px_staging;
+
+/* Return `value` if it is aligned, else uninitialised memory that is; NULL = out of memory. In each case the caller
+ * ends with px_value_free (staging->heap). */
+PX_INLINE void *px_stage (px_staging *staging, const void *value, size_t size, size_t alignment)
+{
+    staging->heap = NULL;
+    if ((uintptr_t)value % alignment == 0)
+        return (void *)(uintptr_t)value;
+    if (size + alignment <= sizeof staging->buffer)
+        return px_align_up (staging->buffer, alignment);
+    return staging->heap = px_value_new (size, alignment);
+}
+
+/* Copy a value to or from the memory that px_stage () has returned for it. */
+PX_INLINE void px_stage_copy (void *to, const void *from, size_t size)
+{
+    if (to != from)
+        __builtin_memcpy (to, from, size);
+}
+
+/* Call the function of a typed task with its input and result aligned. */
+PX_INLINE px_err px_call_aligned (px_err (*function) (px_task *, const void *, void *),
+                                  px_task *task, const void *input, size_t input_size,
+                                  size_t input_alignment, void *result, size_t result_size,
+                                  size_t result_alignment)
+{
+    px_staging of_input, of_result;
+    void *in = px_stage (&of_input, input, input_size, input_alignment);
+    void *out = px_stage (&of_result, result, result_size, result_alignment);
+    px_err err = PX_ENOMEM;
+    if (in && out) {
+        px_stage_copy (in, input, input_size);
+        err = function (task, in, out);
+        if (err == PX_OK)
+            px_stage_copy (result, out, result_size);
+    }
+    px_value_free (of_input.heap);
+    px_value_free (of_result.heap);
+    return err;
+}
+
+#if defined(__has_builtin)
+#if __has_builtin(__builtin_clear_padding)
+#define PX_CLEARS_PADDING 1
+#endif
+#endif
+#if !defined(PX_CLEARS_PADDING)
+#define PX_CLEAR_PADDING(type, value) (void)(value)
+#elif defined(__cplusplus)
+#define PX_CLEAR_PADDING(type, value) px_padding<type>::clear ((type *)(value))
+#else
+#define PX_CLEAR_PADDING(type, value) __builtin_clear_padding ((type *)(value))
+#endif
+
+/* Call a function that clears padding with the value aligned. Without memory, the padding stays as it is. */
+PX_INLINE void px_clear_aligned (void (*clear) (void *), void *value, size_t size, size_t alignment)
+{
+    px_staging staging;
+    void *aligned = px_stage (&staging, value, size, alignment);
+    if (aligned) {
+        px_stage_copy (aligned, value, size);
+        clear (aligned);
+        px_stage_copy (value, aligned, size);
+    }
+    px_value_free (staging.heap);
+}
+
+/* The macros below differ between C and C++:
+ *
+ *     PX_TYPE_IF (condition, a, b)      the type a or b
+ *     PX_PARAMETER (type)               the parameter through which PX_RUN () and PX_SPAWN () pass an input
+ *     PX_ARGUMENT (copy, input)         the argument for it; `copy` points to the type if that is large, else to a char
+ *     PX_OWN_INPUT (type, parameter)    the address of a copy of the input, which is on the heap if it is large
+ *     PX_CONSTRUCT (type, address)      what a declaration without initialiser does to a variable
+ *     PX_STORE (type, address, call)    stores the value of a call */
+#ifdef __cplusplus
+
+extern "C++" { /* also where a program includes C headers within extern "C" */
+#include <new>
+
+template <bool condition, typename a, typename b> struct px_type_if {
+    typedef a type;
+};
+template <typename a, typename b> struct px_type_if<false, a, b> {
+    typedef b type;
+};
+
+#ifdef PX_CLEARS_PADDING
+/* Compilers refuse to do so for std::pair, for example, which can be sent all the same. */
+template <typename type, bool plain = __is_trivially_copyable(type)> struct px_padding {
+    static void clear (type *value)
+    {
+        __builtin_clear_padding (value);
+    }
+};
+template <typename type> struct px_padding<type, false> {
+    static void clear (type *)
+    {
+    }
+};
+#endif
+
+/* Return a copy on the heap; NULL = out of memory. */
+PX_INLINE void *px_value_copy (const void *value, size_t size, size_t alignment)
+{
+    void *copy = px_value_new (size, alignment);
+    return copy ? __builtin_memcpy (copy, value, size) : NULL;
+}
+}
+
+#define PX_TYPE_IF(condition, a, b) px_type_if<(condition), a, b>::type
+#define PX_PARAMETER(type) PX_TYPE_IF (PX_IS_LARGE (type), const type &, type)
+#define PX_ARGUMENT(copy, input) input
+#define PX_OWN_INPUT(type, parameter)                                                              \
+    (PX_IS_LARGE (type) ? px_value_copy (&parameter, sizeof (type), __alignof__(type))             \
+                        : (void *)(uintptr_t)&parameter)
+#define PX_CONSTRUCT(type, address) (void)::new (address) type
+#define PX_STORE(type, address, call) (void)::new (address) type (call)
+
+#else
+
+/* C cannot take the address of any expression. It can assign any expression, which copies without a temporary. */
+#define PX_TYPE_IF(condition, a, b) __typeof__ (*__builtin_choose_expr(condition, (a *)0, (b *)0))
+#define PX_PARAMETER(type) PX_TYPE_IF (PX_IS_LARGE (type), void *, type)
+#define PX_ARGUMENT(copy, input)                                                                   \
+    _Generic ((copy), char *: (input), default: __extension__ ({                                   \
+        __typeof__ (copy) px_copy = px_value_new (sizeof *px_copy, __alignof__ (*(copy)));         \
+        if (px_copy)                                                                               \
+            *px_copy = _Generic (px_copy, char *: 0, default: (input));                            \
+        px_copy;                                                                                   \
+    }))
+#define PX_OWN_INPUT(type, parameter)                                                              \
+    __builtin_choose_expr(PX_IS_LARGE (type), parameter, &parameter)
+#define PX_CONSTRUCT(type, address) (void)0
+#define PX_STORE(type, address, call) (void)(*(type *)(address) = call)
+
+#endif
+
+#endif
