@@ -226,5 +226,7 @@ void pxi_cycle_look (const pxi_fiber *fiber, uint64_t now_ns)
 
 void pxi_cycle_maybe_look (const px_task *task)
 {
-    pxi_cycle_look_at (task->fiber, pxi_clock_ns ());
+    uint64_t now_ns = pxi_clock_ns ();
+    pxi_cycle_look_at (task->fiber, now_ns);
+    pxi_nesting_check (task->fiber, __builtin_frame_address (0), now_ns);
 }

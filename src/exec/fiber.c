@@ -10,7 +10,6 @@
  * the heap of sleepers are under pool->lock. */
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -176,30 +175,6 @@ static void fill_ahead (pxi_fiber *fiber, const char *here)
     pxi_pages_fill (fiber->stack->low + left - more, more);
 }
 
-/* Fail the run if the stacks of the pool have used their share of the memory: its tasks may nest for ever. */
-static void count_depth (pxi_fiber *fiber, const char *here)
-{
-    char name[PX_TASK_NAME_SIZE], message[160];
-    pxi_pool *pool = fiber->pool;
-    size_t depth = (size_t)(fiber->stack->low + fiber->stack->size - here);
-    size_t more = depth > fiber->depth ? depth - fiber->depth : 0;
-    fiber->depth += more;
-    uint64_t most = pxi_stacks_use (&pool->stacks, more);
-    if (!most)
-        return;
-    pxi_pool_name_task (pool, fiber->task ? fiber->task->item : fiber->item, name);
-    snprintf (message, sizeof message,
-              "subtasks are nested so deeply that their stacks have used %llu MiB, 1/%d of the "
-              "memory: does a task spawn itself for ever?",
-              (unsigned long long)(most >> 20), PXI_STACKS_PART);
-    const px_failure why = {
-        .code = PX_ENOMEM, .task = name, .peer = pool->config.peer_name, .message = message};
-    pthread_mutex_lock (&pool->lock);
-    pxi_item *withdrawn = pxi_run_fail (pool, fiber->run, &why);
-    pthread_mutex_unlock (&pool->lock);
-    pxi_item_complete_all (withdrawn);
-}
-
 bool pxi_fiber_goes_deeper (pxi_fiber *fiber, const char *here)
 {
     if (here <= fiber->floor)
@@ -207,8 +182,9 @@ bool pxi_fiber_goes_deeper (pxi_fiber *fiber, const char *here)
     fiber->low = here - fiber->floor > STEP_SIZE ? here - STEP_SIZE : fiber->floor;
     if (!fiber->filled || fiber->low < fiber->filled)
         fill_ahead (fiber, here);
-    pxi_cycle_look_at (fiber, pxi_clock_ns ());
-    count_depth (fiber, here);
+    uint64_t now_ns = pxi_clock_ns ();
+    pxi_cycle_look_at (fiber, now_ns);
+    pxi_nesting_check (fiber, here, now_ns);
     return true;
 }
 
@@ -425,9 +401,7 @@ static void ended (pxi_thread *thread, pxi_fiber *fiber)
 {
     pxi_item *item = fiber->item;
     fiber->item = NULL;
-    if (fiber->depth)
-        atomic_fetch_sub (&thread->pool->stacks.used, fiber->depth);
-    fiber->depth = 0;
+    pxi_nesting_end (fiber);
     fiber_release (thread, fiber);
     end_item (thread->pool, item);
 }
@@ -471,6 +445,7 @@ void pxi_fiber_resume (pxi_thread *thread, pxi_fiber *fiber)
     pxi_run_account (thread, fiber->run, now_ns);
     pxi_lanes_left (thread, fiber);
     pxi_cycle_look_at (fiber, now_ns);
+    pxi_nesting_check (fiber, fiber->context.sp, now_ns);
     pxi_batch_choose (thread, now_ns - began_ns);
     switch (thread->after) {
     case AFTER_WAIT:

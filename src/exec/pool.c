@@ -687,6 +687,7 @@ static void pool_free (pxi_pool *pool)
     free (pool->range_uses);
     free (pool->nests);
     free (pool->strings);
+    pxi_nesting_fini (&pool->nesting);
     free (pool);
 }
 

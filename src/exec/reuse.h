@@ -15,7 +15,8 @@ void pxi_cycle_add (const pxi_pool *pool, const pxi_item *item, char steps[PXI_S
 pxi_item *pxi_cycle_returned (pxi_pool *pool, const pxi_item *item, const pxi_chain *chain);
 /* With the lock. The same, if no item waits for this outcome any more: then it is about others. */
 pxi_item *pxi_cycle_told (pxi_pool *pool, const pxi_cmd_complete *command);
-void pxi_cycle_maybe_look (const px_task *task); /* for calls that are slow anyway */
+/* Look for a cycle, and check the limit on nested tasks. For calls that are slow anyway. */
+void pxi_cycle_maybe_look (const px_task *task);
 
 /* Look if it is time for that. The thread runs the fiber, or has just left it. */
 static inline void pxi_cycle_look_at (const pxi_fiber *fiber, uint64_t now_ns)

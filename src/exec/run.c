@@ -70,8 +70,10 @@ void pxi_run_account (pxi_thread *thread, pxi_pool_run *run, uint64_t now_ns)
     thread->began_ns = now_ns;
     if (n_known)
         atomic_fetch_add_explicit (&run->n_known, n_known, memory_order_relaxed);
-    if (n_done)
+    if (n_done) {
         atomic_fetch_add_explicit (&run->n_done, n_done, memory_order_relaxed);
+        atomic_fetch_add_explicit (&thread->pool->nesting.n_done, n_done, memory_order_relaxed);
+    }
     thread->n_known = thread->n_done = 0;
     thread->counted_from = thread->n_until_look;
     tell_progress (thread->pool, run, now_ns);
@@ -97,6 +99,7 @@ void pxi_run_late (pxi_fiber *fiber, const pxi_item *next)
     pxi_thread *thread = fiber->thread;
     pxi_deque_note (&thread->deque, ALERT_LATE, false);
     pxi_run_progress (fiber, next);
+    pxi_nesting_check (fiber, __builtin_frame_address (0), thread->began_ns);
     thread->look_every = thread->n_until_look = thread->counted_from = 1;
     thread->n_until_timed = thread->timed_every = 1;
 }

@@ -75,13 +75,18 @@ static void read_file (const char *path, char text[FILE_SIZE])
         close (fd);
 }
 
-/* Return the number behind a name in a file of /proc whose numbers are KiB, in bytes. 0 = not there. */
+/* Return the number behind a name in a text of /proc whose numbers are KiB, in bytes. 0 = not there. */
+static uint64_t bytes_in (const char *text, const char *name)
+{
+    const char *at = strstr (text, name);
+    return at ? strtoull (at + strlen (name), NULL, 10) << 10 : 0;
+}
+
 static uint64_t read_bytes (const char *path, const char *name)
 {
     char text[FILE_SIZE];
     read_file (path, text);
-    const char *at = strstr (text, name);
-    return at ? strtoull (at + strlen (name), NULL, 10) << 10 : 0;
+    return bytes_in (text, name);
 }
 
 static uint64_t left_of (int resource, const char *used)
@@ -305,19 +310,18 @@ void pxi_stacks_free (pxi_stacks *stacks, pxi_stack *stack)
     atomic_fetch_sub (&stacks->n, 1);
 }
 
-uint64_t pxi_stacks_use (pxi_stacks *stacks, size_t size)
+uint64_t pxi_memory_total (void)
 {
-    uint64_t used = atomic_fetch_add (&stacks->used, size) + size;
-    if (used <= USUAL_MOST)
-        return 0;
-    uint64_t most = atomic_load (&stacks->used_max);
-    if (!most) {
-        uint64_t total = read_bytes ("/proc/meminfo", "MemTotal:");
-        most =
-            least (total ? total : NO_LIMIT, pxi_cgroup_memory (&pxi_cgroup_own)) / PXI_STACKS_PART;
-        atomic_store (&stacks->used_max, most);
-    }
-    return used > most ? most : 0;
+    uint64_t total = read_bytes ("/proc/meminfo", "MemTotal:");
+    return least (total ? total : NO_LIMIT, pxi_cgroup_memory (&pxi_cgroup_own));
+}
+
+uint64_t pxi_memory_used (void)
+{
+    char text[FILE_SIZE];
+    read_file ("/proc/self/status", text);
+    uint64_t resident = bytes_in (text, "RssAnon:"); /* not in every sandbox */
+    return (resident ? resident : bytes_in (text, "VmRSS:")) + bytes_in (text, "VmSwap:");
 }
 
 void pxi_stack_trim (const pxi_stack *stack)

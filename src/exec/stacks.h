@@ -10,18 +10,14 @@
 #include "exec/stack.h"
 
 #define PXI_STACK_GUARD ((size_t)64 << 20)
-/* Nested subtasks of a job may fill this part of the memory with stacks. */
-enum { PXI_STACKS_PART = 16 };
 
 typedef struct pxi_stacks {
-    size_t size;               /* usable bytes of a new stack */
-    bool given;                /* the size was given, so it holds */
-    _Atomic uint32_t n;        /* stacks that exist */
-    _Atomic uint32_t n_max;    /* most at once; known once there are many */
-    _Atomic uint32_t place;    /* where to look for room next */
-    _Atomic (void *) spare;    /* mappings held back for the rest of the process; NULL = none */
-    _Atomic uint64_t used;     /* bytes that nested subtasks have filled, in all stacks */
-    _Atomic uint64_t used_max; /* 0 = not looked up yet */
+    size_t size;            /* usable bytes of a new stack */
+    bool given;             /* the size was given, so it holds */
+    _Atomic uint32_t n;     /* stacks that exist */
+    _Atomic uint32_t n_max; /* most at once; known once there are many */
+    _Atomic uint32_t place; /* where to look for room next */
+    _Atomic (void *) spare; /* mappings held back for the rest of the process; NULL = none */
 } pxi_stacks;
 
 /* Return how large a stack may be so that there is room for many under the limits of this process: at most 8 MiB. */
@@ -33,8 +29,10 @@ void pxi_stacks_fini (pxi_stacks *stacks);
 /* NULL = no further stack can be had now. Any thread. */
 pxi_stack *pxi_stacks_new (pxi_stacks *stacks);
 void pxi_stacks_free (pxi_stacks *stacks, pxi_stack *stack);
-/* Count further bytes as used. Return the limit if they exceed it; 0 = they do not. Any thread. */
-uint64_t pxi_stacks_use (pxi_stacks *stacks, size_t size);
+/* Return the bytes of memory that this process may have: the host's, or the limit of its control group. */
+uint64_t pxi_memory_total (void);
+/* Return the bytes of memory that this process has filled, including swap and without files; 0 = unknown. */
+uint64_t pxi_memory_used (void);
 /* Have pages that are about to be used there at once: one call costs less than a fault for each. */
 void pxi_pages_fill (void *low, size_t size);
 /* A thread that runs tasks has a stack for signal handlers, which the overflow of a task's stack leaves no other. */

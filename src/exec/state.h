@@ -46,6 +46,7 @@
 #include "core/devices/cut.h"
 #include "core/message.h"
 #include "exec/deque.h"
+#include "exec/nesting.h"
 #include "exec/port.h"
 #include "exec/stacks.h"
 #include "wire/chain.h"
@@ -275,7 +276,7 @@ struct pxi_fiber {
     const char *low;
     const char *floor;  /* at most to here: see pxi_fiber_goes_deeper () */
     const char *filled; /* lowest page of the stack that was filled ahead; NULL = none */
-    size_t depth;       /* bytes of its stack that pool->stacks has counted */
+    size_t depth;       /* bytes of its stack that pool->nesting has counted */
     size_t inline_max;  /* largest input that fits an item and the peer's limit */
     uint32_t usual; /* size of input that px_spawn () copies fastest; UINT32_MAX = over the limit */
     pxi_item *item;
@@ -400,6 +401,7 @@ struct pxi_pool {
     pxi_file_ask *file_asks; /* of tasks that wait for files */
     uint64_t n_file_asks;    /* so far */
     pxi_list reads;          /* of tasks that wait for data */
+    pxi_nesting nesting;     /* not under `lock`; last, away from the fields that all tasks read */
 };
 
 /* Take the oldest item of a list. NULL = the list is empty. */

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "exec/stacks.h"
+#include "exec/state.h"
 #include "exec_rig.h"
 
 /* ---- a pool that can have few ------------------------------------------------------------------- */
@@ -118,10 +119,53 @@ static px_err holds_large_table (px_task *task, const void *input, size_t input_
     return px_task_return (task, &sum, sizeof sum);
 }
 
-enum { TREE, PAIR, COUNTED, RANGES, SLEEPS, LOOP, TABLE };
-static const char *const names[] = {"tree", "pair", "counted", "ranges", "sleeps", "loop", "table"};
-static px_task_fn *const functions[] = {tree,   px_whole_pair, counted,          ranges,
-                                        sleeps, loop,          holds_large_table};
+/* A recursion that stops at level `n_levels`. Each level holds `input_size` bytes as its input and `heap_size` bytes of
+ * its own; the level TABLE_LEVEL holds `table_size` instead. */
+enum { NESTING_LIMIT = 32 << 20, TABLE_LEVEL = 500 };
+static struct recursion {
+    uint64_t n_levels;
+    size_t input_size, heap_size, table_size;
+    bool waits; /* each level, so that the next one gets a stack of its own */
+} recursion;
+
+static px_err descend (px_task *task, const void *input, size_t input_size)
+{
+    static char next[100000]; /* one level writes at a time */
+    uint64_t level = number_in (input) + 1;
+    size_t size = level == TABLE_LEVEL ? recursion.table_size : recursion.heap_size;
+    px_branch branch;
+    if (level == recursion.n_levels)
+        return PX_OK;
+    char *volatile held = memset (malloc (size + 1), 1, size);
+    memcpy (next, &level, sizeof level);
+    px_err err = px_branch_open (task, "test.descend", NULL, &branch);
+    if (err == PX_OK)
+        err = px_branch_add (branch, descend, next, recursion.input_size);
+    if (err == PX_OK && recursion.waits)
+        err = move (task);
+    if (err == PX_OK)
+        err = px_branch_join (branch);
+    free (held);
+    return err;
+}
+
+PX_TYPED_TASK (spawns, uint64_t, uint64_t)
+
+static px_err spawns (px_task *task, const uint64_t *level, uint64_t *result)
+{
+    uint64_t next = *level + 1;
+    px_subtask subtask;
+    if (next == recursion.n_levels)
+        return *result = 0, PX_OK;
+    px_err err = px_spawn (task, &spawns_task, &next, &subtask);
+    return err != PX_OK ? err : px_sync (task, &subtask, result);
+}
+
+enum { TREE, PAIR, COUNTED, RANGES, SLEEPS, LOOP, TABLE, DESCEND, SPAWNS };
+static const char *const names[] = {"tree", "pair",  "counted", "ranges", "sleeps",
+                                    "loop", "table", "descend", "spawns"};
+static px_task_fn *const functions[] = {tree, px_whole_pair,     counted, ranges,         sleeps,
+                                        loop, holds_large_table, descend, px_whole_spawns};
 
 static struct rig_tasks rig_tasks (void)
 {
@@ -140,6 +184,50 @@ Test (stacks, tasks_end_however_few_stacks_there_are, .timeout = 60)
             rig_free (rig);
         }
     }
+}
+
+/* Run a recursion under NESTING_LIMIT. Return the MiB that its failure reports; 0 = it has succeeded. */
+static unsigned recurse (uint32_t task, struct recursion how)
+{
+    struct rig *rig = rig_new (1, 0);
+    pxi_chain chain;
+    unsigned held_mib = 0;
+    recursion = how;
+    ((pxi_pool *)rig->pool)->nesting.limit_bytes = NESTING_LIMIT;
+    start (rig, task, 0);
+    pxi_notice notice = wait_notice (rig, PXI_NOTE_FINISHED);
+    if (notice.finished.outcome.code != PX_OK) {
+        cr_assert_eq (pxi_chain_decode (notice.finished.outcome.chain, &chain), PX_OK);
+        const char *message = chain.failures[chain.n_failures - 1].message;
+        cr_assert (strstr (message, "The limit is 32 MiB"), "%s", message);
+        held_mib = (unsigned)atoi (strstr (message, "hold ") + strlen ("hold "));
+        pxi_chain_fini (&chain);
+    }
+    pxi_notice_release (&notice);
+    rig_free (rig);
+    return held_mib;
+}
+
+/* Each recursion would end at about three times the limit, with stacks that stay below it. */
+Test (stacks, the_limit_on_nesting_counts_all_that_waiting_tasks_hold, .timeout = 60)
+{
+    cr_expect_geq (recurse (SPAWNS, (struct recursion){.n_levels = 150000}), 32);
+    cr_expect_geq (recurse (DESCEND, (struct recursion){.n_levels = 1000, .input_size = 100000}),
+                   32);
+    struct recursion allocates = {.n_levels = 1000, .input_size = 8, .heap_size = 100000};
+    cr_expect_geq (recurse (DESCEND, allocates), 32);
+    allocates.waits = true;
+    cr_expect_geq (recurse (DESCEND, allocates), 32);
+}
+
+Test (stacks, the_limit_on_nesting_spares_one_table_and_shallow_trees, .timeout = 60)
+{
+    const struct recursion table = {
+        .n_levels = 2 * TABLE_LEVEL, .input_size = 8, .table_size = 2 * NESTING_LIMIT};
+    const struct recursion shallow = {
+        .n_levels = 30, .input_size = 8, .heap_size = 3 << 20, .waits = true};
+    cr_expect_eq (recurse (DESCEND, table), 0);
+    cr_expect_eq (recurse (DESCEND, shallow), 0);
 }
 
 Test (stacks, a_task_without_any_stack_says_so)
