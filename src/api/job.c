@@ -219,6 +219,7 @@ static void end_for_program (px_job *job, const px_outcome *outcome)
     if (peer->globals &&
         pxi_globals_end (peer->globals, job->root->module, was_helped, names, sizeof names))
         tell_globals (peer->agent, names, was_helped);
+    pxi_log_deliver (pxi_agent_log (peer->agent), PXI_LOG_DELIVER_NS);
     pxi_console_end (peer->console, outcome);
 }
 
@@ -262,17 +263,35 @@ static px_err submit_task (px_peer *peer, const char *task, const void *input, s
     return err;
 }
 
+px_err pxi_job_refuse (px_peer *peer, const char *task, px_err err, const char *reason, char *why)
+{
+    bool by_profile = err == PX_ECONFIG || err == PX_ESYSTEM;
+    reason = *reason ? reason : px_err_text (err);
+    if (peer && pxi_agent_is_here (peer->agent)) {
+        pxi_log_sink *log = pxi_agent_log (peer->agent);
+        pxi_log (log, PX_LOG_ERROR, by_profile ? "profile" : "job", "%.64s: %s",
+                 task ? task : "a job", reason);
+        pxi_log_deliver (log, PXI_LOG_DELIVER_NS);
+    }
+    return pxi_fail (err, why, "%s", reason);
+}
+
 px_err px_job_submit (px_peer *peer, const char *task, const void *input, size_t input_size,
                       const px_job_options *given, px_job **job_p)
 {
     PXI_KEEP_ERRNO;
     px_job_options options;
     char why[PX_WHY_SIZE] = "";
-    if (!peer || !task || !job_p || (input_size && !input))
-        return PX_EINVAL;
     px_err err = copy_options (given, &options);
     if (err != PX_OK)
-        return err;
+        return pxi_job_refuse (peer, task, err,
+                               "px_job_options has a wrong size, or n_numbers without numbers: "
+                               "initialise it with PX_JOB_OPTIONS_INIT",
+                               NULL);
+    if (!peer || !task || !job_p || (input_size && !input))
+        return pxi_job_refuse (peer, task, PX_EINVAL,
+                               "the peer, the task, the input or the place for the job is NULL",
+                               options.why);
     if (!pxi_agent_is_here (peer->agent))
         return pxi_fail (PX_ESTATE, options.why,
                          "this process is a child of the one in which the peer is open: open a "
@@ -293,19 +312,13 @@ px_err px_job_submit (px_peer *peer, const char *task, const void *input, size_t
     options.why = why;
     pxi_fault_catch (peer->on_fault);
     err = submit_task (peer, task, input, input_size, &options, job_p);
-    if (err == PX_OK) {
-        (*job_p)->on_fault = peer->on_fault;
-        return err;
+    if (err != PX_OK) {
+        pxi_fault_leave (peer->on_fault);
+        return pxi_job_refuse (peer, task, err, why, wanted);
     }
-    pxi_fault_leave (peer->on_fault);
-    if (!why[0])
-        pxi_fail (err, why, "%s", px_err_text (err));
-    if (wanted)
-        memcpy (wanted, why, sizeof why);
-    bool by_profile = err == PX_ECONFIG || err == PX_ESYSTEM;
-    pxi_log (pxi_agent_log (peer->agent), PX_LOG_ERROR, by_profile ? "profile" : "job", "%.64s: %s",
-             task, why);
-    return err;
+    (*job_p)->on_fault = peer->on_fault;
+    pxi_log_deliver (pxi_agent_log (peer->agent), PXI_LOG_DELIVER_NS);
+    return PX_OK;
 }
 
 px_err px_job_wait (px_job *job, uint64_t deadline_ns, px_outcome *outcome)

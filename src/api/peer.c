@@ -453,6 +453,7 @@ static px_err open_peer (const px_peer_options *options, const pxi_membership *m
         return why && why[0] ? err : pxi_fail (err, why, "%s", px_err_text (err));
     }
     warn_of_files (peer->agent);
+    pxi_log_deliver (pxi_agent_log (peer->agent), PXI_LOG_DELIVER_NS);
     peer->number_rises = options->branch_number == PX_NUMBER_DEFAULT;
     *peer_p = peer;
     return PX_OK;

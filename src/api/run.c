@@ -3,6 +3,7 @@
 
 #include <peerexec/job.h>
 
+#include "api/job.h"
 #include "api/peer.h"
 #include "base/error.h"
 #include "base/sized.h"
@@ -52,15 +53,16 @@ px_err px_job_run (px_peer *peer, const char *task, const void *input, size_t in
 {
     px_job *job;
     px_outcome outcome;
+    char *why = options && PXI_HAS (options, why) ? options->why : NULL;
     if (!result && result_size)
-        return PX_EINVAL;
+        return pxi_job_refuse (peer, task, PX_EINVAL, "the place for the result is NULL", why);
     px_err err = px_job_submit (peer, task, input, input_size, options, &job);
     if (err != PX_OK)
         return err;
     err = px_job_wait (job, PX_FOREVER, &outcome);
     if (err == PX_OK)
-        err = take_result (peer, task, &outcome, result, result_size,
-                           options && PXI_HAS (options, why) ? options->why : NULL);
+        err = take_result (peer, task, &outcome, result, result_size, why);
     px_job_free (&job);
+    pxi_log_deliver (pxi_agent_log (peer->agent), PXI_LOG_DELIVER_NS);
     return err;
 }

@@ -8,6 +8,7 @@
 
 #include <peerexec/typed.h>
 
+#include "api/job.h"
 #include "exec/convenience.h"
 
 #define ORDER_MARK UINT64_C (0x7265646f207870ff)
@@ -28,6 +29,12 @@ static px_err run (px_where from, const px_typed_task *typed, const void *input,
     char name[2 * PX_NAME_SIZE_MAX + 2];
     snprintf (name, sizeof name, "%s.%s", from.module, typed->name);
     return px_job_run (from.peer, name, input, input_size, result, result_size, NULL);
+}
+
+/* Return `err`. A call from outside of all tasks also logs the reason, as px_job_run () does. */
+static px_err refuse (px_where from, const px_typed_task *typed, px_err err, const char *reason)
+{
+    return from.task ? err : pxi_job_refuse (from.peer, typed->name, err, reason, NULL);
 }
 
 px_err px_run_typed (px_where from, const px_typed_task *typed, const void *input, void *result)
@@ -84,7 +91,7 @@ static px_err map_as_job (px_where from, const px_typed_task *typed, px_clear_fn
     size_t size = sizeof (order) + items_size + all->shared_size;
     order *root = malloc (size);
     if (!root)
-        return PX_ENOMEM;
+        return refuse (from, typed, PX_ENOMEM, "out of memory while copying the items of a map");
     *root = (order){
         .mark = ORDER_MARK, .kind = ORDER_MAP, .begin = all->shared_size, .end = all->n_items};
     char *items = memcpy (root + 1, all->items, items_size);
@@ -104,7 +111,8 @@ px_err px_map_shared_typed (px_where from, const px_typed_task *typed, px_clear_
         return PX_OK;
     if (!items || !results || !typed->input_size || (shared_size && !shared) ||
         shared_size > PTRDIFF_MAX || n_items > (PTRDIFF_MAX - sizeof (order)) / typed->input_size)
-        return PX_EINVAL;
+        return refuse (from, typed, PX_EINVAL,
+                       "a pointer of the map is NULL, or a size is negative or too large");
     const pxi_mapping all = {items,  typed->input_size, n_items, results, typed->result_size,
                              shared, shared_size};
     return from.task ? map_in_task (from.task, typed, clear, all)
@@ -147,7 +155,8 @@ px_err px_sum_typed (px_where from, const px_typed_task *typed, uint64_t begin, 
                      px_addend number, void *total)
 {
     if (!is_number (number) || begin > end || !total)
-        return PX_EINVAL;
+        return refuse (from, typed, PX_EINVAL,
+                       "the range of the sum ends before it begins, or the total is NULL");
     if (!from.task) {
         const order root = {ORDER_MARK, ORDER_SUM, number, begin, end};
         return run (from, typed, &root, sizeof root, total, typed->result_size);

@@ -52,9 +52,12 @@ static void hand_over (pxi_log_sink *sink, pxi_log_line *line)
         say_dropped (sink, n_dropped);
     if (line)
         sink->fn (sink->context, line->level, line->scope, line->text);
-    free (line);
     pthread_mutex_lock (&sink->lock);
     sink->calling = false;
+    sink->n_delivered += line != NULL;
+    if (line && line->level <= PX_LOG_WARNING)
+        pthread_cond_broadcast (&sink->changed);
+    free (line);
 }
 
 static pxi_log_line *take (pxi_log_sink *sink)
@@ -81,6 +84,7 @@ static void *hand_over_all (void *argument)
             hand_over (sink, take (sink));
             continue;
         }
+        sink->stalled = false;
         pthread_cond_broadcast (&sink->changed); /* for those who flush */
         if (sink->ended)
             break;
@@ -106,6 +110,27 @@ bool pxi_log_flush (pxi_log_sink *sink, uint64_t wait_ns)
     bool idle = is_idle (sink);
     pthread_mutex_unlock (&sink->lock);
     return idle;
+}
+
+static bool owes_urgent (const pxi_log_sink *sink, uint64_t urgent)
+{
+    return sink->n_delivered < urgent && !sink->stalled && !is_idle (sink) &&
+           !pthread_equal (sink->thread, pthread_self ());
+}
+
+void pxi_log_deliver (pxi_log_sink *sink, uint64_t wait_ns)
+{
+    pthread_mutex_lock (&sink->lock);
+    /* The system may have refused the thread. */
+    while (!sink->started && !sink->calling && !is_empty (sink))
+        hand_over (sink, take (sink));
+    uint64_t urgent = sink->urgent;
+    uint64_t deadline_ns = owes_urgent (sink, urgent) ? px_deadline_ns (wait_ns) : 0;
+    while (owes_urgent (sink, urgent)) {
+        if (!pxi_wait (&sink->lock, &sink->changed, deadline_ns))
+            sink->stalled |= owes_urgent (sink, urgent);
+    }
+    pthread_mutex_unlock (&sink->lock);
 }
 
 /* With the lock. */
@@ -164,12 +189,16 @@ static pxi_log_line *make_line (px_log_level level, const char *scope, const cha
 /* With the lock. False: dropped. */
 static bool add (pxi_log_sink *sink, pxi_log_line *line)
 {
-    if (!line || sink->n_lines == PXI_LOG_LINES_MAX)
+    if (!line || sink->n_lines >=
+                     PXI_LOG_LINES_MAX + (line->level == PX_LOG_ERROR ? PXI_LOG_ERRORS_RESERVE : 0))
         return false;
     line->n_dropped = sink->n_dropped;
     sink->n_dropped = 0;
     pxi_list_add_last (&sink->lines, &line->in_sink);
     sink->n_lines++;
+    sink->n_added++;
+    if (line->level <= PX_LOG_WARNING)
+        sink->urgent = sink->n_added;
     return true;
 }
 
@@ -188,7 +217,7 @@ void pxi_log (pxi_log_sink *sink, px_log_level level, const char *scope, const c
     bool added = !sink->ended && add (sink, line);
     sink->n_dropped += !sink->ended && !added;
     /* Without a thread the lines wait for the next attempt to start one. */
-    if (!sink->started && !sink->ended)
+    if (!sink->started && !sink->ended && !sink->calling)
         sink->started = pxi_background_start (&sink->thread, hand_over_all, sink) == 0;
     pthread_cond_broadcast (&sink->changed);
     pthread_mutex_unlock (&sink->lock);

@@ -163,6 +163,27 @@ static void go_on (slow_reader *reader)
     pthread_mutex_unlock (&reader->lock);
 }
 
+Test (log, delivers_errors_but_waits_only_once_for_a_stalled_reader)
+{
+    slow_reader reader;
+    pxi_log_sink sink;
+    begin_slowly (&reader, &sink);
+    for (int i = 0; i < PXI_LOG_LINES_MAX; i++)
+        pxi_log (&sink, PX_LOG_INFO, "s", "line %d", i);
+    pxi_log_deliver (&sink, PX_FOREVER); /* none of them is urgent */
+    pxi_log (&sink, PX_LOG_ERROR, "s", "beyond the limit");
+    pxi_log_deliver (&sink, 1);
+    pxi_log_deliver (&sink, PX_FOREVER);
+    go_on (&reader);
+    cr_assert (pxi_log_flush (&sink, PX_FOREVER));
+    cr_assert_str_eq (reader.newest, "beyond the limit");
+    pxi_log (&sink, PX_LOG_WARNING, "s", "after the stall");
+    pxi_log_deliver (&sink, PX_FOREVER);
+    cr_assert_str_eq (reader.newest, "after the stall");
+    pxi_log_fini (&sink);
+    TEST_NO_LEAKS ();
+}
+
 Test (log, waits_for_no_reader_and_counts_what_it_drops)
 {
     slow_reader reader;

@@ -268,19 +268,27 @@ static void check_failures (px_peer *peer, const char *log)
     const int items[] = {1, 2, 3};
     int results[3];
     char short_result[1];
+    uint64_t n;
     check (PX_MAP (peer, refuse, items, 3, results) == PX_EFAILED, "a failure is returned");
+    check (strstr (log, "typed.refuse #2 on") && strstr (log, "three is too many"),
+           "the log says why before the call returns");
     check (px_job_run (peer, "typed.refuse", items, sizeof *items, short_result, 1, NULL) ==
-               PX_EMALFORMED,
+                   PX_EMALFORMED &&
+               strstr (log, "its result has 4 bytes, not 1"),
            "a result of another size is refused");
     check (px_job_run (peer, "typed.refuse", items, 3, results, sizeof *results, NULL) ==
-               PX_EFAILED,
-           "and so is an input of another size");
-    px_peer_close (&peer, 0); /* the log is complete */
-    check (strstr (log, "typed.refuse #2 on") && strstr (log, "three is too many"),
-           "the log says why");
-    check (strstr (log, "its result has 4 bytes, not 1") &&
+                   PX_EFAILED &&
                strstr (log, "an input of 3 bytes, not 4"),
-           "also what was wrong with the call");
+           "and so is an input of another size");
+    check (px_job_run (peer, "typed.unknown", NULL, 0, NULL, 0, NULL) == PX_ENOTASK &&
+               strstr (log, "typed.unknown: "),
+           "and a task that does not exist");
+    check (px_job_run (peer, "typed.half", NULL, 8, NULL, 0, NULL) == PX_EINVAL &&
+               strstr (log, "typed.half: "),
+           "and a missing input");
+    check (PX_SUM (peer, odd_numbers, 2, 1, &n) == PX_EINVAL && strstr (log, "odd_numbers: "),
+           "and a reversed range");
+    px_peer_close (&peer, 0);
 }
 
 static void check_progress (px_peer *peer)
@@ -312,6 +320,7 @@ static void keep (void *context, px_log_level level, const char *scope, const ch
     size_t used = strlen (log);
     (void)level;
     (void)scope;
+    usleep (10000); /* a slow log, which a call that does not wait would overtake */
     snprintf (log + used, 8192 - used, "%s\n", text);
 }
 
