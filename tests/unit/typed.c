@@ -268,7 +268,7 @@ static void check_failures (px_peer *peer, const char *log)
     const int items[] = {1, 2, 3};
     int results[3];
     char short_result[1];
-    uint64_t n;
+    uint64_t n = 0;
     check (PX_MAP (peer, refuse, items, 3, results) == PX_EFAILED, "a failure is returned");
     check (strstr (log, "typed.refuse #2 on") && strstr (log, "three is too many"),
            "the log says why before the call returns");
