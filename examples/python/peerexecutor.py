@@ -328,10 +328,11 @@ def find_imported(path: str, source: bytes) -> Iterator[str]:
             yield f'{folder}/{name}' if name.endswith('.py') else f'{folder}/{name}/__init__.py'
 
 
-def stamp(path: str) -> Optional[tuple[int, int]]:
+def stamp(path: str) -> Optional[tuple[int, ...]]:
+    """cp -p and tar keep the mtime of a changed file, but no program can set its ctime."""
     with contextlib.suppress(OSError):
         status = os.stat(path)
-        return status.st_mtime_ns, status.st_size
+        return status.st_ino, status.st_ctime_ns, status.st_mtime_ns, status.st_size
     return None
 
 
@@ -340,7 +341,7 @@ class Sources:
 
     def __init__(self) -> None:
         self.files: dict[str, bytes] = {}
-        self.stamps: dict[str, Optional[tuple[int, int]]] = {}
+        self.stamps: dict[str, Optional[tuple[int, ...]]] = {}
         self.seen = 0, list(sys.path)
 
     def update(self) -> bool:
