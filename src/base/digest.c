@@ -2,8 +2,10 @@
 #include "base/digest.h"
 
 #include <endian.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include <nettle/sha2.h>
 #include <nettle/umac.h>
@@ -25,6 +27,9 @@ enum { CHUNK_SIZE = 16384 };
 
 px_err pxi_digest_open_file (int fd, pxi_digest *digest)
 {
+    struct stat status;
+    if (fstat (fd, &status) == 0 && S_ISCHR (status.st_mode)) /* it may never end */
+        return errno = EINVAL, PX_ESYSTEM;
     struct sha256_ctx context;
     sha256_init (&context);
     uint8_t chunk[CHUNK_SIZE];
