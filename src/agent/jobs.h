@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/list.h"
 #include "core/action.h"
+#include "exec/port.h"
 #include "core/job.h"
 #include "module/load.h"
 
@@ -33,6 +34,12 @@ typedef struct pxi_agent_run {
         n_counted; /* subtasks that it has done here and that agent->subtasks_run has counted */
     bool device_failed, device_banned, first; /* on a device: see PXI_EV_FINISHED */
     pxi_agent_alarm stop;
+    struct { /* that waits for signs of a shutdown (agent/process/shutdown.h) */
+        bool is_held;
+        uint64_t run_ns;
+        pxi_outcome outcome;
+        pxi_agent_alarm alarm;
+    } failure;
     pxi_list in_executor; /* or in a list of its device */
 } pxi_agent_run;
 

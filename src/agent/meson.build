@@ -10,7 +10,7 @@ agent_src = files(
   'look/status.c', 'look/timeline.c', 'look/tracing.c', 'look/usage.c', 'look/why.c',
   'process/deaths.c', 'process/executors.c', 'process/frame.c', 'process/lines.c', 'process/outputs.c',
   'process/pipe.c', 'process/printing.c', 'process/process.c', 'process/processes.c', 'process/serve.c',
-  'process/unsettled.c',
+  'process/shutdown.c', 'process/unsettled.c',
   'travel/data.c', 'travel/deliveries.c', 'travel/files.c', 'travel/offers.c', 'travel/programs.c', 'travel/transfers.c',
   'travel/travel.c',
 )

@@ -22,6 +22,7 @@
 #include "agent/process/pipe.h"
 #include "agent/process/printing.h"
 #include "agent/process/processes.h"
+#include "agent/process/shutdown.h"
 #include "agent/requests.h"
 #include "agent/root.h"
 #include "agent/state.h"
@@ -206,7 +207,7 @@ static void on_finished (pxi_agent *agent, pxi_agent_executor *executor,
                          pxi_note_finished *finished)
 {
     pxi_agent_run *run = pxi_map_pointer (&agent->runs, finished->run);
-    if (!run || run->executor != executor)
+    if (!run || run->executor != executor || run->failure.is_held)
         return;
     pxi_lines_flush (agent, executor->process, run->id);
     count_subtasks (agent, run, finished);
@@ -226,7 +227,10 @@ static void on_finished (pxi_agent *agent, pxi_agent_executor *executor,
     if ((finished->result == PXI_RESULT_OK) != (outcome.code == PX_OK))
         outcome.code = finished->result == PXI_RESULT_OK ? PX_OK : PX_EFAILED;
     finished->outcome = (pxi_outcome){0};
-    pxi_notices_finish_run (agent, run, finished->result, finished->run_ns, &outcome);
+    if (finished->result == PXI_RESULT_FAILED)
+        pxi_shutdown_fail_run (agent, run, finished->run_ns, &outcome);
+    else
+        pxi_notices_finish_run (agent, run, finished->result, finished->run_ns, &outcome);
 }
 
 static void on_progress (pxi_agent *agent, const pxi_agent_executor *executor,
@@ -601,6 +605,8 @@ static pxi_result verdict (const pxi_agent_executor *executor, const pxi_agent_r
         return PXI_RESULT_FAILED; /* again, it would need as much */
     if (is_too_old (executor) && !run->root && !run->attempt.once)
         return PXI_RESULT_CANNOT;
+    if (!died->run && pxi_shutdown_is_cause (executor->agent, run, PX_ELOST))
+        return PXI_RESULT_LOST;
     return !died->run || died->run == run->id ? PXI_RESULT_CRASHED : PXI_RESULT_LOST;
 }
 
@@ -670,7 +676,7 @@ static void detach (pxi_agent *agent, pxi_agent_executor *executor)
         pxi_notices_tell_active (agent, job);
 }
 
-/* Take back all that the core is owed from the executor, except for its runs. */
+/* Take back all that the core is owed from the executor, except for the runs that have not ended. */
 static void let_go (pxi_agent *agent, pxi_agent_executor *executor)
 {
     detach (agent, executor);
@@ -679,6 +685,7 @@ static void let_go (pxi_agent *agent, pxi_agent_executor *executor)
     taken_nothing (agent, executor);
     pxi_requests_lost (agent, executor);
     pxi_files_forget (agent, executor->number, 0);
+    pxi_shutdown_release (agent, executor);
 }
 
 static void on_died (pxi_agent *agent, pxi_agent_executor *executor, const pxi_note_died *died)

@@ -98,3 +98,24 @@ static px_err there (px_task *task, const void *input, size_t input_size)
     return err;
 }
 PX_TASK (there)
+
+/* ---- programs whose failure is the task's ----------------------------------------------------- */
+
+static px_err checked (px_task *task, const void *input, size_t input_size)
+{
+    char command[TEXT_SIZE];
+    snprintf (command, sizeof command, "%.*s", (int)input_size, (const char *)input);
+    return system (command) == 0 ? PX_OK : px_task_fail (task, "the program has failed");
+}
+PX_TASK (checked)
+
+/* Run a command in a subtask. With --need, that goes to another peer. */
+static px_err delegate (px_task *task, const void *input, size_t input_size)
+{
+    px_branch branch;
+    px_err err = px_branch_open (task, "programs.delegate", NULL, &branch);
+    if (err == PX_OK)
+        err = px_branch_add (branch, checked, input, input_size);
+    return err == PX_OK ? px_branch_join (branch) : err;
+}
+PX_TASK (delegate)

@@ -257,17 +257,21 @@ static int hear_signals (void)
     sigset_t heard;
     sigemptyset (&heard);
     sigaddset (&heard, SIGCHLD);
+    sigaddset (&heard, SIGTERM);
     sigaddset (&heard, PXI_CHILD_SIGNAL_END);
     return signalfd (-1, &heard, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
 /* Read what came. True: the peer wants this job's processes to end. */
-static bool is_told_to_end (int signals)
+static bool is_told_to_end (const watch *job)
 {
     struct signalfd_siginfo info;
     bool told = false;
-    while (read (signals, &info, sizeof info) == sizeof info)
+    while (read (job->signals, &info, sizeof info) == sizeof info) {
         told |= info.ssi_signo == (unsigned)PXI_CHILD_SIGNAL_END;
+        if (info.ssi_signo == SIGTERM)
+            job->plan->verdict->shutdown.signalled_ns = pxi_clock_ns ();
+    }
     return told;
 }
 
@@ -302,7 +306,7 @@ static int wait_for (watch *job)
     while (!reap (job->inner, &status)) {
         int n = poll (polled, 3, look_ms (plan));
         bool is_over = n > 0 && polled[1].revents != 0;
-        job->is_unwanted |= is_told_to_end (job->signals) || is_over ||
+        job->is_unwanted |= is_told_to_end (job) || is_over ||
                             !usage_is_within (plan->limits, job->inner, plan->verdict);
         if (job->is_unwanted || (plan->program && !begin_is_in_time (plan->program)))
             kill (job->inner, SIGKILL);
@@ -318,9 +322,9 @@ static int wait_for (watch *job)
 
 /* A process that is not a child of the reaper becomes one when its parent has ended. What was started while the tree
  * was read is killed in the next round. */
-static void end_others (int signals)
+static void end_others (const watch *job)
 {
-    struct pollfd polled = {.fd = signals, .events = POLLIN};
+    struct pollfd polled = {.fd = job->signals, .events = POLLIN};
     uint64_t until_ns = pxi_clock_ns () + PATIENCE_NS;
     static pxi_descendants others;
     for (pid_t ended; (ended = waitpid (-1, NULL, WNOHANG)) >= 0;) {
@@ -334,7 +338,7 @@ static void end_others (int signals)
         for (uint32_t i = 0; i < others.n; i++)
             kill (others.pids[i], SIGKILL);
         poll (&polled, 1, ROUND_MS);
-        is_told_to_end (signals);
+        is_told_to_end (job);
     }
 }
 
@@ -363,7 +367,7 @@ static _Noreturn void watch_over (watch *job, const scratch *folder)
     int status = wait_for (job);
     if (WIFSIGNALED (status) && WTERMSIG (status) == SIGKILL)
         job->plan->verdict->out_of_memory = pxi_cgroup_out_of_memory (&pxi_cgroup_own) > n_killed;
-    end_others (job->signals);
+    end_others (job);
     if (job->plan->program && !job->is_unwanted)
         begin_explain (job->plan->program, status);
     remove_folder (job->plan->user, folder);

@@ -21,6 +21,11 @@ pxi_victims *px_exec_victims (void)
     return verdict ? &verdict->victims : NULL;
 }
 
+const pxi_shutdown *px_exec_shutdown (void)
+{
+    return verdict ? &verdict->shutdown : NULL;
+}
+
 /* Return whether the last job has left no process, running or ended: the next job could not be told from those. The
  * reaper is the parent of this process. */
 static int job_end (void)

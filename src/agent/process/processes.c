@@ -16,6 +16,7 @@
 #include "agent/loop.h"
 #include "agent/process/lines.h"
 #include "agent/process/printing.h"
+#include "agent/process/verdict.h"
 #include "agent/state.h"
 #include "agent/travel/travel.h"
 #include "base/assert.h"
@@ -200,6 +201,8 @@ void pxi_processes_flush (pxi_agent *agent)
     PXI_LIST_EACH_OF (pxi_agent_process, process, in_agent, &agent->all_processes) {
         if (process->dead)
             continue;
+        if (agent->draining && process->client->page)
+            pxi_verdict_shutdown (process->client->page)->is_leaving = 1;
         pxi_process_flush (process->client);
         bool wanted = process->client->writable_wanted;
         if (wanted != process->polled_for_writing)

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "agent/event_loop.h"
 #include "agent/process/frame.h"
@@ -113,6 +114,10 @@ static void notify (void *context, pxi_notice *notice)
 static bool send_notice (exec_server *server, const pxi_notice *notice, bool spent)
 {
     pxi_frame frame = {0};
+    struct rusage children;
+    if (notice->kind == PXI_NOTE_FINISHED && notice->finished.result == PXI_RESULT_FAILED &&
+        server->host.page && getrusage (RUSAGE_CHILDREN, &children) == 0)
+        pxi_verdict_shutdown (server->host.page)->has_children = children.ru_minflt > 0;
     pxi_frame_put_notice (&frame, notice);
     frame.header.spent = spent;
     bool sent = pxi_pipe_send (&server->pipe, &frame);

@@ -41,14 +41,35 @@ typedef struct pxi_victims {
 /* Return the table of this executor. px_exec has this function for modules; that of release 0.2.0 does not. */
 pxi_victims *px_exec_victims (void) __attribute__ ((weak, visibility ("default")));
 
+/* A host that shuts down sends SIGTERM to its processes in any order. A failure that may come from that signal waits so
+ * long for the peer to get it, too. */
+#define PXI_SHUTDOWN_GRACE_NS UINT64_C (2000000000)
+
+/* The evidence that this host shuts down (agent/process/shutdown.h). */
+typedef struct pxi_shutdown {
+    _Atomic uint64_t
+        signalled_ns; /* when the reaper last got SIGTERM, which its peer never sends; 0 = never */
+    _Atomic uint32_t is_leaving;   /* set by the peer when it drains */
+    _Atomic uint32_t has_children; /* set by the executor: tasks have waited for other processes */
+} pxi_shutdown;
+
+/* Return the evidence of this executor. px_exec has this function for modules since release 0.4. */
+const pxi_shutdown *px_exec_shutdown (void) __attribute__ ((weak, visibility ("default")));
+
 typedef struct pxi_verdict {
     uint32_t out_of_memory; /* 1 = the kernel has killed it because memory ran out */
     uint32_t newer_code;    /* 1 = the processor does not know an instruction of its code */
     uint32_t limit;         /* pxi_limit that the job has broken */
     pxi_victims victims;
     uint64_t fault; /* address that a task could not access; 0 = none */
+    pxi_shutdown shutdown;
 } pxi_verdict;
 static_assert (PXI_VERDICT_OFFSET + sizeof (pxi_verdict) <= PXI_BESTS_OFFSET, "fits the page");
+
+static inline pxi_shutdown *pxi_verdict_shutdown (px_executor_page *page)
+{
+    return page ? &((pxi_verdict *)(void *)((char *)page + PXI_VERDICT_OFFSET))->shutdown : NULL;
+}
 
 /* Return the table of px_best () in the memory that an executor shares with its peer. */
 static inline pxi_bests *pxi_verdict_bests (px_executor_page *page)

@@ -1,14 +1,18 @@
 #include "commands/worker/blame.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "agent/process/verdict.h"
+#include "base/clock.h"
 #include "base/file.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/worker/setup.h"
 
@@ -49,6 +53,31 @@ void blame_memory (work *of, pid_t pid, uint32_t mark)
         of->result.memory_mib = (uint32_t)victims->limit_mib;
         if (!is_over)
             of->setup->running_max = n_running > 1 ? n_running - 1 : 1;
+    }
+}
+
+/* ---- shutdowns -------------------------------------------------------------------------------- */
+
+enum { LOOK_NS = 2000000, PAUSE_PART = 16, PAUSE_MAX_NS = 200000000 };
+
+/* A command may catch SIGTERM and exit with any code, even 0. The executor's own SIGTERM shows that. Since it may come
+ * a moment later, each failure waits for a small part of the time that the command has run. */
+bool blame_shutdown (const work *of, const command_result *result, uint64_t start_ns)
+{
+    const pxi_shutdown *host = px_exec_shutdown ? px_exec_shutdown () : NULL;
+    if (!host || result->was_ended || result->is_unstarted || result->exit_code < 0)
+        return false;
+    int status = command_status (result->exit_code, result->signal);
+    uint64_t pause_ns = status ? pxi_min (result->run_ns / PAUSE_PART, PAUSE_MAX_NS) : 0;
+    for (uint64_t ended_ns = pxi_clock_ns ();;
+         nanosleep (&(struct timespec){.tv_nsec = LOOK_NS}, NULL)) {
+        bool is_signalled = status == 128 + SIGTERM || host->signalled_ns > start_ns;
+        if (host->is_leaving)
+            return is_signalled || (status && !of->plan->once);
+        uint64_t wait_ns = is_signalled ? PXI_SHUTDOWN_GRACE_NS : pause_ns;
+        if (wait_ns < LOOK_NS || pxi_clock_ns () - ended_ns >= wait_ns ||
+            px_task_cancelled (of->task))
+            return false;
     }
 }
 

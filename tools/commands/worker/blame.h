@@ -15,4 +15,8 @@ void blame_host (work *of, int errors, bool has_written);
 /* Note a fault, and the text that follows "the program lacks" or "it". */
 void blame_note (work *of, command_fault fault, const char *format, ...) PX_PRINTF (3, 4);
 
+/* Return true if the end of a command does not count, since this host shuts down. This may wait for up to two seconds
+ * if SIGTERM has killed the command. `start_ns` is the command's start by pxi_clock_ns (). */
+bool blame_shutdown (const work *of, const command_result *result, uint64_t start_ns);
+
 #endif

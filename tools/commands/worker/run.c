@@ -153,6 +153,7 @@ static void run_program (work *of, char *const *words, const int streams[3], boo
     }
     result->signal = death.signal;
     result->run_ns = pxi_clock_ns () - start_ns;
+    of->is_lost = blame_shutdown (of, result, start_ns);
 }
 
 /* ---- the result ------------------------------------------------------------------------------- */
@@ -231,6 +232,19 @@ static px_err refuse (work *of, const char *why)
     return return_unstarted (of, why);
 }
 
+/* This host shuts down. Its peer reports the failure as a loss (agent/process/shutdown.h). The root of a detached job
+ * gets its own subtasks back without that peer, and starts the command again. */
+static px_err lose (work *of)
+{
+    of->note.size = 0;
+    if (work_has_root ()) {
+        of->result.exit_code = of->result.signal = 0;
+        return return_unstarted (of, "");
+    }
+    px_task_fail (of->task, "the host is shutting down");
+    return PX_ELOST;
+}
+
 /* ---- the command ------------------------------------------------------------------------------ */
 
 /* All who see the page see this, as all users of a host see its list of processes. Outputs stay private. */
@@ -269,9 +283,9 @@ static px_err run_in (workspace *in, work *of)
     else
         run_program (of, words, streams, of->plan->streams && !absolute.is_used);
     standins_end (&absolute, streams + 1);
-    if (err == PX_OK)
+    if (err == PX_OK && !of->is_lost)
         err = workspace_gather (in, of);
-    if (err == PX_OK) {
+    if (err == PX_OK && !of->is_lost) {
         show_failure (of, given);
         blame_host (of, streams[2], in->files.size > 0);
         err = return_all (of, streams + 1, &in->files);
@@ -298,7 +312,7 @@ static px_err run_command (work *of)
     else if (err == PX_OK)
         err = of->plan->server ? server_answer (of) : run_in (&in, of);
     workspace_close (&in);
-    return err;
+    return of->is_lost ? lose (of) : err;
 }
 
 static bool is_unwanted (const work *of)

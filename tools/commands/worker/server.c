@@ -29,6 +29,7 @@
 #include "base/child.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "commands/worker/blame.h"
 #include "commands/worker/launch.h"
 #include "commands/worker/spool.h"
 #include "commands/worker/workspace.h"
@@ -558,7 +559,7 @@ px_err server_answer (work *from)
         return px_task_cannot (task, "programs stay only where tasks have processes of their own");
     if (!open_place (in))
         return px_task_fail (task, "no file for standard error: %s", strerror (errno));
-    while (err == PX_OK && at < end && read_request (&at, end, &request)) {
+    while (err == PX_OK && !from->is_lost && at < end && read_request (&at, end, &request)) {
         command_result result = from->result;
         exchange of = {.work = from,
                        .task = task,
@@ -574,10 +575,11 @@ px_err server_answer (work *from)
             add_result (&results, in, &result, 0);
         else if (err == PX_OK)
             answer (&of, &result, &results);
+        from->is_lost = of.start_ns && blame_shutdown (from, &result, of.start_ns);
         is_unfit |= result.fault == FAULT_SURE;
         at += request.block_size + request.files_size;
     }
-    if (err != PX_OK) {
+    if (err != PX_OK || from->is_lost) {
         free (results.bytes);
         return err;
     }

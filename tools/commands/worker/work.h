@@ -29,7 +29,8 @@ typedef struct work {
     char **environment;             /* of the command; the strings are not its own */
     char number[2][48];             /* PARALLEL_SEQ and PARALLEL_JOBSLOT */
     command_result result;
-    text note; /* of the result */
+    bool is_lost; /* this host shuts down: the result does not count */
+    text note;    /* of the result */
 } work;
 
 /* Read the plan and the piece. False: they are none, or there is no memory. work_close () follows in any case. */
