@@ -141,6 +141,20 @@ def endless(scratch):
             f'so is an endless list that has to be held in memory: {(options or sources)[0]}'
 
 
+def marks(scratch):
+    shared = scratch / 'shared'
+    shared.mkdir()
+    with harness.start(BUILD / 'tools/peer-run', '--shared', '.', '--', 'true', stdin=subprocess.PIPE,
+                       cwd=shared) as killed:
+        left = harness.wait_for(lambda: [*shared.iterdir()])
+        done = run('--shared', '.', '--', 'true', ':::', 'a', cwd=shared)
+        yield ([*shared.iterdir()] == left, done), 'the marker file of --shared stays while its run goes on'
+        killed.kill()
+    harness.wait_for(lambda: not harness.marked())
+    done = run('--shared', '.', '--', 'true', ':::', 'a', cwd=shared)
+    yield (not [*shared.iterdir()], done), 'and the next run removes that of a killed one'
+
+
 def tasks():
     done = run('--quiet', '--', BUILD / 'tests/cluster/work.so', 'print', 'this')
     yield (done.returncode == 0 and done.stdout == b'this', done), 'a task of a module is run as one, behind -- too'
@@ -151,7 +165,7 @@ def main():
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
         for part in (names(), output(), slow_inputs(), ends(scratch), limits(scratch), logs(scratch), first_use(),
-                     endless(scratch), tasks()):
+                     endless(scratch), marks(scratch), tasks()):
             tap.run((good, what, detail) for (good, detail), what in part)
     return tap.end()
 

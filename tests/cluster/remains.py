@@ -111,10 +111,50 @@ def killed(scratch):
         yield from site.cleans_up(f'a job whose {whom} was killed')
 
 
+def power_cut(scratch):
+    """All processes die at once, and nobody cleans up until the next start."""
+    site = Site(scratch, 'power')
+
+    def begin():
+        n = len(sleepers())
+        job = harness.start(*site.command(BUILD / MODULE, 'shell', f'done rmdir "$TMPDIR"; {LEAVE} {SLEEP}'),
+                            **site.more)
+        wait_for(lambda: len(sleepers()) == n + 6)
+        return job
+
+    def start_peerd():
+        Peerd(BUILD, scratch, 'again', '--devices', 'none', modules=(), **site.more).kill()
+
+    living = begin()
+    foreign = site.folder / 'peerexec-0000000000000000'  # of another host that shares the directory
+    foreign.mkdir()
+    kept = set(site.folder.iterdir())
+    for what, restart in ('peerd', start_peerd), ('peer-run', lambda: site.run(BUILD / MODULE, 'shell', 'done true')):
+        job = begin()
+        pids = [job.pid, *harness.descendants_of(job.pid)]
+        for number in signal.SIGSTOP, signal.SIGKILL:
+            harness.signal_all(pids, number)
+        job.wait()
+        wait_for(lambda: all(map(is_dead, pids)))
+        left = set(site.folder.iterdir())
+        restart()
+        yield left > kept == set(site.folder.iterdir()), f'after a power cut, {what} removes the files of dead jobs'
+    living.kill()
+    living.wait()
+    foreign.rmdir()
+    yield from site.cleans_up('the job that went on')
+
+
+def is_dead(pid):
+    with contextlib.suppress(OSError):
+        return pathlib.Path(f'/proc/{pid}/stat').read_text().rsplit(')', 1)[1].split()[0] == 'Z'
+    return True
+
+
 def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as scratch:
-        tap.run(endings(scratch), on_peers(scratch), killed(scratch))
+        tap.run(endings(scratch), on_peers(scratch), killed(scratch), power_cut(scratch))
     return tap.end()
 
 

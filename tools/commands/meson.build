@@ -2,7 +2,7 @@
 commands_inc = [src_inc, inc, include_directories('..')]
 commands_shared = static_library('pxcommandsshared', 'control.c', 'shared/absolute.c', 'shared/archive.c', 'shared/outputs.c',
   'shared/paths.c', 'shared/place.c', 'shared/programs.c', 'shared/shell.c', 'shared/template.c', 'shared/unit.c',
-  'shared/variables.c', '../common/units.c', wire_text_src, module_executable_src,
+  'shared/variables.c', '../common/units.c', '../exec/scratch.c', wire_text_src, module_executable_src,
   include_directories: commands_inc, pic: true, gnu_symbol_visibility: 'hidden')
 
 # Without peers, so that unit tests can use it.

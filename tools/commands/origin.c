@@ -15,6 +15,7 @@
 #include "base/print.h"
 #include "commands/shared/programs.h"
 #include "common/output.h"
+#include "exec/scratch.h"
 
 /* ---- the directory ---------------------------------------------------------------------------- */
 
@@ -71,26 +72,17 @@ static void remove_mark_at_signals (const char *path)
     }
 }
 
-static bool make_mark_in (const char *folder, char mark[PATH_MAX])
+static bool make_mark_in (const char *folder, origin *to)
 {
-    int fd = snprintf (mark, PATH_MAX, "%s/.peer-run-XXXXXX", folder) < PATH_MAX
-                 ? mkostemp (mark, O_CLOEXEC)
-                 : -1;
-    if (fd < 0) {
-        *mark = '\0';
-        return false;
-    }
-    fchmod (fd, S_IRUSR | S_IRGRP | S_IROTH);
-    close (fd);
-    return true;
+    to->mark_lock = scratch_make_mark (folder, to->mark);
+    return to->mark[0] != '\0';
 }
 
 /* The user may have no right to write into the current directory. */
 static bool make_mark (origin *to, const char *shared)
 {
     char above[PATH_MAX];
-    if (!make_mark_in (to->folder, to->mark) &&
-        !(realpath (shared, above) && make_mark_in (above, to->mark)))
+    if (!make_mark_in (to->folder, to) && !(realpath (shared, above) && make_mark_in (above, to)))
         return output_complain (
             "--shared: no file can be made by which other hosts know the directory",
             strerror (errno));
@@ -300,8 +292,10 @@ bool origin_open (origin *made, const origin_plan *plan)
 
 void origin_close (origin *of)
 {
-    if (of->mark[0])
+    if (of->mark[0]) {
         unlink (of->mark);
+        pxi_descriptor_close (of->mark_lock);
+    }
     variables_free (&of->environment);
     text_free_all (of->programs);
     text_free_all (of->versions);

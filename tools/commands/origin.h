@@ -27,6 +27,7 @@ enum { ORIGIN_LOCALES_MAX = 5 };
 typedef struct origin {
     command_place place;
     char folder[PATH_MAX], mark[PATH_MAX], home[PATH_MAX];
+    int mark_lock; /* descriptor that shows that the mark is in use; -1 = none */
     char zone[NAME_MAX + 1], zone_rule[NAME_MAX + 1];
     variables environment;
     bool has_private; /* variables that may be secrets */

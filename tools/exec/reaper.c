@@ -252,6 +252,14 @@ static void remove_folder (const user *owner, const scratch *folder)
     user_end_files (owner);
 }
 
+/* peerd sweeps when it starts. This is for hosts without one, and for reapers that were killed. */
+static void sweep_folders (const user *owner)
+{
+    user_begin_files (owner);
+    scratch_sweep (owner->name ? owner->uid : geteuid ());
+    user_end_files (owner);
+}
+
 static int hear_signals (void)
 {
     sigset_t heard;
@@ -402,7 +410,7 @@ bool reaper_divide (const reaper_plan *plan, scratch *folder)
     sigfillset (&all);
     sigprocmask (SIG_SETMASK, &all, &before);
     user_begin_files (plan->user);
-    scratch_make (folder);
+    int in_use = scratch_make (folder); /* open until the reaper exits */
     user_end_files (plan->user);
     prctl (PR_SET_CHILD_SUBREAPER, 1);
     plan->verdict->victims.limit_mib = plan->limits->job_memory_mib;
@@ -414,8 +422,10 @@ bool reaper_divide (const reaper_plan *plan, scratch *folder)
             close (sockets[1]);
             job.judge = receive_judge (sockets[0]);
         }
+        sweep_folders (plan->user);
         watch_over (&job, folder);
     }
+    pxi_descriptor_close (in_use);
     if (inner < 0)
         remove_folder (plan->user, folder);
     else if (plan->is_confined)

@@ -6,10 +6,12 @@
 #include <czmq.h>
 #include <errno.h>
 #include <limits.h>
+#include <pwd.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
@@ -24,6 +26,7 @@
 #include "common/files.h"
 #include "common/output.h"
 #include "common/say.h"
+#include "exec/scratch.h"
 #include "peerd/files.h"
 #include "peerd/report.h"
 #include "peerd/web.h"
@@ -216,6 +219,17 @@ static void on_fault (int signal, siginfo_t *info, void *context)
     pxi_fault_tell (info->si_addr, "--stack-kib");
 }
 
+/* Remove the temporary files that jobs had when the host lost power. Tasks may have put anything there, so this has no
+ * more rights than they had. */
+static void sweep_temporary_files (const char *task_user)
+{
+    const struct passwd *found = task_user ? getpwnam (task_user) : NULL;
+    uid_t owner = found ? found->pw_uid : geteuid ();
+    setfsuid (owner);
+    scratch_sweep (owner);
+    setfsuid (geteuid ());
+}
+
 /* Before there is a log: the text may also be a remark, or "". */
 static int fail (const char *why)
 {
@@ -304,6 +318,7 @@ int main (int argc, char **argv)
     }
     say_up_to (options.log_level);
     files_raise_limit ();
+    sweep_temporary_files (settings.task_user);
     if (settings.in_process)
         pxi_fault_catch (on_fault);
     struct served served = {.loop.lock = PTHREAD_RWLOCK_INITIALIZER};
