@@ -448,7 +448,7 @@ static int set_program (story_t *story, bed_t *bed, char **arguments, int n_argu
     bed->module = arguments[0];
     bed->wanted = arguments[1];
     if (!program_input (n_arguments > 2 ? arguments[2] : NULL, &bed->input))
-        return complain ("standard input", strerror (errno));
+        return complain ("standard input", bed->input.why);
     bed->argument = n_arguments > 2 ? arguments[2] : "";
     if (pxi_digest_file (arguments[0], &digest) != PX_OK)
         return complain (arguments[0], strerror (errno));
