@@ -159,7 +159,7 @@ static px_peer *open_with (const main_settings *from, const px_peer_options *giv
 {
     char why[PX_WHY_SIZE];
     px_peer *peer = NULL;
-    if (px_peer_open (given, &peer, why) != PX_OK)
+    if (pxi_peer_open (given, true, &peer, why) != PX_OK)
         fprintf (stderr, "%s: %s\n", from->rest[0], why);
     return peer;
 }

@@ -167,7 +167,7 @@ scripts = {
   'tune': [['tune.py'], 300,
     [peer_tune, peer_run, peerd, px_exec, px_program, example_modules['bogosity'], example_modules['pi']]],
   # names, in a network of the test's own
-  'names': [['names.py'], 300, [peerd, peer_run, peer_top, px_exec, px_device, example_modules['uts']]],
+  'names': [['names.py'], 300, [peerd, peer_jobs, peer_run, peer_top, px_exec, px_device, example_modules['uts']]],
   # programs that no other peer has
   'travel': [['travel.py'], 300, [peerd, peer_top, px_exec, px_program, px_device, peerexec_shared]],
   # files that travel with a program
@@ -182,7 +182,10 @@ scripts = {
   # cluster files, on a network of the test's own
   'members': [['members.py'], 300,
     [peerd, peer_bench, peer_jobs, peer_run, peer_top, peer_tune, px_command, px_exec, px_device,
-     example_apps['uts'], example_modules['uts']]],
+     bench_module, example_apps['uts'], example_modules['uts']]],
+  # one configuration for all hosts, on a network of the test's own
+  'seeds': [['seeds.py'], 300,
+    [cluster_work, peerd, peer_run, peer_top, px_exec, px_program, example_modules['uts'], example_programs['fold']]],
   # what people see of a cluster
   'activity': [['activity.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec]],
   'top': [['top.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec, example_modules['pricing']]],
