@@ -99,7 +99,7 @@ scripts = {
   'commands-elsewhere': [['commands_elsewhere.py'], 120, [cluster_work, peerd, peer_run, px_command, px_exec]],
   'commands-files': [['commands_files.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-calls': [['commands_calls.py'], 120, [peerd, peer_cc, peer_run, px_command, px_exec]],
-  'commands-software': [['commands_software.py'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-software': [['commands_software.py'], 120, [cluster_deny, peerd, peer_run, px_command, px_exec]],
   'files-between-hosts': [['files.py'], 120, [cluster_courier, peerd, px_exec, px_program]],
   'data': [['data.py'], 300, [cluster_stays, peerd, peer_run, peer_top, px_exec, px_program, example_programs['pictures'],
     example_programs['records'], example_programs['words']]],
@@ -134,6 +134,7 @@ scripts = {
   'processes': [['processes.py'], 300,
     [cluster_job, cluster_work, peerd, peer_run, peer_top, px_exec, px_device, example_apps['uts'],
      example_modules['uts']]],
+  'shutdown': [['shutdown.py'], 120, [cluster_programs, peerd, peer_run, px_command, px_exec]],
   'remains': [['remains.py'], 300, [cluster_programs, peerd, peer_run, peer_top, px_exec]],
   # what a host allows
   'allowed': [['allowed.py'], 300, [cluster_programs, cluster_work, peerd, peer_run, peer_top, px_command, px_exec]],
