@@ -72,6 +72,7 @@ RETURNS = '{}', './{}.new', '{.}.*', 'own-{#}', 'own-*', 'd', 'd/*', '*', '../be
 HOMES = 'there', 'there', 'missing', 'unset', ''
 LOCALES = {}, {'LANG': 'C.UTF-8'}, {'LC_ALL': 'C'}, {'LANG': 'C', 'LC_CTYPE': 'C.UTF-8'}
 FAULTS = 'SIGKILL', 'SIGKILL', 'SIGTERM', 'SIGSTOP'
+KILL_EXECUTORS = 'executors'  # a further fault, as when the kernel is short of memory
 
 
 def draw_size(rng):
@@ -182,7 +183,12 @@ def draw(rng):
              for step in [draw_step(rng, files, len(peers))] * rng.choice((1, 1, 1, 2))]
     for peer in peers:
         peer['has_locales'] = rng.random() < 0.8
-    return {'locale': rng.choice(LOCALES), 'peers': peers, 'files': files, 'steps': steps}
+    world = {'locale': rng.choice(LOCALES), 'peers': peers, 'files': files, 'steps': steps}
+    world['other_user'] = rng.random() < 0.4  # has a peerd on the user's host, which refuses the commands
+    for step in steps:
+        if not step['fault'] and rng.random() < (0.4 if world['other_user'] else 0.05):
+            step['fault'] = [rng.randrange(len(peers)), KILL_EXECUTORS, rng.randrange(300)]
+    return world
 
 
 # ---- the plain loop -------------------------------------------------------------------------------------
@@ -308,6 +314,8 @@ class Cluster:
         stack.callback(lambda: [peer.kill() for peer in self.peers])
         for number in range(len(self.drawn)):
             self.peers.append(self.begin(number))
+        if world.get('other_user'):
+            self.peers.append(self.begin_other_user(lan.hosts[0]))
 
     def set_memory(self, free):
         file = os.open(self.scratch / 'memory', os.O_WRONLY | os.O_CREAT)
@@ -339,6 +347,21 @@ class Cluster:
                      f'tcp://{place["host"].address}:*', *joins, *sizes, slots=drawn['slots'], modules=(),
                      cwd=self.scratch, **place)
 
+    def begin_other_user(self, host):
+        """Start a peerd on the user's host. In a user namespace of its own, it cannot read the user's environment."""
+        apart_host = harness.Masked(host)
+        apart_host.enter += ['unshare', '--user', '--map-user=1000', '--map-group=1000']
+        return Peerd(BUILD, self.scratch, 'neighbour', '--key', self.key, '--listen', f'tcp://{host.address}:*',
+                     '--join', self.peers[0].address, slots=2, modules=(), cwd=self.scratch,
+                     **harness.user_at(apart_host, self.scratch / 'neighbour-home'))
+
+    def kill_executors(self, number):
+        """Kill the processes of a peer that run tasks, but not the reapers that clean up after them."""
+        for pid in harness.descendants_of(self.peers[number].process.pid):
+            with contextlib.suppress(OSError):
+                if pathlib.Path(f'/proc/{pid}/comm').read_text() == 'px_exec\n':
+                    os.kill(pid, signal.SIGKILL)
+
     @contextlib.contextmanager
     def suffering(self, fault):
         """Have something happen to a peer after a while. It is there again in the end."""
@@ -346,7 +369,8 @@ class Cluster:
             yield
             return
         number, name, after_ms = fault
-        timer = threading.Timer(after_ms / 1000, self.peers[number].signal, [getattr(signal, name)])
+        timer = threading.Timer(after_ms / 1000, lambda: self.kill_executors(number) if name == KILL_EXECUTORS
+                                else self.peers[number].signal(getattr(signal, name)))
         timer.start()
         try:
             yield
@@ -354,8 +378,9 @@ class Cluster:
             timer.join()
             if name == 'SIGTERM':
                 self.peers[number].process.wait(timeout=harness.TIMEOUT_S)
-            self.peers[number].kill()
-            self.peers[number] = self.begin(number)
+            if name != KILL_EXECUTORS:
+                self.peers[number].kill()
+                self.peers[number] = self.begin(number)
 
     def run(self, folder, step):
         """Return the exit code and both outputs of peer-run, and how each command ended."""
