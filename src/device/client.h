@@ -129,7 +129,7 @@ typedef struct pxi_device_finder {
     bool done;
     uint32_t n_devices;
     pxi_device_info devices[PXI_HOST_DEVICES_MAX];
-    char reason[PX_WHY_SIZE]; /* why there is none */
+    char reason[PX_WHY_SIZE]; /* why there is none, or why some are missing */
 } pxi_device_finder;
 
 /* Done at once where no helper can be started. */

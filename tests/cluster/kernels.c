@@ -207,4 +207,19 @@ static px_err all_sampled (px_task *task, const void *input, size_t input_size)
 }
 PX_TASK (all_sampled)
 
+#ifdef PROGRAM
+/* Arguments: a root task and its input. The job runs twice. */
+static int run_twice (px_peer *peer, int argc, char **argv)
+{
+    for (int i = 0; argc == 3 && i < 2; i++) {
+        char text[64];
+        size_t size = (size_t)snprintf (text, sizeof text, "0 of %.20s wrong\n", argv[2]);
+        PX_TRY (px_job_run (peer, argv[1], argv[2], strlen (argv[2]), text, size, NULL));
+        fwrite (text, 1, size, stdout);
+    }
+    return 0;
+}
+PX_PROGRAM ("kernels", run_twice)
+#else
 PX_MODULE ("kernels", "1.0")
+#endif

@@ -18,6 +18,7 @@ endforeach
 
 # ---- devices ----
 cluster_kernels = shared_module('kernels', 'kernels.c', name_prefix: '', dependencies: peerexec_dep)
+cluster_kernels_program = executable('kernels-program', 'kernels.c', c_args: '-DPROGRAM', dependencies: peerexec_dep)
 
 # ---- examples ----
 example_app_list = [readme_embed, readme_self]
@@ -75,7 +76,9 @@ cluster_full_disk = shared_module('full_disk', 'full_disk.c', name_prefix: '', d
 # ---- real peers, by a script each ----
 # test: [script, further arguments], seconds that it may take, what is built for it
 scripts = {
-  'devices': [['devices.py'], 600, [cluster_kernels, peerd, peer_run, peer_top, px_exec, px_device]],
+  'devices': [['devices.py'], 600, [cluster_kernels, cluster_kernels_program, peerd, peer_run, peer_top, px_exec, px_device,
+    px_program]],
+  'nvidia': [['nvidia.py'], 120, [peerd, peer_top, px_exec, px_device]],
   'recurrence': [['recurrence.py'], 120,
     [example_programs['recurrence'], cluster_work, cluster_job, peerd, peer_top, px_exec, px_program]],
   'kept': [['kept.py'], 120,

@@ -93,8 +93,9 @@ static void write_devices (const struct top *top, const json_t *peer, struct tex
     for (size_t i = 0; (device = json_array_get (json_object_get (peer, "devices"), i)); i++)
         write_device (peer, device, text);
     if (*text_of (peer, "devices_why"))
-        text_row (text, "%-16s %-34s %-11s %-11s %4s %5s %s", text_of (peer, "name"), "none", "",
-                  "", "", "", text_of (peer, "devices_why"));
+        text_row (text, "%-16s %-34s %-11s %-11s %4s %5s %s", text_of (peer, "name"),
+                  json_array_size (json_object_get (peer, "devices")) ? "missing" : "none", "", "",
+                  "", "", text_of (peer, "devices_why"));
 }
 
 /* Write the attributes that the owner has given to the host. */

@@ -53,7 +53,8 @@ static px_err no_such (const pxi_device_finder *finder, const char *item, char *
         at += (size_t)snprintf (all + at, sizeof all - at, "%s%u (%s)", i ? ", " : "",
                                 finder->devices[i].index, finder->devices[i].name);
     if (finder->n_devices)
-        return pxi_fail (PX_EINVAL, why, "no device '%.64s': this host has %s", item, all);
+        return pxi_fail (PX_EINVAL, why, "no device '%.64s': this host has %s%s%s", item, all,
+                         finder->reason[0] ? "; " : "", finder->reason);
     return pxi_fail (PX_EINVAL, why, "no device '%.64s': %.400s", item, finder->reason);
 }
 
@@ -139,6 +140,13 @@ static void say_none (pxi_agent *agent, const char *reason)
 {
     snprintf (agent->devices->why, sizeof agent->devices->why, "%s", reason);
     pxi_log (&agent->log, PX_LOG_NOTICE, "device", "no devices, everything runs in C: %s", reason);
+}
+
+/* Report that the host has further devices, which cannot be used. */
+static void say_missing (pxi_agent *agent, const char *reason)
+{
+    snprintf (agent->devices->why, sizeof agent->devices->why, "%s", reason);
+    pxi_log (&agent->log, PX_LOG_WARNING, "device", "%s", reason);
 }
 
 static void finder_start (pxi_agent *agent)
@@ -312,6 +320,8 @@ static void search (pxi_agent *agent, uint64_t now_ns)
     add_all (agent, "all", why);
     if (!devices->n)
         say_none (agent, why[0] ? why : finder->reason);
+    else if (finder->reason[0])
+        say_missing (agent, finder->reason);
 }
 
 void pxi_devices_pass (pxi_agent *agent)

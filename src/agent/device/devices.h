@@ -63,7 +63,7 @@ typedef struct pxi_agent_devices {
     pxi_watch finder_watch;
     uint32_t n;
     pxi_agent_device *all[PXI_HOST_DEVICES_MAX];
-    char why[PX_WHY_SIZE]; /* there is none; "" = there are some, or nobody knows yet */
+    char why[PX_WHY_SIZE]; /* why there is none, or some are missing; "" = no such cause is known */
 } pxi_agent_devices;
 
 static inline bool pxi_device_is_usable (const pxi_agent_device *device)

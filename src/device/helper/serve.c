@@ -18,6 +18,7 @@ int pxi_helper_list (const pxi_helper_config *config)
     char why[PX_WHY_SIZE] = "";
     bool sent = true;
     bool found = pxi_opencl_find (&cl, why);
+    pxi_nvidia_explain (why);
     for (uint32_t i = 0; i < cl.n_devices && sent; i++) {
         pxi_device_message_init (&message, PXI_DEVICE_MSG_DEVICE, 0);
         message.info = cl.info[i];
