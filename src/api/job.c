@@ -191,34 +191,34 @@ static px_err submit (const px_peer *peer, pxi_root *root, const void *input, si
     return PX_OK;
 }
 
-/* The program goes on as it is: it may know what it does. */
-static void tell_globals (pxi_agent *agent, const char *names, bool has_peers)
-{
-    pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "globals", "%s this program has written to %s",
-             has_peers ? "tasks on other hosts do not see what"
-                       : "results of shared tasks are found again, whatever",
-             names);
-}
+typedef bool check_fn (pxi_globals *globals, bool has_peers, char *text, size_t size);
 
-static void begin_globals (const px_peer *peer, const pxi_module *module)
+/* Warn of forgotten global variables, or report that the check was not possible. The program goes on as it is: it may
+ * know what it does. */
+static void check_globals (const px_peer *peer, check_fn *check, bool has_peers)
 {
     char names[PX_WHY_SIZE];
-    bool has_peers = peer->globals && pxi_agent_wait_peers (peer->agent, 1, 0) == PX_OK;
-    if (peer->globals && pxi_globals_begin (peer->globals, module, has_peers, names, sizeof names))
-        tell_globals (peer->agent, names, has_peers);
+    pxi_log_sink *log = pxi_agent_log (peer->agent);
+    if (check (peer->globals, has_peers, names, sizeof names))
+        pxi_log (log, PX_LOG_WARNING, "globals", "%s this program has written to %s",
+                 has_peers ? "tasks on other hosts do not see what"
+                           : "results of shared tasks are found again, whatever",
+                 names);
+    const char *obstacle = pxi_globals_obstacle (peer->globals);
+    if (obstacle)
+        pxi_log (log, PX_LOG_WARNING, "unchecked",
+                 "cannot check whether tasks read global variables that need PX_GLOBAL (): %s",
+                 obstacle);
 }
 
 /* End a job of px_main (). Others may have come after the job was submitted. */
 static void end_for_program (px_job *job, const px_outcome *outcome)
 {
-    char names[PX_WHY_SIZE];
     px_peer *peer = __atomic_exchange_n (&job->program, NULL, __ATOMIC_ACQ_REL);
     if (!peer)
         return;
-    bool was_helped = px_job_shares (job, NULL, 0) > 1;
-    if (peer->globals &&
-        pxi_globals_end (peer->globals, job->root->module, was_helped, names, sizeof names))
-        tell_globals (peer->agent, names, was_helped);
+    if (peer->globals)
+        check_globals (peer, pxi_globals_end, px_job_shares (job, NULL, 0) > 1);
     pxi_log_deliver (pxi_agent_log (peer->agent), PXI_LOG_DELIVER_NS);
     pxi_console_end (peer->console, outcome);
 }
@@ -253,12 +253,13 @@ static px_err submit_task (px_peer *peer, const char *task, const void *input, s
     if (!root)
         return PX_ENOMEM;
     char unused[PX_WHY_SIZE];
-    begin_globals (peer, module);
+    if (peer->globals)
+        check_globals (peer, pxi_globals_begin, pxi_agent_wait_peers (agent, 1, 0) == PX_OK);
     err = submit (peer, root, input, input_size, options, job_p);
     if (err == PX_OK)
         (*job_p)->program = peer->console ? peer : NULL;
     else if (peer->globals)
-        pxi_globals_end (peer->globals, module, false, unused, sizeof unused);
+        pxi_globals_end (peer->globals, false, unused, sizeof unused);
     pxi_root_release (root);
     return err;
 }

@@ -25,6 +25,7 @@
 #include "api/try.h"
 #include "base/child.h"
 #include "core/limits.h"
+#include "module/globals.h"
 
 enum { RESULTS_MIB_DEFAULT = 64 };
 enum { EXIT_OPEN = 1, EXIT_USAGE = 2, EXIT_NOBODY = 5, EXIT_IMPURE = 6 };
@@ -67,7 +68,8 @@ static void print_line (void *context, px_log_level level, const char *scope, co
     else if (level <= PX_LOG_ERROR || is_noted || is_impure || strcmp (scope, "verify") == 0 ||
              strcmp (scope, "results") == 0 ||
              (level <= PX_LOG_WARNING &&
-              (strcmp (scope, "cluster") == 0 || strcmp (scope, "globals") == 0)))
+              (strcmp (scope, "cluster") == 0 || strcmp (scope, "globals") == 0 ||
+               strcmp (scope, "unchecked") == 0)))
         fprintf (stderr, "%s: %s\n", settings->rest[0], text);
 }
 
@@ -300,6 +302,21 @@ static void end_copies (pxi_child *copies, unsigned long n)
         end_copy (&copies[i], deadline_ns);
 }
 
+/* Begin the check for forgotten global variables. NULL = out of memory. */
+static pxi_globals *watch_globals (const main_settings *from, const px_peer *peer,
+                                   const px_module_def *module)
+{
+    const pxi_module *own =
+        module ? pxi_registry_find (pxi_agent_registry (peer->agent), module->name) : NULL;
+    pxi_globals *globals =
+        own ? pxi_globals_new (own, from->rest + (&px_program_init ? from->n_rest : 1),
+                               from->texts[KEEP_RESULTS] != NULL)
+            : NULL;
+    if (own && !globals)
+        fprintf (stderr, "%s: cannot check global variables: out of memory\n", from->rest[0]);
+    return globals;
+}
+
 static int run_job (main_settings *from, const px_module_def *module, px_main_fn *run)
 {
     pxi_child copies[LOCAL_MAX];
@@ -323,7 +340,8 @@ static int run_job (main_settings *from, const px_module_def *module, px_main_fn
         px_peer_wait (peer, (uint32_t)n_wanted, px_deadline_ns (WANTED_NS));
     peer->lent = true;
     peer->on_fault = on_fault;
-    peer->globals = from->globals;
+    pxi_globals *globals = watch_globals (from, peer, module);
+    peer->globals = globals;
     if (from->is_tried && ready)
         pxi_trouble_begin (&trouble, peer, copies[0].pid, copies[1].pid);
     errno = from->error;
@@ -331,6 +349,7 @@ static int run_job (main_settings *from, const px_module_def *module, px_main_fn
     pxi_trouble_end (&trouble);
     peer->lent = false;
     px_peer_close (&peer, px_deadline_ns (DRAIN_NS));
+    pxi_globals_free (&globals);
     px_peer_close (&processes, 0);
     if (from->help[0])
         fprintf (stderr, "%s: %s\n", from->rest[0], from->help);
@@ -357,14 +376,8 @@ int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run
         code = pxi_try (argv[0], argv, "--px-with");
     } else if (is_right) {
         pxi_main_settings_find_key (&settings);
-        settings.globals =
-            settings.numbers[SERVE]
-                ? NULL
-                : pxi_globals_new (settings.rest + (&px_program_init ? settings.n_rest : 1),
-                                   settings.texts[KEEP_RESULTS] != NULL);
         code =
             settings.numbers[SERVE] ? serve (&settings, module) : run_job (&settings, module, run);
-        pxi_globals_free (&settings.globals);
     }
     free (settings.copy);
     free (settings.also);

@@ -6,7 +6,6 @@
 #include <stdbool.h>
 
 #include "api/console.h"
-#include "module/globals.h"
 #include "net/transport.h"
 
 #define STACK_OPTION "--px-stack-kib"
@@ -40,7 +39,6 @@ typedef struct main_settings {
     int n_joins;
     const char **with, **also, **copy; /* each ends with NULL */
     int n_with, n_also, n_copy;
-    pxi_globals *globals;
     pxi_console console;
     int error;   /* the errno that `run` finds */
     char **rest; /* the program's own arguments, its name first */

@@ -1,13 +1,15 @@
-/* Copies of the program's variables: as they were when the program began, and when its latest job ended. What has
- * changed since then is the program's doing, also in variables that tasks write. Pages that were never touched are
- * zero, and take no memory in a copy either. */
+/* Snapshots of the program's variables: as they were when the program began, and when its latest job ended. A change
+ * since then is the program's doing, also in variables that tasks write.
+ *
+ * While the program has little data, a snapshot is a copy of all of it, and the search for the variables that tasks
+ * read can wait until it is needed. With more data, the search comes first, and a snapshot is a checksum of each
+ * variable that it has found. */
 #include "module/globals.h"
 
 #include <ctype.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <link.h>
 #include <pthread.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -16,23 +18,35 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "module/load.h"
+#include "module/pages.h"
 #include "module/reads.h"
 
 enum {
-    VARIABLES_MAX = 256 << 20, /* bytes; a program with more is not looked at */
-    /* bytes that are copied. What lies behind them counts as unchanged */
-    COPY_MAX = 1 << 20,
-    GIVEN_MAX = 1 << 12, /* bytes of a variable that main () sets from arguments */
+    GIVEN_MAX = 1 << 12, /* bytes of a variable that are compared with the arguments */
     NAMED_MAX = 3,
+    NS_PER_BYTE =
+        8, /* run time that pays for reading another byte of a large variable: about 3 % */
 };
+#define READ_AT_ONCE (UINT64_C (4) << 30) /* bytes of large variables that may be read besides */
 
-typedef struct copy {
-    char *bytes; /* NULL = there is none */
-    size_t size; /* of what is known */
-} copy;
+typedef enum moment {
+    AT_START,
+    AT_FIRST_JOB, /* taken only if no other peer was there */
+    AT_BEGIN,     /* of the latest job that ran alone */
+    AT_REST,      /* after the latest job */
+    NOW,
+} moment;
+
+_Static_assert(NOW + 1 == PXI_SNAPSHOTS, "a variable has a checksum for each moment");
+
+typedef struct snapshot {
+    bool is_taken;
+    char *copy; /* NULL = the variables have checksums instead */
+} snapshot;
 
 typedef struct search {
     bool is_done;
@@ -41,144 +55,80 @@ typedef struct search {
 
 struct pxi_globals {
     pthread_mutex_t lock;
-    char *begin;   /* of all that can be written in the program's file */
-    off_t file_at; /* where that begins in the file */
-    /* the first file_size bytes began with what the file has, all others with 0 */
-    size_t size, file_size, page_size;
+    const pxi_module *module;
     char *const *arguments;
-    copy at_start, at_first_job; /* the latter if no other peer was there */
-    copy at_begin, at_rest;      /* when the latest job began that ran alone, and when it ended */
+    pxi_pages pages;
+    snapshot snapshots[NOW];
+    uint64_t started_ns, n_read; /* bytes of large variables, for checksums */
     uint32_t n_jobs;             /* that run */
-    bool is_at_rest;             /* no job has begun since then */
+    bool is_at_rest;             /* no job has begun since AT_REST */
     bool has_begun, has_peers, keeps_results;
     search of_all, of_shared; /* tasks */
+    const char *obstacle;     /* of a check that was wanted; NULL = none */
+    bool is_obstacle_told;
 };
-
-static int take_program (struct dl_phdr_info *info, size_t size, void *context)
-{
-    pxi_globals *globals = context;
-    for (int i = 0; i < info->dlpi_phnum; i++) {
-        const ElfW (Phdr) *part = &info->dlpi_phdr[i];
-        if (part->p_type != PT_LOAD || !(part->p_flags & PF_W))
-            continue;
-        uintptr_t begin = info->dlpi_addr + part->p_vaddr,
-                  page = begin & ~(uintptr_t)(globals->page_size - 1);
-        globals->begin = (char *)page;
-        globals->file_at = (off_t)(part->p_offset - (begin - page));
-        globals->file_size = begin - page + part->p_filesz;
-        globals->size = begin - page + part->p_memsz;
-    }
-    return 1;
-}
-
-/* ---- copies ------------------------------------------------------------------------------------ */
-
-/* Return whether the page at this place has been touched, for every page. NULL = no memory. */
-static unsigned char *touched_pages (const pxi_globals *globals)
-{
-    size_t n = (globals->size + globals->page_size - 1) / globals->page_size;
-    unsigned char *touched = malloc (n);
-    if (touched && mincore (globals->begin, globals->size, touched) == 0)
-        return touched;
-    free (touched);
-    return NULL;
-}
-
-/* AddressSanitizer has memcpy () complain of the room that it leaves between variables. */
-static void copy_bytes (void *to, const void *from, size_t size)
-{
-    __asm__ volatile("rep movsb" : "+D"(to), "+S"(from), "+c"(size) : : "memory");
-}
-
-static bool was_touched (const pxi_globals *globals, const unsigned char *touched, size_t at)
-{
-    return at < globals->file_size || (touched[at / globals->page_size] & 1);
-}
-
-static size_t page_at (const pxi_globals *globals, size_t at, size_t end)
-{
-    return end - at < globals->page_size ? end - at : globals->page_size;
-}
-
-/* `to` may have an earlier copy, whose memory serves again. */
-static void copy_all (const pxi_globals *globals, copy *to)
-{
-    unsigned char *touched = touched_pages (globals);
-    void *room = to->bytes;
-    if (!room)
-        room = mmap (NULL, globals->size, PROT_READ | PROT_WRITE,
-                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    size_t copied = 0;
-    *to = (copy){room == MAP_FAILED ? NULL : room, touched ? globals->size : 0};
-    for (size_t at = 0; to->bytes && at < to->size; at += globals->page_size) {
-        size_t size = page_at (globals, at, globals->size);
-        if (!was_touched (globals, touched, at))
-            continue;
-        if ((copied += size) > COPY_MAX)
-            to->size = at;
-        else
-            copy_bytes (to->bytes + at, globals->begin + at, size);
-    }
-    free (touched);
-}
-
-static void drop (const pxi_globals *globals, copy *old)
-{
-    if (old->bytes)
-        munmap (old->bytes, globals->size);
-    *old = (copy){0};
-}
 
 /* ---- what has changed -------------------------------------------------------------------------- */
 
-/* AddressSanitizer has memcmp () complain as well. */
-PXI_UNCHECKED static bool is_same (const char *a, const char *b, size_t size)
+static const char *bytes_at (const pxi_globals *globals, const pxi_variable *variable, moment when)
 {
-    size_t i = 0;
-    for (uint64_t x, y; i + sizeof x <= size; i += sizeof x) {
-        __builtin_memcpy (&x, a + i, sizeof x);
-        __builtin_memcpy (&y, b + i, sizeof y);
-        if (x != y)
-            return false;
+    const char *copy = globals->snapshots[when].copy, *at = variable->at;
+    return copy ? copy + (at - globals->pages.begin) : at;
+}
+
+/* Return the checksum of the variable as it is. A large one is given up if reading it slows the program down. */
+static uint64_t checksum_now (pxi_globals *globals, pxi_reads *reads, pxi_variable *variable)
+{
+    uint64_t n_read = 0;
+    if (variable->is_summed || variable->is_told)
+        return variable->checksums[NOW];
+    variable->is_summed = true;
+    variable->checksums[NOW] =
+        pxi_pages_checksum (variable->at, variable->size, variable->file_at >= 0, &n_read);
+    if (n_read <= PXI_PAGES_CHEAP_SIZE)
+        return variable->checksums[NOW];
+    globals->n_read += n_read;
+    if (globals->n_read > READ_AT_ONCE + (pxi_clock_ns () - globals->started_ns) / NS_PER_BYTE) {
+        variable->is_told = true;
+        reads->obstacle = "comparing its large arrays for each job takes too long, so they are "
+                          "skipped from now on";
     }
-    while (i < size && a[i] == b[i])
-        i++;
-    return i == size;
+    return variable->checksums[NOW];
 }
 
-/* `now`: NULL = as it is. Of a variable that was copied in part, that part counts. */
-static bool differs (const pxi_globals *globals, const pxi_variable *variable, const copy *before,
-                     const copy *now)
+/* The program has run since the last call, so the checksums of NOW are out of date. */
+static void forget_now (pxi_reads *reads)
 {
-    size_t at = (size_t)((const char *)variable->at - globals->begin);
-    size_t known = now && now->size < before->size ? now->size : before->size;
-    if (!before->bytes || (now && !now->bytes) || at >= known)
-        return false;
-    size_t size = variable->size < known - at ? variable->size : known - at;
-    return !is_same (before->bytes + at, (now ? now->bytes : globals->begin) + at, size);
+    for (size_t i = 0; i < reads->n; i++)
+        reads->variables[i].is_summed = false;
 }
 
-static bool has_changed (const pxi_globals *globals)
+static uint64_t checksum_at (const pxi_globals *globals, const pxi_variable *variable, moment when)
 {
-    unsigned char *touched = touched_pages (globals);
-    const copy *before = &globals->at_start;
-    bool same = true;
-    for (size_t at = 0; touched && same && at < before->size; at += globals->page_size)
-        same =
-            !was_touched (globals, touched, at) ||
-            is_same (before->bytes + at, globals->begin + at, page_at (globals, at, before->size));
-    free (touched);
-    return !same;
+    uint64_t n_read = 0;
+    if (when == NOW || !globals->snapshots[when].copy)
+        return variable->checksums[when];
+    return pxi_pages_checksum (bytes_at (globals, variable, when), variable->size,
+                               variable->file_at >= 0, &n_read);
+}
+
+/* The checksum of NOW is up to date. */
+static bool differs (const pxi_globals *globals, const pxi_variable *variable, moment before,
+                     moment after)
+{
+    return globals->snapshots[before].is_taken &&
+           (after == NOW || globals->snapshots[after].is_taken) &&
+           checksum_at (globals, variable, before) != checksum_at (globals, variable, after);
 }
 
 /* Return whether the program itself has written to the variable. `since`: what counts as its beginning. */
-static bool was_set (const pxi_globals *globals, const pxi_variable *variable, const copy *since)
+static bool was_set (const pxi_globals *globals, const pxi_variable *variable, moment since)
 {
     if (!variable->is_written)
-        return differs (globals, variable, since, NULL);
-    return variable->is_set || differs (globals, variable, since, &globals->at_first_job) ||
+        return differs (globals, variable, since, NOW);
+    return variable->is_set || differs (globals, variable, since, AT_FIRST_JOB) ||
            ((globals->is_at_rest || !globals->has_begun) &&
-            differs (globals, variable, globals->is_at_rest ? &globals->at_rest : since, NULL));
+            differs (globals, variable, globals->is_at_rest ? AT_REST : since, NOW));
 }
 
 /* Return whether the variable is one of a function. */
@@ -192,11 +142,11 @@ static bool is_in_function (const char *name)
  * when a job ends: a variable that has changed in it is one that they fill themselves, as the buffer of a function. */
 static bool is_certain (const pxi_globals *globals, pxi_variable *variable, bool is_end)
 {
-    const copy *before = globals->at_begin.bytes ? &globals->at_begin : &globals->at_first_job;
+    moment before = globals->snapshots[AT_BEGIN].is_taken ? AT_BEGIN : AT_FIRST_JOB;
     if (!variable->is_written)
         return true;
     variable->is_set = true;
-    variable->is_told |= is_end && differs (globals, variable, before, NULL);
+    variable->is_told |= is_end && differs (globals, variable, before, NOW);
     return is_end && !variable->is_told;
 }
 
@@ -263,22 +213,50 @@ static void find_given (const pxi_globals *globals, pxi_reads *reads)
     int fd = open ("/proc/self/exe", O_RDONLY | O_CLOEXEC);
     for (size_t i = 0; fd >= 0 && i < reads->n; i++) {
         pxi_variable *variable = &reads->variables[i];
-        size_t at = (size_t)((const char *)variable->at - globals->begin), size = variable->size;
+        size_t size = variable->size < GIVEN_MAX ? variable->size : GIVEN_MAX;
         char before[GIVEN_MAX] = {0};
-        if (size > GIVEN_MAX || at + size > globals->at_start.size)
-            continue;
-        if (at >= globals->file_size ||
-            pxi_file_read_at (fd, before, size, globals->file_at + (off_t)at) == (ssize_t)size)
+        if (variable->file_at < 0 ||
+            pxi_file_read_at (fd, before, size, variable->file_at) == (ssize_t)size)
             variable->is_given =
-                is_given (globals->at_start.bytes + at, before, size, globals->arguments);
+                is_given (bytes_at (globals, variable, AT_START), before, size, globals->arguments);
     }
     pxi_descriptor_close (fd);
+}
+
+/* ---- snapshots --------------------------------------------------------------------------------- */
+
+static void search_once (pxi_globals *globals, search *in)
+{
+    if (in->is_done)
+        return;
+    in->is_done = true;
+    pxi_reads_find (globals->module, in == &globals->of_shared, &in->reads);
+    find_given (globals, &in->reads);
+}
+
+static void take_checksums (pxi_globals *globals, search *in, moment when)
+{
+    search_once (globals, in);
+    for (size_t i = 0; i < in->reads.n; i++) {
+        pxi_variable *variable = &in->reads.variables[i];
+        variable->checksums[when] = checksum_now (globals, &in->reads, variable);
+    }
+}
+
+static void take_snapshot (pxi_globals *globals, moment when)
+{
+    globals->snapshots[when].is_taken = true;
+    if (pxi_pages_copy (&globals->pages, &globals->snapshots[when].copy))
+        return;
+    take_checksums (globals, &globals->of_all, when);
+    if (globals->module->n_shared)
+        take_checksums (globals, &globals->of_shared, when);
 }
 
 /* ---- what is said ------------------------------------------------------------------------------ */
 
 /* Return whether PX_GLOBAL () takes the variable, as far as its value tells: no part of it is an address. */
-static bool can_travel (const pxi_globals *globals, const pxi_variable *variable)
+static bool can_travel (const pxi_variable *variable)
 {
     unsigned char touched;
     uintptr_t value;
@@ -286,7 +264,7 @@ static bool can_travel (const pxi_globals *globals, const pxi_variable *variable
         return false;
     for (size_t at = 0; at + sizeof value <= variable->size; at += sizeof value) {
         __builtin_memcpy (&value, (const char *)variable->at + at, sizeof value);
-        value &= ~(uintptr_t)(globals->page_size - 1);
+        value &= ~(uintptr_t)(sysconf (_SC_PAGESIZE) - 1);
         if (value && mincore ((void *)value, 1, &touched) == 0)
             return false;
     }
@@ -311,8 +289,8 @@ static size_t print_name (FILE *to, const char *name)
     return size;
 }
 
-static bool tell (const pxi_globals *globals, pxi_reads *reads, const copy *since, bool is_end,
-                  char *text, size_t size)
+static bool tell (pxi_globals *globals, pxi_reads *reads, moment since, bool is_end, char *text,
+                  size_t size)
 {
     size_t n = 0, first_size = 0;
     bool all_travel = true;
@@ -321,7 +299,8 @@ static bool tell (const pxi_globals *globals, pxi_reads *reads, const copy *sinc
     FILE *to = fmemopen (text, size, "w");
     for (size_t i = 0; to && i < reads->n; i++) {
         pxi_variable *variable = &reads->variables[i];
-        bool is_given = variable->is_given && since == &globals->at_start;
+        bool is_given = variable->is_given && since == AT_START;
+        checksum_now (globals, reads, variable);
         if (variable->is_told || !(is_given || was_set (globals, variable, since)) ||
             !is_certain (globals, variable, is_end))
             continue;
@@ -332,7 +311,7 @@ static bool tell (const pxi_globals *globals, pxi_reads *reads, const copy *sinc
         if (variable->name == last) /* without symbols, all have one name */
             continue;
         last = variable->name;
-        all_travel = all_travel && can_travel (globals, variable);
+        all_travel = all_travel && can_travel (variable);
         if (n++ >= NAMED_MAX)
             continue;
         fputs (n > 1 ? ", " : "", to);
@@ -353,37 +332,44 @@ static bool tell (const pxi_globals *globals, pxi_reads *reads, const copy *sinc
 }
 
 /* `is_shared`: at those that shared tasks read, else at those of all tasks. */
-static bool look (pxi_globals *globals, const pxi_module *module, bool is_shared, bool is_end,
-                  char *text, size_t size)
+static bool look (pxi_globals *globals, bool is_shared, bool is_end, char *text, size_t size)
 {
     search *in = is_shared ? &globals->of_shared : &globals->of_all;
-    const copy *since =
-        is_shared && !globals->keeps_results ? &globals->at_first_job : &globals->at_start;
-    if (!globals->at_start.bytes ||
-        (!in->is_done && !*globals->arguments && !has_changed (globals)))
+    const char *copy = globals->snapshots[AT_START].copy;
+    moment since = is_shared && !globals->keeps_results ? AT_FIRST_JOB : AT_START;
+    if (!in->is_done && !*globals->arguments && copy &&
+        pxi_pages_equal_copy (&globals->pages, copy))
         return false;
-    if (!in->is_done) {
-        pxi_reads_find (module, is_shared, &in->reads);
-        find_given (globals, &in->reads);
-    }
-    in->is_done = true;
-    return tell (globals, &in->reads, since, is_end, text, size);
+    search_once (globals, in);
+    bool found = tell (globals, &in->reads, since, is_end, text, size);
+    /* Results that are shared within the first job cannot be stale. */
+    bool matters = since == AT_START || !is_end;
+    if (matters && !globals->obstacle)
+        globals->obstacle = in->reads.obstacle;
+    return found;
+}
+
+static void enter (pxi_globals *globals)
+{
+    pthread_mutex_lock (&globals->lock);
+    forget_now (&globals->of_all.reads);
+    forget_now (&globals->of_shared.reads);
 }
 
 /* ---- public ------------------------------------------------------------------------------------ */
 
-pxi_globals *pxi_globals_new (char *const *arguments, bool keeps_results)
+pxi_globals *pxi_globals_new (const pxi_module *module, char *const *arguments, bool keeps_results)
 {
     pxi_globals *globals = calloc (1, sizeof *globals);
     if (!globals)
         return NULL;
     pthread_mutex_init (&globals->lock, NULL);
+    globals->module = module;
     globals->arguments = arguments;
     globals->keeps_results = keeps_results;
-    globals->page_size = (size_t)sysconf (_SC_PAGESIZE);
-    dl_iterate_phdr (take_program, globals);
-    if (globals->size && globals->size <= VARIABLES_MAX)
-        copy_all (globals, &globals->at_start);
+    globals->started_ns = pxi_clock_ns ();
+    globals->pages = pxi_pages_of_program ();
+    take_snapshot (globals, AT_START);
     return globals;
 }
 
@@ -393,28 +379,24 @@ void pxi_globals_free (pxi_globals **globals_p)
     *globals_p = NULL;
     if (!globals)
         return;
-    drop (globals, &globals->at_start);
-    drop (globals, &globals->at_first_job);
-    drop (globals, &globals->at_begin);
-    drop (globals, &globals->at_rest);
+    for (int i = 0; i < NOW; i++)
+        pxi_pages_free_copy (&globals->pages, &globals->snapshots[i].copy);
     pxi_reads_fini (&globals->of_all.reads);
     pxi_reads_fini (&globals->of_shared.reads);
     pthread_mutex_destroy (&globals->lock);
     free (globals);
 }
 
-bool pxi_globals_begin (pxi_globals *globals, const pxi_module *module, bool has_peers, char *text,
-                        size_t size)
+bool pxi_globals_begin (pxi_globals *globals, bool has_peers, char *text, size_t size)
 {
-    bool found = false;
-    pthread_mutex_lock (&globals->lock);
-    if (has_peers || (module->n_shared && (globals->has_begun || globals->keeps_results)))
-        found = look (globals, module, !has_peers, false, text, size);
-    if (!globals->n_jobs && globals->at_start.bytes && (has_peers || module->n_shared))
-        copy_all (globals, &globals->at_begin);
-    if (!has_peers && !globals->has_begun && !globals->at_first_job.bytes &&
-        globals->at_start.bytes)
-        copy_all (globals, &globals->at_first_job);
+    bool found = false, shares = globals->module->n_shared > 0;
+    enter (globals);
+    if (has_peers || (shares && (globals->has_begun || globals->keeps_results)))
+        found = look (globals, !has_peers, false, text, size);
+    if (!globals->n_jobs && (has_peers || shares))
+        take_snapshot (globals, AT_BEGIN);
+    if (!has_peers && !globals->has_begun)
+        take_snapshot (globals, AT_FIRST_JOB);
     globals->has_peers |= has_peers;
     globals->has_begun = true;
     globals->is_at_rest = false;
@@ -423,18 +405,26 @@ bool pxi_globals_begin (pxi_globals *globals, const pxi_module *module, bool has
     return found;
 }
 
-bool pxi_globals_end (pxi_globals *globals, const pxi_module *module, bool has_peers, char *text,
-                      size_t size)
+bool pxi_globals_end (pxi_globals *globals, bool has_peers, char *text, size_t size)
 {
-    pthread_mutex_lock (&globals->lock);
+    bool shares = globals->module->n_shared > 0;
+    enter (globals);
     bool is_alone = !has_peers && !globals->has_peers;
-    bool found = (has_peers || (is_alone && module->n_shared)) &&
-                 look (globals, module, !has_peers, true, text, size);
+    bool found =
+        (has_peers || (is_alone && shares)) && look (globals, !has_peers, true, text, size);
     globals->has_peers |= has_peers;
-    globals->is_at_rest = --globals->n_jobs == 0 && globals->at_start.bytes &&
-                          (globals->has_peers || module->n_shared);
+    globals->is_at_rest = --globals->n_jobs == 0 && (globals->has_peers || shares);
     if (globals->is_at_rest)
-        copy_all (globals, &globals->at_rest);
+        take_snapshot (globals, AT_REST);
     pthread_mutex_unlock (&globals->lock);
     return found;
+}
+
+const char *pxi_globals_obstacle (pxi_globals *globals)
+{
+    pthread_mutex_lock (&globals->lock);
+    const char *obstacle = globals->is_obstacle_told ? NULL : globals->obstacle;
+    globals->is_obstacle_told |= obstacle != NULL;
+    pthread_mutex_unlock (&globals->lock);
+    return obstacle;
 }

@@ -14,20 +14,21 @@ typedef struct pxi_module pxi_module;
 
 typedef struct pxi_globals pxi_globals;
 
-/* Keep what the variables of this program are now. `arguments`: its own, which end with NULL and stay the caller's.
+/* Keep what the variables of this program are now. `module` and `arguments` are its own, and stay the caller's; the
+ * arguments end with NULL.
  * `keeps_results`: those of shared tasks may be an earlier run's. NULL = no memory. */
-pxi_globals *pxi_globals_new (char *const *arguments, bool keeps_results);
+pxi_globals *pxi_globals_new (const pxi_module *module, char *const *arguments, bool keeps_results);
 void pxi_globals_free (pxi_globals **globals_p);
 
-/* The program submits a job of this module, and `has_peers` if others can help with it. Write which variables tasks
+/* The program submits a job, and `has_peers` if others can help with it. Write which variables tasks
  * read there that the program has set since then, or from its arguments, and what to do: "factor, table: pass them".
  * Without other peers, these are variables that shared tasks read, and that were set since results were kept. Each
  * variable is named once. False: there are none. Any thread. */
-bool pxi_globals_begin (pxi_globals *globals, const pxi_module *module, bool has_peers, char *text,
-                        size_t size);
+bool pxi_globals_begin (pxi_globals *globals, bool has_peers, char *text, size_t size);
 /* That job has ended, and `has_peers` if others can have helped: they may have come later. Else as above. Variables
  * that tasks may write as well are named only here. */
-bool pxi_globals_end (pxi_globals *globals, const pxi_module *module, bool has_peers, char *text,
-                      size_t size);
+bool pxi_globals_end (pxi_globals *globals, bool has_peers, char *text, size_t size);
+/* Return why the calls above could not check all variables. Return it only once; NULL = there is nothing to report. */
+const char *pxi_globals_obstacle (pxi_globals *globals);
 
 #endif

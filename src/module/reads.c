@@ -12,6 +12,8 @@
 #include "module/values.h"
 
 #define NAMELESS "a global variable (its name went with `strip`)"
+#define NO_FUNCTIONS "the program is stripped and has no unwind tables for its tasks (keep either)"
+#define NO_MEMORY "out of memory"
 
 enum {
     READ = 1,
@@ -22,6 +24,7 @@ enum {
     POINTERS_MAX = 1 << 13, /* that are followed in one variable */
     CODE_MAX = 64 << 20,    /* bytes that are looked at */
     IMMEDIATE = 4,
+    FIELDS_MAX = 1024, /* places deep inside large variables that are remembered */
 };
 
 typedef struct symbol {
@@ -37,9 +40,13 @@ typedef struct search {
     size_t n;
     uint32_t *waiting; /* functions and variables to be looked at */
     size_t n_waiting;
-    uintptr_t base;       /* what is added to the addresses of the file */
-    uintptr_t begin, end; /* of what can be written in the program, and can be read */
-    uintptr_t code_end;
+    uintptr_t base; /* what is added to the addresses of the file */
+    const ElfW (Phdr) * segments;
+    size_t n_segments;
+    uintptr_t got; /* origin of the offsets in large code models; 0 = they are addresses */
+    uintptr_t fields[FIELDS_MAX]; /* addresses deep inside large variables that tasks read */
+    size_t n_fields;
+    const char *obstacle;
     const uint8_t *frames; /* the table of all functions, for exceptions; NULL = there is none */
     size_t code_left;
     bool is_fixed;  /* addresses are the same in each run, so instructions can have them */
@@ -76,25 +83,52 @@ static bool take_symbols (search *in, const ElfW (Sym) * table, size_t n)
     return true;
 }
 
+static uintptr_t find_got (const search *in, const ElfW (Dyn) * entry)
+{
+    while (entry->d_tag != DT_NULL && entry->d_tag != DT_PLTGOT)
+        entry++;
+    uintptr_t at = entry->d_tag == DT_PLTGOT ? entry->d_un.d_ptr : 0;
+    return at < in->base ? in->base + at : at; /* the dynamic linker may have relocated it */
+}
+
 /* The first object is the program. */
 static int take_program (struct dl_phdr_info *info, size_t size, void *context)
 {
     search *in = context;
     in->base = info->dlpi_addr;
     in->is_fixed = !in->base;
+    in->segments = info->dlpi_phdr;
+    in->n_segments = info->dlpi_phnum;
     for (int i = 0; i < info->dlpi_phnum; i++) {
         const ElfW (Phdr) *part = &info->dlpi_phdr[i];
         uintptr_t begin = info->dlpi_addr + part->p_vaddr;
         if (part->p_type == PT_GNU_EH_FRAME)
             in->frames = (const uint8_t *)begin;
-        if (part->p_type == PT_LOAD && (part->p_flags & PF_X))
-            in->code_end = begin + part->p_memsz;
-        if (part->p_type != PT_LOAD || !(part->p_flags & PF_W))
-            continue;
-        in->begin = begin;
-        in->end = in->begin + part->p_memsz;
+        if (part->p_type == PT_DYNAMIC && !in->is_fixed)
+            in->got = find_got (in, (const ElfW (Dyn) *)begin);
     }
     return 1;
+}
+
+/* Return the loaded segment with this flag that contains all of these bytes; NULL = none. A program can have several
+ * writable ones: lld, patchelf and the large code models each add one. */
+static const ElfW (Phdr) * segment_of (const search *in, uint32_t flag, uintptr_t at, size_t size)
+{
+    for (size_t i = 0; i < in->n_segments; i++) {
+        const ElfW (Phdr) *part = &in->segments[i];
+        uintptr_t offset = at - (in->base + part->p_vaddr);
+        if (part->p_type == PT_LOAD && (part->p_flags & flag) && offset < part->p_memsz &&
+            size <= part->p_memsz - offset)
+            return part;
+    }
+    return NULL;
+}
+
+/* Return the end of the segment with this flag that contains the address; the address itself if there is none. */
+static uintptr_t segment_end (const search *in, uint32_t flag, uintptr_t at)
+{
+    const ElfW (Phdr) *part = segment_of (in, flag, at, 1);
+    return part ? in->base + part->p_vaddr + part->p_memsz : at;
 }
 
 /* ---- references -------------------------------------------------------------------------------- */
@@ -126,11 +160,28 @@ static void await (search *in, symbol *found)
     in->waiting[in->n_waiting++] = (uint32_t)(found - in->symbols);
 }
 
+/* Any four bytes of code may lead deep into a large variable by chance. Such a place counts as a field of a struct only
+ * if a task reads it and other code writes to the very same address. */
+static void refer_deep (search *in, symbol *found, uintptr_t at, int access)
+{
+    if (!in->of_others && (access & READ) && in->n_fields < FIELDS_MAX)
+        in->fields[in->n_fields++] = at;
+    for (size_t i = 0; in->of_others && (access & WRITE) && i < in->n_fields; i++) {
+        if (in->fields[i] != at)
+            continue;
+        found->access |= READ;
+        found->others |= WRITE;
+    }
+}
+
 static void refer (search *in, symbol *found, uintptr_t at, int access)
 {
-    if (!found || (at != found->at && found->is_function) ||
-        (at - found->at > NEAR_MAX && found->size > INSIDE_MAX))
+    if (!found || (at != found->at && found->is_function))
         return;
+    if (at - found->at > NEAR_MAX && found->size > INSIDE_MAX) {
+        refer_deep (in, found, at, access);
+        return;
+    }
     if (in->of_others)
         found->others |= (uint8_t)access;
     else
@@ -144,7 +195,7 @@ PXI_UNCHECKED static void refer_through (search *in, uintptr_t at, int access)
 {
     symbol *found = find (in, at);
     uintptr_t value;
-    if (found || at < in->begin || at + sizeof value > in->end || at % sizeof value) {
+    if (found || at % sizeof value || !segment_of (in, PF_W, at, sizeof value)) {
         refer (in, found, at, access);
         return;
     }
@@ -334,16 +385,35 @@ static void refer_fixed (search *in, const uint8_t *at, const uint8_t *end)
     }
 }
 
+/* With -mcmodel=medium or large, `movabs` loads an address, or its offset from the global offset table, or
+ * accesses an address. Return that address; 0 = the instruction is another one. */
+static uintptr_t far_address (const search *in, const uint8_t *at, const uint8_t *end)
+{
+    uintptr_t value;
+    if (at + 2 + sizeof value > end)
+        return 0;
+    bool loads = (at[0] & 0xfe) == 0x48 && (at[1] & 0xf8) == 0xb8;
+    if (!loads && !(in->is_fixed && (at[1] & 0xfc) == 0xa0))
+        return 0;
+    memcpy (&value, at + 2, sizeof value);
+    return in->got + value;
+}
+
 static void look_at_code (search *in, const symbol *function)
 {
     const uint8_t *begin = (const uint8_t *)function->at, *end = begin + function->size;
-    if (function->size > in->code_left)
+    if (function->size > in->code_left) {
+        in->obstacle = "the program has more than 64 MiB of code";
         return;
+    }
     in->code_left -= function->size;
     for (const uint8_t *at = begin; at + 5 <= end; at++) {
         follow_jump (in, at);
         if (in->is_fixed)
             refer_fixed (in, at, end);
+        uintptr_t far = far_address (in, at, end);
+        if (far)
+            refer_through (in, far, READ | WRITE);
         /* behind a 0 it is mostly a code: `cmp $0x8000,%eax` */
         if (at < begin + 1 || (at[0] & 0xc7) != 5 || !at[-1])
             continue;
@@ -436,8 +506,9 @@ static bool add_variables (search *in, const uint8_t *at, const uint8_t *end)
     bool right = true;
     for (at++; right && at + 5 <= end; at++) {
         const operation what = operation_at (at);
-        uintptr_t to = address_of (at, &what);
-        if ((at[0] & 0xc7) == 5 && at[-1] && to >= in->begin && to < in->end)
+        bool is_near = (at[0] & 0xc7) == 5 && at[-1];
+        uintptr_t to = is_near ? address_of (at, &what) : far_address (in, at, end);
+        if (to && segment_of (in, PF_W, to, 1))
             right = add_symbol (in, to, false);
     }
     return right;
@@ -445,35 +516,41 @@ static bool add_variables (search *in, const uint8_t *at, const uint8_t *end)
 
 /* Make symbols from the functions that exceptions can pass, which are all that compilers make, and from what they name.
  * Each ends where the next one begins, so an array may be several. Only of position-independent code: in other code
- * every number can be the end of an array. */
-static bool make_symbols (search *in)
+ * every number can be the end of an array. Return the obstacle; NULL = none. */
+static const char *make_symbols (search *in)
 {
     static const uint8_t usual[] = {1, 0x1b, 3, 0x3b}; /* version, and how numbers are written */
     enum { TABLE_AT = 12, ENTRY = 8 };
-    if (in->is_fixed || !in->frames || memcmp (in->frames, usual, sizeof usual) != 0)
-        return false;
+    in->is_stripped = true;
+    if (in->is_fixed)
+        return "the program is stripped and not position-independent (keep its symbols, or build "
+               "it with -fPIE -pie)";
+    if (!in->frames || memcmp (in->frames, usual, sizeof usual) != 0)
+        return NO_FUNCTIONS;
     size_t n = (uint32_t)number_at (in->frames + TABLE_AT - 4), n_kept = 0;
-    bool right = n > 0;
+    bool right = true;
     for (size_t i = 0; right && i < n; i++) {
         const uint8_t *entry = in->frames + TABLE_AT + i * ENTRY,
                       *begin = in->frames + number_at (entry);
-        const uint8_t *end =
-            i + 1 < n ? in->frames + number_at (entry + ENTRY) : (const uint8_t *)in->code_end;
+        const uint8_t *end = (const uint8_t *)segment_end (in, PF_X, (uintptr_t)begin);
+        if (i + 1 < n && in->frames + number_at (entry + ENTRY) < end)
+            end = in->frames + number_at (entry + ENTRY);
         right = add_symbol (in, (uintptr_t)begin, true) && add_variables (in, begin, end);
     }
-    if (right)
+    if (right && n)
         qsort (in->symbols, in->n, sizeof *in->symbols, by_address);
     for (size_t i = 0; right && i < in->n; i++)
         if (!n_kept || in->symbols[n_kept - 1].at != in->symbols[i].at)
             in->symbols[n_kept++] = in->symbols[i];
     in->n = n_kept;
     for (size_t i = 0; i < n_kept; i++) {
-        uintptr_t end = in->symbols[i].is_function ? in->code_end : in->end;
+        uintptr_t end =
+            segment_end (in, in->symbols[i].is_function ? PF_X : PF_W, in->symbols[i].at);
         bool is_last = i + 1 == n_kept || in->symbols[i + 1].at > end;
         in->symbols[i].size = (is_last ? end : in->symbols[i + 1].at) - in->symbols[i].at;
     }
     in->waiting = calloc (n_kept + 1, sizeof *in->waiting);
-    return right && in->waiting;
+    return right && in->waiting ? NULL : NO_MEMORY;
 }
 
 /* Return whether the address is that of a library's variable, as `stdout`. */
@@ -498,55 +575,98 @@ static bool is_own (const char *name)
     return !is_others && strncmp (space, "__", 2) != 0;
 }
 
-static void take_found (const search *in, const pxi_module *module, size_t names_size,
-                        pxi_reads *reads)
+static void take_found (search *in, const pxi_module *module, size_t names_size, pxi_reads *reads)
 {
     reads->variables = calloc (in->n + 1, sizeof *reads->variables);
+    if (!reads->variables)
+        in->obstacle = NO_MEMORY;
     for (size_t i = 0; i < in->n && reads->variables; i++) {
         const symbol *from = &in->symbols[i];
         bool is_wanted = !from->is_function && (from->access & READ) && (from->others & WRITE) &&
-                         from->at >= in->begin && from->at + from->size <= in->end &&
                          from->name < names_size;
-        if (is_wanted && in->is_stripped && is_imported (from->at))
+        const ElfW (Phdr) *part = is_wanted ? segment_of (in, PF_W, from->at, from->size) : NULL;
+        if (!part || (in->is_stripped && is_imported (from->at)) ||
+            !is_own (reads->names + from->name) || pxi_values_has (module, (const void *)from->at))
             continue;
-        if (is_wanted && is_own (reads->names + from->name) &&
-            !pxi_values_has (module, (const void *)from->at))
-            reads->variables[reads->n++] =
-                (pxi_variable){.name = reads->names + from->name,
-                               .at = (const void *)from->at,
-                               .size = from->size,
-                               .is_written = (from->access & WRITE) != 0};
+        uintptr_t offset = from->at - in->base - part->p_vaddr;
+        reads->variables[reads->n++] = (pxi_variable){
+            .name = reads->names + from->name,
+            .at = (const void *)from->at,
+            .size = from->size,
+            .file_at = offset < part->p_filesz ? (off_t)(part->p_offset + offset) : -1,
+            .is_written = (from->access & WRITE) != 0};
     }
+}
+
+/* Return whether a symbol begins at each task. `strip --discard-all` removes those of static functions. */
+static bool knows_tasks (const search *in, const pxi_module *module)
+{
+    for (uint32_t i = 0; i < module->n_tasks; i++) {
+        const symbol *found = find (in, (uintptr_t)module->task_functions[i]);
+        if (!found || found->at != (uintptr_t)module->task_functions[i])
+            return false;
+    }
+    return true;
+}
+
+/* Take the symbols of the program's file. False: it cannot be read, or has none. */
+static bool read_symbols (search *in, pxi_reads *reads, size_t *names_size)
+{
+    ElfW (Sym) *table = NULL;
+    size_t n = 0;
+    pxi_elf file;
+    if (!pxi_elf_open ("/proc/self/exe", &file))
+        return false;
+    /* If the dynamic linker was called with the program's path, this is the linker's file. */
+    bool found = in->base + file.header.e_entry == getauxval (AT_ENTRY) &&
+                 pxi_elf_read_symbols (&file, &table, &n, &reads->names, names_size) &&
+                 take_symbols (in, table, n);
+    pxi_elf_close (&file);
+    free (table);
+    return found;
+}
+
+static void forget_symbols (search *in)
+{
+    free (in->symbols);
+    free (in->waiting);
+    in->symbols = NULL;
+    in->waiting = NULL;
+    in->n = 0;
+}
+
+/* Find the functions and variables of the program, with names if possible. Return the obstacle; NULL = none. */
+static const char *find_symbols (search *in, const pxi_module *module, pxi_reads *reads,
+                                 size_t *names_size)
+{
+    dl_iterate_phdr (take_program, in);
+    for (uint32_t i = 0; i < module->n_tasks; i++) {
+        if (!segment_of (in, PF_X, (uintptr_t)module->task_functions[i], 1))
+            return "the tasks are in a shared library";
+    }
+    if (read_symbols (in, reads, names_size) && knows_tasks (in, module))
+        return NULL;
+    forget_symbols (in);
+    free (reads->names);
+    reads->names = strdup (NAMELESS);
+    *names_size = sizeof NAMELESS;
+    const char *obstacle = reads->names ? make_symbols (in) : NO_MEMORY;
+    return obstacle || knows_tasks (in, module) ? obstacle : NO_FUNCTIONS;
 }
 
 void pxi_reads_find (const pxi_module *module, bool only_shared, pxi_reads *reads)
 {
     search in = {.n = 0};
-    ElfW (Sym) *table = NULL;
-    size_t n = 0, names_size = 0;
-    pxi_elf file;
+    size_t names_size = 0;
     *reads = (pxi_reads){0};
-    if (!module->is_program || !pxi_elf_open ("/proc/self/exe", &file))
-        return;
-    dl_iterate_phdr (take_program, &in);
-    /* If the dynamic linker was called with the program's path, this is the linker's file. */
-    bool found = in.base + file.header.e_entry == getauxval (AT_ENTRY);
-    in.is_stripped = found && !pxi_elf_read_symbols (&file, &table, &n, &reads->names, &names_size);
-    pxi_elf_close (&file);
-    if (in.is_stripped) {
-        free (reads->names);
-        reads->names = strdup (NAMELESS);
-        names_size = sizeof NAMELESS;
-        found = reads->names && make_symbols (&in);
-    }
-    if (found && (in.is_stripped || take_symbols (&in, table, n))) {
+    in.obstacle = find_symbols (&in, module, reads, &names_size);
+    if (!in.obstacle) {
         look_at_tasks (&in, module, only_shared);
         look_at_others (&in);
         take_found (&in, module, names_size, reads);
     }
-    free (in.symbols);
-    free (in.waiting);
-    free (table);
+    reads->obstacle = in.obstacle;
+    forget_symbols (&in);
 }
 
 void pxi_reads_fini (pxi_reads *reads)

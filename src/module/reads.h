@@ -8,6 +8,8 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
 
 typedef struct pxi_module pxi_module;
 
@@ -15,22 +17,28 @@ typedef struct pxi_module pxi_module;
  * anybody reads that. */
 #define PXI_UNCHECKED __attribute__ ((no_sanitize_address))
 
+enum { PXI_SNAPSHOTS = 5 };
+
 typedef struct pxi_variable {
     const char *name; /* as the linker knows it */
     const void *at;
     size_t size;
-    bool is_written;                /* by tasks, too */
-    bool is_given, is_set, is_told; /* for the caller */
+    off_t file_at;   /* offset of its initial value in the program's file; -1 = it starts as 0 */
+    bool is_written; /* by tasks, too */
+    /* The caller's. */
+    bool is_given, is_set, is_told, is_summed;
+    uint64_t checksums[PXI_SNAPSHOTS];
 } pxi_variable;
 
 typedef struct pxi_reads {
     pxi_variable *variables;
     size_t n;
     char *names;
+    const char *obstacle; /* reason why variables may be missing, for people; NULL = none */
 } pxi_reads;
 
 /* Find the variables that tasks of this module read, or only those whose results are shared, that other code sets, and
- * that do not travel. The module is the program's own. There are none if memory is short. */
+ * that do not travel. If that is not possible, or only in part, reads->obstacle says why. */
 void pxi_reads_find (const pxi_module *module, bool only_shared, pxi_reads *reads);
 void pxi_reads_fini (pxi_reads *reads);
 

@@ -52,11 +52,49 @@ def tables_survive_garbage_collection(scratch):
             yield printed == [expected] * 2, f'a program and a module keep their tables: {compiler}, {linker}', printed
 
 
+def warnings_of(program, *arguments):
+    done = run(program, '--px-slots', 1, '--px-local', 1, *arguments)
+    assert done.returncode == 0, done
+    return done.stderr
+
+
+def forgotten_globals_are_named(scratch):
+    program, names = scratch / 'bulky', ('factor', 'grid', 'model')
+    variants = {'large arrays': [], '320 MB of static data': ['-DUNUSED_SIZE=320000000'],
+                'the medium code model': ['-mcmodel=medium'], 'the large code model': ['-mcmodel=large'],
+                'the same at fixed addresses': ['-mcmodel=large', '-fno-pie', '-no-pie']}
+    if shutil.which('ld.lld'):
+        variants['lld'] = ['-fuse-ld=lld']
+    if shutil.which('patchelf'):
+        variants['patchelf'] = []
+    for variant, flags in variants.items():
+        build('gcc', '-O1', *flags, *FLAGS, HERE / 'bulky.c', '-o', program, *LIBRARY)
+        if variant == 'patchelf':
+            build('patchelf', '--set-rpath', f'{BUILD / "src"}:/{"long" * 50}', program)
+        said = warnings_of(program, *names)
+        yield all(name in said for name in names) and 'constants' not in said, f'globals are named: {variant}', said
+    said = warnings_of(program)
+    yield not said, 'and none that are the same on all hosts', said
+
+
+def an_impossible_check_is_reported(scratch):
+    program = scratch / 'bulky'
+    for flags, expected in ((['-Wl,--discard-all'], 'written to a global variable'),
+                            (['-s', '-fno-pie', '-no-pie'], 'not position-independent'),
+                            (['-s', '-fno-asynchronous-unwind-tables'], 'no unwind tables')):
+        build('gcc', '-O1', *flags, *FLAGS, HERE / 'bulky.c', '-o', program, *LIBRARY)
+        said = warnings_of(program, 'factor')
+        yield said.count(expected) == 1, f'a warning, or a notice with the reason: {" ".join(flags)}', said
+    done = run(program, '--px-cluster', 'none', 'factor')
+    yield done.returncode == 0 and not done.stderr, 'no notice without other peers', done
+
+
 def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
-        tap.run(any_value_is_passed(scratch), tables_survive_garbage_collection(scratch))
+        tap.run(any_value_is_passed(scratch), tables_survive_garbage_collection(scratch),
+                forgotten_globals_are_named(scratch), an_impossible_check_is_reported(scratch))
     return tap.end()
 
 
