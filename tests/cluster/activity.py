@@ -1,4 +1,4 @@
-"""What a peer reports about its activity is true: tasks that have ended in any way are not running, and only work
+"""A peer's answers about its activity are true: tasks that have ended in any way are not running, and only work
 that needs a slot is said to wait for one. peer-top, the dashboard and its API all show these answers.
 
     activity.py BUILD_DIRECTORY      writes TAP

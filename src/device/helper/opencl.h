@@ -55,8 +55,8 @@ typedef struct pxi_opencl {
  * missing. The loader stays open in either case: vendors' threads do not survive its closing. */
 bool pxi_opencl_find (pxi_opencl *cl, char *why);
 
-/* If NVIDIA's driver cannot offer its GPUs, put the cause and the remedy before the text in `why` (PX_WHY_SIZE). Call it
- * after pxi_opencl_find (), in which the driver may have created its device files. */
+/* If NVIDIA's driver cannot offer its GPUs, put the cause and the remedy before the text in `why` (PX_WHY_SIZE).
+ * Call it after pxi_opencl_find (), in which the driver may have created its device files. */
 void pxi_nvidia_explain (char *why);
 
 /* Write the device's and the driver's own versions into `text`: part of the name of a cached binary. */
