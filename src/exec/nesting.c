@@ -49,10 +49,10 @@ static void fail_run (pxi_fiber *fiber)
     pool->nesting.has_failed = true;
     pxi_pool_name_task (pool, fiber->task->item, name);
     snprintf (message, sizeof message,
-              "subtasks are nested so deeply that the waiting tasks hold %" PRId64 " MiB. "
-              "The limit is %" PRIu64
-              " MiB, 1/%d of the memory: does a task spawn itself for ever?",
-              pool->nesting.held_bytes >> 20, pool->nesting.limit_bytes >> 20, MEMORY_PART);
+              "subtasks are nested so deeply that the waiting tasks have used %" PRIu64 " MiB, "
+              "1/%d of the memory, and now hold %" PRId64
+              " MiB: does a task spawn itself for ever?",
+              pool->nesting.limit_bytes >> 20, MEMORY_PART, pool->nesting.held_bytes >> 20);
     const px_failure why = {
         .code = PX_ENOMEM, .task = name, .peer = pool->config.peer_name, .message = message};
     pthread_mutex_lock (&pool->lock);
