@@ -183,6 +183,11 @@ scripts = {
   # jobs that only some hosts fit
   'needs': [['needs.py'], 300,
     [peerd, peer_run, peer_top, px_exec, px_device, example_apps['uts'], example_modules['uts']]],
+  # several users in one cluster
+  'users': [['users.py'], 120,
+    [cluster_work, peerd, peer_run, peer_top, px_command, px_exec, px_program,
+     executable('users', 'users.c', dependencies: peerexec_dep)]],
+  'users-between-hosts': [['users.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
   # cluster files, on a network of the test's own
   'members': [['members.py'], 300,
     [peerd, peer_bench, peer_jobs, peer_run, peer_top, peer_tune, px_command, px_exec, px_device,
