@@ -16,6 +16,7 @@
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/file.h"
+#include "base/flush.h"
 #include "module/files.h"
 
 enum { KEY_TEXT_SIZE = 17, REMOVED_MAX = 100, TRIES_MAX = 10, STALE_S = 86400 };
@@ -265,7 +266,8 @@ px_err pxi_cache_end (const pxi_cache *cache, const pxi_begun *begun, const pxi_
     pxi_cache_path (cache, name, path);
     if (fstat (begun->fd, &status) == 0)
         make_room (cache, name, (uint64_t)status.st_size);
-    px_err err = fchmod (begun->fd, FILE_MODE) == 0 && rename (begun->path, path) == 0
+    px_err err = pxi_file_flush (begun->fd) && fchmod (begun->fd, FILE_MODE) == 0 &&
+                         rename (begun->path, path) == 0
                      ? PX_OK
                      : pxi_cache_fail (cache, why);
     pxi_cache_forget (begun);

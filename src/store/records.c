@@ -20,6 +20,7 @@
 #include "base/digest.h"
 #include "base/error.h"
 #include "base/file.h"
+#include "base/flush.h"
 
 enum { ALIGNMENT = 8, FILE_MODE = 0600, LOOK_SIZE = 65536, NEAR_SIZE = 4096 };
 
@@ -328,6 +329,11 @@ px_err pxi_records_append (pxi_records *records, const void *head, uint32_t head
     (void)cut;
     errno = error;
     return PX_ESYSTEM;
+}
+
+px_err pxi_records_flush (const pxi_records *records)
+{
+    return pxi_file_flush (records->fd) ? PX_OK : PX_ESYSTEM;
 }
 
 px_err pxi_records_sync (pxi_records *records)

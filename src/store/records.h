@@ -79,6 +79,9 @@ bool pxi_records_at (pxi_records *records, uint64_t at, pxi_record *record);
  * again. EIO after a failed pxi_records_sync (): what the file holds is not known any more. */
 px_err pxi_records_append (pxi_records *records, const void *head, uint32_t head_size,
                            const void *body, uint64_t body_size, uint64_t *at);
+/* Check that the file system has accepted all that was appended, without a sync (base/flush.h). PX_ESYSTEM with errno:
+ * the latest records may be damaged. */
+px_err pxi_records_flush (const pxi_records *records);
 /* Have the disk keep all that was appended. PX_ESYSTEM with errno: some of it may be lost, and the system does not say
  * so twice. So no later call succeeds: write a new file from what is in memory. */
 px_err pxi_records_sync (pxi_records *records);

@@ -375,7 +375,7 @@ static uint64_t append (pxi_shelf *shelf, entry *head, const void *body, uint64_
     if (pxi_records_append (file->records, head, sizeof *head, body, size, &at) != PX_OK)
         return 0;
     file->size = pxi_records_end (file->records);
-    return place_of (shelf->writer, at);
+    return pxi_records_flush (file->records) == PX_OK ? place_of (shelf->writer, at) : 0;
 }
 
 /* ---- room ------------------------------------------------------------------------------------- */

@@ -15,6 +15,7 @@
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/file.h"
+#include "base/flush.h"
 
 enum { MODE = 0444, CHANGED_S = 1, USED_S = 1, UNUSED_S = 0, TRIES_MAX = 1000 };
 
@@ -80,9 +81,12 @@ px_err pxi_stock_keep (const pxi_cache *stock, pxi_coming **coming_p, const pxi_
         return err;
     pxi_digest_hex (digest, name);
     pxi_cache_path (stock, name, path);
+    bool is_written = pxi_file_flush (begun.fd);
+    int error = errno;
     note_use (begun.fd, true);
     pxi_file_lock (begun.fd, LOCK_SH);
-    if (fchmod (begun.fd, MODE) != 0 || rename (begun.path, path) != 0) {
+    errno = error;
+    if (!is_written || fchmod (begun.fd, MODE) != 0 || rename (begun.path, path) != 0) {
         err = pxi_cache_fail (stock, why);
         pxi_cache_forget (&begun);
         return err;
@@ -132,7 +136,7 @@ px_err pxi_stock_take (int fd, const char *path, const char *to, char *why)
     int made = make_beside (to, beside);
     bool is_ready = made >= 0 && fstat (made, &status) == 0 &&
                     (move (fd, path, beside, status.st_mode & ~(mode_t)S_IFMT) ||
-                     pxi_file_copy (fd, 0, PXI_FILE_REST, made));
+                     (pxi_file_copy (fd, 0, PXI_FILE_REST, made) && pxi_file_flush (made)));
     px_err err = is_ready && rename (beside, to) == 0 ? PX_OK : PX_ESYSTEM;
     if (err != PX_OK)
         pxi_fail (err, why, "%s: %s", to, strerror (errno));

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/flush.h"
 #include "base/prng.h"
 #include "commands/shared/detached.h"
 #include "commands/shared/paths.h"
@@ -114,7 +115,8 @@ struct kept {
     manifest shared;
     kept_command *commands; /* by number */
     size_t n;
-    int list; /* in the cache; -1 = there is none */
+    int list;                /* in the cache; -1 = there is none */
+    bool is_list_incomplete; /* writing it has failed */
     bool has_told;
 };
 
@@ -354,6 +356,12 @@ void kept_settle (struct kept *of, const struct command *command, bool has_faile
     if (has_failed && !command->is_kept && !kept.exit_code && !kept.signal)
         return; /* it runs again at the next --attach */
     uint64_t noted = 2 * command->item.number + (!command->is_kept && !has_failed);
-    if (of->list >= 0 && !command->was_attached)
-        pxi_file_write (of->list, &noted, sizeof noted);
+    if (of->list < 0 || command->was_attached || of->is_list_incomplete)
+        return;
+    of->is_list_incomplete =
+        !pxi_file_write (of->list, &noted, sizeof noted) || !pxi_file_flush (of->list);
+    if (of->is_list_incomplete)
+        output_tell ("peer-run: cannot record in the cache directory which files were fetched: %s: "
+                     "another --attach would fetch them again\n",
+                     strerror (errno));
 }

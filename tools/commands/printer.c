@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/flush.h"
 #include "commands/shared/shell.h"
 #include "common/output.h"
 
@@ -36,7 +37,7 @@ static bool open_file (spool *of)
 static bool spool_put (spool *to, const void *bytes, size_t size, off_t *at)
 {
     if (!open_file (to) || lseek (to->fd, to->size, SEEK_SET) < 0 ||
-        !pxi_file_write (to->fd, bytes, size))
+        !pxi_file_write (to->fd, bytes, size) || !pxi_file_flush (to->fd))
         return false;
     *at = to->size;
     to->size += (off_t)size;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/flush.h"
 #include "base/print.h"
 #include "commands/shared/protocol.h"
 #include "commands/shared/unit.h"
@@ -103,7 +104,7 @@ static bool offer (software_unit *wanted, px_peer *by, px_file *file, char *why)
     pxi_coming_sweep (&cache);
     if (pxi_cache_begin (&cache, &begun, why) != PX_OK)
         return false;
-    if (unit_pack (&wanted->unit, begun.fd)) {
+    if (unit_pack (&wanted->unit, begun.fd) && pxi_file_flush (begun.fd)) {
         wanted->archive = begun;
         return px_peer_offer (by, begun.path, file, why) == PX_OK;
     }

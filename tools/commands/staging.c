@@ -9,6 +9,7 @@
 
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/flush.h"
 #include "commands/shared/paths.h"
 
 /* ---- deciding --------------------------------------------------------------------------------- */
@@ -207,7 +208,7 @@ static bool merge (const step *of, const target *at, const char *beside, int *fd
                    const manifest_item *item)
 {
     int from = *fd, old = openat (at->folder, at->name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    bool is_merged = old >= 0 && unlinkat (at->folder, beside, 0) == 0;
+    bool is_merged = old >= 0 && pxi_file_flush (from) && unlinkat (at->folder, beside, 0) == 0;
     if (is_merged)
         *fd = openat (at->folder, beside, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
     is_merged = is_merged && *fd >= 0 && pxi_file_copy (old, 0, PXI_FILE_REST, *fd) &&
@@ -265,14 +266,6 @@ static bool mistakes_names (const step *of, merge_action answer)
            (answer == MERGE_APPEND) == of->entry.is_recreated;
 }
 
-bool staging_close (int fd, bool is_written)
-{
-    if (is_written)
-        return close (fd) == 0;
-    pxi_descriptor_close (fd);
-    return false;
-}
-
 static merge_action write_file (const staging *in, step *of, const target *at, const char *beside)
 {
     const archive_entry *entry = &of->entry;
@@ -290,7 +283,7 @@ static merge_action write_file (const staging *in, step *of, const target *at, c
     if (is_put && answer == MERGE_APPEND_REST)
         is_put = merge (of, at, beside, &fd, item);
     is_put = is_put && (answer == MERGE_CONFLICT || finish_file (in, of, item, fd));
-    return staging_close (fd, is_put) ? answer : MERGE_FAILED;
+    return pxi_file_close (fd, is_put) ? answer : MERGE_FAILED;
 }
 
 /* Make a link if it leads to a file that the command could have written, and nowhere else. */

@@ -54,7 +54,5 @@ merge_action staging_judge (staging *in, step *of);
 bool staging_open (staging *in, const step *of, target *at, char beside[NAME_MAX + 1]);
 /* Write what the place is to have, beside it. Return what is to be done then. */
 merge_action staging_write (staging *in, step *of);
-/* Close a file that was written, if it is open. False: some of it is not written, and errno says why. */
-bool staging_close (int fd, bool is_written);
 
 #endif

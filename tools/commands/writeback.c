@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/flush.h"
 #include "commands/shared/paths.h"
 #include "commands/staging.h"
 
@@ -103,7 +104,7 @@ static merge_action add (step *of, const target *at, const char *beside)
         futimens (fd, NULL); /* the command has only touched it */
     }
     pxi_descriptor_close (from);
-    return staging_close (fd, is_added) ? MERGE_APPEND : MERGE_FAILED;
+    return pxi_file_close (fd, is_added) ? MERGE_APPEND : MERGE_FAILED;
 }
 
 static merge_action remove_one (const step *of, const target *at, const char *beside)

@@ -102,13 +102,18 @@ static int open_file (const char *path)
 
 static void reopen (void)
 {
+    char text[PXI_LOG_TEXT_MAX];
     int fd = open_file (out.path);
     if (fd >= 0) {
-        close (out.fd);
+        bool is_closed = close (out.fd) == 0;
         out.fd = fd;
+        if (is_closed)
+            return;
+        snprintf (text, sizeof text, "the last lines of the previous log file may be missing: %s",
+                  strerror (errno));
+        write_own (PX_LOG_WARNING, text);
         return;
     }
-    char text[PXI_LOG_TEXT_MAX];
     snprintf (text, sizeof text, "%.800s cannot be opened anew: %s: goes on in the old file",
               out.path, strerror (errno));
     write_own (PX_LOG_WARNING, text);

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/flush.h"
 #include "base/map.h"
 #include "base/print.h"
 #include "base/prng.h"
@@ -271,7 +272,7 @@ static void pack (reads *by, node *const *source)
     if (!by->n_packs)
         pxi_coming_sweep (&cache);
     by->packs[by->n_packs++] = made;
-    if (!write_pack (by, made->fd, source) ||
+    if (!write_pack (by, made->fd, source) || !pxi_file_flush (made->fd) ||
         px_peer_offer (by->peer, made->path, &offered, why) != PX_OK)
         return;
     EACH_NODE (file, by->files) {

@@ -9,6 +9,7 @@
 
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/flush.h"
 #include "commands/shared/paths.h"
 #include "commands/shared/shell.h"
 
@@ -96,8 +97,7 @@ bool archive_put (int folder, const char *path, const archive_entry *entry)
     int fd = openat (folder, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, entry->mode);
     bool is_put = fd >= 0 && pxi_file_write (fd, entry->bytes, entry->size) &&
                   archive_set_time (fd, entry->mtime_ns);
-    pxi_descriptor_close (fd);
-    return is_put;
+    return pxi_file_close (fd, is_put);
 }
 
 bool archive_next (const char **at, const char *end, archive_entry *read)

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/flush.h"
 
 enum { OWN_MAX = 4 << 20 /* bytes: a copy of so many takes a millisecond */ };
 #define SECOND INT64_C (1000000000)
@@ -37,8 +38,7 @@ static bool write_file (const char *path, const archive_entry *from, int source)
                   (source >= 0 ? pxi_file_copy (source, 0, PXI_FILE_REST, fd)
                                : pxi_file_write (fd, from->bytes, from->size)) &&
                   fchmod (fd, from->mode) == 0 && set_time (fd, from->mtime_ns);
-    pxi_descriptor_close (fd);
-    return is_put;
+    return pxi_file_close (fd, is_put);
 }
 
 static bool put_file (const char *path, const archive_entry *from, int source)
