@@ -20,6 +20,7 @@ struct pxi_errand {
     void (*work) (pxi_errand *errand);                   /* run by the thread */
     void (*done) (pxi_agent *agent, pxi_errand *errand); /* run by the loop, after that; or NULL */
     const pxi_cache *stock;
+    struct pxi_spill *spill;
     struct pxi_fetch *fetch; /* NULL = none; freed after the last errand that names it */
     pxi_bytes *bytes;
     uint64_t offset, size;

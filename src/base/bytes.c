@@ -14,7 +14,7 @@ enum { ALIGNMENT = 16 };
 
 struct pxi_bytes {
     atomic_uint references;
-    enum { OWN, PART, MAPPED } kind;
+    enum { OWN, PART, MAPPED, BORROWED } kind;
     void *data;
     size_t size;
     atomic_ullong name; /* 0 = none */
@@ -77,6 +77,22 @@ pxi_bytes *pxi_bytes_map (int fd)
     return bytes;
 }
 
+typedef struct lender {
+    void (*give_back) (void *owner);
+    void *owner;
+} lender;
+
+pxi_bytes *pxi_bytes_borrow (void *data, size_t size, void (*give_back) (void *owner), void *owner)
+{
+    pxi_bytes *bytes = pxi_bytes_copy (&(lender){give_back, owner}, sizeof (lender));
+    if (!bytes)
+        return NULL;
+    bytes->kind = BORROWED;
+    bytes->data = data;
+    bytes->size = size;
+    return bytes;
+}
+
 pxi_bytes *pxi_bytes_aligned (pxi_bytes *bytes)
 {
     if ((uintptr_t)pxi_bytes_data (bytes) % ALIGNMENT == 0)
@@ -108,6 +124,9 @@ void pxi_bytes_release (pxi_bytes *bytes)
         pxi_bytes_release (*(pxi_bytes **)(bytes + 1));
     } else if (bytes->kind == MAPPED) {
         munmap (bytes->data, bytes->size);
+    } else if (bytes->kind == BORROWED) {
+        const lender *from = (const lender *)(bytes + 1);
+        from->give_back (from->owner);
     }
     free (bytes);
 }

@@ -100,8 +100,8 @@ typedef struct pxi_action {
     uint64_t fixed_ns, item_cost, queue_ns, memory_bytes;
     uint64_t offset, file_bytes, here_bytes;
     uint32_t size_bytes;
-    uint32_t err; /* px_err */
-    const char *steps;
+    uint32_t err;      /* px_err */
+    const char *steps; /* also the message of a COMPLETE without a blob; NULL = that of `err` */
     /* RUN of the root of another peer's job: time that is left for it; 0 = any */
     uint64_t limit_ns;
     pxi_result result;

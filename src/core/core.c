@@ -31,6 +31,7 @@
 
 enum {
     ACTIONS_MAX = 1 << 20,
+    FORGETS_MAX = 1 << 14, /* actions of a step, from which on PXI_DO_FORGET is deferred */
     TIMERS_MAX = 1 << 20,  /* one for each peer, probe and lease, and two for each job: far below */
     FIRST_ITEMS = 4,       /* of an array that grows: most steps ask for no more */
     ENTRIES_MAX = 1 << 18, /* of any map: attempts_max with room for relations */
@@ -214,6 +215,7 @@ void pxi_core_free (pxi_core **core_p)
     scratch_clear (core);
     free (core->scratch);
     free (core->actions);
+    free (core->unneeded);
     free (core->view);
     for (uint32_t i = 0; i < core->n_costs; i++)
         free (core->costs[i]);
@@ -318,9 +320,22 @@ pxi_message *pxi_core_send (pxi_core *core, const pxi_peer *to, const pxi_messag
     return message;
 }
 
+/* Return false if out of memory. */
+static bool forget_later (pxi_core *core, uint64_t blob)
+{
+    void *array = core->unneeded;
+    if (core->n_unneeded == core->unneeded_capacity &&
+        !grow (&array, &core->unneeded_capacity, sizeof *core->unneeded))
+        return false;
+    core->unneeded = array;
+    core->unneeded[core->n_unneeded++] = blob;
+    return true;
+}
+
+/* Closing a branch with PXI_DATA_MAX results frees twice as many blobs. Their actions would take 512 MiB in one step. */
 void pxi_core_forget (pxi_core *core, uint64_t blob)
 {
-    if (blob)
+    if (blob && (core->n_actions < FORGETS_MAX || !forget_later (core, blob)))
         ACT (core, PXI_DO_FORGET, .blob = blob);
 }
 
@@ -547,6 +562,8 @@ static void finish_step (pxi_core *core)
         pxi_slots_deal (core);
     if (core->seek_pending)
         pxi_place_seek_all (core);
+    while (core->n_unneeded && core->n_actions < FORGETS_MAX)
+        ACT (core, PXI_DO_FORGET, .blob = core->unneeded[--core->n_unneeded]);
     check_drained (core);
 }
 
@@ -579,7 +596,7 @@ bool pxi_core_gathers (const pxi_core *core)
 uint64_t pxi_core_wake_ns (const pxi_core *core)
 {
     const pxi_heap_node *first = pxi_heap_first (&core->timers);
-    return first ? first->deadline : UINT64_MAX;
+    return core->n_unneeded ? core->now_ns : first ? first->deadline : UINT64_MAX;
 }
 
 /* ---- reading -------------------------------------------------------------------------------- */

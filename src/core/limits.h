@@ -69,10 +69,12 @@ enum {
     PXI_COPIES_MAX = 8,
     PXI_KEPT_ROOTS_MAX = 1024,  /* jobs that one peer runs, is the heir of or waits for */
     PXI_FINISHED_MAX = 1 << 16, /* results of subtasks that an heir keeps for one root */
-    PXI_DATA_MAX = 1 << 18,     /* results that one peer owns, that it holds, and that it reads */
-    PXI_DATA_FILES_MAX = 16384, /* of these on its disk: Linux lets a process map 65,530 files */
+    PXI_DATA_MAX = 1 << 18,     /* results that one peer owns, holds for others, and reads */
     PXI_SHARED_KEPT_MAX = 64,   /* shared inputs that nobody needs now, however small they are */
 };
+#define PXI_DATA_FULL_TEXT                                                                         \
+    "a peer owns at most 262,144 resident results: close branches whose results are no longer "    \
+    "needed, or make fewer and larger results"
 /* run time of a batch in round trips: fetching the next one costs a fifth */
 #define PXI_BATCH_TRIPS 4
 #define PXI_EARLY_NS                                                                               \
@@ -99,6 +101,7 @@ enum {
 #define PXI_SHARED_SIZE_MAX (UINT64_C (64) << 20) /* of one, by default: as of any input */
 
 static_assert (PXI_LEASES_MAX >= PXI_SLOTS_MAX, "every slot can be leased");
+static_assert (PXI_DATA_MAX == 262144, "as PXI_DATA_FULL_TEXT says");
 static_assert (PXI_RECORDS_MAX <= PXI_VIEW_MAX, "a sample fits the view");
 static_assert (PXI_CARRIED_MAX <= PXI_KEYS_MAX, "a full probe is cancelled by one message");
 

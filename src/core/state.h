@@ -343,6 +343,8 @@ struct pxi_core {
 
     pxi_action *actions; /* result of this step */
     uint32_t n_actions, actions_capacity;
+    uint64_t *unneeded; /* blobs whose PXI_DO_FORGET waits for a later step */
+    uint32_t n_unneeded, unneeded_capacity;
     void **scratch; /* memory for arrays in this step's messages */
     uint32_t n_scratch, scratch_capacity;
     pxi_trace_sink *trace;

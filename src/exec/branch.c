@@ -685,6 +685,10 @@ px_err px_branch_add_data (px_branch handle, px_task_fn *function, const void *i
         return PX_ESTALE;
     if (!n && !branch->stays)
         return px_branch_add (handle, function, input, input_size);
+    if (branch->stays && branch->n_added >= PXI_DATA_MAX) { /* the core counts all branches */
+        px_task_fail_at (branch->task, "", 0, PXI_DATA_FULL_TEXT);
+        return PX_EFULL;
+    }
     px_err err = pxi_data_check (branch->task, data, n);
     if (err == PX_OK)
         err = prepare (branch, function, input, input_size,

@@ -5,6 +5,7 @@
 
 import collections
 import contextlib
+import os
 import pathlib
 import random
 import signal
@@ -118,16 +119,23 @@ def calm(hosts):
 
 def room(hosts):
     with Cluster(hosts, '--data-mib', 1, '--result-mib', 2) as cluster:
-        def mapped():
-            return sum(pathlib.Path(f'/proc/{peer.process.pid}/maps').read_text().count('/data.')
+        def mapped(name='/data.'):
+            return sum(pathlib.Path(f'/proc/{peer.process.pid}/maps').read_text().count(name)
                        for peer in cluster.peers)
+
+        def on_disk():
+            files = [path for peer in cluster.peers for path in pathlib.Path(f'/proc/{peer.process.pid}/fd').iterdir()]
+            return sum(os.stat(path).st_size for path in files if '/data.' in os.path.realpath(path))
         job = cluster.made('plain')
         n_away = sum(hosts[-1] != 'here' for hosts in cluster.marks('make').values())
-        wait_for(lambda: mapped() >= n_away - 2)
+        wait_for(lambda: on_disk() >= (n_away - 2) * WORDS * 8)
+        yield mapped() <= len(cluster.peers), 'results on disk share a mapping', mapped()
         said = cluster.end(job)
         yield is_right(said) and wait_for(lambda: not mapped()), 'results without room are on disk, and go', \
             cluster.detail(said)
-        said = cluster.end(cluster.made('file', '--result-mib', 2, words=5 * WORDS))
+        job = cluster.made('file', '--result-mib', 2, words=5 * WORDS)
+        yield wait_for(lambda: not mapped('/file.')), 'so do files that tasks return'
+        said = cluster.end(job)
         yield is_right(said) and not list(cluster.folder.glob('file.*')), 'a file may be larger than a result', \
             cluster.detail(said)
 

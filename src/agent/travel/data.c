@@ -1,77 +1,88 @@
-/* The bytes of results that stay (core/data/). Each is a blob, whose parts travel without a copy. A result on disk is a
- * mapped file without a name: it goes with its last reader or with this process, and the system decides how much of it
- * is in memory. */
+/* The bytes of results that stay (core/data/). Each is a blob, whose parts travel without a copy. Blobs that the core
+ * wants on disk are replaced by copies in spill files (store/spill.h) in the cache directory. */
 #include <endian.h>
 #include <errno.h>
-#include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
-#include <sys/statvfs.h>
-#include <unistd.h>
 
 #include "agent/jobs.h"
 #include "agent/loop.h"
 #include "agent/process/executors.h"
 #include "agent/travel/state.h"
-#include "base/descriptor.h"
 #include "base/digest.h"
-#include "base/file.h"
-#include "base/number.h"
+#include "store/spill.h"
 
-enum { FREE_PART = 20 }; /* of the disk that stays free, or FREE_BYTES if that is less */
-#define FREE_BYTES (UINT64_C (4) << 30)
 #define SPILLING_BYTES (UINT64_C (512) << 20) /* that may wait for the disk */
+#define TRIM_NS PXI_SECOND                    /* between two checks for released disk space */
+/* A task's result file of this size keeps its mapping. A smaller one is copied into a spill file. */
+#define OWN_MAPPING_BYTES (UINT64_C (64) << 20)
 
 /* ---- the disk -------------------------------------------------------------------------------- */
 
-/* The core asks for the disk only if memory is full. */
+static bool open_spill (pxi_agent *agent)
+{
+    struct pxi_travel *travel = agent->travel;
+    if (!travel->spill && pxi_files_open_stock (agent, NULL))
+        travel->spill = pxi_spill_new (travel->files.stock.folder);
+    return travel->spill != NULL;
+}
+
 static bool fits_disk (pxi_agent *agent, uint64_t size_bytes)
 {
     const struct pxi_travel *travel = agent->travel;
-    struct statvfs disk;
-    uint64_t wanted_bytes = travel->spilling_bytes + size_bytes;
-    if (pxi_core_has_room (agent->core, size_bytes) || travel->spilling_bytes > SPILLING_BYTES ||
-        !pxi_files_open_stock (agent, NULL) || statvfs (travel->files.stock.folder, &disk) != 0)
-        return false;
-    uint64_t kept_bytes = pxi_min (disk.f_blocks * disk.f_frsize / FREE_PART, FREE_BYTES);
-    return disk.f_bavail * disk.f_frsize >= kept_bytes + wanted_bytes;
+    return travel->spilling_bytes <= SPILLING_BYTES && open_spill (agent) &&
+           pxi_spill_has_room (travel->files.stock.folder, travel->spilling_bytes + size_bytes);
+}
+
+static void trim (pxi_errand *errand)
+{
+    pxi_spill_trim (errand->spill);
+}
+
+static void trim_if_needed (pxi_agent *agent, void *unused)
+{
+    struct pxi_travel *travel = agent->travel;
+    pxi_errand *errand = pxi_spill_needs_trim (travel->spill) ? pxi_errand_new (trim, NULL) : NULL;
+    if (errand) {
+        errand->spill = travel->spill;
+        pxi_errands_add (agent, &travel->errands, errand);
+    }
+    if (!pxi_spill_is_empty (travel->spill))
+        pxi_agent_alarm_after (agent, &travel->trim, trim_if_needed, NULL, TRIM_NS);
 }
 
 static void write_file (pxi_errand *errand)
 {
-    pxi_bytes *mapped = NULL;
-    int fd = snprintf (errand->path, PATH_MAX, "%s/data.XXXXXX", errand->stock->folder) < PATH_MAX
-                 ? pxi_standard_avoid (mkostemp (errand->path, O_CLOEXEC))
-                 : -1;
-    if (fd >= 0 && unlink (errand->path) == 0 &&
-        pxi_file_write (fd, pxi_bytes_data (errand->bytes), errand->size))
-        mapped = pxi_bytes_map (fd);
-    errand->err = mapped ? PX_OK : PX_ESYSTEM;
+    pxi_bytes *copy = pxi_spill_put (errand->spill, errand->bytes);
+    errand->err = copy ? PX_OK : PX_ESYSTEM;
     snprintf (errand->why, sizeof errand->why, "%s", strerror (errno));
-    pxi_descriptor_close (fd);
     pxi_bytes_release (errand->bytes);
-    errand->bytes = mapped;
+    errand->bytes = copy;
 }
 
 static void has_written (pxi_agent *agent, pxi_errand *errand)
 {
-    agent->travel->spilling_bytes -= errand->size;
+    struct pxi_travel *travel = agent->travel;
+    travel->spilling_bytes -= errand->size;
+    if (!pxi_heap_holds (&travel->trim.node))
+        pxi_agent_alarm_after (agent, &travel->trim, trim_if_needed, NULL, TRIM_NS);
     if (errand->err == PX_OK)
         pxi_blobs_replace (&agent->blobs, errand->action.blob, errand->bytes);
     else
         pxi_log (&agent->log, PX_LOG_WARNING, "data",
                  "a result stays in memory, over the limit of --data-mib: %s: %s",
-                 errand->stock->folder, errand->why);
+                 travel->files.stock.folder, errand->why);
 }
 
 void pxi_data_spill (pxi_agent *agent, const pxi_action *action)
 {
-    pxi_errand *errand = pxi_errand_new (write_file, has_written);
+    pxi_errand *errand = open_spill (agent) ? pxi_errand_new (write_file, has_written) : NULL;
     if (!errand)
         return;
-    errand->stock = &agent->travel->files.stock;
+    errand->spill = agent->travel->spill;
     errand->action.blob = action->blob;
     errand->bytes = pxi_bytes_acquire (pxi_blobs_get (&agent->blobs, action->blob).first);
-    uint64_t size = errand->size = pxi_bytes_size (errand->bytes);
+    uint64_t size = errand->size = pxi_bytes_size (errand->bytes) + sizeof *errand;
     if (pxi_errands_add (agent, &agent->travel->errands, errand))
         agent->travel->spilling_bytes += size;
 }
@@ -92,7 +103,8 @@ bool pxi_data_keep (pxi_agent *agent, pxi_bytes **value, uint64_t sum, pxi_staye
     }
     pxi_bytes_release (*value);
     *value = receipt;
-    *stayed = (pxi_stayed){size, sum, blob, .fits_disk = fits_disk (agent, size)};
+    bool needs_disk = size && !pxi_core_has_room (agent->core, size);
+    *stayed = (pxi_stayed){size, sum, blob, .fits_disk = needs_disk && fits_disk (agent, size)};
     return true;
 }
 
@@ -108,6 +120,9 @@ bool pxi_data_finished (pxi_agent *agent, const pxi_agent_run *run, pxi_outcome 
         !pxi_data_keep (agent, &outcome->value, run->sum, &event->stayed))
         return false;
     event->stayed.is_file = run->is_file;
+    uint64_t size = event->stayed.size_bytes;
+    if (run->is_file && size < OWN_MAPPING_BYTES && fits_disk (agent, size))
+        pxi_data_spill (agent, &(pxi_action){.blob = event->stayed.blob});
     return true;
 }
 

@@ -52,6 +52,8 @@ struct pxi_travel {
     pxi_transfer transfers[PXI_TRANSFERS_MAX];
     uint32_t next_transfer;
     uint64_t spilling_bytes; /* of data that waits for the disk */
+    struct pxi_spill *spill; /* NULL = nothing has needed the disk yet */
+    pxi_agent_alarm trim;
 };
 
 /* ---- programs.c ------------------------------------------------------------------------------ */

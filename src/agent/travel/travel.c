@@ -6,6 +6,7 @@
 #include "agent/errands.h"
 #include "agent/state.h"
 #include "agent/travel/state.h"
+#include "store/spill.h"
 
 bool pxi_travel_init (pxi_agent *agent)
 {
@@ -33,5 +34,6 @@ void pxi_travel_fini (pxi_agent *agent)
         return;
     pxi_programs_fini (&agent->travel->programs);
     pxi_files_fini (agent);
+    pxi_spill_free (&agent->travel->spill);
     free (agent->travel);
 }

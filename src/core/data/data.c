@@ -4,9 +4,10 @@
 void pxi_data_init (pxi_core *core)
 {
     pxi_core_data *data = core->data;
-    pxi_map *maps[] = {&data->recipes, &data->held, &data->wanted, &data->branches, &data->reads};
+    pxi_map *maps[] = {&data->recipes, &data->wanted, &data->branches, &data->reads};
     for (size_t i = 0; i < sizeof maps / sizeof *maps; i++)
         pxi_map_init (maps[i], PXI_DATA_MAX, core->config.seed);
+    pxi_map_init (&data->held, 2 * PXI_DATA_MAX, core->config.seed); /* for others, and our own */
     PXI_LISTS_INIT (&data->all_branches, &data->owners, &data->all_reads, &data->copies);
 }
 

@@ -22,7 +22,6 @@ typedef struct pxi_core_data {
         uint64_t peer, until_ns;
     } shunned[PXI_SHUNNED_MAX];
     uint32_t n_shunned; /* so far */
-    uint32_t n_on_disk; /* of the results that are held */
     pxi_timer hold_timer, copy_timer;
     uint64_t held_bytes, copy_bytes; /* in memory */
     uint32_t n_recipes, n_named, n_copies;
@@ -45,6 +44,7 @@ typedef struct pxi_job_data {
     pxi_queue anywhere; /* for those with few bytes to read */
     pxi_queue here;     /* for those that may not leave */
     uint32_t n_queued;
+    uint64_t vacated_step; /* step of the core in which a short subtask last succeeded here */
     pxi_timer timer;
 } pxi_job_data;
 

@@ -46,7 +46,6 @@ static void free_if_empty (pxi_core *core, pxi_owner *owner)
 static void held_free (pxi_core *core, pxi_held *held)
 {
     core->data->held_bytes -= held->in_memory ? held->bytes.size_bytes : 0;
-    core->data->n_on_disk -= !held->in_memory;
     core->stats.data_bytes -= held->bytes.size_bytes;
     pxi_core_forget (core, held->bytes.blob);
     pxi_map_remove (&core->data->held, held->id, NULL);
@@ -163,11 +162,6 @@ bool pxi_core_has_room (const pxi_core *core, uint64_t size_bytes)
            PXI_MUTANT (DATA_ROOM_IGNORED);
 }
 
-static bool fits_disk (const pxi_core *core, const pxi_stayed *bytes)
-{
-    return bytes->fits_disk && core->data->n_on_disk < PXI_DATA_FILES_MAX;
-}
-
 /* Return false if there is no memory for the entry. An earlier result of the same subtask is replaced. */
 static bool keep (pxi_core *core, pxi_peer *master, pxi_key key, const pxi_stayed *bytes)
 {
@@ -183,7 +177,7 @@ static bool keep (pxi_core *core, pxi_peer *master, pxi_key key, const pxi_staye
         return false;
     }
     bool spills =
-        !bytes->is_file && !pxi_core_has_room (core, bytes->size_bytes) && fits_disk (core, bytes);
+        !bytes->is_file && !pxi_core_has_room (core, bytes->size_bytes) && bytes->fits_disk;
     *held = (pxi_held){.id = id,
                        .key = key,
                        .bytes = *bytes,
@@ -191,7 +185,6 @@ static bool keep (pxi_core *core, pxi_peer *master, pxi_key key, const pxi_staye
                        .owner = owner};
     pxi_list_add_last (&owner->held, &held->in_owner);
     core->data->held_bytes += held->in_memory ? bytes->size_bytes : 0;
-    core->data->n_on_disk += !held->in_memory;
     core->stats.data_bytes += bytes->size_bytes;
     if (spills)
         ACT (core, PXI_DO_SPILL, .blob = bytes->blob);
@@ -208,9 +201,11 @@ bool pxi_hold_own (pxi_core *core, pxi_key key, const pxi_stayed *bytes)
  * at most once. */
 static bool should_stay (const pxi_core *core, const pxi_run *run, const pxi_stayed *bytes)
 {
+    if (run->master && pxi_map_size (&core->data->held) >= PXI_DATA_MAX)
+        return false; /* the rest of the table is for our own results */
     return bytes->is_file ||
            (bytes->size_bytes > PXI_INLINE_SIZE_MAX && !run->spec.once && !core->draining &&
-            (pxi_core_has_room (core, bytes->size_bytes) || fits_disk (core, bytes)));
+            (pxi_core_has_room (core, bytes->size_bytes) || bytes->fits_disk));
 }
 
 void pxi_hold_result (pxi_core *core, const pxi_run *run, const pxi_event *finished,

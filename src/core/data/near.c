@@ -269,12 +269,21 @@ static void look_later (pxi_core *core, pxi_job *job)
         pxi_timer_set (core, &job->data->timer, pxi_core_seek, job, core->now_ns + LOOK_NS);
 }
 
+/* Return whether the slot of a short subtask that has just ended goes directly to the next one. An idle thread keeps its
+ * slot for up to a millisecond, so waiting until the slot is free would limit a thread to a thousand subtasks per
+ * second. At most one subtask of a job waits for a thread in this way. */
+static bool inherits_slot (const pxi_core *core, const pxi_job *job)
+{
+    return job->data->vacated_step == core->n_steps && job->slots.sent == job->slots.taken;
+}
+
 /* Free slots go to reservations first. A job that has no slot here starts one subtask, which then gets its share.
  * It does so even without room for attempts, as those that fill the room may all wait for this one. */
 static void start_here (pxi_core *core, pxi_job *job)
 {
     while (job->data->n_queued &&
-           (!pxi_slots_busy (job) || (!core->n_ring && pxi_slots_free (core)))) {
+           (!pxi_slots_busy (job) ||
+            (!core->n_ring && (pxi_slots_free (core) || inherits_slot (core, job))))) {
         pxi_subtask *subtask = take (core, job, NULL);
         if (!subtask)
             return;

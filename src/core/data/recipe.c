@@ -103,13 +103,15 @@ void pxi_recipe_leave (pxi_core *core, pxi_subtask *subtask)
     free_if_unused (core, recipe);
 }
 
-/* Have a holder drop its results of this branch now. */
-static void drop_at (pxi_core *core, const staying *branch, const pxi_peer *holder)
+/* Have the holder of `first` drop that result and its later ones of this branch now. */
+static void drop_at (pxi_core *core, const staying *branch, pxi_recipe *first)
 {
+    const pxi_peer *holder = first->holder;
     pxi_key *keys = pxi_core_scratch (core, PXI_KEYS_MAX * sizeof *keys);
     pxi_message *drop =
         keys ? SEND (core, holder, PXI_DATA, .word = PXI_DATA_DROP, .keys = keys) : NULL;
-    PXI_LIST_EACH_OF (pxi_recipe, recipe, in_branch, &branch->recipes) {
+    for (pxi_list *link = &first->in_branch; link != &branch->recipes; link = link->next) {
+        pxi_recipe *recipe = PXI_LIST_ENTRY (link, pxi_recipe, in_branch);
         if (recipe->holder != holder)
             continue;
         if (drop && drop->n_keys == PXI_KEYS_MAX)
@@ -129,7 +131,7 @@ void pxi_recipe_close (pxi_core *core, uint64_t id)
         pxi_peer *holder = recipe->holder;
         if (holder) {
             holder->pins++;
-            drop_at (core, branch, holder);
+            drop_at (core, branch, recipe);
             pxi_view_unpin (core, holder);
         }
         let_go (core, recipe);
@@ -230,6 +232,14 @@ static void begin (pxi_core *core, pxi_recipe *recipe, pxi_subtask *subtask)
     pxi_near_queue (core, subtask);
 }
 
+/* Return whether there is no room for the subtask's recipe. Subtasks that only read data are counted separately, so a
+ * peer that owns the maximum of results can still use them. */
+static bool is_full (const pxi_core *core, const pxi_subtask *subtask)
+{
+    uint32_t n_owned = pxi_map_size (&core->data->recipes);
+    return (subtask->spec.stays ? n_owned : core->data->n_recipes - n_owned) >= PXI_DATA_MAX;
+}
+
 void pxi_recipe_handed (pxi_core *core, const pxi_event *event)
 {
     const pxi_taken *taken = event->taken;
@@ -243,9 +253,10 @@ void pxi_recipe_handed (pxi_core *core, const pxi_event *event)
     pxi_subtask *subtask = pxi_branch_subtask (core, job, taken);
     if (!subtask)
         return;
-    if (core->data->n_recipes >= PXI_DATA_MAX) {
+    if (is_full (core, subtask)) {
         ACT (core, PXI_DO_COMPLETE, .job = job->id, .subtask = subtask->id,
-             .result = PXI_RESULT_FAILED, .err = PX_EFULL, .peer = core->self.id);
+             .result = PXI_RESULT_FAILED, .err = PX_EFULL, .peer = core->self.id,
+             .steps = subtask->spec.stays ? PXI_DATA_FULL_TEXT : NULL);
         pxi_branch_drop (core, subtask);
         return;
     }
@@ -284,6 +295,9 @@ bool pxi_recipe_done (pxi_core *core, const pxi_subtask *subtask, const pxi_retu
     pxi_recipe *recipe = subtask->recipe;
     bool is_first = !recipe->is_done;
     recipe->is_done = true;
+    if (complete->peer == core->self.id && returned->result == PXI_RESULT_OK &&
+        returned->run_ns < PXI_EARLY_NS)
+        recipe->job->data->vacated_step = core->n_steps;
     if (!pxi_list_holds (&recipe->in_branch))
         return is_first;
     if (returned->result == PXI_RESULT_OK) {

@@ -1,0 +1,102 @@
+/* Resident results at their owner, up to the limit. */
+#include "core_rig.h"
+
+enum { MAKES = 900, READS = 901 }; /* branches */
+
+static void hand (struct rig *rig, uint64_t subtask, uint64_t branch, const px_data *named)
+{
+    const pxi_taken taken = {.subtask = subtask,
+                             .branch = branch,
+                             .attempt = {.key = {subtask, 0},
+                                         .job = {ME, 1},
+                                         .module = MODULE,
+                                         .blob = subtask,
+                                         .stays = named ? PXI_STAYS_NOT : PXI_STAYS_THERE,
+                                         .n_data = named != NULL}};
+    step (rig,
+          (pxi_event){
+              .kind = PXI_EV_HANDED, .job = {ME, 1}, .taken = &taken, .n_taken = 1, .data = named});
+}
+
+/* End a run with a result that stays. */
+static void make (struct rig *rig, uint64_t run, uint64_t run_ns)
+{
+    step (rig, (pxi_event){.kind = PXI_EV_FINISHED,
+                           .run = run,
+                           .result = PXI_RESULT_OK,
+                           .run_ns = run_ns,
+                           .stayed = {.size_bytes = 8192,
+                                      .sum = 1,
+                                      .blob = UINT64_C (1) << 32 | run,
+                                      .fits_disk = true}});
+}
+
+/* A root with one slot waits for its subtasks. */
+static struct rig rig_waiting (void)
+{
+    pxi_core_config config = pxi_core_config_default ();
+    config.data_bytes_max = 1;
+    struct rig rig = rig_configured (config);
+    submit_with_surplus (&rig, 0);
+    active (&rig, ME, 1, 0, 0, 1);
+    return rig;
+}
+
+static uint32_t count (const struct rig *rig, pxi_action_kind kind)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < rig->last.n; i++)
+        n += rig->last.items[i].kind == kind;
+    return n;
+}
+
+Test (data, up_to_the_limit_goes_to_disk_and_can_be_read_and_one_more_is_refused)
+{
+    struct rig rig = rig_waiting ();
+    uint32_t n_spilled = 0;
+    for (uint64_t i = 1; i <= PXI_DATA_MAX; i++) {
+        hand (&rig, i, MAKES, NULL);
+        if (!did (&rig, PXI_DO_RUN))
+            cr_assert_fail ("subtask %u does not run", (unsigned)i);
+        uint64_t run = did (&rig, PXI_DO_RUN)->run;
+        active (&rig, ME, 1, 0, 0, i + 1);
+        make (&rig, run, 0);
+        n_spilled += count (&rig, PXI_DO_SPILL);
+    }
+    cr_expect_eq (n_spilled, PXI_DATA_MAX);
+    const px_data last = did (&rig, PXI_DO_COMPLETE)->data;
+
+    hand (&rig, PXI_DATA_MAX + 1, MAKES, NULL);
+    cr_assert_not_null (did (&rig, PXI_DO_COMPLETE));
+    cr_expect_eq (did (&rig, PXI_DO_COMPLETE)->err, PX_EFULL);
+    hand (&rig, PXI_DATA_MAX + 2, READS, &last);
+    cr_expect_not_null (did (&rig, PXI_DO_RUN));
+
+    /* Each result has an input and its bytes, which are freed a few at a time. */
+    step (&rig, (pxi_event){.kind = PXI_EV_BRANCH_CLOSED, .job = {ME, 1}, .branch = MAKES});
+    uint32_t n_forgotten = count (&rig, PXI_DO_FORGET);
+    cr_expect_lt (rig.last.n, PXI_DATA_MAX / 8);
+    while (pxi_core_wake_ns (rig.core) <= rig.now_ns) {
+        step (&rig, (pxi_event){.kind = PXI_EV_TICK});
+        n_forgotten += count (&rig, PXI_DO_FORGET);
+    }
+    cr_expect_eq (n_forgotten, 2 * PXI_DATA_MAX);
+    rig_free (&rig);
+}
+
+Test (data, of_a_short_subtask_is_followed_by_the_next_one_before_its_slot_is_free)
+{
+    struct rig rig = rig_waiting ();
+    hand (&rig, 1, MAKES, NULL);
+    uint64_t run = did (&rig, PXI_DO_RUN)->run;
+    active (&rig, ME, 1, 1, 0, 2);
+    for (uint64_t i = 2; i <= 4; i++)
+        hand (&rig, i, MAKES, NULL);
+    make (&rig, run, PXI_EARLY_NS / 2);
+    cr_assert_eq (count (&rig, PXI_DO_RUN), 1);
+    run = did (&rig, PXI_DO_RUN)->run;
+    active (&rig, ME, 1, 1, 0, 3);
+    make (&rig, run, 2 * PXI_EARLY_NS);
+    cr_expect_eq (count (&rig, PXI_DO_RUN), 0);
+    rig_free (&rig);
+}
