@@ -24,6 +24,9 @@
 extern "C" {
 #endif
 
+/* The number of resident results that one peer can own, in all open branches of its tasks. Since 0.4 */
+#define PX_DATA_MAX 262144
+
 /* The name of a result that stays, or of a part of it. Copy it freely. */
 typedef struct px_data {
     uint64_t size;   /* in bytes */
@@ -56,7 +59,8 @@ PX_INLINE px_data px_data_part (px_data data, uint64_t offset, uint64_t size)
 /** Add a subtask as px_branch_add () does, and give it `n` data or parts. The host that has most of their bytes is
  *  asked first. The subtask never shares its result (PX_TASK_SHARED).
  *  Ownership: input and names are copied
- *  Errors:    as px_branch_add (); PX_EINVAL one of them is no data, or a part that does not lie within its data
+ *  Errors:    as px_branch_add (); PX_EINVAL one of them is no data, or a part that does not lie within its data;
+ *             PX_EFULL the branch has PX_DATA_MAX results that stay
  *  Threads:   the task's own
  *  Since:     0.3 */
 PX_API px_err px_branch_add_data (px_branch branch, px_task_fn *function, const void *input,
@@ -128,7 +132,8 @@ PX_INLINE px_err px_task_return_file (px_task *task, const char *path)
 
 /** Run `n` subtasks whose results stay until the calling task returns, and wait for them. Subtask i gets item i as its
  *  input and from[i] as its data; either array may be NULL. made[i] names its result; `made` may be `from`.
- *  Errors:    those of px_branch_add_data () and px_branch_join ()
+ *  Errors:    PX_EFULL `n` exceeds PX_DATA_MAX, and nothing has run;
+ *             those of px_branch_add_data () and px_branch_join ()
  *  Threads:   the task's own
  *  Since:     0.3 */
 PX_INLINE px_err px_map_data (px_task *task, const char *point, px_task_fn *function,
@@ -139,6 +144,12 @@ PX_INLINE px_err px_map_data (px_task *task, const char *point, px_task_fn *func
     px_branch branch;
     px_err err;
     size_t i;
+    if (n > PX_DATA_MAX) {
+        px_task_fail_at (task, "", 0,
+                         "%lu resident results: a peer owns at most %d; make fewer and larger ones",
+                         (unsigned long)n, PX_DATA_MAX);
+        return PX_EFULL;
+    }
     options.stay = 1;
     err = px_branch_open (task, point, &options, &branch);
     for (i = 0; i < n && err == PX_OK; i++)

@@ -17,8 +17,8 @@ pxi_bytes *pxi_bytes_copy (const void *data, size_t size);
 pxi_bytes *pxi_bytes_part (pxi_bytes *whole, size_t offset, size_t size);
 /* A file that nobody shortens, and that is not empty. `fd` stays the caller's. NULL: errno says why. */
 pxi_bytes *pxi_bytes_map (int fd);
-/* Return a buffer for memory of `owner`, which gets it back by a call of `give_back` in the thread that releases the last
- * reference. NULL = out of memory: then there is no such call. */
+/* Return a buffer for memory of `owner`, which gets it back by a call of `give_back` in the thread that releases the
+ * last reference. NULL = out of memory: then there is no such call. */
 pxi_bytes *pxi_bytes_borrow (void *data, size_t size, void (*give_back) (void *owner), void *owner);
 /* Return the bytes or a copy at a multiple of 16, as tasks are promised. NULL = out of memory, or `bytes` is NULL. */
 pxi_bytes *pxi_bytes_aligned (pxi_bytes *bytes);

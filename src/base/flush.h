@@ -10,7 +10,7 @@
 #include "base/descriptor.h"
 
 /* Return whether the file system has accepted all that was written to a file that stays open, with its flock ().
- * Closing a duplicate of the descriptor is enough for that, and does not wait for a local disk. False: errno says why. */
+ * Closing a duplicate of the descriptor is enough, and does not wait for a local disk. False: errno says why. */
 static inline bool pxi_file_flush (int fd)
 {
     int copy = fcntl (fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);

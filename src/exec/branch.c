@@ -685,6 +685,7 @@ px_err px_branch_add_data (px_branch handle, px_task_fn *function, const void *i
         return PX_ESTALE;
     if (!n && !branch->stays)
         return px_branch_add (handle, function, input, input_size);
+    static_assert (PX_DATA_MAX == PXI_DATA_MAX, "as peerexec/data.h says");
     if (branch->stays && branch->n_added >= PXI_DATA_MAX) { /* the core counts all branches */
         px_task_fail_at (branch->task, "", 0, PXI_DATA_FULL_TEXT);
         return PX_EFULL;

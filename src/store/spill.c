@@ -1,9 +1,9 @@
 /* Buffers are appended to a segment: an unlinked file that is mapped once, beyond its current end. Each buffer begins
  * at a page, so that a hole can be punched in its place when it is released. A segment is removed with its last buffer.
  *
- * A new segment is as large as all others together, within bounds. So the number of mappings grows logarithmically up to
- * SEGMENT_MAX, and the address space stays proportional to the data. On a file system without holes, such as NFS 3, one
- * buffer keeps the space of its whole segment, so segments have the minimum size there.
+ * A new segment is as large as all others together, within bounds. So the number of mappings grows logarithmically up
+ * to SEGMENT_MAX, and the address space stays proportional to the data. On a file system without holes, such as NFS 3,
+ * one buffer keeps the space of its whole segment, so segments have the minimum size there.
  *
  * Releasing a buffer only pushes it on a stack. Closing a branch releases up to PXI_DATA_MAX buffers in the event loop,
  * which must not wait for as many system calls. */

@@ -269,8 +269,8 @@ static void look_later (pxi_core *core, pxi_job *job)
         pxi_timer_set (core, &job->data->timer, pxi_core_seek, job, core->now_ns + LOOK_NS);
 }
 
-/* Return whether the slot of a short subtask that has just ended goes directly to the next one. An idle thread keeps its
- * slot for up to a millisecond, so waiting until the slot is free would limit a thread to a thousand subtasks per
+/* Return whether the slot of a short subtask that has just ended goes directly to the next one. An idle thread keeps
+ * its slot for up to a millisecond, so waiting until the slot is free would limit a thread to a thousand subtasks per
  * second. At most one subtask of a job waits for a thread in this way. */
 static bool inherits_slot (const pxi_core *core, const pxi_job *job)
 {
