@@ -596,6 +596,11 @@ static int tell_outcome (void *context, px_job *job, const px_outcome *outcome)
         complain ("--cancel", "the job was done before; --result prints its result");
         return EXIT_FAILED;
     }
+    if (outcome->code == PX_ELOST && outcome->n_failures == 1 &&
+        !strcmp (outcome->failures[0].task, "job")) {
+        output_tell ("peer-run: %s\n", outcome->failures[0].message); /* no task has failed */
+        return exit_code (outcome->code, false);
+    }
     if (outcome->code == PX_OK && commands_are_kept (outcome->bytes, outcome->bytes_size)) {
         settings->commands = malloc (settings->commands_size = outcome->bytes_size);
         return settings->commands &&

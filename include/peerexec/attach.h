@@ -24,7 +24,8 @@ PX_API px_err px_job_id (px_job *job, char id[PX_JOB_ID_SIZE]);
  *  px_job_progress_read () tells how far the job was a second ago; the counts begin anew when another peer goes on with
  *  it. `id` has 39 digits, or the first 26. With only these, the job can be cancelled on the host that runs it, by the
  *  user of the peer there.
- *  The outcome is PX_ELOST if no peer in reach knows the job, and PX_ESTATE if the job has no copies.
+ *  The outcome is PX_ELOST if no peer in reach knows the job, and PX_ESTATE if the job has no copies. If the outcome
+ *  has expired or was evicted, it is PX_ELOST too, and the message of its failure says so.
  *  Ownership: *job is the caller's until px_job_free ()
  *  Errors:    PX_EINVAL the id is none; PX_EFULL, PX_ENOMEM, PX_ESTATE (peer is closing).
  *  Threads:   any

@@ -104,9 +104,8 @@ typedef struct px_peer_options {
      * process. Confined tasks can signal only processes of their job, and get no further rights (by sudo, say). */
     const char *task_user; /* name; needs the rights of root. NULL = the user of this process */
     int confine;           /* 1 = confine tasks */
-    /* cluster file (see px_cluster_make ()) for what `key`, `join` and `listen` leave open: a name,
-     * a path with a '/', or "" = the usual one if there is one. NULL = none. If no peer of the file
-     * answers, this one goes on alone, and the log says so */
+    /* cluster file (see px_cluster_make ()) for what `key`, `join` and `listen` leave open: a name, a path with a '/',
+     * or "" = the usual one, if any. NULL = none. If none of its peers answers, this one logs that and goes on alone */
     const char *cluster;
     /* whose tasks run here for other peers. PX_PROGRAMS_ANY needs `executor` */
     px_programs programs;
@@ -134,6 +133,7 @@ typedef struct px_peer_options {
     uint64_t data_size;
     /* name of a peer: this peer is a guest that runs its jobs (one such guest per peer); NULL = none. Since 0.4 */
     const char *guest_of;
+    uint64_t keep_outcomes_size; /* disk quota of outcomes, in bytes; 0 = 4 GiB. Since 0.4 */
 } px_peer_options;
 
 #define PX_PEER_OPTIONS_INIT                                                                       \
@@ -141,7 +141,7 @@ typedef struct px_peer_options {
         sizeof (px_peer_options), NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL,               \
             PX_LOG_NOTICE, 0, 0, 0, 0, 0, 0.0, NULL, 0, PX_NUMBER_DEFAULT, 1, NULL, 0, NULL, NULL, \
             0, NULL, 0, NULL, 0, 0, 0, 0, NULL, 0, NULL, PX_PROGRAMS_LOADED, 0, NULL, NULL, NULL,  \
-            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0, NULL                                   \
+            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0, NULL, 0                                \
     }
 
 /** Open a peer: start its agent, listen, and join a cluster.

@@ -37,6 +37,8 @@ static void send (pxi_agent *agent, const pxi_action *action)
 static void forget (pxi_agent *agent, const pxi_action *action)
 {
     pxi_blobs_forget (&agent->blobs, action->blob);
+    if (action->count)
+        pxi_retention_dropped (agent, action);
 }
 
 static void drained (pxi_agent *agent, const pxi_action *action)

@@ -11,7 +11,7 @@
 enum {
     /* An input and a result for each attempt, results kept for sending again, crash reports, known results, and
      * data with its recipes. */
-    BLOBS_MAX = 4 * PXI_ATTEMPTS_MAX + PXI_KNOWN_MAX + 4 * PXI_DATA_MAX,
+    BLOBS_MAX = 4 * PXI_ATTEMPTS_MAX + PXI_KNOWN_MAX + 2 * PXI_OUTCOMES_MAX + 4 * PXI_DATA_MAX,
     BLOBS_FIRST = 64,
 };
 

@@ -499,9 +499,13 @@ static bool take_job_status (pxi_agent *agent, pxi_link link, const pxi_status_m
     case PXI_JOB_CANCELLED:
         return pxi_cancel_hears (agent, body);
     case PXI_JOB_ASK:
-        return pxi_follow_answers (agent, link, body);
+        return pxi_follow_answers (agent, link, body) &&
+               (status->sequence != PXI_RETENTION_SEQUENCE ||
+                pxi_retention_answers (agent, link, body));
     case PXI_JOB_TOLD:
-        return pxi_follow_hears (agent, status->from, body);
+        return status->sequence == PXI_RETENTION_SEQUENCE
+                   ? pxi_retention_hears (agent, status->from, body)
+                   : pxi_follow_hears (agent, status->from, body);
     case PXI_FILE_GIVE:
         return pxi_offers_given (agent, link, status->from, body);
     case PXI_FILE_GIVEN:

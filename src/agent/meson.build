@@ -4,7 +4,7 @@ agent_src = files(
   'progress.c', 'recall.c', 'reload.c', 'requests.c', 'root.c', 'spare.c', 'spec.c', 'submit.c', 'talk.c', 'turn.c',
   'device/device_runs.c', 'device/devices.c',
   'lasting/cancel.c', 'lasting/follow.c', 'lasting/journal.c', 'lasting/listing.c',
-  'lasting/outcomes.c', 'lasting/roster.c', 'lasting/starts.c', 'lasting/tell.c',
+  'lasting/outcomes.c', 'lasting/retention.c', 'lasting/roster.c', 'lasting/starts.c', 'lasting/tell.c',
   'look/activity.c', 'look/activity_text.c', 'look/bystanders.c', 'look/describe.c', 'look/facts.c',
   'look/history.c', 'look/look.c', 'look/members.c', 'look/report.c', 'look/sheets.c',
   'look/status.c', 'look/timeline.c', 'look/tracing.c', 'look/usage.c', 'look/why.c',

@@ -245,6 +245,9 @@ static px_err open_core (pxi_agent *agent, const pxi_address *address, char *why
         config.data_bytes_max = agent->config.data_size;
     if (agent->config.outcomes_ns)
         config.outcome_ns = agent->config.outcomes_ns;
+    if (agent->config.keep_outcomes_size)
+        config.outcomes_bytes_max = agent->config.keep_outcomes_size;
+    config.spills_outcomes = !agent->config.guest || agent->recorder;
     agent->facts = pxi_facts_new (&agent->config);
     agent->config.attributes = NULL; /* the caller's */
     config.facts = agent->facts;

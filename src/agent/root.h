@@ -56,11 +56,15 @@ typedef struct pxi_root {
     bool is_cancelled; /* elsewhere, as far as this peer could */
     /* the peer that runs it, and when that was heard last; 0 = not known */
     uint64_t runner, runner_ns;
-    char need[PXI_NEED_SIZE]; /* of hosts: core/need.h; "" = none */
-    bool talks;               /* with its application: agent/talk.c */
-    size_t talk_size_max;     /* of one piece for the task */
-    uint64_t talk_run;        /* that hears it; 0 = the task has not begun */
-    px_output_fn *output;     /* NULL: nobody wants to know what its tasks print */
+    /* Answers of peers about its outcome (agent/lasting/retention.c); 0 = none. */
+    uint64_t held_ns;            /* time when one last said that it holds the outcome */
+    uint32_t fate;               /* pxi_outcome_fate: why one no longer has it */
+    uint64_t fate_peer, fate_ns; /* that peer, and the time of the first such answer */
+    char need[PXI_NEED_SIZE];    /* of hosts: core/need.h; "" = none */
+    bool talks;                  /* with its application: agent/talk.c */
+    size_t talk_size_max;        /* of one piece for the task */
+    uint64_t talk_run;           /* that hears it; 0 = the task has not begun */
+    px_output_fn *output;        /* NULL: nobody wants to know what its tasks print */
     void *output_context;
     uint64_t output_left; /* bytes that it may still get */
     bool trace;

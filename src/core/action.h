@@ -58,8 +58,10 @@ typedef enum pxi_action_kind {
     /* job may execute up to count threads at once; over it, yield at the next task boundary */
     PXI_DO_SLOTS,
     PXI_DO_CLOSE_JOB, /* job has nothing left here: its executor may go */
-    PXI_DO_FORGET,    /* blob: no longer needed (an input whose subtask is done, a late result) */
-    PXI_DO_JOINED,    /* address answered; count = peers known now */
+    /* blob: no longer needed (an input whose subtask is done, a late result). For the outcome of a job, count is a
+     * pxi_outcome_fate, token the key of its name, and job is set if the journal has it; size_bytes */
+    PXI_DO_FORGET,
+    PXI_DO_JOINED, /* address answered; count = peers known now */
     /* err: PX_ESELF, PX_EDUPLICATE, PX_EVERSION; address: of the join, or of the refuser */
     PXI_DO_REFUSED,
     PXI_DO_UNREACHED, /* peer cannot connect to address, which is that of this peer */
@@ -76,9 +78,17 @@ typedef enum pxi_action_kind {
     /* job, token: blob has the bytes of `data`, from `offset` on, and stays the core's. blob 0: err says why there are
      * none. flag: not yet, they are computed again, so the task should give its slot back */
     PXI_DO_READ,
-    PXI_DO_SPILL,   /* blob: move its bytes from memory to disk */
+    /* blob: move its bytes from memory to disk. flag: it is an outcome; report a failure by PXI_EV_UNSPILLED */
+    PXI_DO_SPILL,
     PXI_DO_DRAINED, /* nothing is left that others need: the process may end */
 } pxi_action_kind;
+
+/* The fate of the outcome of a job at a peer. The values are on the wire. */
+typedef enum pxi_outcome_fate {
+    PXI_OUTCOME_HELD = 1,
+    PXI_OUTCOME_EXPIRED = 2,
+    PXI_OUTCOME_EVICTED = 3,
+} pxi_outcome_fate;
 
 typedef struct pxi_action {
     pxi_action_kind kind;

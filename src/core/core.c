@@ -62,6 +62,7 @@ pxi_core_config pxi_core_config_default (void)
         .known_bytes_max = PXI_KNOWN_BYTES,
         .data_bytes_max = PXI_DATA_BYTES,
         .outcome_ns = PXI_OUTCOME_NS,
+        .outcomes_bytes_max = PXI_OUTCOMES_BYTES,
         .part_bytes = PXI_PART_BYTES,
         .redo_percent = 10,
         .speculation = true,
@@ -332,7 +333,7 @@ static bool forget_later (pxi_core *core, uint64_t blob)
     return true;
 }
 
-/* Closing a branch with PXI_DATA_MAX results frees twice as many blobs. Their actions would take 512 MiB in one step. */
+/* Closing a branch with PXI_DATA_MAX results frees twice as many blobs. Their actions would take 512 MiB at once. */
 void pxi_core_forget (pxi_core *core, uint64_t blob)
 {
     if (blob && (core->n_actions < FORGETS_MAX || !forget_later (core, blob)))
@@ -525,6 +526,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_NEIGHBOURS] = pxi_slots_beside,
     [PXI_EV_HANDED] = pxi_recipe_handed,
     [PXI_EV_READ] = pxi_read_event,
+    [PXI_EV_UNSPILLED] = pxi_known_unspilled,
 };
 
 static void tell_view (pxi_core *core)

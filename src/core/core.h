@@ -38,6 +38,7 @@ typedef struct pxi_core_config {
     uint64_t known_bytes_max;
     /* time for which outcomes of jobs with copies are kept; default PXI_OUTCOME_NS */
     uint64_t outcome_ns;
+    uint64_t outcomes_bytes_max; /* quota of the large ones; default PXI_OUTCOMES_BYTES */
     uint64_t
         data_bytes_max; /* of results that stay in this peer's memory; default PXI_DATA_BYTES */
     uint64_t shared_size_max; /* of a shared input that this peer fetches, in bytes */
@@ -47,8 +48,9 @@ typedef struct pxi_core_config {
     bool isolated;
     /* self.incarnation is the reading of a clock, which may have been set back: see core/members/view.c */
     bool clocked;
-    bool inherits;    /* the driver can go on with the jobs of other peers */
-    bool has_journal; /* the driver carries out PXI_DO_RECORD */
+    bool inherits;        /* the driver can go on with the jobs of other peers */
+    bool has_journal;     /* the driver carries out PXI_DO_RECORD */
+    bool spills_outcomes; /* the driver moves large outcomes to disk */
     bool speculation, inlining, reservations, volunteers, backoff,
         adaptation; /* default true; off for comparison */
 } pxi_core_config;
@@ -110,6 +112,7 @@ typedef struct pxi_root_look {
     bool there; /* the root runs here, or this peer can take it over */
     bool runs;
     bool tells_outcome;  /* it runs here, and other peers may wait for its outcome */
+    bool is_unknown;     /* its outcome is wanted here, and a home knows neither it nor a run */
     uint32_t n_finished; /* results of its subtasks that are kept */
     uint32_t n_heirs;    /* peers that have confirmed that they have the root */
 } pxi_root_look;

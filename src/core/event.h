@@ -84,7 +84,8 @@ typedef enum pxi_event_kind {
     /* job, requests, n_requests: subtasks of a root that is repeated (see PXI_DO_RUN). Each gets its PXI_DO_ANSWER in
      * this step, and no PXI_EV_SETTLED follows */
     PXI_EV_RECALL,
-    PXI_EV_OUTCOME, /* job: the driver wants to hear the outcome of this job, wherever it runs */
+    /* job: the driver wants to hear the outcome of this job, wherever it runs. peer: says that it holds it; 0 = none */
+    PXI_EV_OUTCOME,
     /* run, of a root whose job has a start time. flag: it waits for that time, and takes no slot; else it begins now */
     PXI_EV_START,
 
@@ -107,6 +108,7 @@ typedef enum pxi_event_kind {
     PXI_EV_HANDED,
     /* job, run, token, data: a task below that run wants these bytes. Answered by PXI_DO_READ. flag: no longer */
     PXI_EV_READ,
+    PXI_EV_UNSPILLED, /* blob: a large outcome that no disk has taken, and that stays in memory */
 } pxi_event_kind;
 
 /* Costs that a task declares for one of its inputs; 0 = none. */

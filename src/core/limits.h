@@ -60,7 +60,7 @@ enum {
     /* peers that one home tells of a result at once; others ask again */
     PXI_AWAITING_MAX = 16,
     PXI_KNOWN_MAX = 1 << 18, /* results that one peer keeps, however small they are */
-    PXI_OUTCOMES_MAX = 4096, /* outcomes of jobs that one peer keeps, beside these results */
+    PXI_OUTCOMES_MAX = 4096, /* small outcomes of jobs that one peer keeps, and large ones */
     /* results that had to go, remembered to tell why they are computed again */
     PXI_DROPPED_MAX = 1 << 16,
     /* peers that tell the one of a root what they have compared; others are not counted */
@@ -86,10 +86,13 @@ enum {
 #define PXI_SHARED_KEPT_NS (10 * PXI_SECOND)
 /* of a result that goes to its home; larger ones stay where they are */
 #define PXI_ANSWER_BYTES (UINT64_C (64) << 10)
-#define PXI_KNOWN_BYTES (UINT64_C (64) << 20)    /* of results that one peer keeps, by default */
-#define PXI_DATA_BYTES (UINT64_C (1) << 30)      /* of data in one peer's memory, by default */
-#define PXI_OUTCOMES_BYTES (UINT64_C (64) << 20) /* of outcomes of jobs that one peer keeps */
-#define PXI_OUTCOME_NS (24 * 3600 * PXI_SECOND)  /* for which an outcome is kept, by default */
+#define PXI_KNOWN_BYTES (UINT64_C (64) << 20) /* of results that one peer keeps, by default */
+#define PXI_DATA_BYTES (UINT64_C (1) << 30)   /* of data in one peer's memory, by default */
+#define PXI_OUTCOMES_BYTES                                                                         \
+    (UINT64_C (4) << 30) /* of large outcomes that one peer keeps, by default */
+#define PXI_OUTCOMES_MEMORY_BYTES (UINT64_C (64) << 20) /* of those that no disk takes */
+#define PXI_OUTCOME_SMALL_BYTES (UINT64_C (16) << 10) /* PXI_OUTCOMES_MAX of these fit in 64 MiB */
+#define PXI_OUTCOME_NS (24 * 3600 * PXI_SECOND)       /* for which an outcome is kept, by default */
 #define PXI_FINISHED_BYTES (UINT64_C (64) << 20) /* of results that an heir keeps for one root */
 #define PXI_KNOWN_EXTRA 400 /* what each of them takes beside its bytes, about */
 /* of inputs and results that one peer keeps to compare them */

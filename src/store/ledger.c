@@ -1,6 +1,9 @@
 /* The head of an item lies in files, so its layout is a format: see docs/compatibility.md.
  *
- * Invariants: the first item of a job is its root or its outcome; `bytes` is the size of all items. */
+ * The core decides which outcomes are evicted. The ledger only bounds the entries that say so.
+ *
+ * Invariants: the first item of a job is its root, its outcome or why that is gone;
+ * `bytes` is the size of all items. */
 #include "store/ledger.h"
 
 #include <assert.h>
@@ -9,11 +12,9 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "core/limits.h"
 #include "core/need.h"
 #include "store/records.h"
-
-enum { OUTCOMES_MAX = 1024 }; /* the oldest ones go first */
-#define OUTCOMES_BYTES (UINT64_C (64) << 20)
 
 /* Only as much of it is written as its kind has. */
 typedef struct head {
@@ -45,6 +46,7 @@ typedef struct job {
     pxi_job_id id;
     pxi_list items; /* pxi_journal_item */
     bool is_over;
+    bool is_dropped;   /* its outcome has expired or was evicted */
     uint64_t until_ns; /* of an outcome: time when it no longer counts; 0 = not known */
 } job;
 
@@ -172,33 +174,33 @@ static void forget (pxi_ledger *ledger, job *gone)
     for (pxi_list *link; (link = pxi_list_first (&gone->items));) {
         pxi_ledger_item *item = PXI_LIST_ENTRY (link, pxi_ledger_item, in_list);
         ledger->bytes -= size_of (item);
-        ledger->outcome_bytes -= gone->is_over ? size_of (item) : 0;
         pxi_ledger_item_free (item);
     }
-    ledger->n_outcomes -= gone->is_over;
+    ledger->n_dropped -= gone->is_dropped;
     pxi_list_remove (&gone->in_ledger);
     free (gone);
 }
 
-static job *job_new (pxi_ledger *ledger, pxi_job_id id, bool is_over)
+static job *job_new (pxi_ledger *ledger, pxi_job_id id, pxi_entry_kind kind)
 {
     job *made = calloc (1, sizeof *made);
     if (!made)
         return NULL;
     made->id = id;
-    made->is_over = is_over;
+    made->is_over = kind != PXI_ENTRY_ROOT;
+    made->is_dropped = kind == PXI_ENTRY_EXPIRED || kind == PXI_ENTRY_EVICTED;
     pxi_list_init (&made->items);
     pxi_list_init (&made->in_ledger);
-    ledger->n_outcomes += is_over;
+    ledger->n_dropped += made->is_dropped;
     return made;
 }
 
-static void drop_old_outcomes (pxi_ledger *ledger)
+static void bound_dropped (pxi_ledger *ledger)
 {
     PXI_LIST_EACH_OF_SAFE (job, oldest, in_ledger, &ledger->jobs) {
-        if (ledger->n_outcomes <= OUTCOMES_MAX && ledger->outcome_bytes <= OUTCOMES_BYTES)
+        if (ledger->n_dropped <= PXI_OUTCOMES_MAX)
             return;
-        if (oldest->is_over && oldest->in_ledger.next != &ledger->jobs)
+        if (oldest->is_dropped)
             forget (ledger, oldest);
     }
 }
@@ -220,8 +222,9 @@ bool pxi_ledger_keep (pxi_ledger *ledger, pxi_ledger_item *item)
         forget (ledger, of);
         of = NULL;
     }
-    if (said->kind == PXI_ENTRY_ROOT || said->kind == PXI_ENTRY_OUTCOME)
-        of = job_new (ledger, said->job, said->kind == PXI_ENTRY_OUTCOME);
+    if (said->kind == PXI_ENTRY_ROOT || said->kind == PXI_ENTRY_OUTCOME ||
+        (said->kind >= PXI_ENTRY_OUTCOME_FILE && said->kind <= PXI_ENTRY_EVICTED))
+        of = job_new (ledger, said->job, said->kind);
     if (!of || (adds && of->is_over)) {
         pxi_ledger_item_free (item);
         return false;
@@ -232,8 +235,7 @@ bool pxi_ledger_keep (pxi_ledger *ledger, pxi_ledger_item *item)
     pxi_list_add_last (&ledger->jobs, &of->in_ledger);
     pxi_list_add_last (&of->items, &item->in_list);
     ledger->bytes += size_of (item);
-    ledger->outcome_bytes += of->is_over ? size_of (item) : 0;
-    drop_old_outcomes (ledger);
+    bound_dropped (ledger);
     return true;
 }
 

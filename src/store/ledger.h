@@ -17,9 +17,9 @@ typedef struct pxi_ledger_item {
 } pxi_ledger_item;
 
 typedef struct pxi_ledger {
-    pxi_list jobs; /* the one that was written to last is the last */
-    uint32_t n_outcomes;
-    uint64_t outcome_bytes, bytes;
+    pxi_list jobs;      /* the one that was written to last is the last */
+    uint32_t n_dropped; /* jobs whose outcome has expired or was evicted */
+    uint64_t bytes;
 } pxi_ledger;
 
 /* Take references of its own to the bytes, which may be NULL. NULL = out of memory. */

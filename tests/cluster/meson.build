@@ -115,6 +115,7 @@ scripts = {
   'mails': [['mails.py'], 120, [cluster_mails, peerd, peer_run, px_exec]],
   # journals
   'journal': [['journal.py'], 120, [cluster_work, peerd, peer_run, px_exec]],
+  'retention': [['retention.py'], 120, [cluster_full_disk, peerd, peer_jobs, peer_run, px_command, px_exec]],
   'journal-lan': [['journal.py', 'between_hosts'], 120, [cluster_work, peerd, peer_run, px_exec]],
   # results that are compared
   'verify': [['verify.py'], 120,

@@ -219,3 +219,80 @@ Test (outcome, of_an_unknown_job_is_lost_though_its_home_takes_long_to_say_so)
     cr_expect (is_lost);
     rig_free (&rig);
 }
+
+/* ---- how long outcomes are kept -------------------------------------------------------------- */
+
+#define MIB (UINT32_C (1) << 20)
+
+static struct rig rig_with_quota (uint64_t quota_bytes)
+{
+    pxi_core_config config = pxi_core_config_default ();
+    config.spills_outcomes = true;
+    config.outcomes_bytes_max = quota_bytes;
+    return rig_configured (config);
+}
+
+/* Another peer sends the outcome of job `number`, which is also its blob. Return the job that is evicted; 0 = none. */
+static uint64_t arrives (struct rig *rig, uint64_t number, uint32_t size_bytes)
+{
+    const pxi_request_note note = {pxi_outcome_name ((pxi_job_id){THEM, number}), PXI_REQUEST_KNOWN,
+                                   0};
+    pxi_message answer = from (12, PXI_ANSWER);
+    answer.requests = &note;
+    answer.n_requests = 1;
+    answer.accepted = true;
+    answer.blob = number;
+    answer.file_bytes = size_bytes;
+    hear (rig, answer);
+    const pxi_action *forget = did (rig, PXI_DO_FORGET);
+    cr_assert (!forget || forget->count == PXI_OUTCOME_EVICTED);
+    return forget ? forget->blob : 0;
+}
+
+Test (outcome, is_never_evicted_for_a_larger_one)
+{
+    static const struct {
+        uint32_t size_bytes, evicts;
+    } jobs[] = {{100, 0},      {10 * MIB, 0}, {40 * MIB, 0},
+                {40 * MIB, 0}, {50 * MIB, 0}, /* over the quota, until the next large one */
+                {200, 0},      {60 * MIB, 5}, {5 * MIB, 7},
+                {30 * MIB, 3}, /* the older of two equal ones */
+                {15 * MIB, 0}, {MIB, 4}};
+    struct rig rig = rig_with_quota (100 * MIB);
+    for (uint32_t i = 0; i < sizeof jobs / sizeof *jobs; i++) {
+        cr_expect_eq (arrives (&rig, i + 1, jobs[i].size_bytes), jobs[i].evicts, "job %u", i + 1);
+        cr_expect_eq (did (&rig, PXI_DO_SPILL) != NULL, jobs[i].size_bytes >= MIB, "job %u", i + 1);
+    }
+    rig_free (&rig);
+}
+
+Test (outcome, counts_towards_the_limit_of_its_own_size_class)
+{
+    enum { N = PXI_OUTCOMES_MAX, LARGE = PXI_OUTCOME_SMALL_BYTES + 1 };
+    struct rig rig = rig_with_quota (PXI_OUTCOMES_BYTES);
+    for (uint32_t i = 1; i <= 2 * N; i++)
+        cr_assert_eq (arrives (&rig, i, i <= N ? LARGE - 1 : LARGE), 0);
+    cr_expect_eq (arrives (&rig, 2 * N + 1, 2 * LARGE), 0);
+    cr_expect_eq (arrives (&rig, 2 * N + 2, 3 * LARGE), 2 * N + 1);
+    cr_expect_eq (arrives (&rig, 2 * N + 3, 1), 1);
+    rig_free (&rig);
+}
+
+Test (outcome, that_no_disk_takes_is_bounded_in_memory_and_all_expire)
+{
+    struct rig rig = rig_with_quota (PXI_OUTCOMES_BYTES);
+    arrives (&rig, 1, 60 * MIB);
+    for (uint32_t i = 2; i <= 3; i++) {
+        arrives (&rig, i, (42 - i) * MIB);
+        step (&rig, (pxi_event){.kind = PXI_EV_UNSPILLED, .blob = i});
+    }
+    cr_assert_not_null (did (&rig, PXI_DO_FORGET));
+    cr_expect_eq (did (&rig, PXI_DO_FORGET)->blob, 2);
+    rig.now_ns += PXI_OUTCOME_NS;
+    step (&rig, (pxi_event){.kind = PXI_EV_TICK});
+    cr_assert_not_null (did (&rig, PXI_DO_FORGET));
+    cr_expect_eq (did (&rig, PXI_DO_FORGET)->count, PXI_OUTCOME_EXPIRED);
+    cr_expect (!pxi_core_outcome (rig.core, (pxi_job_id){THEM, 1}) &&
+               !pxi_core_outcome (rig.core, (pxi_job_id){THEM, 3}));
+    rig_free (&rig);
+}

@@ -73,6 +73,8 @@ static const option_entry ENTRIES[] = {
     DATA_ENTRY (AT (data_mib)),
     {REAL ("keep-outcomes", AT (keep_outcomes_h), "HOURS", 0.001, 8760,
            "keep outcomes of jobs that outlive their submitter for this long;\ndefault 24")},
+    {NUMBER ("keep-outcomes-mib", AT (keep_outcomes_mib), "MIB", 1, 1 << 20,
+             "disk space for these outcomes; the largest is evicted first;\ndefault 4096")},
     {TEXT ("journal", AT (journal), "DIR",
            "keep jobs that outlive their submitter on disk, so that they go\non after a power cut; "
            "DIR is for this peer only")},
@@ -286,6 +288,7 @@ bool peer_options_fill (const struct settings *from, const char *executor,
     options->keep_results = from->keep_results;
     options->keep_results_size = from->keep_results_mib << 20;
     options->outcomes_ns = (uint64_t)(from->keep_outcomes_h * 3600e9);
+    options->keep_outcomes_size = from->keep_outcomes_mib << 20;
     options->journal = from->journal;
     options->load_max = from->load_max;
     options->busy_file = from->busy_file;

@@ -5,6 +5,8 @@
  *
  * The programs of roots are copied into the journal's folder: a restarted peer may not have them any more.
  *
+ * A large outcome gets a file of its own there (store/outcomes.h), whose mapping then replaces the core's blob.
+ *
  * Entries that wait share their bytes with the core, which bounds them. */
 #include <errno.h>
 #include <inttypes.h>
@@ -29,6 +31,7 @@
 #include "store/cache.h"
 #include "store/journal.h"
 #include "store/ledger.h"
+#include "store/outcomes.h"
 #include "wire/id.h"
 
 enum { PAUSE_MS = 1 /* between two tries to get memory */ };
@@ -42,6 +45,8 @@ typedef struct errand {
     bool ends;   /* this item ends a job, so its program may no longer be needed */
     int program; /* -1 = none */
     pxi_digest digest;
+    uint64_t outcome;  /* blob of a large outcome; 0 = the item is none */
+    pxi_bytes *mapped; /* its file, once that is written; NULL = there is none */
 } errand;
 
 /* A message that confirms the first `n_before` entries. */
@@ -63,8 +68,9 @@ typedef struct pxi_recorder {
     pthread_cond_t changed;
     /* Under lock. */
     pxi_list errands;
-    uint64_t n_done; /* entries that are on disk, or that could not be written, as the log says */
-    bool is_awaited; /* a message waits */
+    pxi_list outcomes; /* errands with a large outcome that are done, for the loop */
+    uint64_t n_done;   /* entries that are on disk, or that could not be written, as the log says */
+    bool is_awaited;   /* a message waits */
     bool closing;
     uint64_t cluster;        /* the id of a new key of the cluster; 0 = none */
     uint64_t synced_cluster; /* the last such id that is on disk */
@@ -115,6 +121,26 @@ static void keep_program (pxi_recorder *recorder, const errand *todo)
                  recorder->programs.folder, why);
 }
 
+/* Write a large outcome to its file, and make the item name that file. After a failure the item keeps the bytes, so the
+ * journal tries to write them itself. */
+static void keep_outcome (pxi_recorder *recorder, errand *todo)
+{
+    const char *folder = recorder->agent->config.journal;
+    const pxi_bytes *bytes = todo->item->first;
+    pxi_entry entry = pxi_ledger_entry (todo->item);
+    entry.kind = PXI_ENTRY_OUTCOME_FILE;
+    entry.name.digest[0] = pxi_checksum (pxi_bytes_data (bytes), pxi_bytes_size (bytes));
+    pxi_ledger_item *named = pxi_ledger_item_new (&entry, NULL, NULL);
+    todo->mapped = named ? pxi_outcome_file_write (folder, entry.job, bytes) : NULL;
+    if (!todo->mapped)
+        pxi_log (&recorder->agent->log, PX_LOG_WARNING, "journal",
+                 "the result of a finished job stays in memory, and may be evicted early: %s: %s",
+                 folder, strerror (errno));
+    if (named)
+        pxi_ledger_item_free (todo->mapped ? todo->item : named);
+    todo->item = todo->mapped ? named : todo->item;
+}
+
 static bool is_needed (void *context, uint64_t key)
 {
     return pxi_journal_needs (context, key);
@@ -127,7 +153,28 @@ static void errand_free (errand *done)
     pxi_list_remove (&done->in_recorder);
     if (done->program >= 0)
         close (done->program);
+    pxi_bytes_release (done->mapped);
     free (done);
+}
+
+/* Add the item to the journal, with its files. */
+static void carry_out (pxi_recorder *recorder, errand *todo)
+{
+    const pxi_entry entry = pxi_ledger_entry (todo->item);
+    if (entry.kind == PXI_ENTRY_EXPIRED || entry.kind == PXI_ENTRY_EVICTED)
+        pxi_outcome_file_remove (recorder->agent->config.journal, entry.job);
+    if (todo->outcome)
+        keep_outcome (recorder, todo);
+    keep_program (recorder, todo);
+    pxi_journal_add (recorder->journal, todo->item);
+    if (!todo->outcome) {
+        errand_free (todo);
+        return;
+    }
+    pxi_list_remove (&todo->in_recorder);
+    pthread_mutex_lock (&recorder->lock);
+    pxi_list_add_last (&recorder->outcomes, &todo->in_recorder);
+    pthread_mutex_unlock (&recorder->lock);
 }
 
 static void *run (void *argument)
@@ -143,10 +190,8 @@ static void *run (void *argument)
             pxi_journal_rekey (recorder->journal, cluster);
         for (pxi_list *link; (link = pxi_list_first (&taken)); n++) {
             errand *todo = PXI_LIST_ENTRY (link, errand, in_recorder);
-            keep_program (recorder, todo);
-            pxi_journal_add (recorder->journal, todo->item);
             ends |= todo->ends;
-            errand_free (todo);
+            carry_out (recorder, todo);
         }
         uint64_t began_ns = pxi_clock_ns ();
         pxi_journal_sync (recorder->journal);
@@ -177,15 +222,19 @@ void pxi_recorder_write (pxi_agent *agent, const pxi_action *action)
     pxi_recorder *recorder = agent->recorder;
     bool is_root = entry->kind == PXI_ENTRY_ROOT;
     const pxi_blob blob = pxi_blobs_get (&agent->blobs, is_root ? entry->root.blob : entry->blob);
+    bool is_large = entry->kind == PXI_ENTRY_OUTCOME && entry->size_bytes > PXI_OUTCOME_SMALL_BYTES;
     if (is_root && pxi_spec_is_private (blob.first))
         return;
     errand *added = calloc (1, sizeof *added);
     pxi_ledger_item *item = added ? pxi_ledger_item_new (entry, blob.first, blob.second) : NULL;
     if (!item) {
         free (added);
+        if (is_large)
+            pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_UNSPILLED, .blob = entry->blob});
         return;
     }
     added->item = item;
+    added->outcome = is_large ? entry->blob : 0;
     added->program = -1;
     added->ends = entry->kind == PXI_ENTRY_OUTCOME || entry->kind == PXI_ENTRY_GONE;
     /* take the file of a root's program, as long as this peer has it */
@@ -219,10 +268,30 @@ bool pxi_recorder_holds (pxi_agent *agent, const pxi_action *send)
     return true;
 }
 
+/* Free the memory of large outcomes that are on disk now, and tell the core which are not. */
+static void replace_outcomes (pxi_agent *agent, pxi_recorder *recorder)
+{
+    for (;;) {
+        pthread_mutex_lock (&recorder->lock);
+        errand *done = PXI_LIST_FIRST (errand, in_recorder, &recorder->outcomes);
+        if (done)
+            pxi_list_remove (&done->in_recorder);
+        pthread_mutex_unlock (&recorder->lock);
+        if (!done)
+            return;
+        if (done->mapped)
+            pxi_blobs_replace (&agent->blobs, done->outcome, done->mapped);
+        else
+            pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_UNSPILLED, .blob = done->outcome});
+        errand_free (done);
+    }
+}
+
 /* Send the messages whose entries are on disk. */
 static void release (pxi_agent *agent, void *argument)
 {
     pxi_recorder *recorder = agent->recorder;
+    replace_outcomes (agent, recorder);
     pthread_mutex_lock (&recorder->lock);
     uint64_t n_done = recorder->n_done;
     pthread_mutex_unlock (&recorder->lock);
@@ -237,14 +306,37 @@ static void release (pxi_agent *agent, void *argument)
 
 /* ---- after a restart ------------------------------------------------------------------------- */
 
+/* Return the outcome that an entry names, and make the entry one that the core knows. NULL = the log says why not. */
+static pxi_bytes *read_outcome (pxi_agent *agent, pxi_entry *entry)
+{
+    char id[PXI_ID_SIZE];
+    pxi_id_print (entry->job, 0, id);
+    pxi_bytes *mapped =
+        pxi_outcome_file_read (agent->config.journal, entry->job, entry->name.digest[0]);
+    if (!mapped)
+        pxi_log (&agent->log, PX_LOG_WARNING, "journal",
+                 "%s: the result of job %s cannot be read: %s: other peers may have it",
+                 agent->config.journal, id,
+                 errno == EBADMSG ? "its file is damaged" : strerror (errno));
+    entry->kind = PXI_ENTRY_OUTCOME;
+    entry->size_bytes = (uint32_t)pxi_bytes_size (mapped);
+    return mapped;
+}
+
 static bool restore (void *context, const pxi_ledger_item *item)
 {
     pxi_agent *agent = context;
     pxi_entry entry = pxi_ledger_entry (item);
-    bool is_root = entry.kind == PXI_ENTRY_ROOT;
-    uint64_t blob =
-        pxi_blobs_put (&agent->blobs, (pxi_blob){.first = pxi_bytes_acquire (item->first),
-                                                 .second = pxi_bytes_acquire (item->second)});
+    bool is_root = entry.kind == PXI_ENTRY_ROOT, is_file = entry.kind == PXI_ENTRY_OUTCOME_FILE;
+    if (entry.kind == PXI_ENTRY_EXPIRED || entry.kind == PXI_ENTRY_EVICTED) {
+        pxi_retention_restore (agent, &entry);
+        return true;
+    }
+    pxi_bytes *first = is_file ? read_outcome (agent, &entry) : pxi_bytes_acquire (item->first);
+    if (is_file && !first)
+        return true;
+    uint64_t blob = pxi_blobs_put (
+        &agent->blobs, (pxi_blob){.first = first, .second = pxi_bytes_acquire (item->second)});
     *(is_root ? &entry.root.blob : &entry.blob) = blob;
     if (!blob)
         return true;
@@ -263,12 +355,29 @@ static bool restore (void *context, const pxi_ledger_item *item)
     return true;
 }
 
+/* Stop at the entry that names the file of a job, and clear the job's id. */
+static bool look_for_file (void *context, const pxi_ledger_item *item)
+{
+    pxi_job_id *job = context;
+    const pxi_entry entry = pxi_ledger_entry (item);
+    if (entry.kind == PXI_ENTRY_OUTCOME_FILE && pxi_same_job (entry.job, *job))
+        job->origin = 0;
+    return job->origin != 0;
+}
+
+static bool names_file (void *journal, pxi_job_id job)
+{
+    pxi_journal_each (journal, look_for_file, &job);
+    return !job.origin;
+}
+
 px_err pxi_recorder_restore (pxi_agent *agent, char *why)
 {
     pxi_recorder *recorder = agent->recorder;
     if (!recorder)
         return PX_OK;
     pxi_journal_each (recorder->journal, restore, agent);
+    pxi_outcome_files_sweep (agent->config.journal, names_file, recorder->journal);
     pxi_cache_remove (&recorder->programs, is_needed, recorder->journal);
     int result = pxi_background_start (&recorder->thread, run, recorder);
     recorder->has_thread = !result;
@@ -313,6 +422,7 @@ px_err pxi_recorder_open (pxi_agent *agent, char *why)
     recorder->agent = agent;
     pxi_list_init (&recorder->held);
     pxi_list_init (&recorder->errands);
+    pxi_list_init (&recorder->outcomes);
     pxi_wait_init (&recorder->lock, &recorder->changed);
     agent->recorder = recorder;
     return PX_OK;
@@ -354,6 +464,8 @@ void pxi_recorder_close (pxi_agent *agent)
         pxi_ledger_item_free (left->item);
         errand_free (left);
     }
+    PXI_LIST_EACH_OF_SAFE (errand, done, in_recorder, &recorder->outcomes)
+        errand_free (done);
     PXI_LIST_EACH_OF_SAFE (held, left, in_recorder, &recorder->held)
         free (left);
     pxi_journal_close (&recorder->journal);

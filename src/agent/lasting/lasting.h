@@ -69,6 +69,23 @@ void pxi_outcomes_alarm (pxi_agent *agent, void *unused);
 /* The peer closes: tell all applications that still wait. */
 void pxi_outcomes_end (pxi_agent *agent);
 
+/* ---- retention.c: outcomes that are held, have expired or were evicted ----------------------- */
+
+/* The sequence number of a PXI_JOB_ASK whose sender understands the answers of retention.c, and of a PXI_JOB_TOLD that
+ * is such an answer. Releases before 0.4 send 0, and ignore the number. */
+enum { PXI_RETENTION_SEQUENCE = 1 };
+
+/* Remember why the core has dropped an outcome, given its PXI_DO_FORGET or its entry in the journal. */
+void pxi_retention_dropped (pxi_agent *agent, const pxi_action *forget);
+void pxi_retention_restore (pxi_agent *agent, const pxi_entry *entry);
+/* Another peer asks, or answers. False: malformed. */
+bool pxi_retention_answers (pxi_agent *agent, pxi_link link, const pxi_bytes *body);
+bool pxi_retention_hears (pxi_agent *agent, uint64_t from, const pxi_bytes *body);
+/* Return whether a peer has dropped the outcome that the application waits for, and no other peer has it. */
+bool pxi_retention_is_gone (const pxi_agent *agent, pxi_root *root);
+/* Write why no peer has the outcome. `root` may be NULL. */
+void pxi_retention_explain (pxi_agent *agent, const pxi_root *root, char why[PX_WHY_SIZE]);
+
 /* ---- cancel.c: jobs whose root runs elsewhere ------------------------------------------------ */
 
 /* Ask the peer that runs the root to cancel the job. */

@@ -150,9 +150,8 @@ static void print (const pxi_agent *agent, pxi_job_id job, const pxi_bytes *prin
 
 void pxi_outcomes_hear (pxi_agent *agent, const pxi_action *action)
 {
-    static const char unknown[] =
-        "no peer in reach knows this job, or can go on with it: see their logs, and peerd "
-        "--keep-outcomes";
+    char why[PX_WHY_SIZE];
+    pxi_retention_explain (agent, pxi_outcomes_next (agent, action->job, NULL), why);
     pxi_ended ended = {.code = action->blob ? PX_EMALFORMED : PX_ELOST};
     const pxi_blob blob = pxi_blobs_get (&agent->blobs, action->blob);
     if (blob.first)
@@ -160,7 +159,7 @@ void pxi_outcomes_hear (pxi_agent *agent, const pxi_action *action)
     pxi_outcome outcome = {ended.code, ended.value, ended.chain};
     print (agent, action->job, ended.printed);
     pxi_bytes_release (ended.printed);
-    pxi_outcomes_tell (agent, action->job, &outcome, action->blob ? NULL : unknown);
+    pxi_outcomes_tell (agent, action->job, &outcome, action->blob ? NULL : why);
 }
 
 void pxi_outcomes_end_attached (pxi_agent *agent, pxi_job_id job, px_err code, const char *message)
@@ -188,8 +187,16 @@ pxi_root *pxi_outcomes_next (const pxi_agent *agent, pxi_job_id job, const pxi_r
 
 void pxi_outcomes_alarm (pxi_agent *agent, void *unused)
 {
-    PXI_LIST_EACH_OF (observer, at, in_agent, &agent->lasting->observers)
-        pxi_follow_ask (agent, at->root);
+    PXI_LIST_EACH_OF_SAFE (observer, at, in_agent, &agent->lasting->observers) {
+        char why[PX_WHY_SIZE];
+        if (!at->root->is_attached || !pxi_retention_is_gone (agent, at->root)) {
+            pxi_follow_ask (agent, at->root);
+            continue;
+        }
+        pxi_retention_explain (agent, at->root, why);
+        pxi_root_finish (at->root, &(pxi_outcome){.code = PX_ELOST}, agent->name, why);
+        observer_free (agent, at);
+    }
     if (!pxi_list_is_empty (&agent->lasting->observers))
         pxi_agent_alarm_set (agent, &agent->lasting->follow, pxi_outcomes_alarm, agent,
                              pxi_clock_ns () + PXI_SECOND);

@@ -36,7 +36,8 @@ void pxi_tell_peers (pxi_agent *agent, uint64_t only, uint32_t kind, const uint6
         const pxi_seen *seen = pxi_mail_seen (agent, record->id);
         if ((!only || only == record->id) &&
             pxi_core_understands (agent->core, record->id, PXI_LEVEL_RESULTS))
-            pxi_tell (agent, &record->address, seen ? seen->link : 0, kind, 0,
+            pxi_tell (agent, &record->address, seen ? seen->link : 0, kind,
+                      kind == PXI_JOB_ASK ? PXI_RETENTION_SEQUENCE : 0,
                       pxi_words_encode (words, n));
     }
     free (looks);

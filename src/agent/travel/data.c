@@ -1,5 +1,6 @@
 /* The bytes of results that stay (core/data/). Each is a blob, whose parts travel without a copy. Blobs that the core
- * wants on disk are replaced by copies in spill files (store/spill.h) in the cache directory. */
+ * wants on disk, which include large outcomes of jobs, are replaced by copies in spill files (store/spill.h) in the
+ * cache directory. */
 #include <endian.h>
 #include <errno.h>
 #include <stdio.h>
@@ -53,11 +54,25 @@ static void trim_if_needed (pxi_agent *agent, void *unused)
 
 static void write_file (pxi_errand *errand)
 {
-    pxi_bytes *copy = pxi_spill_put (errand->spill, errand->bytes);
+    bool has_room =
+        !errand->action.flag || pxi_spill_has_room (errand->stock->folder, errand->size);
+    pxi_bytes *copy = has_room ? pxi_spill_put (errand->spill, errand->bytes) : NULL;
     errand->err = copy ? PX_OK : PX_ESYSTEM;
     snprintf (errand->why, sizeof errand->why, "%s", strerror (errno));
     pxi_bytes_release (errand->bytes);
     errand->bytes = copy;
+}
+
+static void stays_in_memory (pxi_agent *agent, const pxi_action *spill, const char *why)
+{
+    pxi_log (&agent->log, PX_LOG_WARNING, "data", "%s: %s: %s",
+             spill->flag ? "the result of a finished job stays in memory, and may be evicted early"
+                         : "a result stays in memory, over the limit of --data-mib",
+             agent->travel->files.stock.folder[0] ? agent->travel->files.stock.folder
+                                                  : "cache directory",
+             why);
+    if (spill->flag)
+        pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_UNSPILLED, .blob = spill->blob});
 }
 
 static void has_written (pxi_agent *agent, pxi_errand *errand)
@@ -69,22 +84,25 @@ static void has_written (pxi_agent *agent, pxi_errand *errand)
     if (errand->err == PX_OK)
         pxi_blobs_replace (&agent->blobs, errand->action.blob, errand->bytes);
     else
-        pxi_log (&agent->log, PX_LOG_WARNING, "data",
-                 "a result stays in memory, over the limit of --data-mib: %s: %s",
-                 travel->files.stock.folder, errand->why);
+        stays_in_memory (agent, &errand->action, errand->why);
 }
 
 void pxi_data_spill (pxi_agent *agent, const pxi_action *action)
 {
     pxi_errand *errand = open_spill (agent) ? pxi_errand_new (write_file, has_written) : NULL;
-    if (!errand)
+    if (!errand) {
+        stays_in_memory (agent, action, strerror (errno));
         return;
+    }
+    errand->stock = &agent->travel->files.stock;
     errand->spill = agent->travel->spill;
-    errand->action.blob = action->blob;
+    errand->action = *action;
     errand->bytes = pxi_bytes_acquire (pxi_blobs_get (&agent->blobs, action->blob).first);
     uint64_t size = errand->size = pxi_bytes_size (errand->bytes) + sizeof *errand;
     if (pxi_errands_add (agent, &agent->travel->errands, errand))
         agent->travel->spilling_bytes += size;
+    else
+        stays_in_memory (agent, action, "no thread can be started to write it");
 }
 
 /* ---- results --------------------------------------------------------------------------------- */

@@ -199,9 +199,26 @@ void pxi_inherit_answered (pxi_core *core, uint64_t ask_id, const pxi_known *kno
         take_over (core, kept);
 }
 
+/* The home knows of no outcome, perhaps because it has evicted its own copy. Ask the peer that says it has one. */
+static void ask_holder (pxi_core *core, pxi_kept_root *kept, uint64_t holder)
+{
+    uint64_t ask_id = kept->ask;
+    if (!kept->unknown_ns || kept->has_root || kept->declines)
+        return;
+    kept->unknown_ns = kept->asked_ns = 0;
+    kept->searches = false;
+    if (!asks (core, kept))
+        ask (core, kept);
+    pxi_request_turn_to (core, ask_id, holder);
+}
+
 void pxi_inherit_want (pxi_core *core, const pxi_event *event)
 {
     pxi_kept_root *kept = pxi_kept_find (core, event->job);
+    if (kept && event->peer)
+        ask_holder (core, kept, event->peer);
+    if (event->peer)
+        return;
     bool is_new = !kept;
     kept = kept ? kept : pxi_kept_new (core, event->job);
     if (!kept)

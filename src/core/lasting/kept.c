@@ -33,6 +33,7 @@ pxi_root_look pxi_core_root (const pxi_core *core, pxi_job_id job)
     return (pxi_root_look){.there = !ends && (runs || (kept && kept->has_root)),
                            .runs = runs && !ends && !(kept && kept->yields),
                            .tells_outcome = kept && kept->runs,
+                           .is_unknown = kept && kept->unknown_ns && !kept->has_root,
                            .n_finished = kept ? pxi_map_size (&kept->finished_by_name) : 0,
                            .n_heirs = kept ? pxi_heir_count (kept) : 0};
 }
@@ -155,7 +156,9 @@ void pxi_kept_write_root (pxi_core *core, pxi_kept_root *kept, uint64_t runner)
 void pxi_kept_write_end (pxi_core *core, pxi_kept_root *kept)
 {
     const pxi_request_name name = pxi_outcome_name (kept->job);
-    const pxi_known *outcome = kept->is_written ? pxi_known_here (core, &name) : NULL;
+    pxi_known *outcome = kept->is_written ? pxi_known_here (core, &name) : NULL;
+    if (outcome)
+        outcome->written = kept->job;
     if (outcome)
         RECORD (core, kept, PXI_ENTRY_OUTCOME, .blob = outcome->blob,
                 .size_bytes = outcome->size_bytes, .run_ns = outcome->run_ns,
@@ -163,6 +166,16 @@ void pxi_kept_write_end (pxi_core *core, pxi_kept_root *kept)
     else if (kept->is_written)
         RECORD (core, kept, PXI_ENTRY_GONE);
     kept->is_written = false;
+}
+
+bool pxi_kept_is_written (const pxi_core *core, const pxi_request_name *outcome)
+{
+    PXI_LIST_EACH_OF (const pxi_kept_root, kept, in_core, &core->lasting->roots) {
+        const pxi_request_name name = pxi_outcome_name (kept->job);
+        if (kept->is_written && pxi_same_request (&name, outcome))
+            return true;
+    }
+    return false;
 }
 
 /* Return false if there is no room for it, or if it is here already. */
@@ -261,6 +274,7 @@ static void restore_outcome (pxi_core *core, const pxi_entry *entry)
                                .blob = entry->blob,
                                .size_bytes = entry->size_bytes,
                                .run_ns = entry->run_ns,
+                               .written = entry->job,
                                .until_ns = entry->limit_ns ? core->now_ns + entry->limit_ns : 0};
     if (pxi_known_keep (core, &outcome))
         pxi_request_replaced (core, &outcome.name);

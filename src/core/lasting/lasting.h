@@ -101,6 +101,8 @@ void pxi_kept_recall (pxi_core *core, const pxi_event *event);
 void pxi_kept_write_root (pxi_core *core, pxi_kept_root *kept, uint64_t runner);
 /* This peer no longer keeps the root. Have the journal keep the outcome instead, if it is here. */
 void pxi_kept_write_end (pxi_core *core, pxi_kept_root *kept);
+/* Return whether the journal has the root of the job with this outcome, and so is going to get the outcome. */
+bool pxi_kept_is_written (const pxi_core *core, const pxi_request_name *outcome);
 void pxi_kept_restore (pxi_core *core, const pxi_event *event);
 
 /* A root with copies has been submitted, and runs here. */

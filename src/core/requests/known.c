@@ -5,8 +5,10 @@
  * last result that had to go. So a result that nobody uses goes at some time, however long it took to compute
  * (GreedyDual-Size: Cao and Irani, 1997). The latest result is kept whatever its size, because subtasks wait for it.
  *
- * Outcomes of jobs with copies have a room of their own, and a time. An heir that lacks the outcome would run the root
+ * Outcomes of jobs with copies have rooms of their own, and a time. An heir that lacks the outcome would run the root
  * again, and the application that asks for it may come much later. The time goes on when another peer gets the outcome.
+ * Small outcomes are in memory, and the oldest goes first. Large ones are on disk under a quota, and the largest goes
+ * first. So no outcome is evicted for a much larger one.
  *
  * Invariants: each entry is in the map, the list and the heap of its room, whose n and bytes are the sums of them. */
 #include "core/lasting/lasting.h"
@@ -29,7 +31,9 @@ static uint64_t cost_of (const pxi_known *known)
 
 static pxi_known_room *room_of (pxi_core *core, const pxi_known *known)
 {
-    return pxi_is_outcome (&known->name) ? &core->requests->outcomes : &core->requests->results;
+    return !pxi_is_outcome (&known->name)                ? &core->requests->results
+           : known->size_bytes > PXI_OUTCOME_SMALL_BYTES ? &core->requests->large_outcomes
+                                                         : &core->requests->small_outcomes;
 }
 
 static uint64_t value_of (const pxi_core *core, const pxi_known *known)
@@ -59,17 +63,24 @@ pxi_known *pxi_known_here (pxi_core *core, const pxi_request_name *name)
     return known && known->blob ? known : NULL;
 }
 
-void pxi_known_forget (pxi_core *core, pxi_known *known)
+/* Free an entry without its blob. */
+static void known_free (pxi_core *core, pxi_known *known)
 {
     pxi_known_room *room = room_of (core, known);
     pxi_map_remove (&core->requests->known, pxi_request_key (&known->name), NULL);
     pxi_heap_remove (&room->order, &known->order);
     pxi_list_remove (&known->in_all);
+    pxi_list_remove (&known->in_large);
     room->n--;
     room->bytes -= cost_of (known);
     core->requests->n_here -= known->blob != 0;
-    pxi_core_forget (core, known->blob);
     pxi_core_release (core, known, sizeof *known);
+}
+
+void pxi_known_forget (pxi_core *core, pxi_known *known)
+{
+    pxi_core_forget (core, known->blob);
+    known_free (core, known);
 }
 
 /* The map does not grow for ever: it begins anew. */
@@ -89,55 +100,123 @@ bool pxi_core_dropped (const pxi_core *core, const pxi_request_name *name)
     return pxi_map_get (&core->requests->dropped, pxi_request_key (name), NULL);
 }
 
-/* Return whether the first one of the room has to go before another one of this size comes. */
-static bool is_full (const pxi_core *core, const pxi_known_room *room, uint64_t bytes)
+static pxi_known *first_of (const pxi_known_room *room)
 {
-    bool of_outcomes = room == &core->requests->outcomes;
-    uint32_t n_max = of_outcomes ? PXI_OUTCOMES_MAX : PXI_KNOWN_MAX;
-    uint64_t bytes_max = of_outcomes ? PXI_OUTCOMES_BYTES : core->config.known_bytes_max;
-    return room->n && (room->n >= n_max || room->bytes + bytes > bytes_max);
+    return PXI_LIST_ENTRY (pxi_heap_first (&room->order), pxi_known, order);
 }
 
-static void make_room (pxi_core *core, pxi_known_room *room, uint64_t bytes)
+static void make_room_for_result (pxi_core *core, uint64_t bytes)
 {
-    while (is_full (core, room, bytes)) {
-        pxi_heap_node *first = pxi_heap_first (&room->order);
-        if (room == &core->requests->results)
-            core->requests->least = first->deadline;
-        note_dropped (core, PXI_LIST_ENTRY (first, pxi_known, order));
-        pxi_known_forget (core, PXI_LIST_ENTRY (first, pxi_known, order));
+    const pxi_known_room *room = &core->requests->results;
+    while (room->n &&
+           (room->n >= PXI_KNOWN_MAX || room->bytes + bytes > core->config.known_bytes_max)) {
+        core->requests->least = pxi_heap_deadline (&room->order);
+        note_dropped (core, first_of (room));
+        pxi_known_forget (core, first_of (room));
     }
+}
+
+/* ---- outcomes of jobs ----------------------------------------------------------------------- */
+
+static void drop_outcome (pxi_core *core, pxi_known *outcome, pxi_outcome_fate fate)
+{
+    if (outcome->blob)
+        ACT (core, PXI_DO_FORGET, .blob = outcome->blob, .size_bytes = outcome->size_bytes,
+             .count = fate, .token = pxi_request_key (&outcome->name), .job = outcome->written);
+    known_free (core, outcome);
+}
+
+/* Evict one large outcome if all of them, or with `in_memory` those that no disk has taken, exceed their limit. Return
+ * false if none has to go. The latest outcome always stays, because heirs and applications are about to fetch it. If it
+ * is the largest, it does not count, and is evicted when the next one arrives. */
+static bool evict_largest (pxi_core *core, bool in_memory)
+{
+    const pxi_list *all = &core->requests->all_large;
+    pxi_known *largest = NULL;
+    const pxi_known *latest = NULL;
+    uint64_t n = 0, bytes = 0;
+    PXI_LIST_EACH_OF (pxi_known, at, in_large, all) {
+        latest = at;
+        if (at->in_large.next == all || (in_memory && !at->in_memory))
+            continue;
+        n++;
+        bytes += at->size_bytes;
+        largest = !largest || at->size_bytes > largest->size_bytes ? at : largest;
+    }
+    if (!largest)
+        return false;
+    if (latest->size_bytes <= largest->size_bytes && (!in_memory || latest->in_memory)) {
+        n++;
+        bytes += latest->size_bytes;
+    }
+    if (n <= PXI_OUTCOMES_MAX &&
+        bytes <= (in_memory ? PXI_OUTCOMES_MEMORY_BYTES : core->config.outcomes_bytes_max))
+        return false;
+    drop_outcome (core, largest, PXI_OUTCOME_EVICTED);
+    return true;
+}
+
+static void enforce_quota (pxi_core *core)
+{
+    while (evict_largest (core, false) || evict_largest (core, true))
+        continue;
+}
+
+void pxi_known_unspilled (pxi_core *core, const pxi_event *event)
+{
+    PXI_LIST_EACH_OF (pxi_known, at, in_large, &core->requests->all_large)
+        at->in_memory |= at->blob == event->blob;
+    enforce_quota (core);
+}
+
+/* A journal gives the outcomes of its jobs files of their own, so those need no second copy. */
+static void move_to_disk (pxi_core *core, pxi_known *outcome)
+{
+    pxi_list_add_last (&core->requests->all_large, &outcome->in_large);
+    outcome->in_memory = !core->config.spills_outcomes;
+    if (!outcome->in_memory && !outcome->written.origin &&
+        !pxi_kept_is_written (core, &outcome->name))
+        ACT (core, PXI_DO_SPILL, .blob = outcome->blob, .flag = true);
+    enforce_quota (core);
 }
 
 static void outcomes_lapse (pxi_core *core, void *owner);
 
 static void set_timer (pxi_core *core)
 {
-    uint64_t at_ns = pxi_heap_deadline (&core->requests->outcomes.order);
+    uint64_t at_ns = pxi_min (pxi_heap_deadline (&core->requests->small_outcomes.order),
+                              pxi_heap_deadline (&core->requests->large_outcomes.order));
     if (at_ns != UINT64_MAX)
         pxi_timer_set (core, &core->lasting->outcome_timer, outcomes_lapse, core, at_ns);
 }
 
 static void outcomes_lapse (pxi_core *core, void *owner)
 {
-    pxi_heap *order = &core->requests->outcomes.order;
-    while (pxi_heap_deadline (order) <= core->now_ns)
-        pxi_known_forget (core, PXI_LIST_ENTRY (pxi_heap_first (order), pxi_known, order));
+    const pxi_known_room *rooms[] = {&core->requests->small_outcomes,
+                                     &core->requests->large_outcomes};
+    for (size_t i = 0; i < sizeof rooms / sizeof *rooms; i++) {
+        while (pxi_heap_deadline (&rooms[i]->order) <= core->now_ns)
+            drop_outcome (core, first_of (rooms[i]), PXI_OUTCOME_EXPIRED);
+    }
     set_timer (core);
 }
+
+/* ---- keeping -------------------------------------------------------------------------------- */
 
 pxi_known *pxi_known_keep (pxi_core *core, const pxi_known *result)
 {
     pxi_requests *requests = core->requests;
     pxi_known_room *room = room_of (core, result);
-    bool of_outcomes = room == &requests->outcomes;
+    bool of_outcomes = room != &requests->results;
     pxi_known *same = pxi_known_use (core, &result->name);
     if (same && !same->blob) { /* the latest word of who has it counts */
         pxi_known_forget (core, same);
         same = NULL;
     }
-    if (!same)
-        make_room (core, room, cost_of (result));
+    if (!same && !of_outcomes)
+        make_room_for_result (core, cost_of (result));
+    if (!same && room == &requests->small_outcomes && room->n == PXI_OUTCOMES_MAX)
+        drop_outcome (core, first_of (room), PXI_OUTCOME_EVICTED);
     pxi_known *known =
         same ? NULL : pxi_request_entry_new (core, &requests->known, &result->name, sizeof *known);
     if (!known) {
@@ -147,6 +226,7 @@ pxi_known *pxi_known_keep (pxi_core *core, const pxi_known *result)
     *known = *result;
     if (of_outcomes && !known->until_ns)
         known->until_ns = core->now_ns + core->config.outcome_ns;
+    pxi_list_init (&known->in_large);
     pxi_list_add_last (&requests->all_known, &known->in_all);
     bool added =
         pxi_heap_add (&room->order, &known->order,
@@ -155,6 +235,8 @@ pxi_known *pxi_known_keep (pxi_core *core, const pxi_known *result)
     room->n++;
     room->bytes += cost_of (known);
     requests->n_here += known->blob != 0;
+    if (room == &requests->large_outcomes)
+        move_to_disk (core, known);
     if (of_outcomes)
         set_timer (core);
     return known;

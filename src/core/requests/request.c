@@ -798,13 +798,15 @@ void pxi_request_init (pxi_requests *requests, uint64_t seed)
     pxi_map_init (&requests->requests, PXI_ASKS_MAX, seed);
     pxi_map_init (&requests->claims, PXI_CLAIMS_MAX, seed);
     pxi_map_init (&requests->blocked, PXI_CLAIMS_MAX, seed);
-    pxi_map_init (&requests->known, PXI_KNOWN_MAX + PXI_OUTCOMES_MAX, seed);
+    pxi_map_init (&requests->known, PXI_KNOWN_MAX + 2 * PXI_OUTCOMES_MAX + 2, seed);
     pxi_map_init (&requests->dropped, PXI_DROPPED_MAX, seed);
     pxi_heap_init (&requests->results.order, PXI_KNOWN_MAX);
-    pxi_heap_init (&requests->outcomes.order, PXI_OUTCOMES_MAX);
+    pxi_heap_init (&requests->small_outcomes.order, PXI_OUTCOMES_MAX);
+    /* The latest one may exceed the limit, and the next one arrives before any is evicted. */
+    pxi_heap_init (&requests->large_outcomes.order, PXI_OUTCOMES_MAX + 2);
     pxi_heap_init (&requests->ends, PXI_CLAIMS_MAX);
-    pxi_list *lists[] = {&requests->all, &requests->fresh, &requests->all_claims,
-                         &requests->all_known, &requests->all_blocked};
+    pxi_list *lists[] = {&requests->all,       &requests->fresh,     &requests->all_claims,
+                         &requests->all_known, &requests->all_large, &requests->all_blocked};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         pxi_list_init (lists[i]);
 }
@@ -824,6 +826,7 @@ void pxi_request_free_all (pxi_requests *requests)
     for (size_t i = 0; i < sizeof maps / sizeof *maps; i++)
         pxi_map_fini (maps[i]);
     pxi_heap_fini (&requests->results.order);
-    pxi_heap_fini (&requests->outcomes.order);
+    pxi_heap_fini (&requests->small_outcomes.order);
+    pxi_heap_fini (&requests->large_outcomes.order);
     pxi_heap_fini (&requests->ends);
 }

@@ -71,9 +71,11 @@ typedef struct pxi_known {
     uint32_t size_bytes;
     uint64_t run_ns;     /* time that the result saves */
     uint64_t until_ns;   /* end of the time for which it is kept, if it is the outcome of a job */
+    pxi_job_id written;  /* job whose outcome the journal has; origin 0 = it has not */
+    bool in_memory;      /* it is a large outcome that no disk has taken */
     uint64_t from;       /* peer that has just sent it; 0 = it has been here for a while */
     pxi_heap_node order; /* in its pxi_known_room */
-    pxi_list in_all;
+    pxi_list in_all, in_large;
 } pxi_known;
 
 /* Known results that share a bound. */
@@ -116,12 +118,14 @@ typedef struct pxi_requests {
     pxi_heap ends;
     pxi_map known;
     pxi_list all_known;
-    pxi_known_room results, outcomes; /* by value; and by until_ns */
-    pxi_map dropped;                  /* results that had to go lately */
-    uint32_t n_here;                  /* of known results: those whose bytes are here */
-    uint64_t least;                   /* value of the last result that had to go */
-    bool homes_named;                 /* by homes, and not known here yet */
-    bool homes_missed;                /* a home of results that are here may be gone */
+    pxi_list all_large;                            /* large outcomes, in order of arrival */
+    pxi_known_room results;                        /* by value */
+    pxi_known_room small_outcomes, large_outcomes; /* by until_ns */
+    pxi_map dropped;                               /* results that had to go lately */
+    uint32_t n_here;     /* of known results: those whose bytes are here */
+    uint64_t least;      /* value of the last result that had to go */
+    bool homes_named;    /* by homes, and not known here yet */
+    bool homes_missed;   /* a home of results that are here may be gone */
     bool homes_returned; /* or a peer has come that is the home of outcomes that are here */
     uint64_t n_ever;     /* requests and known results so far */
     pxi_map blocked;     /* requests whose computation waits for others: see chase.c */
@@ -211,6 +215,7 @@ pxi_known *pxi_known_here (pxi_core *core, const pxi_request_name *name);
 /* Keep a result. Takes its blob. Returns NULL if there is no memory for it. */
 pxi_known *pxi_known_keep (pxi_core *core, const pxi_known *result);
 void pxi_known_forget (pxi_core *core, pxi_known *known);
+void pxi_known_unspilled (pxi_core *core, const pxi_event *event);
 /* The driver has kept the result from an earlier run, or with `flag` it replaces what is known. */
 void pxi_known_recall (pxi_core *core, const pxi_event *event);
 /* Put the result into a message about its request. */
