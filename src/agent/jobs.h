@@ -67,6 +67,9 @@ typedef struct pxi_agent_job {
     uint64_t
         helped_ns; /* last time that another host worked for a job that needs some; UINT64_MAX = logged */
     uint64_t redone;
+    /* tasks with a kernel whose ranges were open here: a bit for each index modulo 64 */
+    uint64_t range_tasks;
+    uint64_t first_range_ns;           /* time when the first of these ranges was opened */
     uint64_t masters[PXI_MASTERS_MAX]; /* peers that have sent runs, the latest first */
     struct pxi_tracing *tracing;       /* NULL: not traced */
     struct pxi_printing *printing;     /* NULL: no text for other peers */

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/apply.h"
+#include "agent/device/bans.h"
 #include "agent/jobs.h"
 #include "agent/joins.h"
 #include "agent/lasting/lasting.h"
@@ -460,6 +461,8 @@ static void deliver (pxi_agent *agent, pxi_link link, pxi_message *message, pxi_
     if (message->n_records)
         pxi_transport_link_address (agent->transport, link, &event.address);
     pxi_agent_step (agent, &event);
+    if (message->kind == PXI_PROBE && message->for_device)
+        pxi_bans_send (agent, message->from, message->module, message->task);
     if (message->kind == PXI_HEIR)
         pxi_progress_tell_heirs (agent, message->job);
     pxi_best_hear (agent, message); /* a job that begins with this message is there now */
@@ -535,6 +538,9 @@ static bool take_status (pxi_agent *agent, pxi_link link, pxi_bytes *const *fram
     if (status.kind >= PXI_CANCEL_JOB &&
         (n_frames != 2 || !take_job_status (agent, link, &status, frames[1])))
         refuse (agent, "words about a job that are none");
+    if (status.kind == PXI_REASON && n_frames == 3 &&
+        !pxi_bans_receive (agent, status.sequence, frames + 1))
+        refuse (agent, "a malformed reason for a barred kernel");
     if (status.kind == PXI_REASON && n_frames == 2)
         pxi_reasons_note (agent, status.from, status.sequence, pxi_bytes_data (frames[1]),
                           pxi_bytes_size (frames[1]));

@@ -2,7 +2,7 @@ agent_src = files(
   'apply.c', 'ask.c', 'blob.c', 'compare.c', 'contacts.c', 'discovery.c', 'errands.c', 'event_loop.c', 'host.c',
   'inbox.c', 'jobs.c', 'joins.c', 'loop.c', 'mail.c', 'marks.c', 'neighbours.c', 'notices.c', 'open.c', 'program.c',
   'progress.c', 'recall.c', 'reload.c', 'requests.c', 'root.c', 'spare.c', 'spec.c', 'submit.c', 'talk.c', 'turn.c',
-  'device/device_runs.c', 'device/devices.c',
+  'device/bans.c', 'device/device_runs.c', 'device/devices.c',
   'lasting/cancel.c', 'lasting/follow.c', 'lasting/journal.c', 'lasting/listing.c',
   'lasting/outcomes.c', 'lasting/retention.c', 'lasting/roster.c', 'lasting/starts.c', 'lasting/tell.c',
   'look/activity.c', 'look/activity_text.c', 'look/bystanders.c', 'look/describe.c', 'look/facts.c',

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/device/bans.h"
 #include "agent/jobs.h"
 #include "agent/lasting/lasting.h"
 #include "agent/look/look.h"
@@ -139,6 +140,8 @@ void pxi_notices_finish_run (pxi_agent *agent, pxi_agent_run *run, pxi_result re
                        .first = run->first};
     bool is_kept = !run->attempt.stays || result != PXI_RESULT_OK ||
                    pxi_data_finished (agent, run, outcome, &event);
+    if (result == PXI_RESULT_OK && run->executor)
+        outcome->chain = pxi_bans_explain (agent, run->executor->job, outcome->chain);
     event.size_bytes = (uint32_t)pxi_bytes_size (outcome->value);
     bool shares = result == PXI_RESULT_OK && !run->bound && pxi_is_request (&run->attempt.request);
     pxi_bytes *copy = shares ? pxi_bytes_acquire (outcome->value) : NULL;
@@ -511,6 +514,8 @@ static void on_surplus (pxi_agent *agent, pxi_agent_executor *executor,
     if (is_for_devices (executor, surplus->task)) {
         event.task = surplus->task;
         event.n_items = surplus->n_items;
+        if (surplus->n_items)
+            pxi_bans_use (executor->job, surplus->task);
     }
     pxi_agent_step (agent, &event);
 }

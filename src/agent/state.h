@@ -51,9 +51,10 @@ struct pxi_agent {
     char *facts;                       /* of this host: agent/look/facts.h */
     struct pxi_deaths *deaths;         /* of executors, by tasks that were named */
     struct pxi_agent_devices *devices; /* NULL = none are wanted */
-    struct pxi_recorder *recorder;     /* NULL = this peer has no journal */
-    struct pxi_results *results;       /* on disk; NULL = none are kept there */
-    pxi_list contacts;                 /* contacts.c */
+    struct pxi_bans *bans;         /* kernels that are barred from devices; NULL = none is known */
+    struct pxi_recorder *recorder; /* NULL = this peer has no journal */
+    struct pxi_results *results;   /* on disk; NULL = none are kept there */
+    pxi_list contacts;             /* contacts.c */
 
     pxi_map jobs, executors, runs, branches;
     pxi_list all_jobs, all_executors, all_processes;

@@ -8,8 +8,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/digest.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "device/range.h"
 
 enum { BAR_WIDTH = 30, FAILURES_SIZE = 8192 };
 #define REDRAW_NS (200 * PXI_MS)
@@ -70,15 +72,44 @@ px_err pxi_console_wait (pxi_console *console, pxi_root *root, uint64_t deadline
     }
 }
 
+static bool begins_with (const char *text, const char *words)
+{
+    return strncmp (text, words, strlen (words)) == 0;
+}
+
+/* Return whether a kernel has not compiled, has failed or hung, or has computed wrong results. */
+static bool is_of_kernel (const px_failure *failure)
+{
+    return (failure->code == PX_EFAILED || failure->code == PX_ECRASH ||
+            failure->code == PX_ETIMEOUT) &&
+           (begins_with (failure->message, PXI_RANGE_NOT_ON_DEVICE) ||
+            begins_with (failure->message, PXI_RANGE_WRONG_ON_DEVICE));
+}
+
+/* Return whether the last list was the same. Every job that uses a barred kernel has its failure. */
+static bool is_repeated (pxi_console *console, const char *text)
+{
+    pxi_digest digest;
+    pxi_digest_bytes (text, strlen (text), &digest);
+    return atomic_exchange (&console->listed, pxi_digest_key (&digest)) == pxi_digest_key (&digest);
+}
+
 void pxi_console_end (pxi_console *console, const px_outcome *outcome)
 {
-    bool has_crashed = false;
-    for (size_t i = 0; outcome->code == PX_OK && i < outcome->n_failures; i++)
-        has_crashed |= outcome->failures[i].code == PX_ECRASH;
-    char *text = has_crashed ? malloc (FAILURES_SIZE) : NULL, *rest = text;
+    bool has_crashed = false, has_bad_kernel = false;
+    for (size_t i = 0; outcome->code == PX_OK && i < outcome->n_failures; i++) {
+        bool is_bad_kernel = is_of_kernel (&outcome->failures[i]);
+        has_crashed |= outcome->failures[i].code == PX_ECRASH && !is_bad_kernel;
+        has_bad_kernel |= is_bad_kernel;
+    }
+    char *text = has_crashed || has_bad_kernel ? malloc (FAILURES_SIZE) : NULL, *rest = text;
     if (!text)
         return;
     px_outcome_print (outcome, text, FAILURES_SIZE);
+    if (is_repeated (console, text) && !has_crashed) {
+        free (text);
+        return;
+    }
     fprintf (stderr, "%s: done, after these failures:\n", console->program);
     for (char *line; (line = strsep (&rest, "\n")) && *line;) {
         pxi_print_plain (line);

@@ -28,7 +28,8 @@ typedef enum pxi_action_kind {
     PXI_DO_TAKE,
     /* job, task, count: a pxi_rank_use, of the slots here: whether they take chunks of ranges of this task */
     PXI_DO_RANGE,
-    PXI_DO_QUARANTINE, /* device of this peer: it computes what C does not, as `peer` says */
+    /* device of this peer, module, task: the task is barred from the device, since `peer` has found wrong results */
+    PXI_DO_BAN,
     /* subtask (attempts, crashes): back to the takeable ones of its job, oldest end. blob (the driver's: no FORGET
      * follows) or err, device, peer: why that peer, or that device of its, did not do it. flag: the subtask
      * stays with the core, and only the reason is told */

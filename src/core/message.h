@@ -410,7 +410,8 @@ static inline uint32_t pxi_message_level (pxi_message_kind kind)
  *                         from what the job needs); for the driver also module and need, which do not travel: its
  *                         words go in a message of their own
  *   DISPATCH              lease, attempts, level, need
- *   DECLINE               lease, probe, job; or device: of the receiver, computes what C does not
+ *   DECLINE               lease, probe, job; or device: of the receiver, computes what C does not; with for_device,
+ *                         module and task, which releases up to 0.3.0 neither send nor read
  *   RESULT                results, n_slots (free there now; a hint)
  *   CANCEL, HANDSHAKE     keys; HANDSHAKE also sequence
  *   HANDSHAKE_ACK         reports, sequence (0 = unasked: these attempts have come)

@@ -262,12 +262,26 @@ static pxi_device_place *oldest_waiting (pxi_device_client *client)
     return oldest;
 }
 
+/* Return whether the helper has a chunk of another program than `code`; with `only_suspects`, of a suspect one. */
+static bool has_other (pxi_device_client *client, const pxi_device_code *code, bool only_suspects)
+{
+    for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++) {
+        const pxi_device_place *place = &client->places[i];
+        if (place->state == PXI_DEVICE_SLOT_SENT && place->run.program != code->id &&
+            (!only_suspects || pxi_device_code_find (client, place->run.program)->is_suspect))
+            return true;
+    }
+    return false;
+}
+
 static void send_waiting (pxi_device_client *client, uint64_t now_ns)
 {
     pxi_device_place *place;
     while (client->state == PXI_DEVICE_READY && (place = oldest_waiting (client))) {
         pxi_device_code *code = pxi_device_code_find (client, place->run.program);
         PXI_ASSERT (code != NULL);
+        if (has_other (client, code, !code->is_suspect))
+            return;
         if (!send_program (client, code, now_ns) || !send_kept (client, &place->run, now_ns) ||
             !send_run (client, place, now_ns))
             return;
@@ -475,44 +489,42 @@ static void start (pxi_device_client *client, uint64_t now_ns)
         kill_helper (client);
 }
 
-static void settle (pxi_device_client *client, int code)
+/* End the chunks of a helper that has died, and return whether it had any. If they are of several kernels, none is
+ * blamed for a crash: each of these kernels runs alone from now on, so that the next crash shows which one it is. */
+static bool settle (pxi_device_client *client, int code)
 {
     char text[PX_WHY_SIZE];
+    bool had_chunks = false, is_mixed = false;
+    uint64_t late = client->timed_out;
     for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++) {
         pxi_device_place *place = &client->places[i];
         if (place->state != PXI_DEVICE_SLOT_SENT)
             continue;
-        uint64_t late = client->timed_out;
-        bool innocent = late || code == PXI_DEVICE_EXIT_FAILED;
-        if (client->convicted)
-            pxi_device_end (client, place, PX_ESTATE, client->reason);
-        else if (late && (place->id == late || pxi_device_uses (place, late)))
+        pxi_device_code *kernel = pxi_device_code_find (client, place->run.program);
+        had_chunks = true;
+        is_mixed |= has_other (client, kernel, false);
+        kernel->is_suspect |= is_mixed;
+        if (late && (place->id == late || pxi_device_uses (place, late))) {
             pxi_device_end (client, place, PX_ETIMEOUT, client->reason);
-        else if (innocent)
+        } else if (late || is_mixed || code == PXI_DEVICE_EXIT_FAILED) {
             pxi_device_end (client, place, PX_ELOST,
-                            "the device helper was ended because of another chunk");
-        else {
-            const pxi_device_code *kernel = pxi_device_code_find (client, place->run.program);
-            snprintf (text, sizeof text, "%.350s, in or beside kernel %.100s", client->reason,
-                      kernel ? kernel->words[1] : "");
+                            "the device helper ended, perhaps because of another chunk");
+        } else {
+            snprintf (text, sizeof text, "%.350s, in kernel %.100s", client->reason,
+                      kernel->words[1]);
             pxi_device_end (client, place, PX_ECRASH, text);
         }
     }
+    return had_chunks;
 }
 
 static void quarantine (pxi_device_client *client, uint64_t now_ns)
 {
     char why[PX_WHY_SIZE];
     snprintf (why, sizeof why, "%s", client->reason);
-    unsigned long long seconds = client->quarantine_ns / SECOND;
-    if (client->convicted)
-        snprintf (client->reason, sizeof client->reason, "quarantined for %llu s: %.400s", seconds,
-                  why);
-    else
-        snprintf (client->reason, sizeof client->reason,
-                  "quarantined for %llu s after %u failures in a row, the last: %.400s", seconds,
-                  client->failures, why);
-    client->convicted = false;
+    snprintf (client->reason, sizeof client->reason,
+              "quarantined for %llu s after %u failures in a row, the last: %.400s",
+              (unsigned long long)(client->quarantine_ns / SECOND), client->failures, why);
     client->state = PXI_DEVICE_QUARANTINED;
     client->quarantined_until_ns = later (now_ns, client->quarantine_ns);
     client->quarantine_ns = later (client->quarantine_ns, client->quarantine_ns);
@@ -526,25 +538,12 @@ static void on_death (pxi_device_client *client, const char *how, int code, uint
     if (!client->timed_out && !client->reason_is_told)
         snprintf (client->reason, sizeof client->reason, "the device helper died of %s%s", how,
                   client->was_ready ? "" : " before it was ready");
-    settle (client, code);
+    bool is_of_kernel =
+        settle (client, code) || (client->was_ready && code == PXI_DEVICE_EXIT_FAILED);
     client->n_expected = 0;
     client->timed_out = 0;
-    client->failures++;
     client->state = PXI_DEVICE_OFF;
-    if (client->convicted || client->failures >= PXI_DEVICE_FAILURES_MAX)
-        quarantine (client, now_ns);
-}
-
-/* Where there is a helper, all that was in it is settled at its death, as ever. */
-void pxi_device_convict (pxi_device_client *client, const char *why, uint64_t now_ns)
-{
-    if (client->state == PXI_DEVICE_ABSENT || client->state == PXI_DEVICE_QUARANTINED)
-        return;
-    snprintf (client->reason, sizeof client->reason, "%.*s", PX_WHY_SIZE - 1, why);
-    client->convicted = client->reason_is_told = true;
-    if (client->process.child.pid)
-        kill_helper (client);
-    else
+    if (!is_of_kernel && ++client->failures >= PXI_DEVICE_FAILURES_MAX)
         quarantine (client, now_ns);
 }
 

@@ -11,9 +11,9 @@
  *     while (pxi_device_next (client, &completion))         read the outputs at data
  *         pxi_device_slot_release (client, completion.slot)
  *
- * A helper that dies or takes too long is an error of the chunks in it, and is replaced. Three in a row
- * put the device into quarantine for a while that doubles, and so does a wrong result
- * (pxi_device_convict ()); a chunk that succeeds ends the row. */
+ * A helper that dies or takes too long is an error of the chunks in it, and is replaced. That is a fault of
+ * their kernel, which the caller may bar. Only a helper that fails without a chunk counts against the device: three in
+ * a row put it into quarantine for a while that doubles. A chunk that succeeds ends the row. */
 #ifndef PXI_DEVICE_CLIENT_H
 #define PXI_DEVICE_CLIENT_H
 
@@ -65,7 +65,7 @@ typedef struct pxi_device_run_spec {
 
 /* err is PX_OK; PX_EFAILED the kernel does not compile (program_failed: it never will here) or failed;
  * PX_ETOOBIG it does not fit the device; PX_ECRASH it was in a helper that died; PX_ETIMEOUT it took too
- * long; PX_ELOST the helper was ended because of another chunk; PX_ESTATE the device is in quarantine;
+ * long; PX_ELOST the helper ended, perhaps because of another chunk; PX_ESTATE the device is in quarantine;
  * PX_ENOMODULE absent. */
 typedef struct pxi_device_completion {
     uint32_t slot;
@@ -91,9 +91,6 @@ uint64_t pxi_device_wake_ns (const pxi_device_client *client);
 void pxi_device_step (pxi_device_client *client, uint64_t now_ns);
 /* False: none. Each is given once. */
 bool pxi_device_next (pxi_device_client *client, pxi_device_completion *completion);
-
-/* Put a device that computes wrong results into quarantine. Its chunks end with PX_ESTATE. */
-void pxi_device_convict (pxi_device_client *client, const char *why, uint64_t now_ns);
 
 pxi_device_state pxi_device_client_state (const pxi_device_client *client);
 /* Return the cause of the last failure; "" = there was none. */

@@ -17,6 +17,11 @@
 
 #include "module/range.h"
 
+/* The beginnings of messages of failures that a job has survived, because C has done what a device did not do, or did
+ * wrong. Peers of all releases use these words. */
+#define PXI_RANGE_NOT_ON_DEVICE "not on device "
+#define PXI_RANGE_WRONG_ON_DEVICE "device "
+
 /* Where parts lie. Parts that there are not have size 0. */
 typedef struct pxi_range_view {
     uint64_t begin, end, n_partials;

@@ -30,7 +30,9 @@ typedef struct pxi_device_code {
     pxi_device_memory source;
     uint64_t helper;     /* which of them has it; 0 = none */
     bool failed, cached; /* its build */
-    uint64_t used;       /* by the count of uses: the least is forgotten first */
+    bool
+        is_suspect; /* a helper died with this and another program: it no longer runs beside others */
+    uint64_t used; /* by the count of uses: the least is forgotten first */
 } pxi_device_code;
 
 typedef struct pxi_device_kept {
@@ -75,7 +77,6 @@ struct pxi_device_client {
     uint32_t failures;  /* in a row */
     uint64_t timed_out; /* id of what took too long, in the helper that is ending; 0 = nothing */
     bool was_ready, reason_is_told; /* of this helper */
-    bool convicted;                 /* it computes what is wrong, as reason says */
     char reason[PX_WHY_SIZE];
     uint64_t ids, uses, ends;
     uint32_t n_expected;

@@ -26,7 +26,7 @@ void pxi_sim_device_tell (pxi_sim_peer *peer)
 {
     pxi_device_look looks[PXI_WORLD_DEVICES_MAX];
     for (uint32_t i = 0; i < peer->config->n_devices; i++)
-        looks[i] = (pxi_device_look){.usable = !(peer->quarantined >> (i + 1) & 1),
+        looks[i] = (pxi_device_look){.usable = true,
                                      .slots = peer->config->devices[i].slots,
                                      .processor = peer->config->devices[i].processor};
     if (peer->config->n_devices)
@@ -119,7 +119,7 @@ void pxi_sim_device_forget (pxi_sim_peer *peer)
 {
     for (pxi_list *link; (link = pxi_list_first (&peer->chunks));)
         chunk_free (PXI_LIST_ENTRY (link, struct pxi_sim_chunk, in_peer));
-    peer->warm = peer->quarantined = 0;
+    peer->warm = 0;
     for (uint32_t i = 0; i < PXI_WORLD_DEVICES_MAX; i++)
         peer->device_free_ns[i] = 0;
 }

@@ -545,8 +545,7 @@ static void carry_out (pxi_sim_peer *peer, const pxi_action *action)
     case PXI_DO_RECORD:
         pxi_sim_journal_write (peer, action->entry);
         break;
-    case PXI_DO_QUARANTINE:
-        peer->quarantined |= UINT64_C (1) << action->device;
+    case PXI_DO_BAN: /* the core alone keeps the task off the device */
         break;
     case PXI_DO_SPILL:
         pxi_sim_data_spill (peer, action->blob);

@@ -82,8 +82,8 @@ struct pxi_sim_peer {
     pxi_list executors;
     pxi_list starts; /* roots that wait for the start times of their jobs (sim/starts) */
     int64_t wall_ahead_ns;
-    pxi_list chunks;            /* on its devices (sim/device) */
-    uint64_t warm, quarantined; /* a bit for each device */
+    pxi_list chunks; /* on its devices (sim/device) */
+    uint64_t warm;   /* a bit for each device */
     uint64_t device_free_ns[PXI_WORLD_DEVICES_MAX];
     pxi_map blobs; /* -> pxi_payload */
     uint64_t next_blob, next_id;

@@ -29,7 +29,7 @@ class Host:
         self.directory = pathlib.Path(scratch) / name
         self.tools = self.directory / 'tools'
         self.tools.mkdir(parents=True)
-        for program in ('peerd', 'peer-run', 'px_exec'):
+        for program in ('peerd', 'peer-run', 'px_exec', 'px_program.so'):
             shutil.copy(TOOLS / program, self.tools / program)
         helper = self.tools / 'px_device'
         helper.write_text(f'#!/bin/sh\nexec {TOOLS / "px_device"} "$@" {device_arguments}\n')
@@ -167,35 +167,50 @@ def killed_helpers(host):
         yield True, 'the log says of what it died'
 
 
-def gave_up(peer, task):
-    """True if the peer tries the task on no device any more: after one failed build, or three other failures."""
-    most = 1 if task == 'broken' else 3
-    return any(found['failures'] >= most for device in devices_of(peer) for found in device['tasks']
+def is_barred(peer, task):
+    return any(found['barred'] for device in devices_of(peer) for found in device['tasks']
                if found['task'] == f'kernels.{task}')
 
 
 def bad_kernels(host):
-    for task, words in (('broken', ['undeclared', 'tests/cluster/broken.cl:', '[tests/cluster/broken.cl:10']),
-                        ('outside', ['device helper died of']),
-                        ('liar', ['otherwise than C'])):
-        with host.peer('w', '--devices', 'all') as peer:
-            name = the_device(peer)['name']
-            words = words + [f'{task} on ']
-            good, detail, found = until(lambda found, words=words, peer=peer: all(word in found[2] for word in words) or
-                                        gave_up(peer, task), host, task, LARGE, LARGE, '--join', peer.address)
-            yield good, f'{task}: as in C, until the device is not tried any more', detail
-            # Idle slots repeat a chunk that waits for a compiler: then only the device's peer can say why it failed.
+    with host.peer('w', '--devices', 'all') as peer:
+        the_device(peer)
+        for task, words in (('broken', ['undeclared', 'tests/cluster/broken.cl:', '[tests/cluster/broken.cl:10']),
+                            ('outside', ['device helper died of']),
+                            ('liar', ['computed what C does not'])):
+            good, detail, _ = until(lambda _, task=task: is_barred(peer, task), host, task, LARGE, LARGE,
+                                    '--join', peer.address)
+            yield good, f'{task}: as in C, until the kernel is barred', detail
+            words = words + [f'{task} on w: ']
+            for name, options in (('its submitter runs it', []), ("the device's peer runs it", ['--detach'])):
+                found = ended(host.start(task, LARGE, '--join', peer.address, *options))
+                if options:
+                    done = harness.run(host.tools / 'peer-run', '--join', peer.address, '--attach', found[1].strip(),
+                                       env=host.environment)
+                    found = done.returncode, done.stdout, done.stderr
+                yield right(found, LARGE)[0] and all(word in found[2] for word in words), \
+                    f'{task}: the next job succeeds and reports why the kernel is barred, if {name}', found
             shown = harness.run(TOOLS / 'peer-top', '--once', '--join', peer.address).stdout
-            yield all(word in found[2] for word in words) or (task != 'liar' and words[0] in shown), \
-                f'{task}: who started the job reads why, or peer-top says so', f'{found[2]}\n{shown}'
-            device = devices_of(peer)[0]
-            if task == 'liar':
-                shown = harness.run(TOOLS / 'peer-top', '--once', '--join', peer.address).stdout
-                yield device['state'] == 'quarantined' and 'computed what C does not' in device['reason'], \
-                    'liar: the device is quarantined, and says why', device
-                yield name in shown and 'quarantined for' in shown, 'liar: peer-top says so', shown
-            good, detail = right(ended(host.start('mixed', SMALL, '--join', peer.address)), SMALL)
-            yield good, f'{task}: what comes after it is right', detail
+            yield re.search(rf'kernels\.{task} .*; barred: .*{words[0]}', shown), f'{task}: peer-top says so', shown
+            before = done_of(peer, 'mixed')
+            good, detail, found = until(lambda _, before=before: done_of(peer, 'mixed') > before, host, 'mixed', LARGE,
+                                        LARGE, '--join', peer.address)
+            yield good and 'failures' not in found[2] and 'quarantined' not in peer.log.read_text(), \
+                f'{task}: another kernel still runs on the device, and its job reports no failure', detail
+
+
+def program_prints_error(host):
+    """A program is not started by peer-run, and its peer is another than the device's."""
+    with host.peer('w', '--devices', 'all', modules=()) as peer:
+        the_device(peer)
+
+        def run():
+            return harness.run(BUILD / 'tests/cluster/kernels-program', '--px-slots', 1, '--px-join', peer.address,
+                               'kernels.all_broken', LARGE, env=host.environment)
+        harness.again_until(lambda _: is_barred(peer, 'broken'), run)
+        done = run()
+        yield done.stdout == 2 * f'0 of {LARGE} wrong\n' and done.stderr.count('done, after') == 1 and \
+            'undeclared' in done.stderr, "a program prints the compiler's message, once for its two jobs", done
 
 
 def endless_kernel(host):
@@ -255,7 +270,8 @@ def main():
         tap.run(no_opencl(scratch))
         if some:
             tap.run(wrong_lists(host), on_devices(host), brought(host), with_and_without(host), killed_helpers(host),
-                    bad_kernels(host), endless_kernel(host), small_devices(scratch), six_at_once(scratch))
+                    bad_kernels(host), program_prints_error(host), endless_kernel(host), small_devices(scratch),
+                    six_at_once(scratch))
         else:
             tap.check(True, f'with devices # SKIP {" ".join(why.split())}')
     return tap.end()

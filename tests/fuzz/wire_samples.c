@@ -197,6 +197,11 @@ static void add_plain (pxi_message *message)
         message->job = (pxi_job_id){UINT64_MAX, UINT64_MAX};
     if (kind == PXI_PROBE || kind == PXI_BUSY || kind == PXI_BRING || kind == PXI_PROGRAM)
         message->module = 77;
+    if (kind == PXI_DECLINE) {
+        message->for_device = true;
+        message->module = 77;
+        message->task = UINT32_MAX;
+    }
     if (kind == PXI_PROBE || kind == PXI_DISPATCH || kind == PXI_INHERIT) {
         static char need[PXI_NEED_SIZE];
         memset (need, 'n', sizeof need - 1);
@@ -380,8 +385,9 @@ static const char *device_fault (const pxi_message *message)
 {
     if (message->device > PXI_DEVICES_MAX || message->fixed_ns > 3600 * PXI_SECOND)
         return "a device";
-    if (message->for_device && (message->kind != PXI_PROBE || message->has_inline ||
-                                message->reserve || !message->n_items))
+    if (message->for_device && message->kind != PXI_DECLINE &&
+        (message->kind != PXI_PROBE || message->has_inline || message->reserve ||
+         !message->n_items))
         return "a probe for a device";
     if (message->kind == PXI_OFFER && message->device &&
         (!message->lease || message->n_slots > PXI_DEVICE_SLOTS_MAX || message->accepted))

@@ -237,7 +237,7 @@ static void look (void *context, uint64_t now_ns, const char *who, const char *l
     seen->here += strstr (line, " -> device ") != NULL;
     seen->there += strncmp (line, "device ", 7) == 0 && strstr (line, " sent");
     seen->undone += strstr (line, " did not do ") != NULL;
-    seen->wrong += strstr (line, " -> quarantined") != NULL;
+    seen->wrong += strstr (line, " -> barred") != NULL;
     seen->redone += strstr (line, "-> redone here") != NULL;
 }
 

@@ -70,6 +70,13 @@ static const char broken_cl[] = "kernel void broken (global const int *x, global
                                 "}\n";
 PX_RANGE_TASK_AT (broken, in_c, copy_args, broken_cl, "broken", "", 1, "kernels.cl", 40)
 
+/* The warnings of this kernel are longer than a message. */
+#define WARNING                                                                                    \
+    "#warning one of many warnings, each of which is long enough to need a line of its own\n"
+#define FOUR(text) text text text text
+static const char noisy_cl[] = FOUR (FOUR (WARNING)) "kernel void noisy () { undeclared; }\n";
+PX_RANGE_TASK (noisy, in_c, copy_args, noisy_cl, "noisy", 1)
+
 static const char endless_cl[] =
     "kernel void endless (global const volatile int *x, global int *y)\n"
     "{ while (x[0]) ; y[get_global_id (0)] = 5; }\n";
@@ -400,6 +407,8 @@ Test (devices, say_where_a_kernel_does_not_compile)
     cr_assert_str_eq (chain.failures[0].file, "kernels.cl");
     cr_assert_eq (chain.failures[0].line, 42);
     pxi_chain_fini (&chain);
+    chunk.task = "noisy";
+    expect_failure (rig_wait (rig_run (&chunk)), true, PX_EFAILED, "undeclared");
     rig_close ();
 }
 
@@ -479,8 +488,9 @@ Test (devices, that_fail_a_task_three_times_are_not_for_it)
         kill_helper ();
         expect_failure (rig_wait (at), i == 2, PX_ECRASH, "signal 9");
     }
-    RIG_UNTIL (rig.n_usable < rig.n_devices);
-    expect_failure (rig_wait (run_blend (0, 10, 1)), false, PX_ESTATE, "after 3 failures in a row");
+    expect_failure (rig_wait (rig_run (&chunk)), true, PX_ECRASH, "signal 9");
+    expect_blend (rig_wait (run_blend (0, 10, 1)), 0, 10, 1);
+    cr_assert_eq (rig.n_looks, 1, "the device has stayed usable");
     rig_close ();
 }
 
@@ -498,24 +508,31 @@ Test (devices, forget_what_is_stopped)
     rig_close ();
 }
 
-static void convict (pxi_agent *agent, void *argument)
+static void ban_endless (pxi_agent *agent, void *argument)
 {
-    (void)argument;
-    pxi_agent_act (agent, &(pxi_action){.kind = PXI_DO_QUARANTINE, .device = 1, .peer = agent->id});
-    pxi_agent_act (agent,
-                   &(pxi_action){.kind = PXI_DO_QUARANTINE, .device = 99, .peer = agent->id});
+    pxi_action ban = {.kind = PXI_DO_BAN,
+                      .device = 1,
+                      .module = rig.module->key,
+                      .task = (uint32_t)pxi_module_task (rig.module, "endless"),
+                      .peer = agent->id};
+    pxi_agent_act (agent, &ban);
+    ban.task = UINT32_MAX;
+    pxi_agent_act (agent, &ban);
+    ban.device = 99;
+    pxi_agent_act (agent, &ban);
 }
 
-Test (devices, that_compute_what_is_wrong_are_quarantined)
+Test (devices, bar_only_the_kernel_that_computes_what_is_wrong)
 {
     char room[64];
     rig_with_device ();
-    injected chunk = ints ("endless", (const int[]){1, 2}, 2, room);
-    uint64_t first = rig_run (&chunk);
-    pxi_agent_call (rig.agent, convict, NULL);
-    expect_failure (rig_wait (first), false, PX_ESTATE, "it computed what C does not, as peer rig");
-    RIG_UNTIL (rig.n_usable < rig.n_devices);
-    expect_failure (rig_wait (run_blend (0, 9, 1)), false, PX_ESTATE, "quarantined for 60 s: it");
+    injected chunk = ints ("endless", (const int[]){0, 0}, 2, room);
+    cr_assert_eq (rig_wait (rig_run (&chunk))->result, PXI_RESULT_OK);
+    pxi_agent_call (rig.agent, ban_endless, NULL);
+    expect_failure (rig_wait (rig_run (&chunk)), true, PX_EFAILED,
+                    "computed what C does not, as peer rig");
+    expect_blend (rig_wait (run_blend (0, 9, 1)), 0, 9, 1);
+    cr_assert_eq (rig.n_looks, 1, "the device has stayed usable");
     rig_close ();
 }
 

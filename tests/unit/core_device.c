@@ -12,13 +12,27 @@ static void tell_devices (struct rig *rig, const pxi_device_look *devices, uint3
     step (rig, (pxi_event){.kind = PXI_EV_DEVICES, .devices = devices, .n_devices = n});
 }
 
-static void tell_range (struct rig *rig, uint64_t n_items)
+static void tell_range_of (struct rig *rig, uint32_t task, uint64_t n_items)
 {
     step (rig, (pxi_event){.kind = PXI_EV_SURPLUS,
                            .job = {ME, 1},
                            .count = n_items > 0,
-                           .task = TASK,
+                           .task = task,
                            .n_items = n_items});
+}
+
+static void tell_range (struct rig *rig, uint64_t n_items)
+{
+    tell_range_of (rig, TASK, n_items);
+}
+
+static void tell_wrong (struct rig *rig, uint64_t peer, uint32_t device)
+{
+    step (rig, (pxi_event){.kind = PXI_EV_DEVICE_WRONG,
+                           .peer = peer,
+                           .device = device,
+                           .module = MODULE,
+                           .task = TASK});
 }
 
 /* A root of ours is here, and its pool has used up the slots. */
@@ -366,25 +380,35 @@ Test (device, what_it_will_never_do_is_not_tried_there_again)
     rig_free (&rig);
 }
 
-Test (device, that_is_wrong_is_quarantined)
+Test (device, a_task_that_fails_on_it_pauses_no_other)
+{
+    struct rig rig = rig_new (1);
+    tell_devices (&rig, &gpu, 1);
+    submit (&rig);
+    fail_on_device (&rig, run_a_trial (&rig), false);
+    tell_range_of (&rig, TASK + 1, 100000);
+    cr_assert_not_null (take_for (&rig, 1));
+    rig_free (&rig);
+}
+
+Test (device, a_task_that_is_wrong_on_it_is_barred_alone)
 {
     struct rig rig = rig_new (1);
     tell_devices (&rig, &gpu, 1);
     submit (&rig);
     tell_range (&rig, 100000);
     none_for_devices (&rig);
-    step (&rig, (pxi_event){.kind = PXI_EV_DEVICE_WRONG, .peer = ME, .device = 1});
-    cr_assert_eq (did (&rig, PXI_DO_QUARANTINE)->device, 1);
+    tell_wrong (&rig, ME, 1);
+    const pxi_action *ban = did (&rig, PXI_DO_BAN);
+    cr_assert (ban && ban->device == 1 && ban->module == MODULE && ban->task == TASK);
     tell_range (&rig, 100000);
     cr_assert_null (take_for (&rig, 1));
-    step (&rig, (pxi_event){.kind = PXI_EV_DEVICE_WRONG, .peer = ME, .device = 1});
-    cr_assert_null (did (&rig, PXI_DO_QUARANTINE), "told once");
-    step (&rig, (pxi_event){.kind = PXI_EV_DEVICE_WRONG, .peer = ME, .device = 9});
-    tell_range (&rig, 0);
-    none_for_devices (&rig);
-    tell_devices (&rig, &gpu, 1);
-    tell_range (&rig, 100000);
-    cr_assert_not_null (take_for (&rig, 1), "it is back");
+    tell_wrong (&rig, ME, 1);
+    cr_assert_null (did (&rig, PXI_DO_BAN), "told once");
+    tell_wrong (&rig, ME, 9);
+    cr_assert_null (did (&rig, PXI_DO_BAN), "there is no such device");
+    tell_range_of (&rig, TASK + 1, 100000);
+    cr_assert_not_null (take_for (&rig, 1));
     rig_free (&rig);
 }
 
@@ -541,18 +565,40 @@ Test (device, a_master_that_is_lost_frees_it)
     rig_free (&rig);
 }
 
-Test (device, a_master_that_finds_it_wrong_has_it_quarantined)
+Test (device, a_master_that_finds_a_task_wrong_has_only_that_barred)
 {
     struct rig rig = rig_new (1);
     meet (&rig, 11);
     tell_devices (&rig, &gpu, 1);
+    pxi_message decline = from (11, PXI_DECLINE), other = ask_for_device (11, 8);
+    decline.device = 1;
+    decline.for_device = true;
+    decline.module = MODULE;
+    decline.task = TASK;
+    hear (&rig, decline);
+    const pxi_action *ban = did (&rig, PXI_DO_BAN);
+    cr_assert (ban && ban->device == 1 && ban->task == TASK && ban->peer == 11);
+    hear (&rig, ask_for_device (11, 7));
+    cr_assert_not_null (sent (&rig, PXI_CANNOT));
+    other.task = TASK + 1;
+    hear (&rig, other);
+    cr_assert (sent (&rig, PXI_OFFER) && sent (&rig, PXI_OFFER)->device == 1);
+    rig_free (&rig);
+}
+
+Test (device, an_older_master_that_finds_it_wrong_takes_it_from_no_other)
+{
+    struct rig rig = rig_new (1);
+    meet (&rig, 11);
+    meet (&rig, 12);
+    tell_devices (&rig, &gpu, 1);
     pxi_message decline = from (11, PXI_DECLINE);
     decline.device = 1;
     hear (&rig, decline);
-    const pxi_action *quarantine = did (&rig, PXI_DO_QUARANTINE);
-    cr_assert (quarantine && quarantine->device == 1 && quarantine->peer == 11);
     hear (&rig, ask_for_device (11, 7));
     cr_assert_not_null (sent (&rig, PXI_CANNOT));
+    hear (&rig, ask_for_device (12, 8));
+    cr_assert (sent (&rig, PXI_OFFER) && sent (&rig, PXI_OFFER)->device == 1);
     rig_free (&rig);
 }
 
@@ -677,8 +723,10 @@ Test (device, of_another_that_is_wrong_is_told_so_and_given_nothing)
     struct rig rig = rig_new (1);
     begin_asking (&rig);
     uint64_t probe = asked (&rig)->probe;
-    step (&rig, (pxi_event){.kind = PXI_EV_DEVICE_WRONG, .peer = 11, .device = 2});
-    cr_assert (sent (&rig, PXI_DECLINE) && sent (&rig, PXI_DECLINE)->device == 2);
+    tell_wrong (&rig, 11, 2);
+    const pxi_message *told = sent (&rig, PXI_DECLINE);
+    cr_assert (told && told->device == 2 && told->for_device && told->module == MODULE &&
+               told->task == TASK);
     pxi_message offer = answer_of (11, PXI_OFFER, probe);
     offer.lease = 70;
     offer.n_slots = 1;
@@ -686,6 +734,21 @@ Test (device, of_another_that_is_wrong_is_told_so_and_given_nothing)
     hear (&rig, offer);
     cr_assert_null (take_for (&rig, 2));
     cr_assert (sent (&rig, PXI_DECLINE)->lease == 70 && sent (&rig, PXI_DECLINE)->device == 2);
+    rig_free (&rig);
+}
+
+Test (device, of_another_that_is_wrong_for_one_task_is_used_for_others)
+{
+    struct rig rig = rig_new (1);
+    begin_asking (&rig);
+    pxi_message offer = answer_of (11, PXI_OFFER, asked (&rig)->probe);
+    tell_wrong (&rig, 11, 2);
+    tell_range_of (&rig, TASK + 1, 100000);
+    offer.lease = 70;
+    offer.n_slots = 1;
+    offer.device = 2;
+    hear (&rig, offer);
+    cr_assert_not_null (take_for (&rig, 2));
     rig_free (&rig);
 }
 

@@ -17,12 +17,13 @@ static struct device_rig fake (const char *role)
     return device_rig_new (TEST_FAKE_DEVICE, role, 0);
 }
 
-static uint32_t begin (struct device_rig *rig, uint64_t kept)
+static uint32_t begin_kernel (struct device_rig *rig, const pxi_device_program_spec *spec,
+                              uint64_t kept)
 {
     uint64_t program;
     uint32_t slot;
     void *data;
-    cr_assert_eq (pxi_device_program (rig->client, &kernel, &program), PX_OK);
+    cr_assert_eq (pxi_device_program (rig->client, spec, &program), PX_OK);
     cr_assert_eq (pxi_device_slot (rig->client, 8, &slot, &data), PX_OK);
     memcpy (data, "12345678", 8);
     pxi_device_run_spec run = {.program = program,
@@ -34,6 +35,11 @@ static uint32_t begin (struct device_rig *rig, uint64_t kept)
                                         {.kind = PXI_DEVICE_ARG_KEPT, .kept = kept}}};
     cr_assert_eq (pxi_device_run (rig->client, slot, &run, rig->now_ns), PX_OK);
     return slot;
+}
+
+static uint32_t begin (struct device_rig *rig, uint64_t kept)
+{
+    return begin_kernel (rig, &kernel, kept);
 }
 
 static void expect_end (struct device_rig *rig, px_err err, const char *text)
@@ -175,23 +181,69 @@ static void expect_quarantine (struct device_rig *rig, const char *why)
     cr_assert_eq (pxi_device_wake_ns (rig->client), rig->now_ns + 60 * SECOND);
 }
 
-Test (device, three_deaths_in_a_row_are_a_quarantine)
+/* Kill the helper while it has no chunk. */
+static void kill_idle (struct device_rig *rig)
 {
-    struct device_rig rig = fake ("dies");
+    device_rig_until (rig, PXI_DEVICE_READY);
+    pid_t pid = pxi_device_pid (rig->client);
+    cr_assert_eq (kill (pid, SIGKILL), 0);
+    while (pxi_device_pid (rig->client) == pid)
+        device_rig_turn (rig);
+}
+
+Test (device, three_deaths_in_a_row_without_a_chunk_are_a_quarantine)
+{
+    struct device_rig rig = fake ("");
     for (int i = 0; i < 3; i++) {
         cr_assert_neq (pxi_device_client_state (rig.client), PXI_DEVICE_QUARANTINED);
-        begin (&rig, 0);
-        expect_end (&rig, PX_ECRASH, "signal 9, in or beside kernel f");
+        kill_idle (&rig);
     }
     expect_quarantine (&rig, "signal 9");
     /* After it there is one trial, and the next one is longer. */
     rig.now_ns += 60 * SECOND;
     pxi_device_step (rig.client, rig.now_ns);
     cr_assert_eq (pxi_device_client_state (rig.client), PXI_DEVICE_STARTING);
-    begin (&rig, 0);
-    expect_end (&rig, PX_ECRASH, "signal 9");
+    kill_idle (&rig);
     cr_assert_eq (pxi_device_client_state (rig.client), PXI_DEVICE_QUARANTINED);
     cr_assert_eq (pxi_device_wake_ns (rig.client), rig.now_ns + 120 * SECOND);
+    finish (&rig);
+}
+
+Test (device, a_kernel_that_crashes_or_fails_is_no_quarantine)
+{
+    struct device_rig crashes = fake ("dies"), fails = fake ("fails and ends");
+    for (int i = 0; i < 2 * PXI_DEVICE_FAILURES_MAX; i++) {
+        begin (&crashes, 0);
+        expect_end (&crashes, PX_ECRASH, "signal 9, in kernel f");
+        pid_t pid = pxi_device_pid (fails.client);
+        begin (&fails, 0);
+        expect_end (&fails, PX_EFAILED, "the device is broken");
+        while (pxi_device_pid (fails.client) == pid)
+            device_rig_turn (&fails);
+    }
+    device_rig_until (&crashes, PXI_DEVICE_READY);
+    device_rig_until (&fails, PXI_DEVICE_READY);
+    pxi_device_client_free (&crashes.client);
+    finish (&fails);
+}
+
+Test (device, a_crash_is_not_blamed_on_a_kernel_beside_it)
+{
+    static const pxi_device_program_spec bad = {.source = "kernel void bad () {}", .kernel = "bad"};
+    struct device_rig rig = fake ("dies in kernel bad");
+    device_rig_until (&rig, PXI_DEVICE_READY);
+    cr_assert_eq (kill (pxi_device_pid (rig.client), SIGSTOP), 0); /* until it has both chunks */
+    begin_kernel (&rig, &bad, 0);
+    begin (&rig, 0);
+    cr_assert_eq (kill (pxi_device_pid (rig.client), SIGCONT), 0);
+    expect_end (&rig, PX_ELOST, "perhaps because of another chunk");
+    expect_end (&rig, PX_ELOST, "perhaps because of another chunk");
+    for (int i = 0; i < PXI_DEVICE_FAILURES_MAX; i++) {
+        begin_kernel (&rig, &bad, 0);
+        begin (&rig, 0);
+        expect_end (&rig, PX_ECRASH, "in kernel bad");
+        expect_end (&rig, PX_OK, "");
+    }
     finish (&rig);
 }
 
@@ -214,7 +266,8 @@ Test (device, a_chunk_that_succeeds_makes_the_next_quarantine_short_again)
     for (int i = 0; i < 3; i++) {
         begin (&rig, 0);
         expect_end (&rig, PX_OK, "");
-        pxi_device_convict (rig.client, "a wrong result", rig.now_ns);
+        for (int n = 0; n < PXI_DEVICE_FAILURES_MAX; n++)
+            kill_idle (&rig);
         device_rig_until (&rig, PXI_DEVICE_QUARANTINED);
         cr_assert_eq (pxi_device_wake_ns (rig.client), rig.now_ns + 60 * SECOND);
         rig.now_ns += 60 * SECOND;

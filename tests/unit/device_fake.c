@@ -7,6 +7,7 @@
 #include "device/message.h"
 
 static const char *role = "";
+static uint64_t bad_program; /* the one whose kernel is called "bad" */
 
 static bool plays (const char *name)
 {
@@ -27,7 +28,7 @@ static void answer (pxi_device_kind kind, uint64_t id, px_err err, const char *t
 /* A chunk's outputs stay as they are, so the peer reads back what it has written. */
 static void on_run (const pxi_device_message *request)
 {
-    if (plays ("dies"))
+    if (plays ("dies") || (plays ("dies in kernel bad") && request->program == bad_program))
         raise (SIGKILL);
     if (plays ("silent in a chunk"))
         return;
@@ -46,6 +47,8 @@ static void serve (const pxi_device_message *request)
     case PXI_DEVICE_MSG_BUILD:
         while (plays ("silent in a build"))
             pause (); /* and takes nothing more */
+        if (strcmp (request->text + strlen (request->text) + 1, "bad") == 0)
+            bad_program = request->id;
         answer (PXI_DEVICE_MSG_BUILT, request->id, plays ("no build") ? PX_EFAILED : PX_OK, "log");
         break;
     case PXI_DEVICE_MSG_KEEP:

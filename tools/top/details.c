@@ -79,7 +79,10 @@ static void write_device (const json_t *peer, const json_t *device, struct text 
         const char *why = text_of (task, "why");
         text_row (text, "%-16s   %-32s %lld chunks, %.4g items/s%s%.*s", "", text_of (task, "task"),
                   top_number (task, "chunks"),
-                  json_real_value (json_object_get (task, "items_per_s")), *why ? "; " : "",
+                  json_real_value (json_object_get (task, "items_per_s")),
+                  is_set (task, "barred") ? "; barred: "
+                  : *why                  ? "; "
+                                          : "",
                   (int)strcspn (why, "\n"), why);
     }
 }

@@ -11,7 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/device/bans.h"
 #include "agent/device/devices.h"
+#include "agent/mail.h"
 #include "agent/notices.h"
 #include "agent/state.h"
 #include "base/assert.h"
@@ -26,21 +28,29 @@ enum { LIMIT_FACTOR = 20, RATE_PARTS = 4 };
 
 /* ---- what a device knows of tasks ------------------------------------------------------------ */
 
-static pxi_device_task *task_of (pxi_agent_device *device, const pxi_agent_run *run)
+static pxi_device_task *find_task (pxi_agent_device *device, uint64_t module, uint32_t index)
 {
-    pxi_device_task *oldest = &device->tasks[0];
     for (uint32_t i = 0; i < PXI_DEVICE_TASKS_MAX; i++) {
         pxi_device_task *task = &device->tasks[i];
-        if (task->module == run->module && task->task == run->attempt.task) {
-            task->used = ++device->uses;
+        if (task->name[0] && task->module == module && task->task == index)
             return task;
-        }
-        if (task->used < oldest->used)
-            oldest = task;
     }
-    *oldest =
-        (pxi_device_task){.module = run->module, .task = run->attempt.task, .used = ++device->uses};
-    return oldest;
+    return NULL;
+}
+
+static pxi_device_task *task_of (pxi_agent_device *device, const pxi_agent_run *run)
+{
+    pxi_device_task *task = find_task (device, run->module->key, run->attempt.task);
+    if (!task) {
+        task = &device->tasks[0];
+        for (uint32_t i = 1; i < PXI_DEVICE_TASKS_MAX; i++)
+            task = device->tasks[i].used < task->used ? &device->tasks[i] : task;
+        *task = (pxi_device_task){.module = run->module->key, .task = run->attempt.task};
+        snprintf (task->name, sizeof task->name, "%s.%s", run->module->name,
+                  run->module->task_names[run->attempt.task]);
+    }
+    task->used = ++device->uses;
+    return task;
 }
 
 static uint64_t limit_ns (const pxi_device_task *task, uint64_t n)
@@ -74,16 +84,30 @@ static bool parse_place (const char *at, const char *end, char *file, size_t siz
     return false;
 }
 
+#define ERROR_WORD "error: "
+
+/* Return the start of the line of a compiler's log that `at` points into. */
+static const char *line_start (const char *log, const char *at)
+{
+    while (at > log && at[-1] != '\n')
+        at--;
+    return at;
+}
+
+/* Return a compiler's log from its first error on. Warnings before it could fill the whole message. */
+static const char *from_first_error (const char *log)
+{
+    const char *error = strstr (log, ERROR_WORD);
+    return error ? line_start (log, error) : log;
+}
+
 /* Find the place of the first error in a compiler's log. Some compilers name it before the word, some after it. */
 static void place_of (const char *log, char *file, size_t size, uint32_t *line)
 {
-    static const char word[] = "error: ";
-    const char *error = strstr (log, word);
+    const char *error = strstr (log, ERROR_WORD);
     if (!error)
         return;
-    const char *begin = error, *after = error + sizeof word - 1;
-    while (begin > log && begin[-1] != '\n')
-        begin--;
+    const char *begin = line_start (log, error), *after = error + strlen (ERROR_WORD);
     if (!parse_place (begin, error, file, size, line))
         parse_place (after, after + strcspn (after, "\n"), file, size, line);
 }
@@ -97,20 +121,18 @@ static int length_of (const char *text)
     return (int)length;
 }
 
-static pxi_bytes *chain_of (pxi_agent *agent, const pxi_agent_run *run, px_err code,
-                            const char *text)
+static pxi_bytes *chain_of (const pxi_agent *agent, const pxi_agent_device *device,
+                            const char *task, uint32_t attempt, px_err code, const char *text)
 {
-    char task[PXI_FULL_NAME_SIZE], file[PX_WHY_SIZE] = "", message[PXI_TEXT_MAX];
+    char file[PX_WHY_SIZE] = "", message[PXI_TEXT_MAX];
     px_failure failure = {.code = code,
-                          .attempt = run->attempt.key.attempt,
+                          .attempt = attempt,
                           .task = task,
                           .peer = agent->name,
                           .file = file,
                           .message = message};
-    snprintf (task, sizeof task, "%s.%s", run->module->name,
-              run->module->task_names[run->attempt.task]);
     place_of (text, file, sizeof file, &failure.line);
-    snprintf (message, sizeof message, "not on device %s: %.*s", run->device->info.name,
+    snprintf (message, sizeof message, PXI_RANGE_NOT_ON_DEVICE "%s: %.*s", device->info.name,
               length_of (text), text);
     return pxi_chain_encode (&(pxi_chain){.failures = &failure, .n_failures = 1});
 }
@@ -119,13 +141,53 @@ static pxi_bytes *chain_of (pxi_agent *agent, const pxi_agent_run *run, px_err c
 static void give_up (pxi_agent *agent, pxi_agent_run *run, px_err code, bool banned,
                      const char *text)
 {
-    pxi_outcome outcome = {.code = code, .chain = chain_of (agent, run, code, text)};
+    char task[PXI_FULL_NAME_SIZE];
+    const pxi_agent_device *device = run->device;
+    snprintf (task, sizeof task, "%s.%s", run->module->name,
+              run->module->task_names[run->attempt.task]);
+    pxi_outcome outcome = {
+        .code = code,
+        .chain = chain_of (agent, device, task, run->attempt.key.attempt, code, text)};
     run->device_failed = code != PX_ECANCELLED;
     run->device_banned = banned;
     pxi_log (&agent->log, run->device_failed ? PX_LOG_WARNING : PX_LOG_DEBUG, "device",
-             "%s.%s on %s: %.*s", run->module->name, run->module->task_names[run->attempt.task],
-             run->device->info.name, length_of (text), text);
+             "%s on %s: %.*s", task, device->info.name, length_of (text), text);
+    if (banned) {
+        pxi_bans_add (agent, run->module->key, run->attempt.task, device->number, outcome.chain);
+        pxi_bans_send (agent, run->master, run->module->key, run->attempt.task);
+    }
     finish (agent, run, PXI_RESULT_LOST, 0, &outcome);
+}
+
+/* End a run whose task was barred from the device after the run had come. Return false if the task is not barred. */
+static bool end_if_banned (pxi_agent *agent, pxi_agent_run *run)
+{
+    pxi_bytes *reason =
+        pxi_bans_find (agent, run->module->key, run->attempt.task, run->device->number);
+    if (!reason)
+        return false;
+    run->device_failed = run->device_banned = true;
+    finish (agent, run, PXI_RESULT_LOST, 0,
+            &(pxi_outcome){.code = PX_EFAILED, .chain = pxi_bytes_acquire (reason)});
+    return true;
+}
+
+void pxi_device_runs_ban (pxi_agent *agent, const pxi_action *action)
+{
+    pxi_agent_device *device = pxi_devices_find (agent, action->device);
+    pxi_device_task *task = device ? find_task (device, action->module, action->task) : NULL;
+    if (!task)
+        return;
+    task->n_failures++;
+    snprintf (task->why, sizeof task->why,
+              "the kernel computed what C does not, as peer %s has found: correct the kernel, or "
+              "declare a larger tolerance",
+              pxi_mail_name (agent, action->peer));
+    pxi_log (&agent->log, PX_LOG_WARNING, "device", "%s is barred from %s: %s", task->name,
+             device->info.name, task->why);
+    pxi_bytes *reason = chain_of (agent, device, task->name, 1, PX_EFAILED, task->why);
+    pxi_bans_add (agent, action->module, action->task, action->device, reason);
+    pxi_bytes_release (reason);
 }
 
 /* ---- shared inputs --------------------------------------------------------------------------- */
@@ -371,8 +433,10 @@ static void begin_first (pxi_agent *agent, pxi_agent_device *device, uint64_t no
     char why[PX_WHY_SIZE];
     pxi_agent_run *run =
         PXI_LIST_ENTRY (pxi_list_first (&device->waiting), pxi_agent_run, in_executor);
-    px_err err = run->stopped ? PX_ECANCELLED : begin (agent, device, run, now_ns, why);
     device->n_waiting--;
+    if (end_if_banned (agent, run))
+        return;
+    px_err err = run->stopped ? PX_ECANCELLED : begin (agent, device, run, now_ns, why);
     if (err == PX_OK) {
         run->begun_ns = now_ns;
         device->n_running++;
@@ -454,18 +518,17 @@ static void fail (pxi_agent *agent, pxi_agent_device *device, pxi_agent_run *run
                   const pxi_device_completion *completion)
 {
     px_err err = completion->err;
-    device->n_failed++;
+    const char *text = from_first_error (completion->text);
     bool of_task = err != PX_ELOST && err != PX_ESTATE && err != PX_ENOMODULE, banned = false;
     if (of_task) {
         pxi_device_task *task = task_of (device, run);
-        snprintf (task->why, sizeof task->why, "%.*s", length_of (completion->text),
-                  completion->text);
+        snprintf (task->why, sizeof task->why, "%.*s", length_of (text), text);
         task->n_failures += !task->n_failures || task->failed_at != device->passes;
         task->failed_at = device->passes;
-        /* after as many failures as a device may have, since each takes the device from others */
+        /* each failure takes the device from other tasks for a while */
         banned = task->n_failures >= PXI_DEVICE_FAILURES_MAX || completion->program_failed;
     }
-    give_up (agent, run, err, banned, completion->text);
+    give_up (agent, run, err, banned, text);
 }
 
 static void complete (pxi_agent *agent, pxi_agent_device *device,
@@ -474,10 +537,9 @@ static void complete (pxi_agent *agent, pxi_agent_device *device,
     pxi_agent_run *run = pxi_map_pointer (&agent->runs, completion->context);
     PXI_ASSERT (run != NULL && run->device == device);
     device->n_running--;
-    if (completion->err == PX_OK)
-        succeed (agent, device, run, completion);
-    else
-        fail (agent, device, run, completion);
+    device->n_failed += completion->err != PX_OK;
+    if (!end_if_banned (agent, run))
+        (completion->err == PX_OK ? succeed : fail) (agent, device, run, completion);
     pxi_device_slot_release (device->client, completion->slot);
 }
 

@@ -13,10 +13,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/device/bans.h"
 #include "agent/event_loop.h"
 #include "agent/look/facts.h"
 #include "agent/loop.h"
-#include "agent/mail.h"
 #include "agent/state.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -244,18 +244,6 @@ pxi_agent_device *pxi_devices_find (const pxi_agent *agent, uint32_t number)
     return devices && !agent->ending && number - 1 < devices->n ? devices->all[number - 1] : NULL;
 }
 
-void pxi_devices_quarantine (pxi_agent *agent, const pxi_action *action)
-{
-    char why[PX_WHY_SIZE];
-    pxi_agent_device *device = pxi_devices_find (agent, action->device);
-    if (!device)
-        return;
-    snprintf (why, sizeof why, "it computed what C does not, as peer %s has found",
-              action->peer == agent->id ? agent->name : pxi_mail_name (agent, action->peer));
-    pxi_device_convict (device->client, why, pxi_clock_ns ());
-    device->look = true;
-}
-
 /* ---- the loop -------------------------------------------------------------------------------- */
 
 static uint64_t wake_of (const pxi_agent_device *device)
@@ -352,6 +340,7 @@ void pxi_devices_close (pxi_agent *agent)
 void pxi_devices_free (pxi_agent *agent)
 {
     pxi_agent_devices *devices = agent->devices;
+    pxi_bans_free (agent);
     if (!devices)
         return;
     pxi_device_finder_end (&devices->finder);

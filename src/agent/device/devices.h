@@ -16,7 +16,8 @@ enum {
 
 /* The record of a task on a device. */
 typedef struct pxi_device_task {
-    const pxi_module *module; /* NULL = free */
+    uint64_t module; /* key: the module itself may be unloaded before this record goes */
+    char name[PXI_FULL_NAME_SIZE]; /* "" = a free record */
     uint32_t task;
     uint64_t used; /* by the device's count of uses: the least is forgotten first */
     uint64_t n_chunks, n_items;
@@ -79,7 +80,6 @@ void pxi_devices_pass (pxi_agent *agent);
 uint64_t pxi_devices_wake_ns (const pxi_agent *agent);
 /* Return NULL if there is no device of this number, or none any more. */
 pxi_agent_device *pxi_devices_find (const pxi_agent *agent, uint32_t number);
-void pxi_devices_quarantine (pxi_agent *agent, const pxi_action *action);
 /* End the search, and tell the core that nothing runs on the devices any more. */
 void pxi_devices_close (pxi_agent *agent);
 void pxi_devices_free (pxi_agent *agent);
@@ -88,6 +88,8 @@ void pxi_devices_free (pxi_agent *agent);
 
 /* Run a chunk on a device: from within an action, as pxi_jobs_run (). Return false if out of memory. */
 bool pxi_device_runs_begin (pxi_agent *agent, const pxi_module *module, const pxi_action *action);
+/* Carry out PXI_DO_BAN: record that a task's results on a device are wrong. */
+void pxi_device_runs_ban (pxi_agent *agent, const pxi_action *action);
 /* Tell the core which runs have ended, and begin others where there is room. Return true if something was done. */
 bool pxi_device_runs_pass (pxi_agent *agent, pxi_agent_device *device, uint64_t now_ns);
 /* Tell the core that all runs of a device have ended. Its client is about to go. */

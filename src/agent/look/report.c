@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "agent/blob.h"
+#include "agent/device/bans.h"
 #include "agent/device/devices.h"
 #include "agent/host.h"
 #include "agent/jobs.h"
@@ -270,21 +271,20 @@ static json_t *make_modules (const pxi_agent *agent)
     return array;
 }
 
-static json_t *make_device_tasks (const pxi_agent_device *device)
+static json_t *make_device_tasks (const pxi_agent *agent, const pxi_agent_device *device)
 {
     json_t *array = json_array ();
     for (uint32_t i = 0; i < PXI_DEVICE_TASKS_MAX; i++) {
         const pxi_device_task *task = &device->tasks[i];
-        if (!task->module)
+        if (!task->name[0])
             continue;
-        char name[PXI_FULL_NAME_SIZE];
-        snprintf (name, sizeof name, "%s.%s", task->module->name,
-                  task->module->task_names[task->task]);
+        bool is_barred = pxi_bans_find (agent, task->module, task->task, device->number) != NULL;
         double rate = task->chunk_ns ? (double)task->chunk_items * 1e9 / (double)task->chunk_ns : 0;
         json_t *object =
-            PXI_SET (json_object (), {"task", json_string (name)},
-                     {"chunks", number (task->n_chunks)}, {"items", number (task->n_items)},
-                     {"items_per_s", json_real (rate)}, {"failures", number (task->n_failures)},
+            PXI_SET (json_object (), {"task", json_string (task->name)},
+                     {"barred", json_boolean (is_barred)}, {"chunks", number (task->n_chunks)},
+                     {"items", number (task->n_items)}, {"items_per_s", json_real (rate)},
+                     {"failures", number (task->n_failures)},
                      {"why", json_string (task->n_failures ? task->why : "")});
         json_array_append_new (array, object);
     }
@@ -298,7 +298,7 @@ static const char *device_state (const pxi_agent_device *device)
     return names[pxi_device_client_state (device->client)];
 }
 
-static json_t *make_device (const pxi_agent_device *device)
+static json_t *make_device (const pxi_agent *agent, const pxi_agent_device *device)
 {
     static const char *const classes[] = {"cpu", "gpu", "accelerator"};
     const pxi_device_info *info = &device->info;
@@ -311,14 +311,14 @@ static json_t *make_device (const pxi_agent_device *device)
         {"pid", number ((uint64_t)pxi_device_pid (device->client))},
         {"running", number (device->n_running)}, {"waiting", number (device->n_waiting)},
         {"reason", json_string (pxi_device_reason (device->client))},
-        {"tasks", make_device_tasks (device)});
+        {"tasks", make_device_tasks (agent, device)});
 }
 
 static json_t *make_devices (const pxi_agent *agent)
 {
     json_t *array = json_array ();
     for (uint32_t i = 0; agent->devices && i < agent->devices->n; i++)
-        json_array_append_new (array, make_device (agent->devices->all[i]));
+        json_array_append_new (array, make_device (agent, agent->devices->all[i]));
     return array;
 }
 

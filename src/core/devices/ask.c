@@ -21,6 +21,7 @@ enum {
 };
 #define WASTED_NS PXI_MS /* pause after an offer that found nothing to take */
 #define CANNOT_MIN_NS PXI_MS
+#define WRONG_NS (24 * 3600 * PXI_SECOND) /* in case the peer has not barred the task */
 #define LOST_NS (100 * PXI_MS)
 #define UNDONE_NS (100 * PXI_MS) /* a peer whose device did not do its chunk is not asked before */
 
@@ -101,18 +102,28 @@ void pxi_ask_undone (pxi_core *core, pxi_peer *peer, const pxi_attempt *spec)
     refuse_until (core, peer, pxi_device_key (spec->module, spec->task), core->now_ns + UNDONE_NS);
 }
 
-static void tell_wrong (pxi_core *core, const pxi_peer *peer, uint32_t device, uint64_t lease)
+static uint64_t wrong_key (uint64_t module, uint32_t task, uint32_t device)
 {
-    SEND (core, peer, PXI_DECLINE, .device = device, .lease = lease);
-    SAY (core, "device %u of %s computes what C does not -> told, not asked again", device,
-         pxi_core_name (peer));
+    return pxi_mix64 (pxi_device_key (module, task) + device);
+}
+
+static void tell_wrong (pxi_core *core, const pxi_peer *peer, uint32_t device, uint64_t module,
+                        uint32_t task, uint64_t lease)
+{
+    SEND (core, peer, PXI_DECLINE, .device = device, .lease = lease, .for_device = true,
+          .module = module, .task = task);
+    SAY (core, "t%u on device %u of %s computes what C does not -> told, not sent there again",
+         task, device, pxi_core_name (peer));
 }
 
 static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_message *offer)
 {
     pxi_action *action;
-    if (from->devices && from->devices->wrong >> offer->device & 1) {
-        tell_wrong (core, from, offer->device, offer->lease);
+    if (job && from->devices &&
+        pxi_refusals_hold (&from->devices->wrong,
+                           wrong_key (job->module, job->range->task, offer->device),
+                           core->now_ns)) {
+        tell_wrong (core, from, offer->device, job->module, job->range->task, offer->lease);
         return;
     }
     uint64_t trip_ns = pxi_view_trip_ns (from);
@@ -232,7 +243,9 @@ void pxi_ask_wrong (pxi_core *core, const pxi_event *event)
 {
     pxi_peer *peer = pxi_view_find (core, event->peer);
     if (peer && event->device >= 1 && event->device <= PXI_DEVICES_MAX && known_of (core, peer)) {
-        peer->devices->wrong |= UINT64_C (1) << event->device;
-        tell_wrong (core, peer, event->device, 0);
+        pxi_refusals_add (&peer->devices->wrong,
+                          wrong_key (event->module, event->task, event->device),
+                          core->now_ns + WRONG_NS);
+        tell_wrong (core, peer, event->device, event->module, event->task, 0);
     }
 }

@@ -6,8 +6,8 @@
  * whether slots take part, and has a chunk cut for each device with a slot free.
  *
  * A chunk that failed on a device, or that it had no room for, goes back, and is cut anew for whoever comes. The
- * device is not asked for a while, or never again for this task. One that computes what C does not (exec compares)
- * is quarantined by its own peer.
+ * task then stays off the device for a while, or is barred from it. So is a task whose results on the device differ
+ * from C's (exec compares). Neither affects other tasks: most such faults are in the kernel, not in the device.
  *
  * A device has slots of its own, whether the peer is busy or not. Invariant: what is held of a device is held by a
  * lease, by a take for this peer's own job, or by a run; never more than it has slots, as they were when it was
@@ -142,6 +142,8 @@ static bool is_banned (const pxi_core *core, uint64_t key, uint32_t device)
 static void ban (pxi_core *core, uint64_t key, uint32_t device)
 {
     pxi_devices *devices = core->devices;
+    if (is_banned (core, key, device))
+        return;
     uint32_t n_max = sizeof devices->bans / sizeof *devices->bans;
     uint32_t at = devices->n_bans++ % n_max;
     devices->bans[at].key = key;
@@ -158,7 +160,7 @@ static void choose (pxi_core *core, uint64_t key, uint64_t n_items, uint8_t *use
     choices[0] = (pxi_rank_choice){.count = core->self.slots};
     for (uint32_t i = 0; core->devices && i < core->devices->n; i++) {
         const pxi_device *device = &core->devices->all[i];
-        if (device->look.usable && core->now_ns >= device->failed_until_ns &&
+        if (device->look.usable && !pxi_refusals_hold (&device->failed, key, core->now_ns) &&
             !is_banned (core, key, i + 1))
             choices[n++] =
                 (pxi_rank_choice){.device = i + 1, .count = 1, .processor = device->look.processor};
@@ -486,8 +488,9 @@ static void failed (pxi_core *core, const pxi_run *run, const pxi_event *event)
         ban (core, run_key (run), run->spec.device);
         device->n_failed = 0;
     } else {
-        device->failed_until_ns = core->now_ns + (FAILED_NS << doublings);
-        pxi_device_wake_at (core, device->failed_until_ns);
+        uint64_t until_ns = core->now_ns + (FAILED_NS << doublings);
+        pxi_refusals_add (&device->failed, run_key (run), until_ns);
+        pxi_device_wake_at (core, until_ns);
     }
     SAY (core, "s%llu.%u failed on device %u -> %s", SAY_KEY (run->spec.key), run->spec.device,
          event->device_banned ? "never again for this task" : "not tried for a while");
@@ -520,24 +523,35 @@ void pxi_device_finished (pxi_core *core, const pxi_run *run, const pxi_event *e
                         event->run_ns);
 }
 
-void pxi_device_quarantine (pxi_core *core, uint32_t index, uint64_t told_by)
+/* Bar a task from a device on which its results differ from C's, as the peer `found_by` has found. */
+static void ban_wrong (pxi_core *core, uint32_t index, uint64_t module, uint32_t task,
+                       uint64_t found_by)
 {
-    pxi_device *device = find (core, index);
-    if (!device || !device->look.usable)
+    uint64_t key = pxi_device_key (module, task);
+    if (!find (core, index) || is_banned (core, key, index))
         return;
-    device->look.usable = false;
-    set_flag (core);
-    ACT (core, PXI_DO_QUARANTINE, .device = index, .peer = told_by);
-    SAY (core, "device %u here computes what C does not -> quarantined", index);
+    ban (core, key, index);
+    ACT (core, PXI_DO_BAN, .device = index, .module = module, .task = task, .peer = found_by);
+    SAY (core, "t%u on device %u here computes what C does not -> barred", task, index);
     choose_all (core);
 }
 
 void pxi_device_wrong (pxi_core *core, const pxi_event *event)
 {
     if (event->peer == core->self.id)
-        pxi_device_quarantine (core, event->device, core->self.id);
+        ban_wrong (core, event->device, event->module, event->task, core->self.id);
     else
         pxi_ask_wrong (core, event);
+}
+
+/* Masters of releases up to 0.3.0 name no task, and decline every further offer of the device. */
+void pxi_device_declined (pxi_core *core, const pxi_peer *from, const pxi_message *decline)
+{
+    pxi_device *device = find (core, decline->device);
+    if (decline->for_device)
+        ban_wrong (core, decline->device, decline->module, decline->task, from->record.id);
+    else if (device)
+        pxi_refusals_add (&device->declined, from->record.id, core->now_ns + BANNED_NS);
 }
 
 /* ---- serving -------------------------------------------------------------------------------- */
@@ -595,7 +609,8 @@ static void answer (pxi_core *core, pxi_peer *from, const pxi_message *probe)
     choose (core, key, probe->n_items, use);
     for (uint32_t i = 1; i <= core->devices->n; i++) {
         const pxi_device *device = find (core, i);
-        if (use[i] == PXI_RANK_NO)
+        if (use[i] == PXI_RANK_NO ||
+            pxi_refusals_hold (&device->declined, from->record.id, core->now_ns))
             continue;
         if (n_useful (device, key, use[i])) {
             offer (core, from, probe, i, use[i], key);

@@ -11,7 +11,7 @@ typedef struct pxi_device_peer {
     uint32_t n_questions;  /* probes and takes in flight; they keep the peer from being freed */
     uint32_t n_chunks;     /* chunks of ours on its devices now */
     uint32_t room;         /* n_chunks when it last answered busy; 0 = not known */
-    uint64_t wrong;        /* devices whose results differ from C's, a bit each: not used again */
+    pxi_refusals wrong;    /* by task and device: results have differed from C's */
     pxi_refusals refused;  /* by task */
     pxi_job_id wasted_job; /* job whose last offer from here found nothing to take, */
     uint64_t wasted_moves; /* and range.moves of that job then: not asked again before it changes */
@@ -26,7 +26,8 @@ typedef struct pxi_device {
     uint64_t held_ns;                    /* time when a slot of it was last taken */
     uint64_t ended_ns;                   /* time when a chunk on it last ended */
     uint64_t busy_until_ns;              /* estimated end of the chunks that it has */
-    uint64_t failed_until_ns;            /* end of the pause after a failure */
+    pxi_refusals failed;                 /* tasks that pause after a failure */
+    pxi_refusals declined;               /* masters that use it for no task, by their ids */
 } pxi_device;
 
 /* All devices of this peer. Allocated when the driver reports the first. */
@@ -62,8 +63,8 @@ enum {
 
 void pxi_device_all (pxi_core *core, const pxi_event *event);
 void pxi_device_wrong (pxi_core *core, const pxi_event *event);
-/* A device of this peer computes what C does not, as the peer `told_by` says. */
-void pxi_device_quarantine (pxi_core *core, uint32_t index, uint64_t told_by);
+/* Handle a DECLINE that names a device of this peer: the sender has got wrong results from it. */
+void pxi_device_declined (pxi_core *core, const pxi_peer *from, const pxi_message *decline);
 /* Note the indices of the job's range that wait to be cut; and that a chunk of it has ended. */
 void pxi_device_surplus (pxi_core *core, pxi_job *job, uint32_t task, uint64_t n_items);
 void pxi_device_moved (pxi_core *core, pxi_job *job);
@@ -94,7 +95,8 @@ void pxi_ask_answered (pxi_core *core, pxi_peer *from, pxi_probe *probe,
                        const pxi_message *message);
 /* The executor has cut chunks for a device of another peer: send them there. */
 void pxi_ask_taken (pxi_core *core, pxi_job *job, const pxi_take *take, const pxi_event *event);
-/* Results of a peer's device differ from those of the C implementation: notify the peer, use the device no more. */
+/* Results of a peer's device differ from those of the C implementation: notify the peer, and send the device no
+ * more chunks of that task. */
 void pxi_ask_wrong (pxi_core *core, const pxi_event *event);
 
 #endif

@@ -309,8 +309,8 @@ static void peer_restarted (pxi_core *core, pxi_peer *peer, uint64_t incarnation
     pxi_spread_restarted (core, peer);
     pxi_request_restarted (core, peer);
     if (peer->devices) {
-        peer->devices->wrong = peer->devices->room = 0;
-        peer->devices->refused = (pxi_refusals){0};
+        peer->devices->room = 0;
+        peer->devices->refused = peer->devices->wrong = (pxi_refusals){0};
     }
 }
 
