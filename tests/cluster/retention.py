@@ -40,8 +40,8 @@ class Cluster(contextlib.ExitStack):
         return run(BUILD / 'tools' / name, '--join', self.peers[0].address, *arguments, env=self.environment,
                    cwd=self.directory)
 
-    def detach(self, size):
-        return self.tool('peer-run', '--detach', '--', 'yes | head -c {}', ':::', size).stdout.strip()
+    def detach(self, size, before=''):
+        return self.tool('peer-run', '--detach', '--', before + 'yes | head -c {}', ':::', size).stdout.strip()
 
     def finish(self, size):
         """Return the id of a finished job whose result has about `size` bytes."""
@@ -114,6 +114,21 @@ def full_at_close():
             'a result that the disk refuses at close () stays in memory', cluster.log()
 
 
+def no_file():
+    """A directory is in the way of the result's file."""
+    with Cluster() as cluster:
+        cluster.start('--journal', cluster.journal)
+        go = cluster.directory / 'go'
+        job = cluster.detach(2 * MIB, f'until [ -e {go} ]; do sleep 0.05; done; ')
+        number = int(job[:26].translate(str.maketrans('jkmnpqrstvwxyz', 'ijklmnopqrstuv')), 32)
+        (cluster.journal / f'outcome-{number >> 64:016x}-{number % 2 ** 64:016x}').mkdir()
+        go.touch()
+        yield wait_for(lambda: cluster.maps('/data.')) and cluster.has(job, 2 * MIB), \
+            'a result that the journal cannot take goes to the cache directory', cluster.log()
+        cluster.restart('--journal', cluster.journal)
+        yield cluster.says(job, 'lack of space'), 'and after a restart its job is known to have ended', cluster.log()
+
+
 def other_quota():
     with Cluster() as cluster:
         first = cluster.start('--keep-outcomes-mib', 1)
@@ -137,7 +152,7 @@ def stored():
 
 def main():
     tap = Tap()
-    parts = with_journal, expired, without_journal, other_quota, full_at_close, stored
+    parts = with_journal, expired, without_journal, other_quota, no_file, full_at_close, stored
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
         for checks in pool.map(lambda part: list(part()), parts):
             tap.run(checks)

@@ -35,6 +35,7 @@
 #include "wire/id.h"
 
 enum { PAUSE_MS = 1 /* between two tries to get memory */ };
+enum { INLINE_BYTES = 1 << 20 };
 #define LAZY_NS (100 * PXI_MS)
 #define REKEY_NS PXI_SECOND /* the loop waits so long until a new key is on disk */
 
@@ -47,6 +48,7 @@ typedef struct errand {
     pxi_digest digest;
     uint64_t outcome;  /* blob of a large outcome; 0 = the item is none */
     pxi_bytes *mapped; /* its file, once that is written; NULL = there is none */
+    bool is_left_out;  /* the journal has neither a file nor the bytes of the outcome */
 } errand;
 
 /* A message that confirms the first `n_before` entries. */
@@ -121,24 +123,31 @@ static void keep_program (pxi_recorder *recorder, const errand *todo)
                  recorder->programs.folder, why);
 }
 
-/* Write a large outcome to its file, and make the item name that file. After a failure the item keeps the bytes, so the
- * journal tries to write them itself. */
+/* Write a large outcome to its file, and make the item name that file. On failure, an outcome of up to INLINE_BYTES
+ * stays in the item, which the journal writes as soon as it can. A larger one could keep the journal from being written
+ * at all, so its item then only says that the job is over. */
 static void keep_outcome (pxi_recorder *recorder, errand *todo)
 {
     const char *folder = recorder->agent->config.journal;
     const pxi_bytes *bytes = todo->item->first;
     pxi_entry entry = pxi_ledger_entry (todo->item);
-    entry.kind = PXI_ENTRY_OUTCOME_FILE;
-    entry.name.digest[0] = pxi_checksum (pxi_bytes_data (bytes), pxi_bytes_size (bytes));
-    pxi_ledger_item *named = pxi_ledger_item_new (&entry, NULL, NULL);
-    todo->mapped = named ? pxi_outcome_file_write (folder, entry.job, bytes) : NULL;
+    todo->mapped = pxi_outcome_file_write (folder, entry.job, bytes);
+    if (!todo->mapped && entry.size_bytes <= INLINE_BYTES)
+        return;
     if (!todo->mapped)
         pxi_log (&recorder->agent->log, PX_LOG_WARNING, "journal",
-                 "the result of a finished job stays in memory, and may be evicted early: %s: %s",
+                 "%s: the result of a finished job cannot be written, and will not survive a "
+                 "restart: %s",
                  folder, strerror (errno));
-    if (named)
-        pxi_ledger_item_free (todo->mapped ? todo->item : named);
-    todo->item = todo->mapped ? named : todo->item;
+    entry.kind = todo->mapped ? PXI_ENTRY_OUTCOME_FILE : PXI_ENTRY_EVICTED;
+    entry.name.digest[0] =
+        todo->mapped ? pxi_checksum (pxi_bytes_data (bytes), entry.size_bytes) : 0;
+    pxi_ledger_item *shorter = pxi_ledger_item_new (&entry, NULL, NULL);
+    if (!shorter)
+        return;
+    pxi_ledger_item_free (todo->item);
+    todo->item = shorter;
+    todo->is_left_out = !todo->mapped;
 }
 
 static bool is_needed (void *context, uint64_t key)
@@ -268,7 +277,7 @@ bool pxi_recorder_holds (pxi_agent *agent, const pxi_action *send)
     return true;
 }
 
-/* Free the memory of large outcomes that are on disk now, and tell the core which are not. */
+/* Free the memory of large outcomes that are on disk now, and try the cache directory for the others. */
 static void replace_outcomes (pxi_agent *agent, pxi_recorder *recorder)
 {
     for (;;) {
@@ -281,6 +290,8 @@ static void replace_outcomes (pxi_agent *agent, pxi_recorder *recorder)
             return;
         if (done->mapped)
             pxi_blobs_replace (&agent->blobs, done->outcome, done->mapped);
+        else if (done->is_left_out && pxi_blobs_get (&agent->blobs, done->outcome).first)
+            pxi_data_spill (agent, &(pxi_action){.blob = done->outcome, .flag = true});
         else
             pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_UNSPILLED, .blob = done->outcome});
         errand_free (done);
