@@ -122,6 +122,11 @@ def progress():
     numbers = [int(line) for line in done.stderr.splitlines()[1::2]]
     yield done.stdout == plain.stdout and numbers == sorted(numbers) and numbers[-1] == 100 and len(numbers) > 1, \
         '--bar: lines for other programs, on standard error only', done
+    with harness.start(BUILD / 'tools/peer-run', '--bar', '--', 'true', stdin=subprocess.PIPE,
+                       stderr=subprocess.PIPE) as process:
+        first = [process.stderr.readline() for _ in range(2)][1]
+        numbers = [first, *process.communicate('a\nb\n', harness.TIMEOUT_S)[1].splitlines()[1::2]]
+    yield first == '0\n' and numbers[-1] == '100', '--bar: inputs that are yet to come are not done', numbers
     done = run('--eta', *command)
     yield done.stdout == plain.stdout and re.match(r'ETA: \d+s Left: \d+', done.stderr) and \
         done.stderr.splitlines()[-1].endswith(':/8'), '--eta: how many are left, and who has done them', done

@@ -127,7 +127,8 @@ static void show_bar (const report *of, uint64_t left, const char *more, double 
 {
     char line[LINE_SIZE];
     uint64_t n = of->n + of->n_skipped;
-    unsigned percent = n + left ? (unsigned)(100 * n / (n + left)) : 100;
+    /* Inputs that are still being read would make the percentage fall again. */
+    unsigned percent = *more ? 0 : n + left ? (unsigned)(100 * n / (n + left)) : 100;
     snprintf (line, sizeof line, "%u%% %" PRIu64 ":%" PRIu64 "%s=%.0fs %s", percent, n, left, more,
               left_s, of->last);
     if (of->is_terminal)
