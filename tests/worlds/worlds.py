@@ -13,14 +13,15 @@ main() of a generator takes:
     worlds.py BUILD        all generators, with new seeds, for an hour
 
 A seed draws the world, not the threads. So one that was wrong is played REPEATS times, and is shortened if it is wrong
-in WRONG_MIN of them or more. Both take EXPLAIN_S at most. The last line is the command that plays what is left. A world
-that was wrong only the first time counts as skipped: its line says what was wrong."""
+in WRONG_MIN of them or more. Both take EXPLAIN_S at most. A world that was wrong has failed, even if it never is again. Its files
+and logs are kept, and the last line is the command that plays what is left."""
 
 import argparse
+import contextlib
 import json
-import os
 import pathlib
 import random
+import shutil
 import signal
 import subprocess
 import sys
@@ -33,8 +34,17 @@ from harness import Tap, marked, signal_all  # noqa: E402
 REPEATS, WRONG_MIN, EXPLAIN_S = 20, 3, 300
 
 
-def play_once(play, world):
-    """Return what was wrong, or nothing."""
+def keep_files(scratch, kept):
+    """Copy the logs and other regular files of a world."""
+    def unwanted(folder, names):
+        return [name for name in names if not (path := pathlib.Path(folder, name)).is_dir() and
+                (not path.is_file() or path.stat().st_size > 1 << 24)]
+    with contextlib.suppress(OSError):  # worlds also have files that cannot be read
+        shutil.copytree(scratch, kept, symlinks=True, ignore=unwanted, dirs_exist_ok=True)
+
+
+def play_once(play, world, kept=None):
+    """Return what was wrong, or nothing. The files of a wrong world are copied to `kept`."""
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as scratch:
         try:
             wrong = play(world, pathlib.Path(scratch))
@@ -43,9 +53,12 @@ def play_once(play, world):
             while cause := cause.__context__:
                 if isinstance(cause, SystemExit):  # SIGTERM came, and cleaning up has failed
                     raise cause from error
-    left = marked()
-    signal_all(left, signal.SIGKILL)
-    return wrong or (f'left behind: {left}' if left else None)
+        left = marked()
+        signal_all(left, signal.SIGKILL)
+        wrong = wrong or (f'left behind: {left}' if left else None)
+        if wrong and kept:
+            keep_files(scratch, kept)
+    return wrong
 
 
 def count_wrong(play, world, until):
@@ -72,17 +85,17 @@ def shorten(play, world, until):
     return world
 
 
-def explain(play, world, build, wrong):
-    """Return whether it was wrong again, and what people can do with it."""
+def explain(play, world, build, wrong, kept):
+    """Return what was wrong, how often, and how to look into it."""
     until = time.monotonic() + EXPLAIN_S
     n_wrong = count_wrong(play, world, until)
     if n_wrong == WRONG_MIN:
         world = shorten(play, world, until)
         wrong = play_once(play, world) or wrong
-    handle, path = tempfile.mkstemp(prefix='world-', suffix='.json')
-    with os.fdopen(handle, 'w', encoding='utf-8') as file:
-        json.dump(world, file, indent=1)
-    return n_wrong > 0, f'{wrong}\n{sys.executable} {sys.argv[0]} {build} --world {path}'
+    kept.mkdir(parents=True, exist_ok=True)
+    (path := kept / 'world.json').write_text(json.dumps(world, indent=1), encoding='utf-8')
+    return f'{wrong}\nwrong in {n_wrong} replays; the files of the first run are in {kept}\n' \
+           f'{sys.executable} {sys.argv[0]} {build} --world {path}'
 
 
 def main(draw, play):
@@ -100,9 +113,9 @@ def main(draw, play):
     until, seed = time.monotonic() + options.seconds, options.seed
     while time.monotonic() < until:
         world = draw(random.Random(seed))
-        wrong = play_once(play, world)
-        again, what = explain(play, world, options.build, wrong) if wrong else (False, '')
-        tap.check(not again, f'seed {seed} # SKIP wrong once: {what}' if wrong and not again else f'seed {seed}', what)
+        kept = options.build / 'meson-logs' / f'world-{pathlib.Path(sys.argv[0]).stem}-{seed}'
+        wrong = play_once(play, world, kept)
+        tap.check(not wrong, f'seed {seed}', wrong and explain(play, world, options.build, wrong, kept))
         seed += 1
     return tap.end()
 
