@@ -12,9 +12,9 @@ main() of a generator takes:
 
     worlds.py BUILD        all generators, with new seeds, for an hour
 
-A seed draws the world, not the threads. So one that was wrong is played REPEATS times, and is shortened if it is wrong
-in WRONG_MIN of them or more. Both take EXPLAIN_S at most. A world that was wrong has failed, even if it never is again. Its files
-and logs are kept, and the last line is the command that plays what is left."""
+A seed draws the world, not the threads. A world that was wrong has failed, even if it never is again, and its files
+and logs are kept. It is then played REPEATS times, and is shortened if it is wrong in WRONG_MIN of them or more. Both
+take EXPLAIN_S at most. The last line is the command that plays what is left."""
 
 import argparse
 import contextlib
