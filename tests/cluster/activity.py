@@ -48,7 +48,7 @@ def running(peer):
 
 def running_when_idle(peer):
     wait_for(lambda: not status(peer)['jobs'])
-    return harness.again_until(lambda names: not names, lambda: running(peer))
+    return harness.observe(lambda names: not names, lambda: running(peer))
 
 
 def shown(peer):
@@ -65,7 +65,7 @@ def ended_tasks(peer):
     pid = status(peer)['jobs'][0]['executor_pid']
     harness.signal_all([pid], signal.SIGKILL)
     wait_for(lambda: any(other['executor_pid'] not in (0, pid) and other['active'] for other in status(peer)['jobs']))
-    names = harness.again_until(bool, lambda: running(peer))
+    names = harness.observe(bool, lambda: running(peer))
     yield names == ['work.hold'], 'after its executor was killed, only the retry runs', names
     cancel(peer, job)
     yield not (names := running_when_idle(peer)), 'a task that was cancelled is not running', names

@@ -46,8 +46,9 @@ def at_home(scratch):
 
 def says(end, *command, **more):
     """Whether the run ends with this text. On a loaded host, the program may arrive too late at first."""
-    return harness.again_until(lambda found: found[0], lambda: (
-        (done := run(*command, **more)).returncode == 0 and done.stderr.endswith(end), done))
+    done = harness.until_placed(lambda: run(*command, **more), lambda done: done.returncode == 0,
+                                lambda done: done.stderr.endswith(end))
+    return done.returncode == 0 and done.stderr.endswith(end), done
 
 
 def causes(scratch):
@@ -66,7 +67,7 @@ def causes(scratch):
                           '(peerd --programs), 1 was busy\n', scratch / 'needs', *where, env=mine)
         yield good and done.stderr.count('\n') == 1, 'each cause is told, in one line', done.stderr
         good, done = says(': 2 of 3 other peers did not help: 1 takes no programs (peerd --programs), 1 was busy\n',
-                          scratch / 'travels', *where, env=home)
+                          scratch / 'travels', *where, 2, env=home)
         yield good, 'nothing of a peer that helped', done.stderr
         summary = scratch / 'summary'
         done = run(BUILD / 'tools/peer-run', '--slots', 1, '--join', able.address, '--join', paused.address,
@@ -88,7 +89,7 @@ def wanted(scratch):
     mine = {**home, 'LD_LIBRARY_PATH': str(scratch / 'mine')}
     with Peerd(BUILD, scratch, 'wanted', slots=1, modules=(), env=home) as peer:
         where = ['--px-slots', 1, '--px-join', peer.address, '--px-want', 1]
-        done = harness.again_until(lambda done: not done.stderr, lambda: run(scratch / 'travels', *where, env=home))
+        done = run(scratch / 'travels', *where, 2, env=home)  # it goes on until two peers have worked
         yield done.returncode == 0 and not done.stderr, '--px-want 1: one can, and nothing is said', done.stderr
         done = run(scratch / 'needs', *where, env=mine)
         yield done.returncode == 5 and not done.stdout and done.stderr.endswith(
@@ -103,8 +104,9 @@ def wanted(scratch):
 def older_processor(scratch):
     home = at_home(scratch)
     with Peerd(BUILD, scratch, 'old', slots=2, modules=(), env=home) as peer:
-        done = harness.again_until(lambda done: done.returncode or 'signal 4' in done.stderr, lambda: run(
-            scratch / 'travels', '--px-slots', 1, '--px-join', peer.address, env=home))
+        done = harness.until_placed(
+            lambda: run(scratch / 'travels', '--px-slots', 1, '--px-join', peer.address, env=home),
+            lambda done: done.returncode == 0, lambda done: 'signal 4' in done.stderr)
         yield done.returncode == 0 and 'built for a newer processor' in done.stderr, \
             'a host with an older processor does not end the job', done
 

@@ -135,10 +135,13 @@ def surroundings(scene):
             'BASH_FUNC_twice%%': '() { echo "$1$1 $NAMED"; }'}
     for command, wanted in (('printf {} | wc -m', '1'), ('date -d @0 +%H%Z; : {}', '03ABC'), ('umask; : {}', '0027'),
                             ('ulimit -Ss; : {}', '3072'), ('echo "$NAMED"; : {}', 'two  words'), ('peek; : {}', '[]'),
-                            ('twice {}', '\u00fc\u00fc two  words'), ('[[ {} ]] && echo {1..3}', '1 2 3'),
-                            ('echo $PARALLEL_SEQ $PARALLEL_JOBSLOT; : {}', '1 1')):
+                            ('twice {}', '\u00fc\u00fc two  words'), ('[[ {} ]] && echo {1..3}', '1 2 3')):
         done = scene.there('--', command, ':::', '\u00fc', env=mine, preexec_fn=lower)
         yield (done.stdout, done.stderr) == (f'{wanted}\n', ''), f'elsewhere: {command}', done
+    # With two slots, a command that is sent again after a late answer may overlap its first attempt, and gets slot 2.
+    single = scene.add('single', scene.lan.host(), slots=1)
+    done = scene.there('--', 'echo $PARALLEL_SEQ $PARALLEL_JOBSLOT; : {}', ':::', 'x', peer=single)
+    yield (done.stdout, done.stderr) == ('1 1\n', ''), 'elsewhere: the number of the command and of its slot', done
     beside = scene.add('beside', scene.here)
     done = scene.run('--need', 'name=beside', '--', 'peek; : {}', ':::', 'x', env=mine, peer=beside)
     yield done.stdout == '[swordfish]\n', 'a slot of peerd on this host has the whole environment', done

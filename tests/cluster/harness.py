@@ -19,7 +19,7 @@ import tempfile
 import threading
 import time
 
-TIMEOUT_S = 60
+TIMEOUT_S, PLACED_MAX = 60, 20
 TICK_S = 1 / os.sysconf('SC_CLK_TCK')
 MARK = 'PX_TEST_MARK'  # inherited by everything that a test starts
 # Profiles of the user who runs the test are not the test's. Peers find OpenCL devices only with_devices ().
@@ -42,12 +42,23 @@ def wait_for(condition, timeout_s=TIMEOUT_S):
     return value
 
 
-def again_until(good, attempt):
-    """Repeat `attempt` until its result is good, and return the last one. For things that a loaded host may miss: a
-    short job is over before other peers have answered."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while not good(found := attempt()) and time.monotonic() < deadline:
-        pass
+def observe(good, look):
+    """Like wait_for (), but return the last observation instead of raising, so that a failed check can show it. `look`
+    only reads state: it must not repeat what the test is about."""
+    seen = []
+    with contextlib.suppress(TimeoutError):
+        wait_for(lambda: seen.append(look()) or good(seen[-1]))
+    return seen[-1]
+
+
+def until_placed(attempt, is_right, is_placed):
+    """Run a job whose test needs the scheduler to use other peers by its own choice; other tests use --need. On a
+    loaded host a short job may rightly end first, so it runs up to PLACED_MAX times. A run that is not right is
+    returned at once: repeating never hides a wrong result."""
+    for _ in range(PLACED_MAX):
+        if not is_right(found := attempt()) or is_placed(found):
+            break
+        print('# no other peer was used in time', flush=True)
     return found
 
 

@@ -4,6 +4,7 @@
 
 Between peers on one host, and between two hosts. Waits for events only."""
 
+import functools
 import pathlib
 import sys
 import tempfile
@@ -28,8 +29,8 @@ def check(build, peer, host, where):
         for count in sorted({1, slots // 2, slots - 1}):
             said, left = play(build, peer, host, slots, count)
             yield f'loads {count} ' in said and not left, f'{where}: {count} subtasks stay at {slots} free slots', said
-        said, left = harness.again_until(lambda found: found[1],
-                                         lambda slots=slots: play(build, peer, host, slots, 8 * slots))
+        said, left = harness.until_placed(functools.partial(play, build, peer, host, slots, 8 * slots),
+                                          lambda found, n=8 * slots: f'loads {n} ' in found[0], lambda found: found[1])
         yield f'loads {8 * slots} ' in said and left, f'{where}: some of {8 * slots} leave {slots} slots', said
 
 

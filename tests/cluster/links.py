@@ -85,8 +85,9 @@ class Scene:
 def check(scene):
     for load, link, least, most in CASES:
         try:
-            back, took_s = harness.again_until(lambda found, wanted=least * load.count: found[0] >= wanted,
-                                               lambda load=load, link=link: scene.play(load, link))
+            back, took_s = harness.until_placed(lambda load=load, link=link: scene.play(load, link),
+                                                lambda found, allowed=most * load.count: found[0] <= allowed,
+                                                lambda found, wanted=least * load.count: found[0] >= wanted)
         except RuntimeError as wrong:
             yield False, f'{load.name}, {link}: all are done', wrong
             continue

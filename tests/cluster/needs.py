@@ -43,8 +43,7 @@ def hosts(scratch):
         yield all(int(one['memory']) > 1 << 20 and one['slots'] == '1' and one['arch'] for one in facts.values()), \
             'and what peers measure', facts
         join = ['--join', plain.address]
-        done, worked, bystanders = harness.again_until(
-            lambda found: 'new' in found[1], lambda: shares(scratch, *join, '--need', 'gpu=A100 rack<8'))
+        done, worked, bystanders = shares(scratch, *join, '--need', 'gpu=A100 rack<8')
         yield done.returncode == 0 and set(worked) == {'mine', 'new'} and worked['new'] > 10 * worked['mine'], \
             'only the host that fits runs subtasks: here runs the root', f'{worked} {done.stderr}'
         yield '2 of 3 other peers did not help: 2 do not fit --need\n' in done.stderr, 'the others are counted', \
@@ -59,9 +58,8 @@ def hosts(scratch):
         yield done.returncode == 5 and "--need 'gpu=h100 rack=7' fits no host: no gpu, no rack here, gpu=a100 at the " \
             'nearest peer, new' in done.stderr, 'no host fits: the job fails at once and says what is nearest', \
             f'{done.returncode} {done.stderr}'
-        done = harness.again_until(
-            lambda done: 'did not help: 2 do not' in done.stderr,
-            lambda: run(SELF, '--px-join', plain.address, '--px-need', 'gpu=a100', TREE))
+        done = harness.until_placed(lambda: run(SELF, '--px-join', plain.address, '--px-need', 'gpu=a100', TREE),
+                                    lambda done: done.returncode == 0, lambda done: ': 2 do not' in done.stderr)
         yield done.returncode == 0 and ': 2 of 3 other peers did not help: 2 do not fit --need\n' in done.stderr, \
             'a program travels only to the host that fits', f'{done.returncode} {done.stderr}'
         yield new.says('KiB from') and 'KiB from' not in plain.log.read_text() + old.log.read_text(), \

@@ -31,14 +31,13 @@ def alone():
 def elsewhere(scratch):
     with Peerd(BUILD, scratch, 'w1', modules=('tests/cluster/work.so',)) as first, \
             Peerd(BUILD, scratch, 'w2', '--join', first.address, modules=('tests/cluster/work.so',)):
-        done = harness.again_until(lambda done: done.returncode or ' on w' in done.stderr, lambda: run(
-            '--quiet', '--slots', 1, '--join', first.address, MODULE, 'print_all', '-', stdin=None,
-            input='\x64' + 7 * '\0'))
+        done = run('--quiet', '--need', 'name!=here', '--join', first.address, MODULE, 'print_all', '-', stdin=None,
+                   input='\x64' + 7 * '\0')
         said = {int(index): peer for peer, index, by in
                 re.findall(r'^work.print_one on (\w+): (\d+) by (\w+)$', done.stderr, re.M)
                 if peer == by}
         yield (done.returncode == 0 and sorted(said) == list(range(100)), done.stderr), 'of all peers: every line'
-        yield (len(set(said.values())) > 1, done.stderr), 'each marked with its task and its peer'
+        yield (said and set(said.values()) <= {'w1', 'w2'}, done.stderr), 'each marked with its task and its peer'
         told = first.log.read_text()
         yield (' output: ' not in told, told), 'and none in the log of a peer'
 

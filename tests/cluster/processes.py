@@ -97,7 +97,8 @@ def changed_in_place(scratch):
         module.write_bytes(module.read_bytes() + b'changed')
         command = [TOOLS / 'peer-run', '--slots', '1', '--join', peer.address, BUILD / WORK, 'work.lingers', '4 100']
         for _ in range(2):
-            done = harness.again_until(lambda done: ' on written: ' in done.stderr, lambda: harness.run(*command))
+            done = harness.until_placed(lambda: harness.run(*command), lambda done: 'lingered 4' in done.stdout,
+                                        lambda done: ' on written: ' in done.stderr)
             heard = 'lingered 4' in done.stdout and ' on written: ' in done.stderr
             yield heard, 'a job hears why a peer does nothing for it', done.stdout + done.stderr
         yield peer.says('file has changed since its peer was started'), 'and so does the log of that peer'

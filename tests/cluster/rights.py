@@ -164,9 +164,8 @@ def limits(scratch):
     work = 'tests/cluster/work.so'
     with Peerd(BUILD, scratch, 'limits', '--devices', 'none', '--job-memory', '100M', *rights(),
                modules=[work]) as peer:
-        command = (BUILD / 'tools/peer-run', '--join', peer.address, '--slots', 1, BUILD / work, 'use_all',
-                   'memory 200 100')
-        harness.again_until(lambda _: 'ended by memory limit' in peer.log.read_text(), lambda: harness.run(*command))
+        harness.run(BUILD / 'tools/peer-run', '--join', peer.address, '--need', 'name=limits', BUILD / work, 'use_all',
+                    'memory 200 100')
         yield peer.says('ended by memory limit'), 'a limit of memory is kept', peer.log.read_text()
 
 

@@ -37,9 +37,9 @@ def shown(peer, *options):
     return run(TOP, '--once', '--join', peer.address, *options, host=peer.host)
 
 
-def submit(peer, module, task, text):
+def submit(peer, module, task, text, *options):
     return start(BUILD / 'tools/peer-run', '--cluster', 'none', '--name', 'submitter', '--slots', 1, '--join',
-                 peer.address, BUILD / module, task, text, host=peer.host, stdout=-3, stderr=-3)
+                 peer.address, *options, BUILD / module, task, text, host=peer.host, stdout=-3, stderr=-3)
 
 
 def bars(activity, name):
@@ -59,7 +59,7 @@ def works(first, second):
     wait_for(lambda: (found := told(first)) and
              all(len(bars(found[peer.name], 'work.load')) > 1 for peer in (first, second)))
     yield True, 'each peer tells what its slots have done'
-    there = harness.again_until(is_at_work, lambda: told(first)[second.name])  # both slots may be between two tasks
+    there = harness.observe(is_at_work, lambda: told(first)[second.name])  # both slots may be between two tasks
     yield len(there['lanes']) == 2 and is_at_work(there), \
         'a lane for each slot, and what still runs has no end', there['lanes']
     yield all(bar[3] == 0 or bar[3] >= bar[2] for bar in bars(there, 'work.load')), 'times make sense', there['lanes']
@@ -69,10 +69,10 @@ def works(first, second):
     runs = wait_for(lambda: harness.top(BUILD, second.address, '--only', host=second.host)[0]['stats']['subtasks_run'])
     yield runs > 0, 'counters move while the job runs'
     line = r'\nwork\.loads +submitter +running +\d+ s +\d+ +\d+ +\d+%'
-    text = harness.again_until(lambda shows: re.search(line, shows), lambda: shown(first).stdout)
+    text = harness.observe(lambda shows: re.search(line, shows), lambda: shown(first).stdout)
     yield re.search(line, text), \
         'peer-top names the job, who has submitted it, and how far it is', text
-    text = harness.again_until(lambda shows: 'work.loads' in shows, lambda: shown(first, '--filter', 'LOADS').stdout)
+    text = harness.observe(lambda shows: 'work.loads' in shows, lambda: shown(first, '--filter', 'LOADS').stdout)
     yield 'work.loads' in text and f'\n{second.name} ' not in text, 'a filter', text
     job.send_signal(signal.SIGINT)
     job.wait(timeout=harness.TIMEOUT_S)
@@ -80,13 +80,14 @@ def works(first, second):
 
 def fail(first):
     """A job that fails, perhaps at its submitter, which then leaves. What other peers tell of that."""
-    submit(first, MODULES[1], 'pricing.portfolio', '--desks 40 --fail 17').wait(timeout=harness.TIMEOUT_S)
+    job = submit(first, MODULES[1], 'pricing.portfolio', '--desks 40 --fail 17', '--need', 'name!=submitter')
+    job.wait(timeout=harness.TIMEOUT_S)
     return [(activity['kinds'][failure['kind']], failure) for activity in told(first).values()
             for failure in activity['failures']]
 
 
 def fails(first):
-    found = harness.again_until(bool, lambda: fail(first))
+    found = fail(first)
     yield found and found[0][0] == 'pricing.price_one' and 'volatility' in found[0][1]['message'], \
         'the task that has failed, and why; not those that needed it', found
     text = shown(first).stdout
@@ -131,7 +132,7 @@ def hidden(scratch, first, lan):
     with Peerd(BUILD, scratch, 'hidden', '--cluster', 'none', '--listen', f'tcp://{host.address}:*', '--announce',
                f'tcp://{host.address}:1', '--join', first.address, host=host):
         line = r'\nhidden .* no answer at its address, although other peers hear it'
-        text = harness.again_until(lambda shows: re.search(line, shows), lambda: shown(first).stdout)
+        text = harness.observe(lambda shows: re.search(line, shows), lambda: shown(first).stdout)
         yield re.search(line, text), 'a peer that does not answer is listed, with the reason', text
 
 

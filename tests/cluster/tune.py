@@ -71,7 +71,8 @@ def used(profile, *more):
 
 
 def used_by_several(profile, *more):
-    return harness.again_until(lambda done: done.returncode or len(names_of(done)) > 1, lambda: used(profile, *more))
+    return harness.until_placed(lambda: used(profile, *more), lambda done: done.returncode == 0,
+                                lambda done: len(names_of(done)) > 1)
 
 
 def profiles(scratch):

@@ -59,8 +59,9 @@ def submit_shared(build, scratch, *options, loop=LOOP, workers=(), **more):
         done, summary = submit(build, scratch, *options, argument=loop[1], **more)
         found = {share['peer'] for share in summary.get('shares', []) if share['subtasks'] > 0}
         good = done.returncode == 0 and done.stdout.startswith(f'{loop[0]} tasks ')
-        return good and found >= set(workers) and len(found) > 1, f'{summary}{done.stderr}', done
-    return harness.again_until(lambda found: found[0] or found[2].returncode, attempt)[:2]
+        return good, found >= set(workers) and len(found) > 1, f'{summary}{done.stderr}'
+    good, is_shared, why = harness.until_placed(attempt, lambda found: found[0], lambda found: found[1])
+    return good and is_shared, why
 
 
 def refusals(*peers):
@@ -82,7 +83,7 @@ def run_commands(build, scratch, *options):
             all((folder / f'{name}.out').read_text() == f'{name}\nprices\n' for name in inputs)
         peers = json.loads((folder / 'summary').read_text())['peers'] if good else []
         return good, {peer['peer'] for peer in peers}, done
-    good, workers, done = harness.again_until(lambda found: not found[0] or len(found[1]) > 2, attempt)
+    good, workers, done = harness.until_placed(attempt, lambda found: found[0], lambda found: len(found[1]) > 2)
     yield good, f'commands of {named(build)} have their files', done
     yield workers == {'0.2.0', '0.3.0', 'today'}, 'at peers of all versions that run commands', workers
     done = run(build / 'tools/peer-run', *options, '--not-here', '-k', '--server', '--', sys.executable, '-c', DOUBLES,
@@ -118,10 +119,8 @@ def needs(scratch):
     """A released peer would run subtasks whatever their job needs."""
     with Peerd(FIRST, scratch, 'old', modules=(MODULE,)) as old, \
             Peerd(TODAY, scratch, 'new', '--attribute', 'gpu=1', '--join', old.address, modules=(MODULE,)):
-        def attempt():
-            done, summary = submit(TODAY, scratch, '--join', old.address, '--need', 'gpu=1')
-            return done, {share['peer'] for share in summary.get('shares', []) if share['subtasks'] > 1}
-        done, workers = harness.again_until(lambda found: found[0].returncode or 'new' in found[1], attempt)
+        done, summary = submit(TODAY, scratch, '--join', old.address, '--need', 'gpu=1')
+        workers = {share['peer'] for share in summary.get('shares', []) if share['subtasks'] > 1}
         yield workers == {'new'} and '1 runs an older release, without --need' in done.stderr, \
             'a job with a need passes over a peer of 0.1.0', f'{workers}{done.stderr}'
 
@@ -150,7 +149,8 @@ def modules(scratch):
                        trip, 'shortest')
             shares = json.loads(summary.read_text())['shares'] if done.returncode == 0 else []
             return done, {share['peer'] for share in shares if share['subtasks'] > 0}
-        done, workers = harness.again_until(lambda found: found[0].returncode or 'old' in found[1], attempt)
+        done, workers = harness.until_placed(attempt, lambda found: 'length 45230' in found[0].stdout,
+                                             lambda found: 'old' in found[1])
         good = 'length 45230' in done.stdout and 'old' in workers
         yield good, 'and helps with a search whose best value it does not know', f'{workers}{done.stdout}{done.stderr}'
         yield 'message refused' not in old.log.read_text(), 'nor refuses a message with it', old.log.read_text()
