@@ -26,7 +26,7 @@
  * numbers are converted. They contain no pointers. The padding of structs is cleared on the way, so that equal inputs
  * are equal bytes. (clang cannot do that up to version 15 at least: there, memset () a struct before you fill it.)
  *
- * Types may have any alignment. The calls keep values of more than 64 KiB on the heap, but a function of PX_FUNCTION
+ * Types may have any alignment. The calls keep large values on the heap, but a function of PX_FUNCTION
  * that takes or returns a value has it on its stack, as in any call: use PX_TYPED_TASK for large values.
  *
  * From main (), each call is a job of its own. If it fails, the log says why: in a program of px_main () that is

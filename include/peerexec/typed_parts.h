@@ -83,7 +83,7 @@ extern "C" {
         const px_input_of_##name_ *px_items; /* these four only say of which types they are */     \
         result_type *px_results;                                                                   \
         px_subtask_of_##name_ *px_handle;                                                          \
-        PX_TYPE_IF (PX_IS_LARGE (input_type), px_input_of_##name_, char) * px_copy;                \
+        PX_TYPE_IF (PX_IS_LARGE_INPUT (input_type), px_input_of_##name_, char) * px_copy;          \
     } px_calls_of_##name_;                                                                         \
     __attribute__ ((unused))                                                                       \
     PX_INLINE px_calls_of_##name_ PX_FUNCTION_is_missing_for_##name_ (void)                        \
@@ -109,7 +109,7 @@ extern "C" {
         return PX_ENOMEM;                                                                          \
     px_clearing_##name_ (px_own);                                                                  \
     px_failed = call;                                                                              \
-    if (PX_IS_LARGE (px_input_of_##name_))                                                         \
+    if (PX_IS_LARGE_INPUT (px_input_of_##name_))                                                   \
         px_value_free (px_own);                                                                    \
     return px_failed;
 

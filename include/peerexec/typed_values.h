@@ -9,6 +9,13 @@
 #include <peerexec/task.h>
 
 #define PX_IS_LARGE(type) (sizeof (type) > 65536)
+/* C can only copy an input to the heap by assignment, which a struct with const members does not allow. Programs of
+ * earlier releases may pass such structs, so inputs that fit a stack are still passed by value. */
+#ifdef __cplusplus
+#define PX_IS_LARGE_INPUT(type) PX_IS_LARGE (type)
+#else
+#define PX_IS_LARGE_INPUT(type) (sizeof (type) > 4194304)
+#endif
 #define PX_IS_OVERALIGNED(type) (__alignof__(type) > 16)
 
 /* Return the first address from `address` on that is a multiple of `alignment`, a power of two. */
@@ -162,7 +169,7 @@ PX_INLINE void *px_value_copy (const void *value, size_t size, size_t alignment)
 
 /* C cannot take the address of any expression. It can assign any expression, which copies without a temporary. */
 #define PX_TYPE_IF(condition, a, b) __typeof__ (*__builtin_choose_expr(condition, (a *)0, (b *)0))
-#define PX_PARAMETER(type) PX_TYPE_IF (PX_IS_LARGE (type), void *, type)
+#define PX_PARAMETER(type) PX_TYPE_IF (PX_IS_LARGE_INPUT (type), void *, type)
 #define PX_ARGUMENT(copy, input)                                                                   \
     _Generic ((copy), char *: (input), default: __extension__ ({                                   \
         __typeof__ (copy) px_copy = px_value_new (sizeof *px_copy, __alignof__ (*(copy)));         \
@@ -171,7 +178,7 @@ PX_INLINE void *px_value_copy (const void *value, size_t size, size_t alignment)
         px_copy;                                                                                   \
     }))
 #define PX_OWN_INPUT(type, parameter)                                                              \
-    __builtin_choose_expr(PX_IS_LARGE (type), parameter, &parameter)
+    __builtin_choose_expr(PX_IS_LARGE_INPUT (type), parameter, &parameter)
 #define PX_CONSTRUCT(type, address) (void)0
 #define PX_STORE(type, address, call) (void)(*(type *)(address) = call)
 

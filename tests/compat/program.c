@@ -456,6 +456,17 @@ static uint64_t look_up (uint64_t index)
 }
 PX_FUNCTION (look_up, uint64_t, uint64_t)
 
+/* A large input that cannot be assigned. */
+typedef struct frozen {
+    const uint64_t values[20000];
+} frozen;
+
+static uint64_t first_of (frozen input)
+{
+    return input.values[0];
+}
+PX_FUNCTION (first_of, frozen, uint64_t)
+
 static void add_bytes (void *total, const void *bytes, size_t size)
 {
     if (size == sizeof (uint64_t))
@@ -546,7 +557,9 @@ static void look_at_0_3_0 (px_peer *peer)
 {
     const uint64_t table[] = {5, 6, 7}, in[] = {2, 0};
     uint64_t out[2] = {0, 0}, result = 0;
+    static const frozen input = {{9}};
     factor = 10;
+    check (PX_RUN (peer, first_of, input, &result) == PX_OK && result == 9, "const members");
     check (PX_MAP_SHARED (peer, look_up, in, 2, out, table, sizeof table) == PX_OK &&
                out[0] == 70 && out[1] == 50,
            "PX_MAP_SHARED () and PX_GLOBAL ()");
