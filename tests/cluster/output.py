@@ -50,9 +50,12 @@ def program(scratch):
         n_there = harness.look(BUILD, peer.address, None)['stats']['subtasks_run']
         own = harness.run(BUILD / 'tests/cluster/talker', 'bytes: ', *options)
     items = sorted(map(int, re.findall('^item (\\d+)\x1b$', done.stdout, re.M)))
-    yield (done.returncode == 0 and n_there and items == [*range(50)] and not done.stderr, (n_there, done)), \
+    notice = r'\S+: cannot check whether tasks read global variables .*: the tasks are in a shared library\n'
+    yield (done.returncode == 0 and n_there and items == [*range(50)] and re.fullmatch(notice, done.stderr),
+           (n_there, done)), \
         'a program of px_main () shows what its tasks print elsewhere, once'
-    yield (re.search('^bytes: [1-9]', own.stdout, re.M) and not own.stderr, f'{own.stdout}{own.stderr}'), \
+    yield (re.search('^bytes: [1-9]', own.stdout, re.M) and re.fullmatch(notice, own.stderr),
+           f'{own.stdout}{own.stderr}'), \
         'unless it takes the text itself'
 
 
