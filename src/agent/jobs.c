@@ -451,6 +451,12 @@ void pxi_jobs_run (pxi_agent *agent, const pxi_action *action)
                     PX_ESYSTEM, why);
 }
 
+static void stop_now (pxi_agent *agent, void *owner)
+{
+    const pxi_agent_run *run = owner;
+    pxi_executors_submit (run->executor, PXI_COMMAND (STOP, stop, run->id));
+}
+
 void pxi_jobs_stop (pxi_agent *agent, const pxi_action *action)
 {
     pxi_agent_run *run = pxi_map_pointer (&agent->runs, action->run);
@@ -463,8 +469,10 @@ void pxi_jobs_stop (pxi_agent *agent, const pxi_action *action)
     }
     if (run->executor->process)
         pxi_agent_alarm_set (agent, &run->stop, pxi_jobs_overdue, run, pxi_clock_ns () + STOP_NS);
-    pxi_command command = PXI_COMMAND (STOP, stop, run->id);
-    pxi_executors_submit (run->executor, command);
+    if (pxi_printing_is_direct (run)) /* if a remote result follows, this run may have to go on */
+        pxi_agent_alarm_set (agent, &run->stop, stop_now, run, pxi_clock_ns ());
+    else
+        stop_now (agent, run);
 }
 
 /* End the process of a task that ignores the stop, if nothing else runs there. */
@@ -583,7 +591,6 @@ static void complete_subtask (pxi_agent *agent, const pxi_action *action)
         pxi_bytes_release (blob.second);
         return;
     }
-    pxi_printing_settle (agent, executor, action);
     if (executor->job && action->attempts > 1)
         executor->job->redone += action->attempts - 1;
     bool is_lost = action->result == PXI_RESULT_LOST;
@@ -611,6 +618,9 @@ static void complete_subtask (pxi_agent *agent, const pxi_action *action)
                      .run_ns = action->run_ns, .bound = bound);
     snprintf (command.complete.peer_name, sizeof command.complete.peer_name, "%s",
               pxi_mail_name (agent, action->peer));
+    if (pxi_printing_hold (agent, executor, action, &command))
+        return;
+    pxi_printing_settle (agent, executor, action);
     pxi_executors_submit (executor, command);
 }
 

@@ -23,8 +23,9 @@ typedef struct pxi_agent_run {
     uint64_t begun_ns;
     uint64_t digest;  /* of its input, if it has crashed its process; 0 = it has not */
     uint32_t culprit; /* the task in it that crashed the process */
-    /* of a repeat here that has lost its race: the peer that has won, and the run that the subtask is below */
-    uint64_t beaten_by, below;
+    /* of a retry in this process that prints in place of a remote attempt which won (agent/process/printing.h) */
+    pxi_command *completion; /* the winner's outcome, held until this run ends; NULL = none */
+    uint64_t below;          /* the run that the subtask belongs to */
     bool root, stopped;
     bool talks;   /* with its application, so it cannot be repeated */
     bool bound;   /* its result is for its job only */

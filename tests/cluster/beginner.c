@@ -93,6 +93,35 @@ static word late (item of)
 }
 PX_FUNCTION (late, item, word)
 
+static int exists (const item *of, const char *name, int number)
+{
+    char path[300];
+    snprintf (path, sizeof path, "%s/%s-%d", of->folder, name, number);
+    return access (path, F_OK) == 0;
+}
+
+/* The first call on another host waits until it is repeated, and then wins the race against the repeat. */
+static word overtakes (item of)
+{
+    char name[32];
+    printf ("begin %d\n", of.number);
+    if (exists (&of, "straggler", of.number)) {
+        snprintf (name, sizeof name, "repeat-%d", of.number);
+        is_first (&of, name);
+        of.ms = 500;
+    } else if (is_away () && is_first (&of, "straggler")) {
+        snprintf (name, sizeof name, "straggler-%d", of.number);
+        is_first (&of, name);
+        for (int ms = 0; ms < 5000 && !exists (&of, "repeat", of.number); ms++)
+            poll (NULL, 0, 1);
+        of.ms = 0;
+    }
+    host (of);
+    printf ("end %d\n", of.number);
+    return (word){""};
+}
+PX_FUNCTION (overtakes, item, word)
+
 static word floods (item of)
 {
     for (int i = 0; i < 12000; i++)
@@ -149,6 +178,7 @@ static int run (px_peer *peer, int argc, char **argv)
         : IF_WAY (null)
         : IF_WAY (prints)
         : IF_WAY (late)
+        : IF_WAY (overtakes)
         : IF_WAY (floods)
         : IF_WAY (global)
         : !strcmp (way, "endless")

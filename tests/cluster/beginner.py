@@ -99,6 +99,9 @@ def printing(hosts):
         done = hosts.run('late', 24, 50, *options)
         yield sorted(done.stdout.splitlines()) == sorted(f'out {i}' for i in range(24)), \
             f'a late subtask that is repeated prints once: {options}', done
+    done = hosts.run('overtakes', 12, 50, '--px-slots', 1, '--px-need', 'name!=a')  # so the program itself repeats it
+    yield sorted(done.stdout.splitlines()) == sorted(f'{end} {i}' for i in range(12) for end in ('begin', 'end')), \
+        'also if the first attempt finishes while the repeat runs', done
     done = hosts.run('floods', 3, 0, *away)
     lines = done.stdout.splitlines()
     yield done.returncode == 0 and sorted(lines[:-3]) == [f'{k} {i:0990}' for k in range(3) for i in range(12000)], \

@@ -330,30 +330,46 @@ static void use (pxi_agent *agent, pxi_agent_job *job, uint64_t subtask, uint64_
         pxi_printing_of_run (agent, job->id, run, &item->piece);
 }
 
-/* A repeat in this process prints by itself, and usually goes on to its end although it was stopped. */
 void pxi_printing_settle (pxi_agent *agent, pxi_agent_executor *executor, const pxi_action *outcome)
 {
-    pxi_agent_job *job = executor->job;
-    if (!job || !job->unsettled)
-        return;
-    uint64_t worker = outcome->kind == PXI_DO_COMPLETE ? outcome->peer : 0;
-    pxi_agent_run *repeat =
+    if (executor->job && executor->job->unsettled)
+        use (agent, executor->job, outcome->subtask,
+             outcome->kind == PXI_DO_COMPLETE ? outcome->peer : 0, outcome->run);
+}
+
+bool pxi_printing_is_direct (const pxi_agent_run *run)
+{
+    return run->executor->prints_once && !run->executor->process && !run->master && !run->root;
+}
+
+bool pxi_printing_hold (pxi_agent *agent, pxi_agent_executor *executor, const pxi_action *outcome,
+                        const pxi_command *completion)
+{
+    if (!executor->job || !pxi_unsettled_has (executor->job->unsettled, outcome->subtask))
+        return false;
+    /* Its stop is still pending. */
+    pxi_agent_run *retry =
         PXI_LIST_FIND (pxi_agent_run, run, in_executor, &executor->runs,
-                       !run->master && !run->root && run->attempt.key.subtask == outcome->subtask);
-    if (repeat && worker && !executor->process) {
-        repeat->beaten_by = worker;
-        repeat->below = outcome->run;
-    } else {
-        use (agent, job, outcome->subtask, worker, outcome->run);
-    }
+                       run->attempt.key.subtask == outcome->subtask &&
+                           pxi_printing_is_direct (run) && pxi_heap_holds (&run->stop.node));
+    if (!retry || !(retry->completion = malloc (sizeof *completion)))
+        return false;
+    *retry->completion = *completion;
+    retry->below = outcome->run;
+    pxi_agent_alarm_off (agent, &retry->stop);
+    return true;
 }
 
 void pxi_printing_run_ended (pxi_agent *agent, const pxi_agent_run *run, pxi_result result)
 {
-    pxi_agent_job *job = run->beaten_by ? pxi_jobs_find (agent, run->attempt.job) : NULL;
+    if (!run->completion)
+        return;
+    pxi_agent_job *job = pxi_jobs_find (agent, run->attempt.job);
     if (job)
-        use (agent, job, run->attempt.key.subtask, result == PXI_RESULT_OK ? 0 : run->beaten_by,
-             run->below);
+        use (agent, job, run->attempt.key.subtask,
+             result == PXI_RESULT_OK ? agent->id : run->completion->complete.who.peer, run->below);
+    pxi_executors_submit (run->executor, *run->completion);
+    free (run->completion);
 }
 
 bool pxi_printing_receives (pxi_agent *agent, uint64_t from, const pxi_bytes *body)

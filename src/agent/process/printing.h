@@ -6,6 +6,7 @@
 
 #include "agent/types.h"
 #include "core/action.h"
+#include "exec/port.h"
 #include "wire/batch.h"
 
 /* Take text of a job, printed here or, after n_hops peers, elsewhere. */
@@ -17,6 +18,12 @@ bool pxi_printing_is_behind (pxi_agent *agent, pxi_job_id id);
 /* A subtask is complete or given back: pass on the text of the attempt whose result is used. */
 void pxi_printing_settle (pxi_agent *agent, pxi_agent_executor *executor,
                           const pxi_action *outcome);
+/* Return whether the run is a retry inside a program that prints each line once. Its text cannot be taken back. */
+bool pxi_printing_is_direct (const pxi_agent_run *run);
+/* If a remote attempt that has printed wins against such a retry, let the retry finish and print in its place. Return
+ * true if so: `completion` is then submitted by pxi_printing_run_ended (). */
+bool pxi_printing_hold (pxi_agent *agent, pxi_agent_executor *executor, const pxi_action *outcome,
+                        const pxi_command *completion);
 void pxi_printing_run_ended (pxi_agent *agent, const pxi_agent_run *run, pxi_result result);
 /* Before a message is sent: text leaves before the results of its job. */
 void pxi_printing_sends (pxi_agent *agent, const pxi_action *action);

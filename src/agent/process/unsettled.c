@@ -60,6 +60,11 @@ bool pxi_unsettled_add (pxi_unsettled **all_p, uint64_t worker, const pxi_output
     return true;
 }
 
+bool pxi_unsettled_has (const pxi_unsettled *all, uint64_t subtask)
+{
+    return all && pxi_map_pointer (&all->newest, subtask);
+}
+
 static void forget (pxi_unsettled *all, unsettled_attempt *attempt)
 {
     all->size -= sizeof *attempt + attempt->text.size;
