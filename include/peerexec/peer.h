@@ -44,7 +44,7 @@ typedef struct px_peer_options {
     /* address; NULL = "tcp://127.0.0.1:*", on a free port. "" = do not listen: other peers cannot
      * join this one or ask it first */
     const char *listen;
-    const char *const *join; /* addresses of some peers of the cluster, NULL-ended; NULL = none */
+    const char *const *join; /* up to 4,096 addresses of peers, NULL-ended; NULL = none */
     /* tasks that run at once; 0 = processors that this process may use, by its affinity and its cgroup's quota */
     uint32_t slots;
     /* shared objects to load and, with `executor`, programs of px_main (), NULL-ended; NULL = none */
