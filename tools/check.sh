@@ -1,25 +1,27 @@
 #!/bin/sh
-# Builds and tests everything, the way each change has to pass:
+# Builds peerexec and runs its tests:
 #
-#     sh tools/check.sh [STAGE]...
+#     sh tools/check.sh            the quick check: the tests of tests/quick.txt, which cover every feature
+#     sh tools/check.sh all        every stage below
+#     sh tools/check.sh rest       every stage, without the tests that the quick check runs
+#     sh tools/check.sh STAGE...
 #
-#     gcc      gcc, release with debug information: every test but those of the next four stages
-#     cluster  real peers, most of which wait; jobs, commands and networks that seeds draw
-#     install  install it, move it, build C and C++ programs and the examples against it through pkg-config, run them
-#     packages Debian packages: made, linted, installed on a fresh Debian with systemd, upgraded, removed
-#     parent   a project that has this one as a subproject, by a URL of git, in meson's default build type
-#     compat   peers, programs, scripts and files of earlier releases beside today's
+#     gcc      unit, trace, simulator, allocation, conformance and stress tests, built with gcc
+#     cluster  real peers in network namespaces; jobs, commands and networks generated from seeds
+#     install  install, move the installation, build and run C and C++ programs against it through pkg-config
+#     packages build and lint the Debian packages; install, upgrade and remove them on a fresh Debian with systemd
+#     parent   use peerexec as a meson subproject
+#     compat   peers, programs, scripts and files of earlier releases
 #     lint     clang-format, cppcheck, shellcheck, flake8, mypy
-#     asan     clang with AddressSanitizer and UBSan: all but the cluster and stress tests; warnings of clang everywhere
-#     tsan     clang with ThreadSanitizer: the stress programs
-#     fuzz     libFuzzer, 40 s in all; and a canary that it must catch
+#     asan     clang with AddressSanitizer and UBSan: all but the cluster and stress tests; clang's warnings
+#     tsan     clang with ThreadSanitizer: the stress tests
+#     fuzz     libFuzzer for 40 s, and a planted bug that it must find
 #
-# Without arguments all of them. Each stage says how long it took, and how much processor time. The last line is
-# "N passed, N failed, N skipped"; the exit status is 0 only if nothing failed. Everything it writes is in build-check/,
-# one log per stage.
+# The last line is "N passed, N failed, N skipped". It counts written tests; the line before it counts seeds. The exit
+# status is 0 only if nothing failed. Tests that need root are skipped without it. Builds and logs are in build-check/.
 #
 # The stages cluster, install and compat mostly wait, and lint and tsan follow them. The others run beside these, one
-# after the other and at a lower priority: so tests that wait go on as soon as they can, and no processor is idle.
+# after the other and at a lower priority, so that no CPU is idle.
 set -u
 
 root=$(cd "$(dirname "$0")/.." && pwd) || exit 2
@@ -29,31 +31,43 @@ out=$root/build-check
 all_stages='gcc cluster install packages parent compat lint asan tsan fuzz'
 is_beside=
 if [ "${1-}" = --beside ]; then # called by itself
-    is_beside=beside-
-    shift
+    is_beside=beside- not_these=$2
+    shift 2
+else
+    not_these=/dev/null # a list of tests that are left out
 fi
-stages=${*:-$all_stages} # a list of words, also as one argument
+stages=${*:-quick} # a list of words, also as one argument
+[ "$stages" != rest ] || not_these=tests/quick.txt
+[ "$stages" != all ] && [ "$stages" != rest ] || stages=$all_stages
+waiting='' computing=''
+for stage in $stages; do
+    case $stage in
+    quick | cluster | install | compat | lint | tsan) waiting="$waiting $stage" ;;
+    gcc | packages | parent | asan | fuzz) computing="$computing $stage" ;;
+    *)
+        echo "check.sh: there is no stage '$stage'; choose from: quick all rest $all_stages" >&2
+        exit 2
+        ;;
+    esac
+done
 fuzz_seconds=40
-n_passed=0 n_failed=0 n_skipped=0
+n_passed=0 n_failed=0 n_skipped=0 n_seeds_passed=0 n_seeds_failed=0
 
-install_missing build check || {
+if [ "$stages" = quick ]; then install_missing build test; else install_missing build test check; fi || {
     echo "0 passed, 1 failed, 0 skipped"
     exit 1
 }
+[ -z "$packages_installed" ] || [ ! -d "$out/gcc" ] || touch "$out/gcc/meson-private/coredata.dat" # look for them
 last=$out/${is_beside}last.log
 mkdir -p "$out/tmp"
 export TMPDIR="$out/tmp" LC_ALL=C
 # Tests start python3 thousands of times: directly, not through the script of a version manager.
 python=$(python3 -c 'import os, sys; print(os.path.dirname(os.path.realpath(sys.executable)))') || exit 2
 [ "$python" = /usr/bin ] || PATH=$python:$PATH
-# Where there is a cache of the compiler, a source that was compiled before, in this folder or another one, is not
-# compiled again. "mkdir -p ~/.cache/ccache" begins one, and the next check fills it. The compiler tells
-# the cache what a source includes: with the preprocessor instead, a build that fills it takes a third more time.
-if [ -d "${CCACHE_DIR-$HOME/.cache/ccache}" ]; then
-    export PATH="/usr/lib/ccache:$PATH" CCACHE_BASEDIR="$root" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
-else
-    export CCACHE_DISABLE=1
-fi
+# ccache shares objects between clones. The compiler tells it what a source includes: with the preprocessor instead, a
+# build that fills the cache takes a third longer.
+export PATH="/usr/lib/ccache:$PATH" CCACHE_BASEDIR="$root" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+[ -w "${HOME-}" ] || export CCACHE_DIR="${CCACHE_DIR-$out/ccache}"
 unset DESTDIR CFLAGS CXXFLAGS LDFLAGS
 # With huge pages, compilers and linters take a tenth less time.
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
@@ -119,67 +133,60 @@ configure ()
     }
 }
 
-# The first stage that needs it compiles it for the others. No test asks where a variable is at each instruction.
-build_gcc ()
+# All stages with gcc share one build. No test asks where a variable is at each instruction.
+configure_gcc ()
 {
     (
         flock 9
-        configure gcc gcc -Dprefix="$out/installed" -Dc_args='-fno-var-tracking -fno-var-tracking-assignments' &&
-            ninja -C "$out/gcc"
+        configure gcc gcc -Dprefix="$out/installed" -Dc_args='-fno-var-tracking -fno-var-tracking-assignments'
     ) 9>"$out/gcc.lock"
 }
 
-# count STAGE RESULTS: add what meson's tests said.
-count ()
+build_gcc ()
 {
-    counts=$(python3 tests/count.py "$2") || {
-        result failed "$1: no results of tests" "$out/$1.log"
-        return 1
-    }
-    read -r passed failed skipped <<COUNTS
-$counts
-COUNTS
-    n_passed=$((n_passed + passed)) n_failed=$((n_failed + failed)) n_skipped=$((n_skipped + skipped))
-    if [ "$failed" -gt 0 ]; then
-        echo "$counts" | sed "1d; /^ /!s/^/FAILED $1: /"
-        grep -vE '^ *[0-9]+/[0-9]+ .* OK ' "$last" | tail -n 60 | sed 's/^/    /'
-    fi
+    configure_gcc && flock "$out/gcc.lock" ninja -C "$out/gcc"
 }
 
-# run_tests STAGE BUILD OPTION...: run tests of a build directory.
+# add_counts FILE: five numbers, as tests/run.py writes them.
+add_counts ()
+{
+    read -r passed failed skipped seeds_passed seeds_failed <"$1" || return
+    n_passed=$((n_passed + passed)) n_failed=$((n_failed + failed)) n_skipped=$((n_skipped + skipped))
+    n_seeds_passed=$((n_seeds_passed + seeds_passed)) n_seeds_failed=$((n_seeds_failed + seeds_failed))
+}
+
+# run_tests STAGE BUILD OPTION...: build and run tests of a build directory.
 run_tests ()
 {
-    stage=$1 build=$out/$2 results=$out/$2/meson-logs/$1.json
+    stage=$1 build=$out/$2 counts=$out/tmp/$1.counts
     shift 2
-    rm -f "$results"
+    : >"$counts"
     pages=$GLIBC_TUNABLES
-    [ "$build" != "$out/gcc" ] || pages= # its tests measure memory
-    GLIBC_TUNABLES=$pages timeout --foreground -k 10 1800 \
-        meson test -C "$build" --logbase "$stage" --print-errorlogs "$@" >"$last" 2>&1
-    status=$?
-    cat "$last" >>"$out/$stage.log"
-    [ -f "$results" ] || {
-        # No suite of these names has a test yet: nothing was run, nothing is wrong.
-        grep -q 'No suitable tests defined' "$out/$stage.log" ||
-            result failed "$stage: tests did not run (status $status)" "$out/$stage.log"
-        return
-    }
-    count "$stage" "$results"
-    [ $status != 124 ] || result failed "$stage: tests took over 30 minutes" "$out/$stage.log"
+    if [ "$build" = "$out/gcc" ]; then
+        pages= # its tests measure memory
+        set -- --except "$not_these" "$@"
+    fi
+    GLIBC_TUNABLES=$pages timeout --foreground -k 10 1800 python3 tests/run.py "$build" "$stage" "$counts" "$@"
+    add_counts "$counts" || result failed "$stage: the tests crashed, or took over 30 minutes"
+}
+
+stage_quick ()
+{
+    try "quick: configure" "$out/quick.log" configure_gcc &&
+        run_tests quick gcc --only tests/quick.txt --jobs $(($(nproc) * 2))
 }
 
 stage_gcc ()
 {
-    try "gcc: build" "$out/gcc.log" build_gcc &&
-        run_tests gcc gcc --no-rebuild --no-suite cluster --no-suite compat --no-suite packages \
-            --no-suite worlds --timeout-multiplier 3
+    try "gcc: configure" "$out/gcc.log" configure_gcc &&
+        run_tests gcc gcc --no-suite cluster --no-suite compat --no-suite packages --no-suite worlds &&
+        try "gcc: everything else builds" "$out/gcc.log" build_gcc
 }
 
 stage_cluster ()
 {
     try "cluster: build" "$out/cluster.log" build_gcc &&
-        run_tests cluster gcc --no-rebuild --suite cluster --suite worlds --timeout-multiplier 3 \
-            --num-processes $(($(nproc) * 2))
+        run_tests cluster gcc --suite cluster --suite worlds --jobs $(($(nproc) * 2))
 }
 
 # The stages asan and fuzz share a build. Without optimisation the compiler takes a third of the time, and sanitizers
@@ -193,8 +200,7 @@ configure_asan ()
 stage_asan ()
 {
     try "asan: configure" "$out/asan.log" configure_asan && {
-        run_tests asan asan --suite unit --suite trace --suite sim --suite tune --suite conform --suite alloc \
-            --timeout-multiplier 3
+        run_tests asan asan --suite unit --suite trace --suite sim --suite tune --suite conform --suite alloc
         try "asan: warnings elsewhere" "$out/asan.log" python3 tests/warnings.py "$out/asan"
     }
 }
@@ -203,12 +209,12 @@ stage_tsan ()
 {
     try "tsan: configure" "$out/tsan.log" configure tsan clang -Db_sanitize=thread -Db_lundef=false \
         -Doptimization=0 -Dc_args=-g1 -Dcpp_args=-g1 &&
-        run_tests tsan tsan --suite stress --timeout-multiplier 3
+        run_tests tsan tsan --suite stress
 }
 
 stage_packages ()
 {
-    try "packages: build" "$out/packages.log" build_gcc && run_tests packages gcc --no-rebuild --suite packages
+    try "packages: build" "$out/packages.log" build_gcc && run_tests packages gcc --suite packages
 }
 
 # The releases are built once, from the history, and kept. Without a history their peers are skipped.
@@ -221,7 +227,7 @@ stage_compat ()
     77) result skipped "compat: build of releases" ;;
     *) result failed "compat: build of releases" "$out/compat.log" ;;
     esac
-    run_tests compat gcc --suite compat --timeout-multiplier 3 --num-processes $(($(nproc) * 2))
+    run_tests compat gcc --suite compat --jobs $(($(nproc) * 2))
 }
 
 # ---- the others ----------------------------------------------------------------------------------
@@ -477,28 +483,18 @@ run_stages ()
         : >"$out/$running.log"
         measure
         began=$(date +%s) had_used_s=$used_s had_passed=$n_passed had_failed=$n_failed had_skipped=$n_skipped
+        say "$running: started"
         "stage_$running"
         measure
         say "$running: $((n_passed - had_passed)) passed, $((n_failed - had_failed)) failed," \
             "$((n_skipped - had_skipped)) skipped" \
-            "($(($(date +%s) - began)) s, $((used_s - had_used_s)) s of processor time)"
+            "($(($(date +%s) - began)) s, $((used_s - had_used_s)) s of CPU time)"
     done
 }
 
-waiting='' computing=''
-for stage in $stages; do
-    case $stage in
-    cluster | install | compat | lint | tsan) waiting="$waiting $stage" ;;
-    gcc | packages | parent | asan | fuzz) computing="$computing $stage" ;;
-    *)
-        say "no stage '$stage': $all_stages" >&2
-        exit 2
-        ;;
-    esac
-done
 if [ -n "$is_beside" ]; then
     run_stages "$stages"
-    say "$n_passed $n_failed $n_skipped" >"$out/tmp/beside"
+    say "$n_passed $n_failed $n_skipped $n_seeds_passed $n_seeds_failed" >"$out/tmp/beside"
     exit
 fi
 
@@ -506,13 +502,12 @@ before=$(left_over)
 beside=
 if [ -n "$waiting" ] && [ -n "$computing" ]; then
     # "timeout" passes signals on to all that was started there.
-    timeout 7200 nice -n 5 sh tools/check.sh --beside "$computing" &
+    timeout 7200 nice -n 5 sh tools/check.sh --beside "$not_these" "$computing" &
     beside=$!
     trap 'kill $beside; exit 1' INT TERM
     run_stages "$waiting"
     wait $beside
-    read -r passed failed skipped <"$out/tmp/beside" || result failed "stages beside others did not end"
-    n_passed=$((n_passed + ${passed:-0})) n_failed=$((n_failed + ${failed:-0})) n_skipped=$((n_skipped + ${skipped:-0}))
+    add_counts "$out/tmp/beside" || result failed "stages beside others did not end"
 else
     run_stages "$stages"
 fi
@@ -527,5 +522,7 @@ if [ -z "$before" ]; then # otherwise another check is running here
     fi
 fi
 rm -rf "$out/tmp" "$last"
+say "Seeds of generated scenarios, counted apart: $n_seeds_passed good, $n_seeds_failed bad"
+n_failed=$((n_failed + n_seeds_failed))
 say "$n_passed passed, $n_failed failed, $n_skipped skipped"
 [ $n_failed = 0 ]

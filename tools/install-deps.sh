@@ -1,10 +1,13 @@
 # shellcheck shell=sh
 # Sourced by quickstart.sh and check.sh: installs the Debian packages that are missing, and only those.
-# Sets no options and defines three lists and one function:
+# Sets no options, and defines four lists and one function:
 #
-#     install_missing build          what is needed to build and run
-#     install_missing build package  and to make Debian packages
-#     install_missing build check    and to check
+#     install_missing build             what is needed to build and run
+#     install_missing build package     and to make Debian packages
+#     install_missing build test        and to run the quick check
+#     install_missing build test check  and to run every stage
+#
+# packages_installed is then the list of packages that were missing.
 
 packages_build="gcc libc6-dev meson ninja-build pkg-config python3 binutils
     libzmq3-dev libczmq-dev libprotobuf-c-dev protobuf-c-compiler nettle-dev libgnutls28-dev libjansson-dev libpng-dev
@@ -12,24 +15,24 @@ packages_build="gcc libc6-dev meson ninja-build pkg-config python3 binutils
 
 packages_package="build-essential debhelper dpkg-dev"
 
-# A cache for compilers; the other compiler, its formatter, sanitizers, fuzzer and symbolizer; C++ callers, tests;
-# static analysis of C, shell, Python and man pages; a shell that completes options; comparison of binary interfaces;
-# plots of figures; an OpenCL device made of the CPU, and the loader that finds it; a runtime that peer-bench
-# compares with; a browser for the page of peerd. Packages are linted, and installed on a fresh Debian. Functions of a
-# Python session need cloudpickle. Programs are also linked with lld and edited with patchelf, and Oclgrind is a second
-# OpenCL implementation.
-packages_check="ccache g++ clang clang-format libclang-rt-14-dev llvm libcriterion-dev cppcheck shellcheck flake8 mypy
-    mandoc groff-base zsh abigail-tools gnuplot-nox pocl-opencl-icd ocl-icd-libopencl1 libtbb-dev chromium
-    $packages_package lintian mmdebstrap openssh-client nftables make python3-cloudpickle python3-venv
-    lld patchelf oclgrind"
+# The compiler cache, the test framework, network namespaces, and what users call peerexec from: C++, make, Python.
+packages_test="ccache libcriterion-dev iproute2 g++ make python3-cloudpickle python3-venv"
+
+# clang with its sanitizers and fuzzer; linters; checks of man pages, completion and the binary interface; plots; two
+# OpenCL implementations and their loader; a rival for peer-bench; a browser for the dashboard; a fresh Debian for the
+# packages; another linker, and an editor of ELF files.
+packages_check="clang libclang-rt-14-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
+    abigail-tools gnuplot-nox pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
+    mmdebstrap openssh-client nftables lld patchelf"
 
 install_missing ()
 {
-    packages=
+    packages='' packages_installed=''
     for list in "$@"; do
         case $list in
         build) packages="$packages $packages_build" ;;
         package) packages="$packages $packages_package" ;;
+        test) packages="$packages $packages_test" ;;
         check) packages="$packages $packages_check" ;;
         esac
     done
@@ -53,7 +56,8 @@ install_missing ()
         fi
         as_root=sudo
     fi
-    echo "installing: $*"
+    packages_installed=$*
+    echo "installing: $packages_installed"
     $as_root apt-get -qq update &&
         $as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends install \
             "$@" >/dev/null

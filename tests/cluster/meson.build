@@ -191,7 +191,7 @@ scripts = {
   'users-between-hosts': [['users.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
   # cluster files, on a network of the test's own
   'members': [['members.py'], 300,
-    [peerd, peer_bench, peer_jobs, peer_run, peer_top, peer_tune, px_command, px_exec, px_device,
+    [bench_module, peerd, peer_bench, peer_jobs, peer_run, peer_top, peer_tune, px_command, px_exec, px_device,
      bench_module, example_apps['uts'], example_modules['uts']]],
   # one configuration for all hosts, on a network of the test's own
   'seeds': [['seeds.py'], 300,

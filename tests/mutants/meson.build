@@ -23,5 +23,5 @@ foreach name, kind : {'': '', ' devices': '1', ' requests': '6', ' once': '10', 
   else
     seeds = '@0@000000000001..@0@000000000@1@'.format(kind, is_plain ? '100' : '010')
   endif
-  test('memory' + name, memory, protocol: 'tap', suite: 'sim', timeout: 240, args: seeds)
+  test('memory' + name, memory, protocol: 'tap', suite: ['sim', 'seeds'], timeout: 240, args: seeds)
 endforeach

@@ -41,11 +41,11 @@ foreach kind, number : {
     kind + ' wire': [first + '501..' + first + '540', first + '501..' + first + '510', '--wire']}
 endforeach
 foreach name, line : worlds
-  test('seeds ' + name, sim_seeds, protocol: 'tap', suite: 'sim', timeout: 240,
+  test('seeds ' + name, sim_seeds, protocol: 'tap', suite: ['sim', 'seeds'], timeout: 240,
     args: [line.length() > 2 ? [line[2]] : [], line[is_plain ? 0 : 1]])
 endforeach
 foreach name : ['pinned', 'hashes']
-  test('seeds ' + name, sim_seeds, protocol: 'tap', suite: 'sim', timeout: 120,
+  test('seeds ' + name, sim_seeds, protocol: 'tap', suite: ['sim', 'seeds'], timeout: 120,
     args: ['--' + name, meson.current_source_dir() / name + '.txt'])
 endforeach
 

@@ -10,7 +10,7 @@ worlds = {
 }
 worlds_needs = []
 foreach name, depends : worlds
-  test('worlds-' + name, python, protocol: 'tap', suite: 'worlds', timeout: 600, priority: 1, depends: depends,
+  test('worlds-' + name, python, protocol: 'tap', suite: ['worlds', 'seeds'], timeout: 600, priority: 1, depends: depends,
     args: [files(name + '.py'), meson.project_build_root()])
   worlds_needs += depends
 endforeach

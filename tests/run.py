@@ -1,0 +1,200 @@
+"""Build and run a selection of meson's tests for tools/check.sh, showing progress, and count the results.
+
+    run.py BUILD NAME COUNTS [--suite S]... [--no-suite S]... [--only LIST | --except LIST] [--jobs N]
+
+NAME labels the progress lines and meson's log. LIST is a file with one test name or pattern on each line. COUNTS
+receives five numbers: written tests that passed, failed and were skipped, and seeds that passed and failed. Each line
+of TAP is one test; in the suite "seeds" it is one seed.
+
+A deterministic test does not run again while its program, libraries and data are the same as when it last passed."""
+
+import argparse
+import collections
+import fnmatch
+import functools
+import hashlib
+import itertools
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import time
+
+TESTS = pathlib.Path(__file__).resolve().parent
+DETERMINISTIC = {'unit', 'trace', 'sim', 'tune', 'figures', 'alloc'}
+GOOD = {'OK', 'EXPECTEDFAIL'}
+DETAIL_LINES_MAX, PROGRESS_S = 30, 10
+
+
+# ---- selecting and building -------------------------------------------------------------------------------
+
+def suites_of(test):
+    return {suite.partition(':')[2] for suite in test['suite']}
+
+
+def listed(path, tests):
+    """Return the names that a list matches. A line without a match is an error, unless it ends with a question mark."""
+    names = set()
+    for line in path.read_text(encoding='utf-8').splitlines():
+        if pattern := line.partition('#')[0].strip():
+            found = fnmatch.filter([test['name'] for test in tests], pattern.removesuffix('?'))
+            if not found and not pattern.endswith('?'):
+                sys.exit(f'{path}: no test matches "{pattern}"')
+            names.update(found)
+    return names
+
+
+def select(tests, options):
+    only = listed(options.only, tests) if options.only else None
+    left_out = listed(options.without, tests) if options.without else set()
+    return [test for test in tests
+            if (not options.suite or suites_of(test) & set(options.suite)) and
+            not suites_of(test) & set(options.no_suite) and
+            (only is None or test['name'] in only) and test['name'] not in left_out]
+
+
+def build(directory, name, files):
+    """Return whether the files were built. Only compiler messages and a progress line now and then are shown."""
+    targets = sorted(os.path.relpath(file, directory) for file in files)
+    next_s = time.monotonic() + PROGRESS_S
+    with subprocess.Popen(['flock', f'{directory}.lock', 'ninja', '-C', directory, *targets], stdout=subprocess.PIPE,
+                          text=True, errors='replace') as ninja:
+        for line in ninja.stdout:
+            if not (step := re.match(r'\[(\d+/\d+)\]|ninja: (Entering|no work)', line)):
+                print(line, end='', flush=True)
+            elif step[1] and time.monotonic() > next_s:
+                print(f'{name}: building {step[1]}', flush=True)
+                next_s = time.monotonic() + PROGRESS_S
+    return ninja.returncode == 0
+
+
+# ---- tests that need not run again ------------------------------------------------------------------------
+
+@functools.cache
+def digest_of(path):
+    if path.is_file():
+        return hashlib.blake2b(path.read_bytes()).hexdigest()
+    return [(str(file), digest_of(file)) for file in sorted(path.rglob('*')) if file.is_file()]
+
+
+@functools.cache
+def test_data():
+    """Expected texts and samples, whose paths tests have compiled in."""
+    files = (path for path in TESTS.rglob('*') if path.suffix not in ('.c', '.h', '.cpp', '.py', '.pyc', '.md'))
+    return [(str(path), digest_of(path)) for path in sorted(files) if path.is_file()]
+
+
+def fingerprint(test, needed):
+    """Return a digest of everything that the test reads, or None if it always has to run."""
+    paths = [pathlib.Path(word) for word in test['cmd'] if os.path.isabs(word)]
+    if not suites_of(test) & DETERMINISTIC or any(path.suffix == '.py' for path in paths):
+        return None  # scripts import and open whatever they like
+    for folder in filter(None, test['env'].get('LD_LIBRARY_PATH', '').split(':')):
+        paths += sorted(path for path in pathlib.Path(folder).glob('*.so*') if path.is_file())
+    inputs = test['cmd'], test['env'], [digest_of(path) for path in [*paths, *map(pathlib.Path, needed)]], test_data()
+    return hashlib.blake2b(json.dumps(inputs, sort_keys=True).encode()).hexdigest()
+
+
+# ---- running and counting ---------------------------------------------------------------------------------
+
+def run(options, tests):
+    """Return meson's record of each test."""
+    log = options.build / f'meson-logs/{options.name}.json'
+    log.unlink(missing_ok=True)
+    command = ['meson', 'test', '-C', options.build, '--no-rebuild', '--logbase', options.name, '--timeout-multiplier',
+               '3', '--num-processes', str(options.jobs), *(test['name'] for test in tests)]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, errors='replace') as meson:
+        for line in meson.stdout:
+            if line.startswith('Summary of Failures'):
+                meson.stdout.read()
+            elif found := re.match(r' *(\d+/\d+) \S+ / (.*?) +([A-Z]+) +([\d.]+)s', line):
+                print(f'{options.name}: {found[1]} {found[2]}: {found[3]}, {float(found[4]):.0f} s', flush=True)
+    lines = log.read_text(encoding='utf-8', errors='replace').splitlines() if log.exists() else []
+    return {record['name'].rpartition(' / ')[2]: record for record in map(json.loads, lines)}
+
+
+def details(lines):
+    """Return the comments and indented lines that follow a failed line of TAP; the last of them if there are many."""
+    said = list(itertools.takewhile(lambda line: re.match(r'\s*#|\s+\S', line), lines))
+    return [f'    {line.strip()[:300]}' for line in said[-DETAIL_LINES_MAX:]]
+
+
+def count(record):
+    """Return the number of passed tests, a text for each failure, and the number of skipped tests. A program that fails
+    without a failed line, because it crashed or ran fewer tests than it planned, is one more failure."""
+    passed, skipped, failures = 0, 0, []
+    lines = record.get('stdout', '').splitlines()
+    for at, line in enumerate(lines):
+        match = re.match(r'(not )?ok\b\s*\d*\s*-?\s*(.*)', line)
+        if not match:
+            continue
+        if re.search(r'#\s*(skip|todo)', match[2], re.I):
+            skipped += 1
+        elif match[1]:
+            failures.append('\n'.join([match[2].split('#')[0].strip(), *details(lines[at + 1:])]))
+        else:
+            passed += 1
+    if not passed and not skipped and not failures:
+        passed, skipped = int(record['result'] in GOOD), int(record['result'] == 'SKIP')
+    if record['result'] not in GOOD | {'SKIP'} and not failures:
+        last = (lines + record.get('stderr', '').splitlines())[-DETAIL_LINES_MAX:]
+        failures.append('\n    '.join([f'{record["result"]}, exit status {record.get("returncode")}', *last]))
+    return passed, failures, skipped
+
+
+def check(options):
+    def introspect(what):
+        return json.loads((options.build / f'meson-info/intro-{what}.json').read_text(encoding='utf-8'))
+
+    totals = collections.Counter()
+    tests = select(introspect('tests'), options)
+    outputs = {target['id']: target['filename'] for target in introspect('targets')}
+    needs = {test['name']: sorted(file for target in test['depends'] for file in outputs[target]) for test in tests}
+    files = {*itertools.chain(*needs.values())} or [options.build / 'all']
+    if not tests or not build(options.build, options.name, files):
+        print(f'FAILED {options.name}: {"the build" if tests else "no test is selected"}')
+        return collections.Counter(failed=1)
+    memory = options.build / f'meson-logs/{options.name}.passed'
+    known = {}
+    for path in memory.parent.glob('*.passed'):
+        known.update(json.loads(path.read_text(encoding='utf-8')))
+    prints = {test['name']: fingerprint(test, needs[test['name']]) for test in tests}
+    due = [test for test in tests if prints[test['name']] not in known]
+    if len(due) < len(tests):
+        print(f'{options.name}: {len(tests) - len(due)} test programs are unchanged since they passed', flush=True)
+    records, passes = run(options, due) if due else {}, {}
+    for test in tests:
+        name, key = test['name'], prints[test['name']]
+        passed, failures, skipped = (known[key], [], 0) if key in known else \
+            count(records.get(name, {'result': 'NOT RUN'}))
+        kind = 'seeds ' if 'seeds' in suites_of(test) else ''
+        totals.update({f'{kind}passed': passed, f'{kind}failed': len(failures), 'skipped': skipped})
+        for failure in failures:
+            print(f'FAILED {options.name}: {name}: {failure}')
+        if key and not failures and not skipped:
+            passes[key] = passed
+    memory.with_suffix('.new').write_text(json.dumps(passes), encoding='utf-8')
+    memory.with_suffix('.new').replace(memory)
+    return totals
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument('build', type=lambda path: pathlib.Path(path).resolve())
+    parser.add_argument('name')
+    parser.add_argument('counts', type=pathlib.Path)
+    parser.add_argument('--suite', action='append', default=[])
+    parser.add_argument('--no-suite', action='append', default=[])
+    parser.add_argument('--only', type=pathlib.Path)
+    parser.add_argument('--except', type=pathlib.Path, dest='without')
+    parser.add_argument('--jobs', type=int, default=len(os.sched_getaffinity(0)))
+    options = parser.parse_args()
+    totals = check(options)
+    kinds = 'passed', 'failed', 'skipped', 'seeds passed', 'seeds failed'
+    options.counts.write_text(' '.join(str(totals[kind]) for kind in kinds) + '\n', encoding='utf-8')
+
+
+if __name__ == '__main__':
+    main()
