@@ -60,7 +60,7 @@ static px_err fold (px_task *task, const void *input, size_t input_size)
     }
     return px_task_return (task, &most, sizeof most);
 }
-PX_TASK_SHARED (fold)
+PX_TASK_MEMOIZED (fold)
 
 static px_err strand (px_task *task, const void *input, size_t input_size)
 {

@@ -44,7 +44,7 @@ static px_err value (px_task *task, const void *input, size_t input_size)
         PX_TRY (ask (task, own->level - 1, own->level, &total));
     return px_task_return (task, &total, sizeof total);
 }
-PX_TASK_SHARED (value)
+PX_TASK_MEMOIZED (value)
 
 static px_err all (px_task *task, const void *input, size_t input_size)
 {

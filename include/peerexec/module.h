@@ -119,6 +119,10 @@ typedef struct px_reuse_def {
  *  A request must not ask for itself, through other requests either. */
 #define PX_TASK_SHARED(...) PX_TASK_REUSED (__VA_ARGS__, "", "")
 
+/** Register a task whose results are memoized. This is the usual name for PX_TASK_SHARED ().
+ *  Since:     0.4 */
+#define PX_TASK_MEMOIZED(...) PX_TASK_SHARED (__VA_ARGS__)
+
 /* PX_TASK_SHARED () adds the parameters after the version. */
 #define PX_TASK_REUSED(function_name, task_version, ...)                                           \
     PX_TASK (function_name)                                                                        \

@@ -55,6 +55,12 @@
 #define PX_FUNCTION_SHARED(...) PX_FUNCTION_REUSED (__VA_ARGS__, "", "")
 #define PX_TYPED_TASK_SHARED(...) PX_TYPED_TASK_REUSED (__VA_ARGS__, "", "")
 
+/** Register a function or typed task whose results are memoized. These are the usual names for PX_FUNCTION_SHARED ()
+ *  and PX_TYPED_TASK_SHARED ().
+ *  Since:     0.4 */
+#define PX_FUNCTION_MEMOIZED(...) PX_FUNCTION_SHARED (__VA_ARGS__)
+#define PX_TYPED_TASK_MEMOIZED(...) PX_TYPED_TASK_SHARED (__VA_ARGS__)
+
 /** Define the module of a program and its main (), which calls `run` as px_main () does. */
 #define PX_PROGRAM(module_name, run)                                                               \
     PX_MODULE (module_name, "1")                                                                   \
@@ -109,6 +115,10 @@
     px_map_shared_typed (PX_WHERE (where), PX_CALLS (name).px_typed, PX_CALLS (name).px_clear,     \
                          PX_ITEMS (PX_CALLS (name).px_items, items), n,                            \
                          PX_RESULTS (PX_CALLS (name).px_results, results), data, size)
+
+/** Run a function for each item, with broadcast data. This is the usual name for PX_MAP_SHARED ().
+ *  Since:     0.4 */
+#define PX_MAP_BROADCAST(...) PX_MAP_SHARED (__VA_ARGS__)
 
 /** Run a function of a px_range over the parts of [begin, end), and add up its results, which are numbers, in the order
  *  of the parts: PX_SUM (px_peer * or px_task *, function, begin, end, result_type *). */

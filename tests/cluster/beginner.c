@@ -183,7 +183,7 @@ static int run (px_peer *peer, int argc, char **argv)
         : IF_WAY (global)
         : !strcmp (way, "endless")
           ? PX_RUN (peer, endless, 0, &never)
-          : PX_MAP_SHARED (peer, looks_up, items, (size_t)n, words, data, sizeof data);
+          : PX_MAP_BROADCAST (peer, looks_up, items, (size_t)n, words, data, sizeof data);
     for (int i = 0; err == PX_OK && i < n && words[i].text[0]; i++)
         puts (words[i].text);
     return err != PX_OK;
