@@ -23,12 +23,13 @@ static const option_entry ENTRIES[] = {CALL_ENTRIES (
 static const option_table TABLE = {
     .program = "peer-cc",
     .usage = "[OPTION]... COMPILER [ARGUMENT]...",
-    .purpose = "Compile with gcc or clang on any host of the cluster: make -j 32 CC='peer-cc cc'.\n"
-               "Hosts need the same compiler, and none of your files.",
+    .purpose =
+        "Distribute gcc or clang over the cluster, like distcc: make -j 32 CC='peer-cc cc'.\n"
+        "Remote hosts need the same compiler, but none of your sources or headers.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .letters = (const option_letter[]){{'j', "jobs"}, {0, NULL}},
-    .epilogue = "Exit codes: that of the compiler; 2 wrong options; 255 other errors.\n",
+    .epilogue = "Exit codes: the compiler's; 2 invalid options; 255 another error.\n",
 };
 
 int main (int argc, char **argv)

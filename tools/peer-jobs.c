@@ -24,22 +24,25 @@ struct settings {
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
     ASKED_ENTRIES (AT (asked)),
-    {FLAG ("all", AT (all), "also jobs that have ended, while their outcome is kept")},
+    {FLAG ("all", AT (all), "include finished jobs whose results are still stored")},
     {FLAG ("json", AT (json), "print JSON")},
 };
 
 static const option_table TABLE = {
     .program = "peer-jobs",
     .usage = "[--join ADDRESS] [OPTION]...",
-    .purpose = "The jobs of a cluster, whichever peer runs them.",
+    .purpose = "List the jobs of a cluster.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
-    .epilogue =
-        "DONE: finished subtasks of those known so far. HEIRS: peers that can go on with the job.\n"
-        "STATE: waiting (for its start time), running, lost (nobody can go on with it); with "
-        "--all\n"
-        "also done, failed, cancelled. 'peer-run --attach ID' waits for a job that has HEIRS.\n"
-        "Exit codes: 0 printed; 1 nobody answered; 2 wrong options, or output that is lost.\n",
+    .epilogue = "DONE counts the finished subtasks, out of those known so far. HEIRS counts the "
+                "standby peers\n"
+                "that hold a replica; 'peer-run --attach ID' waits for a job that has any. STATE "
+                "is waiting (for\n"
+                "its start time), running or lost (no peer can continue it), and with --all also "
+                "done, failed\n"
+                "or cancelled.\n"
+                "Exit codes: 0 success; 1 no peer responded; 2 invalid options, or the output "
+                "could not be written.\n",
     .lost = EXIT_USAGE,
 };
 

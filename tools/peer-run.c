@@ -68,83 +68,85 @@ struct settings {
 
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
-    {LIST ("join", AT (join), "ADDRESS", "any peer of the cluster; may be given several times")},
+    {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
     KEY_ENTRY (AT (each.key)),
     CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
-    {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX, "start N peers on loopback for this run")},
+    {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX,
+             "start N additional peers on this host for this run")},
     {NUMBER ("want", AT (want), "N", 1, 1024,
-             "fail at once if fewer than N other peers can run the task")},
+             "fail early if fewer than N other peers can run the task")},
     FILES_ENTRIES (AT (with), AT (also)),
     {TEXT ("need", AT (need), "NEED",
-           "run subtasks only on hosts that fit, as 'memory>=4G gpu=a100'")},
+           "run subtasks only on hosts that match this constraint, such as 'memory>=4G gpu=a100'")},
     {TEXT ("verify", AT (verify), "SHARE",
-           "repeat so many of other peers' subtasks, as 5% or 0.05, in idle\nslots, and compare "
-           "the results")},
-    {FLAG (
-        "try", AT (tries),
-        "run TASK on this host alone and with other peers, of which one is\nlost and one late, and "
-        "say what is not ready for a cluster")},
+           "run this fraction of remote subtasks (5% or 0.05) a second time in idle slots, and "
+           "compare the results")},
+    {FLAG ("try", AT (tries),
+           "test whether TASK is safe to distribute: run it alone, then with local peers of which "
+           "one dies and one is slow, and compare")},
     {LIST ("branch-number", AT (numbers), "POINT=N",
-           "at most N remote workers at once for one branch of POINT; or N\nfor a tunable of this "
-           "name; may be given for several")},
+           "use at most N remote workers for each branch of POINT, or set the tunable POINT to N "
+           "(repeatable)")},
     {TEXT ("profile", AT (profile), "PATH",
-           "take branch numbers from what peer-tune found: a file, or a\ndirectory; default: "
+           "file or directory with branch numbers from peer-tune; default: "
            "$XDG_DATA_HOME/peerexec/profiles")},
-    {FLAG ("no-profile", AT (no_profile), "the default branch numbers")},
-    {FLAG ("fixed-numbers", AT (fixed_numbers), "branch numbers do not adapt while it runs")},
+    {FLAG ("no-profile", AT (no_profile), "ignore tuning profiles")},
+    {FLAG ("fixed-numbers", AT (fixed_numbers), "do not adapt branch numbers while the job runs")},
     {NUMBER ("slots", AT (slots), "N", 1, 1024,
-             "tasks at once in this process; default: the processors")},
+             "number of tasks to run at once on this host; default: the number of CPUs")},
     DEVICES_ENTRY (AT (devices), "none"),
-    {TEXT ("name", AT (name), "NAME", "name of this process as a peer")},
+    {TEXT ("name", AT (name), "NAME", "peer name of this process")},
     SIZE_ENTRIES (AT (each.input_mib), AT (each.result_mib)),
     STACK_ENTRY (AT (each.stack_kib)),
     RESULTS_ENTRIES (AT (results_mib), AT (each.keep_results), AT (each.keep_results_mib)),
     DATA_ENTRY (AT (each.data_mib)),
-    {FLAG ("compute-again", AT (compute_again),
-           "replace kept results of shared tasks, and use none")},
+    {FLAG ("compute-again", AT (compute_again), "ignore memoized results, and replace them")},
     {REAL ("timeout", AT (timeout_s), "SECONDS", 0.001, 1e9,
-           "cancel the job after this, from its start on")},
+           "cancel the job if it runs longer than this")},
     {TEXT ("at", AT (at), "TIME",
-           "begin at TIME: 14:30, '2026-12-24 18:00', @UNIXSECONDS, or +90s,\n"
-           "+15m, +2h, +1d from now on. With --detach, other peers wait")},
+           "start the job at TIME: 14:30, '2026-12-24 18:00', @UNIXSECONDS, or a delay such as "
+           "+90s, +15m, +2h, +1d")},
     {NUMBER (
-        "copies", AT (copies), "N", 1, 8,
-        "N other peers keep the job, and one of them goes on with it if\nthis process is lost")},
-    {FLAG ("detach", AT (detach),
-           "print the job's id and end, while other peers go on with the job")},
+        "replicas", AT (copies), "N", 1, 8,
+        "replicate the job on N other peers, one of which takes over if this process is lost")},
+    {NUMBER ("copies", AT (copies), "N", 1, 8, "the same as --replicas")},
+    {FLAG ("detach", AT (detach), "print the job's id and exit; other peers run the job")},
     {TEXT ("attach", AT (attached.wait), "ID",
-           "instead of running a task: wait for a job that another process\nhas submitted, and "
-           "print its result")},
-    {TEXT ("result", AT (attached.result), "ID", "the same, without waiting for the job to end")},
-    {TEXT ("cancel", AT (attached.cancel), "ID",
-           "cancel a job that another process has submitted")},
+           "wait for a job that another process submitted, and print its result")},
+    {TEXT ("result", AT (attached.result), "ID",
+           "print the result of such a job if it has finished, without waiting")},
+    {TEXT ("cancel", AT (attached.cancel), "ID", "cancel a job that another process submitted")},
     {TEXT ("json", AT (json), "FILE", "write a summary as JSON; - = standard error")},
     {TEXT ("trace", AT (trace), "FILE",
-           "write all peers' attempts as Chrome trace events (opens in\nPerfetto)")},
+           "write a timeline of all attempts in Chrome's trace format, which Perfetto opens")},
     {TEXT ("output", AT (output), "DIR",
-           "write what tasks print to files in DIR, one for each peer and\ntask; default: standard "
-           "error")},
+           "write the output of tasks to files in DIR, one for each peer and task; default: "
+           "standard error")},
     {NUMBER ("output-mib", AT (output_mib), "MIB", 1, 1 << 20,
-             "take at most MIB of what tasks print; default 64, or 1024 with\n--output")},
-    {FLAG ("quiet", AT (quiet), "no progress, no summary")},
+             "maximum size of the output of tasks; default 64, or 1024 with --output")},
+    {FLAG ("quiet", AT (quiet), "print neither progress nor a summary")},
 };
 
 static const option_table TABLE = {
     .program = "peer-run",
     .usage = "[OPTION]... PROGRAM TASK [ARG|-]",
-    .purpose = "Run a root task; ARG (or standard input, with -) is its input, its result goes to\n"
-               "standard output, a summary to standard error.",
+    .purpose = "Run a task of a C or C++ program on the cluster.\n"
+               "ARG is the task's input (- reads standard input). Its result goes to standard "
+               "output, and a\n"
+               "summary to standard error.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
-    .epilogue =
-        "PROGRAM is a module (MODULE.so), or a program of px_main (). TASK is 'name' or\n"
-        "'module.name'. Without a cluster it runs in this process's own executors.\n"
-        "Ctrl-C cancels the job everywhere; a second one ends at once.\n"
-        "To run any program for many inputs: 'peer-run --help -- COMMAND'.\n"
-        "Exit codes: 0 done; 1 the task failed (its chain is printed); 2 wrong options, module\n"
-        "or task, or output that is lost; 3 a task crashed; 4 timeout; 5 no peer answered, or\n"
-        "too few can run the task; 6 done, but --verify has found an impure task, or --try a task\n"
-        "that is not ready for a cluster; 130 cancelled.\n",
+    .epilogue = "PROGRAM is a module (MODULE.so), or an executable that uses px_main (). TASK is "
+                "'name' or\n"
+                "'module.name'. Without a cluster, the job runs on this host. Ctrl-C cancels the "
+                "job on all\n"
+                "hosts; a second Ctrl-C exits immediately.\n"
+                "To run any command for many inputs, see 'peer-run --help -- COMMAND'.\n"
+                "Exit codes: 0 success; 1 the task failed; 2 invalid options, module or task, or "
+                "the output could\n"
+                "not be written; 3 a task crashed; 4 timeout; 5 no peer responded, or too few can "
+                "run the task;\n"
+                "6 --verify or --try found a task that is not safe to distribute; 130 cancelled.\n",
     .lost = EXIT_USAGE,
 };
 

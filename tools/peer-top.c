@@ -30,30 +30,31 @@ struct settings {
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
     ASKED_ENTRIES (AT (asked)),
-    {FLAG ("once", AT (once), "print once and end; otherwise once a second")},
-    {FLAG ("only", AT (only), "ask only the peers of --join, not those that they know")},
-    {TEXT ("sort", AT (sort), "KEY", "peers and jobs by name, busy, memory, age or done")},
-    {TEXT ("filter", AT (filter), "TEXT", "only peers and jobs with TEXT in a name")},
+    {FLAG ("once", AT (once),
+           "print the status once and exit, instead of refreshing every second")},
+    {FLAG ("only", AT (only), "query only the peers of --join, not the rest of the cluster")},
+    {TEXT ("sort", AT (sort), "KEY", "sort peers and jobs by name, busy, memory, age or done")},
+    {TEXT ("filter", AT (filter), "TEXT", "show only peers and jobs whose name contains TEXT")},
     {NUMBER ("expect", AT (expect), "N", 1, PXI_STATUS_PEERS_MAX,
-             "for monitoring: print one line, and exit with 3 if fewer\nthan N peers answer")},
-    {FLAG ("json", AT (json), "print the peers' answers as one JSON array")},
+             "health check: print one line, and exit with 3 if fewer than N peers respond")},
+    {FLAG ("json", AT (json), "print the status of all peers as a JSON array")},
 };
 
 static const option_table TABLE = {
     .program = "peer-top",
     .usage = "[--join ADDRESS] [OPTION]...",
-    .purpose = "What every peer in reach does now: jobs, slots, failures, marks, counters.",
+    .purpose = "Monitor a cluster: its peers, slots, jobs and recent failures.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .epilogue =
-        "On a terminal: ? explains the words, q ends, s sorts by the next key, and the arrows\n"
-        "show what does not fit. FREE is memory; COST% the share of the slots' time that\n"
-        "distribution takes. Marks: B paused by its owner (--busy-file, --load-max); L leaving;\n"
-        "F at its limit of open files, so it turns connections away.\n"
-        "The last table: what a peer expected of each task that it met and what it\n"
-        "took, on average, and the median of real over expected time. Exit codes: 0 printed; 1\n"
-        "nobody answered; 2 wrong options, or output that is lost; 3 fewer peers than --expect\n"
-        "says.\n",
+        "Keys: ? explains the columns, s changes the sort order, the arrows scroll, q quits.\n"
+        "FREE is free memory, and COST% the share of slot time spent on distribution overhead.\n"
+        "Flags of a peer: B paused by its owner (--busy-file, --load-max); L leaving; F refusing\n"
+        "connections because it has reached its limit of open files.\n"
+        "The last table compares each task's estimated and measured run time.\n"
+        "Exit codes: 0 success; 1 no peer responded; 2 invalid options, or the output could not "
+        "be\n"
+        "written; 3 fewer peers than --expect.\n",
     .lost = EXIT_USAGE,
 };
 

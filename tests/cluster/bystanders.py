@@ -63,10 +63,10 @@ def causes(scratch):
             Peerd(BUILD, scratch, 'paused', '--busy-file', busy, '--join', able.address, **options) as paused:
         wait_for(lambda: len(harness.top(BUILD, able.address)) == 3)
         where = ['--px-slots', 1, '--px-join', able.address, '--px-join', paused.address]
-        good, done = says(': 3 of 3 other peers did not help: 1 lacks libabsent.so.27, 1 takes no programs '
+        good, done = says(': 3 of 3 other peers were not used: 1 lacks libabsent.so.27, 1 takes no programs '
                           '(peerd --programs), 1 was busy\n', scratch / 'needs', *where, env=mine)
         yield good and done.stderr.count('\n') == 1, 'each cause is told, in one line', done.stderr
-        good, done = says(': 2 of 3 other peers did not help: 1 takes no programs (peerd --programs), 1 was busy\n',
+        good, done = says(': 2 of 3 other peers were not used: 1 takes no programs (peerd --programs), 1 was busy\n',
                           scratch / 'travels', *where, 2, env=home)
         yield good, 'nothing of a peer that helped', done.stderr
         summary = scratch / 'summary'
@@ -80,7 +80,7 @@ def causes(scratch):
         yield found['peers_there'] == 3 and by_name == {
             'able': 'unable', 'own': 'refuses', 'paused': 'busy'}, \
             'peer-run writes them to its summary', found['bystanders']
-        yield '3 of 3 other peers did not help: 1 lacks' in done.stderr, 'and prints the line', done.stderr
+        yield '3 of 3 other peers were not used: 1 lacks' in done.stderr, 'and prints the line', done.stderr
 
 
 def wanted(scratch):
@@ -93,11 +93,11 @@ def wanted(scratch):
         yield done.returncode == 0 and not done.stderr, '--px-want 1: one can, and nothing is said', done.stderr
         done = run(scratch / 'needs', *where, env=mine)
         yield done.returncode == 5 and not done.stdout and done.stderr.endswith(
-            ': 1 of 1 other peers did not help: 1 lacks libabsent.so.27\n'), '--px-want 1: none can', \
+            ': 1 of 1 other peers was not used: 1 lacks libabsent.so.27\n'), '--px-want 1: none can', \
             f'{done.returncode} {done.stderr}'
         done = run(BUILD / 'tools/peer-run', '--slots', 1, '--join', peer.address, '--want', 1, scratch / 'needs.so',
                    'travels.all', env=mine)
-        yield done.returncode == 5 and '1 of 1 other peers did not help: 1 lacks' in done.stderr, 'peer-run --want 1', \
+        yield done.returncode == 5 and '1 of 1 other peers was not used: 1 lacks' in done.stderr, 'peer-run --want 1', \
             f'{done.returncode} {done.stderr}'
 
 
@@ -117,7 +117,7 @@ def nobody(scratch):
     with Peerd(BUILD, scratch, 'idle', '--programs', 'none', slots=1, modules=(), env=home) as peer:
         done = run(BUILD / 'tools/peer-run', '--join', peer.address, BUILD / 'examples/uts.so', 'uts.tree',
                    '-t 1 -a 3 -d 5 -b 4 -r 19 -g 4', env=home)
-        yield done.returncode == 0 and 'did not help' not in done.stderr, 'a short job needed none: nothing is said', \
+        yield done.returncode == 0 and 'not used' not in done.stderr, 'a short job needed none: nothing is said', \
             done.stderr
 
 

@@ -162,7 +162,7 @@ def unfit(site, name, says, *options, **more):
         said = process.stderr.readline()
         free()
         code = site.end(process)[0]
-    return code == 0 and f'{name} does not help: it lacks {says}' in said, said
+    return code == 0 and f'{name} is not used: it lacks {says}' in said, said
 
 
 def frozen(site):

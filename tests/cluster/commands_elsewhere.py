@@ -93,7 +93,7 @@ def hosts_that_cannot(scene):
                           ('[ -z "$FAR" ] || kill -ILL $$; echo {}', 'signal 4')):
         done, starts = scene.both(command, *own, '--halt', 'now,fail=1')
         lines = done.stderr.splitlines()
-        yield (done.returncode, done.stdout, len(lines)) == (0, ALL, 1) and 'far did not help' in lines[0] and \
+        yield (done.returncode, done.stdout, len(lines)) == (0, ALL, 1) and 'far was not used' in lines[0] and \
             lack in lines[0], f'a host lacks {lack}: all commands are done, and one line says so', done
         yield set(scene.logged(1)) == {':'} and len(scene.logged(1)) == len(INPUTS), 'the log has the last starts'
 
@@ -239,7 +239,7 @@ def without_a_key(scene):
     with Peerd(BUILD, scene.scratch, 'open', '--cluster', 'none', '--listen', f'tcp://{host.address}:*',
                host=host, modules=()) as peer:
         done = harness.run(RUN, '--join', peer.address, '--', 'sleep 0.1; echo {}', ':::', 'x', host=scene.here)
-    yield done.stdout == 'x\n' and 'all commands ran here' in done.stderr, 'no key: all runs here, and says so', done
+    yield done.stdout == 'x\n' and 'all commands ran locally' in done.stderr, 'no key: all runs here, and says so', done
 
 
 PIPELINES = {  # a program of each, what makes input number $1 as the file $2, and the command

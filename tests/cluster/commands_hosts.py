@@ -66,7 +66,7 @@ def compare(scratch, number, wanted, *options, hosts=(None, None, None), key=())
         output = disturb(process, peers[1:], random.Random(number))
         code = process.wait()
     pieces = [piece.stdout for piece in wanted]
-    told = re.sub(b'peer-run: w[12] did not help: it did not answer\n', b'', errors.read_bytes())
+    told = re.sub(b'peer-run: w[12] was not used: it did not respond\n', b'', errors.read_bytes())
     if '-k' in options:
         good = output == b''.join(pieces) and told == b''.join(piece.stderr for piece in wanted)
     else:

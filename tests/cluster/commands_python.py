@@ -374,7 +374,7 @@ def without_files(build, scratch):
         with start('newer', PYTHONPATH=str(other)) as peer:
             done = python('-c', f'import os\nfrom peerexecutor import *\n{OPEN}\nwith executor: '
                                 'print(*executor.map(abs, [-1])); executor.submit(lambda: 1).result()')
-            yield done.stdout == '1\n' and 'newer stopped helping: it has Python 3.99, and lambdas' in done.stderr, \
+            yield done.stdout == '1\n' and 'newer was excluded: it has Python 3.99, and lambdas' in done.stderr, \
                 'a host with another Python helps until a lambda comes', done
 
 

@@ -14,7 +14,7 @@ import harness
 from harness import Peerd, Tap
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-RUN = (BUILD / 'tools/peer-run', '--cluster', 'none', '--server')
+RUN = (BUILD / 'tools/peer-run', '--cluster', 'none', '--persistent')
 NUMBERS = [str(number) for number in range(1, 201)]
 LINES = ''.join(f'{number}\n' for number in NUMBERS)
 

@@ -146,7 +146,7 @@ def same_size_and_time(site):
 def stays(site, *options, says):
     command = '/opt/solver/bin/twice {}; sleep 0.2'
     done = site.run('-j', 1, *options, '--', command, ':::', 1, 2, 3, 4)
-    return (done.returncode, done.stdout) == (0, '2\n4\n6\n8\n') and f'not help: it lacks {says}' in done.stderr, done
+    return (done.returncode, done.stdout) == (0, '2\n4\n6\n8\n') and f'not used: it lacks {says}' in done.stderr, done
 
 
 def all_cases(site):

@@ -46,7 +46,7 @@ def hosts(scratch):
         done, worked, bystanders = shares(scratch, *join, '--need', 'gpu=A100 rack<8')
         yield done.returncode == 0 and set(worked) == {'mine', 'new'} and worked['new'] > 10 * worked['mine'], \
             'only the host that fits runs subtasks: here runs the root', f'{worked} {done.stderr}'
-        yield '2 of 3 other peers did not help: 2 do not fit --need\n' in done.stderr, 'the others are counted', \
+        yield '2 of 3 other peers were not used: 2 do not match --need\n' in done.stderr, 'the others are counted', \
             done.stderr
         yield {one['peer']: (one['cause'], one['why']) for one in bystanders} == {
             'plain': ('unfit', 'no gpu, no rack'), 'old': ('unfit', 'gpu=v100, no rack')}, \
@@ -60,7 +60,7 @@ def hosts(scratch):
             f'{done.returncode} {done.stderr}'
         done = harness.until_placed(lambda: run(SELF, '--px-join', plain.address, '--px-need', 'gpu=a100', TREE),
                                     lambda done: done.returncode == 0, lambda done: ': 2 do not' in done.stderr)
-        yield done.returncode == 0 and ': 2 of 3 other peers did not help: 2 do not fit --need\n' in done.stderr, \
+        yield done.returncode == 0 and ': 2 of 3 other peers were not used: 2 do not match --need\n' in done.stderr, \
             'a program travels only to the host that fits', f'{done.returncode} {done.stderr}'
         yield new.says('KiB from') and 'KiB from' not in plain.log.read_text() + old.log.read_text(), \
             'as the logs say', plain.log.read_text()

@@ -13,7 +13,7 @@ const char *causes_explain (const px_bystander *peer)
         [PX_BYSTANDER_RELEASE] = "its release takes no programs",
         [PX_BYSTANDER_NO_KEY] = "it takes commands of other hosts and users only with a key",
         [PX_BYSTANDER_TOO_LARGE] = "it takes no inputs or results of this size",
-        [PX_BYSTANDER_SILENT] = "it did not answer",
+        [PX_BYSTANDER_SILENT] = "it did not respond",
         [PX_BYSTANDER_OLDER] = "its release runs no commands"};
     if (!strcmp (peer->why, COMMAND_SAME_HOST))
         return NULL;

@@ -37,14 +37,15 @@ static bool tell_judged (const verdict_host *host, char why[PX_BYSTANDER_WHY_SIZ
         pxi_format (why, PX_BYSTANDER_WHY_SIZE, "%s", host->why);
     else
         pxi_format (why, PX_BYSTANDER_WHY_SIZE,
-                    "%" PRIu64 " command%s failed there with exit code %d, and ran again here%s%s",
+                    "%" PRIu64
+                    " command%s failed on it with exit code %d, and ran again locally%s%s",
                     host->n_redone, host->n_redone == 1 ? "" : "s", host->redone_status,
                     host->why[0] ? ": " : "", host->why);
     if (host->is_broken || host->redone_status)
         tell (host->name,
-              !host->n_successes ? "did not help"
-              : host->is_broken  ? "stopped helping"
-                                 : "helped in part",
+              !host->n_successes ? "was not used"
+              : host->is_broken  ? "was excluded"
+                                 : "was used in part",
               why);
     else if (host->differs[0])
         output_tell ("peer-run: %s has another version of %s; --same-programs leaves it out\n",
@@ -73,14 +74,15 @@ bool helpers_report (struct run *in, int exit_code)
         fleet_cancel (in->fleet);
     size_t n = has_others ? fleet_finish (in->fleet, all, BYSTANDERS_MAX) : 0, n_left = 0;
     if (lacks_key)
-        output_tell ("peer-run: all commands ran here: other hosts take them only with a key; see "
-                     "--key, or make a cluster with 'peerd --new-cluster'\n");
+        output_tell (
+            "peer-run: all commands ran locally: other hosts accept them only with a key; see "
+            "--key, or make a cluster with 'peerd --new-cluster'\n");
     for (size_t i = 0; i < n; i++) {
         const char *why = is_told ? NULL : explain (in, &all[i]);
         if (was_judged (&in->verdicts, all[i].peer_name))
             continue;
         if (why && !(lacks_key && all[i].cause == PX_BYSTANDER_NO_KEY))
-            tell (all[i].peer_name, "did not help", why);
+            tell (all[i].peer_name, "was not used", why);
         all[n_left++] = all[i];
     }
     for (size_t i = 0; i < in->verdicts.n && n_left < BYSTANDERS_MAX; i++) {

@@ -29,114 +29,117 @@ enum { TAKE_DEFAULT = SOURCES_TAKE_MAX + 1 }; /* 1, or with --pipe blocks by siz
 
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
-    {LIST ("arg-file", AT (files), "FILE", "take the lines of FILE as inputs, as :::: FILE does")},
-    {FLAG ("null", AT (from.raw), "inputs in files end with a NUL byte, not with a line")},
+    {LIST ("arg-file", AT (files), "FILE", "read inputs from FILE, one per line, like :::: FILE")},
+    {FLAG ("null", AT (from.raw), "inputs are terminated by a NUL byte instead of a newline")},
     {TEXT ("delimiter", AT (delimiter), "CHAR",
-           "they end with CHAR, as ' ' or '\\t', and are kept as they are")},
+           "inputs are terminated by CHAR, such as ' ' or '\\t'")},
     {TEXT ("colsep", AT (separator), "REGEX",
-           "inputs are rows: {1}, {2}, ... are columns, with REGEX between\nthem, as , or '\\t'")},
+           "split each input at REGEX, such as , or '\\t', into the columns {1}, {2}, ...")},
     {FLAG ("csv", AT (csv),
-           "inputs are rows of CSV, whose columns may stand in quotes;\n--colsep names another "
-           "character than the comma")},
+           "parse inputs as CSV rows with quoted fields; --colsep sets another separator than the "
+           "comma")},
     {TEXT ("header", AT (header), ":",
-           "the first input of each source is its name, or has those of its\ncolumns: {NAME} is "
-           "such an input")},
+           "use the first input of each source as column names, available as {NAME}")},
     {NUMBER ("max-args", AT (take), "N", 0, SOURCES_TAKE_MAX,
-             "N inputs for each command; 0 = run it once for each\ninput, without it")},
-    {FLAG ("fill", AT (fills),
-           "each command gets as many inputs as fit; the last ones are\nshared among all slots")},
-    {FLAG ("link", AT (from.link), "all sources advance together, and shorter ones begin again")},
-    {TEXT ("replace", AT (mark), "TEXT", "TEXT stands for the input, in place of {}")},
-    {FLAG ("no-run-if-empty", AT (not_empty), "leave out inputs that are blank")},
+             "pass N inputs to each command; with 0, run once for each input without passing it")},
+    {FLAG (
+        "fill", AT (fills),
+        "pass as many inputs as fit on a command line; the last ones are spread over all slots")},
+    {FLAG ("link", AT (from.link),
+           "take one input from each source at a time instead of all combinations; shorter sources "
+           "wrap around")},
+    {TEXT ("replace", AT (mark), "TEXT", "use TEXT as the replacement string instead of {}")},
+    {FLAG ("no-run-if-empty", AT (not_empty), "skip blank inputs")},
     {TEXT ("jobs", AT (jobs), "N",
-           "commands that run at once on this host, also as 50%, +1 or -1 of\nits processors, "
-           "which are the default")},
+           "number of commands to run at once on this host; 50%, +1 and -1 are relative to the "
+           "default, the number of CPUs")},
     {TEXT ("max-procs", AT (jobs), "N", "the same as --jobs")},
     {NUMBER ("cpus", AT (fleet.head.cpus), "N", 1, JOBS_MAX,
-             "each command takes N slots of its host, or all if there are fewer")},
-    {TEXT ("memory", AT (reserved), "SIZE", "reserve SIZE for each command on its host, as 4G")},
-    {FLAG ("not-here", AT (fleet.not_here), "keep this host free: only others run commands")},
-    {LIST ("join", AT (join), "ADDRESS", "any peer of the cluster; may be given several times")},
+             "reserve N slots for each command, or all slots of a host that has fewer")},
+    {TEXT ("memory", AT (reserved), "SIZE",
+           "reserve this much memory for each command, such as 4G")},
+    {FLAG ("not-here", AT (fleet.not_here), "run commands only on remote hosts")},
+    {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
     KEY_ENTRY (AT (fleet.key)),
     CLUSTER_ENTRY (AT (fleet.cluster), "--join, --key and --local"),
     {NUMBER ("local", AT (fleet.n_local), "N", 1, LOCAL_MAX,
-             "start N further peers on loopback for this run")},
-    {TEXT ("need", AT (fleet.need), "NEED", "use only hosts that fit, as 'memory>=4G gpu=a100'")},
+             "start N additional peers on this host for this run")},
+    {TEXT ("need", AT (fleet.need), "NEED",
+           "use only hosts that match this constraint, such as 'memory>=4G gpu=a100'")},
     {FLAG ("same-programs", AT (fleet.head.same_programs),
-           "use only hosts whose programs in /usr are the same as here")},
+           "use only hosts whose programs in /usr are identical to the local ones")},
     {TEXT ("software", AT (software), "SIZE",
-           "your own programs travel with their environments, if each has at\nmost SIZE; default "
-           "2G. host = hosts use what they have")},
-    {FLAG ("detach", AT (fleet.head.is_detached),
-           "print the job's id and end, while other hosts run the commands;\n'peer-run --attach "
-           "ID' brings their outputs and files")},
-    {TEXT ("load", AT (load), "N",
-           "a host starts none while N threads run there; 100% = its\nprocessors")},
-    {TEXT ("memfree", AT (memory), "SIZE",
-           "a host starts none while less memory is free there, as 2G")},
-    {FLAG ("server", AT (from.lines),
-           "keep the program: it gets a line for each task on its\nstandard input, and answers "
-           "with one")},
-    {FLAG ("packets", AT (from.packets),
-           "with --server: not lines, but four bytes of length, the\nmost significant first, and "
-           "so many bytes")},
-    {TEXT (
-        "spool", AT (spool), "DIR",
-        "with --packets: each packet begins with the names of files in DIR\nthat its task needs")},
-    {TEXT ("shared", AT (shared), "DIR",
-           "hosts share DIR, which has the current directory in it:\ncommands start there, and no "
-           "file is copied")},
-    {LIST (
-        "with", AT (with), "FILE",
-        "commands find FILE, too; {} and the like stand for inputs;\nmay be given several times")},
-    {LIST ("return", AT (returns), "NAME",
-           "of the files that commands write, only those that fit NAME\ncome back, as '{.}.*'; may "
-           "be given several times")},
-    {LIST ("env", AT (environment), "NAME",
-           "commands on other hosts get this variable, too; _ = all;\nmay be given several times")},
+           "ship your own programs and environments of up to SIZE each to remote hosts; default "
+           "2G. host = ship nothing")},
     {FLAG (
-        "pipe", AT (pipe),
-        "cut standard input at line ends: each command gets a block on\nits own standard input")},
+        "detach", AT (fleet.head.is_detached),
+        "print the job's id and exit; 'peer-run --attach ID' later fetches the output and files")},
+    {TEXT (
+        "load", AT (load), "N",
+        "start no command on a host while N threads are running there; 100% = its number of CPUs")},
+    {TEXT ("memfree", AT (memory), "SIZE",
+           "start no command on a host with less free memory than SIZE, such as 2G")},
+    {FLAG ("persistent", AT (from.lines),
+           "start the program once for each slot; it reads one line for each task from standard "
+           "input, and replies with one line")},
+    {FLAG ("server", AT (from.lines), "the same as --persistent")},
+    {FLAG ("packets", AT (from.packets),
+           "with --persistent: exchange binary messages, each after its length as four big-endian "
+           "bytes, instead of lines")},
+    {TEXT ("spool", AT (spool), "DIR",
+           "with --packets: each message starts with the names of the files in DIR that its task "
+           "needs")},
+    {TEXT ("shared", AT (shared), "DIR",
+           "DIR is a shared file system that contains the current directory: run commands in "
+           "place, and copy no files")},
+    {LIST ("with", AT (with), "FILE",
+           "also send FILE to each command; replacement strings such as {} work (repeatable)")},
+    {LIST ("return", AT (returns), "NAME",
+           "copy back only the files that match NAME, such as '{.}.*' (repeatable)")},
+    {LIST ("env", AT (environment), "NAME",
+           "export this environment variable to remote hosts; _ exports all (repeatable)")},
+    {FLAG ("pipe", AT (pipe),
+           "split standard input into blocks of whole lines, and pipe one block to each command")},
     {TEXT ("block", AT (block), "SIZE",
-           "size of these blocks, as 500k or 10M; default 1M. With -N, each\nhas N lines")},
-    {FLAG ("keep-order", AT (in_order), "print in the order of the inputs, not as commands end")},
+           "block size for --pipe, such as 500k or 10M; default 1M. With -N, a block has N lines")},
+    {FLAG ("keep-order", AT (in_order), "print output in input order instead of completion order")},
     {FLAG ("line-buffer", AT (fleet.head.streams),
-           "print lines as they come, not when their command has ended")},
+           "print each line immediately instead of when its command finishes")},
     {FLAG ("lb", AT (fleet.head.streams), "the same as --line-buffer")},
-    {FLAG ("group", AT (groups), "print each output whole, which is the default")},
-    {FLAG ("tag", AT (tagged), "print the inputs and a tab in front of each line")},
-    {TEXT ("tagstring", AT (tag), "TEXT", "print TEXT and a tab there; it may have {}, {/.}, {#}")},
+    {FLAG ("group", AT (groups), "print the output of each command in one piece (the default)")},
+    {FLAG ("tag", AT (tagged), "prefix each line of output with the input and a tab")},
+    {TEXT ("tagstring", AT (tag), "TEXT",
+           "prefix each line of output with TEXT and a tab; TEXT may contain {}, {/.}, {#}")},
     {TEXT ("results", AT (results), "DIR",
-           "write what commands print to files, and do not print it:\nDIR/1/INPUT/stdout, stderr, "
-           "seq")},
-    {FLAG ("bar", AT (bar), "show on standard error how far the commands are")},
-    {FLAG ("eta", AT (eta), "the same as text, with the hosts")},
+           "save output in DIR/1/INPUT/stdout, stderr and seq instead of printing it")},
+    {FLAG ("bar", AT (bar), "show a progress bar on standard error")},
+    {FLAG ("eta", AT (eta),
+           "show the estimated remaining time and the commands finished by each host")},
     {TEXT ("json", AT (json), "FILE",
-           "write at the end what each host has done, and which did not\nhelp and why; - = "
+           "write a JSON summary of each host's work, and of unused hosts with the reason; - = "
            "standard error")},
     {TEXT ("delay", AT (delay), "TIME", "wait at least TIME between two starts")},
     {NUMBER ("retries", AT (tries), "N", 0, UINT32_MAX,
-             "start a command that fails up to N times in all; 0 = until\nit is successful")},
+             "run a failing command up to N times in total; 0 = until it succeeds")},
     {FLAG ("once", AT (fleet.head.once),
-           "never start a command a second time because its host is lost or\nslow: it has failed")},
+           "run each command at most once: it fails instead of being retried if its host is lost")},
     {TEXT ("timeout", AT (timeout), "TIME",
-           "end a command after TIME: 2.5, 90s, 10m, or 300% of the\nmedian of successful ones")},
+           "kill a command after TIME: 2.5, 90s, 10m, or 300% of the median run time")},
     {TEXT ("termseq", AT (termseq), "LIST",
-           "signals that end a command, each with milliseconds to wait;\ndefault: TERM,2000, and "
-           "then KILL")},
+           "signals used to kill a command, each followed by milliseconds to wait; default "
+           "TERM,2000, then KILL")},
     {TEXT ("halt", AT (halt), "RULE", "stop early: soon,fail=1 or now,success=3 or soon,fail=10%")},
-    {TEXT (
-        "joblog", AT (joblog), "FILE",
-        "write a line for each command that has ended; - = standard\noutput, +FILE adds to FILE")},
-    {FLAG ("resume", AT (resume), "skip the commands that the job log has")},
-    {FLAG ("resume-failed", AT (resume_failed), "skip those of them that were successful")},
+    {TEXT ("joblog", AT (joblog), "FILE",
+           "log each finished command to FILE; - = standard output, +FILE appends")},
+    {FLAG ("resume", AT (resume), "skip the commands that are in the job log")},
+    {FLAG ("resume-failed", AT (resume_failed),
+           "skip only the commands that succeeded according to the job log")},
     {FLAG ("verbose", AT (verbose), "print each command on standard error when it starts")},
-    {FLAG ("print-command", AT (heads), "print each command in front of its output")},
-    {FLAG ("dry-run", AT (dry_run), "print the commands")},
+    {FLAG ("print-command", AT (heads), "print each command before its output")},
+    {FLAG ("dry-run", AT (dry_run), "print the commands without running them")},
     {FLAG ("dryrun", AT (dry_run), "the same as --dry-run")},
-    {TEXT ("tmpdir", AT (tmpdir), "DIR",
-           "keep temporary files of this host in DIR; default: $TMPDIR")},
-    {FLAG ("will-cite", AT (ignored), "does nothing; scripts for GNU parallel have it")},
+    {TEXT ("tmpdir", AT (tmpdir), "DIR", "directory for local temporary files; default: $TMPDIR")},
+    {FLAG ("will-cite", AT (ignored), "ignored, for compatibility with GNU parallel")},
 };
 static const option_letter LETTERS[] = {
     {'a', "arg-file"},        {'0', "null"},          {'d', "delimiter"}, {'C', "colsep"},
@@ -148,13 +151,16 @@ static const option_table TABLE = {
     .program = "peer-run",
     .usage = "[OPTION]... -- COMMAND [::: INPUT...] [:::: FILE...]",
     .purpose =
-        "Run a program for each input; without any source, for each line of standard input.\n"
-        "{} is the input, {.} without its extension, {/} without folders, {#} its number.",
+        "Run a command for each input, in parallel on all hosts of the cluster.\n"
+        "Without ::: or ::::, each line of standard input is an input. In the command, {} is the "
+        "input,\n"
+        "{.} the input without its extension, {/} its base name, and {#} its sequence number.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .letters = LETTERS,
-    .epilogue =
-        "Exit codes: 0 all were successful; 1 to 100 so many failed; 101 more; 255 other errors.\n",
+    .epilogue = "Exit codes: 0 all commands succeeded; 1 to 100 the number of failed commands; 101 "
+                "more than 100\n"
+                "failed; 255 another error.\n",
     .lost = 255,
 };
 

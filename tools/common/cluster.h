@@ -10,8 +10,9 @@
 #define CLUSTER_ENTRY(at, without)                                                                 \
     {                                                                                              \
         TEXT ("cluster", at, "NAME",                                                               \
-              "cluster file: its name, a path with a '/', or none; default:\nthe usual "           \
-              "one, without " without)                                                             \
+              "cluster file to use: a name, a path that contains '/', or none. By default, "       \
+              "~/.config/peerexec/cluster.conf or /etc/peerexec/cluster.conf is used unless you "  \
+              "give " without)                                                                     \
     }
 
 /* For px_peer_options.cluster. `is_told`: other options say already which peers are meant. */
@@ -34,7 +35,7 @@ struct asked {
 /* `offset` is that of a struct asked in the tool's settings. */
 #define ASKED_ENTRIES(offset)                                                                      \
     {LIST ("join", (offset) + offsetof (struct asked, join), "ADDRESS",                            \
-           "a peer to ask first; may be given several times")},                                    \
+           "address of a peer to query first (repeatable)")},                                      \
         KEY_ENTRY ((offset) + offsetof (struct asked, key)),                                       \
         CLUSTER_ENTRY ((offset) + offsetof (struct asked, cluster), "--join")
 

@@ -127,12 +127,16 @@ const option_entry *options_find (const option_table *table, const char *name)
     return NULL;
 }
 
+/* Print an option's description in the right column, wrapped at blanks. */
 static void print_text (const char *text)
 {
+    enum { INDENT = 30, WIDTH = 70 };
     for (const char *line = text; *line;) {
         size_t length = strcspn (line, "\n");
-        printf ("%*s%.*s\n", line == text ? 0 : 30, "", (int)length, line);
-        line += length + (line[length] == '\n');
+        const char *blank = length > WIDTH ? memrchr (line, ' ', WIDTH + 1) : NULL;
+        length = blank ? (size_t)(blank - line) : length;
+        printf ("%*s%.*s\n", line == text ? 0 : INDENT, "", (int)length, line);
+        line += length + (line[length] != '\0');
     }
 }
 
@@ -167,7 +171,7 @@ static void print_help (const option_table *table)
         print_entry (table->letters, table->entries[i].name, table->entries[i].argument,
                      table->entries[i].text);
     print_entry (NULL, "version", NULL, "print the version");
-    print_entry (NULL, "help", NULL, "print this");
+    print_entry (NULL, "help", NULL, "print this help");
     if (table->epilogue)
         printf ("\n%s", table->epilogue);
 }

@@ -49,53 +49,53 @@ typedef struct option_entry {
 #define KEY_ENTRY(at)                                                                              \
     {                                                                                              \
         TEXT ("key", at, "FILE",                                                                   \
-              "the cluster's key file ('peerd --new-key FILE' makes one):\nonly its holders can "  \
-              "take part, and TCP is encrypted")                                                   \
+              "key file of the cluster, made by 'peerd --new-key'. It authenticates peers and "    \
+              "encrypts their traffic")                                                            \
     }
 /* The limits of a peer. */
 #define SIZE_ENTRIES(input_at, result_at)                                                          \
-    {NUMBER ("input-mib", input_at, "MIB", 1, 1024, "largest input of a task; default 64")},       \
+    {NUMBER ("input-mib", input_at, "MIB", 1, 1024,                                                \
+             "maximum size of a task's input; default 64")},                                       \
     {                                                                                              \
         NUMBER ("result-mib", result_at, "MIB", 1, 1024,                                           \
-                "largest result; default 64. Peers with lower limits get no larger ones")          \
+                "maximum size of a task's result; default 64")                                     \
     }
 #define STACK_ENTRY(at)                                                                            \
     {                                                                                              \
         NUMBER ("stack-kib", at, "KIB", 16, 1048576,                                               \
-                "stack of a task, of which it costs what it touches; default 8192,\nor less if "   \
-                "limits on memory demand it")                                                      \
+                "stack size of each task, of which only touched pages use memory; default 8192, "  \
+                "or less under a memory limit")                                                    \
     }
 /* Files that go with a program. */
 #define FILES_ENTRIES(with_at, also_at)                                                            \
     {LIST ("with", with_at, "FILE",                                                                \
-           "FILE travels with the program to other hosts: a library, or data\nthat tasks open by " \
-           "px_task_file (); may be given several times")},                                        \
+           "ship FILE to remote hosts with the program: a shared library, or data that tasks "     \
+           "open with px_task_file () (repeatable)")},                                             \
     {                                                                                              \
         LIST ("also", also_at, "FILE",                                                             \
-              "the same program built for another kind of processor; may be\ngiven for several")   \
+              "a build of the same program for another CPU architecture (repeatable)")             \
     }
 /* Results of shared tasks, which a peer keeps. */
 enum { RESULTS_MIB = 64 }; /* before the options are read */
 #define RESULTS_ENTRIES(memory_at, folder_at, disk_at)                                             \
     {NUMBER ("results-mib", memory_at, "MIB", 0, 1 << 20,                                          \
-             "memory for results of shared tasks; default 64, 0 = none")},                         \
+             "size of the in-memory cache of memoized results; default 64, 0 disables it")},       \
         {TEXT ("keep-results", folder_at, "DIR",                                                   \
-               "keep results of shared tasks in DIR, for later runs")},                            \
+               "store memoized results in DIR and reuse them in later runs")},                     \
     {                                                                                              \
         NUMBER ("keep-results-mib", disk_at, "MIB", 1, 1 << 24,                                    \
-                "largest size of that DIR; default 1024")                                          \
+                "maximum size of that directory; default 1024")                                    \
     }
 #define DATA_ENTRY(at)                                                                             \
     {                                                                                              \
-        NUMBER (                                                                                   \
-            "data-mib", at, "MIB", 1, 1 << 20,                                                     \
-            "memory for results that stay on this host; further ones go to\ndisk; default 1024")   \
+        NUMBER ("data-mib", at, "MIB", 1, 1 << 20,                                                 \
+                "memory for resident results, beyond which they spill to disk; default 1024")      \
     }
 #define DEVICES_ENTRY(at, fallback)                                                                \
     {                                                                                              \
         TEXT ("devices", at, "LIST",                                                               \
-              "OpenCL devices for data-parallel tasks: all, none, or some,\nby numbers and parts " \
-              "of names, as 0,geforce; default " fallback)                                         \
+              "OpenCL devices for data-parallel tasks: all, none, or a list of indices and parts " \
+              "of names, such as 0,geforce; default " fallback)                                    \
     }
 
 /* A short form, as -k for --keep-order. */

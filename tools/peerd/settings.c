@@ -17,107 +17,113 @@ enum { DETECT_MIN_MS = 60, DETECT_MAX_MS = 600000 };
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
     {TEXT ("listen", AT (listen), "ADDRESS",
-           "where others reach this peer; default tcp://127.0.0.1:*\n(loopback, a port of the "
-           "kernel's choice)")},
+           "address to listen on; default tcp://127.0.0.1:* (loopback, any free port)")},
     {TEXT ("announce", AT (announce), "ADDRESS",
-           "where others reach this peer, if it does not listen there: a\ncontainer's published "
-           "port, a forwarded one")},
-    {LIST ("join", AT (join), "ADDRESS", "any peer of the cluster; may be given several times")},
-    {TEXT ("hosts", AT (hosts), "FILE", "addresses to join, one per line, # comments")},
+           "address that other peers should connect to, if it differs from --listen, as behind "
+           "port forwarding")},
+    {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
+    {TEXT ("hosts", AT (hosts), "FILE",
+           "file of addresses to join, one per line; # starts a comment")},
     {NUMBER ("beacon", AT (beacon), "PORT", 1, 65535,
-             "find peers on the LAN of --listen by UDP beacons on PORT")},
+             "discover peers on the local network through UDP broadcasts on PORT")},
     KEY_ENTRY (AT (key)),
-    {TEXT ("new-key", AT (new_key), "FILE", "make a key file for a new cluster, and end")},
+    {TEXT ("new-key", AT (new_key), "FILE", "create a key file for a new cluster, and exit")},
     CLUSTER_ENTRY (AT (cluster), "--listen, --join, --hosts, --beacon and --key"),
     {FLAG ("new-cluster", AT (new_cluster),
-           "make the cluster file, with a new key and the address of this\nhost, and be its first "
-           "peer")},
+           "create a cluster file with a new key and this host's address, and run as the cluster's "
+           "first peer")},
     {FLAG ("add-key", AT (add_key),
-           "put a new key in front of those of the cluster file, or of the\nfile of --key, and "
-           "end: peers use the first key and accept all")},
+           "start a key rotation: add a new key to the cluster file (or the --key file), and exit. "
+           "Peers use the newest key and accept all")},
     {FLAG ("drop-old-keys", AT (drop_old_keys),
-           "remove all keys but the first from that file, and end")},
-    {LIST ("module", AT (modules), "FILE", "shared object with tasks; may be given several times")},
-    {TEXT (
-        "programs", AT (programs), "any|loaded|none",
-        "whose tasks run here: any = also of programs that peers bring\n(default; without --key "
-        "only your own, of this host); loaded =\nonly of --module; none = this peer runs nothing")},
+           "finish a key rotation: remove all keys but the newest, and exit")},
+    {LIST ("module", AT (modules), "FILE",
+           "load a shared object that contains tasks (repeatable)")},
+    {TEXT ("programs", AT (programs), "any|loaded|none",
+           "which code may run: any = also programs that other peers send (the default; without a "
+           "key, only from your own user on this host); loaded = only --module files; none = "
+           "nothing")},
     {TEXT ("commands", AT (commands), "yes|no",
-           "no = run no commands of 'peer-run -- COMMAND'; programs that\npeers bring may still "
+           "no = refuse commands from 'peer-run -- COMMAND'. This is no sandbox: any program can "
            "start others")},
-    {NUMBER ("slots", AT (slots), "N", 1, 1024, "tasks at once; default: the processors")},
+    {NUMBER ("slots", AT (slots), "N", 1, 1024,
+             "number of tasks to run at once; default: the number of CPUs")},
     {LIST ("attribute", AT (attributes), "NAME=VALUE",
-           "what this host has, as gpu=a100, for jobs that need it (peer-run\n--need); may be "
-           "given several times")},
+           "label this host, such as gpu=a100, for the constraints of 'peer-run --need' "
+           "(repeatable)")},
     DEVICES_ENTRY (AT (devices), "all"),
-    {TEXT ("name", AT (name), "NAME", "name of this peer, unique in the cluster")},
-    {TEXT ("config", AT (config), "FILE",
-           "settings in ZPL: lines 'key = value' with these options' names;\nflags win over the "
-           "file")},
+    {TEXT ("name", AT (name), "NAME", "name of this peer; it must be unique in the cluster")},
+    {TEXT (
+        "config", AT (config), "FILE",
+        "read options from FILE, as lines 'option = value'; the command line overrides the file")},
     {TEXT ("ready-file", AT (ready_file), "FILE",
-           "written, with the address, when this peer can be reached")},
+           "write this peer's address to FILE once it accepts connections")},
     {REAL ("load-max", AT (load_max), "LOAD", 0, 1e6,
-           "refuse new tasks while other programs keep the load average\nabove LOAD")},
+           "accept no new tasks while other programs keep the load average above LOAD")},
     {TEXT ("http", AT (http), "ADDRESS:PORT",
-           "serve a page that shows the cluster, and metrics for Prometheus,\nas 127.0.0.1:8080; "
-           "elsewhere than on loopback, reading needs the token")},
+           "serve the dashboard and Prometheus metrics, for example on 127.0.0.1:8080. Beyond "
+           "loopback, access requires the token")},
     {TEXT ("http-token", AT (http_token), "FILE",
-           "the token for cancelling jobs on that page; made if it is missing;\ndefault "
+           "file with the dashboard's access token, created if it is missing; default "
            "~/.config/peerexec/http-token")},
-    {TEXT ("busy-file", AT (busy_file), "FILE", "refuse new tasks while this file exists")},
+    {TEXT ("busy-file", AT (busy_file), "FILE", "accept no new tasks while FILE exists")},
     {NUMBER ("detect-ms", AT (detect_ms), "MS", DETECT_MIN_MS, DETECT_MAX_MS,
-             "give a silent peer up after this; default 2500")},
+             "declare an unresponsive peer dead after this time; default 2500")},
     STACK_ENTRY (AT (stack_kib)),
     SIZE_ENTRIES (AT (input_mib), AT (result_mib)),
     RESULTS_ENTRIES (AT (results_mib), AT (keep_results), AT (keep_results_mib)),
     DATA_ENTRY (AT (data_mib)),
     {REAL ("keep-outcomes", AT (keep_outcomes_h), "HOURS", 0.001, 8760,
-           "keep outcomes of jobs that outlive their submitter for this long;\ndefault 24")},
+           "how long to store the results of detached jobs; default 24")},
     {NUMBER ("keep-outcomes-mib", AT (keep_outcomes_mib), "MIB", 1, 1 << 20,
-             "disk space for these outcomes; the largest is evicted first;\ndefault 4096")},
+             "disk quota for these results, of which the largest is evicted first; default 4096")},
     {TEXT ("journal", AT (journal), "DIR",
-           "keep jobs that outlive their submitter on disk, so that they go\non after a power cut; "
-           "DIR is for this peer only")},
+           "store replicas of jobs in DIR, so that they survive a power cut. Each peer needs its "
+           "own directory")},
     {NUMBER ("drain-ms", AT (drain_ms), "MS", 0, 86400000,
-             "on SIGTERM, finish work for this long; default 30000")},
-    {FLAG ("no-speculation", AT (no_speculation), "redo only what is lost, not what is late")},
+             "how long running tasks may continue after SIGTERM; default 30000")},
+    {FLAG ("no-speculation", AT (no_speculation),
+           "disable speculative execution: retry lost subtasks, but not stragglers")},
     {FLAG ("in-process", AT (in_process),
-           "run tasks in this process: quicker, but one that crashes\nends this peer")},
-    {MEMORY ("job-memory", AT (job_memory), "SIZE", MEMORY_MIN, MEMORY_MAX,
-             "memory that a job may use here, in all its processes, as\n500M or 4G; this and the "
-             "next three: no limit by default")},
+           "run tasks inside the daemon. Latency is lower, but a task that crashes takes the "
+           "daemon down")},
+    {MEMORY (
+        "job-memory", AT (job_memory), "SIZE", MEMORY_MIN, MEMORY_MAX,
+        "memory limit for all processes of a job on this host, such as 500M or 4G; default: none")},
     {NUMBER ("job-processes", AT (job_processes), "N", 1, 4000,
-             "processes that a job may have here")},
+             "maximum number of processes of a job on this host; default: no limit")},
     {REAL ("task-seconds", AT (task_seconds), "SECONDS", 0.1, 1e7,
-           "time that a task may run without a pause: it ends, or waits\nfor its subtasks")},
+           "maximum time that a task may run without finishing or waiting for subtasks; default: "
+           "no limit")},
     {NUMBER ("task-files", AT (task_files), "N", 32, 1048576,
-             "files that a process with tasks may have open")},
+             "maximum number of open files of an executor process")},
     {TEXT ("task-user", AT (task_user), "USER",
-           "run tasks as this user, so that they cannot read the key; peerd\nhas to be started as "
-           "root")},
+           "run tasks as USER, so that they cannot read the key; requires starting peerd as root")},
     {FLAG ("confine", AT (confine),
-           "keep tasks from other processes, and from further rights:\nsudo and ping do not work "
-           "in them")},
+           "prevent tasks from signalling other processes and from gaining privileges; sudo and "
+           "ping then fail in tasks")},
     {FLAG ("tcp-only", AT (tcp_only),
-           "TCP to peers of this host, too: slower, and encrypted with --key")},
+           "use TCP instead of Unix sockets for peers on this host, too")},
     {TEXT ("log-level", AT (log_level), "error|warning|notice|info|debug",
-           "how much the log has; default notice")},
+           "verbosity of the log; default notice")},
     {TEXT ("log-file", AT (log_file), "FILE",
-           "add the log to this file, which SIGHUP opens anew; default:\nstandard error")},
+           "append the log to FILE, which is reopened on SIGHUP; default: standard error")},
 };
 
 static const option_table TABLE = {
     .program = "peerd",
     .usage = "[OPTION]...",
-    .purpose = "The peer of a host: runs tasks for any peer of its cluster.",
+    .purpose = "The peerexec daemon: runs tasks for the other hosts of its cluster.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
-    .epilogue =
-        "SIGTERM or SIGINT: leave (hand back what has not started, finish the rest, at most\n"
-        "--drain-ms); a second one ends at once. SIGHUP: go on, read --config, modules and the\n"
-        "key again, and open --log-file anew. SIGQUIT: write to the log what this peer does.\n"
-        "Exit codes: 0 left as told; 1 could not run (port in use, name taken, bad module);\n"
-        "2 bad option or configuration.\n",
+    .epilogue = "SIGTERM or SIGINT drains the peer: it returns tasks that have not started, and "
+                "finishes the\n"
+                "others within --drain-ms. A second signal exits immediately. SIGHUP reloads "
+                "--config, the modules\n"
+                "and the key, and reopens --log-file. SIGQUIT logs the peer's state.\n"
+                "Exit codes: 0 stopped by a signal; 1 could not start (port in use, name taken, "
+                "invalid module);\n"
+                "2 invalid options or configuration.\n",
 };
 
 int settings_read (int argc, char **argv, struct settings *to, char why[CONFIG_WHY_SIZE])

@@ -29,48 +29,52 @@ enum { SCOUTS_MAX = 4, GRAIN_FACTOR = 16, GUESS_FACTOR = 4 };
 
 #define AT(member) offsetof (settings_t, member)
 static const option_entry ENTRIES[] = {
-    {LIST ("join", AT (join), "ADDRESS", "any peer of the cluster; may be given several times")},
-    {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX, "start N peers on loopback to tune on")},
+    {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
+    {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX, "start N peers on this host to tune with")},
     {TEXT ("profile", AT (profile), "PATH",
-           "file to write (and to start from), or a directory; "
-           "default:\n$XDG_DATA_HOME/peerexec/profiles")},
+           "profile to start from and to write, or a directory of profiles; default: "
+           "$XDG_DATA_HOME/peerexec/profiles")},
     {TEXT ("budget", AT (budget), "RUNS|TIME",
-           "so many runs, or so long (90s, 10m, 2h); default: at most\n12 runs for each branch "
-           "point")},
+           "stop after this many runs or this much time (90s, 10m, 2h); default: 12 runs for each "
+           "branch point")},
     {TEXT ("objective", AT (objective), "makespan|cost",
-           "makespan (default), or cost: makespan while extra work stays\nbelow --extra")},
+           "makespan minimises elapsed time (the default); cost does so while duplicate work stays "
+           "below --extra")},
     {REAL ("extra", AT (extra_percent), "PERCENT", 0.01, 1000,
            "duplicate work that --objective cost allows; default 5")},
     {NUMBER ("slots", AT (slots), "N", 1, 1024,
-             "tasks at once in this process; default: the processors")},
-    {TEXT ("name", AT (name), "NAME", "name of this process as a peer")},
+             "number of tasks to run at once on this host; default: the number of CPUs")},
+    {TEXT ("name", AT (name), "NAME", "peer name of this process")},
     KEY_ENTRY (AT (key)),
     CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
     STACK_ENTRY (AT (stack_kib)),
     FILES_ENTRIES (AT (with), AT (also)),
     {NUMBER ("seed", AT (seed), "N", 0, 1e15, "seed of the search; default 1")},
-    {TEXT ("plot", AT (plot), "DIR", "draw makespan against branch number, an SVG for each point")},
+    {TEXT ("plot", AT (plot), "DIR",
+           "write an SVG chart of makespan against branch number for each branch point")},
     {TEXT ("json", AT (json), "FILE",
            "write all runs and the result as JSON; - = standard output")},
     {FLAG ("grain", AT (grain),
-           "vary how much one subtask does, too: what the program asks for\nwith px_tunable (), or "
-           "px_for () for it")},
-    {FLAG ("quiet", AT (quiet), "no progress, no table")},
+           "also tune the granularity of subtasks: values of px_tunable () and the grain of px_for "
+           "()")},
+    {FLAG ("quiet", AT (quiet), "print neither progress nor the table of results")},
 };
 
 static const option_table TABLE = {
     .program = "peer-tune",
     .usage = "[OPTION]... PROGRAM TASK [ARG|-]",
-    .purpose =
-        "Find the branch numbers with which a task is done soonest on a cluster, and keep them\n"
-        "in a profile, from which peer-run and programs take them.",
+    .purpose = "Autotune the branch numbers of a task on a cluster.\n"
+               "The best ones are saved in a profile, which peer-run and programs can load.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
-    .epilogue = "PROGRAM is a module (MODULE.so), or a program of px_main (). TASK is 'name' or\n"
-                "'module.name'; neither its result nor what it prints is shown.\n"
-                "Ctrl-C ends the search and keeps the best so far; a second one ends at once.\n"
-                "Exit codes: 0 done; 1 the task failed; 2 wrong options, module, task or profile;\n"
-                "5 no peer answered, or there is nobody else; 130 interrupted.\n",
+    .epilogue =
+        "PROGRAM is a module (MODULE.so), or an executable that uses px_main (). TASK is 'name' "
+        "or\n"
+        "'module.name'. Its result and output are not shown.\n"
+        "Ctrl-C stops the search and saves the best numbers so far; a second Ctrl-C exits "
+        "immediately.\n"
+        "Exit codes: 0 success; 1 the task failed; 2 invalid options, module, task or profile;\n"
+        "5 no other peer responded; 130 interrupted.\n",
     .lost = EXIT_USAGE,
 };
 

@@ -100,10 +100,10 @@ static const char *const words[][2] = {
     [PX_BYSTANDER_TOO_LARGE] = {"takes no inputs or results of this size",
                                 "take no inputs or results of this size"},
     [PX_BYSTANDER_BUSY] = {"was busy", "were busy"},
-    [PX_BYSTANDER_LATE] = {"was still getting the program", "were still getting the program"},
-    [PX_BYSTANDER_SILENT] = {"did not answer", "did not answer"},
-    [PX_BYSTANDER_UNMET] = {"was not in touch yet", "were not in touch yet"},
-    [PX_BYSTANDER_UNFIT] = {"does not fit --need", "do not fit --need"},
+    [PX_BYSTANDER_LATE] = {"was still fetching the program", "were still fetching the program"},
+    [PX_BYSTANDER_SILENT] = {"did not respond", "did not respond"},
+    [PX_BYSTANDER_UNMET] = {"had not connected yet", "had not connected yet"},
+    [PX_BYSTANDER_UNFIT] = {"does not match --need", "do not match --need"},
     [PX_BYSTANDER_OLDER] =
         {"runs an older release, without --need, px_branch_options.once, PX_GLOBAL (), "
          "or versions of tasks with --with",
@@ -171,7 +171,7 @@ size_t pxi_bystanders_print (px_bystander *bystanders, size_t n, size_t n_there,
     if (!to)
         return 0;
     qsort (bystanders, n, sizeof *bystanders, by_cause);
-    fprintf (to, "%zu of %zu other peers did not help: ", n, n_there);
+    fprintf (to, "%zu of %zu other peers %s not used: ", n, n_there, n == 1 ? "was" : "were");
     for (size_t i = 0, next; i < n; i = next) {
         for (next = i + 1; next < n && by_cause (&bystanders[i], &bystanders[next]) == 0;)
             next++;

@@ -23,13 +23,14 @@
 
 /* The options of peer-cc, which the dispatcher has, too. */
 #define CALL_ENTRIES(join_at, key_at, cluster_at, need_at, slots_at)                               \
-    {LIST ("join", join_at, "ADDRESS", "any peer of the cluster; may be given several times")},    \
+    {LIST ("join", join_at, "ADDRESS", "address of any peer of the cluster (repeatable)")},        \
         KEY_ENTRY (key_at), CLUSTER_ENTRY (cluster_at, "--join and --key"),                        \
-        {TEXT ("need", need_at, "NEED", "use only hosts that fit, as 'memory>=4G'")},              \
+        {TEXT ("need", need_at, "NEED",                                                            \
+               "use only hosts that match this constraint, such as 'memory>=4G'")},                \
     {                                                                                              \
         NUMBER ("jobs", slots_at, "N", 1, 1024,                                                    \
-                "compilers that run at once on this host; default: the slots of\nits peerd, or "   \
-                "else its processors")                                                             \
+                "number of compilers to run at once on this host; default: the slots of its "      \
+                "peerd, or the number of CPUs")                                                    \
     }
 
 typedef enum call_kind {

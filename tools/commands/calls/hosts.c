@@ -63,7 +63,7 @@ bool hosts_leave_out (hosts *of, const char *name, const char *why, char line[PX
     host->out_ns = px_deadline_ns (OUT_NS);
     host->is_told |= is_news;
     if (is_news)
-        causes_print (line, PX_WHY_SIZE, name, "does not help", why);
+        causes_print (line, PX_WHY_SIZE, name, "is not used", why);
     hosts_look (of);
     return is_news;
 }
