@@ -1,11 +1,11 @@
-/* peer-jobs: the jobs of a cluster, asked from any peer. What peers answer is joined by agent/lasting/listing.c. */
+/* peer-jobs: the jobs of a cluster, asked from any peer. What peers answer is joined by agent/failover/listing.c. */
 #include <inttypes.h>
 #include <jansson.h>
 #include <poll.h>
 #include <stdio.h>
 #include <time.h>
 
-#include "agent/lasting/listing.h"
+#include "agent/failover/listing.h"
 #include "common/cluster.h"
 #include "common/files.h"
 #include "common/job_json.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/look/status.h"
+#include "agent/monitor/status.h"
 #include "base/clock.h"
 #include "base/names.h"
 #include "common/cluster.h"

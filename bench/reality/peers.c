@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/look/status.h"
+#include "agent/monitor/status.h"
 #include "core/limits.h"
 #include "reality/reality.h"
 

@@ -4,11 +4,11 @@
 #include "agent/compare.h"
 #include "agent/device/devices.h"
 #include "agent/joins.h"
-#include "agent/lasting/lasting.h"
+#include "agent/failover/failover.h"
 #include "agent/mail.h"
 #include "agent/requests.h"
 #include "agent/state.h"
-#include "agent/travel/travel.h"
+#include "agent/transfer/transfer.h"
 #include "wire/chain.h"
 
 uint32_t pxi_apply_code (pxi_result result, const pxi_bytes *bytes)

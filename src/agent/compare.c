@@ -12,7 +12,7 @@
 #include "agent/mail.h"
 #include "agent/root.h"
 #include "agent/state.h"
-#include "agent/travel/travel.h"
+#include "agent/transfer/transfer.h"
 #include "base/print.h"
 #include "wire/difference.h"
 #include "wire/text.h"

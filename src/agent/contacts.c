@@ -14,8 +14,8 @@
 
 #include "agent/discovery.h"
 #include "agent/joins.h"
-#include "agent/look/look.h"
-#include "agent/look/status.h"
+#include "agent/monitor/monitor.h"
+#include "agent/monitor/status.h"
 #include "agent/loop.h"
 #include "agent/state.h"
 #include "base/clock.h"

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "agent/joins.h"
-#include "agent/look/look.h"
+#include "agent/monitor/monitor.h"
 #include "agent/loop.h"
 #include "agent/state.h"
 #include "base/number.h"

@@ -11,8 +11,8 @@
 #include <string.h>
 
 #include "agent/device/devices.h"
-#include "agent/lasting/lasting.h"
-#include "agent/look/look.h"
+#include "agent/failover/failover.h"
+#include "agent/monitor/monitor.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
 #include "agent/notices.h"
@@ -23,7 +23,7 @@
 #include "agent/progress.h"
 #include "agent/root.h"
 #include "agent/state.h"
-#include "agent/travel/travel.h"
+#include "agent/transfer/transfer.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/error.h"

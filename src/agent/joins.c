@@ -4,7 +4,7 @@
 #include "agent/agent.h"
 #include "agent/contacts.h"
 #include "agent/discovery.h"
-#include "agent/look/status.h"
+#include "agent/monitor/status.h"
 #include "agent/loop.h"
 #include "agent/state.h"
 #include "base/error.h"

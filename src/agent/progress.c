@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 #include "agent/jobs.h"
-#include "agent/look/facts.h"
-#include "agent/look/look.h"
+#include "agent/monitor/facts.h"
+#include "agent/monitor/monitor.h"
 #include "agent/mail.h"
 #include "agent/process/executors.h"
 #include "agent/root.h"

@@ -12,11 +12,11 @@
 
 #include "agent/ask.h"
 #include "agent/host.h"
-#include "agent/look/facts.h"
+#include "agent/monitor/facts.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
 #include "agent/state.h"
-#include "agent/travel/travel.h"
+#include "agent/transfer/transfer.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/print.h"

@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "agent/jobs.h"
-#include "agent/look/look.h"
+#include "agent/monitor/monitor.h"
 #include "agent/loop.h"
 #include "agent/process/executors.h"
 #include "agent/recall.h"

@@ -1,6 +1,6 @@
 /* The outcome is set once and then only read; everything that changes is under the lock. */
 #include "agent/root.h"
-#include "agent/travel/travel.h"
+#include "agent/transfer/transfer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,8 +9,8 @@
 
 #include <peerexec/talk.h>
 
-#include "agent/look/look.h"
-#include "agent/look/timeline.h"
+#include "agent/monitor/monitor.h"
+#include "agent/monitor/timeline.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/descriptor.h"

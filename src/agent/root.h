@@ -56,7 +56,7 @@ typedef struct pxi_root {
     bool is_cancelled; /* elsewhere, as far as this peer could */
     /* the peer that runs it, and when that was heard last; 0 = not known */
     uint64_t runner, runner_ns;
-    /* Answers of peers about its outcome (agent/lasting/retention.c); 0 = none. */
+    /* Answers of peers about its outcome (agent/failover/retention.c); 0 = none. */
     uint64_t held_ns;            /* time when one last said that it holds the outcome */
     uint32_t fate;               /* pxi_outcome_fate: why one no longer has it */
     uint64_t fate_peer, fate_ns; /* that peer, and the time of the first such answer */
@@ -90,7 +90,7 @@ typedef struct pxi_root {
     bool passing;        /* a thread is calling it */
     pxi_talked talked;
     int fd; /* for px_job_fd (); -1 = nobody has asked */
-    /* files of tasks that the application has not taken: agent/travel/files.h */
+    /* files of tasks that the application has not taken: agent/transfer/files.h */
     struct pxi_delivery *deliveries;
     uint64_t done_ns;
     pxi_traced *traced;

@@ -38,9 +38,9 @@ struct pxi_agent {
     uint64_t alarm_sequence;
     pxi_agent_alarm progress, printing;
 
-    struct pxi_look *look;       /* agent/look: what people see */
-    struct pxi_lasting *lasting; /* agent/lasting: jobs that outlive their peer */
-    struct pxi_travel *travel;   /* agent/travel: programs and large files */
+    struct pxi_look *look;       /* agent/monitor: what people see */
+    struct pxi_lasting *lasting; /* agent/failover: jobs that outlive their peer */
+    struct pxi_travel *travel;   /* agent/transfer: programs and large files */
     struct pxi_mail *mail;
     struct pxi_requests *requests;
     struct pxi_recalls *recalls;
@@ -48,7 +48,7 @@ struct pxi_agent {
     struct pxi_neighbours *neighbours; /* NULL = this peer counts its slots alone */
     bool shares_host;                  /* nobody has set the number of its slots */
     struct pxi_retiring *retiring;
-    char *facts;                       /* of this host: agent/look/facts.h */
+    char *facts;                       /* of this host: agent/monitor/facts.h */
     struct pxi_deaths *deaths;         /* of executors, by tasks that were named */
     struct pxi_agent_devices *devices; /* NULL = none are wanted */
     struct pxi_bans *bans;         /* kernels that are barred from devices; NULL = none is known */

@@ -1,7 +1,7 @@
 /* Requests of applications about their jobs, on their way to the loop. */
 #include "agent/agent.h"
 #include "agent/jobs.h"
-#include "agent/lasting/lasting.h"
+#include "agent/failover/failover.h"
 #include "agent/loop.h"
 #include "agent/root.h"
 #include "agent/state.h"

@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "agent/lasting/listing.h"
+#include "agent/failover/listing.h"
 #include "api/job.h"
 #include "api/keep.h"
 #include "api/peer.h"

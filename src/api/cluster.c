@@ -12,7 +12,7 @@
 
 #include <peerexec/key.h>
 
-#include "agent/look/status.h"
+#include "agent/monitor/status.h"
 #include "api/keep.h"
 #include "base/clock.h"
 #include "base/descriptor.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "agent/travel/travel.h"
+#include "agent/transfer/transfer.h"
 #include "api/job.h"
 #include "api/keep.h"
 #include "api/peer.h"

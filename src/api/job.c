@@ -5,7 +5,7 @@
 
 #include <peerexec/verify.h>
 
-#include "agent/look/facts.h"
+#include "agent/monitor/facts.h"
 #include "agent/spec.h"
 #include "api/console.h"
 #include "api/job.h"

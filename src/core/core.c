@@ -15,7 +15,7 @@
 #include "core/estimate.h"
 #include "core/feed.h"
 #include "core/fit.h"
-#include "core/lasting/lasting.h"
+#include "core/failover/failover.h"
 #include "core/lease.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"

@@ -5,7 +5,7 @@ core_src = core_need_src + files(
   'timer.c', 'unable.c', 'verify.c', 'why.c', 'worker.c',
   'data/data.c', 'data/hold.c', 'data/near.c', 'data/read.c', 'data/recipe.c',
   'devices/ask.c', 'devices/chunk.c', 'devices/cut.c', 'devices/device.c', 'devices/rank.c',
-  'lasting/heir.c', 'lasting/inherit.c', 'lasting/kept.c', 'lasting/start.c',
+  'failover/heir.c', 'failover/inherit.c', 'failover/kept.c', 'failover/start.c',
   'members/gossip.c', 'members/handshake.c', 'members/news.c', 'members/view.c',
   'programs/bring.c', 'programs/spread.c',
   'requests/chase.c', 'requests/home.c', 'requests/known.c', 'requests/replaced.c', 'requests/request.c')

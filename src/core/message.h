@@ -83,7 +83,7 @@ enum {
     /* BRING and PROGRAM: sends the programs that it has. Also PXI_REASON of wire/codec.h. Only what goes with programs
      * has a higher level, because peers that get none of ours count as of the level below (agent/mail.c) */
     PXI_LEVEL_PROGRAMS = 7,
-    /* takes large files that tasks deliver: agent/travel/offers.c. Goes with programs */
+    /* takes large files that tasks deliver: agent/transfer/offers.c. Goes with programs */
     PXI_LEVEL_FILES = 8,
     PXI_LEVEL = PXI_LEVEL_FILES,
 };

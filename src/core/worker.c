@@ -9,7 +9,7 @@
 #include "core/data/data.h"
 #include "core/devices/devices.h"
 #include "core/fit.h"
-#include "core/lasting/lasting.h"
+#include "core/failover/failover.h"
 #include "core/lease.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"

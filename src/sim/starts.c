@@ -1,4 +1,4 @@
-/* Start times of jobs, as the agent handles them (agent/lasting/starts.c): a peer holds a root back until its wall
+/* Start times of jobs, as the agent handles them (agent/failover/starts.c): a peer holds a root back until its wall
  * clock has reached the start.
  *
  *   start       no root begins before a wall clock has reached its start, and none that has begun waits again
@@ -6,7 +6,7 @@
  * The wall clocks of peers differ, and faults set them. */
 #include <stdlib.h>
 
-#include "core/lasting/start.h"
+#include "core/failover/start.h"
 #include "sim/state.h"
 
 #define EPOCH_NS (UINT64_C (1) << 60) /* Unix time at the beginning of the world */

@@ -61,8 +61,8 @@ bool pxi_codec_peek_refusal (const void *data, size_t size, uint16_t *version);
  * what tasks printed, see wire/batch.h, for peers of PXI_LEVEL_OUTPUT; as text, for peers of PXI_LEVEL_NEEDS, why the
  * sender cannot run a program, or does not fit what a job needs: the sequence number is the key of its digest, or that
  * of the need; with a third frame, which releases up to 0.3.0 ignore, why a kernel is barred: agent/device/bans.c;
- * for peers of PXI_LEVEL_RESULTS, what agent/lasting/cancel.c and agent/lasting/follow.c say of a job; for
- * peers of PXI_LEVEL_FILES, what agent/travel/offers.c says of a file): kind >= 64; the body is frame 1. */
+ * for peers of PXI_LEVEL_RESULTS, what agent/failover/cancel.c and agent/failover/follow.c say of a job; for
+ * peers of PXI_LEVEL_FILES, what agent/transfer/offers.c says of a file): kind >= 64; the body is frame 1. */
 enum {
     PXI_STATUS_ASK = 64,
     PXI_STATUS = 65,

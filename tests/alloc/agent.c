@@ -9,7 +9,7 @@
 #include <peerexec/peerexec.h>
 
 #include "agent/blob.h"
-#include "agent/lasting/listing.h"
+#include "agent/failover/listing.h"
 #include "agent/process/pipe.h"
 #include "agent/root.h"
 #include "agent/spare.h"

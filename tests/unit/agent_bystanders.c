@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/look/look.h"
-#include "agent/look/state.h"
+#include "agent/monitor/monitor.h"
+#include "agent/monitor/state.h"
 #include "agent/state.h"
 
 #define COUNT(array) (sizeof (array) / sizeof *(array))

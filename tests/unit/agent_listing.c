@@ -3,7 +3,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "agent/lasting/listing.h"
+#include "agent/failover/listing.h"
 #include "leak.h"
 
 #define ID "0123456789abcdefghjkmnpqrs" /* without its last digit, others can be told apart */

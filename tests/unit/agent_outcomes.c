@@ -7,9 +7,9 @@
 
 #include "agent/blob.h"
 #include "agent/jobs.h"
-#include "agent/lasting/lasting.h"
-#include "agent/lasting/state.h"
-#include "agent/look/status.h"
+#include "agent/failover/failover.h"
+#include "agent/failover/state.h"
+#include "agent/monitor/status.h"
 #include "agent/root.h"
 #include "agent/spec.h"
 #include "agent/state.h"

@@ -3,7 +3,7 @@
 
 #include "agent/blob.h"
 #include "agent/jobs.h"
-#include "agent/lasting/lasting.h"
+#include "agent/failover/failover.h"
 #include "agent/spec.h"
 #include "agent/state.h"
 #include "agent_rig.h"

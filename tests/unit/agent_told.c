@@ -4,7 +4,7 @@
 
 #include "agent/blob.h"
 #include "agent/joins.h"
-#include "agent/look/state.h"
+#include "agent/monitor/state.h"
 #include "agent/mail.h"
 #include "agent/state.h"
 #include "agent_rig.h"

@@ -325,7 +325,7 @@ def files_open_with_what_they_decide(project):
 WALL_CLOCK = re.compile(r'\b(CLOCK_REALTIME|pxi_clock_unix_ns|gettimeofday|timespec_get|localtime|gmtime)\b'
                         r'|\btime \((NULL|0|&)')
 WALL_CLOCK_ALLOWED = {'src/base/clock.c', 'src/base/clock.h', 'src/agent/open.c',
-                      'src/agent/lasting/starts.c'}  # a start time that people have set
+                      'src/agent/failover/starts.c'}  # a start time that people have set
 
 
 def the_wall_clock_decides_nothing(project):

@@ -11,7 +11,7 @@
 #include "agent/blob.h"
 #include "agent/inbox.h"
 #include "agent/jobs.h"
-#include "agent/look/timeline.h"
+#include "agent/monitor/timeline.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
 #include "agent/open.h"

@@ -11,7 +11,7 @@
 #include <peerexec/peerexec.h>
 
 #include "agent/blob.h"
-#include "agent/look/status.h"
+#include "agent/monitor/status.h"
 #include "leak.h"
 #include "net/transport.h"
 #include "wire/codec.h"

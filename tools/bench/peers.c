@@ -2,7 +2,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "agent/look/status.h"
+#include "agent/monitor/status.h"
 #include "bench.h"
 #include "common/executor.h"
 #include "common/hosts.h"

@@ -1,6 +1,6 @@
 /* If no option says which peers a run uses, those of the cluster file are taken, as by all tools. */
 
-#include "agent/look/status.h"
+#include "agent/monitor/status.h"
 #include "bench.h"
 #include "common/cluster.h"
 #include "common/output.h"

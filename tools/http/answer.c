@@ -9,7 +9,7 @@
 
 #include <jansson.h>
 
-#include "agent/lasting/listing.h"
+#include "agent/failover/listing.h"
 #include "core/limits.h"
 #include "http/cluster.h"
 #include "wire/id.h"
@@ -92,7 +92,7 @@ static enum MHD_Result send_file (struct MHD_Connection *connection, const page_
 /* ---- cancelling ------------------------------------------------------------------------------- */
 
 /* First all peers in reach say which jobs they have, and then each is asked to cancel the job. Peers that run no root
- * pass the question on to the submitter's peer, which may be reached by nobody else: see agent/lasting/cancel.c. */
+ * pass the question on to the submitter's peer, which may be reached by nobody else: see agent/failover/cancel.c. */
 
 struct search {
     char **addresses;

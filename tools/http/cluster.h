@@ -9,7 +9,7 @@
 
 #include <jansson.h>
 
-#include "agent/look/status.h"
+#include "agent/monitor/status.h"
 #include "core/message.h"
 
 enum {

@@ -9,7 +9,7 @@ enum {
     STEP_MS = 15000 /* between the moments that are compared for the expected end */
 };
 
-/* Words by which a peer says what it has of a job (agent/look/status.h), the least first, and what people read. Jobs
+/* Words by which a peer says what it has of a job (agent/monitor/status.h), the least first, and what people read. Jobs
  * that have ended well are no longer shown. */
 static const struct {
     const char *has;

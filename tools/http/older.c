@@ -2,7 +2,7 @@
  * somebody has been looking. */
 #include <stdlib.h>
 
-#include "agent/lasting/listing.h"
+#include "agent/failover/listing.h"
 #include "base/number.h"
 #include "http/cluster.h"
 #include "wire/id.h"

@@ -15,7 +15,7 @@
 
 #include "agent/device/bans.h"
 #include "agent/event_loop.h"
-#include "agent/look/facts.h"
+#include "agent/monitor/facts.h"
 #include "agent/loop.h"
 #include "agent/state.h"
 #include "base/clock.h"

@@ -12,7 +12,7 @@
 
 #include "agent/event_loop.h"
 #include "agent/jobs.h"
-#include "agent/look/look.h"
+#include "agent/monitor/monitor.h"
 #include "agent/loop.h"
 #include "agent/process/processes.h"
 #include "agent/process/verdict.h"

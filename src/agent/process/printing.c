@@ -17,7 +17,7 @@
 #include <string.h>
 
 #include "agent/jobs.h"
-#include "agent/lasting/lasting.h"
+#include "agent/failover/failover.h"
 #include "agent/mail.h"
 #include "agent/process/executors.h"
 #include "agent/process/unsettled.h"

@@ -17,7 +17,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/look/look.h"
+#include "agent/monitor/monitor.h"
 #include "agent/process/frame.h"
 #include "agent/process/verdict.h"
 #include "base/assert.h"

@@ -12,13 +12,13 @@
 #include <string.h>
 
 #include "agent/event_loop.h"
-#include "agent/look/look.h"
+#include "agent/monitor/monitor.h"
 #include "agent/loop.h"
 #include "agent/process/lines.h"
 #include "agent/process/printing.h"
 #include "agent/process/verdict.h"
 #include "agent/state.h"
-#include "agent/travel/travel.h"
+#include "agent/transfer/transfer.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/error.h"

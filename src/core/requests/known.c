@@ -11,7 +11,7 @@
  * first. So no outcome is evicted for a much larger one.
  *
  * Invariants: each entry is in the map, the list and the heap of its room, whose n and bytes are the sums of them. */
-#include "core/lasting/lasting.h"
+#include "core/failover/failover.h"
 #include "core/state.h"
 #include "core/verify.h"
 

@@ -16,7 +16,7 @@
 #include <stdlib.h>
 
 #include "core/branch.h"
-#include "core/lasting/lasting.h"
+#include "core/failover/failover.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"
 #include "core/slots.h"

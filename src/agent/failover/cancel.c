@@ -1,0 +1,160 @@
+/* Cancelling a job from another peer than the one that runs its root.
+ *
+ * The sender does not know which peer that is, so it tells all peers in reach. The specification of a job with copies
+ * has a digest of a secret (agent/spec.h). An application that has the secret can cancel the job from anywhere. Without
+ * the secret, only a process of the user who runs the peer can cancel it there, from the same host: the kernel says who
+ * is at the other end of such a link (net/socket.h). With a cluster's key, that process also needs the key.
+ *
+ * The administrator of a cluster can cancel each job (PXI_STATUS_CANCEL, agent/monitor/status.h). A tool asks all peers
+ * that it reaches. The peer of the submitter may be reached by nobody but the peers that work for it, so these pass the
+ * question on. A peer with a key obeys everybody who has that key: they can run any program here. A peer without a key
+ * obeys its own user on its own host.
+ *
+ * An application that cancels a job with copies hears its outcome (agent/failover/outcomes.c). If the job has no copies,
+ * the peer that has stopped it answers. */
+#include <jansson.h>
+#include <string.h>
+
+#include "agent/jobs.h"
+#include "agent/failover/failover.h"
+#include "agent/monitor/report.h"
+#include "agent/monitor/status.h"
+#include "agent/loop.h"
+#include "agent/mail.h"
+#include "agent/root.h"
+#include "agent/spec.h"
+#include "agent/state.h"
+#include "wire/codec.h"
+#include "wire/id.h"
+
+enum { WORDS = 3 }; /* origin and number of the job, and its secret; 0 = none */
+
+static bool runs_here (pxi_agent *agent, pxi_job_id id)
+{
+    const pxi_agent_job *job = pxi_jobs_find (agent, id);
+    return job && job->spec && pxi_core_root (agent->core, id).runs;
+}
+
+/* Cancel a job that runs here. Return true if it has no copies: then applications elsewhere hear nothing from
+ * the core. */
+static bool stop (pxi_agent *agent, pxi_job_id id, const char *why)
+{
+    const pxi_agent_job *job = pxi_jobs_find (agent, id);
+    bool has_copies = pxi_core_root (agent->core, id).tells_outcome;
+    if (job->root) {
+        pxi_root *root = pxi_root_acquire (job->root);
+        pxi_jobs_cancel (agent, root, PX_ECANCELLED, why);
+        pxi_root_release (root);
+    } else {
+        pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_JOB_CANCEL, .job = id});
+    }
+    return !has_copies;
+}
+
+/* Return as stop (); false if the job does not run here, or may not be cancelled. */
+static bool cancel_here (pxi_agent *agent, pxi_job_id id, uint64_t secret, bool is_near)
+{
+    const pxi_agent_job *job = pxi_jobs_find (agent, id);
+    if (!runs_here (agent, id))
+        return false;
+    if (secret ? !pxi_spec_opens (job->spec, secret) : !is_near) {
+        pxi_log (&agent->log, PX_LOG_WARNING, "job", "another peer has tried to cancel a job %s",
+                 secret ? "with a wrong id" : "without its secret");
+        return false;
+    }
+    return stop (agent, id, "cancelled by its id");
+}
+
+static void has_ended (pxi_agent *agent, pxi_job_id id)
+{
+    pxi_outcomes_end_attached (agent, id, PX_ECANCELLED, "cancelled by its id");
+}
+
+void pxi_cancel_elsewhere (pxi_agent *agent, pxi_root *root)
+{
+    const uint64_t words[WORDS] = {root->id.origin, root->id.number, root->secret};
+    root->is_cancelled = true;
+    pxi_tell_peers (agent, 0, PXI_CANCEL_JOB, words, WORDS);
+    if (cancel_here (agent, root->id, root->secret, true))
+        has_ended (agent, root->id);
+}
+
+bool pxi_cancel_receives (pxi_agent *agent, pxi_link link, const pxi_bytes *body)
+{
+    uint64_t words[WORDS];
+    if (!pxi_words_decode (body, words, WORDS))
+        return false;
+    const pxi_job_id id = {words[0], words[1]};
+    if (cancel_here (agent, id, words[2], pxi_transport_is_near (agent->transport, link)))
+        pxi_tell_back (agent, link, PXI_JOB_CANCELLED, words, WORDS - 1);
+    return true;
+}
+
+bool pxi_cancel_hears (pxi_agent *agent, const pxi_bytes *body)
+{
+    uint64_t words[WORDS - 1];
+    if (!pxi_words_decode (body, words, WORDS - 1))
+        return false;
+    has_ended (agent, (pxi_job_id){words[0], words[1]});
+    return true;
+}
+
+/* ---- for the administrator ------------------------------------------------------------------- */
+
+/* Return whether the process at the other end may run any program here. */
+static bool is_trusted (const pxi_agent *agent, pxi_link link)
+{
+    return agent->config.key || pxi_transport_is_near (agent->transport, link);
+}
+
+/* Pass the question on to the peer where the job was submitted, along the link by which it gives work to this one. A
+ * peer of an earlier release answers something else, which is dropped. */
+static bool pass_on (pxi_agent *agent, uint64_t origin, const pxi_bytes *question)
+{
+    const pxi_seen *seen = origin == agent->id ? NULL : pxi_mail_seen (agent, origin);
+    if (!seen || !seen->link || !is_trusted (agent, seen->link))
+        return false;
+    return pxi_tell (agent, &(pxi_address){0}, seen->link, PXI_STATUS_ASK, 0,
+                     pxi_bytes_copy (pxi_bytes_data (question), pxi_bytes_size (question)));
+}
+
+/* Return the word for the result of the question; for "refused", `why` has the reason. */
+static const char *obey (pxi_agent *agent, pxi_link link, pxi_job_id id, const pxi_bytes *question,
+                         const char **why)
+{
+    bool may = is_trusted (agent, link);
+    if (!runs_here (agent, id))
+        return may && pass_on (agent, id.origin, question) ? "told" : "unknown";
+    if (!may) {
+        pxi_log (&agent->log, PX_LOG_WARNING, "job",
+                 "another host or user has tried to cancel a job, without a key");
+        *why = "this cluster has no key, so only the user who runs the job's peer can cancel it, "
+               "on its host";
+        return "refused";
+    }
+    static const char how[] = "cancelled by an administrator of the cluster";
+    if (stop (agent, id, how))
+        pxi_outcomes_end_attached (agent, id, PX_ECANCELLED, how);
+    return "cancelled";
+}
+
+pxi_bytes *pxi_cancel_answer (pxi_agent *agent, pxi_link link, const pxi_bytes *question)
+{
+    const size_t word_size = sizeof PXI_STATUS_CANCEL, size = pxi_bytes_size (question);
+    char text[sizeof PXI_STATUS_CANCEL + PXI_ID_SIZE] = "";
+    const char *why = "", *end = "refused";
+    char wrong[PX_WHY_SIZE];
+    pxi_job_id id;
+    uint64_t secret;
+    if (size < word_size ||
+        memcmp (pxi_bytes_data (question), PXI_STATUS_CANCEL " ", word_size) != 0)
+        return NULL;
+    memcpy (text, pxi_bytes_data (question), size < sizeof text ? size : sizeof text - 1);
+    if (pxi_id_read (text + word_size, &id, &secret, wrong) == PX_OK)
+        end = obey (agent, link, id, question, &why);
+    else
+        why = wrong;
+    json_t *answer = json_pack ("{s:s, s:s, s:s, s:s}", "name", agent->name, "version",
+                                PX_VERSION_TEXT, "cancel", end, "why", why);
+    return pxi_report_pack (answer, PXI_STATUS_SIZE_MAX);
+}

@@ -1,0 +1,230 @@
+/* Joins the answers of all peers to one list of jobs.
+ *
+ * An outcome counts more than a running root, a running root more than a copy of it, and a copy more than subtasks. The
+ * answer of a peer that has lost its master of a job counts least: if no other peer has anything, the job is lost.
+ *
+ * This file checks the answers, because they end up on terminals. */
+#include "agent/failover/listing.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/monitor/status.h"
+#include "wire/id.h"
+#include "wire/text.h"
+
+enum { FIRST_ROOM = 256, JOBS_MAX = 1 << 20 };
+
+typedef struct pxi_listed_job {
+    px_job_info info;
+    uint32_t weight; /* place in `parts`, from 1 */
+    uint32_t order;  /* by which equal entries of one job are sorted */
+} pxi_listed_job;
+
+/* Words by which a peer says what it has of a job, the least first, and the state that the job is in. */
+static const struct {
+    const char *name;
+    px_job_state state;
+} parts[] = {
+    {"lost", PX_JOB_LOST},     {"works", PX_JOB_RUNNING}, {"keeps", PX_JOB_RUNNING},
+    {"waits", PX_JOB_WAITING}, {"runs", PX_JOB_RUNNING},  {"cancelled", PX_JOB_CANCELLED},
+    {"failed", PX_JOB_FAILED}, {"done", PX_JOB_DONE},
+};
+enum { N_PARTS = sizeof parts / sizeof *parts };
+
+/* ---- taking ---------------------------------------------------------------------------------- */
+
+static const char *text_of (const json_t *object, const char *name)
+{
+    const char *text = json_string_value (json_object_get (object, name));
+    return text ? text : "";
+}
+
+static uint64_t number_of (const json_t *object, const char *name)
+{
+    json_int_t value = json_integer_value (json_object_get (object, name));
+    return value > 0 ? (uint64_t)value : 0;
+}
+
+/* Copy text that fits a line of a terminal. */
+static void copy_text (char *to, size_t size, const char *from)
+{
+    pxi_text_clean (to, size - 1, from, strlen (from));
+    for (; *to; to++) {
+        if (*to == '\n' || *to == '\t')
+            *to = '?';
+    }
+}
+
+static pxi_listed_job *new_entry (pxi_listing *listing)
+{
+    if (listing->n == listing->n_max) {
+        uint32_t n_max = listing->n_max ? 2 * listing->n_max : FIRST_ROOM;
+        pxi_listed_job *larger =
+            n_max <= JOBS_MAX ? realloc (listing->jobs, n_max * sizeof *larger) : NULL;
+        if (!larger) {
+            listing->is_out_of_memory = true;
+            return NULL;
+        }
+        listing->jobs = larger;
+        listing->n_max = n_max;
+    }
+    pxi_listed_job *added = &listing->jobs[listing->n];
+    *added = (pxi_listed_job){.info = {.size = sizeof added->info}, .order = listing->n};
+    return added;
+}
+
+/* Add an entry, unless the peer uses a word that is not known. */
+static void take_job (pxi_listing *listing, pxi_job_id id, const char *part, const json_t *entry)
+{
+    pxi_listed_job *added = new_entry (listing);
+    for (uint32_t i = 0; added && i < N_PARTS; i++) {
+        if (strcmp (part, parts[i].name) != 0)
+            continue;
+        added->weight = i + 1;
+        added->info.state = parts[i].state;
+        added->info.n_heirs = strcmp (part, "keeps") == 0;
+        pxi_id_print (id, 0, added->info.id);
+        copy_text (added->info.name, sizeof added->info.name, text_of (entry, "name"));
+        copy_text (added->info.submitter, sizeof added->info.submitter,
+                   text_of (entry, "submitter"));
+        added->info.submitted_s = number_of (entry, "since");
+        added->info.starts_s = number_of (entry, "starts");
+        added->info.subtasks_done = number_of (entry, "done");
+        added->info.subtasks_known = number_of (entry, "known");
+        listing->n++;
+    }
+}
+
+static void take_roster (pxi_listing *listing, const json_t *roster)
+{
+    const json_t *entry;
+    size_t i;
+    json_array_foreach (roster, i, entry) {
+        pxi_job_id id;
+        uint64_t secret;
+        if (pxi_id_read (text_of (entry, "id"), &id, &secret, NULL) == PX_OK)
+            take_job (listing, id, text_of (entry, "has"), entry);
+    }
+}
+
+json_t *pxi_listing_older (const json_t *answer)
+{
+    const json_t *job;
+    size_t i;
+    json_t *jobs = json_array ();
+    json_array_foreach (json_object_get (answer, "jobs"), i, job) {
+        bool runs = json_is_true (json_object_get (job, "mine"));
+        const pxi_job_id job_id = {.origin = strtoull (text_of (job, "origin"), NULL, 10),
+                                   .number = strtoull (text_of (job, "number"), NULL, 10)};
+        char id[PXI_ID_SIZE];
+        pxi_id_print (job_id, 0, id);
+        json_array_append_new (jobs, json_pack ("{s:s, s:s, s:s, s:s, s:I, s:s}", "id", id, "name",
+                                                text_of (job, runs ? "task" : "module"),
+                                                "submitter", runs ? text_of (answer, "name") : "",
+                                                "has", runs ? "runs" : "works", "age_ms",
+                                                (json_int_t)number_of (job, "age_ms"), "bystanders",
+                                                text_of (job, "bystanders")));
+    }
+    return jobs;
+}
+
+/* Return false for the second answer of a peer that has several addresses. */
+static bool is_first (pxi_listing *listing, uint64_t peer)
+{
+    for (uint32_t i = 0; i < listing->n_peers; i++) {
+        if (listing->peers[i] == peer)
+            return false;
+    }
+    if (listing->n_peers < PXI_STATUS_PEERS_MAX)
+        listing->peers[listing->n_peers++] = peer;
+    return true;
+}
+
+void pxi_listing_take (void *context, const char *address, const json_t *answer)
+{
+    pxi_listing *listing = context;
+    json_t *roster = json_object_get (answer, "roster");
+    if (!is_first (listing, strtoull (text_of (answer, "id"), NULL, 10)))
+        return;
+    roster = roster ? json_incref (roster) : pxi_listing_older (answer);
+    take_roster (listing, roster);
+    json_decref (roster);
+    listing->n_left_out += number_of (answer, "roster_left_out");
+}
+
+/* ---- joining --------------------------------------------------------------------------------- */
+
+/* Sort by job; within a job, the entry that counts most comes first. */
+static int by_job (const void *a, const void *b)
+{
+    const pxi_listed_job *left = a, *right = b;
+    int order = strcmp (left->info.id, right->info.id);
+    if (order == 0 && left->weight != right->weight)
+        order = left->weight > right->weight ? -1 : 1;
+    return order ? order : left->order < right->order ? -1 : 1;
+}
+
+static int by_age (const void *a, const void *b)
+{
+    const px_job_info *left = &((const pxi_listed_job *)a)->info,
+                      *right = &((const pxi_listed_job *)b)->info;
+    if (left->submitted_s != right->submitted_s)
+        return left->submitted_s < right->submitted_s ? -1 : 1;
+    return strcmp (left->id, right->id);
+}
+
+/* Complete an entry. A peer that only works for a job may know no more than the name of its module. */
+static void join (px_job_info *to, const px_job_info *from)
+{
+    to->n_heirs += from->n_heirs;
+    if (!to->submitter[0])
+        memcpy (to->submitter, from->submitter, sizeof to->submitter);
+    if (strlen (from->name) > strlen (to->name))
+        memcpy (to->name, from->name, sizeof to->name);
+    if (!to->subtasks_known && to->state == PX_JOB_RUNNING) {
+        to->subtasks_known = from->subtasks_known;
+        to->subtasks_done = from->subtasks_done;
+    }
+    if (!to->submitted_s)
+        to->submitted_s = from->submitted_s;
+}
+
+void pxi_listing_join (pxi_listing *listing)
+{
+    uint32_t n = 0;
+    if (!listing->n)
+        return;
+    pxi_listed_job *jobs = listing->jobs;
+    qsort (jobs, listing->n, sizeof *jobs, by_job);
+    for (uint32_t i = 0; i < listing->n; i++) {
+        if (n && strcmp (jobs[n - 1].info.id, jobs[i].info.id) == 0)
+            join (&jobs[n - 1].info, &jobs[i].info);
+        else
+            jobs[n++] = jobs[i];
+    }
+    listing->n = n;
+    qsort (jobs, n, sizeof *jobs, by_age);
+}
+
+bool pxi_listing_has_hearsay (const pxi_listing *listing)
+{
+    for (uint32_t i = 0; i < listing->n; i++) {
+        if (strcmp (parts[listing->jobs[i].weight - 1].name, "works") == 0)
+            return true;
+    }
+    return false;
+}
+
+const px_job_info *pxi_listing_at (const pxi_listing *listing, uint32_t i)
+{
+    return &listing->jobs[i].info;
+}
+
+void pxi_listing_fini (pxi_listing *listing)
+{
+    free (listing->jobs);
+    *listing = (pxi_listing){0};
+}

@@ -1,0 +1,151 @@
+/* Answers to questions about this peer's activity: the loop reads its own data here, and sends the text that a thread
+ * has made. */
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "agent/errands.h"
+#include "agent/jobs.h"
+#include "agent/failover/failover.h"
+#include "agent/monitor/monitor.h"
+#include "agent/monitor/report.h"
+#include "agent/monitor/state.h"
+#include "agent/monitor/status.h"
+#include "agent/process/processes.h"
+#include "agent/state.h"
+#include "base/clock.h"
+#include "wire/codec.h"
+
+enum { ANSWERS_MAX = 16 }; /* that wait: further questions are dropped, and asked again */
+
+/* Read "activity", "activity 123", or "activity 123 alone". Return false for other questions. */
+static bool read_question (const pxi_bytes *question, uint64_t *since_ms, bool *is_alone)
+{
+    static const char name[] = PXI_STATUS_ACTIVITY;
+    char text[sizeof name + 24 + sizeof PXI_STATUS_ALONE];
+    size_t size = pxi_bytes_size (question), name_size = sizeof name - 1;
+    if (size < name_size || size >= sizeof text ||
+        memcmp (pxi_bytes_data (question), name, name_size) != 0)
+        return false;
+    memcpy (text, pxi_bytes_data (question), size);
+    text[size] = 0;
+    *is_alone |= strstr (text, " " PXI_STATUS_ALONE) != NULL;
+    *since_ms = text[name_size] == ' ' ? strtoull (text + name_size + 1, NULL, 10) : 0;
+    return text[name_size] == ' ' || !text[name_size];
+}
+
+static void read_jobs (pxi_agent *agent, pxi_activity_look *look)
+{
+    pxi_roster_entry *entries = malloc (PXI_ACTIVITY_JOBS_MAX * sizeof *entries);
+    if (!entries)
+        return;
+    look->n_jobs_there = pxi_roster_read (agent, entries, PXI_ACTIVITY_JOBS_MAX);
+    look->n_jobs =
+        look->n_jobs_there < PXI_ACTIVITY_JOBS_MAX ? look->n_jobs_there : PXI_ACTIVITY_JOBS_MAX;
+    for (uint32_t i = 0; i < look->n_jobs; i++) {
+        pxi_activity_job *read = &look->jobs[i];
+        const pxi_agent_job *job = pxi_jobs_find (agent, entries[i].job);
+        read->entry = entries[i];
+        pxi_core_why_job (agent->core, pxi_clock_ns (), entries[i].job, read->why,
+                          sizeof read->why);
+        pxi_bystanders_read (agent, job ? job->root : NULL, read->bystanders,
+                             sizeof read->bystanders);
+    }
+    free (entries);
+}
+
+static void read_sheets (pxi_agent *agent, pxi_activity_look *look)
+{
+    PXI_LIST_EACH_OF (pxi_sheet, sheet, in_agent, &agent->look->sheets.all) {
+        if (look->n_sheets < PXI_ACTIVITY_SHEETS_MAX)
+            look->sheets[look->n_sheets++] = (pxi_sheet_look){pxi_sheet_acquire (sheet), sheet->job,
+                                                              sheet->from_ms, sheet->idle_ms};
+    }
+}
+
+static void read_failures (pxi_agent *agent, pxi_activity_look *look)
+{
+    const pxi_sheets *sheets = &agent->look->sheets;
+    pxi_sheets_read_failures (agent);
+    look->n_failures =
+        sheets->n_failures < PXI_FAILURES_KEPT ? sheets->n_failures : PXI_FAILURES_KEPT;
+    for (uint32_t i = 0; i < look->n_failures; i++)
+        look->failures[i] = sheets->failures[(sheets->n_failures - 1 - i) % PXI_FAILURES_KEPT];
+}
+
+/* Distribution has taken all processor time of this process if tasks run in processes of their own; otherwise that of
+ * the loop's own thread. */
+static void read_usage (const pxi_agent *agent, pxi_activity_look *look)
+{
+    struct timespec time;
+    clockid_t clock = CLOCK_PROCESS_CPUTIME_ID;
+    if ((agent->config.executor || pthread_getcpuclockid (agent->thread, &clock) == 0) &&
+        clock_gettime (clock, &time) == 0)
+        look->distribution_ns = (uint64_t)time.tv_sec * PXI_SECOND + (uint64_t)time.tv_nsec;
+    PXI_LIST_EACH_OF (const pxi_agent_process, process, in_agent, &agent->all_processes) {
+        if (!process->dead && look->n_executors < PXI_ACTIVITY_SHEETS_MAX)
+            look->executors[look->n_executors++] = process->client->child.pid;
+    }
+}
+
+/* ---- the answer ------------------------------------------------------------------------------ */
+
+static void look_free (void *dropped)
+{
+    pxi_activity_look *look = dropped;
+    for (uint32_t i = 0; i < look->n_sheets; i++)
+        pxi_sheet_release (look->sheets[i].sheet);
+    free (look->peers);
+    free (look);
+}
+
+/* Run by the thread. */
+static void write_answer (pxi_errand *errand)
+{
+    errand->bytes = pxi_activity_write (errand->data);
+}
+
+static void send_answer (pxi_agent *agent, pxi_errand *errand)
+{
+    const pxi_activity_look *look = errand->data;
+    agent->look->n_answers--;
+    pxi_tell (agent, NULL, look->link, PXI_STATUS, look->sequence, errand->bytes);
+    errand->bytes = NULL;
+}
+
+bool pxi_activity_asked (pxi_agent *agent, pxi_link link, uint64_t sequence,
+                         const pxi_bytes *question, bool is_alone)
+{
+    uint64_t since_ms;
+    if (!read_question (question, &since_ms, &is_alone))
+        return false;
+    pxi_errand *errand =
+        agent->look->n_answers < ANSWERS_MAX ? pxi_errand_new (write_answer, send_answer) : NULL;
+    pxi_activity_look *look = errand ? calloc (1, sizeof *look) : NULL;
+    if (!look) {
+        free (errand);
+        return true;
+    }
+    errand->data = look;
+    errand->drop = look_free;
+    look->since_ms = since_ms;
+    look->now_ms = pxi_clock_ns () / PXI_MS;
+    look->link = link;
+    look->sequence = sequence;
+    pxi_report_read (agent, &look->head);
+    look->peers = pxi_members_read (agent, &look->n_peers);
+    if (look->peers)
+        pxi_members_look (agent, look->peers, look->n_peers);
+    look->n_known = look->n_peers;
+    if (is_alone)
+        look->n_peers = 0;
+    else
+        look->n_gone = pxi_members_gone (agent, look->gone, PXI_ACTIVITY_GONE_MAX);
+    read_jobs (agent, look);
+    read_sheets (agent, look);
+    read_failures (agent, look);
+    read_usage (agent, look);
+    look->history = &agent->look->history;
+    agent->look->n_answers += pxi_errands_add (agent, &agent->look->answers, errand);
+    return true;
+}

@@ -1,0 +1,185 @@
+/* The words of a peer arrive just before its CANNOT, in a message of their own (PXI_REASON in wire/codec.h): the core
+ * has no use for text. All calls but pxi_bystanders_print () are the loop thread's. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/monitor/facts.h"
+#include "agent/monitor/monitor.h"
+#include "agent/monitor/state.h"
+#include "agent/mail.h"
+#include "agent/root.h"
+#include "agent/state.h"
+#include "base/clock.h"
+#include "wire/text.h"
+
+/* ---- words ----------------------------------------------------------------------------------- */
+
+static uint32_t place_of (const pxi_reasons *reasons, uint64_t peer, uint64_t module)
+{
+    uint32_t at = 0;
+    while (at < PXI_REASONS_MAX &&
+           (reasons->latest[at].peer != peer || reasons->latest[at].module != module))
+        at++;
+    return at;
+}
+
+/* Keep the text as a part of one line. */
+void pxi_reasons_note (pxi_agent *agent, uint64_t peer, uint64_t module, const void *text,
+                       size_t size)
+{
+    pxi_reasons *reasons = &agent->look->reasons;
+    uint32_t at = place_of (reasons, peer, module);
+    if (at == PXI_REASONS_MAX)
+        at = reasons->n++ % PXI_REASONS_MAX;
+    reasons->latest[at].peer = peer;
+    reasons->latest[at].module = module;
+    char *to = reasons->latest[at].text;
+    pxi_text_clean (to, sizeof reasons->latest[at].text - 1, text, size);
+    for (; *to; to++) {
+        if (*to == '\n' || *to == '\t')
+            *to = ' ';
+    }
+}
+
+const char *pxi_reasons_find (const pxi_agent *agent, uint64_t peer, uint64_t module)
+{
+    const pxi_reasons *reasons = &agent->look->reasons;
+    uint32_t at = place_of (reasons, peer, module);
+    return at < PXI_REASONS_MAX && reasons->latest[at].text[0] ? reasons->latest[at].text : NULL;
+}
+
+/* ---- who they are ---------------------------------------------------------------------------- */
+
+static void fill (pxi_agent *agent, const pxi_bystander_look *look, const pxi_root *root,
+                  px_bystander *bystander)
+{
+    uint64_t key = look->cause == PX_BYSTANDER_UNABLE  ? root->module->key
+                   : look->cause == PX_BYSTANDER_UNFIT ? pxi_need_key (root->need)
+                                                       : 0;
+    const char *why = key ? pxi_reasons_find (agent, look->peer, key) : NULL;
+    bool lacks_values =
+        look->cause == PX_BYSTANDER_UNFIT && strcmp (root->need, PXI_FACT_VALUES) == 0;
+    bystander->peer_id = look->peer;
+    bystander->cause = lacks_values ? PX_BYSTANDER_OLDER : (px_bystander_cause)look->cause;
+    snprintf (bystander->peer_name, sizeof bystander->peer_name, "%s",
+              pxi_mail_name (agent, look->peer));
+    snprintf (bystander->why, sizeof bystander->why, "%s", why && !lacks_values ? why : "");
+}
+
+/* Allocate the results: the loop may run on the stack of a task, which has no room for arrays. */
+px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint32_t *n,
+                                   uint32_t *n_there)
+{
+    uint64_t now_ns = pxi_clock_ns ();
+    *n = 0;
+    pxi_core_bystanders (agent->core, now_ns, root->id, NULL, 0, n_there);
+    if (!*n_there)
+        return NULL;
+    pxi_bystander_look *looks = malloc (*n_there * sizeof *looks);
+    px_bystander *bystanders = malloc (*n_there * sizeof *bystanders);
+    if (looks && bystanders)
+        *n = pxi_core_bystanders (agent->core, now_ns, root->id, looks, *n_there, n_there);
+    for (uint32_t i = 0; i < *n; i++)
+        fill (agent, &looks[i], root, &bystanders[i]);
+    free (looks);
+    return bystanders;
+}
+
+/* ---- one line -------------------------------------------------------------------------------- */
+
+static const char *const words[][2] = {
+    /* for one peer, for several */
+    [PX_BYSTANDER_UNABLE] = {"cannot run the program", "cannot run the program"},
+    [PX_BYSTANDER_REFUSES] = {"takes no programs (peerd --programs)",
+                              "take no programs (peerd --programs)"},
+    [PX_BYSTANDER_RELEASE] = {"has a release that takes no programs",
+                              "have a release that takes no programs"},
+    [PX_BYSTANDER_NO_KEY] = {"takes programs of other hosts and users only with a key",
+                             "take programs of other hosts and users only with a key"},
+    [PX_BYSTANDER_TOO_LARGE] = {"takes no inputs or results of this size",
+                                "take no inputs or results of this size"},
+    [PX_BYSTANDER_BUSY] = {"was busy", "were busy"},
+    [PX_BYSTANDER_LATE] = {"was still fetching the program", "were still fetching the program"},
+    [PX_BYSTANDER_SILENT] = {"did not respond", "did not respond"},
+    [PX_BYSTANDER_UNMET] = {"had not connected yet", "had not connected yet"},
+    [PX_BYSTANDER_UNFIT] = {"does not match --need", "do not match --need"},
+    [PX_BYSTANDER_OLDER] =
+        {"runs an older release, without --need, px_branch_options.once, PX_GLOBAL (), "
+         "or versions of tasks with --with",
+         "run an older release, without --need, px_branch_options.once, PX_GLOBAL (), "
+         "or versions of tasks with --with"},
+};
+
+/* Return whether two peers have the same cause. Hosts that do not fit a need differ in what they have, but count as one
+ * cause. */
+static const char *told_why (const px_bystander *bystander)
+{
+    return bystander->cause == PX_BYSTANDER_UNFIT ? "" : bystander->why;
+}
+
+static int by_cause (const void *a, const void *b)
+{
+    const px_bystander *left = a, *right = b;
+    return left->cause != right->cause ? (left->cause < right->cause ? -1 : 1)
+                                       : strcmp (told_why (left), told_why (right));
+}
+
+/* Return the library that the executor did not find, by its own words or those of the dynamic linker; 0 = none. */
+static int find_lacking (const char *why, const char **name)
+{
+    static const char lacks[] = "the program lacks ";
+    *name = why + sizeof lacks - 1;
+    if (strncmp (why, lacks, sizeof lacks - 1) == 0)
+        return (int)strlen (*name);
+    const char *end = strstr (why, ": cannot open shared object file");
+    for (*name = end; end && *name > why && (*name)[-1] != ' ';)
+        (*name)--;
+    return end ? (int)(end - *name) : 0;
+}
+
+static void print_cause (FILE *to, const px_bystander *first, size_t n)
+{
+    const char *name, *why = told_why (first);
+    int size = find_lacking (why, &name);
+    fprintf (to, "%zu ", n);
+    if (size)
+        fprintf (to, "%s %.*s", n == 1 ? "lacks" : "lack", size, name);
+    else
+        fprintf (to, "%s%s%s%s", words[first->cause][n > 1], why[0] ? " (" : "", why,
+                 why[0] ? ")" : "");
+}
+
+void pxi_bystanders_read (pxi_agent *agent, const pxi_root *root, char *text, size_t size)
+{
+    uint32_t n, n_there;
+    px_bystander *bystanders = root ? pxi_bystanders_look (agent, root, &n, &n_there) : NULL;
+    text[0] = '\0';
+    if (bystanders)
+        pxi_bystanders_print (bystanders, n, n_there, text, size);
+    free (bystanders);
+}
+
+size_t pxi_bystanders_print (px_bystander *bystanders, size_t n, size_t n_there, char *text,
+                             size_t size)
+{
+    char *line = NULL;
+    size_t length = 0;
+    FILE *to = n ? open_memstream (&line, &length) : NULL;
+    if (size)
+        text[0] = 0;
+    if (!to)
+        return 0;
+    qsort (bystanders, n, sizeof *bystanders, by_cause);
+    fprintf (to, "%zu of %zu other peers %s not used: ", n, n_there, n == 1 ? "was" : "were");
+    for (size_t i = 0, next; i < n; i = next) {
+        for (next = i + 1; next < n && by_cause (&bystanders[i], &bystanders[next]) == 0;)
+            next++;
+        print_cause (to, &bystanders[i], next - i);
+        fputs (next < n ? ", " : "", to);
+    }
+    if (fclose (to) == 0)
+        snprintf (text, size, "%s", line);
+    free (line);
+    return length;
+}

@@ -1,0 +1,126 @@
+/* The answer to a status question as lines for the log. The loop only makes the answer; the caller's thread writes. */
+#include <jansson.h>
+#include <stdio.h>
+
+#include "agent/monitor/report.h"
+#include "agent/loop.h"
+#include "agent/reload.h"
+#include "agent/state.h"
+
+enum { LINES_MAX = 20 /* for each list, which may have thousands of entries */ };
+
+static const char *text (const json_t *object, const char *name)
+{
+    const char *value = json_string_value (json_object_get (object, name));
+    return value ? value : "";
+}
+
+static long long number (const json_t *object, const char *name)
+{
+    return (long long)json_integer_value (json_object_get (object, name));
+}
+
+static bool is_set (const json_t *object, const char *name)
+{
+    return json_is_true (json_object_get (object, name));
+}
+
+/* Write a duration in the unit that people would use. */
+static const char *duration (long long ms, char to[32])
+{
+    static const struct {
+        long long ms;
+        const char *unit;
+    } units[] = {{86400000, "days"}, {3600000, "h"}, {60000, "min"}, {1000, "s"}, {1, "ms"}};
+    size_t i = 0;
+    while (i + 1 < sizeof units / sizeof *units && ms < 2 * units[i].ms)
+        i++;
+    snprintf (to, 32, "%lld %s", ms / units[i].ms, units[i].unit);
+    return to;
+}
+
+static void say_head (pxi_log_sink *log, const json_t *peer)
+{
+    char age[32];
+    const json_t *stats = json_object_get (peer, "stats");
+    pxi_log (log, PX_LOG_NOTICE, "state", "%s at %s, version %s, open for %s", text (peer, "name"),
+             text (peer, "address")[0] ? text (peer, "address") : "no address",
+             text (peer, "version"), duration (number (peer, "age_ms"), age));
+    pxi_log (
+        log, PX_LOG_NOTICE, "state",
+        "%lld of %lld slots in use; jobs: %lld; subtasks that wait: %lld, at other peers: %lld, "
+        "done here: "
+        "%lld%s%s%s",
+        number (peer, "slots_used"), number (peer, "slots"), number (stats, "jobs"),
+        number (stats, "waiting"), number (stats, "attempts_away"), number (stats, "subtasks_run"),
+        is_set (peer, "host_busy") ? "; its owner says: not now" : "",
+        is_set (peer, "draining") ? "; leaves" : "",
+        is_set (peer, "files_short") ? "; short of file descriptors: raise the limit (ulimit -n)"
+                                     : "");
+}
+
+static void say_peer (pxi_log_sink *log, const json_t *peer)
+{
+    char heard[32];
+    const char *state = is_set (peer, "unresponsive") ? "silent"
+                        : is_set (peer, "leaving")    ? "leaves"
+                                                      : "there";
+    pxi_log (log, PX_LOG_NOTICE, "state", "peer %s at %s: %s, heard %s ago; slots: %lld%s%s",
+             text (peer, "name"), text (peer, "address")[0] ? text (peer, "address") : "no address",
+             state, duration (number (peer, "heard_ms_ago"), heard), number (peer, "slots"),
+             is_set (peer, "worker") ? "; works for this peer" : "",
+             is_set (peer, "master") ? "; this peer works for it" : "");
+}
+
+static void say_job (pxi_log_sink *log, const json_t *job)
+{
+    char age[32];
+    const char *task = text (job, "task"), *bystanders = text (job, "bystanders");
+    pxi_log (log, PX_LOG_NOTICE, "state",
+             "job %s: here for %s; slots: %lld; subtasks that wait: %lld%s%s",
+             task[0] ? task : text (job, "module"), duration (number (job, "age_ms"), age),
+             number (job, "slots"), number (job, "surplus"), bystanders[0] ? "; " : "", bystanders);
+}
+
+static void say_run (pxi_log_sink *log, const json_t *run)
+{
+    char age[32];
+    const char *master = text (run, "master_name");
+    pxi_log (log, PX_LOG_NOTICE, "state", "runs %s of peer %s, for %s so far", text (run, "task"),
+             master[0] ? master : "itself", duration (number (run, "age_ms"), age));
+}
+
+static void say_all (pxi_log_sink *log, const json_t *array, const char *what,
+                     void (*say_one) (pxi_log_sink *log, const json_t *one))
+{
+    size_t n = json_array_size (array);
+    for (size_t i = 0; i < n && i < LINES_MAX; i++)
+        say_one (log, json_array_get (array, i));
+    if (n > LINES_MAX)
+        pxi_log (log, PX_LOG_NOTICE, "state", "and %zu more %s: see peer-top", n - LINES_MAX, what);
+}
+
+static void make (pxi_agent *agent, void *argument)
+{
+    *(pxi_bytes **)argument = pxi_report_make (agent, agent->empty, false);
+}
+
+void pxi_agent_describe (pxi_agent *agent)
+{
+    pxi_bytes *answer = NULL;
+    pxi_agent_call (agent, make, &answer);
+    json_t *peer =
+        answer ? json_loadb (pxi_bytes_data (answer), pxi_bytes_size (answer), 0, NULL) : NULL;
+    pxi_bytes_release (answer);
+    if (!peer) {
+        pxi_log (&agent->log, PX_LOG_WARNING, "state", "cannot be told: out of memory");
+        return;
+    }
+    say_head (&agent->log, peer);
+    say_all (&agent->log, json_object_get (peer, "peers"), "peers", say_peer);
+    say_all (&agent->log, json_object_get (peer, "jobs"), "jobs", say_job);
+    say_all (&agent->log, json_object_get (peer, "runs"), "running tasks", say_run);
+    if (text (peer, "why")[0])
+        pxi_log (&agent->log, PX_LOG_NOTICE, "state", "%s", text (peer, "why"));
+    json_decref (peer);
+}

@@ -1,0 +1,103 @@
+/* The state of this peer as people see it: its work, the cluster's members, traces of jobs, and why something does not
+ * happen. The loop's thread makes all calls, except where stated. */
+#ifndef PXI_AGENT_MONITOR_MONITOR_H
+#define PXI_AGENT_MONITOR_MONITOR_H
+
+#include <peerexec/job.h>
+
+#include "agent/types.h"
+#include "core/action.h"
+#include "core/core.h"
+#include "exec/port.h"
+#include "module/load.h"
+#include "net/transport.h"
+
+typedef struct pxi_sheet pxi_sheet;
+
+enum { PXI_LANES_MAX = 256 /* of a sheet: further threads tell nothing */ };
+
+/* Return false if out of memory. */
+bool pxi_look_init (pxi_agent *agent);
+/* Wait until the thread that answers questions has ended. After this call nothing here posts to the agent. */
+void pxi_look_stop (pxi_agent *agent);
+void pxi_look_fini (pxi_agent *agent);
+
+/* ---- activity.c: the work of this peer over the last minutes --------------------------------- */
+
+/* Answer the question if it is about the activity of this peer. False: it is about something else. */
+bool pxi_activity_asked (pxi_agent *agent, pxi_link link, uint64_t sequence,
+                         const pxi_bytes *question, bool is_alone);
+
+/* ---- sheets.c: the tables in which executors tell of their work (base/activity.h) ------------ */
+
+/* `memory`: of `size` bytes, with the table at `offset`, and unmapped with the sheet; NULL = make a table. Return NULL
+ * if there is no memory; then `memory` is still the caller's. */
+pxi_sheet *pxi_sheet_new (void *memory, size_t size, size_t offset, uint32_t n_lanes);
+void pxi_sheet_release (pxi_sheet *sheet); /* any thread; NULL is fine */
+/* Return the table of a sheet, and for how many threads it has room. NULL is fine. */
+struct pxi_activity *pxi_sheet_table (const pxi_sheet *sheet, uint32_t *n_lanes);
+
+/* Return a sheet for an executor that begins or resumes work for its job. `sheet` is that of the executor's process;
+ * NULL = it has none. NULL if there is no memory: then the executor tells nothing. */
+pxi_sheet *pxi_sheets_lend (pxi_agent *agent, const pxi_agent_executor *executor, pxi_sheet *sheet);
+/* The executor has ended. NULL is fine. */
+void pxi_sheets_return (pxi_agent *agent, pxi_sheet *sheet);
+/* Keep a failure that no executor could tell. */
+void pxi_sheets_fail (pxi_agent *agent, pxi_job_id job, const char *task, uint32_t attempt,
+                      const char *message);
+
+/* ---- members.c: members of the cluster that this peer has met in the last day ---------------- */
+
+/* Return what the core knows of other peers, for the caller to free (). NULL = out of memory: *n is 0. */
+pxi_peer_look *pxi_members_read (pxi_agent *agent, uint32_t *n);
+/* Return whether a member has spoken from this address, so that it had the key. */
+bool pxi_members_was_at (const pxi_agent *agent, const char *address);
+/* Keep what the core tells of the peers that it knows now. */
+void pxi_members_look (pxi_agent *agent, const pxi_peer_look *looks, uint32_t n);
+/* A peer has come with a higher incarnation. */
+void pxi_members_restarted (pxi_agent *agent, uint64_t id);
+
+/* ---- bystanders.c: peers that do not help with a job ----------------------------------------- */
+
+/* Keep why a peer cannot run a program, in the words of its executor, or what it has instead of what a job needs:
+ * `module` is then the key of the need. The text may hold any bytes. */
+void pxi_reasons_note (pxi_agent *agent, uint64_t peer, uint64_t module, const void *text,
+                       size_t size);
+/* Return the text; NULL = not known. */
+const char *pxi_reasons_find (const pxi_agent *agent, uint64_t peer, uint64_t module);
+/* Return the bystanders of a job, for the caller to free (). It may be NULL. *n_there: all peers in reach. */
+px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint32_t *n,
+                                   uint32_t *n_there);
+/* Write the bystanders of a job in one line; "" = all peers help, the job needs no help, or `root` is NULL. */
+void pxi_bystanders_read (pxi_agent *agent, const pxi_root *root, char *text, size_t size);
+/* Write one line, counted by cause, without a newline. Return its length as snprintf () does; 0 = nothing to say.
+ * Sorts the bystanders. Any thread. */
+size_t pxi_bystanders_print (px_bystander *bystanders, size_t n, size_t n_there, char *text,
+                             size_t size);
+
+/* ---- why.c: why results are not known -------------------------------------------------------- */
+
+/* Return why the request is to be computed. */
+px_answer pxi_why (pxi_agent *agent, const pxi_agent_executor *executor, const pxi_agent_ask *ask);
+/* The request was computed: remember whether other jobs will find its result. */
+void pxi_why_settled (pxi_agent *agent, const pxi_agent_executor *executor,
+                      const pxi_agent_ask *ask, const pxi_note_settled *settled);
+/* The job has ended: if kept results were of no use, the log says why. */
+void pxi_why_tell (pxi_agent *agent, pxi_root *root);
+
+/* ---- tracing.c: records of traced jobs ------------------------------------------------------- */
+
+/* The job's specification is known now. */
+void pxi_tracing_begin (pxi_agent *agent, pxi_agent_job *job);
+void pxi_tracing_end (pxi_agent *agent, pxi_agent_job *job);
+void pxi_tracing_sends (pxi_agent *agent, const pxi_action *action);
+void pxi_tracing_hears (pxi_agent *agent, const pxi_message *message);
+/* The subtask is done or takeable again, after n_attempts: those still open are lost. */
+void pxi_tracing_settle (pxi_agent *agent, uint64_t subtask, uint32_t n_attempts);
+void pxi_tracing_run_begins (pxi_agent *agent, const pxi_agent_run *run);
+/* Call this before the result of the run is sent. */
+void pxi_tracing_run_ended (pxi_agent *agent, const pxi_agent_run *run, pxi_result result);
+/* Take records of another peer. False: malformed. */
+bool pxi_tracing_receives (pxi_agent *agent, const pxi_bytes *body);
+
+#endif

@@ -1,0 +1,73 @@
+/* Reads /proc and the control group. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "agent/monitor/state.h"
+#include "base/cgroup.h"
+#include "base/descendants.h"
+#include "core/limits.h"
+
+#define SPAN_NS (5 * PXI_SECOND) /* least time between two readings that are compared */
+
+static uint64_t resident_bytes (pid_t pid)
+{
+    char path[64];
+    unsigned long long size, resident = 0;
+    snprintf (path, sizeof path, "/proc/%d/statm", (int)pid);
+    FILE *file = fopen (path, "re");
+    if (file && fscanf (file, "%llu %llu", &size, &resident) != 2)
+        resident = 0;
+    if (file)
+        fclose (file);
+    return resident * (uint64_t)sysconf (_SC_PAGESIZE);
+}
+
+static void read_host (pxi_memory_usage *usage)
+{
+    char line[128];
+    unsigned long long kib;
+    FILE *file = fopen ("/proc/meminfo", "re");
+    while (file && fgets (line, sizeof line, file) && !usage->available_bytes) {
+        if (sscanf (line, "MemTotal: %llu", &kib) == 1)
+            usage->total_bytes = kib << 10;
+        if (sscanf (line, "MemAvailable: %llu", &kib) == 1)
+            usage->available_bytes = kib << 10;
+    }
+    if (file)
+        fclose (file);
+}
+
+pxi_memory_usage pxi_usage_memory (const pid_t *executors, uint32_t n)
+{
+    pxi_memory_usage usage = {0};
+    pxi_descendants *below = n ? malloc (sizeof *below) : NULL;
+    read_host (&usage);
+    uint64_t most = pxi_cgroup_memory (&pxi_cgroup_own),
+             left = pxi_cgroup_memory_left (&pxi_cgroup_own);
+    usage.total_bytes = most < usage.total_bytes ? most : usage.total_bytes;
+    usage.available_bytes = left < usage.available_bytes ? left : usage.available_bytes;
+    for (uint32_t i = 0; i < n; i++) {
+        usage.jobs_bytes += resident_bytes (executors[i]);
+        if (below)
+            pxi_descendants_read (below, executors[i]);
+        for (uint32_t k = 0; below && k < below->n; k++)
+            usage.jobs_bytes += resident_bytes (below->pids[k]);
+    }
+    free (below);
+    return usage;
+}
+
+uint32_t pxi_usage_distribution (pxi_distribution *last, uint64_t now_ns, uint64_t used_ns,
+                                 uint32_t slots)
+{
+    if (now_ns - last->at_ns[1] >= SPAN_NS) {
+        last->at_ns[0] = last->at_ns[1];
+        last->used_ns[0] = last->used_ns[1];
+        last->at_ns[1] = now_ns;
+        last->used_ns[1] = used_ns;
+    }
+    uint64_t time_us = (now_ns - last->at_ns[0]) / 1000 * slots,
+             work_us = (used_ns - last->used_ns[0]) / 1000;
+    return time_us && work_us < time_us ? (uint32_t)(work_us * 1000 / time_us) : 0;
+}

@@ -1,0 +1,37 @@
+/* A ring of the latest transfers. Older ones were sent long ago, or go on to their end. */
+#include "agent/state.h"
+#include "agent/transfer/state.h"
+#include "agent/transfer/transfer.h"
+
+void pxi_transfers_note (pxi_agent *agent, const pxi_message *message)
+{
+    pxi_large large = pxi_transport_large (agent->transport);
+    bool result = message->n_results == 1;
+    if (!large.number || message->n_results + message->n_attempts != 1)
+        return;
+    agent->travel->transfers[agent->travel->next_transfer++ % PXI_TRANSFERS_MAX] =
+        (pxi_transfer){.peer = message->to,
+                       .key = result ? message->results[0].key : message->attempts[0].key,
+                       .result = result,
+                       .large = large};
+}
+
+static bool names (const pxi_message *cancel, pxi_key key)
+{
+    for (uint32_t i = 0; i < cancel->n_keys; i++) {
+        if (cancel->keys[i].subtask == key.subtask && cancel->keys[i].attempt == key.attempt)
+            return true;
+    }
+    return false;
+}
+
+void pxi_transfers_cancel (pxi_agent *agent, uint64_t peer, bool result, const pxi_message *cancel)
+{
+    for (uint32_t i = 0; i < PXI_TRANSFERS_MAX; i++) {
+        pxi_transfer *transfer = &agent->travel->transfers[i];
+        if (transfer->peer != peer || transfer->result != result || !names (cancel, transfer->key))
+            continue;
+        pxi_transport_drop (agent->transport, transfer->large);
+        transfer->peer = 0;
+    }
+}
