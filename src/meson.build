@@ -12,6 +12,10 @@ foreach layer : ['base', 'core', 'wire', 'net', 'module', 'store', 'device', 'ex
   subdir(layer)
 endforeach
 
+if get_option('tools')
+  subdir('commands')
+endif
+
 # libpeerexec is the layers as a whole: everything in them is hidden but what PX_API marks.
 library_layers = []
 layer_names = []

@@ -1,7 +1,7 @@
 # ---- px_exec ----
 # Modules find its functions before those of the C library: see exec/print.c. All others are hidden from them.
 exec_linker_src = files('exec/linker.c') # also of its test
-exec_serve_src = files('common/signals.c', 'exec/begin.c', 'exec/crash.c', 'exec/library.c', 'exec/print.c', 'exec/scratch.c',
+exec_serve_src = files('common/signals.c', 'exec/begin.c', 'exec/crash.c', 'exec/library.c', 'exec/print.c', '../src/cli/scratch.c',
   'exec/serve.c') + exec_linker_src
 exec_args = ['-DLIBRARY="libpeerexec.so.0"']
 # px_exec has it loaded into programs, where it takes the place of px_main ().
@@ -39,8 +39,7 @@ tree = static_library('pxtree', 'common/tree.c', include_directories: [src_inc, 
 tree_dep = declare_dependency(link_with: tree, include_directories: include_directories('.'))
 
 # ---- commands: programs with many inputs ----
-subdir('commands')
-px_command = shared_module('px_command', px_command_src, 'exec/scratch.c', name_prefix: '',
+px_command = shared_module('px_command', px_command_src, '../src/cli/scratch.c', name_prefix: '',
   include_directories: commands_inc, link_with: commands_shared, dependencies: [store_dep, thread_dep, nettle_dep],
   gnu_symbol_visibility: 'hidden', install: true, install_dir: libexecdir)
 
@@ -48,7 +47,7 @@ px_command = shared_module('px_command', px_command_src, 'exec/scratch.c', name_
 subdir('http')
 
 # ---- peerd ----
-tools_common = static_library('pxtools', 'common/abbreviations.c', 'common/cluster.c', 'common/options.c', 'common/executor.c', 'common/files.c', 'common/hosts.c', 'common/local.c', 'common/output.c', 'common/reference.c', 'common/say.c',
+tools_common = static_library('pxtools', '../src/cli/abbreviations.c', '../src/cli/cluster.c', '../src/cli/options.c', '../src/cli/executor.c', 'common/files.c', '../src/cli/hosts.c', '../src/cli/local.c', '../src/cli/output.c', '../src/cli/reference.c', '../src/cli/say.c',
   api_joining_src,
   include_directories: [src_inc, inc, include_directories('.')], dependencies: jansson_dep)
 tools_common_dep = declare_dependency(link_with: [tools_common, net_lib, base_lib], dependencies: jansson_dep,
@@ -73,13 +72,13 @@ peer_cc = executable('peer-cc', 'peer-cc.c', include_directories: [src_inc, inc]
 
 # ---- peer-run, peer-top, peer-jobs ----
 peer_run = executable('peer-run', 'peer-run.c', api_try_src, commands_run_src,
-  'common/attached.c', 'common/job_json.c', 'common/printed.c', 'common/program.c',
-  'common/start_time.c', 'common/watch.c',
+  '../src/cli/attached.c', '../src/cli/job_json.c', 'common/printed.c', 'common/program.c',
+  'common/start_time.c', '../src/cli/watch.c',
   wire_id_src, core_need_src,
   include_directories: [src_inc, inc], link_depends: [px_command, px_dispatch, px_try],
   dependencies: [peerexec_dep, tools_common_dep, commands_dep, store_dep, jansson_dep, thread_dep, dl_dep],
   install: true, install_rpath: bin_rpath)
-peer_jobs = executable('peer-jobs', 'peer-jobs.c', 'common/job_json.c', include_directories: [src_inc, inc],
+peer_jobs = executable('peer-jobs', 'peer-jobs.c', '../src/cli/job_json.c', include_directories: [src_inc, inc],
   dependencies: [peerexec_static_dep, tools_common_dep, jansson_dep], install: true)
 # It joins what peers tell as the page of peerd does.
 top_src = files('top/details.c', 'top/jobs.c', 'top/peers.c', 'top/rows.c', 'top/top.c')
@@ -94,7 +93,7 @@ tools_plot_dep = declare_dependency(link_with: tools_plot, dependencies: [tools_
 
 # ---- peer-tune ----
 # It uses the library as an application does; of its layers only what writes profiles, beside it.
-peer_tune = executable('peer-tune', 'tune/main.c', 'tune/report.c', 'tune/trial.c', 'common/program.c', 'common/units.c', 'common/watch.c', include_directories: [src_inc, inc],
+peer_tune = executable('peer-tune', 'tune/main.c', 'tune/report.c', 'tune/trial.c', 'common/program.c', '../src/cli/units.c', '../src/cli/watch.c', include_directories: [src_inc, inc],
   dependencies: [peerexec_dep, tune_dep, store_dep, base_dep, tools_common_dep, tools_plot_dep, thread_dep, dl_dep],
   install: true, install_rpath: bin_rpath)
 

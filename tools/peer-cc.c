@@ -4,11 +4,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "commands/calls/client.h"
-#include "commands/calls/compiler.h"
-#include "commands/shared/protocol.h"
-#include "common/cluster.h"
-#include "common/output.h"
+#include "commands/cc/client.h"
+#include "commands/cc/compiler.h"
+#include "commands/protocol/protocol.h"
+#include "cli/cluster.h"
+#include "cli/output.h"
 
 enum { EXIT_USAGE = 2, EXIT_OTHER = 255 };
 

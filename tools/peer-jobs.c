@@ -6,11 +6,11 @@
 #include <time.h>
 
 #include "agent/failover/listing.h"
-#include "common/cluster.h"
+#include "cli/cluster.h"
 #include "common/files.h"
-#include "common/job_json.h"
-#include "common/options.h"
-#include "common/output.h"
+#include "cli/job_json.h"
+#include "cli/options.h"
+#include "cli/output.h"
 
 enum { EXIT_DONE = 0, EXIT_NOBODY = 1, EXIT_USAGE = 2 };
 enum { HEARSAY_MS = 200 }; /* for workers to ask the peer of a job that takes no connections */

@@ -14,8 +14,8 @@
 
 #include "base/clock.h"
 #include "common/carrier.h"
-#include "common/options.h"
-#include "common/output.h"
+#include "cli/options.h"
+#include "cli/output.h"
 #include "common/tree.h"
 #include "common/words.h"
 #include "sim/load.h"

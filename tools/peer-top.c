@@ -9,10 +9,10 @@
 #include "agent/monitor/status.h"
 #include "base/clock.h"
 #include "base/names.h"
-#include "common/cluster.h"
+#include "cli/cluster.h"
 #include "common/files.h"
-#include "common/options.h"
-#include "common/output.h"
+#include "cli/options.h"
+#include "cli/output.h"
 #include "top/screen.h"
 #include "top/top.h"
 

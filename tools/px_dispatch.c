@@ -12,12 +12,12 @@
 #include "api/joining.h"
 #include "base/child.h"
 #include "base/print.h"
-#include "commands/calls/call.h"
-#include "commands/calls/dispatcher.h"
-#include "commands/shared/protocol.h"
-#include "common/cluster.h"
-#include "common/executor.h"
-#include "common/local.h"
+#include "commands/cc/call.h"
+#include "commands/cc/dispatcher.h"
+#include "commands/protocol/protocol.h"
+#include "cli/cluster.h"
+#include "cli/executor.h"
+#include "cli/local.h"
 
 #define FIRST_NS UINT64_C (300000000) /* for another peer to be heard of */
 enum { OUTPUT_MAX = 1 << 30 };

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/options.h"
+#include "cli/options.h"
 #include "common/tree.h"
 #include "core/limits.h"
 #include "reality/reality.h"

@@ -64,7 +64,7 @@ def changes(tool, options):
         if enough is None:
             yield f'--{name} is gone'
         elif enough > minimum:
-            yield f'--{name[:minimum]} is no longer --{name}: see tools/common/abbreviations.c'
+            yield f'--{name[:minimum]} is no longer --{name}: see src/cli/abbreviations.c'
         elif takes_value != value:
             yield f'--{name} takes {"no value" if value else "a value"} now'
         elif letters - short_forms:

@@ -3,7 +3,7 @@
 #include <criterion/new/assert.h>
 #include <stddef.h>
 
-#include "common/options.h"
+#include "cli/options.h"
 
 typedef struct settings {
     const char *log_level, *log_file, *log_format, *log_folder;

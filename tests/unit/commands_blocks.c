@@ -5,9 +5,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "commands/blocks.h"
+#include "commands/input/blocks.h"
 #include "commands/worker/limits.h"
-#include "common/units.h"
+#include "cli/units.h"
 #include "leak.h"
 
 enum { TEXT_MAX = 200 };

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "commands/calls/compiler.h"
-#include "commands/calls/includes.h"
+#include "commands/cc/compiler.h"
+#include "commands/cc/includes.h"
 
 enum { WORDS_MAX = 16, LINE_SIZE = 200 };
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/prng.h"
-#include "commands/control.h"
+#include "commands/protocol/control.h"
 #include "leak.h"
 
 enum {

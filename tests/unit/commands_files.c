@@ -11,12 +11,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "commands/manifest.h"
-#include "commands/packing.h"
-#include "commands/shared/archive.h"
-#include "commands/shared/paths.h"
-#include "commands/shared/shell.h"
-#include "commands/writeback.h"
+#include "commands/files/manifest.h"
+#include "commands/files/packing.h"
+#include "commands/protocol/archive.h"
+#include "commands/protocol/paths.h"
+#include "commands/protocol/shell.h"
+#include "commands/files/writeback.h"
 #include "leak.h"
 
 Test (commands_files, paths_are_told_from_home)

@@ -6,9 +6,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "commands/origin.h"
-#include "commands/shared/programs.h"
-#include "commands/shared/shell.h"
+#include "commands/files/origin.h"
+#include "commands/protocol/programs.h"
+#include "commands/protocol/shell.h"
 #include "leak.h"
 
 static const char *const VARIABLES[] = {"A=new", "B", "C=a=b\nc", NULL};

@@ -7,8 +7,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "commands/queue.h"
-#include "commands/sources.h"
+#include "commands/client/queue.h"
+#include "commands/input/sources.h"
 #include "leak.h"
 
 #define MARK "\xEF\xBB\xBF"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "commands/shared/template.h"
+#include "commands/protocol/template.h"
 #include "leak.h"
 
 enum { WORDS_MAX = 12, TEXT_MAX = 4096 };

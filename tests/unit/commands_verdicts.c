@@ -1,7 +1,7 @@
 /* A failure on another host is the command's, or the host's. */
 #include <criterion/criterion.h>
 
-#include "commands/verdicts.h"
+#include "commands/client/verdicts.h"
 #include "leak.h"
 
 static verdicts known;

@@ -1,7 +1,7 @@
 /* The number of commands in flight. */
 #include <criterion/criterion.h>
 
-#include "commands/control.h"
+#include "commands/protocol/control.h"
 
 #define MS UINT64_C (1000000)
 

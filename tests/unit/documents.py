@@ -40,7 +40,7 @@ CLAIMS = [
     ('docs/jobs.md', 'keeps up to {} MiB', LIMITS, 'PXI_OUTCOMES_MEMORY_BYTES', MIB),
     ('docs/tasks.md', 'up to {} names', 'src/base/best.h', 'PXI_BESTS_MAX', 1),
     ('docs/tuning.md', 'begins at {}', 'src/api/peer.c', 'BRANCH_NUMBER', 1),
-    ('docs/commands.md', 'may have {} MiB, and so', 'tools/commands/shared/detached.h', 'DETACHED_SIZE_MAX', MIB),
+    ('docs/commands.md', 'may have {} MiB, and so', 'src/commands/protocol/detached.h', 'DETACHED_SIZE_MAX', MIB),
 ]
 
 

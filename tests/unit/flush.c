@@ -12,7 +12,7 @@
 #include <peerexec/peer.h>
 
 #include "base/file.h"
-#include "commands/shared/archive.h"
+#include "commands/protocol/archive.h"
 #include "commands/worker/unpack.h"
 #include "store/records.h"
 #include "store/spill.h"

@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#include "common/local.h"
-#include "common/options.h"
+#include "cli/local.h"
+#include "cli/options.h"
 #include "common/series.h"
 #include "common/words.h"
 

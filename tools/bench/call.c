@@ -6,7 +6,7 @@
 #include "bench.h"
 #include "bench/raw.h"
 #include "bench/tasks.h"
-#include "common/hosts.h"
+#include "cli/hosts.h"
 
 enum {
     SIZES_MAX = 16,

@@ -6,7 +6,7 @@
 
 #include "bench.h"
 #include "bench/plain.h"
-#include "common/executor.h"
+#include "cli/executor.h"
 #include "device/client.h"
 
 enum { LAUNCHES = 100, COMPUTE_PART = 64, CHUNKS = 8, N_KINDS = 5, LINE_SIZE = 48 };

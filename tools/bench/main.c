@@ -6,11 +6,11 @@
 #include <string.h>
 
 #include "bench.h"
-#include "common/cluster.h"
+#include "cli/cluster.h"
 #include "common/files.h"
-#include "common/local.h"
-#include "common/output.h"
-#include "common/reference.h"
+#include "cli/local.h"
+#include "cli/output.h"
+#include "cli/reference.h"
 
 static const option_entry common[] = {
     {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX, "start N peers on loopback for the run")},

@@ -4,9 +4,9 @@
 
 #include "agent/monitor/status.h"
 #include "bench.h"
-#include "common/executor.h"
-#include "common/hosts.h"
-#include "common/output.h"
+#include "cli/executor.h"
+#include "cli/hosts.h"
+#include "cli/output.h"
 
 #define JOIN_NS (10 * SECOND)
 #define ASK_NS (5 * SECOND)

@@ -5,7 +5,7 @@
 #include <peerexec/peer.h>
 
 #include "bench/plain.h"
-#include "common/output.h"
+#include "cli/output.h"
 #include "device/helper/helper.h"
 #include "device/helper/opencl.h"
 

@@ -13,7 +13,7 @@
 #include <zmq.h>
 
 #include "base/descriptor.h"
-#include "common/hosts.h"
+#include "cli/hosts.h"
 #include "common/series.h"
 #include "common/words.h"
 

@@ -9,7 +9,7 @@
 
 #include "bench.h"
 #include "bench/contest/contest.h"
-#include "common/executor.h"
+#include "cli/executor.h"
 
 /* ---- what is compared ------------------------------------------------------------------------- */
 

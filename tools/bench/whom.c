@@ -2,8 +2,8 @@
 
 #include "agent/monitor/status.h"
 #include "bench.h"
-#include "common/cluster.h"
-#include "common/output.h"
+#include "cli/cluster.h"
+#include "cli/output.h"
 #include "store/cluster.h"
 
 #define ANSWER_NS SECOND

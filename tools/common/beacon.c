@@ -8,7 +8,7 @@
 #include <czmq.h>
 #include <pthread.h>
 
-#include "common/say.h"
+#include "cli/say.h"
 
 #define MAGIC "PEEREXEC1 " /* then the address */
 enum {

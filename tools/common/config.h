@@ -3,7 +3,7 @@
 #ifndef TOOLS_COMMON_CONFIG_H
 #define TOOLS_COMMON_CONFIG_H
 
-#include "common/options.h"
+#include "cli/options.h"
 
 enum { CONFIG_WHY_SIZE = 1200 };
 

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "common/output.h"
+#include "cli/output.h"
 
 enum { POINT_TICS_MAX = 12 };
 

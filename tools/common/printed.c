@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "common/output.h"
+#include "cli/output.h"
 #include "wire/text.h"
 
 struct printed_file {

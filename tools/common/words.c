@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/output.h"
+#include "cli/output.h"
 
 void out_of_memory (void)
 {

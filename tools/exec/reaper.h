@@ -9,7 +9,7 @@
 #include "agent/process/verdict.h"
 #include "common/rights.h"
 #include "exec/begin.h"
-#include "exec/scratch.h"
+#include "cli/scratch.h"
 
 typedef struct reaper_plan {
     const pxi_limits *limits; /* of all processes of the job together */

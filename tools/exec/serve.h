@@ -7,7 +7,7 @@
 
 #include <peerexec/executor.h>
 
-#include "exec/scratch.h"
+#include "cli/scratch.h"
 
 typedef struct serve_plan {
     const char *path; /* of the module; NULL = it is `module`, which this program has inside */

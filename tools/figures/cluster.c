@@ -1,7 +1,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "common/output.h"
+#include "cli/output.h"
 #include "core/limits.h"
 #include "figure.h"
 

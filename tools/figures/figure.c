@@ -1,6 +1,6 @@
 #include "figure.h"
 
-#include "common/output.h"
+#include "cli/output.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 
 #include "figures.h"
 
-#include "common/output.h"
+#include "cli/output.h"
 
 enum { LINE_SIZE = 1024 };
 

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/options.h"
-#include "common/output.h"
-#include "common/reference.h"
+#include "cli/options.h"
+#include "cli/output.h"
+#include "cli/reference.h"
 #include "core/limits.h"
 #include "figures.h"
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/output.h"
+#include "cli/output.h"
 #include "core/limits.h"
 #include "figures.h"
 

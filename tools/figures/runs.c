@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/prng.h"
-#include "common/output.h"
+#include "cli/output.h"
 #include "core/limits.h"
 #include "figures.h"
 

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/output.h"
+#include "cli/output.h"
 #include "figures.h"
 
 #define BAND 3

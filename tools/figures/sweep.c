@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/output.h"
+#include "cli/output.h"
 #include "figures.h"
 
 #define DELAY_LOAD_MAX 0.95   /* where ours has to be no slower ... */

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/job_json.h"
+#include "cli/job_json.h"
 #include "http/cluster.h"
 
 enum {

@@ -13,9 +13,9 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "commands/shared/shell.h"
-#include "common/cluster.h"
-#include "common/output.h"
+#include "commands/protocol/shell.h"
+#include "cli/cluster.h"
+#include "cli/output.h"
 #include "net/search.h"
 
 int make_key (const char *path)

@@ -13,7 +13,7 @@
 
 #include <peerexec/service.h>
 
-#include "common/say.h"
+#include "cli/say.h"
 
 enum { TEXT_SIZE = 1024 };
 

@@ -6,8 +6,8 @@
 
 #include "base/error.h"
 #include "base/names.h"
-#include "common/cluster.h"
-#include "common/say.h"
+#include "cli/cluster.h"
+#include "cli/say.h"
 
 enum { DETECT_MIN_MS = 60, DETECT_MAX_MS = 600000 };
 

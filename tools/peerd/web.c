@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/cluster.h"
-#include "common/output.h"
-#include "common/say.h"
+#include "cli/cluster.h"
+#include "cli/output.h"
+#include "cli/say.h"
 #include "store/cluster.h"
 
 enum { AGAIN_NS = 1000000000 };

@@ -9,7 +9,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "common/output.h"
+#include "cli/output.h"
 
 static struct termios before;
 static const char restored[] = "\033[?25h\n"; /* the cursor can be seen again, below the text */

@@ -15,12 +15,12 @@
 
 #include "base/digest.h"
 #include "base/file.h"
-#include "common/cluster.h"
-#include "common/executor.h"
+#include "cli/cluster.h"
+#include "cli/executor.h"
 #include "common/files.h"
-#include "common/local.h"
-#include "common/output.h"
-#include "common/units.h"
+#include "cli/local.h"
+#include "cli/output.h"
+#include "cli/units.h"
 #include "store/cluster.h"
 #include "tune.h"
 

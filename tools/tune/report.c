@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "common/output.h"
+#include "cli/output.h"
 #include "common/plot.h"
 #include "tune.h"
 

@@ -7,7 +7,7 @@
 
 #include "tune.h"
 
-#include "common/output.h"
+#include "cli/output.h"
 
 #define SETTLE_NS SECOND      /* nobody comes for so long: all are there */
 #define SETTLE_MAX 64         /* but a cluster where somebody always comes is taken as it is */

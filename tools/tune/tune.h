@@ -8,9 +8,9 @@
 
 #include <peerexec/peerexec.h>
 
-#include "common/options.h"
+#include "cli/options.h"
 #include "common/program.h"
-#include "common/watch.h"
+#include "cli/watch.h"
 #include "store/profile.h"
 #include "tune/search.h"
 

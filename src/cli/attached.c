@@ -1,0 +1,130 @@
+#include "cli/attached.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "cli/output.h"
+#include "wire/id.h"
+
+#define SECOND UINT64_C (1000000000)
+#define RESULT_NS (3 * SECOND)  /* for the job's outcome to be found, if there is one */
+#define HEIR_NS (3 * SECOND)    /* for another peer to get the job */
+#define CANCEL_NS (20 * SECOND) /* for a job to end that is cancelled */
+#define NEAR_NS (3 * SECOND)    /* the same by a peer of this host */
+
+static const char *id_of (const struct attached *wanted)
+{
+    return wanted->wait ? wanted->wait : wanted->result ? wanted->result : wanted->cancel;
+}
+
+/* The peer that runs the job may not be known yet, or the job may just move: so it is asked several times. */
+static px_err cancel (px_job *job, uint64_t patience_ns, px_outcome *outcome)
+{
+    uint64_t until_ns = px_deadline_ns (patience_ns);
+    px_err err = PX_ETIMEOUT;
+    while (err == PX_ETIMEOUT && px_now_ns () < until_ns) {
+        px_job_cancel (job);
+        err = px_job_wait (job, px_deadline_ns (SECOND / 2), outcome);
+    }
+    return err;
+}
+
+static const char *explain (const struct attached *wanted, bool has_secret)
+{
+    if (!wanted->cancel)
+        return "the job has not ended; --attach waits for it";
+    return has_secret ? "no peer has cancelled the job: is the id complete?"
+                      : "not cancelled, as the secret is missing: give all 39 digits that --detach "
+                        "has printed, or cancel the job on the host that runs it, as the user of "
+                        "the peer there";
+}
+
+static px_err hear (const struct attached *wanted, px_peer *peer, px_job **job, px_outcome *outcome,
+                    char *why)
+{
+    const char *id = id_of (wanted);
+    bool has_secret = strlen (id) > PXI_ID_NAME_DIGITS;
+    px_err err = px_job_attach (peer, id, job);
+    if (err != PX_OK)
+        return pxi_fail (err, why, "%.64s: %s", id, px_err_text (err));
+    uint64_t deadline_ns = wanted->result ? px_deadline_ns (RESULT_NS) : PX_FOREVER;
+    err = wanted->cancel
+              ? cancel (*job, has_secret ? CANCEL_NS : NEAR_NS, outcome)
+              : progress_wait (*job, deadline_ns, wanted->progress && wanted->wait, outcome);
+    return err == PX_OK ? err : pxi_fail (err, why, "%.64s: %s", id, explain (wanted, has_secret));
+}
+
+static px_err check (const struct attached *wanted, char *why)
+{
+    char reason[PX_WHY_SIZE];
+    const char *id = id_of (wanted);
+    pxi_job_id job;
+    uint64_t secret;
+    px_err err = pxi_id_read (id, &job, &secret, reason);
+    return err == PX_OK ? err : pxi_fail (err, why, "%.64s%s%.400s", id, *id ? ": " : "", reason);
+}
+
+px_err attached_run (const struct attached *wanted, px_peer_options *options, attached_fn *told,
+                     void *context, int *code, char *why)
+{
+    px_peer *peer = NULL;
+    px_job *job = NULL;
+    px_outcome outcome;
+    px_err err = check (wanted, why);
+    if (err == PX_OK)
+        err = px_peer_open (options, &peer, why);
+    if (err != PX_OK)
+        return err;
+    err = hear (wanted, peer, &job, &outcome, why);
+    if (err == PX_OK && wanted->output)
+        px_job_printed (job, wanted->output, wanted->output_context);
+    if (err == PX_OK)
+        *code = told (context, job, &outcome);
+    px_job_free (&job);
+    px_peer_close (&peer, 0);
+    return err;
+}
+
+/* The end of the program says whether it could be printed. */
+static void print_id (const char *id)
+{
+    printf ("%s\n", id);
+    output_send ();
+}
+
+/* No other peer can run the root: it begins here. Other peers keep its outcome. */
+static px_err stay (px_job *job, const char *id, const watch_t *watch)
+{
+    char text[PX_WHY_SIZE];
+    px_outcome outcome;
+    px_job_wait (job, PX_FOREVER, &outcome);
+    if (outcome.code != PX_OK && px_outcome_print (&outcome, text, sizeof text))
+        output_tell_lines ("peer-run: %s\n", text);
+    if (!atomic_load (&watch->stopped))
+        print_id (id);
+    return outcome.code;
+}
+
+px_err attached_leave (px_job **job, watch_t *watch)
+{
+    char id[PX_JOB_ID_SIZE];
+    px_outcome outcome;
+    uint64_t until_ns = px_deadline_ns (ATTACHED_LEAVE_NS - 2 * HEIR_NS);
+    px_job_id (*job, id); /* it has copies */
+    bool is_told = false;
+    while (px_now_ns () < until_ns && px_job_wait (*job, 0, &outcome) != PX_OK) {
+        watch_job (watch, NULL);
+        px_err err = px_job_detach (job, px_deadline_ns (HEIR_NS));
+        if (err == PX_OK) {
+            print_id (id);
+            return PX_OK;
+        }
+        watch_job (watch, *job);
+        if (err == PX_ETIMEOUT && !is_told)
+            fprintf (stderr, "peer-run: no other peer can go on with the job yet: this process "
+                             "stays until one can, or until the job has ended here\n");
+        is_told = true;
+    }
+    return stay (*job, id, watch);
+}

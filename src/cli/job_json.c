@@ -1,0 +1,40 @@
+#include "cli/job_json.h"
+
+const char *job_json_state (px_job_state state)
+{
+    static const char *const words[] = {
+        [PX_JOB_WAITING] = "waiting", [PX_JOB_RUNNING] = "running",
+        [PX_JOB_LOST] = "lost",       [PX_JOB_DONE] = "done",
+        [PX_JOB_FAILED] = "failed",   [PX_JOB_CANCELLED] = "cancelled"};
+    return words[state];
+}
+
+json_t *job_json_info (const px_job_info *job)
+{
+    return json_pack ("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I}", "id", job->id, "name",
+                      job->name, "submitter", job->submitter, "state", job_json_state (job->state),
+                      "since", (json_int_t)job->submitted_s, "starts", (json_int_t)job->starts_s,
+                      "done", (json_int_t)job->subtasks_done, "known",
+                      (json_int_t)job->subtasks_known, "heirs", (json_int_t)job->n_heirs);
+}
+
+json_t *job_json_bystander (const char *peer, const char *cause, const char *why)
+{
+    return json_pack ("{s:s, s:s, s:s}", "peer", peer, "cause", cause, "why", why);
+}
+
+json_t *job_json_bystanders (const px_bystander *all, size_t n)
+{
+    static const char *const causes[] = {
+        [PX_BYSTANDER_UNABLE] = "unable",       [PX_BYSTANDER_REFUSES] = "refuses",
+        [PX_BYSTANDER_RELEASE] = "release",     [PX_BYSTANDER_NO_KEY] = "no key",
+        [PX_BYSTANDER_TOO_LARGE] = "too large", [PX_BYSTANDER_BUSY] = "busy",
+        [PX_BYSTANDER_LATE] = "late",           [PX_BYSTANDER_SILENT] = "silent",
+        [PX_BYSTANDER_UNMET] = "unmet",         [PX_BYSTANDER_UNFIT] = "unfit",
+        [PX_BYSTANDER_OLDER] = "older"};
+    json_t *array = json_array ();
+    for (size_t i = 0; i < n; i++)
+        json_array_append_new (
+            array, job_json_bystander (all[i].peer_name, causes[all[i].cause], all[i].why));
+    return array;
+}

@@ -1,0 +1,233 @@
+#include "cli/local.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/executor.h"
+#include "cli/hosts.h"
+#include "cli/output.h"
+
+#define START_NS UINT64_C (10000000000)
+#define END_NS UINT64_C (5000000000) /* for leaving politely; then SIGKILL */
+#define SETTLED_NS UINT64_C (200000000)
+
+enum { NUMBERS_MAX = 6, LOOK_MS = 5 };
+
+struct arguments {
+    const char *items[35 + 2 * LOCAL_MODULES_MAX];
+    uint32_t n;
+    char numbers[NUMBERS_MAX][24]; /* items point into it */
+    uint32_t n_numbers;
+};
+
+/* Add an option, unless it has no value. */
+static void add (struct arguments *to, const char *option, const char *value)
+{
+    if (!value)
+        return;
+    to->items[to->n++] = option;
+    to->items[to->n++] = value;
+}
+
+static void add_number (struct arguments *to, const char *option, uint64_t number)
+{
+    char *text = to->numbers[to->n_numbers++];
+    snprintf (text, sizeof to->numbers[0], "%" PRIu64, number);
+    add (to, option, number ? text : NULL);
+}
+
+static bool spawn (struct local_cluster *cluster, const struct local_plan *plan, uint32_t at)
+{
+    const char *directory = cluster->directory;
+    struct local_peer *peer = &cluster->peers[at];
+    struct arguments arguments = {0};
+    char program[PATH_MAX], results_mib[24];
+    if (!sibling_find ("peerd", program)) {
+        output_tell ("%s: not there: is the installation complete?\n", program);
+        return false;
+    }
+    snprintf (peer->name, sizeof peer->name, "w%u", at + 1);
+    char ready[sizeof peer->ready]; /* apart: source and destination are one structure */
+    int length = snprintf (ready, sizeof ready, "%s/w%u", directory, at + 1);
+    if (length >= PATH_MAX)
+        return false;
+    memcpy (peer->ready, ready, (size_t)length + 1);
+    arguments.items[arguments.n++] = program;
+    add (&arguments, "--name", peer->name);
+    add_number (&arguments, "--slots", plan->slots ? plan->slots : 1);
+    add (&arguments, "--ready-file", peer->ready);
+    add (&arguments, "--log-level", plan->warns ? "warning" : "error");
+    add (&arguments, "--cluster", "none");
+    add (&arguments, "--devices", plan->devices ? plan->devices : "none");
+    for (uint32_t i = 0; plan->modules[i]; i++)
+        add (&arguments, "--module", plan->modules[i]);
+    add_number (&arguments, "--input-mib", plan->input_mib);
+    add_number (&arguments, "--result-mib", plan->result_mib);
+    add_number (&arguments, "--stack-kib", plan->stack_kib);
+    add_number (&arguments, "--keep-results-mib", plan->keep_results_mib);
+    add_number (&arguments, "--data-mib", plan->data_mib);
+    if (plan->results_mib)
+        snprintf (results_mib, sizeof results_mib, "%" PRIu64, *plan->results_mib); /* 0 = none */
+    add (&arguments, "--results-mib", plan->results_mib ? results_mib : NULL);
+    add (&arguments, "--keep-results", plan->keep_results);
+    add (&arguments, "--key", plan->key);
+    add (&arguments, "--listen", plan->second_host ? "tcp://" HOSTS_THERE ":*" : NULL);
+    add (&arguments, "--join", at ? cluster->peers[0].address : NULL);
+    if (plan->in_process)
+        arguments.items[arguments.n++] = "--in-process";
+    if (plan->tcp_only)
+        arguments.items[arguments.n++] = "--tcp-only";
+    pid_t parent = getpid ();
+    peer->pid = fork ();
+    if (peer->pid == 0) {
+        sigset_t none;
+        sigemptyset (&none);
+        sigprocmask (SIG_SETMASK, &none, NULL);
+        setpgid (0, 0); /* Ctrl-C at the terminal is the tool's to handle */
+        prctl (PR_SET_PDEATHSIG, SIGKILL);
+        int null = open ("/dev/null", O_RDWR);
+        if (getppid () != parent || (plan->second_host && !hosts_enter_second ()) ||
+            dup2 (null, STDIN_FILENO) < 0 || dup2 (null, STDOUT_FILENO) < 0)
+            _exit (127);
+        execv (program, (char *const *)arguments.items);
+        _exit (127);
+    }
+    if (peer->pid > 0)
+        return true;
+    peer->pid = 0;
+    output_tell ("cannot start %s: %s\n", program, strerror (errno));
+    return false;
+}
+
+static bool read_ready (struct local_peer *peer)
+{
+    FILE *file = fopen (peer->ready, "r");
+    if (!file)
+        return false;
+    bool read = fgets (peer->address, sizeof peer->address, file) != NULL;
+    fclose (file);
+    peer->address[strcspn (peer->address, "\n")] = 0;
+    return read;
+}
+
+/* A host may have no inotify instance left, so the file is looked for. */
+static bool wait_ready (struct local_peer *peer)
+{
+    uint64_t deadline_ns = px_deadline_ns (START_NS);
+    while (!read_ready (peer)) {
+        if (waitpid (peer->pid, NULL, WNOHANG) != 0) {
+            peer->pid = 0;
+            output_tell ("%s ended before it was ready\n", peer->name);
+            return false;
+        }
+        if (px_now_ns () >= deadline_ns) {
+            output_tell ("%s is not ready after 10 s\n", peer->name);
+            return false;
+        }
+        poll (NULL, 0, LOOK_MS);
+    }
+    return true;
+}
+
+/* Remove the ready files, which have been read or never will be. */
+static void remove_files (struct local_cluster *cluster)
+{
+    for (uint32_t i = 0; i < cluster->n; i++) {
+        if (*cluster->peers[i].ready)
+            unlink (cluster->peers[i].ready);
+    }
+    if (*cluster->directory)
+        rmdir (cluster->directory);
+    *cluster->directory = 0;
+}
+
+static bool start_all (struct local_cluster *cluster, const struct local_plan *plan)
+{
+    bool started = spawn (cluster, plan, 0) && wait_ready (&cluster->peers[0]);
+    for (uint32_t i = 1; started && i < plan->n; i++)
+        started = spawn (cluster, plan, i);
+    for (uint32_t i = 1; started && i < plan->n; i++)
+        started = wait_ready (&cluster->peers[i]);
+    return started;
+}
+
+void local_own_children (void)
+{
+    signal (SIGCHLD, SIG_DFL);
+}
+
+/* Signals that end this process wait until there is no file that it would leave. */
+bool local_start (struct local_cluster *cluster, const struct local_plan *plan)
+{
+    siginfo_t child;
+    const char *within = getenv ("TMPDIR"), *directory = plan->directory     ? plan->directory
+                                                         : within && *within ? within
+                                                                             : "/tmp";
+    sigset_t ending, before;
+    sigemptyset (&ending);
+    sigaddset (&ending, SIGINT);
+    sigaddset (&ending, SIGTERM);
+    sigprocmask (SIG_BLOCK, &ending, &before);
+    local_own_children ();
+    cluster->had_children = waitid (P_ALL, 0, &child, WEXITED | WNOHANG | WNOWAIT) == 0;
+    cluster->n = plan->n;
+    prctl (PR_SET_CHILD_SUBREAPER, 1);
+    snprintf (cluster->directory, PATH_MAX, "%s/peerexec-XXXXXX", directory);
+    bool started = mkdtemp (cluster->directory) != NULL;
+    if (!started) {
+        output_tell ("%s: %s\n", directory, strerror (errno));
+        cluster->directory[0] = 0;
+    }
+    started = started && start_all (cluster, plan);
+    if (started)
+        remove_files (cluster);
+    sigprocmask (SIG_SETMASK, &before, NULL);
+    return started;
+}
+
+static void wait_end (struct local_peer *peer, uint64_t deadline_ns)
+{
+    while (waitpid (peer->pid, NULL, WNOHANG) == 0) {
+        if (px_now_ns () >= deadline_ns)
+            kill (peer->pid, SIGKILL);
+        /* there is no event for "a child of mine ended" without a handler */
+        poll (NULL, 0, LOOK_MS);
+    }
+    peer->pid = 0;
+}
+
+void local_end (struct local_cluster *cluster)
+{
+    uint64_t deadline_ns = px_deadline_ns (END_NS);
+    for (uint32_t i = 0; i < cluster->n; i++) {
+        if (cluster->peers[i].pid)
+            kill (cluster->peers[i].pid, cluster->peers[i].fault ? SIGKILL : SIGTERM);
+    }
+    for (uint32_t i = 0; i < cluster->n; i++) {
+        if (cluster->peers[i].pid)
+            wait_end (&cluster->peers[i], deadline_ns);
+    }
+    /* Executors of peers that died came to us: they end by themselves, having lost their peer. */
+    while (cluster->n && !cluster->had_children && wait (NULL) > 0)
+        ;
+    remove_files (cluster);
+    cluster->n = 0;
+}
+
+void local_settle (px_peer *peer)
+{
+    px_stats stats = {.size = sizeof stats};
+    while (px_peer_stats (peer, &stats) == PX_OK && stats.peers_known &&
+           px_peer_wait (peer, (uint32_t)stats.peers_known + 1, px_deadline_ns (SETTLED_NS)) ==
+               PX_OK)
+        ;
+}

@@ -1,0 +1,26 @@
+/* The folder for temporary files of a job's tasks: TMPDIR of px_exec and of all that its tasks start. Only their user
+ * can look into it, and it goes with the job. */
+#ifndef PXI_CLI_SCRATCH_H
+#define PXI_CLI_SCRATCH_H
+
+#include <limits.h>
+#include <sys/types.h>
+
+typedef struct scratch {
+    char path[PATH_MAX]; /* "" = there is none: tasks have the TMPDIR that the peer has */
+} scratch;
+
+/* Make a folder in $TMPDIR, or in /tmp where that is not possible. Return a descriptor, or -1, that keeps
+ * scratch_sweep () from removing the folder as long as it is open. */
+int scratch_make (scratch *folder);
+/* Remove the folders of this user whose processes are gone, as after a power cut. */
+void scratch_sweep (uid_t owner);
+/* Remove what is in it: the next job finds an empty folder. */
+void scratch_empty (const scratch *folder);
+void scratch_remove (const scratch *folder);
+
+/* Make an empty file with a new name, and remove such files that killed processes have left in that directory. Return a
+ * descriptor as scratch_make () does. `path` becomes "" on failure, and errno says why. */
+int scratch_make_mark (const char *within, char path[PATH_MAX]);
+
+#endif

@@ -1,0 +1,364 @@
+#include "commands/cc/client.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/child.h"
+#include "base/descriptor.h"
+#include "base/digest.h"
+#include "base/file.h"
+#include "base/print.h"
+#include "commands/cc/compiler.h"
+#include "commands/protocol/archive.h"
+#include "commands/protocol/programs.h"
+#include "commands/protocol/protocol.h"
+#include "cli/executor.h"
+#include "cli/output.h"
+
+enum { TRIES_MAX = 4 /* a dispatcher may end just when a call comes */ };
+
+/* ---- the dispatcher --------------------------------------------------------------------------- */
+
+/* The dispatcher has another directory. */
+static void add_option (text *to, const char *name, const char *value, bool is_file)
+{
+    char path[PATH_MAX];
+    if (!value)
+        return;
+    text_push (to, name);
+    text_push (to, is_file && realpath (value, path) ? path : value);
+}
+
+/* Add the command line of the dispatcher, each word with a NUL byte. */
+static void add_arguments (text *to, const char *program, const call_cluster *cluster)
+{
+    char slots[24];
+    pxi_format (slots, sizeof slots, "%llu", (unsigned long long)cluster->slots);
+    text_push (to, program);
+    for (const char *const *address = cluster->join; address && *address; address++)
+        add_option (to, "--join", *address, false);
+    add_option (to, "--key", cluster->key, true);
+    add_option (to, "--cluster", cluster->cluster,
+                cluster->cluster && strchr (cluster->cluster, '/'));
+    add_option (to, "--need", cluster->need, false);
+    add_option (to, "--jobs", cluster->slots ? slots : NULL, false);
+}
+
+/* Name the socket by all that makes a dispatcher another one. It is abstract, so no file of it stays. */
+static socklen_t name_socket (const text *arguments, const place_host *host,
+                              struct sockaddr_un *address)
+{
+    char hex[PXI_DIGEST_HEX_SIZE], rest[3 * PATH_MAX];
+    struct stat program = {0};
+    pxi_digest digest;
+    const char *home = getenv ("HOME"), *settings = getenv ("XDG_CONFIG_HOME");
+    stat (arguments->bytes, &program);
+    pxi_format (rest, sizeof rest, "%llu %llu %llu %lld %s %s", (unsigned long long)host->user,
+                (unsigned long long)host->mounts, (unsigned long long)program.st_ino,
+                (long long)archive_time (&program.st_ctim), home ? home : "",
+                settings ? settings : "");
+    pxi_digest_parts (
+        (const pxi_digest_part[]){{arguments->bytes, arguments->size}, {rest, strlen (rest)}}, 2,
+        &digest);
+    pxi_digest_hex (&digest, hex);
+    *address = (struct sockaddr_un){.sun_family = AF_UNIX};
+    pxi_format (address->sun_path + 1, sizeof address->sun_path - 1, "peerexec-calls-%.32s", hex);
+    return (socklen_t)(offsetof (struct sockaddr_un, sun_path) + 1 +
+                       strlen (address->sun_path + 1));
+}
+
+/* The client that gets the name starts the dispatcher, which finds all calls waiting at its socket. The dispatcher has
+ * no output, or a reader of ours would wait for its end. Return 0 or an errno. */
+static int start_dispatcher (const text *arguments, const struct sockaddr_un *address,
+                             socklen_t size)
+{
+    pxi_child child;
+    size_t n = 0;
+    for (size_t i = 0; i < arguments->size; i++)
+        n += !arguments->bytes[i];
+    const char *at = arguments->bytes, **words = text_strings (&at, at + arguments->size, n);
+    int listener = pxi_child_fd (socket (AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0)),
+        nowhere = pxi_child_fd (open ("/dev/null", O_WRONLY | O_CLOEXEC));
+    const pxi_child_plan plan = {.program = arguments->bytes,
+                                 .arguments = words,
+                                 .fds = &listener,
+                                 .n_fds = 1,
+                                 .outputs = (const int[]){nowhere, nowhere}};
+    bool listens = words && listener >= 0 &&
+                   bind (listener, (const struct sockaddr *)address, size) == 0 &&
+                   listen (listener, SOMAXCONN) == 0;
+    int error = listens ? pxi_child_start (&child, &plan) : errno;
+    if (!error)
+        pxi_child_close (&child);
+    pxi_descriptor_close (listener);
+    pxi_descriptor_close (nowhere);
+    free (words);
+    return error;
+}
+
+/* Another client may have the name, and not listen yet. -1: errno says why. */
+static int reach_dispatcher (const text *arguments, const place_host *host)
+{
+    enum { LOOKS_MAX = 2000 };
+    struct sockaddr_un address;
+    socklen_t size = name_socket (arguments, host, &address);
+    int fd = socket (AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+    for (int look = 0; fd >= 0 && connect (fd, (const struct sockaddr *)&address, size) != 0;
+         look++) {
+        int error = errno == ECONNREFUSED ? start_dispatcher (arguments, &address, size) : errno;
+        errno = error ? error : ETIMEDOUT;
+        if ((error && error != EADDRINUSE) || look == LOOKS_MAX)
+            return pxi_descriptor_close (fd);
+        poll (NULL, 0, error != 0);
+    }
+    errno = fd >= 0 ? EACCES : errno;
+    return fd >= 0 && call_is_ours (fd) ? fd : pxi_descriptor_close (fd);
+}
+
+/* ccache would keep the line with the object, and print it in later builds. */
+static void say (const char *line)
+{
+    FILE *terminal = getenv ("CCACHE_DISABLE") ? fopen ("/dev/tty", "we") : NULL;
+    if (!terminal) {
+        output_tell ("%s: %s\n", program_invocation_short_name, line);
+        return;
+    }
+    fprintf (terminal, "%s: %s\n", program_invocation_short_name, line);
+    fclose (terminal);
+}
+
+/* ---- here ------------------------------------------------------------------------------------- */
+
+typedef struct call {
+    const call_plan *plan;
+    int dispatcher;
+    pxi_child child;
+    int outputs[2]; /* of the child in a race; -1 = it prints to ours */
+} call;
+
+static volatile pid_t group; /* of the child */
+static const char *mark;     /* of the origin */
+
+static void pass_on (int number)
+{
+    if (group)
+        kill (-group, number);
+    unlink (mark);
+    raise (number);
+}
+
+/* The child has a process group of its own, so that all of it can be ended. Return 0 or an errno. */
+static int start_here (call *of, bool races)
+{
+    static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+    const struct sigaction passing = {.sa_handler = pass_on, .sa_flags = (int)SA_RESETHAND};
+    struct sigaction before;
+    char path[PATH_MAX];
+    const char *const *words = of->plan->words;
+    mark = of->plan->origin->mark;
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+        if (sigaction (numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
+            sigaction (numbers[i], &passing, NULL);
+    }
+    for (int i = 0; races && i < 2; i++) {
+        if ((of->outputs[i] = pxi_child_fd (pxi_descriptor_memory ("output"))) < 0)
+            return errno;
+    }
+    if (!program_find (&(program_search){environ, "", 0}, words[0], path) ||
+        setenv (CALL_INSIDE, "1", 1) != 0)
+        return errno;
+    pxi_child_plan plan = {
+        .program = path, .arguments = words, .outputs = races ? of->outputs : NULL};
+    int error = pxi_child_start (&of->child, &plan);
+    size_t n = text_count (words);
+    const char **for_shell = error == ENOEXEC ? calloc (n + 2, sizeof *for_shell) : NULL;
+    if (for_shell) { /* a script that names no program */
+        memcpy (for_shell + 1, words, n * sizeof *words);
+        for_shell[0] = plan.program = "/bin/sh";
+        for_shell[1] = path;
+        plan.arguments = for_shell;
+        error = pxi_child_start (&of->child, &plan);
+        free (for_shell);
+    }
+    group = error ? 0 : of->child.pid;
+    return error;
+}
+
+/* A compiler removes its files when it is told to end. */
+static void end_here (call *of)
+{
+    pxi_child_death death;
+    if (!of->child.pid)
+        return;
+    kill (-of->child.pid, SIGTERM);
+    while (!pxi_child_has_died (&of->child))
+        poll (&(struct pollfd){.fd = of->child.fd, .events = POLLIN}, 1, -1);
+    kill (-of->child.pid, SIGKILL);
+    group = 0;
+    pxi_child_reap (&of->child, &death);
+    pxi_child_close (&of->child);
+    of->child = PXI_CHILD_NONE;
+}
+
+static int tell_unstarted (const call *of, int error)
+{
+    output_tell ("%s: %s\n", of->plan->words[0], strerror (error));
+    return error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
+}
+
+static int take_end (call *of, const pxi_child_death *death)
+{
+    int status = command_status (death->signal ? 0 : death->code, death->signal);
+    bool is_printed = true;
+    group = 0;
+    pxi_child_close (&of->child);
+    call_send (of->dispatcher, &(call_packet){CALL_ENDED, .status = (uint32_t)status}, NULL, 0);
+    for (int i = 0; i < 2 && of->outputs[i] >= 0; i++) {
+        char bytes[4096];
+        off_t at = 0;
+        for (ssize_t n;
+             is_printed && (n = pxi_file_read_at (of->outputs[i], bytes, sizeof bytes, at)) > 0;
+             at += n)
+            is_printed = pxi_file_write (STDOUT_FILENO + i, bytes, (size_t)n);
+    }
+    return is_printed || output_complain ("output", strerror (errno)) ? status : -1;
+}
+
+/* ---- elsewhere -------------------------------------------------------------------------------- */
+
+/* Files have their absolute paths without the first slash. */
+static bool put_files (const char *at, const char *end)
+{
+    archive_entry entry;
+    char path[PATH_MAX];
+    while (archive_next (&at, end, &entry)) {
+        pxi_format (path, sizeof path, "/%s", entry.path);
+        if (!pxi_file_put (path, entry.bytes, entry.size, PXI_FILE_ANEW))
+            return output_complain (path, strerror (errno));
+    }
+    return true;
+}
+
+static int take_result (call *of, const text *file)
+{
+    const command_result *result = (const void *)file->bytes;
+    const char *output = (const char *)(result + 1), *errors = output + result->output_size,
+               *files = errors + result->error_size;
+    end_here (of);
+    if (!put_files (files, files + result->files_size))
+        return -1;
+    return (pxi_file_write (STDOUT_FILENO, output, result->output_size) &&
+            pxi_file_write (STDERR_FILENO, errors, result->error_size)) ||
+                   output_complain ("output", strerror (errno))
+               ? 0
+               : -1;
+}
+
+/* ---- the call --------------------------------------------------------------------------------- */
+
+enum { GOES_ON = -2, IS_LOST = -3 }; /* in place of an exit status */
+
+static int hear (call *of)
+{
+    call_packet packet = {0};
+    text file;
+    int status = GOES_ON, error = 0;
+    if (!call_receive (of->dispatcher, &packet, &file)) {
+        of->dispatcher = pxi_descriptor_close (of->dispatcher);
+        status = of->child.pid ? GOES_ON : IS_LOST;
+    } else if (packet.kind == CALL_RESULT) {
+        status = take_result (of, &file);
+    } else if (packet.kind == CALL_SAY || packet.kind == CALL_FAILED) {
+        say (packet.line);
+        status = packet.kind == CALL_FAILED ? -1 : GOES_ON;
+    } else if ((error = start_here (of, packet.kind == CALL_RACE))) {
+        status = tell_unstarted (of, error);
+    }
+    free (file.bytes);
+    return status;
+}
+
+static int wait_for_end (call *of)
+{
+    int status = GOES_ON;
+    while (status == GOES_ON) {
+        pxi_child_death death;
+        struct pollfd events[] = {{.fd = of->dispatcher, .events = POLLIN},
+                                  {.fd = of->child.fd, .events = POLLIN}};
+        poll (events, 2, -1);
+        if (events[0].revents)
+            status = hear (of);
+        else if (events[1].revents && pxi_child_reap (&of->child, &death))
+            status = take_end (of, &death);
+    }
+    return status;
+}
+
+/* A dispatcher that cannot work has said so before it has closed the socket. */
+static int ask (call *of, const text *arguments, const text *request)
+{
+    const char *terminal = getenv ("TERM");
+    const call_packet packet = {of->plan->kind, .n_words = (uint32_t)text_count (of->plan->words),
+                                .has_terminal = isatty (STDERR_FILENO) && terminal &&
+                                                strcmp (terminal, "dumb")};
+    of->dispatcher = reach_dispatcher (arguments, &of->plan->origin->place.from.host);
+    if (of->dispatcher < 0)
+        return IS_LOST;
+    if (!call_send (of->dispatcher, &packet, request->bytes, request->size))
+        shutdown (of->dispatcher, SHUT_WR);
+    int status = wait_for_end (of);
+    errno = ECONNRESET;
+    return status;
+}
+
+int call_run (const call_plan *plan)
+{
+    char program[PATH_MAX], line[PX_WHY_SIZE];
+    call own = {plan, -1, PXI_CHILD_NONE, {-1, -1}};
+    text arguments = {0}, request = {0};
+    bool stays = plan->kind == CALL_HERE || getenv (CALL_INSIDE);
+    int status = IS_LOST;
+    signal (SIGCHLD, SIG_DFL);
+    module_find (CALL_DISPATCHER, program);
+    add_arguments (&arguments, program, &plan->cluster);
+    for (const char *const *word = plan->words; *word; word++)
+        text_push (&request, *word);
+    place_add (&request, &plan->origin->place);
+    errno = ENOMEM;
+    for (int i = 0;
+         i < TRIES_MAX && status == IS_LOST && !stays && !arguments.failed && !request.failed; i++)
+        status = ask (&own, &arguments, &request);
+    pxi_format (line, sizeof line, "this command runs here: %s: %s", program, strerror (errno));
+    if (status == IS_LOST && !stays)
+        say (line);
+    if (status == IS_LOST) {
+        int error = start_here (&own, false);
+        status = error ? tell_unstarted (&own, error) : wait_for_end (&own);
+    }
+    pxi_descriptor_close (own.dispatcher);
+    free (arguments.bytes);
+    free (request.bytes);
+    return status;
+}
+
+int call_compile (const char *const *words, const call_cluster *cluster)
+{
+    /* Other hosts get these as they are here. */
+    static const char *const names[] = {CALL_STAYING_VARIABLES, "GCC_COLORS", "GCC_URLS",
+                                        "SOURCE_DATE_EPOCH"};
+    static origin from;
+    const origin_plan place = {
+        .keeps_folder = true, .names = names, .n_names = sizeof names / sizeof *names};
+    const call_plan plan = {compiler_compiles (words) ? CALL_COMPILE : CALL_HERE, words, &from,
+                            *cluster};
+    int status = origin_open (&from, &place) ? call_run (&plan) : -1;
+    origin_close (&from);
+    return status;
+}

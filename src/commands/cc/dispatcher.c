@@ -1,0 +1,352 @@
+#include "commands/cc/dispatcher.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/list.h"
+#include "base/print.h"
+#include "commands/cc/request.h"
+#include "commands/protocol/causes.h"
+#include "core/limits.h"
+#include "wire/text.h"
+
+#define END_NS (10 * PXI_SECOND) /* without a call */
+#define LOOK_NS (100 * PXI_MS)   /* between two looks at the hosts */
+#define IDLE_NS (50 * PXI_MS) /* a slot waits so long for the next call, before it takes one back */
+#define ALONE_NS PXI_SECOND   /* until people hear that no other host is there */
+enum { CLIENTS_MAX = 4096 /* further ones wait at the socket */, POLL_MS = 10, MEAN_WEIGHT = 8 };
+
+typedef struct client {
+    pxi_list in_all;
+    int fd; /* -1 = the client has gone, and only its job is left */
+    call_packet asked;
+    text request;     /* size 0 = it has not come yet */
+    bool stays;       /* on this host */
+    bool is_over;     /* the command has ended */
+    uint64_t here_ns; /* when it got a slot of this host; 0 = it has none */
+    px_job *job;      /* NULL = none */
+    uint64_t away_ns; /* when the job began; 0 = its result is not wanted */
+    char failed_at[PX_NAME_SIZE_MAX + 1], failure[LIMITS_WHY_SIZE];
+} client;
+
+typedef struct dispatcher {
+    hosts *hosts;
+    request_maker maker;
+    pxi_list clients;
+    size_t n_clients;
+    uint64_t mean_ns;  /* time of a call here */
+    uint64_t full_ns;  /* when all slots of this host were last taken */
+    uint64_t alone_ns; /* from when on a call that waits is news; 0 = never */
+    bool has_told_stay;
+    text lines; /* for people, each with a NUL byte, until a client is there */
+} dispatcher;
+
+#define EACH_CLIENT(at, in) PXI_LIST_EACH_OF_SAFE (client, at, in_all, &(in)->clients)
+
+/* ---- answers ---------------------------------------------------------------------------------- */
+
+static void send_line (int to, call_kind kind, const char *line)
+{
+    call_packet packet = {.kind = kind};
+    pxi_text_clean (packet.line, sizeof packet.line - 1, line, strlen (line));
+    call_send (to, &packet, NULL, 0);
+}
+
+/* The oldest client may end before it reads a line, so the latest one prints it. */
+static void tell (dispatcher *by)
+{
+    const client *to = NULL;
+    EACH_CLIENT (at, by)
+        to = at->request.size && !at->is_over ? at : to;
+    for (size_t at = 0; to && at < by->lines.size; at += strlen (by->lines.bytes + at) + 1)
+        send_line (to->fd, CALL_SAY, by->lines.bytes + at);
+    by->lines.size = to ? 0 : by->lines.size;
+}
+
+/* A client that cannot be answered notices that, and asks again. */
+static void answer (const client *to, call_kind kind, const void *bytes, size_t size)
+{
+    if (!call_send (to->fd, &(call_packet){.kind = kind}, bytes, size))
+        shutdown (to->fd, SHUT_RDWR);
+}
+
+static void run_here (client *call, call_kind kind)
+{
+    call->here_ns = px_now_ns ();
+    answer (call, kind, NULL, 0);
+}
+
+static void leave_out (dispatcher *by, const char *host, const char *why)
+{
+    char line[PX_WHY_SIZE];
+    if (hosts_leave_out (by->hosts, host, why, line))
+        text_push (&by->lines, line);
+}
+
+/* ---- other hosts ------------------------------------------------------------------------------ */
+
+static void cancel (client *call)
+{
+    if (call->away_ns)
+        px_job_cancel (call->job);
+    call->away_ns = 0;
+}
+
+static void send_away (dispatcher *by, client *call)
+{
+    char why[PX_WHY_SIZE];
+    text input = {0};
+    px_job_options options = PX_JOB_OPTIONS_INIT;
+    options.need = by->hosts->need;
+    options.why = why;
+    call->stays = true; /* it leaves once */
+    if (request_make (&by->maker, &call->asked, &call->request, &input, why) &&
+        px_job_submit (by->hosts->peer, COMMAND_CALL_TASK, input.bytes, input.size, &options,
+                       &call->job) == PX_OK) {
+        call->away_ns = px_now_ns ();
+    } else if (*why && !by->has_told_stay) {
+        text_push (&by->lines, why);
+        by->has_told_stay = true;
+    }
+    free (input.bytes);
+}
+
+static void take_bystanders (dispatcher *by, px_job *job)
+{
+    static px_bystander all[HOSTS_MAX];
+    size_t n = px_job_bystanders (job, all, HOSTS_MAX);
+    for (size_t i = 0; i < n && i < HOSTS_MAX; i++) {
+        const char *why = all[i].cause == PX_BYSTANDER_SILENT ? NULL : causes_explain (&all[i]);
+        if (why || all[i].cause == PX_BYSTANDER_UNFIT)
+            leave_out (by, all[i].peer_name, why);
+    }
+}
+
+/* Return the result of a job, if it is whole. */
+static const command_result *result_of (const px_outcome *outcome)
+{
+    const command_result *result =
+        outcome->code == PX_OK && outcome->bytes_size >= sizeof *result ? outcome->bytes : NULL;
+    return result && command_result_size (result) == outcome->bytes_size && !result->err &&
+                   !result->large
+               ? result
+               : NULL;
+}
+
+static void take_job (dispatcher *by, client *call, const px_outcome *outcome)
+{
+    const command_result *result = call->away_ns ? result_of (outcome) : NULL;
+    take_bystanders (by, call->job);
+    if (result)
+        pxi_format (call->failed_at, sizeof call->failed_at, "%.*s", PX_NAME_SIZE_MAX,
+                    result->peer);
+    if (result && !command_status (result->exit_code, result->signal) && !result->fault) {
+        hosts_count (by->hosts, call->failed_at, true);
+        answer (call, CALL_RESULT, result, outcome->bytes_size);
+        call->is_over = true;
+        *call->failed_at = '\0';
+    } else if (result) {
+        causes_last_words (result, call->failure);
+    }
+    call->away_ns = 0;
+    px_job_free (&call->job);
+}
+
+/* ---- clients ---------------------------------------------------------------------------------- */
+
+static void take_end (dispatcher *by, client *call, uint32_t status)
+{
+    char why[PX_WHY_SIZE];
+    uint64_t took_ns = px_now_ns () - call->here_ns;
+    by->mean_ns =
+        by->mean_ns ? by->mean_ns + took_ns / MEAN_WEIGHT - by->mean_ns / MEAN_WEIGHT : took_ns;
+    pxi_format (why, sizeof why, "commands fail there, and not here: %s", call->failure);
+    if (!status && call->failed_at[0] && hosts_count (by->hosts, call->failed_at, false))
+        leave_out (by, call->failed_at, why);
+}
+
+static void hear (dispatcher *by, client *call)
+{
+    call_packet packet = {0};
+    text file;
+    bool is_there = call_receive (call->fd, &packet, &file);
+    if (is_there && file.size && !call->request.size) {
+        call->asked = packet;
+        call->request = file;
+        return;
+    }
+    if (is_there && call->here_ns && packet.kind == CALL_ENDED)
+        take_end (by, call, packet.status);
+    free (file.bytes);
+    cancel (call);
+    call->fd = pxi_descriptor_close (call->fd);
+    call->is_over = true;
+    call->here_ns = 0;
+}
+
+static void accept_one (dispatcher *by, int listener)
+{
+    int fd = accept4 (listener, NULL, NULL, SOCK_CLOEXEC);
+    client *made = fd >= 0 && call_is_ours (fd) ? calloc (1, sizeof *made) : NULL;
+    if (!made) {
+        pxi_descriptor_close (fd);
+        poll (NULL, 0, fd < 0 ? POLL_MS : 0); /* there may be no descriptor */
+        return;
+    }
+    made->fd = fd;
+    pxi_list_add_last (&by->clients, &made->in_all);
+    by->n_clients++;
+}
+
+static void client_free (dispatcher *in, client *freed)
+{
+    pxi_list_remove (&freed->in_all);
+    in->n_clients--;
+    free (freed->request.bytes);
+    free (freed);
+}
+
+/* ---- deciding --------------------------------------------------------------------------------- */
+
+static bool waits (const client *call)
+{
+    return call->request.size && !call->is_over && !call->here_ns && !call->away_ns;
+}
+
+/* Two commands in a shared directory would write the same files, so only compilers race. */
+static bool take_back (dispatcher *by, client *call)
+{
+    px_job_progress progress = {.size = sizeof progress};
+    uint64_t age_ns = px_now_ns () - call->away_ns;
+    if (!call->away_ns || call->here_ns || age_ns < IDLE_NS ||
+        px_job_progress_read (call->job, &progress) != PX_OK)
+        return false;
+    if (call->asked.kind == CALL_COMPILE &&
+        (!progress.attempts_away || age_ns > by->mean_ns + by->mean_ns / 2)) {
+        run_here (call, CALL_RACE);
+    } else if (!progress.attempts_away && !progress.subtasks_done) {
+        cancel (call);
+        run_here (call, CALL_HERE);
+    }
+    return call->here_ns != 0;
+}
+
+static void tell_alone (dispatcher *by)
+{
+    if (!by->alone_ns || px_now_ns () < by->alone_ns || by->hosts->has_others)
+        return;
+    text_push (&by->lines, "all commands run here: no other host is in reach");
+    by->alone_ns = 0;
+}
+
+/* Calls that have to stay get the slots of this host first. */
+static void decide (dispatcher *by)
+{
+    uint32_t n_here = 0, n_away = 0, slots = by->hosts->slots_here;
+    EACH_CLIENT (at, by) {
+        n_here += at->here_ns != 0;
+        n_away += at->away_ns != 0;
+    }
+    for (int all = 0; all < 2; all++) {
+        EACH_CLIENT (at, by) {
+            if (waits (at) && (at->stays || all) && n_here < slots) {
+                run_here (at, CALL_HERE);
+                n_here++;
+            }
+        }
+    }
+    EACH_CLIENT (at, by) {
+        if (waits (at))
+            tell_alone (by);
+        if (waits (at) && !at->stays && n_away < by->hosts->slots_away) {
+            send_away (by, at);
+            n_away += at->away_ns != 0;
+        }
+        if (n_here < slots && px_now_ns () - by->full_ns > IDLE_NS)
+            n_here += take_back (by, at);
+    }
+    if (n_here >= slots)
+        by->full_ns = px_now_ns ();
+}
+
+/* ---- the loop --------------------------------------------------------------------------------- */
+
+static void wait_for_news (dispatcher *by, int listener)
+{
+    static struct pollfd events[1 + 2 * CLIENTS_MAX];
+    size_t n = 1;
+    bool has_jobs = false;
+    events[0] =
+        (struct pollfd){.fd = by->n_clients < CLIENTS_MAX ? listener : -1, .events = POLLIN};
+    EACH_CLIENT (at, by) {
+        int job = -1;
+        if (at->job)
+            px_job_fd (at->job, &job);
+        has_jobs |= at->job != NULL;
+        events[n++] = (struct pollfd){.fd = at->fd, .events = POLLIN};
+        events[n++] = (struct pollfd){.fd = job, .events = POLLIN};
+    }
+    poll (events, n, has_jobs ? POLL_MS : (int)(LOOK_NS / PXI_MS));
+    n = 1;
+    EACH_CLIENT (at, by) {
+        px_outcome outcome;
+        if (events[n].revents)
+            hear (by, at);
+        if (at->job && px_job_wait (at->job, 0, &outcome) == PX_OK)
+            take_job (by, at, &outcome);
+        if (at->fd < 0 && !at->job)
+            client_free (by, at);
+        n += 2;
+    }
+    if (events[0].revents)
+        accept_one (by, listener);
+}
+
+void dispatcher_run (int listener, hosts *with, bool is_alone)
+{
+    dispatcher own = {.hosts = with,
+                      .maker = {.reads = reads_new (with->peer)},
+                      .alone_ns = is_alone ? 0 : px_deadline_ns (ALONE_NS)};
+    pxi_list_init (&own.clients);
+    if (!own.maker.reads)
+        dispatcher_refuse (listener, strerror (ENOMEM));
+    for (uint64_t end_ns = px_deadline_ns (END_NS), look_ns = 0;
+         own.maker.reads && px_now_ns () < end_ns;) {
+        wait_for_news (&own, listener);
+        if (own.n_clients && px_now_ns () >= look_ns) {
+            hosts_look (with);
+            look_ns = px_deadline_ns (LOOK_NS);
+        }
+        decide (&own);
+        tell (&own);
+        end_ns = own.n_clients ? px_deadline_ns (END_NS) : end_ns;
+    }
+    close (listener);
+    px_peer_close (&with->peer, 0);
+    reads_free (&own.maker.reads);
+    toolchain_free_all (&own.maker.toolchains);
+    free (own.lines.bytes);
+}
+
+/* A socket that is closed with an unread request loses its answer. */
+void dispatcher_refuse (int listener, const char *why)
+{
+    enum { NEXT_MS = 100 };
+    while (poll (&(struct pollfd){.fd = listener, .events = POLLIN}, 1, NEXT_MS) == 1) {
+        call_packet packet = {0};
+        text file = {0};
+        int fd = accept4 (listener, NULL, NULL, SOCK_CLOEXEC);
+        if (fd < 0)
+            return;
+        if (call_is_ours (fd) && call_receive (fd, &packet, &file))
+            send_line (fd, CALL_FAILED, why);
+        free (file.bytes);
+        close (fd);
+    }
+}

@@ -1,0 +1,77 @@
+#include "commands/cc/hosts.h"
+
+#include <string.h>
+
+#include "base/cgroup.h"
+#include "base/print.h"
+#include "commands/protocol/causes.h"
+
+#define OUT_NS UINT64_C (60000000000)
+enum { FAILED_MAX = 3 };
+
+/* NULL: there are too many. */
+static call_host *find (hosts *in, const char *name)
+{
+    size_t i = 0;
+    while (i < in->n && strcmp (in->known[i].name, name))
+        i++;
+    if (i == in->n && i < HOSTS_MAX)
+        pxi_format (in->known[in->n++].name, sizeof in->known->name, "%s", name);
+    return i < in->n ? &in->known[i] : NULL;
+}
+
+/* A peer whose name finds no room in the need is asked, and refuses. */
+static void add_excluded (hosts *to, const char *name)
+{
+    size_t size = strlen (to->need);
+    if (size + strlen (" name!=") + strlen (name) < sizeof to->need)
+        pxi_format (to->need + size, sizeof to->need - size, " name!=%s", name);
+}
+
+/* The peerd of this host runs no calls. But its owner has said how many slots the host has. */
+void hosts_look (hosts *of)
+{
+    static px_peer_other others[HOSTS_MAX];
+    size_t n = px_peer_others (of->peer, others, HOSTS_MAX);
+    uint32_t beside = 0;
+    of->slots_away = 0;
+    of->has_others = false;
+    pxi_format (of->need, sizeof of->need, "name!=%s %s", px_peer_name (of->peer),
+                of->wanted ? of->wanted : "");
+    for (const px_peer_other *peer = others; peer < others + n && peer < others + HOSTS_MAX;
+         peer++) {
+        if (peer->unresponsive || peer->foreign_guest)
+            continue;
+        const call_host *known = find (of, peer->name);
+        of->has_others |= !peer->same_host;
+        if (peer->same_host && peer->slots > beside)
+            beside = peer->slots;
+        if (peer->same_host || (known && known->out_ns > px_now_ns ()))
+            add_excluded (of, peer->name);
+        else
+            of->slots_away += peer->slots;
+    }
+    of->slots_here = of->slots_given ? of->slots_given : beside ? beside : pxi_processors ();
+}
+
+bool hosts_leave_out (hosts *of, const char *name, const char *why, char line[PX_WHY_SIZE])
+{
+    call_host *host = find (of, name);
+    if (!host)
+        return false;
+    bool is_news = why && !host->is_told;
+    host->out_ns = px_deadline_ns (OUT_NS);
+    host->is_told |= is_news;
+    if (is_news)
+        causes_print (line, PX_WHY_SIZE, name, "is not used", why);
+    hosts_look (of);
+    return is_news;
+}
+
+bool hosts_count (hosts *of, const char *name, bool has_succeeded)
+{
+    call_host *host = find (of, name);
+    if (host)
+        host->n_failed = has_succeeded ? 0 : host->n_failed + 1;
+    return host && host->n_failed >= FAILED_MAX;
+}

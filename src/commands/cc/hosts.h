@@ -1,0 +1,36 @@
+/* The hosts of a dispatcher: how many calls can run here and elsewhere, and which hosts are left out, and why. */
+#ifndef PXI_COMMANDS_CC_HOSTS_H
+#define PXI_COMMANDS_CC_HOSTS_H
+
+#include <peerexec/job.h>
+
+#include "core/need.h"
+
+enum { HOSTS_MAX = 1024 };
+
+typedef struct call_host {
+    char name[PX_NAME_SIZE_MAX + 1];
+    uint64_t out_ns;   /* it gets no calls until then */
+    uint32_t n_failed; /* calls in a row that failed there, and not here */
+    bool is_told;
+} call_host;
+
+typedef struct hosts {
+    px_peer *peer;
+    const char *wanted;   /* --need; NULL = none */
+    uint32_t slots_given; /* of this host; 0 = none were */
+    /* As of the last hosts_look (). */
+    uint32_t slots_here, slots_away;
+    bool has_others;
+    char need[PXI_NEED_SIZE]; /* of a job */
+    call_host known[HOSTS_MAX];
+    size_t n;
+} hosts;
+
+void hosts_look (hosts *of);
+/* Leave a host out for a while. Return true if people are to read `line`, which happens once for each host. */
+bool hosts_leave_out (hosts *of, const char *name, const char *why, char line[PX_WHY_SIZE]);
+/* Note whether a host has done a call that succeeds here. Return true if it has failed too often. */
+bool hosts_count (hosts *of, const char *name, bool has_succeeded);
+
+#endif

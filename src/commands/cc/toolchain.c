@@ -1,0 +1,121 @@
+#include "commands/cc/toolchain.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/child.h"
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "commands/files/manifest.h"
+#include "commands/protocol/variables.h"
+
+enum { WORDS_MAX = 256, ANSWER_MS = 10000, SAID_MAX = 1 << 16 };
+
+/* Have the compiler translate an empty file, and say all that it does. */
+static void ask (const program_search *in, const char *path, const char *compiler,
+                 const compilation *of, text *said)
+{
+    pxi_child child;
+    pxi_child_death death = {.code = -1};
+    char bytes[SAID_MAX];
+    const char *words[WORDS_MAX] = {compiler,    "-v", "-c",         "-o",
+                                    "/dev/null", "-x", of->language, "/dev/null"};
+    size_t n = text_count (words);
+    for (size_t at = 0; at < of->target.size && n < WORDS_MAX - 1; at += strlen (words[n++]) + 1)
+        words[n] = of->target.bytes + at;
+    int fd = pxi_child_fd (pxi_descriptor_memory ("compiler"));
+    const pxi_child_plan plan = {.program = path,
+                                 .arguments = words,
+                                 .environment = in->environment,
+                                 .outputs = (const int[]){fd, fd},
+                                 .folder = in->folder};
+    if (fd >= 0 && pxi_child_start (&child, &plan) == 0) {
+        for (int ms = 0; ms < ANSWER_MS && !pxi_child_has_died (&child); ms += 10)
+            poll (&(struct pollfd){.fd = child.fd, .events = POLLIN}, 1, 10);
+        (pxi_child_reap (&child, &death) ? pxi_child_close : pxi_child_end) (&child);
+    }
+    ssize_t size = death.code ? 0 : pxi_file_read_at (fd, bytes, sizeof bytes, 0);
+    text_add (said, bytes, size > 0 ? (size_t)size : 0);
+    pxi_descriptor_close (fd);
+}
+
+/* gcc for x86 puts the options of this processor between the source and -quiet. */
+static void read_command (toolchain *to, char *line)
+{
+    static const char before[] = " /dev/null -m";
+    size_t n = text_count (to->programs);
+    char *native = strstr (line, before), *end = native ? strstr (native, " -quiet ") : NULL;
+    if (end) {
+        *end = '\0';
+        to->native = native + strlen (before) - strlen ("-m");
+    }
+    bool is_quoted = *line == '"';
+    line += is_quoted;
+    line[strcspn (line, is_quoted ? "\"" : " ")] = '\0';
+    if (n < TOOLCHAIN_PROGRAMS_MAX && *line != '(')
+        to->programs[n] = line;
+}
+
+/* Commands and folders are the lines that begin with a blank. */
+static bool read_said (toolchain *to)
+{
+    static const char missing[] = "ignoring nonexistent directory \"";
+    bool lists = false, has_listed = false;
+    for (char *rest = to->said.bytes, *line; (line = strsep (&rest, "\n"));) {
+        if (!strncmp (line, missing, strlen (missing))) {
+            text_add (&to->folders, line + strlen (missing),
+                      strcspn (line + strlen (missing), "\""));
+            text_push (&to->folders, "");
+        } else if (*line != ' ') {
+            has_listed |= !strcmp (line, "End of search list.");
+            lists = strstr (line, "search starts here:") != NULL;
+        } else if (lists) {
+            text_push (&to->folders, line + 1);
+        } else {
+            read_command (to, line + 1);
+        }
+    }
+    return has_listed && to->programs[1] && !to->folders.failed;
+}
+
+const toolchain *toolchain_find (toolchain **known, const program_search *in, const char *compiler,
+                                 const compilation *of)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    text key = {0};
+    if (!program_find (in, compiler, path) || stat (path, &status) != 0)
+        return NULL;
+    text_push (&key, compiler);
+    text_push (&key, path);
+    text_push (&key, of->language);
+    const manifest_state state = manifest_look (&status);
+    text_add (&key, (const char *)&state, sizeof state);
+    text_add (&key, of->target.size ? of->target.bytes : "", of->target.size);
+    toolchain *found = key.failed ? NULL : *known;
+    while (found && (found->key.size != key.size || memcmp (found->key.bytes, key.bytes, key.size)))
+        found = found->next;
+    if (!found && !key.failed && (found = calloc (1, sizeof *found))) {
+        *found = (toolchain){.programs = {key.bytes}, .key = key, .next = *known};
+        *known = found;
+        ask (in, path, compiler, of, &found->said);
+        if (!read_said (found))
+            found->programs[0] = NULL;
+    } else {
+        free (key.bytes);
+    }
+    return found && found->programs[0] ? found : NULL;
+}
+
+void toolchain_free_all (toolchain **known)
+{
+    for (toolchain *freed; (freed = *known);) {
+        *known = freed->next;
+        free (freed->folders.bytes);
+        free (freed->key.bytes);
+        free (freed->said.bytes);
+        free (freed);
+    }
+}

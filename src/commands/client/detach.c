@@ -1,0 +1,367 @@
+/* --detach and --attach. The memo of a detached job (commands/shared/detached.h) has all that a run knows of its
+ * commands. --attach makes a run of it again, in which commands end at once if the cluster has kept their results. So
+ * the same rules hold for files, outputs and failures, and what has no result runs then.
+ *
+ *     memo       blocks: memo_head, options, words, directory, names of --header, the files of all commands,
+ *                then for each command: memo_command, inputs, standard input, its files
+ *     files      two blocks: their manifest_items without paths, and their paths
+ *
+ * A list in the cache has the commands whose files are in place: a second --attach must not add them again. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/flush.h"
+#include "base/prng.h"
+#include "commands/protocol/detached.h"
+#include "commands/protocol/paths.h"
+#include "commands/client/state.h"
+#include "cli/output.h"
+#include "store/cache.h"
+
+typedef struct memo_head {
+    uint64_t nonce, n_inputs, n_sources;
+} memo_head;
+
+typedef struct memo_command {
+    uint64_t number, key;
+} memo_command;
+
+/* ---- --detach --------------------------------------------------------------------------------- */
+
+static void add_strings (text *to, char *const *strings, size_t n)
+{
+    text all = {0};
+    for (size_t i = 0; i < n; i++)
+        text_push (&all, strings[i]);
+    block_add (to, all.bytes, all.size);
+    to->failed |= all.failed;
+    free (all.bytes);
+}
+
+static void add_files (text *to, const manifest *files)
+{
+    text items = {0}, paths = {0};
+    for (size_t i = 0; files && i < files->n; i++) {
+        manifest_item item = files->items[i];
+        text_push (&paths, item.path);
+        item.path = NULL;
+        text_add (&items, (const char *)&item, sizeof item);
+    }
+    block_add (to, items.bytes, items.size);
+    block_add (to, paths.bytes, paths.size);
+    to->failed |= items.failed || paths.failed;
+    free (items.bytes);
+    free (paths.bytes);
+}
+
+static void add_command (text *to, const struct command *added)
+{
+    const inputs *with = &added->item.inputs;
+    block_add (to, &(memo_command){added->item.number, added->manifest.key}, sizeof (memo_command));
+    add_strings (to, with->items, with->n);
+    block_add (to, with->block, with->block_size);
+    add_files (to, &added->manifest);
+}
+
+bool detach_all (struct run *in, char **options, int n_options)
+{
+    text memo = {0};
+    char home[PATH_MAX], *directory = getcwd (home, sizeof home);
+    struct command next = {0};
+    const memo_head head = {pxi_mix64 (pxi_clock_unix_ns () ^ (uint64_t)getpid () << 40),
+                            in->shape.n_inputs, in->shape.n_sources};
+    if (!directory)
+        return output_complain ("current directory", strerror (errno));
+    block_add (&memo, &head, sizeof head);
+    add_strings (&memo, options, (size_t)n_options);
+    add_strings (&memo, in->shape.words, in->settings.fleet.head.n_words);
+    add_strings (&memo, &directory, 1);
+    add_strings (&memo, in->shape.names->items, in->shape.names->n);
+    add_files (&memo, in->transfer ? transfer_shared (in->transfer) : NULL);
+    while (!in->failed && memo.size + fleet_collected (in->fleet) <= DETACHED_SIZE_MAX &&
+           run_next_item (in, &next.item) == QUEUE_ITEM) {
+        loop_send (in, &next);
+        add_command (&memo, &next);
+        ends_forget (&next);
+    }
+    bool is_left =
+        !in->failed && fleet_detach (in->fleet, &in->limits, &memo, in->origin.has_private);
+    free (memo.bytes);
+    return is_left;
+}
+
+/* ---- reading ---------------------------------------------------------------------------------- */
+
+typedef struct kept_command {
+    queue_item item; /* its inputs are the queue's, once that is filled */
+    manifest files;
+    const char *result; /* in the job's result; NULL = none */
+    uint64_t result_size;
+    bool was_attached,
+        ran_later; /* in an earlier --attach: its files were put in place, and it ran then */
+} kept_command;
+
+struct kept {
+    memo_head head;
+    inputs options, words, directory, names;
+    manifest shared;
+    kept_command *commands; /* by number */
+    size_t n;
+    int list;                /* in the cache; -1 = there is none */
+    bool is_list_incomplete; /* writing it has failed */
+    bool has_told;
+};
+
+/* The bytes that are left to read. */
+typedef struct reader {
+    const char *at, *end;
+} reader;
+
+static bool read_struct (reader *from, void *to, size_t wanted)
+{
+    uint64_t size;
+    const char *bytes = block_next (&from->at, from->end, &size);
+    return bytes && size == wanted && memcpy (to, bytes, size);
+}
+
+/* The array has a NULL behind its strings. */
+static bool read_strings (reader *from, inputs *to)
+{
+    uint64_t size;
+    size_t n = 0;
+    const char *at = block_next (&from->at, from->end, &size);
+    for (uint64_t i = 0; at && i < size; i++)
+        n += !at[i];
+    to->items = at && (!size || !at[size - 1]) ? calloc (n + 1, sizeof *to->items) : NULL;
+    for (; to->items && to->n < n && (to->items[to->n] = strdup (at)); to->n++)
+        at += strlen (at) + 1;
+    return to->items && to->n == n;
+}
+
+static bool read_files (reader *from, manifest *to)
+{
+    uint64_t size;
+    inputs paths = {0};
+    const char *items = block_next (&from->at, from->end, &size);
+    bool is_whole = items && read_strings (from, &paths) && size == paths.n * sizeof *to->items &&
+                    (to->items = malloc (size + 1));
+    for (size_t i = 0; is_whole && i < paths.n && (is_whole = path_is_short (paths.items[i]));
+         i++) {
+        memcpy (&to->items[i], items + i * sizeof *to->items, sizeof *to->items);
+        to->items[to->n++].path = paths.items[i];
+        paths.items[i] = NULL;
+    }
+    inputs_free (&paths);
+    return is_whole;
+}
+
+static bool read_command (reader *from, struct kept *to)
+{
+    memo_command head;
+    uint64_t size;
+    bool is_full = !(to->n & (to->n - 1)); /* there is room for a power of two */
+    kept_command *all =
+        is_full ? reallocarray (to->commands, to->n ? 2 * to->n : 1, sizeof *all) : to->commands;
+    to->commands = all ? all : to->commands;
+    if (!all || !read_struct (from, &head, sizeof head) ||
+        head.number <= (to->n ? all[to->n - 1].item.number : 0))
+        return false;
+    kept_command *read = &all[to->n++];
+    *read = (kept_command){.item = {.number = head.number}, .files = {.key = head.key}};
+    inputs *with = &read->item.inputs;
+    const char *block = read_strings (from, with) ? block_next (&from->at, from->end, &size) : NULL;
+    if (block && size && (with->block = malloc (size)))
+        memcpy (with->block, block, with->block_size = size);
+    return block && with->block_size == size && read_files (from, &read->files);
+}
+
+static bool read_result (reader *from, struct kept *to)
+{
+    uint64_t index, size;
+    command_result head;
+    const char *result = read_struct (from, &index, sizeof index) && index < to->n
+                             ? block_next (&from->at, from->end, &size)
+                             : NULL;
+    if (!result || size < sizeof head)
+        return false;
+    memcpy (&head, result, sizeof head);
+    to->commands[index].result = result;
+    to->commands[index].result_size = size;
+    return head.output_size <= size && head.error_size <= size && head.files_size <= size &&
+           command_result_size (&head) == size;
+}
+
+static bool read_all (reader from, struct kept *to)
+{
+    uint64_t size;
+    const char *bytes = block_next (&from.at, from.end, &size);
+    reader memo = {bytes, bytes ? bytes + size : NULL};
+    bool is_whole = bytes && read_struct (&memo, &to->head, sizeof to->head) &&
+                    read_strings (&memo, &to->options) && read_strings (&memo, &to->words) &&
+                    read_strings (&memo, &to->directory) && to->directory.n == 1 && to->options.n &&
+                    read_strings (&memo, &to->names) && read_files (&memo, &to->shared);
+    while (is_whole && memo.at < memo.end)
+        is_whole = read_command (&memo, to);
+    while (is_whole && from.at < from.end)
+        is_whole = read_result (&from, to);
+    return is_whole;
+}
+
+/* ---- --attach --------------------------------------------------------------------------------- */
+
+static int by_number (const void *number, const void *command)
+{
+    uint64_t left = *(const uint64_t *)number, right = ((const kept_command *)command)->item.number;
+    return (left > right) - (left < right);
+}
+
+static kept_command *find (const struct kept *in, uint64_t number)
+{
+    return in->n ? bsearch (&number, in->commands, in->n, sizeof *in->commands, by_number) : NULL;
+}
+
+/* The list has twice the number of each command, and one more if it has run at --attach. */
+static void open_list (struct kept *of)
+{
+    char why[PX_WHY_SIZE], path[PATH_MAX + 32];
+    pxi_cache cache;
+    if (pxi_cache_open_folder (&cache, NULL, "attached", why) != PX_OK)
+        return;
+    snprintf (path, sizeof path, "%s/%016" PRIx64, cache.folder, of->head.nonce);
+    of->list = open (path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (of->list >= 0)
+        pxi_file_lock (of->list, LOCK_EX); /* one --attach at a time */
+    for (uint64_t noted;
+         of->list >= 0 && pxi_file_read (of->list, &noted, sizeof noted) == sizeof noted;) {
+        kept_command *found = find (of, noted / 2);
+        if (found) {
+            found->was_attached = true;
+            found->ran_later = noted % 2;
+        }
+    }
+}
+
+struct kept *kept_open (const void *result, size_t size)
+{
+    const char *bytes = result;
+    size_t magic = strlen (DETACHED_MAGIC);
+    if (memcmp (bytes, DETACHED_MAGIC, magic)) {
+        output_complain ("--attach",
+                         "a later release has submitted these commands: attach with that one");
+        return NULL;
+    }
+    struct kept *made = calloc (1, sizeof *made);
+    if (made)
+        made->list = -1;
+    if (!made || !read_all ((reader){bytes + magic, bytes + size}, made)) {
+        output_complain ("--attach", "the result of these commands is damaged, or memory ran out");
+        kept_close (&made);
+        return NULL;
+    }
+    open_list (made);
+    if (chdir (made->directory.items[0]) != 0)
+        output_tell ("peer-run: %s: %s: files come to the current directory\n",
+                     made->directory.items[0], strerror (errno));
+    return made;
+}
+
+void kept_close (struct kept **of)
+{
+    struct kept *closed = *of;
+    *of = NULL;
+    if (!closed)
+        return;
+    for (size_t i = 0; i < closed->n; i++) {
+        inputs_free (&closed->commands[i].item.inputs);
+        manifest_free (&closed->commands[i].files);
+    }
+    inputs_free (&closed->options);
+    inputs_free (&closed->words);
+    inputs_free (&closed->directory);
+    inputs_free (&closed->names);
+    manifest_free (&closed->shared);
+    pxi_descriptor_close (closed->list);
+    free (closed->commands);
+    free (closed);
+}
+
+char **kept_options (const struct kept *of, int *n)
+{
+    *n = (int)of->options.n;
+    return of->options.items;
+}
+
+void kept_shape (struct kept *of, shape *to)
+{
+    *to = (shape){of->words.items, of->head.n_inputs, of->head.n_sources, &of->names};
+    of->words = (inputs){0};
+}
+
+bool kept_queue (struct kept *of, queue *to)
+{
+    size_t n_later = 0;
+    for (kept_command *at = of->commands; at < of->commands + of->n; at++) {
+        queue_item item = at->item;
+        n_later += at->ran_later;
+        if (at->ran_later)
+            continue;
+        at->item.inputs = (inputs){0};
+        if (!queue_add (to, &item))
+            return false;
+    }
+    if (n_later)
+        output_tell ("peer-run: left out: %zu of the commands, which ran at an earlier --attach\n",
+                     n_later);
+    return true;
+}
+
+bool kept_take (struct kept *of, struct command *command, fleet_end *ended)
+{
+    kept_command *found = find (of, command->item.number);
+    command_result *result = found->result ? malloc (found->result_size) : NULL;
+    if (!result && !of->has_told)
+        output_tell ("peer-run: the cluster has no result of command %" PRIu64
+                     ": such commands run now\n",
+                     command->item.number);
+    of->has_told |= !result;
+    if (!result)
+        return false;
+    *ended = fleet_end_of (memcpy (result, found->result, found->result_size));
+    command->was_attached = found->was_attached;
+    command->manifest = found->files;
+    found->files = (manifest){0};
+    return true;
+}
+
+const manifest *kept_shared (const struct kept *of)
+{
+    return &of->shared;
+}
+
+/* A command that has failed here, too, is told again as the cluster has kept it. */
+void kept_settle (struct kept *of, const struct command *command, bool has_failed)
+{
+    const kept_command *found = find (of, command->item.number);
+    command_result kept = {0};
+    if (found->result)
+        memcpy (&kept, found->result, sizeof kept);
+    if (has_failed && !command->is_kept && !kept.exit_code && !kept.signal)
+        return; /* it runs again at the next --attach */
+    uint64_t noted = 2 * command->item.number + (!command->is_kept && !has_failed);
+    if (of->list < 0 || command->was_attached || of->is_list_incomplete)
+        return;
+    of->is_list_incomplete =
+        !pxi_file_write (of->list, &noted, sizeof noted) || !pxi_file_flush (of->list);
+    if (of->is_list_incomplete)
+        output_tell ("peer-run: cannot record in the cache directory which files were fetched: %s: "
+                     "another --attach would fetch them again\n",
+                     strerror (errno));
+}

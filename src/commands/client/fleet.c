@@ -1,0 +1,701 @@
+#include "commands/client/fleet.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include <peerexec/peerexec.h>
+
+#include "agent/spec.h"
+#include "api/joining.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/print.h"
+#include "base/thread.h"
+#include "commands/protocol/detached.h"
+#include "commands/protocol/outputs.h"
+#include "cli/attached.h"
+#include "cli/cluster.h"
+#include "cli/executor.h"
+#include "cli/local.h"
+#include "cli/output.h"
+#include "core/need.h"
+
+enum {
+    EXIT_OTHER = 255,
+    OTHERS_MAX = 1024,
+    LANES_MAX = 16,
+    COPIES = 2,             /* of a detached job */
+    OUTPUT_MAX = 1 << 30,   /* bytes, of one command */
+    SERVER_REST_MS = 10000, /* programs stay so long without a task */
+};
+#define FIRST_NS UINT64_C (3000000000) /* for another peer to be heard of; */
+#define OWN_NS UINT64_C (10000000000)  /* for those that this process has started */
+
+/* An end that fleet_wait () has not returned yet. */
+struct heard {
+    fleet_end end;
+    struct heard *next;
+};
+
+/* A job, and the thread that hears its root. */
+typedef struct lane {
+    fleet *in;
+    px_job *job;
+    char need[PXI_NEED_SIZE]; /* beyond that of the plan */
+    uint64_t n_sent;          /* pieces */
+    pthread_t hearer;
+    bool hears;
+    bool is_over; /* protected by the fleet's lock */
+} lane;
+
+struct fleet {
+    fleet_plan plan;
+    struct local_cluster local;
+    px_peer *submitter;  /* it has the jobs */
+    px_peer *local_peer; /* it has the slots of this host; NULL = none */
+    text input;          /* of each root */
+    lane lanes[LANES_MAX];
+    int n_lanes;
+    text waiting; /* requests that leave together */
+    uint32_t n_waiting, batch;
+    text collected;       /* pieces of a detached job */
+    watch_t watch;        /* of its submission */
+    bool is_over;         /* the first job has ended, and all that it has told was returned */
+    bool is_cancelled;    /* by fleet_cancel () */
+    pthread_mutex_t lock; /* protects what follows */
+    pthread_cond_t changed;
+    struct heard *first, *last;
+    bool woken;
+};
+
+/* Nothing can be done about it: an output must not be missing. */
+_Noreturn static void fail (const char *what)
+{
+    output_complain (what, strerror (errno));
+    exit (EXIT_OTHER);
+}
+
+/* ---- peers ------------------------------------------------------------------------------------ */
+
+bool fleet_is_alone (const fleet_plan *plan)
+{
+    return cluster_is_none (plan->cluster, plan->join || plan->n_local || plan->key);
+}
+
+/* Both peers of this process. */
+static px_peer *open_peer (px_peer_options *options, const fleet_plan *plan, const char *module)
+{
+    char why[PX_WHY_SIZE] = "";
+    const char *modules[] = {module, NULL};
+    px_peer *peer = NULL;
+    options->key = plan->key;
+    options->listen = pxi_joining_listen (plan->key, plan->join);
+    options->modules = modules;
+    options->result_size_max = OUTPUT_MAX;
+    options->guest = 1;
+    if (px_peer_open (options, &peer, why) != PX_OK)
+        output_complain ("this peer", why);
+    return peer;
+}
+
+/* Say that nobody of the cluster file answers. */
+static void tell_alone (void *context, px_log_level level, const char *scope, const char *line)
+{
+    const fleet_plan *plan = context;
+    if (level == PX_LOG_WARNING && !strcmp (scope, "cluster") && strstr (line, "is alone"))
+        output_tell ("peer-run: %s%s\n", plan->not_here ? "" : "all commands run here: ", line);
+}
+
+/* People find a run among others by the name of its program. */
+static void name_submitter (const fleet_plan *plan, char name[PX_NAME_SIZE_MAX + 1])
+{
+    const char *word = plan->head.n_words ? plan->words[0] : "",
+               *end = word + strcspn (word, " \t\n");
+    const char *slash = memrchr (word, '/', (size_t)(end - word)),
+               *program = slash ? slash + 1 : word;
+    int size = 0;
+    while (isascii (program[size]) && (isalnum (program[size]) || program[size] == '_'))
+        size++;
+    pxi_format (name, PX_NAME_SIZE_MAX + 1, COMMAND_SUBMITTER "%d%s%.*s", (int)getpid (),
+                size ? "-" : "", size, program);
+}
+
+/* Open the peer that submits the job. The need of the job names this peer, which keeps the commands away from it. */
+static bool open_submitter (fleet *of, const fleet_plan *plan, const char *module)
+{
+    char name[32];
+    const char *local[] = {of->local.n ? of->local.peers[0].address : NULL, NULL};
+    px_peer_options options = PX_PEER_OPTIONS_INIT;
+    name_submitter (plan, name);
+    options.name = name;
+    options.join = of->local.n ? local : plan->join;
+    options.cluster = cluster_choose (plan->cluster, options.join || plan->key);
+    if (options.cluster && !options.cluster[0] && fleet_is_alone (plan))
+        cluster_warn ("peer-run", "");
+    options.slots = 1;
+    options.log = tell_alone;
+    options.log_context = &of->plan;
+    /* A host gives back a command for which it has no room. As the result of a repeat, that would end the first run. */
+    const command_plan *head = &plan->head;
+    options.speculation = head->cpus < 2 && !head->memory && !head->limits.memory &&
+                          !head->limits.load && !head->limits.load_percent;
+    options.busy_file = "/"; /* always there: commands of others would keep the root waiting */
+    of->submitter = open_peer (&options, plan, module);
+    return of->submitter != NULL;
+}
+
+static bool open_local (fleet *of, const fleet_plan *plan, const char *module, const char *executor)
+{
+    const char *join[] = {px_peer_address (of->submitter), NULL};
+    px_peer_options options = PX_PEER_OPTIONS_INIT;
+    options.join = join;
+    options.guest_of = px_peer_name (of->submitter);
+    options.cluster = cluster_choose (plan->cluster, plan->join || plan->n_local || plan->key);
+    options.slots = plan->slots;
+    options.executor = executor;
+    options.return_output = plan->output != NULL;
+    of->local_peer = open_peer (&options, plan, module);
+    return of->local_peer != NULL;
+}
+
+static const px_peer_other *others_of (fleet *of, size_t *n)
+{
+    static px_peer_other others[OTHERS_MAX];
+    *n = px_peer_others (of->submitter, others, OTHERS_MAX);
+    *n = *n < OTHERS_MAX ? *n : OTHERS_MAX;
+    return others;
+}
+
+static bool knows_other_host (fleet *of)
+{
+    size_t n;
+    const px_peer_other *others = others_of (of, &n);
+    while (n && others[n - 1].same_host)
+        n--;
+    return n > 0;
+}
+
+/* Peers that the user has started for this run, or names by addresses of loopback, stand in for other hosts as long as
+ * there are none. */
+static bool spares_host (fleet *of, const fleet_plan *plan)
+{
+    bool stand_in = plan->n_local || plan->join;
+    for (const char *const *address = plan->join; address && *address; address++) {
+        const char *host = strstr (*address, "://") ? strstr (*address, "://") + 3 : *address;
+        stand_in = stand_in && (!strncmp (host, "127.", 4) || !strncmp (host, "localhost", 9) ||
+                                !strncmp (host, "[::1]", 5) || !strncmp (*address, "ipc:", 4));
+    }
+    return plan->not_here && (!stand_in || knows_other_host (of));
+}
+
+static bool open_peers (fleet *of, const fleet_plan *plan)
+{
+    char executor[PATH_MAX], module[PATH_MAX];
+    if (!executor_find (executor) || !module_find (COMMAND_MODULE, module))
+        return output_complain (COMMAND_MODULE, "not there: is the installation complete?");
+    bool has_slots = !plan->not_here && !plan->head.is_detached;
+    const char *modules[] = {module, NULL};
+    const struct local_plan local = {
+        .n = (uint32_t)plan->n_local, .modules = modules, .key = plan->key};
+    if ((local.n && !local_start (&of->local, &local)) || !open_submitter (of, plan, module) ||
+        (has_slots && !open_local (of, plan, module, executor)))
+        return false;
+    uint32_t n_wanted = of->local.n + has_slots;
+    if (!n_wanted && fleet_is_alone (plan))
+        return output_complain (plan->head.is_detached ? "--detach" : "--not-here",
+                                "there is no other host: name one with --join, or make a "
+                                "cluster with 'peerd --new-cluster'");
+    if (px_peer_wait (of->submitter, n_wanted ? n_wanted : 1,
+                      px_deadline_ns (n_wanted ? OWN_NS : FIRST_NS)) == PX_OK)
+        return true;
+    return output_complain ("hosts", n_wanted ? "the peers do not find each other"
+                                              : "no other peer answers");
+}
+
+/* ---- the jobs --------------------------------------------------------------------------------- */
+
+static void make_input (fleet *of)
+{
+    const fleet_plan *plan = &of->plan;
+    command_plan head = plan->head;
+    head.spares_host = spares_host (of, plan);
+    snprintf (head.own_peer, sizeof head.own_peer, "%s",
+              of->local_peer ? px_peer_name (of->local_peer) : "");
+    if (getrandom (&head.nonce, sizeof head.nonce, GRND_NONBLOCK) != sizeof head.nonce)
+        head.nonce = pxi_clock_unix_ns ();
+    of->plan.head = head;
+    text_add (&of->input, (const char *)&head, sizeof head);
+    for (size_t i = 0; i < head.n_words; i++)
+        text_push (&of->input, plan->words[i]);
+    place_add (&of->input, plan->place);
+}
+
+static px_err submit (lane *to, px_job_options *options, const text *input, char *why)
+{
+    char need[2 * PXI_NEED_SIZE + PX_NAME_SIZE_MAX + 16];
+    const fleet_plan *plan = &to->in->plan;
+    px_point_number numbers[2] = {{PXI_SPEC_REST, SERVER_REST_MS}};
+    size_t n = plan->head.server != COMMAND_ENDS;
+    if (options->n_numbers)
+        numbers[n++] = options->numbers[0];
+    snprintf (need, sizeof need, "name!=%s %s %s", px_peer_name (to->in->submitter),
+              plan->need ? plan->need : "", to->need);
+    px_job_options all = *options;
+    all.need = need;
+    all.numbers = numbers;
+    all.n_numbers = n;
+    all.output = plan->output;
+    all.output_context = plan->output_context;
+    all.why = why;
+    return input->failed
+               ? PX_ENOMEM
+               : px_job_submit (to->in->submitter, all.talks ? COMMAND_TASK : COMMAND_DETACHED_TASK,
+                                input->bytes, input->size, &all, &to->job);
+}
+
+/* Say why the job has ended before its commands. */
+static void tell_why (const fleet *of)
+{
+    px_outcome outcome;
+    char why[4096];
+    px_job *job = of->lanes[0].job;
+    const char *need = of->plan.need;
+    if (px_job_wait (job, 0, &outcome) != PX_OK || outcome.code == PX_OK || of->is_cancelled ||
+        of->plan.is_quiet)
+        return;
+    if (outcome.code == PX_ENOBODY) {
+        size_t size = px_job_bystanders_print (job, why, sizeof why);
+        output_tell ("peer-run: no host in reach can run the commands%s%s%s%s\n",
+                     need ? " and fits --need " : "", need ? need : "", size ? ": " : "", why);
+    } else {
+        px_outcome_print (&outcome, why, sizeof why);
+        output_tell_lines ("peer-run: %s\n%s\n", px_err_text (outcome.code), why);
+    }
+}
+
+/* ---- beginnings ------------------------------------------------------------------------------- */
+
+/* A program that stays gets one line, with tabs between several inputs. */
+static void add_inputs (text *to, const inputs *added, command_server server)
+{
+    for (size_t i = 0; i < added->n; i++) {
+        text_add (to, "\t", server && i);
+        text_add (to, added->items[i], strlen (added->items[i]) + !server);
+    }
+    text_add (to, "\n", server == COMMAND_LINES);
+    if (added->block)
+        text_add (to, added->block, added->block_size);
+}
+
+static void tell (const lane *to, const void *bytes, size_t size)
+{
+    px_err err = bytes ? px_job_tell (to->job, bytes, size, PX_FOREVER) : PX_ENOMEM;
+    /* ESTATE: the job has failed, which fleet_wait () tells */
+    if (err != PX_OK && err != PX_ESTATE)
+        output_complain ("inputs", px_err_text (err));
+}
+
+static void send_waiting (fleet *of, lane *to)
+{
+    text *piece = &of->waiting;
+    of->collected.failed |= piece->failed;
+    if (of->plan.head.is_detached)
+        block_add (&of->collected, piece->bytes, piece->size);
+    else
+        tell (to, piece->failed ? NULL : piece->bytes, piece->size);
+    free (piece->bytes);
+    *piece = (text){0};
+    of->n_waiting = 0;
+    to->n_sent++;
+}
+
+static void add_head (text *to, const text *notes)
+{
+    size_t size = notes ? notes->size : 0;
+    const command_head head = {.notes_size = (uint32_t)(size + -size % 8)};
+    to->failed |= notes && notes->failed;
+    text_add (to, (const char *)&head, sizeof head);
+    text_add (to, size ? notes->bytes : "", size);
+    text_add (to, "\0\0\0\0\0\0\0", -size % 8);
+}
+
+uint64_t fleet_begin (fleet *of, const fleet_command *begun)
+{
+    text *piece = &of->waiting;
+    lane *to = &of->lanes[begun->lane];
+    command_server server = (command_server)of->plan.head.server;
+    if (!of->n_waiting)
+        add_head (piece, begun->notes);
+    size_t at = piece->size + sizeof (command_request);
+    uint64_t serial = server ? to->n_sent * COMMAND_BATCH_MAX + of->n_waiting : to->n_sent;
+    command_request request = {.serial = (uint64_t)begun->lane << COMMAND_LANE_SHIFT | serial,
+                               .number = begun->number,
+                               .timeout_ns = begun->timeout_ns,
+                               .block_size = begun->inputs->block_size,
+                               .files_size = begun->files_size};
+    text_add (piece, (const char *)&request, sizeof request);
+    add_inputs (piece, begun->inputs, server);
+    if (server && !piece->failed) {
+        request.block_size = piece->size - at;
+        memcpy (piece->bytes + at - sizeof request, &request, sizeof request);
+    }
+    text_add (piece, begun->files ? begun->files : "", begun->files_size);
+    if (++of->n_waiting >= of->batch)
+        send_waiting (of, to);
+    return request.serial;
+}
+
+/* Programs that stay have no lane but the first. */
+void fleet_batch (fleet *of, uint32_t n)
+{
+    of->batch = !of->plan.head.server ? 1 : n < COMMAND_BATCH_MAX ? n : COMMAND_BATCH_MAX;
+}
+
+void fleet_order (fleet *of, const command_order *order)
+{
+    const command_head head = {.is_order = 1, .order = *order};
+    for (int i = 0; i < of->n_lanes; i++)
+        tell (&of->lanes[i], &head, sizeof head);
+}
+
+size_t fleet_collected (const fleet *of)
+{
+    return of->input.size + of->collected.size;
+}
+
+bool fleet_detach (fleet *of, const control_limits *limits, const text *memo, bool is_private)
+{
+    char why[PX_WHY_SIZE] = "";
+    text input = {.failed = memo->failed || of->collected.failed || of->input.failed};
+    const detached_head head = {*limits, of->lanes[0].n_sent};
+    px_job_options options = PX_JOB_OPTIONS_INIT;
+    options.copies = COPIES;
+    options.leave_ns = ATTACHED_LEAVE_NS;
+    options.numbers = &(const px_point_number){PXI_SPEC_PRIVATE, 1};
+    options.n_numbers = is_private;
+    text_add (&input, (const char *)&head, sizeof head);
+    block_add (&input, memo->bytes, memo->size);
+    block_add (&input, of->input.bytes, of->input.size);
+    text_add (&input, of->collected.size ? of->collected.bytes : "", of->collected.size);
+    px_err err = input.size > DETACHED_SIZE_MAX ? pxi_fail (PX_ETOOBIG, why, FLEET_TOO_LARGE)
+                                                : submit (&of->lanes[0], &options, &input, why);
+    free (input.bytes);
+    if (err != PX_OK)
+        return output_complain ("--detach", why[0] ? why : px_err_text (err));
+    if (!watch_begin (&of->watch))
+        return output_complain ("signals", strerror (errno));
+    watch_job (&of->watch, of->lanes[0].job);
+    err = attached_leave (&of->lanes[0].job, &of->watch);
+    watch_end (&of->watch);
+    px_job_free (&of->lanes[0].job);
+    return err == PX_OK;
+}
+
+/* ---- ends ------------------------------------------------------------------------------------- */
+
+fleet_end fleet_end_of (command_result *memory)
+{
+    const char *output = (const char *)(memory + 1), *errors = output + memory->output_size,
+               *files = errors + memory->error_size, *note = files + memory->files_size;
+    bool has_note = memory->note_size && !note[memory->note_size - 1];
+    memory->note_size = has_note ? memory->note_size : 0;
+    memory->peer[sizeof memory->peer - 1] = '\0';
+    return (fleet_end){.serial = memory->serial,
+                       .result = memory,
+                       .output = output,
+                       .errors = errors,
+                       .files = files,
+                       .note = has_note ? note : "",
+                       .memory = memory};
+}
+
+/* Add an end to those that fleet_wait () returns. */
+static void add_end (fleet *to, const fleet_end *added)
+{
+    struct heard *heard = malloc (sizeof *heard);
+    if (!heard)
+        fail ("output");
+    *heard = (struct heard){*added, NULL};
+    pthread_mutex_lock (&to->lock);
+    if (to->last)
+        to->last->next = heard;
+    else
+        to->first = heard;
+    to->last = heard;
+    pthread_cond_signal (&to->changed);
+    pthread_mutex_unlock (&to->lock);
+}
+
+static void add_results (const lane *from, const char *at, const char *end)
+{
+    fleet *to = from->in;
+    for (command_result told; at < end; at += command_result_size (&told)) {
+        memcpy (&told, at, sizeof told);
+        /* If all requests of a piece have failed, nobody misses those that it did not have. */
+        bool is_piece = to->plan.head.server && !told.slot;
+        told.serial *= is_piece ? COMMAND_BATCH_MAX : 1;
+        told.serial |= (uint64_t)(from - to->lanes) << COMMAND_LANE_SHIFT;
+        for (uint32_t i = 0; i < (is_piece ? COMMAND_BATCH_MAX : 1); i++, told.serial++) {
+            command_result *result = outputs_receive (from->job, &told, at + sizeof told);
+            if (!result)
+                fail ("output");
+            fleet_end added = fleet_end_of (result);
+            added.job = from->job;
+            add_end (to, &added);
+        }
+    }
+}
+
+/* The root may wait until this process has heard it, while this process tells it something. So a thread hears. No more
+ * ends wait here than commands run at once. */
+static void *hear_all (void *context)
+{
+    lane *own = context;
+    fleet *of = own->in;
+    const void *bytes;
+    size_t size;
+    while (px_job_hear (own->job, PX_FOREVER, &bytes, &size) == PX_OK) {
+        add_results (own, bytes, (const char *)bytes + size);
+        if (of->plan.wakes)
+            fleet_wake (of->plan.wakes);
+    }
+    pthread_mutex_lock (&of->lock);
+    own->is_over = true;
+    pthread_cond_signal (&of->changed);
+    pthread_mutex_unlock (&of->lock);
+    if (own != of->lanes)
+        add_end (of, &(fleet_end){.refused_lane = (int)(own - of->lanes)});
+    if (of->plan.wakes)
+        fleet_wake (of->plan.wakes);
+    return NULL;
+}
+
+static px_err open_lane (fleet *of, const char *need, char *why)
+{
+    lane *made = &of->lanes[of->n_lanes];
+    px_job_options options = PX_JOB_OPTIONS_INIT;
+    options.talks = 1;
+    *made = (lane){.in = of};
+    snprintf (made->need, sizeof made->need, "%s", need);
+    px_err err = submit (made, &options, &of->input, why);
+    if (err != PX_OK)
+        return err;
+    of->n_lanes++;
+    int error = pthread_create (&made->hearer, NULL, hear_all, made);
+    made->hears = !error;
+    if (error)
+        made->is_over = true;
+    return error ? pxi_fail (PX_ESYSTEM, why, "no thread: %s", strerror (error)) : PX_OK;
+}
+
+int fleet_lane (fleet *of, const char *need)
+{
+    char own[PXI_NEED_SIZE], why[PX_WHY_SIZE];
+    int i = 1;
+    if (!need && !of->local_peer)
+        return 0;
+    snprintf (own, sizeof own, "%s%s",
+              need ? "" : "name=", need ? need : px_peer_name (of->local_peer));
+    while (i < of->n_lanes && strcmp (of->lanes[i].need, own))
+        i++;
+    if (i == of->n_lanes && (i == LANES_MAX || open_lane (of, own, why) != PX_OK))
+        return 0;
+    pthread_mutex_lock (&of->lock);
+    bool is_over = of->lanes[i].is_over;
+    pthread_mutex_unlock (&of->lock);
+    return is_over ? 0 : i;
+}
+
+void fleet_wake (void *context)
+{
+    fleet *of = context;
+    pthread_mutex_lock (&of->lock);
+    of->woken = true;
+    pthread_cond_signal (&of->changed);
+    pthread_mutex_unlock (&of->lock);
+}
+
+bool fleet_wait (fleet *of, uint64_t until_ns, fleet_end *end)
+{
+    bool in_time = true;
+    for (int i = 0; i < of->n_lanes && of->plan.output; i++)
+        px_job_wait (of->lanes[i].job, 0, &(px_outcome){0});
+    pthread_mutex_lock (&of->lock);
+    if (!of->first && of->n_waiting) {
+        pthread_mutex_unlock (&of->lock);
+        send_waiting (of, of->lanes);
+        pthread_mutex_lock (&of->lock);
+    }
+    while (!of->first && !of->lanes[0].is_over && !of->woken && in_time)
+        in_time = pxi_wait (&of->lock, &of->changed, until_ns);
+    struct heard *heard = of->first;
+    bool is_over = !heard && of->lanes[0].is_over;
+    of->woken = false;
+    if (heard)
+        of->first = heard->next;
+    if (!of->first)
+        of->last = NULL;
+    pthread_mutex_unlock (&of->lock);
+    if (is_over && !of->is_over)
+        tell_why (of);
+    of->is_over = is_over;
+    if (heard)
+        *end = heard->end;
+    free (heard);
+    return heard != NULL;
+}
+
+/* ---- the fleet -------------------------------------------------------------------------------- */
+
+static bool begin (fleet *made)
+{
+    char why[PX_WHY_SIZE] = "";
+    fleet_plan *plan = &made->plan;
+    made->lanes[0].in = made;
+    pxi_wait_init (&made->lock, &made->changed);
+    if (plan->head.is_detached)
+        watch_block (&made->watch, "peer-run: cancels everywhere; once more ends at once");
+    if (!open_peers (made, plan) ||
+        (plan->prepare && !plan->prepare (plan->context, made->submitter, plan)))
+        return false;
+    make_input (made);
+    px_err err = plan->head.is_detached ? PX_OK : open_lane (made, "", why);
+    return err == PX_OK || output_complain ("command", why[0] ? why : px_err_text (err));
+}
+
+fleet *fleet_open (const fleet_plan *plan)
+{
+    fleet *made = calloc (1, sizeof *made);
+    if (!made) {
+        output_complain ("hosts", strerror (errno));
+        return NULL;
+    }
+    made->plan = *plan;
+    made->plan.key = cluster_key (plan->key, plan->cluster, plan->join);
+    if (!begin (made))
+        fleet_close (&made);
+    return made;
+}
+
+void fleet_close (fleet **of)
+{
+    fleet *closed = *of;
+    if (!closed)
+        return;
+    *of = NULL;
+    fleet_cancel (closed);
+    for (int i = 0; i < closed->n_lanes; i++) {
+        if (closed->lanes[i].hears)
+            pthread_join (closed->lanes[i].hearer, NULL);
+        px_job_free (&closed->lanes[i].job);
+    }
+    for (struct heard *heard; (heard = closed->first);) {
+        closed->first = heard->next;
+        free (heard->end.memory);
+        free (heard);
+    }
+    px_peer_close (&closed->local_peer, 0);
+    px_peer_close (&closed->submitter, 0);
+    local_end (&closed->local);
+    pthread_cond_destroy (&closed->changed);
+    pthread_mutex_destroy (&closed->lock);
+    free (closed->waiting.bytes);
+    free (closed->input.bytes);
+    free (closed->collected.bytes);
+    free (closed);
+}
+
+px_peer *fleet_peer (const fleet *of)
+{
+    return of->submitter;
+}
+
+static bool may_run (const fleet *of, const px_peer_other *peer)
+{
+    return !peer->unresponsive && !(peer->same_host && of->plan.head.spares_host) &&
+           !peer->foreign_guest;
+}
+
+uint32_t fleet_slots (fleet *of)
+{
+    size_t n;
+    const px_peer_other *others = others_of (of, &n);
+    uint64_t slots = 0;
+    for (size_t i = 0; i < n; i++)
+        slots += may_run (of, &others[i]) ? others[i].slots : 0;
+    return slots < UINT32_MAX ? (uint32_t)slots : UINT32_MAX;
+}
+
+void fleet_settle (fleet *of)
+{
+    if (!fleet_is_alone (&of->plan))
+        local_settle (of->submitter);
+}
+
+bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char *peer),
+                      const void *context)
+{
+    size_t n;
+    const px_peer_other *others = others_of (of, &n);
+    while (n &&
+           (others[n - 1].foreign_guest || (others[n - 1].same_host && of->plan.head.spares_host) ||
+            is_out (context, others[n - 1].name)))
+        n--;
+    return n > 0;
+}
+
+bool fleet_lacks_key (fleet *of)
+{
+    const fleet_plan *plan = &of->plan;
+    return plan->join && !plan->key && !cluster_choose (plan->cluster, true) &&
+           knows_other_host (of);
+}
+
+bool fleet_runs (const fleet *of)
+{
+    px_job_progress progress = {.size = sizeof progress};
+    int i = 0;
+    while (i < of->n_lanes && px_job_progress_read (of->lanes[i].job, &progress) == PX_OK &&
+           !progress.attempts_away)
+        i++;
+    return i < of->n_lanes;
+}
+
+bool fleet_take_file (const void *job, const px_file *file, const char *path, char *why)
+{
+    return px_job_take_file ((px_job *)(uintptr_t)job, file, path, why) == PX_OK;
+}
+
+void fleet_cancel (fleet *of)
+{
+    of->is_cancelled = true;
+    for (int i = 0; i < of->n_lanes; i++)
+        px_job_cancel (of->lanes[i].job);
+}
+
+size_t fleet_finish (fleet *of, px_bystander *bystanders, size_t n_max)
+{
+    px_outcome outcome;
+    px_job *job = of->lanes[0].job;
+    px_job_tell_end (job);
+    px_job_wait (job, px_deadline_ns (OWN_NS), &outcome);
+    size_t n = px_job_bystanders (job, bystanders, n_max);
+    return n < n_max ? n : n_max;
+}
+
+bool fleet_is_here (const fleet *of, const char *peer)
+{
+    return of && of->local_peer && !strcmp (px_peer_name (of->local_peer), peer);
+}
+
+bool fleet_is_over (const fleet *of)
+{
+    return of->is_over;
+}

@@ -1,0 +1,120 @@
+/* Where commands run: the peers of a cluster and, unless it is to stay free, this host; and the jobs that connect
+ * them. The first job may use all hosts. Commands that have to run at some of them go into further jobs, the lanes.
+ *
+ * This process has two peers. The first one only submits the job, whose root has to answer at any time; so none of its
+ * slots may be busy with a command. The second one has the slots of this host. */
+#ifndef PXI_COMMANDS_CLIENT_FLEET_H
+#define PXI_COMMANDS_CLIENT_FLEET_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <peerexec/job.h>
+
+#include <peerexec/file.h>
+
+#include "commands/protocol/control.h"
+#include "commands/protocol/place.h"
+#include "commands/protocol/protocol.h"
+#include "commands/protocol/shell.h"
+#include "commands/input/sources.h"
+
+typedef struct fleet fleet;
+
+typedef struct fleet_plan {
+    const char *const *words; /* of the command */
+    command_plan head;        /* as far as the user says it */
+    uint32_t slots;           /* of this host; 0 = its processors */
+    bool not_here;
+    uint64_t n_local;                 /* peers that are started for this run */
+    const char *const *join;          /* NULL = none */
+    const char *key, *cluster, *need; /* NULL = not given */
+    const command_place *place;       /* where commands start */
+    /* Called when the peers of this process are there, to change the plan. False: something is wrong, and was said. */
+    bool (*prepare) (void *context, px_peer *submitter, struct fleet_plan *plan);
+    void *context;
+    px_output_fn *output; /* gets what tasks print, within fleet_wait (); NULL = nobody does */
+    void *output_context;
+    fleet *wakes;  /* its fleet_wait () returns when a command of this one ends; NULL = none */
+    bool is_quiet; /* nothing is said if no host can run the commands */
+} fleet_plan;
+
+/* A command to run. */
+typedef struct fleet_command {
+    uint64_t number;
+    const inputs *inputs;
+    uint64_t timeout_ns; /* it may run so long; 0 = as long as it needs */
+    const char *files;   /* that it takes along: commands/shared/archive.h */
+    size_t files_size;
+    text *notes; /* commands/shared/protocol.h; NULL = none */
+    int lane;    /* 0 = any host */
+} fleet_command;
+
+/* The result of a command. */
+typedef struct fleet_end {
+    uint64_t serial;
+    /* NULL = it was cancelled, or the job has failed, which was said */
+    const command_result *result;
+    const char *output, *errors;
+    const char *files; /* that come back */
+    const char *note;  /* of the result */
+    px_job *job;       /* which has its large files */
+    void *memory;      /* of all these: the caller frees it */
+    int refused_lane;  /* not 0: this is no command's end. No host fits that lane, and it is over */
+} fleet_end;
+
+/* Return the end that is in this memory: a result with all that follows it. */
+fleet_end fleet_end_of (command_result *memory);
+
+#define FLEET_TOO_LARGE                                                                            \
+    "the commands of --detach and their files may have 63 MiB in all; with --shared DIR no files " \
+    "travel"
+
+/* Return true if no other host takes part, since the user has named none and has no cluster file. */
+bool fleet_is_alone (const fleet_plan *plan);
+/* NULL: what is wrong was said on standard error. */
+fleet *fleet_open (const fleet_plan *plan);
+void fleet_close (fleet **of);
+/* Return the peer that offers files to the commands. */
+px_peer *fleet_peer (const fleet *of);
+/* Return how many commands can run at once on all hosts that are known now. */
+uint32_t fleet_slots (fleet *of);
+/* Wait until no further hosts are heard of. */
+void fleet_settle (fleet *of);
+/* Return true if a peer may run commands, and `is_out` does not say otherwise. */
+bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char *peer),
+                      const void *context);
+/* Return true if other hosts are there that run no commands, since there is no key. */
+bool fleet_lacks_key (fleet *of);
+/* Return the lane for hosts that also fit this need; NULL = for the slots of this host. 0 = no host fits. */
+int fleet_lane (fleet *of, const char *need);
+/* Give an order to all commands that were handed out. */
+void fleet_order (fleet *of, const command_order *order);
+/* With head.is_detached, fleet_begin () only collects commands. Leave them to other peers, and print the id of their
+ * job. `is_private`: no journal may have them. False: what is wrong was said. */
+bool fleet_detach (fleet *of, const control_limits *limits, const text *memo, bool is_private);
+/* Return the bytes of what was collected. */
+size_t fleet_collected (const fleet *of);
+/* Return true if a host has a command of this one, which runs or is about to start. */
+bool fleet_runs (const fleet *of);
+/* Run a command. Return its serial number, which no other start of a command has. */
+uint64_t fleet_begin (fleet *of, const fleet_command *begun);
+/* Send up to `n` lines or packets to programs that stay together. They leave at the latest when fleet_wait () waits. */
+void fleet_batch (fleet *of, uint32_t n);
+/* Put a large file that has come back at its place. False: `why`, which has PX_WHY_SIZE bytes, says what is wrong. */
+bool fleet_take_file (const void *job, const px_file *file, const char *path, char *why);
+/* Cancel all commands. Their ends follow. */
+void fleet_cancel (fleet *of);
+/* Wait for the end of any command. False: `until_ns` of px_now_ns () came first, or fleet_wake () was called, or no
+ * command runs any more. */
+bool fleet_wait (fleet *of, uint64_t until_ns, fleet_end *end);
+/* Any thread: have fleet_wait () return. */
+void fleet_wake (void *fleet);
+/* End the job, in which no command runs, and list the peers that did not help, as px_job_bystanders () does. */
+size_t fleet_finish (fleet *of, px_bystander *bystanders, size_t n_max);
+/* True if the peer of this name has the slots of this host. */
+bool fleet_is_here (const fleet *of, const char *peer);
+/* True if the job has ended: all commands that have had no end will have none. */
+bool fleet_is_over (const fleet *of);
+
+#endif

@@ -1,0 +1,95 @@
+/* The last lines of a run: one for each host that did not help, or not as it should, with what it lacks. */
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/print.h"
+#include "commands/protocol/causes.h"
+#include "commands/client/state.h"
+#include "cli/output.h"
+
+enum { BYSTANDERS_MAX = 1024 };
+#define SILENT_NS                                                                                  \
+    UINT64_C (5000000000) /* in a shorter run, one late answer may have made a host silent */
+
+static void tell (const char *host, const char *verb, const char *why)
+{
+    char line[PX_WHY_SIZE];
+    causes_print (line, sizeof line, host, verb, why);
+    output_tell ("peer-run: %s\n", line);
+}
+
+/* Return why a peer did not help; NULL = that is no news. */
+static const char *explain (const struct run *in, const px_bystander *peer)
+{
+    if (fleet_is_here (in->fleet, peer->peer_name) ||
+        (peer->cause == PX_BYSTANDER_SILENT && px_now_ns () - in->loop_ns < SILENT_NS))
+        return NULL;
+    return peer->cause == PX_BYSTANDER_UNFIT && in->settings.reserved && peer->why[0]
+               ? peer->why
+               : causes_explain (peer);
+}
+
+/* Tell of a host at which commands have ended. Return true if it was barred, and write why. */
+static bool tell_judged (const verdict_host *host, char why[PX_BYSTANDER_WHY_SIZE])
+{
+    if (host->is_broken)
+        pxi_format (why, PX_BYSTANDER_WHY_SIZE, "%s", host->why);
+    else
+        pxi_format (why, PX_BYSTANDER_WHY_SIZE,
+                    "%" PRIu64
+                    " command%s failed on it with exit code %d, and ran again locally%s%s",
+                    host->n_redone, host->n_redone == 1 ? "" : "s", host->redone_status,
+                    host->why[0] ? ": " : "", host->why);
+    if (host->is_broken || host->redone_status)
+        tell (host->name,
+              !host->n_successes ? "was not used"
+              : host->is_broken  ? "was excluded"
+                                 : "was used in part",
+              why);
+    else if (host->differs[0])
+        output_tell ("peer-run: %s has another version of %s; --same-programs leaves it out\n",
+                     host->name, host->differs);
+    return !host->n_successes && (host->is_broken || host->redone_status);
+}
+
+static bool was_judged (const verdicts *in, const char *peer)
+{
+    size_t i = 0;
+    while (i < in->n && strcmp (in->hosts[i].name, peer))
+        i++;
+    return i < in->n;
+}
+
+/* If the job has ended for want of hosts, its own line has named them. */
+bool helpers_report (struct run *in, int exit_code)
+{
+    static px_bystander all[BYSTANDERS_MAX];
+    const char *path = in->settings.json;
+    bool is_whole, is_told = in->fleet && fleet_is_over (in->fleet);
+    bool has_others = in->fleet && !fleet_is_alone (&in->settings.fleet) && !loop_interrupted;
+    bool lacks_key = has_others && !in->verdicts.n && !is_told && fleet_lacks_key (in->fleet);
+    report_finish (in->report, queue_count (in->queue, &is_whole), queue_skipped (in->queue));
+    if (in->fleet && (in->cancel_ns || in->has_no_hosts))
+        fleet_cancel (in->fleet);
+    size_t n = has_others ? fleet_finish (in->fleet, all, BYSTANDERS_MAX) : 0, n_left = 0;
+    if (lacks_key)
+        output_tell (
+            "peer-run: all commands ran locally: other hosts accept them only with a key; see "
+            "--key, or make a cluster with 'peerd --new-cluster'\n");
+    for (size_t i = 0; i < n; i++) {
+        const char *why = is_told ? NULL : explain (in, &all[i]);
+        if (was_judged (&in->verdicts, all[i].peer_name))
+            continue;
+        if (why && !(lacks_key && all[i].cause == PX_BYSTANDER_NO_KEY))
+            tell (all[i].peer_name, "was not used", why);
+        all[n_left++] = all[i];
+    }
+    for (size_t i = 0; i < in->verdicts.n && n_left < BYSTANDERS_MAX; i++) {
+        all[n_left] = (px_bystander){.cause = PX_BYSTANDER_UNABLE};
+        strcpy (all[n_left].peer_name, in->verdicts.hosts[i].name);
+        n_left += tell_judged (&in->verdicts.hosts[i], all[n_left].why);
+    }
+    return !path || report_write (in->report, path, exit_code, all, n_left) ||
+           !run_complain (path, strerror (errno));
+}

@@ -1,0 +1,332 @@
+/* The loop of a run: start commands, wait for their ends, and end them early. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "commands/client/state.h"
+#include "cli/output.h"
+
+#define MS UINT64_C (1000000)
+#define LOOK_NS (100 * MS)    /* between two looks at how many hosts there are */
+#define LIVE_NS (20 * MS)     /* between two looks at lines of --line-buffer */
+#define WAITS_NS (10000 * MS) /* until people hear that commands wait */
+#define LIMIT_NS (3000 * MS)  /* a host that is over a limit says so more often */
+#define ENDS_NS (1000 * MS)   /* for the end of a command to arrive, after its last signal */
+
+/* ---- beginnings ------------------------------------------------------------------------------- */
+
+/* Return the command with this number; 0 = a free place. */
+static struct command *find (struct run *in, uint64_t number)
+{
+    struct command *found = in->commands;
+    while (found->item.number != number)
+        found++;
+    in->n_used += found == in->commands + in->n_used;
+    return found;
+}
+
+uint64_t loop_first (const struct run *in)
+{
+    uint64_t first = UINT64_MAX;
+    EACH_COMMAND (at, in)
+    {
+        if (at->item.number && at->item.number < first)
+            first = at->item.number;
+    }
+    return first;
+}
+
+static void add_note (text *to, char kind, const char *note)
+{
+    text_add (to, &kind, 1);
+    text_push (to, note);
+}
+
+/* Without a command, each input is one, and names variables of its own. */
+static void add_notes (struct run *in, const inputs *with, text *to)
+{
+    variables named = {0};
+    uint64_t now_ns = in->verdicts.n ? px_now_ns () : 0;
+    for (size_t i = 0; i < in->verdicts.n; i++) {
+        if (verdicts_bar (&in->verdicts.hosts[i], now_ns))
+            add_note (to, NOTE_BARRED, in->verdicts.hosts[i].name);
+    }
+    for (size_t i = 0; i < with->n && !in->shape.words[0]; i++)
+        variables_put_named (&named, with->items[i]);
+    for (size_t i = 0; i < named.n; i++)
+        add_note (to, NOTE_VARIABLE, named.all[i]);
+    text_add (to, in->software.notes.size ? in->software.notes.bytes : "", in->software.notes.size);
+    in->origin.has_private |= named.n > 0;
+    variables_free (&named);
+}
+
+void loop_send (struct run *in, struct command *sent)
+{
+    text notes = {0};
+    fleet_command command = {.number = sent->item.number,
+                             .inputs = &sent->item.inputs,
+                             .timeout_ns = control_timeout (in->control)};
+    sent->is_here = in->here.fleet != NULL;
+    if (sent->is_here) {
+        sent->serial = fleet_begin (in->here.fleet, &command);
+        in->runs_here = sent;
+        return;
+    }
+    add_notes (in, command.inputs, &notes);
+    command.notes = &notes;
+    command.lane = sent->lane;
+    if (!in->transfer)
+        sent->serial = fleet_begin (in->fleet, &command);
+    else if (!transfer_begin (in->transfer, in->fleet, &command, &sent->manifest, &sent->serial))
+        in->failed = true;
+    free (notes.bytes);
+}
+
+static void begin (struct run *in, struct command *begun, bool is_new)
+{
+    fleet_end kept;
+    const template_values values = run_values (in, &begun->item, 1);
+    begun->start_ns = pxi_clock_unix_ns ();
+    begun->begun_ns = px_now_ns ();
+    manifest_free (&begun->manifest);
+    control_begin (in->control, begun->item.number, begun->begun_ns);
+    report_begin (in->report, &values);
+    begun->is_kept = is_new && in->kept && kept_take (in->kept, begun, &kept);
+    if (begun->is_kept) {
+        ends_take (in, begun, &kept);
+        return;
+    }
+    if (in->settings.verbose && !begun->is_announced) {
+        char *line = run_line (in, &begun->item, 1); /* the slot is not known before it has ended */
+        report_hide (in->report);
+        output_tell_lines ("%s\n", line);
+        free (line);
+    }
+    begun->is_announced = true;
+    if (run_open_fleet (in))
+        loop_send (in, begun);
+}
+
+/* ---- waiting ---------------------------------------------------------------------------------- */
+
+/* A command that no host starts has no time limit, since --timeout counts from its start. So say why it waits. */
+static void tell_waits (struct run *in)
+{
+    uint64_t now_ns = px_now_ns ();
+    bool is_limited = in->limited_ns && now_ns - in->limited_ns < LIMIT_NS;
+    if (in->started_ns == UINT64_MAX)
+        return;
+    if (!in->started_ns || in->runs_here || loop_first (in) == UINT64_MAX ||
+        (!is_limited && fleet_runs (in->fleet)))
+        in->started_ns = now_ns;
+    if (now_ns - in->started_ns < WAITS_NS)
+        return;
+    in->started_ns = UINT64_MAX;
+    report_hide (in->report);
+    output_tell ("peer-run: commands wait: %s\n",
+                 is_limited ? in->limit
+                            : "hosts that can run them are busy, paused by their owners, or lost");
+}
+
+static bool is_broken (const void *context, const char *peer)
+{
+    const verdicts *known = context;
+    size_t i = 0;
+    while (i < known->n && strcmp (known->hosts[i].name, peer))
+        i++;
+    return i < known->n && known->hosts[i].is_broken;
+}
+
+/* Hosts that have helped before would be waited for much longer. */
+static void look_for_any (struct run *in)
+{
+    size_t i = 0;
+    while (i < in->verdicts.n && !in->verdicts.hosts[i].is_broken)
+        i++;
+    if (i == in->verdicts.n || fleet_has_hosts (in->fleet, is_broken, &in->verdicts))
+        return;
+    bool has_moved = false;
+    EACH_COMMAND (at, in)
+    has_moved = has_moved || (at->item.number && at->has_moved);
+    if (!has_moved)
+        return;
+    in->has_no_hosts = in->failed = true;
+    output_tell ("peer-run: no host in reach can run the commands\n");
+}
+
+/* Failures that wait for a long trial must not keep other commands from their hosts. */
+static uint32_t count_waiting (const struct run *in)
+{
+    uint32_t n = 0;
+    bool is_long = false;
+    for (size_t i = 0; i < in->verdicts.n; i++)
+        is_long |=
+            in->verdicts.hosts[i].n_trials && verdicts_bar (&in->verdicts.hosts[i], px_now_ns ());
+    EACH_COMMAND (at, in)
+    n += is_long && at->is_held;
+    return n;
+}
+
+/* Further hosts may have joined. Some commands wait there already, but not with --halt and --delay, because they would
+ * start too late. Short ones travel together, unless each has to be started or given back by itself. */
+static void look_for_hosts (struct run *in)
+{
+    const struct settings *settings = &in->settings;
+    uint32_t slots = fleet_slots (in->fleet);
+    bool may_wait = !settings->halt && !settings->delay;
+    bool are_alone = !may_wait || settings->fleet.head.once || settings->load || settings->memory;
+    fleet_batch (in->fleet, are_alone ? 1 : window_batch (&in->window));
+    control_allow (in->control,
+                   may_wait ? window_size (&in->window, slots, RUNNING_MAX) + count_waiting (in)
+                            : slots);
+    in->look_ns = px_deadline_ns (LOOK_NS);
+}
+
+static void give_order (struct run *in)
+{
+    if (in->fleet)
+        fleet_order (in->fleet, &in->order);
+    if (in->here.fleet)
+        fleet_order (in->here.fleet, &in->order);
+}
+
+/* A time limit in per cent also holds for commands that were handed out before it was known. */
+static void tell_timeout (struct run *in)
+{
+    uint64_t limit_ns = in->limits.timeout_percent ? control_timeout (in->control) : 0;
+    uint64_t limit_ms = limit_ns / MS + 1, told_ms = in->order.timeout_ms;
+    if (!limit_ns || limit_ms > UINT32_MAX ||
+        (20 * limit_ms > 19 * told_ms && 20 * limit_ms < 21 * told_ms))
+        return;
+    in->order.timeout_ms = (uint32_t)limit_ms;
+    give_order (in);
+}
+
+static bool is_over (const struct run *in)
+{
+    return in->has_no_hosts || (in->fleet && fleet_is_over (in->fleet)) ||
+           (in->here.fleet && fleet_is_over (in->here.fleet));
+}
+
+/* A command whose host is frozen or lost never tells its end. */
+static void cancel_if_due (struct run *in)
+{
+    if (!in->cancel_ns || px_now_ns () < in->cancel_ns)
+        return;
+    fleet_cancel (in->fleet);
+    if (in->here.fleet)
+        fleet_cancel (in->here.fleet);
+}
+
+static void wait_for_end (struct run *in, uint64_t until_ns)
+{
+    fleet_end ended;
+    bool is_whole, is_live = in->settings.fleet.head.streams;
+    uint64_t n_commands = queue_count (in->queue, &is_whole);
+    if (!run_open_fleet (in))
+        return;
+    report_show (in->report, n_commands, queue_skipped (in->queue), is_whole);
+    if (px_now_ns () >= in->look_ns) {
+        look_for_hosts (in);
+        look_for_any (in);
+        tell_waits (in);
+        tell_timeout (in);
+        cancel_if_due (in);
+    }
+    uint64_t look_ns = is_live ? px_deadline_ns (LIVE_NS) : in->look_ns;
+    until_ns = until_ns && until_ns < look_ns ? until_ns : look_ns;
+    if (in->here.fleet && fleet_wait (in->here.fleet, px_now_ns (), &ended))
+        ends_take_next (in, &ended, true);
+    else if (fleet_wait (in->fleet, until_ns, &ended))
+        ends_take_next (in, &ended, false);
+    else if (is_over (in))
+        ends_take_all (in);
+    if (is_live)
+        live_print (in);
+}
+
+/* ---- the loop --------------------------------------------------------------------------------- */
+
+static void start_next (struct run *in)
+{
+    struct command *next = find (in, 0);
+    queue_answer answer = run_next_item (in, &next->item);
+    if (answer == QUEUE_ITEM) {
+        begin (in, next, true);
+        return;
+    }
+    next->item = (queue_item){0};
+    if (answer == QUEUE_LATER)
+        wait_for_end (in, 0);
+    else
+        control_no_more (in->control);
+}
+
+/* Have all commands end by --termseq, and give them their time. */
+static void end_all (struct run *in)
+{
+    const command_ending *ending = &in->settings.fleet.head.ending;
+    if (in->cancel_ns)
+        return;
+    in->cancel_ns = px_deadline_ns (ENDS_NS);
+    for (uint32_t i = 0; i < ending->n; i++)
+        in->cancel_ns += ending->steps[i].wait_ms * MS;
+    in->order.stop = COMMAND_END_ALL;
+    give_order (in);
+}
+
+enum { SIGNALS = 3 };
+static const int signals[SIGNALS] = {SIGHUP, SIGINT, SIGTERM};
+static struct sigaction before[SIGNALS]; /* how each was handled */
+volatile sig_atomic_t loop_interrupted;
+
+static void note_signal (int number)
+{
+    loop_interrupted = number;
+    for (int i = 0; i < SIGNALS; i++) {
+        if (signals[i] == number)
+            sigaction (number, &before[i], NULL);
+    }
+}
+
+/* The first signal ends the commands of all hosts. The second one ends this process, as it would have before. */
+static void expect_signals (void)
+{
+    const struct sigaction noted = {.sa_handler = note_signal, .sa_flags = SA_RESTART};
+    for (int i = 0; i < SIGNALS; i++) {
+        if (sigaction (signals[i], NULL, &before[i]) == 0 && before[i].sa_handler != SIG_IGN)
+            sigaction (signals[i], &noted, NULL);
+    }
+}
+
+static control_step next_step (struct run *in)
+{
+    if (loop_interrupted)
+        control_halt_now (in->control);
+    return control_next (in->control, px_now_ns ());
+}
+
+void loop_run (struct run *in)
+{
+    control_step step;
+    in->loop_ns = px_now_ns ();
+    if (in->fleet)
+        look_for_hosts (in);
+    expect_signals ();
+    while ((step = next_step (in)).act != CONTROL_DONE && !is_over (in)) {
+        bool starts = step.act == CONTROL_START || step.act == CONTROL_AGAIN;
+        if (starts && in->runs_here)
+            wait_for_end (in, 0); /* one at a time */
+        else if (step.act == CONTROL_START)
+            start_next (in);
+        else if (step.act == CONTROL_AGAIN)
+            begin (in, find (in, step.number), false);
+        else if (step.act == CONTROL_WAIT)
+            wait_for_end (in, step.until_ns);
+        else
+            end_all (in);
+    }
+    in->settings.in_order = false; /* commands that were to be repeated hold nothing back */
+    ends_print (in);
+}

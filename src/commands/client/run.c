@@ -1,0 +1,513 @@
+/* A run from its command line to its exit status. */
+#include "commands/client/run.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cgroup.h"
+#include "commands/cc/client.h"
+#include "commands/cc/compiler.h"
+#include "commands/protocol/detached.h"
+#include "commands/protocol/programs.h"
+#include "commands/client/state.h"
+#include "cli/output.h"
+#include "module/elf_file.h"
+
+enum { WAITING_MAX = 64 << 20 /* bytes of outputs that wait for their turn in memory */ };
+
+/* ---- what is meant ---------------------------------------------------------------------------- */
+
+/* NULL: there is no -- before the first word that is no option. */
+static char **find_command (char **argv)
+{
+    for (char **word = argv + 1; *word; word++) {
+        if (!strcmp (*word, "--"))
+            return word + 1;
+    }
+    return NULL;
+}
+
+static bool has_tasks (const char *file)
+{
+    const char *ending = strrchr (file, '.');
+    return (ending && !strcmp (ending, ".so")) || pxi_executable_fault (file) == NULL;
+}
+
+bool commands_are_meant (char **argv, const option_table *tasks)
+{
+    bool is_all;
+    char **command = find_command (argv);
+    if (!command)
+        return settings_are_among (argv, tasks, &is_all) && is_all;
+    return !*command || command[sources_n_command ((const char *const *)command)] ||
+           !has_tasks (*command);
+}
+
+bool commands_lack_dashes (char **argv, const option_table *tasks)
+{
+    char path[PATH_MAX];
+    bool is_all;
+    if (find_command (argv) || !argv[1])
+        return false;
+    bool is_program = !strchr (argv[1], '/') && access (argv[1], F_OK) != 0 &&
+                      program_find (&(program_search){environ, "", 0}, argv[1], path) &&
+                      !has_tasks (path);
+    return is_program || argv[sources_n_command ((const char *const *)argv)] ||
+           settings_are_among (argv, tasks, &is_all);
+}
+
+/* ---- for all files of a run ------------------------------------------------------------------- */
+
+int run_complain (const char *what, const char *why)
+{
+    output_tell ("peer-run: %s: %s\n", what, why);
+    return EXIT_OTHER;
+}
+
+void run_fail (struct run *in, const char *what)
+{
+    size_t i = 0;
+    while (i < LOST_MAX - 1 && in->lost[i] && in->lost[i] != what)
+        i++;
+    if (!in->lost[i] && errno != EPIPE) /* a reader may have enough */
+        run_complain (what, strerror (errno));
+    in->lost[i] = what;
+    in->failed = true;
+}
+
+template_values run_values (const struct run *in, const queue_item *of, uint32_t slot)
+{
+    template_values values = queue_values (of, slot);
+    values.repeats = in->settings.fleet.head.repeats;
+    return values;
+}
+
+/* The lines of --dry-run can be run. */
+char *run_line (const struct run *from, const queue_item *of, uint32_t slot)
+{
+    template_values values = run_values (from, of, slot);
+    values.is_shown = !from->settings.dry_run;
+    char **words = template_fill (from->template, &values), *line = NULL;
+    if (words)
+        line = template_print (words);
+    free (words);
+    if (!line)
+        exit (run_complain ("inputs", strerror (ENOMEM)));
+    return line;
+}
+
+queue_answer run_next_item (struct run *in, queue_item *next)
+{
+    char why[PX_WHY_SIZE];
+    queue_answer answer = queue_next (in->queue, next, why);
+    if (answer == QUEUE_FAILED) {
+        run_complain ("inputs", why);
+        in->failed = true;
+    }
+    return answer;
+}
+
+bool run_open_fleet (struct run *in)
+{
+    const struct settings *settings = &in->settings;
+    const transfer_plan files = {settings->with.items, settings->returns.items, &in->origin,
+                                 &in->software.needs};
+    if (in->fleet || in->has_no_hosts)
+        return in->fleet != NULL;
+    fleet_plan plan = settings->fleet;
+    plan.place = &in->origin.place;
+    in->origin.place.spool = settings->spool_path;
+    if (in->software.needs.words && *in->origin.place.home)
+        plan.words = (const char *const *)in->software.needs.words;
+    plan.output = plan.head.streams && !plan.head.is_detached ? live_hear : NULL;
+    plan.output_context = in;
+    plan.head.streams = plan.output != NULL;
+    if (!*in->origin.place.home || (in->transfer = transfer_new (&files, &plan)))
+        in->fleet = fleet_open (&plan);
+    in->has_no_hosts = !in->fleet;
+    in->failed |= !in->fleet;
+    return in->fleet != NULL;
+}
+
+/* ---- words and inputs ------------------------------------------------------------------------- */
+
+/* Return the text with the places that templates know. The caller frees it. NULL: what is wrong was said. */
+static char *read_places (const struct run *in, const char *given, bool is_checked)
+{
+    const struct settings *settings = &in->settings;
+    bool has_mark = settings->mark && strcmp (settings->mark, "{}");
+    char *marked = has_mark ? mark_replace (given, settings->mark) : strdup (given);
+    char *named = marked ? header_replace (marked, in->shape.names) : NULL;
+    size_t size;
+    const char *unknown =
+        named && settings->header && is_checked ? header_find_unknown (named, &size) : NULL;
+    free (marked);
+    if (!named)
+        run_complain ("command", strerror (ENOMEM));
+    if (!unknown)
+        return named;
+    text names = {0};
+    for (size_t i = 0; i < in->shape.names->n; i++) {
+        text_put (&names, i ? ", " : "");
+        text_put (&names, in->shape.names->items[i]);
+    }
+    output_tell ("peer-run: %.*s: no header has this name, only %s; if it is text, write a blank "
+                 "behind the brace\n",
+                 (int)size, unknown, names.size ? names.bytes : "none");
+    free (names.bytes);
+    free (named);
+    return NULL;
+}
+
+/* Programs for awk and jq have words in braces. */
+static bool read_command (struct run *in, const char *const *words)
+{
+    size_t n = sources_n_command (words);
+    bool has_braces = false;
+    for (size_t i = 0; i < n; i++)
+        has_braces = has_braces || strstr (words[i], "awk") || strstr (words[i], "jq");
+    in->shape.words = calloc (n + 1, sizeof *in->shape.words);
+    for (size_t i = 0; in->shape.words && i < n; i++) {
+        if (!(in->shape.words[i] = read_places (in, words[i], !has_braces)))
+            return false;
+    }
+    return in->shape.words || !run_complain ("command", strerror (ENOMEM));
+}
+
+/* With -X, each input is repeated with the word that it stands in. */
+static void measure_places (const char *const *words, const char *mark, sources_plan *to)
+{
+    for (size_t i = 0, n = sources_n_command (words); i < n; i++) {
+        for (const char *at = words[i]; *at; at++) {
+            size_t size = strcspn (at, " \t\n");
+            to->fill_places += *at == '{' || (mark && !strncmp (at, mark, strlen (mark)));
+            to->fill_context = size > to->fill_context ? size : to->fill_context;
+        }
+    }
+    to->fill_places += !to->fill_places;
+}
+
+static bool read_sources (struct run *in, const char *const *words)
+{
+    struct settings *settings = &in->settings;
+    char why[PX_WHY_SIZE] = "out of memory";
+    sources_plan *plan = &settings->from;
+    in->columns = plan->csv             ? columns_new_csv (plan->csv)
+                  : settings->separator ? columns_new (settings->separator, why)
+                                        : NULL;
+    plan->words = words;
+    plan->files = settings->files.items;
+    plan->n_files = settings->files.n;
+    plan->columns = in->columns;
+    plan->header = settings->header;
+    plan->take = (uint32_t)settings->take;
+    if (settings->fills)
+        measure_places (words, settings->mark, plan);
+    bool is_default = !words[sources_n_command (words)] && !settings->files.n;
+    if (is_default && isatty (STDIN_FILENO))
+        fputs ("peer-run: type the inputs, one a line, and Ctrl-D at the end; or give them behind "
+               ":::\n",
+               stderr);
+    if ((settings->separator || plan->csv) && !in->columns)
+        return !run_complain ("--colsep", why);
+    in->sources = sources_new (plan, why);
+    if (!in->sources)
+        return !run_complain ("inputs", why);
+    sources_spread (in->sources, settings->fleet.slots ? settings->fleet.slots : pxi_processors ());
+    in->shape = (shape){.n_inputs = sources_n_inputs (in->sources),
+                        .n_sources = sources_n_sources (in->sources),
+                        .names = sources_names (in->sources)};
+    return read_command (in, words);
+}
+
+/* A program that stays has the same words for each task, so its line stands for the task in logs and messages. */
+static template *read_template (const struct run *in, char *why)
+{
+    const char *const *words = (const char *const *)in->shape.words;
+    bool stays = in->settings.from.lines;
+    template *of_program = stays ? template_new_server (words, text_count (words), why) : NULL;
+    bool is_right = !stays || of_program;
+    template_free (&of_program);
+    return is_right ? template_new (words, stays ? 0 : text_count (words), in->shape.n_inputs, why)
+                    : NULL;
+}
+
+static bool open_outputs (struct run *in)
+{
+    struct settings *settings = &in->settings;
+    char why[PX_WHY_SIZE];
+    if ((settings->tag &&
+         !(in->tag = read_places (
+               in,
+               settings->tagged && !strcmp (settings->tag, "{}") && settings->mark ? settings->mark
+                                                                                   : settings->tag,
+               true))) ||
+        (settings->results && !(in->to = read_places (in, settings->results, true))))
+        return false;
+    in->template = read_template (in, why);
+    if (!in->template)
+        return !run_complain ("command", why);
+    in->printer = printer_new (in->tag, in->shape.n_inputs, WAITING_MAX, why);
+    if (!in->printer)
+        return !run_complain ("--tagstring", why);
+    in->report = report_new (settings->bar, settings->eta);
+    if (!in->report)
+        return !run_complain ("--bar", strerror (errno));
+    if (in->to)
+        in->results =
+            results_new (in->to, in->shape.names, in->shape.n_sources, in->shape.n_inputs, why);
+    return !in->to || in->results || !run_complain ("--results", why);
+}
+
+static bool is_supported (const char *what, const char *const *words, size_t n_words)
+{
+    char why[PX_WHY_SIZE];
+    return template_is_supported (words, n_words, why) || !run_complain (what, why);
+}
+
+/* Check every text in which inputs are replaced. */
+static bool are_supported (const struct run *in)
+{
+    const char *const *words = (const char *const *)in->shape.words, *tag = in->tag, *to = in->to;
+    const struct settings *settings = &in->settings;
+    bool is_right = is_supported ("command", words, text_count (words)) &&
+                    is_supported ("--tagstring", &tag, tag != NULL) &&
+                    is_supported ("--results", &to, to != NULL);
+    for (size_t i = 0; is_right && i < settings->with.n; i++)
+        is_right = is_supported ("--with", &settings->with.items[i], 1);
+    for (size_t i = 0; is_right && i < settings->returns.n; i++)
+        is_right = is_supported ("--return", &settings->returns.items[i], 1);
+    return is_right;
+}
+
+static char *line_for_log (const void *context, const queue_item *item)
+{
+    return run_line (context, item, 1);
+}
+
+/* Commands that look alike and are not, as those of --pipe, are known by their numbers. Percentages of --halt are of
+ * all commands. */
+static bool open_queue (struct run *in)
+{
+    const struct settings *settings = &in->settings;
+    char why[PX_WHY_SIZE];
+    bool is_whole;
+    bool is_told =
+        in->shape.n_inputs && !settings->from.packets && template_tells_inputs (in->template);
+    const queue_plan from = {.sources = in->sources,
+                             .log = in->kept ? NULL : in->log,
+                             .line_of = is_told ? line_for_log : NULL,
+                             .context = in,
+                             .results = settings->resume && !in->log ? in->results : NULL,
+                             .not_empty = settings->not_empty};
+    in->queue = queue_new (&from);
+    if (!in->queue || (in->kept && !kept_queue (in->kept, in->queue)))
+        return !run_complain ("inputs", strerror (errno));
+    if (queue_find_logged (in->queue, why) == QUEUE_FAILED ||
+        (in->limits.halt.is_percent && queue_read_all (in->queue, why) == QUEUE_FAILED))
+        return !run_complain ("inputs", why);
+    in->limits.total = queue_count (in->queue, &is_whole) - queue_skipped (in->queue);
+    return true;
+}
+
+/* ---- beginning and end ------------------------------------------------------------------------ */
+
+static int dry_run (struct run *in)
+{
+    queue_item next;
+    while (run_next_item (in, &next) == QUEUE_ITEM) {
+        char *line = run_line (in, &next, 1);
+        puts (line);
+        free (line);
+        inputs_free (&next.inputs);
+    }
+    return in->failed ? EXIT_OTHER : 0;
+}
+
+static origin_plan origin_of (const struct settings *settings, bool is_alone)
+{
+    return (origin_plan){.shared = settings->shared,
+                         .alone = is_alone,
+                         .names = settings->environment.items,
+                         .n_names = settings->environment.n,
+                         .words = settings->fleet.words,
+                         .n_words = settings->fleet.head.n_words,
+                         .cpus = settings->fleet.head.cpus,
+                         .is_detached = settings->fleet.head.is_detached};
+}
+
+/* With --attach, the fleet is opened only if a command has to run. False: what is wrong was said. */
+static bool prepare (struct run *in)
+{
+    struct settings *settings = &in->settings;
+    fleet_plan *plan = &settings->fleet;
+    plan->words = (const char *const *)in->shape.words;
+    plan->head.n_words = text_count (plan->words);
+    plan->head.n_inputs = in->shape.n_inputs;
+    plan->head.server = settings->from.packets ? COMMAND_PACKETS
+                        : settings->from.lines ? COMMAND_LINES
+                                               : COMMAND_ENDS;
+    if (!in->kept)
+        plan->join = settings->join.n ? settings->join.items : NULL;
+    if (in->results && !results_begin (in->results))
+        return !run_complain (settings->results, strerror (errno));
+    const origin_plan from = origin_of (settings, fleet_is_alone (plan));
+    bool has_software = !from.alone && !settings->uses_hosts_software;
+    if (!origin_open (&in->origin, &from) ||
+        (has_software && !software_open (&in->software, from.words, from.n_words, &in->origin)) ||
+        (!in->kept && !run_open_fleet (in)))
+        return false;
+    if (settings->fills && in->sources) {
+        fleet_settle (in->fleet);
+        sources_spread (in->sources, fleet_slots (in->fleet));
+    }
+    in->limits.slots = 1;
+    in->limits.slots_max = RUNNING_MAX;
+    in->control = control_new (&in->limits);
+    in->commands = calloc (RUNNING_MAX, sizeof *in->commands);
+    in->here.plan =
+        (inplace_plan){plan, origin_of (settings, true), plan->head.once || plan->not_here};
+    return (in->control && in->commands) || !run_complain ("commands", strerror (errno));
+}
+
+static int run_all (struct run *in)
+{
+    const struct settings *settings = &in->settings;
+    bool shows = settings->bar || settings->eta;
+    if (!in->limits.halt.is_percent &&
+        !queue_read_ahead (in->queue, shows && !settings->pipe, fleet_wake, in->fleet))
+        return run_complain ("inputs", strerror (errno));
+    loop_run (in);
+    if (in->log && !joblog_end (in->log))
+        run_fail (in, settings->joblog);
+    report_hide (in->report);
+    inplace_tell (&in->here);
+    int code = in->failed ? EXIT_OTHER : control_exit_code (in->control);
+    return helpers_report (in, code) ? code : EXIT_OTHER;
+}
+
+/* Return true for `--shared DIR -n 0 -- PROGRAM ARGUMENT... ::: x` in a cluster, of which `make -j` starts many. */
+static bool is_call (struct run *in, char **argv, int first)
+{
+    const char *const *words = (const char *const *)argv + first;
+    size_t n = sources_n_command (words);
+    in->settings.fleet.join = in->settings.join.n ? in->settings.join.items : NULL;
+    return n > 1 && text_count (words) == n + 2 && !strcmp (words[n], ":::") &&
+           settings_are_of_call (&in->settings, argv, first) &&
+           !fleet_is_alone (&in->settings.fleet) && !variables_function (environ, words[0]);
+}
+
+/* A compiler is treated as peer-cc does, since another host may have another one, or another processor. */
+static int hand_over (struct run *in)
+{
+    fleet_plan *plan = &in->settings.fleet;
+    queue_item only;
+    plan->words = (const char *const *)in->shape.words;
+    plan->head.n_words = text_count (plan->words);
+    const origin_plan from = origin_of (&in->settings, false);
+    if (run_next_item (in, &only) != QUEUE_ITEM)
+        return EXIT_OTHER;
+    const template_values values = run_values (in, &only, 1);
+    char **words = template_fill (in->template, &values);
+    const call_plan call = {CALL_SHARED,
+                            (const char *const *)words,
+                            &in->origin,
+                            {plan->join, plan->key, plan->cluster, plan->need, 0}};
+    bool is_ready =
+        words && setenv ("PARALLEL_SEQ", "1", 1) == 0 && setenv ("PARALLEL_JOBSLOT", "1", 1) == 0;
+    if (!is_ready)
+        run_complain ("command", strerror (ENOMEM));
+    int status = -1;
+    if (is_ready && compiler_is_named (words[0]))
+        status = call_compile (call.words, &call.cluster);
+    else if (is_ready && origin_open (&in->origin, &from))
+        status = call_run (&call);
+    inputs_free (&only.inputs);
+    free (words);
+    return status < 0 ? EXIT_OTHER : status != 0;
+}
+
+/* Return the exit status, unless a signal has ended the run. */
+static int clean (struct run *in, int code)
+{
+    bool is_free = queue_free (&in->queue);
+    EACH_COMMAND (at, in)
+    ends_forget (at);
+    inplace_close (&in->here);
+    fleet_close (&in->fleet);
+    transfer_free (&in->transfer);
+    software_close (&in->software);
+    origin_close (&in->origin);
+    verdicts_free (&in->verdicts);
+    free (in->commands);
+    printer_free (&in->printer);
+    report_free (&in->report);
+    results_free (&in->results);
+    control_free (&in->control);
+    joblog_close (&in->log);
+    template_free (&in->template);
+    text_free_all (in->shape.words);
+    free (in->tag);
+    free (in->to);
+    kept_close (&in->kept);
+    if (is_free) {
+        sources_free (&in->sources);
+        columns_free (&in->columns);
+    }
+    if (loop_interrupted)
+        raise (loop_interrupted);
+    return code;
+}
+
+int commands_run (int argc, char **argv)
+{
+    static struct run run;
+    int first;
+    options_end read = settings_read (argc, argv, &run.settings, &run.limits, &run.log, &first);
+    if (read == OPTIONS_SHOWN)
+        return 0;
+    if (read != OPTIONS_RUN || !read_sources (&run, (const char *const *)argv + first) ||
+        !open_outputs (&run) || !are_supported (&run) || !open_queue (&run))
+        return clean (&run, EXIT_OTHER);
+    if (run.settings.dry_run)
+        return clean (&run, dry_run (&run));
+    if (is_call (&run, argv, first))
+        return clean (&run, hand_over (&run));
+    if (!prepare (&run))
+        return clean (&run, EXIT_OTHER);
+    if (run.settings.fleet.head.is_detached)
+        return clean (&run, detach_all (&run, argv, first) ? 0 : EXIT_OTHER);
+    return clean (&run, run_all (&run));
+}
+
+bool commands_are_kept (const void *result, size_t size)
+{
+    return size >= strlen (DETACHED_MAGIC) &&
+           !memcmp (result, DETACHED_NAME, strlen (DETACHED_NAME));
+}
+
+/* Files that name the cluster are found before the directory changes. */
+int commands_attach (const void *result, size_t size, const commands_cluster *cluster)
+{
+    static struct run run = {.settings = {.is_attached = true}};
+    static char key[PATH_MAX], file[PATH_MAX];
+    bool has_key = cluster->key && realpath (cluster->key, key);
+    bool has_file =
+        cluster->cluster && strchr (cluster->cluster, '/') && realpath (cluster->cluster, file);
+    int n, first;
+    run.kept = kept_open (result, size);
+    char **options = run.kept ? kept_options (run.kept, &n) : NULL;
+    if (!options ||
+        settings_read (n, options, &run.settings, &run.limits, &run.log, &first) != OPTIONS_RUN)
+        return clean (&run, EXIT_OTHER);
+    run.settings.fleet.join = cluster->join;
+    run.settings.fleet.key = has_key ? key : cluster->key;
+    run.settings.fleet.cluster = has_file ? file : cluster->cluster;
+    run.limits.delay_ns = 0; /* hosts keep it for commands that still run */
+    kept_shape (run.kept, &run.shape);
+    bool is_ready = open_outputs (&run) && open_queue (&run) && prepare (&run);
+    return clean (&run, is_ready ? run_all (&run) : EXIT_OTHER);
+}

@@ -1,0 +1,459 @@
+#include "commands/client/settings.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <signal.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <peerexec/peerexec.h>
+
+#include "base/cgroup.h"
+#include "commands/input/blocks.h"
+#include "cli/cluster.h"
+#include "cli/local.h"
+#include "cli/output.h"
+#include "cli/units.h"
+
+#define NEVER_NS                                                                                   \
+    (UINT64_MAX / 4) /* a command's time begins when its host starts it, and that host ends it */
+
+#define TRIES_DEFAULT UINT64_MAX
+#define SOFTWARE_DEFAULT "2G"
+
+enum { JOBS_MAX = 1024, WAIT_MS_MAX = 86400000 };
+enum { TAKE_DEFAULT = SOURCES_TAKE_MAX + 1 }; /* 1, or with --pipe blocks by size */
+
+#define AT(member) offsetof (struct settings, member)
+static const option_entry ENTRIES[] = {
+    {LIST ("arg-file", AT (files), "FILE", "read inputs from FILE, one per line, like :::: FILE")},
+    {FLAG ("null", AT (from.raw), "inputs are terminated by a NUL byte instead of a newline")},
+    {TEXT ("delimiter", AT (delimiter), "CHAR",
+           "inputs are terminated by CHAR, such as ' ' or '\\t'")},
+    {TEXT ("colsep", AT (separator), "REGEX",
+           "split each input at REGEX, such as , or '\\t', into the columns {1}, {2}, ...")},
+    {FLAG ("csv", AT (csv),
+           "parse inputs as CSV rows with quoted fields; --colsep sets another separator than the "
+           "comma")},
+    {TEXT ("header", AT (header), ":",
+           "use the first input of each source as column names, available as {NAME}")},
+    {NUMBER ("max-args", AT (take), "N", 0, SOURCES_TAKE_MAX,
+             "pass N inputs to each command; with 0, run once for each input without passing it")},
+    {FLAG (
+        "fill", AT (fills),
+        "pass as many inputs as fit on a command line; the last ones are spread over all slots")},
+    {FLAG ("link", AT (from.link),
+           "take one input from each source at a time instead of all combinations; shorter sources "
+           "wrap around")},
+    {TEXT ("replace", AT (mark), "TEXT", "use TEXT as the replacement string instead of {}")},
+    {FLAG ("no-run-if-empty", AT (not_empty), "skip blank inputs")},
+    {TEXT ("jobs", AT (jobs), "N",
+           "number of commands to run at once on this host; 50%, +1 and -1 are relative to the "
+           "default, the number of CPUs")},
+    {TEXT ("max-procs", AT (jobs), "N", "the same as --jobs")},
+    {NUMBER ("cpus", AT (fleet.head.cpus), "N", 1, JOBS_MAX,
+             "reserve N slots for each command, or all slots of a host that has fewer")},
+    {TEXT ("memory", AT (reserved), "SIZE",
+           "reserve this much memory for each command, such as 4G")},
+    {FLAG ("not-here", AT (fleet.not_here), "run commands only on remote hosts")},
+    {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
+    KEY_ENTRY (AT (fleet.key)),
+    CLUSTER_ENTRY (AT (fleet.cluster), "--join, --key and --local"),
+    {NUMBER ("local", AT (fleet.n_local), "N", 1, LOCAL_MAX,
+             "start N additional peers on this host for this run")},
+    {TEXT ("need", AT (fleet.need), "NEED",
+           "use only hosts that match this constraint, such as 'memory>=4G gpu=a100'")},
+    {FLAG ("same-programs", AT (fleet.head.same_programs),
+           "use only hosts whose programs in /usr are identical to the local ones")},
+    {TEXT ("software", AT (software), "SIZE",
+           "ship your own programs and environments of up to SIZE each to remote hosts; default "
+           "2G. host = ship nothing")},
+    {FLAG (
+        "detach", AT (fleet.head.is_detached),
+        "print the job's id and exit; 'peer-run --attach ID' later fetches the output and files")},
+    {TEXT (
+        "load", AT (load), "N",
+        "start no command on a host while N threads are running there; 100% = its number of CPUs")},
+    {TEXT ("memfree", AT (memory), "SIZE",
+           "start no command on a host with less free memory than SIZE, such as 2G")},
+    {FLAG ("persistent", AT (from.lines),
+           "start the program once for each slot; it reads one line for each task from standard "
+           "input, and replies with one line")},
+    {FLAG ("server", AT (from.lines), "the same as --persistent")},
+    {FLAG ("packets", AT (from.packets),
+           "with --persistent: exchange binary messages, each after its length as four big-endian "
+           "bytes, instead of lines")},
+    {TEXT ("spool", AT (spool), "DIR",
+           "with --packets: each message starts with the names of the files in DIR that its task "
+           "needs")},
+    {TEXT ("shared", AT (shared), "DIR",
+           "DIR is a shared file system that contains the current directory: run commands in "
+           "place, and copy no files")},
+    {LIST ("with", AT (with), "FILE",
+           "also send FILE to each command; replacement strings such as {} work (repeatable)")},
+    {LIST ("return", AT (returns), "NAME",
+           "copy back only the files that match NAME, such as '{.}.*' (repeatable)")},
+    {LIST ("env", AT (environment), "NAME",
+           "export this environment variable to remote hosts; _ exports all (repeatable)")},
+    {FLAG ("pipe", AT (pipe),
+           "split standard input into blocks of whole lines, and pipe one block to each command")},
+    {TEXT ("block", AT (block), "SIZE",
+           "block size for --pipe, such as 500k or 10M; default 1M. With -N, a block has N lines")},
+    {FLAG ("keep-order", AT (in_order), "print output in input order instead of completion order")},
+    {FLAG ("line-buffer", AT (fleet.head.streams),
+           "print each line immediately instead of when its command finishes")},
+    {FLAG ("lb", AT (fleet.head.streams), "the same as --line-buffer")},
+    {FLAG ("group", AT (groups), "print the output of each command in one piece (the default)")},
+    {FLAG ("tag", AT (tagged), "prefix each line of output with the input and a tab")},
+    {TEXT ("tagstring", AT (tag), "TEXT",
+           "prefix each line of output with TEXT and a tab; TEXT may contain {}, {/.}, {#}")},
+    {TEXT ("results", AT (results), "DIR",
+           "save output in DIR/1/INPUT/stdout, stderr and seq instead of printing it")},
+    {FLAG ("bar", AT (bar), "show a progress bar on standard error")},
+    {FLAG ("eta", AT (eta),
+           "show the estimated remaining time and the commands finished by each host")},
+    {TEXT ("json", AT (json), "FILE",
+           "write a JSON summary of each host's work, and of unused hosts with the reason; - = "
+           "standard error")},
+    {TEXT ("delay", AT (delay), "TIME", "wait at least TIME between two starts")},
+    {NUMBER ("retries", AT (tries), "N", 0, UINT32_MAX,
+             "run a failing command up to N times in total; 0 = until it succeeds")},
+    {FLAG ("once", AT (fleet.head.once),
+           "run each command at most once: it fails instead of being retried if its host is lost")},
+    {TEXT ("timeout", AT (timeout), "TIME",
+           "kill a command after TIME: 2.5, 90s, 10m, or 300% of the median run time")},
+    {TEXT ("termseq", AT (termseq), "LIST",
+           "signals used to kill a command, each followed by milliseconds to wait; default "
+           "TERM,2000, then KILL")},
+    {TEXT ("halt", AT (halt), "RULE", "stop early: soon,fail=1 or now,success=3 or soon,fail=10%")},
+    {TEXT ("joblog", AT (joblog), "FILE",
+           "log each finished command to FILE; - = standard output, +FILE appends")},
+    {FLAG ("resume", AT (resume), "skip the commands that are in the job log")},
+    {FLAG ("resume-failed", AT (resume_failed),
+           "skip only the commands that succeeded according to the job log")},
+    {FLAG ("verbose", AT (verbose), "print each command on standard error when it starts")},
+    {FLAG ("print-command", AT (heads), "print each command before its output")},
+    {FLAG ("dry-run", AT (dry_run), "print the commands without running them")},
+    {FLAG ("dryrun", AT (dry_run), "the same as --dry-run")},
+    {TEXT ("tmpdir", AT (tmpdir), "DIR", "directory for local temporary files; default: $TMPDIR")},
+    {FLAG ("will-cite", AT (ignored), "ignored, for compatibility with GNU parallel")},
+};
+static const option_letter LETTERS[] = {
+    {'a', "arg-file"},        {'0', "null"},          {'d', "delimiter"}, {'C', "colsep"},
+    {'n', "max-args"},        {'N', "max-args"},      {'j', "jobs"},      {'P', "jobs"},
+    {'r', "no-run-if-empty"}, {'k', "keep-order"},    {'t', "verbose"},   {'X', "fill"},
+    {'I', "replace"},         {'v', "print-command"}, {0, NULL}};
+
+static const option_table TABLE = {
+    .program = "peer-run",
+    .usage = "[OPTION]... -- COMMAND [::: INPUT...] [:::: FILE...]",
+    .purpose =
+        "Run a command for each input, in parallel on all hosts of the cluster.\n"
+        "Without ::: or ::::, each line of standard input is an input. In the command, {} is the "
+        "input,\n"
+        "{.} the input without its extension, {/} its base name, and {#} its sequence number.",
+    .entries = ENTRIES,
+    .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
+    .letters = LETTERS,
+    .epilogue = "Exit codes: 0 all commands succeeded; 1 to 100 the number of failed commands; 101 "
+                "more than 100\n"
+                "failed; 255 another error.\n",
+    .lost = 255,
+};
+
+/* False: an option of --pipe is wrong, and that was said. */
+static bool read_blocks (struct settings *settings)
+{
+    bool is_counted = settings->is_counted = settings->take != TAKE_DEFAULT;
+    if (settings->pipe) {
+        settings->from.block_size = BLOCKS_SIZE;
+        settings->from.block_lines = is_counted ? settings->take : 0;
+    }
+    if (!is_counted)
+        settings->take = settings->fills ? SOURCES_TAKE_MAX : 1;
+    settings->fleet.head.repeats = settings->take > 1;
+    if (settings->fills &&
+        (settings->pipe || settings->from.lines || settings->separator || settings->csv))
+        return output_complain ("-X", "does not go with --pipe, --server, --colsep or --csv");
+    if (settings->block && !settings->pipe)
+        return output_complain ("--block", "want --pipe, too");
+    if (settings->pipe && (settings->from.raw || settings->from.lines))
+        return output_complain ("--pipe", "does not go with -0 or --server");
+    if (settings->block &&
+        !(units_read_size (settings->block, &settings->from.block_size) &&
+          settings->from.block_size && settings->from.block_size <= BLOCKS_SIZE_MAX))
+        return output_complain ("--block", UNITS_SIZE_WANTED ", and at most 63M");
+    return true;
+}
+
+/* Read one byte, or what stands for one. */
+static bool read_delimiter (struct settings *settings)
+{
+    static const char letters[] = "nt0\\", bytes[] = "\n\t\0\\";
+    const char *given = settings->delimiter;
+    if (!given)
+        return true;
+    const char *letter = given[0] == '\\' && given[1] ? strchr (letters, given[1]) : NULL;
+    settings->from.raw = true;
+    settings->from.end = letter ? bytes[letter - letters] : given[0];
+    return (given[0] && !given[letter ? 2 : 1]) ||
+           output_complain ("--delimiter", "want one character, \\n, \\t or \\0");
+}
+
+/* Read a number, or one that depends on the processors. */
+static bool read_jobs (struct settings *settings)
+{
+    const char *given = settings->jobs;
+    char *end = NULL;
+    if (!given)
+        return true;
+    long n_processors = (long)pxi_processors (), n = strtol (given, &end, 10);
+    bool is_read = end > given && n >= -JOBS_MAX && n <= JOBS_MAX;
+    if (is_read && !strcmp (end, "%"))
+        n = n > 0 && n * n_processors < 100 ? 1 : n * n_processors / 100;
+    else if (is_read && (*given == '+' || *given == '-'))
+        n = n_processors + n > 0 ? n_processors + n : 1;
+    is_read = is_read && (!*end || !strcmp (end, "%")) && n >= 1 && n <= JOBS_MAX;
+    settings->fleet.slots = is_read ? (uint32_t)n : 0;
+    return is_read ||
+           output_complain ("--jobs",
+                            "want a number from 1 to 1024, or 50%, +1 or -1 of the processors");
+}
+
+static bool read_header (const struct settings *settings)
+{
+    if (settings->header && strcmp (settings->header, ":"))
+        return output_complain ("--header", "want a colon, for the first input of each source");
+    return !settings->header || !(settings->pipe || settings->from.lines) ||
+           output_complain ("--header", "does not go with --pipe or --server");
+}
+
+static bool read_host (struct settings *settings)
+{
+    if (settings->load && !units_read_load (settings->load, &settings->fleet.head.limits.load,
+                                            &settings->fleet.head.limits.load_percent))
+        return output_complain ("--load", "want a number of threads, as 4 or 100%");
+    if (settings->memory &&
+        !units_read_size (settings->memory, &settings->fleet.head.limits.memory))
+        return output_complain ("--memfree", UNITS_SIZE_WANTED);
+    const char *software = settings->software ? settings->software : SOFTWARE_DEFAULT;
+    settings->uses_hosts_software = !strcmp (software, "host");
+    return settings->uses_hosts_software ||
+           units_read_size (software, &settings->fleet.head.software_max) ||
+           output_complain ("--software", UNITS_SIZE_WANTED "; or the word host");
+}
+
+/* Hosts with less memory than one command needs run none. */
+static bool read_reserved (struct settings *settings)
+{
+    fleet_plan *plan = &settings->fleet;
+    if ((settings->reserved || plan->head.cpus) && settings->from.lines)
+        return output_complain ("--server", "does not go with --cpus or --memory: use -j");
+    if (!settings->reserved)
+        return true;
+    if (!units_read_size (settings->reserved, &plan->head.memory) || !plan->head.memory)
+        return output_complain ("--memory", UNITS_SIZE_WANTED);
+    int size = snprintf (settings->need, sizeof settings->need, "%s%smemory>=%lluM",
+                         plan->need ? plan->need : "", plan->need ? " " : "",
+                         (unsigned long long)(plan->head.memory + (1 << 20) - 1) >> 20);
+    plan->need = settings->need;
+    return size < (int)sizeof settings->need || output_complain ("--need", "is too long");
+}
+
+/* Read a signal, as TERM, SIGTERM or 15; 0 = it is none. */
+static uint32_t read_signal (const char *name, size_t size)
+{
+    size_t prefix = size > 3 && !strncasecmp (name, "SIG", 3) ? 3 : 0;
+    for (int number = 1; number < SIGRTMIN; number++) {
+        char digits[16];
+        const char *known = sigabbrev_np (number);
+        snprintf (digits, sizeof digits, "%d", number);
+        if ((known && strlen (known) == size - prefix &&
+             !strncasecmp (known, name + prefix, size - prefix)) ||
+            (strlen (digits) == size && !strncmp (digits, name, size)))
+            return (uint32_t)number;
+    }
+    return 0;
+}
+
+static bool read_termseq (struct settings *settings)
+{
+    command_ending *to = &settings->fleet.head.ending;
+    const char *at = settings->termseq ? settings->termseq : "TERM,2000";
+    for (char *end; to->n < COMMAND_SIGNALS_MAX; at = end + 1) {
+        size_t size = strcspn (at, ",");
+        to->steps[to->n].signal = read_signal (at, size);
+        end = (char *)(uintptr_t)at + size;
+        if (*end && !isdigit ((unsigned char)end[1]))
+            break;
+        unsigned long wait_ms = *end ? strtoul (end + 1, &end, 10) : 0;
+        if (!to->steps[to->n].signal || wait_ms > WAIT_MS_MAX || (*end && *end != ','))
+            break;
+        to->steps[to->n++].wait_ms = (uint32_t)wait_ms;
+        if (!*end)
+            return true;
+    }
+    return output_complain ("--termseq", "want up to 8 signals, each with milliseconds to wait, as "
+                                         "INT,500,TERM,10000");
+}
+
+/* The column of --csv is one byte. */
+static bool read_texts (struct settings *settings)
+{
+    struct stat status;
+    const char *separator = settings->separator ? settings->separator : ",";
+    settings->not_empty |= settings->csv;
+    if (settings->csv)
+        settings->from.csv = !strcmp (separator, "\\t")    ? '\t'
+                             : *separator && !separator[1] ? *separator
+                                                           : 0;
+    if (settings->csv && (!settings->from.csv || settings->pipe))
+        return output_complain ("--csv", "want one character as --colsep, and no --pipe");
+    if (settings->mark && !*settings->mark)
+        return output_complain ("-I", "want the text that stands for the input, as -I XX");
+    if (settings->groups || settings->results)
+        settings->fleet.head.streams = false;
+    if (!settings->tmpdir)
+        return true;
+    if (stat (settings->tmpdir, &status) != 0 || !S_ISDIR (status.st_mode) ||
+        access (settings->tmpdir, W_OK) != 0)
+        return output_complain ("--tmpdir", "want a folder in which you can write");
+    char *path = realpath (settings->tmpdir, NULL);
+    bool is_set = path && setenv ("TMPDIR", path, 1) == 0;
+    free (path);
+    return is_set || output_complain ("--tmpdir", strerror (errno));
+}
+
+static bool open_log (struct settings *settings, joblog **log)
+{
+    char why[PX_WHY_SIZE];
+    bool adds = settings->joblog && settings->joblog[0] == '+' && settings->joblog[1];
+    joblog_mode mode = settings->resume_failed ? JOBLOG_RESUME_FAILED
+                       : settings->resume      ? JOBLOG_RESUME
+                       : adds                  ? JOBLOG_APPEND
+                                               : JOBLOG_NEW;
+    if (adds)
+        settings->joblog++;
+    settings->appends = mode != JOBLOG_NEW;
+    bool is_printed = settings->joblog && !strcmp (settings->joblog, "-");
+    if (mode == JOBLOG_RESUME && !settings->joblog && !settings->results)
+        return output_complain ("--resume", "want --joblog FILE or --results DIR, too");
+    if (mode == JOBLOG_RESUME_FAILED && !settings->joblog)
+        return output_complain ("--resume-failed", "want --joblog FILE, too");
+    if (is_printed && settings->appends)
+        return output_complain ("--joblog", "standard output cannot be read again: name a file");
+    if (!settings->joblog || (is_printed && settings->fleet.head.is_detached) ||
+        (settings->dry_run && mode <= JOBLOG_APPEND))
+        return true;
+    *log = joblog_open (settings->joblog, mode, why);
+    return *log || output_complain (settings->joblog, why);
+}
+
+/* False: an option is wrong, and that was said. */
+static bool is_right (struct settings *settings, control_limits *limits)
+{
+    settings->has_tries = settings->tries != TRIES_DEFAULT;
+    limits->tries = settings->has_tries ? (uint32_t)settings->tries : 1;
+    limits->slack_ns = NEVER_NS;
+    if (settings->halt && !halt_read (settings->halt, &limits->halt))
+        return output_complain ("--halt", HALT_WANTED);
+    if (settings->delay && !units_read_time (settings->delay, &limits->delay_ns))
+        return output_complain ("--delay", UNITS_TIME_WANTED);
+    settings->fleet.head.limits.delay_ns = limits->delay_ns;
+    if (settings->timeout && !control_read_timeout (settings->timeout, limits))
+        return output_complain ("--timeout", UNITS_TIME_WANTED ", or more than 100%");
+    char fault[PX_WHY_SIZE];
+    if (settings->fleet.need && !pxi_need_check (settings->fleet.need, fault))
+        return output_complain ("--need", fault);
+    if (settings->from.packets && !settings->from.lines)
+        return output_complain ("--packets", "want --server, too");
+    if (settings->from.packets &&
+        (settings->from.raw || settings->take != 1 || settings->tag || settings->results))
+        return output_complain ("--packets",
+                                "does not go with -0, -n, --tag or --results: it is not text");
+    if (settings->spool && (!settings->from.packets || settings->fleet.head.is_detached))
+        return output_complain ("--spool", "want --server and --packets, and no --detach");
+    if (settings->spool && !realpath (settings->spool, settings->spool_path))
+        return output_complain (settings->spool, strerror (errno));
+    if (settings->fleet.n_local && settings->join.n)
+        return output_complain ("--local", "does not go with --join");
+    if (settings->fleet.n_local && settings->fleet.head.is_detached)
+        return output_complain ("--detach",
+                                "does not go with --local, whose peers end with this process");
+    if (settings->fleet.head.is_detached && settings->fleet.head.once)
+        return output_complain ("--detach",
+                                "does not go with --once: a peer that goes on with the job "
+                                "cannot know which commands have started");
+    return true;
+}
+
+options_end settings_read (int argc, char **argv, struct settings *read, control_limits *limits,
+                           joblog **log, int *first)
+{
+    bool is_attached = read->is_attached;
+    *read =
+        (struct settings){.take = TAKE_DEFAULT, .tries = TRIES_DEFAULT, .is_attached = is_attached};
+    options_end parsed = options_parse (&TABLE, argc, argv, true, read, first);
+    read->tag = read->tagged && !read->tag ? "{}" : read->tag;
+    read->fleet.head.is_detached &= !is_attached;
+    if (parsed != OPTIONS_RUN)
+        return parsed;
+    bool all_right = read_jobs (read) && read_header (read) && read_delimiter (read) &&
+                     read_blocks (read) && read_host (read) && read_reserved (read) &&
+                     read_termseq (read) && read_texts (read) && is_right (read, limits) &&
+                     open_log (read, log);
+    return all_right ? OPTIONS_RUN : OPTIONS_WRONG;
+}
+
+/* Return the entry of a word that is an option; NULL = none. `has_value`: the value is in the same word. */
+static const option_entry *entry_of (const char *word, bool *has_value)
+{
+    char name[32];
+    const option_entry *found = NULL;
+    if (word[1] == '-') {
+        snprintf (name, sizeof name, "%.*s", (int)strcspn (word + 2, "="), word + 2);
+        *has_value = strchr (word, '=') != NULL;
+        return options_find (&TABLE, name);
+    }
+    while (*++word && (!found || found->kind == OPTION_FLAG)) {
+        const option_letter *letter = LETTERS;
+        while (letter->letter && letter->letter != *word)
+            letter++;
+        if (!letter->letter)
+            return NULL;
+        found = options_find (&TABLE, letter->name);
+    }
+    *has_value = *word != '\0';
+    return found;
+}
+
+bool settings_are_among (char **argv, const option_table *others, bool *is_all)
+{
+    bool are_among = false, has_value;
+    char **word = argv + 1;
+    for (const option_entry *entry;
+         *word && **word == '-' && (entry = entry_of (*word, &has_value));) {
+        are_among = are_among || !options_find (others, entry->name);
+        word += 1 + (entry->kind != OPTION_FLAG && !has_value && word[1]);
+    }
+    *is_all = !*word;
+    return are_among;
+}
+
+bool settings_are_of_call (const struct settings *read, char **argv, int first)
+{
+    static const char *const names[] = {"--shared", "-n",        "-N",     "--max-args", "--join",
+                                        "--key",    "--cluster", "--need", "--env",      NULL};
+    for (int i = 1; i < first - 1; i++) {
+        const char *const *name = names;
+        while (*name && strncmp (argv[i], *name, strlen (*name)))
+            name++;
+        if (!*name)
+            return false;
+        i += !argv[i][strlen (*name)]; /* its value is the next word */
+    }
+    return read->shared && !read->take;
+}

@@ -1,0 +1,45 @@
+/* The options of peer-run where it runs commands. */
+#ifndef PXI_COMMANDS_CLIENT_SETTINGS_H
+#define PXI_COMMANDS_CLIENT_SETTINGS_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "commands/protocol/control.h"
+#include "commands/client/fleet.h"
+#include "commands/client/joblog.h"
+#include "cli/options.h"
+#include "core/need.h"
+
+struct settings {
+    fleet_plan fleet; /* as far as options say it */
+    sources_plan from;
+    list_option files, join, environment, with, returns;
+    uint64_t take, tries;
+    const char *joblog, *halt, *timeout, *delay, *jobs, *delimiter, *separator, *header;
+    const char *tag, *results, *block, *json, *load, *memory, *shared;
+    const char *mark, *termseq, *reserved, *tmpdir, *software;
+    const char *spool;
+    char spool_path[PATH_MAX];  /* absolute; "" = none */
+    char need[PXI_NEED_SIZE];   /* with that of --memory */
+    bool has_tries, is_counted; /* --retries and -n were given */
+    bool uses_hosts_software;   /* --software host */
+    bool csv, fills, groups, heads, ignored;
+    bool is_attached; /* set by the caller: the options are those of a job that was detached */
+    bool appends;     /* the job log is one that was there */
+    bool bar, eta, in_order, resume, resume_failed, dry_run, not_empty, tagged, pipe, verbose;
+};
+
+/* Read all words up to `first`, the index of the command. `log` stays NULL without --joblog. */
+options_end settings_read (int argc, char **argv, struct settings *read, control_limits *limits,
+                           joblog **log, int *first);
+
+/* Return true if the options in front of `first` are those of a call (commands/calls/call.h). */
+bool settings_are_of_call (const struct settings *read, char **argv, int first);
+
+/* Return true if the command line has an option that `others` lacks, and that commands have. `is_all` becomes true if
+ * it has nothing but options. */
+bool settings_are_among (char **argv, const option_table *others, bool *is_all);
+
+#endif

@@ -1,0 +1,167 @@
+/* One run of peer-run -- COMMAND, for the files that drive it: run.c reads the command line, loop.c starts commands,
+ * ends.c takes their ends, live.c prints their lines before, helpers.c names hosts that did not help, and
+ * detach.c leaves commands to the cluster. */
+#ifndef PXI_COMMANDS_CLIENT_STATE_H
+#define PXI_COMMANDS_CLIENT_STATE_H
+
+#include <signal.h>
+
+#include "commands/input/columns.h"
+#include "commands/client/inplace.h"
+#include "commands/client/printer.h"
+#include "commands/client/queue.h"
+#include "commands/client/report.h"
+#include "commands/client/settings.h"
+#include "commands/files/software.h"
+#include "commands/client/transfer.h"
+#include "commands/client/verdicts.h"
+
+enum { EXIT_OTHER = 255, RUNNING_MAX = 4096, LOST_MAX = 3 };
+
+/* Lines that a command has printed so far, with --line-buffer. */
+typedef struct live {
+    uint64_t serial; /* of the start that they are from */
+    text bytes[2];
+    size_t n_printed[2];
+} live;
+
+/* A command that runs, or will start again. */
+struct command {
+    queue_item item;             /* number 0 = none */
+    uint64_t serial;             /* of its last start */
+    uint64_t start_ns, begun_ns; /* Unix time, and px_now_ns () */
+    manifest manifest;           /* its files */
+    int lane;                    /* of its next or last start */
+    bool is_here;                /* in the directory of peer-run */
+    bool is_announced;           /* by -t, and it has not run since */
+    bool is_kept;                /* its end is one that the cluster has kept */
+    bool was_attached;           /* an earlier --attach has put its files in place */
+    bool has_moved;              /* away from a host that was at fault */
+    bool is_trial;               /* see verdicts.h */
+    /* It has ended, and waits: its files until no command runs here, or its failure for a trial. */
+    bool is_held;
+    fleet_end held;
+    fleet_end before; /* the end that a start in a lane is to replace; memory NULL = none */
+    manifest manifest_before;
+    bool was_kept;
+    live live;
+};
+
+/* The command and its inputs, as the command line has them. */
+typedef struct shape {
+    char **words; /* with numbers for the names of --header, and {} for the text of -I */
+    size_t n_inputs, n_sources;
+    const inputs *names; /* of --header */
+} shape;
+
+struct run {
+    struct settings settings;
+    control_limits limits;
+    sources *sources;
+    columns *columns; /* NULL = an input is one */
+    shape shape;
+    char *tag, *to; /* --tagstring and --results, changed as the words are; NULL = none */
+    queue *queue;
+    template *template;
+    joblog *log;
+    control *control;
+    origin origin;
+    software software;
+    transfer *transfer; /* of files; NULL = none travels */
+    fleet *fleet;       /* NULL = no command has needed it yet */
+    verdicts verdicts;
+    struct kept *kept;               /* of --attach; NULL = none */
+    inplace here;                    /* commands that run in the directory of peer-run, */
+    const struct command *runs_here; /* and the present one; NULL = none */
+    struct command *commands;        /* RUNNING_MAX */
+    uint32_t n_used;                 /* of them, ever: the others are free */
+    uint64_t loop_ns;                /* when the loop began */
+    uint64_t look_ns;                /* when to count hosts again */
+    /* when a command ran lately, or none waited; UINT64_MAX = it was said that some wait */
+    uint64_t started_ns;
+    uint64_t limited_ns; /* when a host was last over a limit, which `limit` explains */
+    char limit[LIMITS_WHY_SIZE + PX_NAME_SIZE_MAX + 3];
+    command_order order; /* the last one */
+    uint64_t cancel_ns;  /* when commands that were told to end have had their time; 0 = never */
+    window window;
+    printer *printer;
+    report *report;
+    results *results;           /* NULL = none are written */
+    bool failed;                /* for another reason than a command */
+    bool has_no_hosts;          /* so the run ends */
+    const char *lost[LOST_MAX]; /* names of outputs that could not be written */
+};
+
+#define EACH_COMMAND(at, in)                                                                       \
+    for (struct command *at = (in)->commands; at < (in)->commands + (in)->n_used; at++)
+
+/* ---- run.c ------------------------------------------------------------------------------------ */
+
+/* Say what is wrong, and return EXIT_OTHER. */
+int run_complain (const char *what, const char *why);
+/* Print the text of errno, but only for the first failure of each output. */
+void run_fail (struct run *in, const char *what);
+template_values run_values (const struct run *in, const queue_item *of, uint32_t slot);
+/* Return a command as people write it. The caller frees it. */
+char *run_line (const struct run *from, const queue_item *of, uint32_t slot);
+/* Open the fleet, if it is not open. False: what is wrong was said. */
+bool run_open_fleet (struct run *in);
+queue_answer run_next_item (struct run *in, queue_item *next);
+
+/* ---- loop.c ----------------------------------------------------------------------------------- */
+
+extern volatile sig_atomic_t loop_interrupted; /* by this signal; 0 = by none */
+
+/* Hand a command to the fleet, with its files and notes. */
+void loop_send (struct run *in, struct command *sent);
+void loop_run (struct run *in);
+/* Return the lowest number of a command that runs, or will start again; UINT64_MAX = none does. */
+uint64_t loop_first (const struct run *in);
+
+/* ---- ends.c ----------------------------------------------------------------------------------- */
+
+/* Take the end of a command, and free it. */
+void ends_take (struct run *in, struct command *command, fleet_end *ended);
+/* The same for what a fleet has returned. */
+void ends_take_next (struct run *in, const fleet_end *ended, bool is_here);
+/* The job has ended, and all commands with it. */
+void ends_take_all (struct run *in);
+void ends_forget (struct command *command);
+/* Print what no running command comes before, or everything if the order does not matter. */
+void ends_print (struct run *in);
+
+/* ---- helpers.c -------------------------------------------------------------------------------- */
+
+/* Say which hosts did not help, and why. Return false if --json could not be written, which was said. */
+bool helpers_report (struct run *in, int exit_code);
+
+/* ---- live.c ----------------------------------------------------------------------------------- */
+
+/* Take what tasks print, as a px_output_fn whose context is the run. */
+void live_hear (void *context, const px_output *printed);
+/* Print the lines whose turn it is. */
+void live_print (struct run *in);
+/* Take what was printed already out of the last end of a command. Return true if that is anything. */
+bool live_trim (const struct command *command, fleet_end *ended);
+
+/* ---- detach.c --------------------------------------------------------------------------------- */
+
+/* Leave all commands to the cluster. `options` are the words of the command line in front of the command. */
+bool detach_all (struct run *in, char **options, int n_options);
+/* Read the result of such a job, and go to its directory. NULL: what is wrong was said. */
+struct kept *kept_open (const void *result, size_t size);
+void kept_close (struct kept **of);
+/* Return the options of the job, which are the kept's. */
+char **kept_options (const struct kept *of, int *n);
+/* Give the run the shape of the job. */
+void kept_shape (struct kept *of, shape *to);
+/* Add all its commands to the queue. False: out of memory. */
+bool kept_queue (struct kept *of, queue *to);
+/* Return true if the cluster has kept an end of this command, which then has the files that it had. */
+bool kept_take (struct kept *of, struct command *command, fleet_end *ended);
+/* Return the files that all commands had. */
+const manifest *kept_shared (const struct kept *of);
+/* Note that the files of a command are in place, so that a further --attach does not add them again. */
+void kept_settle (struct kept *of, const struct command *command, bool has_failed);
+
+#endif

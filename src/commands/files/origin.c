@@ -1,0 +1,303 @@
+#include "commands/files/origin.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/print.h"
+#include "commands/protocol/programs.h"
+#include "cli/output.h"
+#include "cli/scratch.h"
+
+/* ---- the directory ---------------------------------------------------------------------------- */
+
+/* Find the path by which the user knows the current directory: compilers write it into objects. */
+static bool find_folder (origin *to)
+{
+    struct stat here, named;
+    const char *name = getenv ("PWD");
+    if (stat (".", &here) != 0)
+        return output_complain ("current directory", strerror (errno));
+    bool is_right = name && *name == '/' && strlen (name) < sizeof to->folder &&
+                    stat (name, &named) == 0 && named.st_dev == here.st_dev &&
+                    named.st_ino == here.st_ino;
+    if (is_right)
+        strcpy (to->folder, name);
+    else if (!getcwd (to->folder, sizeof to->folder))
+        return output_complain ("current directory", strerror (errno));
+    to->place.from.device = here.st_dev;
+    to->place.from.inode = here.st_ino;
+    return true;
+}
+
+/* Return true if the current directory is `folder`, or below it. */
+static bool is_below (const char *folder)
+{
+    char above[PATH_MAX], here[PATH_MAX];
+    if (!realpath (folder, above) || !getcwd (here, sizeof here))
+        return output_complain ("--shared", strerror (errno));
+    size_t size = strcmp (above, "/") ? strlen (above) : 0;
+    if (!strncmp (above, here, size) && (!here[size] || here[size] == '/'))
+        return true;
+    return output_complain (
+        "--shared", "want a directory that has the current one in it, since commands start there");
+}
+
+static const char *marked; /* for the handler */
+
+static void remove_mark (int number)
+{
+    unlink (marked);
+    raise (number); /* again, and now it ends this process */
+}
+
+/* A signal ends peer-run at once. */
+static void remove_mark_at_signals (const char *path)
+{
+    static const int numbers[] = {SIGHUP, SIGINT, SIGTERM};
+    const struct sigaction removal = {.sa_handler = remove_mark, .sa_flags = (int)SA_RESETHAND};
+    struct sigaction before;
+    marked = path;
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+        if (sigaction (numbers[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL)
+            sigaction (numbers[i], &removal, NULL);
+    }
+}
+
+static bool make_mark_in (const char *folder, origin *to)
+{
+    to->mark_lock = scratch_make_mark (folder, to->mark);
+    return to->mark[0] != '\0';
+}
+
+/* The user may have no right to write into the current directory. */
+static bool make_mark (origin *to, const char *shared)
+{
+    char above[PATH_MAX];
+    if (!make_mark_in (to->folder, to) && !(realpath (shared, above) && make_mark_in (above, to)))
+        return output_complain (
+            "--shared: no file can be made by which other hosts know the directory",
+            strerror (errno));
+    remove_mark_at_signals (to->mark);
+    return true;
+}
+
+/* ---- variables -------------------------------------------------------------------------------- */
+
+/* A variable that is not set here is not set elsewhere. */
+static void put_as_here (variables *to, const char *name)
+{
+    if (getenv (name))
+        variables_set (to, name, getenv (name));
+    else
+        variables_put (to, name);
+}
+
+/* Letters, their order and messages are those of the user. Hosts need the locales of the first categories. */
+static void take_locale (origin *to)
+{
+    static const char *const names[] = {
+        "LC_COLLATE",  "LC_CTYPE", "LC_MESSAGES",    "LC_NUMERIC", "LC_TIME",
+        "LANG",        "LANGUAGE", "LC_ADDRESS",     "LC_ALL",     "LC_IDENTIFICATION",
+        "LC_MONETARY", "LC_NAME",  "LC_MEASUREMENT", "LC_PAPER",   "LC_TELEPHONE"};
+    size_t n = 0;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        put_as_here (&to->environment, names[i]);
+    for (size_t i = 0; i < ORIGIN_LOCALES_MAX; i++) {
+        const char *const sources[] = {getenv ("LC_ALL"), getenv (names[i]), getenv ("LANG"), "C"};
+        const char *const *name = sources;
+        while (!*name || !**name)
+            name++;
+        if ((!n || strcmp (*name, to->locales[n - 1])) && place_has_locale (*name))
+            to->locales[n++] = *name;
+    }
+}
+
+/* The last line of a zone's file is its rule. */
+static void take_zone (origin *to)
+{
+    char path[PATH_MAX], real[PATH_MAX], end[NAME_MAX + 1] = "";
+    const char *given = getenv ("TZ"), *name = given ? given + (*given == ':') : "/etc/localtime";
+    pxi_format (path, sizeof path, "%s%s", *name == '/' ? "" : "/usr/share/zoneinfo/", name);
+    const char *known = *name == '/' && realpath (path, real) ? strstr (real, "/zoneinfo/") : NULL;
+    pxi_format (to->zone, sizeof to->zone, "%s",
+                known          ? known + strlen ("/zoneinfo/")
+                : *name == '/' ? ""
+                               : name);
+    int fd = open (path, O_RDONLY | O_CLOEXEC);
+    off_t size = fd < 0 ? 0 : lseek (fd, 0, SEEK_END), at = size > NAME_MAX ? size - NAME_MAX : 0;
+    ssize_t n = size > 0 ? pxi_file_read_at (fd, end, NAME_MAX, at) : 0;
+    const char *rule = n > 1 && end[n - 1] == '\n' ? memrchr (end, '\n', (size_t)n - 1) : NULL;
+    pxi_descriptor_close (fd);
+    if (rule)
+        end[n - 1] = '\0';
+    pxi_format (to->zone_rule, sizeof to->zone_rule, "%s",
+                rule                    ? rule + 1
+                : *name && *name != '/' ? name
+                                        : "UTC0");
+}
+
+static bool take_variables (origin *to, const origin_plan *plan)
+{
+    variables *all = &to->environment;
+    size_t n_before = all->n;
+    for (size_t i = 0; i < plan->n_words; i++)
+        variables_put_named (all, plan->words[i]);
+    for (char **variable = environ; *variable; variable++) {
+        if (!strncmp (*variable, "BASH_FUNC_", strlen ("BASH_FUNC_")))
+            variables_put (all, *variable);
+    }
+    for (size_t i = 0; i < plan->n_names; i++) {
+        const char *name = plan->names[i];
+        if (!*name || strchr (name, '='))
+            return output_complain ("--env", "want the name of a variable, or _ for all");
+        if (strcmp (name, "_"))
+            put_as_here (all, name);
+        for (char **variable = environ; !strcmp (name, "_") && *variable; variable++) {
+            if (!variable_is_of_host (*variable))
+                variables_put (all, *variable);
+        }
+    }
+    to->has_private = all->n > n_before;
+    return true;
+}
+
+/* ---- programs --------------------------------------------------------------------------------- */
+
+/* Return the user's shell, if it knows more than /bin/sh; else "". Other hosts may have it in another folder. */
+static const char *find_shell (void)
+{
+    char found[PATH_MAX];
+    struct stat one, other;
+    const char *path = getenv ("SHELL"), *slash = path ? strrchr (path, '/') : NULL;
+    const char *name = slash ? slash + 1 : path;
+    if (!name || (strcmp (name, "bash") && strcmp (name, "zsh")))
+        return "";
+    bool is_found =
+        program_find (&(program_search){environ, "", 0}, name, found) && stat (found, &one) == 0;
+    if (stat (path, &other) != 0)
+        return is_found ? name : "";
+    return is_found && one.st_dev == other.st_dev && one.st_ino == other.st_ino ? name : path;
+}
+
+/* An absolute path to a program of the user is replaced, since that program travels. */
+static void add_program (origin *to, size_t *n, const char *name)
+{
+    char lack[LIMITS_WHY_SIZE], version[PROGRAM_VERSION_SIZE] = "", path[PATH_MAX], real[PATH_MAX];
+    const program_search here = {environ, "", 0};
+    if (strpbrk (name, "={") || !program_can_start (&here, name, false, lack))
+        return;
+    if (program_find (&here, name, path) && realpath (path, real) && !strncmp (real, "/usr/", 5))
+        program_version (&here, name, version);
+    if (*name == '/' && (!*version || (strncmp (name, "/usr/", 5) && strncmp (name, "/bin/", 5))))
+        return;
+    to->programs[*n] = strdup (name);
+    to->versions[*n] = strdup (version);
+    *n += to->programs[*n] && to->versions[*n];
+}
+
+/* Take the programs that a command starts, as far as its words tell, and that can start here. */
+static bool take_programs (origin *to, const origin_plan *plan)
+{
+    const char *script = plan->n_words > 2 ? program_script (plan->words) : NULL;
+    const char *command = script ? script : plan->n_words ? plan->words[0] : "";
+    const char *document = strstr (command, "<<"); /* what stands there is text */
+    size_t n = 0, end = document ? (size_t)(document - command) : strlen (command);
+    text word = {0};
+    split_word where;
+    bool follows = false;
+    to->programs = calloc (end + 3, sizeof *to->programs);
+    to->versions = calloc (end + 3, sizeof *to->versions);
+    if (!to->programs || !to->versions)
+        return output_complain ("command", strerror (ENOMEM));
+    if (script)
+        add_program (to, &n, plan->words[0]);
+    else if (*to->place.shell && program_needs_bash (command, environ))
+        add_program (to, &n, to->place.shell);
+    for (size_t at = 0; at < end && split_next (command, &at, &word, &where);) {
+        if (program_is_word (command, &word, &where, &follows))
+            add_program (to, &n, word.bytes);
+    }
+    free (word.bytes);
+    return true;
+}
+
+/* ---- all -------------------------------------------------------------------------------------- */
+
+static void take_process (place_process *to, bool stays)
+{
+    struct rlimit limit;
+    place_host_read (&to->host);
+    to->pid = stays ? (uint64_t)getpid () : 0;
+    to->umask = umask (0);
+    umask ((mode_t)to->umask);
+    for (int i = 0; i < PLACE_LIMITS; i++)
+        to->limits[i] =
+            getrlimit (place_resources[i], &limit) == 0 ? limit.rlim_cur : RLIM_INFINITY;
+}
+
+static bool take_surroundings (origin *to, const origin_plan *plan)
+{
+    char cpus[24];
+    command_place *place = &to->place;
+    const char *threads = getenv ("OMP_NUM_THREADS");
+    take_process (&place->from, !plan->is_detached);
+    place->shell = find_shell ();
+    place->path = getenv ("PATH");
+    if (!plan->alone) {
+        take_locale (to);
+        take_zone (to);
+    }
+    snprintf (cpus, sizeof cpus, "%llu", (unsigned long long)plan->cpus);
+    if (plan->cpus)
+        variables_set (&to->environment, "OMP_NUM_THREADS", threads ? threads : cpus);
+    if (*place->folder)
+        variables_set (&to->environment, "PWD", place->folder);
+    if (!take_variables (to, plan) || (!plan->alone && !take_programs (to, plan)))
+        return false;
+    place->zone = to->zone;
+    place->zone_rule = to->zone_rule;
+    place->locales = to->locales;
+    place->environment = (const char *const *)to->environment.all;
+    place->programs = (const char *const *)to->programs;
+    place->versions = (const char *const *)to->versions;
+    return !to->environment.failed || output_complain ("--env", strerror (ENOMEM));
+}
+
+bool origin_open (origin *made, const origin_plan *plan)
+{
+    *made = (origin){.place = {.folder = "", .mark = "", .home = ""}};
+    if (plan->shared || plan->alone || plan->keeps_folder) {
+        if (!find_folder (made))
+            return false;
+        made->place.folder = made->folder;
+    } else if (getcwd (made->home, sizeof made->home)) {
+        made->place.home = made->home;
+    } else {
+        return output_complain ("current directory", strerror (errno));
+    }
+    if (plan->shared && (!is_below (plan->shared) || !make_mark (made, plan->shared)))
+        return false;
+    made->place.mark = made->mark;
+    return take_surroundings (made, plan);
+}
+
+void origin_close (origin *of)
+{
+    if (of->mark[0]) {
+        unlink (of->mark);
+        pxi_descriptor_close (of->mark_lock);
+    }
+    variables_free (&of->environment);
+    text_free_all (of->programs);
+    text_free_all (of->versions);
+    *of = (origin){0};
+}

@@ -1,0 +1,35 @@
+/* --colsep: inputs are rows of a table. {1}, {2}, ... are the columns, without blanks around them. */
+#ifndef PXI_COMMANDS_INPUT_COLUMNS_H
+#define PXI_COMMANDS_INPUT_COLUMNS_H
+
+#include <stdbool.h>
+
+#include <peerexec/peer.h>
+
+#include "commands/input/sources.h"
+
+enum { COLUMNS_MAX = 1000 /* of a command's inputs */ };
+
+typedef struct columns columns;
+
+/* `separator` is an extended regular expression, in which \t is a tab. NULL: `why` says what is wrong. */
+columns *columns_new (const char *separator, char why[PX_WHY_SIZE]);
+/* --csv: columns may stand in quotes, and keep their blanks. NULL: out of memory. */
+columns *columns_new_csv (char separator);
+void columns_free (columns **of);
+/* Replace each input by its columns. False: `why` says what is wrong. */
+bool columns_split (const columns *by, inputs *split, char why[PX_WHY_SIZE]);
+
+/* --header: the first input of each source is its name, or a row with names of columns. {NAME} is then the same as {1},
+ * also as {NAME.}, {NAME/}, {NAME//} and {NAME/.}. */
+
+/* Return the text with numbers in place of names. The caller frees it. NULL: out of memory. */
+char *header_replace (const char *text, const inputs *names);
+/* Return the first place with a name that is left, and its size; NULL = none. ${NAME} and %{NAME} are no places. */
+const char *header_find_unknown (const char *word, size_t *size);
+
+/* -I: return the text with {} in place of `mark`. A {} that is there stays text. The caller frees it. NULL: out of
+ * memory. */
+char *mark_replace (const char *text, const char *mark);
+
+#endif

@@ -1,0 +1,709 @@
+/* A group is a source with those that are linked to it. The groups count like the digits of a number: the last one
+ * advances, and when it is through, it starts again and the one before it advances. */
+#include "commands/input/sources.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "base/cgroup.h"
+#include "base/number.h"
+#include "commands/input/blocks.h"
+#include "commands/input/columns.h"
+#include "commands/protocol/protocol.h"
+
+#define MARK "\xEF\xBB\xBF" /* the byte-order mark, in UTF-8 */
+enum {
+    MARK_SIZE = 3,
+    HELD_SIZE_MAX = 1 << 30,
+    OVERHEAD_SIZE = 48, /* of an input in memory: its pointer, and what malloc () adds */
+    FILL_SIZE = 120000  /* bytes of a command of -X: it may be one word for a shell */
+};
+
+/* A list that people have saved. One in UTF-16 with a byte-order mark, as PowerShell and some editors write it, is read
+ * as UTF-8. All others stay as they are, since names may have any encoding. Zeros: nothing was read yet. */
+typedef struct list_file {
+    bool begun, is_utf16, is_big; /* big: the first byte of two is the higher one */
+    char left[4];                 /* bytes that were read ahead, or made of a character */
+    unsigned n_left, next_left;
+} list_file;
+
+typedef struct source {
+    const char *const *words; /* that are left; NULL = the source is a file */
+    const char *name;         /* of the file */
+    FILE *file;
+    list_file list; /* how it is read, without -0 */
+    uint64_t line;  /* of the last input; 0 = none was read */
+    bool crlf;      /* lines end with CR LF */
+    bool linked;
+    inputs seen;    /* --link: all so far */
+    size_t n_again; /* and how many were given again */
+} source;
+
+typedef struct group {
+    source *sources;
+    size_t n_sources;
+    /* n_sources inputs for each combination; of the first group only those of the last one */
+    char **kept;
+    size_t n_kept, room, at; /* combinations */
+    bool ended;              /* all have been read */
+} group;
+
+struct sources {
+    source sources[SOURCES_MAX];
+    group groups[SOURCES_MAX];
+    size_t n_sources, n_groups;
+    sources_plan plan;
+    bool begun;
+    size_t held_size, held_size_max; /* bytes of the inputs that are needed again */
+    blocks *blocks;                  /* NULL = none */
+    inputs names;
+    inputs pool;        /* -X: inputs that were read ahead */
+    size_t n_given;     /* of them */
+    uint32_t n_spread;  /* commands that share them */
+    size_t spread_take; /* combinations of each */
+    char line[SOURCES_INPUT_MAX + MARK_SIZE + sizeof "\r"];
+};
+
+__attribute__ ((format (printf, 2, 3))) static bool fail (char *why, const char *format, ...)
+{
+    va_list arguments;
+    va_start (arguments, format);
+    vsnprintf (why, PX_WHY_SIZE, format, arguments);
+    va_end (arguments);
+    return false;
+}
+
+/* ---- the command line ------------------------------------------------------------------------- */
+
+typedef struct separator {
+    const char *text;
+    bool files, linked;
+} separator;
+
+/* NULL: the word is none. */
+static const separator *separator_of (const char *word)
+{
+    static const separator all[] = {
+        {":::", false, false}, {":::+", false, true}, {"::::", true, false}, {"::::+", true, true}};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        if (!strcmp (word, all[i].text))
+            return &all[i];
+    }
+    return NULL;
+}
+
+size_t sources_n_command (const char *const *words)
+{
+    size_t n = 0;
+    while (words[n] && !separator_of (words[n]))
+        n++;
+    return n;
+}
+
+static source *add_source (sources *all, bool linked, char *why)
+{
+    if (all->n_sources == SOURCES_MAX) {
+        fail (why, "more than %d input sources", SOURCES_MAX);
+        return NULL;
+    }
+    source *added = &all->sources[all->n_sources++];
+    added->linked = linked;
+    if ((!linked && !all->plan.link) || !all->n_groups)
+        all->groups[all->n_groups++].sources = added;
+    all->groups[all->n_groups - 1].n_sources++;
+    return added;
+}
+
+static bool add_file (sources *all, const char *name, bool linked, char *why)
+{
+    bool standard = !strcmp (name, "-");
+    for (size_t i = 0; standard && i < all->n_sources; i++) {
+        if (all->sources[i].file == stdin)
+            return fail (why, "standard input can be only one of the sources");
+    }
+    source *added = add_source (all, linked, why);
+    if (!added)
+        return false;
+    added->name = standard ? "standard input" : name;
+    added->file = standard ? stdin : fopen (name, "re");
+    return added->file || fail (why, "%s: %s", name, strerror (errno));
+}
+
+static bool add_all (sources *all, const sources_plan *plan, char *why)
+{
+    const char *const *word = plan->words + sources_n_command (plan->words);
+    for (size_t i = 0; i < plan->n_files; i++) {
+        if (!add_file (all, plan->files[i], false, why))
+            return false;
+    }
+    while (*word) {
+        const separator *kind = separator_of (*word++);
+        size_t n = sources_n_command (word);
+        source *added = kind->files ? NULL : add_source (all, kind->linked, why);
+        if (!kind->files && !added)
+            return false;
+        if (added)
+            added->words = word;
+        if (kind->files && !n)
+            return fail (why, "%s: want the name of a file behind it", kind->text);
+        for (size_t i = 0; kind->files && i < n; i++) {
+            if (!add_file (all, word[i], kind->linked, why))
+                return false;
+        }
+        word += n;
+    }
+    return all->n_sources || add_file (all, "-", false, why);
+}
+
+static bool has_file (const sources *all, const char *what, char *why)
+{
+    return (all->n_sources == 1 && all->sources[0].file) ||
+           fail (why, "%s come from one file, or from standard input", what);
+}
+
+size_t sources_n_sources (const sources *all)
+{
+    return all->plan.columns ? COLUMNS_MAX : all->n_sources;
+}
+
+size_t sources_n_inputs (const sources *all)
+{
+    if (all->plan.columns)
+        return COLUMNS_MAX;
+    return all->blocks ? 0 : all->plan.take * all->n_sources;
+}
+
+/* ---- bytes of a list -------------------------------------------------------------------------- */
+
+enum {
+    REPLACEMENT = 0xfffd,
+    SURROGATES = 0xd800,
+    LOW_SURROGATES = 0xdc00,
+    SURROGATES_END = 0xe000
+};
+
+static int take_left (list_file *from)
+{
+    return (unsigned char)from->left[from->next_left++];
+}
+
+/* Return the next two bytes as a number; EOF = there are no two. */
+static int read_unit (const list_file *of, FILE *file)
+{
+    int first = getc_unlocked (file), second = first == EOF ? EOF : getc_unlocked (file);
+    if (second == EOF)
+        return EOF;
+    return of->is_big ? first << 8 | second : second << 8 | first;
+}
+
+/* Return the next character; EOF = the end. */
+static int32_t read_character (const list_file *of, FILE *file)
+{
+    int unit = read_unit (of, file);
+    if (unit < SURROGATES || unit >= SURROGATES_END)
+        return unit;
+    int low = unit < LOW_SURROGATES ? read_unit (of, file) : 0;
+    if (low < LOW_SURROGATES || low >= SURROGATES_END)
+        return REPLACEMENT;
+    return 0x10000 + ((unit - SURROGATES) << 10) + (low - LOW_SURROGATES);
+}
+
+/* Keep a character as UTF-8. */
+static void keep (list_file *in, uint32_t character)
+{
+    static const unsigned char heads[] = {0, 0, 0xc0, 0xe0, 0xf0};
+    unsigned n = character < 0x80 ? 1 : character < 0x800 ? 2 : character < 0x10000 ? 3 : 4;
+    in->n_left = n;
+    in->next_left = 0;
+    for (unsigned i = n - 1; i > 0; i--, character >>= 6)
+        in->left[i] = (char)(0x80 | (character & 0x3f));
+    in->left[0] = (char)(heads[n] | character);
+}
+
+/* Read the mark. Other bytes are kept. */
+static void read_mark (list_file *in, FILE *file)
+{
+    int first = getc_unlocked (file);
+    int second = first == 0xff || first == 0xfe ? getc_unlocked (file) : EOF;
+    in->begun = true;
+    in->is_big = first == 0xfe;
+    in->is_utf16 = first + second == 0xff + 0xfe;
+    if (in->is_utf16)
+        return;
+    if (first != EOF)
+        in->left[in->n_left++] = (char)first;
+    if (second != EOF)
+        in->left[in->n_left++] = (char)second;
+}
+
+/* Return the next byte, or EOF. */
+static int next_byte (list_file *of, FILE *file)
+{
+    if (!of->begun)
+        read_mark (of, file);
+    if (of->next_left < of->n_left)
+        return take_left (of);
+    if (!of->is_utf16)
+        return getc_unlocked (file);
+    int32_t character = read_character (of, file);
+    if (character == EOF)
+        return EOF;
+    keep (of, (uint32_t)character);
+    return take_left (of);
+}
+
+/* ---- one source ------------------------------------------------------------------------------- */
+
+static sources_answer complain (const source *from, const char *what, char *why)
+{
+    fail (why, "%s, line %llu: %s", from->name, (unsigned long long)from->line, what);
+    return SOURCES_FAILED;
+}
+
+/* Drop what editors add: the mark in front of the first line, and a CR behind each line. */
+static char *clean (source *from, char *line, size_t *size, bool is_whole)
+{
+    bool first = from->line == 1;
+    if (first && *size >= MARK_SIZE && !memcmp (line, MARK, MARK_SIZE)) {
+        line += MARK_SIZE;
+        *size -= MARK_SIZE;
+    }
+    bool cr = is_whole && *size && line[*size - 1] == '\r';
+    if (first)
+        from->crlf = cr;
+    if (cr && from->crlf)
+        line[--*size] = '\0';
+    return line;
+}
+
+/* Read up to the next LF or NUL byte. `line` is valid until the next call. */
+static sources_answer read_line (sources *all, source *from, const char **line, char *why)
+{
+    int end = all->plan.raw ? (unsigned char)all->plan.end : '\n', byte;
+    size_t size = 0;
+    bool is_quoted = false, may_quote = true; /* a column of --csv */
+    while ((byte = all->plan.raw ? getc_unlocked (from->file)
+                                 : next_byte (&from->list, from->file)) != EOF &&
+           (byte != end || is_quoted) && size < sizeof all->line - 1) {
+        all->line[size++] = (char)byte;
+        bool is_quote = all->plan.csv && byte == '"' && (is_quoted || may_quote);
+        bool is_mark = !from->line && size == MARK_SIZE && !memcmp (all->line, MARK, MARK_SIZE);
+        is_quoted ^= is_quote;
+        may_quote = is_quote || is_mark || byte == all->plan.csv;
+    }
+    if (ferror (from->file)) {
+        fail (why, "%s: %s", from->name, strerror (errno));
+        return SOURCES_FAILED;
+    }
+    if (byte == EOF && !size)
+        return SOURCES_END;
+    from->line++;
+    all->line[size] = '\0';
+    *line = all->plan.raw ? all->line : clean (from, all->line, &size, byte == end);
+    if (byte == EOF && from->line == 1 && !all->plan.raw && memchr (*line, '\r', size))
+        return complain (
+            from,
+            "has a CR but no LF, as old Macintosh programs end lines. Save it with LF, or use -0",
+            why);
+    if (memchr (*line, '\0', size))
+        return complain (
+            from, "has a NUL byte. Use -0 if such bytes separate the inputs; save UTF-16 as UTF-8",
+            why);
+    if (is_quoted)
+        return complain (from, "has a quote that does not end", why);
+    if (size > SOURCES_INPUT_MAX)
+        return complain (from, "is longer than 131071 bytes, the longest argument of a program",
+                         why);
+    return SOURCES_MORE;
+}
+
+static sources_answer read_input (sources *all, source *from, char **input, char *why)
+{
+    const char *text = NULL;
+    if (from->words) {
+        if (!*from->words || separator_of (*from->words))
+            return SOURCES_END;
+        text = *from->words++;
+    } else {
+        sources_answer answer = read_line (all, from, &text, why);
+        if (answer != SOURCES_MORE)
+            return answer;
+    }
+    bool is_held = all->plan.link || from >= all->sources + all->groups[0].n_sources;
+    all->held_size += is_held && from->file ? strlen (text) + OVERHEAD_SIZE : 0;
+    if (all->held_size > all->held_size_max) {
+        fail (why,
+              "%s is over the limit of %zu MiB for inputs that are held in memory: make the "
+              "longest list the first source, without --link",
+              from->name ? from->name : "a source", all->held_size_max >> 20);
+        return SOURCES_FAILED;
+    }
+    *input = strdup (text);
+    if (*input)
+        return SOURCES_MORE;
+    fail (why, "%s", strerror (errno));
+    return SOURCES_FAILED;
+}
+
+/* Take the first input of each source, which is its name. */
+static bool read_names (sources *all, char *why)
+{
+    all->names.items = calloc (all->n_sources, sizeof *all->names.items);
+    if (!all->names.items)
+        return fail (why, "%s", strerror (errno));
+    for (size_t i = 0; i < all->n_sources; i++) {
+        sources_answer answer = read_input (all, &all->sources[i], &all->names.items[i], why);
+        if (answer == SOURCES_END)
+            return fail (why, "source %zu is empty, and has no header", i + 1);
+        if (answer == SOURCES_FAILED)
+            return false;
+        all->names.n++;
+    }
+    return !all->plan.columns || columns_split (all->plan.columns, &all->names, why);
+}
+
+/* Prepare a source that is not read line by line. */
+static bool begin_whole (sources *all, const sources_plan *plan, char *why)
+{
+    if (plan->packets)
+        return has_file (all, "packets", why);
+    if (!plan->block_size)
+        return true;
+    if (!has_file (all, "blocks", why))
+        return false;
+    all->blocks = blocks_new (fileno (all->sources[0].file), plan->block_size, plan->block_lines);
+    return all->blocks || fail (why, "%s", strerror (errno));
+}
+
+sources *sources_new (const sources_plan *plan, char why[PX_WHY_SIZE])
+{
+    sources *all = calloc (1, sizeof *all);
+    if (!all) {
+        fail (why, "%s", strerror (errno));
+        return NULL;
+    }
+    all->plan = *plan;
+    all->held_size_max = inputs_size_max ();
+    if (plan->take > SOURCES_TAKE_MAX)
+        fail (why, "a command gets at most %d inputs", SOURCES_TAKE_MAX);
+    else if (add_all (all, plan, why) && begin_whole (all, plan, why) &&
+             (!plan->header || read_names (all, why)))
+        return all;
+    sources_free (&all);
+    return NULL;
+}
+
+const inputs *sources_names (const sources *all)
+{
+    return &all->names;
+}
+
+/* ---- packets ---------------------------------------------------------------------------------- */
+
+static sources_answer next_packet (source *from, inputs *next, char *why)
+{
+    char head[COMMAND_PACKET_HEAD];
+    size_t n = fread (head, 1, sizeof head, from->file),
+           size = n == sizeof head ? command_packet_size (head) : 0;
+    if (!n && !ferror (from->file))
+        return SOURCES_END;
+    from->line++;
+    char *packet = size && size <= SOURCES_PACKET_MAX ? malloc (size) : NULL;
+    if (packet && fread (packet + n, 1, size - n, from->file) == size - n) {
+        memcpy (packet, head, n);
+        next->block = packet;
+        next->block_size = size;
+        return SOURCES_MORE;
+    }
+    free (packet);
+    if (size > SOURCES_PACKET_MAX)
+        fail (why, "%s, packet %llu: %zu bytes are more than %d. Does it begin with its length?",
+              from->name, (unsigned long long)from->line, size - n, SOURCES_PACKET_MAX);
+    else
+        fail (why, "%s, packet %llu: %s", from->name, (unsigned long long)from->line,
+              ferror (from->file) ? strerror (errno) : "it ends too early");
+    return SOURCES_FAILED;
+}
+
+/* ---- blocks ----------------------------------------------------------------------------------- */
+
+static sources_answer next_block (sources *all, inputs *next, char *why)
+{
+    const char *cause;
+    next->block = blocks_next (all->blocks, &next->block_size, &cause);
+    if (cause)
+        fail (why, "%s: %s", all->sources[0].name, cause);
+    return next->block ? SOURCES_MORE : cause ? SOURCES_FAILED : SOURCES_END;
+}
+
+/* ---- groups ----------------------------------------------------------------------------------- */
+
+static void forget (char **items, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        free (items[i]);
+        items[i] = NULL;
+    }
+}
+
+static bool make_room (group *in, char *why)
+{
+    if (in->n_kept < in->room)
+        return true;
+    size_t room = 2 * in->room + 1;
+    char **kept = reallocarray (in->kept, room * in->n_sources, sizeof *kept);
+    if (!kept)
+        return fail (why, "%s", strerror (errno));
+    in->kept = kept;
+    in->room = room;
+    return true;
+}
+
+static bool push (inputs *to, const char *added, char *why)
+{
+    bool is_full = !(to->n & (to->n - 1)); /* there is room for a power of two */
+    char **items =
+        is_full ? reallocarray (to->items, to->n ? 2 * to->n : 1, sizeof *items) : to->items;
+    to->items = items ? items : to->items;
+    if (!items || !(items[to->n] = strdup (added)))
+        return fail (why, "%s", strerror (errno));
+    to->n++;
+    return true;
+}
+
+/* Read an input of --link. A source that has ended begins again, as long as another one has not ended. */
+static sources_answer read_again (sources *all, source *from, char **input, char *why)
+{
+    sources_answer answer = from->n_again ? SOURCES_END : read_input (all, from, input, why);
+    if (answer == SOURCES_MORE && !push (&from->seen, *input, why)) {
+        free (*input);
+        return SOURCES_FAILED;
+    }
+    if (answer != SOURCES_END || !from->seen.n)
+        return answer;
+    const char *again = from->seen.items[from->n_again++ % from->seen.n];
+    size_t n_ended = 0;
+    for (size_t i = 0; i < all->n_sources; i++)
+        n_ended += all->sources[i].n_again > 0;
+    if (n_ended == all->n_sources)
+        return SOURCES_END;
+    *input = strdup (again);
+    return *input || fail (why, "%s", strerror (errno)) ? SOURCES_MORE : SOURCES_FAILED;
+}
+
+/* Read an input from each source of the group. The group ends with the shortest. */
+static sources_answer read_group (sources *all, group *in, char *why)
+{
+    if (in == all->groups && in->n_kept)
+        forget (in->kept, in->n_kept-- * in->n_sources);
+    if (!make_room (in, why))
+        return SOURCES_FAILED;
+    char **items = in->kept + in->n_kept * in->n_sources;
+    for (size_t i = 0; i < in->n_sources; i++) {
+        sources_answer answer =
+            (all->plan.link ? read_again : read_input) (all, &in->sources[i], &items[i], why);
+        if (answer == SOURCES_MORE)
+            continue;
+        forget (items, i);
+        in->ended = true;
+        return answer;
+    }
+    in->at = in->n_kept++;
+    return SOURCES_MORE;
+}
+
+static sources_answer advance_group (sources *all, group *in, char *why)
+{
+    if (in->at + 1 < in->n_kept) {
+        in->at++;
+        return SOURCES_MORE;
+    }
+    return in->ended ? SOURCES_END : read_group (all, in, why);
+}
+
+static sources_answer begin (sources *all, char *why)
+{
+    sources_answer answer = SOURCES_MORE;
+    all->begun = true;
+    for (size_t i = 0; i < all->n_groups && answer == SOURCES_MORE; i++)
+        answer = read_group (all, &all->groups[i], why);
+    if (answer != SOURCES_MORE) /* without an input of one group there is no combination */
+        all->n_groups = 0;
+    return answer;
+}
+
+/* Go to the next combination. */
+static sources_answer advance (sources *all, char *why)
+{
+    if (!all->begun)
+        return begin (all, why);
+    for (size_t i = all->n_groups; i--;) {
+        sources_answer answer = advance_group (all, &all->groups[i], why);
+        if (answer != SOURCES_END)
+            return answer;
+        all->groups[i].at = 0;
+    }
+    all->n_groups = 0;
+    return SOURCES_END;
+}
+
+/* ---- commands --------------------------------------------------------------------------------- */
+
+static bool add_combination (const sources *all, inputs *to, char *why)
+{
+    for (size_t i = 0; i < all->n_groups; i++) {
+        const group *from = &all->groups[i];
+        for (size_t k = 0; k < from->n_sources; k++) {
+            if (!push (to, from->kept[from->at * from->n_sources + k], why))
+                return false;
+        }
+    }
+    return true;
+}
+
+void sources_spread (sources *all, uint32_t n_slots)
+{
+    all->n_spread = n_slots;
+}
+
+/* Return the bytes that a combination of the pool needs in a command. A shell gets four bytes for each quote. */
+static size_t fill_size (const sources *all, size_t first)
+{
+    size_t size = 0;
+    for (size_t i = first; i < first + all->n_sources; i++) {
+        size += all->plan.fill_context + strlen ("'' ");
+        for (const char *at = all->pool.items[i]; *at; at++)
+            size += *at == '\'' ? 4 : 1;
+    }
+    return size * all->plan.fill_places;
+}
+
+/* Read enough for a command in each slot. If that is all, they share it evenly. */
+static sources_answer fill_pool (sources *all, char *why)
+{
+    inputs *pool = &all->pool;
+    size_t size = 0, n_slots = all->n_spread ? all->n_spread : 1;
+    inputs_free (pool);
+    all->n_given = 0;
+    sources_answer answer = SOURCES_MORE;
+    while (size < n_slots * FILL_SIZE && (answer = advance (all, why)) == SOURCES_MORE) {
+        if (!add_combination (all, pool, why))
+            return SOURCES_FAILED;
+        size += fill_size (all, pool->n - all->n_sources);
+    }
+    all->spread_take = (pool->n / all->n_sources + n_slots - 1) / n_slots;
+    return answer == SOURCES_END && pool->n ? SOURCES_MORE : answer;
+}
+
+static sources_answer next_filled (sources *all, inputs *next, char *why)
+{
+    sources_answer answer = all->n_given < all->pool.n ? SOURCES_MORE : fill_pool (all, why);
+    size_t most = all->spread_take < all->plan.take ? all->spread_take : all->plan.take, size = 0;
+    for (size_t n = 0; answer == SOURCES_MORE && n < most && all->n_given < all->pool.n; n++) {
+        size += fill_size (all, all->n_given);
+        if (n && size > FILL_SIZE)
+            break;
+        for (size_t i = 0; i < all->n_sources && answer == SOURCES_MORE; i++)
+            answer = push (next, all->pool.items[all->n_given++], why) ? answer : SOURCES_FAILED;
+    }
+    if (answer == SOURCES_FAILED)
+        inputs_free (next);
+    return answer;
+}
+
+/* A program that stays gets one line for each task. */
+static bool are_lines (const inputs *read, char *why)
+{
+    for (size_t i = 0; i < read->n; i++) {
+        if (strchr (read->items[i], '\n'))
+            return fail (why, "an input of several lines cannot be a line for a program that "
+                              "stays: use --packets");
+    }
+    return true;
+}
+
+static sources_answer next_inputs (sources *all, inputs *next, char *why)
+{
+    *next = (inputs){0};
+    sources_answer answer = SOURCES_MORE;
+    if (all->blocks)
+        return next_block (all, next, why);
+    if (all->plan.packets)
+        return next_packet (&all->sources[0], next, why);
+    if (!all->plan.take)
+        return advance (all, why);
+    if (all->plan.fill_places)
+        return next_filled (all, next, why);
+    for (uint32_t i = 0; i < all->plan.take && answer == SOURCES_MORE; i++) {
+        answer = advance (all, why);
+        if (answer == SOURCES_MORE &&
+            (!add_combination (all, next, why) || (all->plan.lines && !are_lines (next, why))))
+            answer = SOURCES_FAILED;
+    }
+    if (answer == SOURCES_END && next->n)
+        return SOURCES_MORE;
+    if (answer == SOURCES_FAILED)
+        inputs_free (next);
+    return answer;
+}
+
+sources_answer sources_next (sources *all, inputs *next, char why[PX_WHY_SIZE])
+{
+    sources_answer answer = next_inputs (all, next, why);
+    if (answer != SOURCES_MORE || !all->plan.columns ||
+        columns_split (all->plan.columns, next, why))
+        return answer;
+    inputs_free (next);
+    return SOURCES_FAILED;
+}
+
+size_t inputs_size (const inputs *of)
+{
+    size_t size = of->block_size + OVERHEAD_SIZE;
+    for (size_t i = 0; i < of->n; i++)
+        size += strlen (of->items[i]) + OVERHEAD_SIZE;
+    return size;
+}
+
+size_t inputs_size_max (void)
+{
+    struct rlimit space = {.rlim_cur = RLIM_INFINITY};
+    getrlimit (RLIMIT_AS, &space);
+    uint64_t memory = (uint64_t)sysconf (_SC_PHYS_PAGES) * (uint64_t)sysconf (_SC_PAGESIZE);
+    memory = pxi_min (pxi_min (memory, space.rlim_cur), pxi_cgroup_memory (&pxi_cgroup_own));
+    return pxi_min (memory / 4, HELD_SIZE_MAX);
+}
+
+void inputs_free (inputs *of)
+{
+    forget (of->items, of->n);
+    free (of->items);
+    free (of->block);
+    *of = (inputs){0};
+}
+
+void sources_free (sources **all)
+{
+    if (!*all)
+        return;
+    for (size_t i = 0; i < (*all)->n_sources; i++) {
+        if ((*all)->sources[i].file && (*all)->sources[i].file != stdin)
+            fclose ((*all)->sources[i].file);
+        inputs_free (&(*all)->sources[i].seen);
+    }
+    for (size_t i = 0; i < SOURCES_MAX; i++) {
+        group *of = &(*all)->groups[i];
+        forget (of->kept, of->n_kept * of->n_sources);
+        free (of->kept);
+    }
+    blocks_free (&(*all)->blocks);
+    inputs_free (&(*all)->names);
+    inputs_free (&(*all)->pool);
+    free (*all);
+    *all = NULL;
+}

@@ -1,0 +1,41 @@
+#include "commands/protocol/causes.h"
+
+#include <string.h>
+
+#include "base/print.h"
+#include "wire/text.h"
+
+const char *causes_explain (const px_bystander *peer)
+{
+    static const char *const causes[] = {
+        [PX_BYSTANDER_UNABLE] = "it cannot run the commands",
+        [PX_BYSTANDER_REFUSES] = "it takes no programs (peerd --programs)",
+        [PX_BYSTANDER_RELEASE] = "its release takes no programs",
+        [PX_BYSTANDER_NO_KEY] = "it takes commands of other hosts and users only with a key",
+        [PX_BYSTANDER_TOO_LARGE] = "it takes no inputs or results of this size",
+        [PX_BYSTANDER_SILENT] = "it did not respond",
+        [PX_BYSTANDER_OLDER] = "its release runs no commands"};
+    if (!strcmp (peer->why, COMMAND_SAME_HOST))
+        return NULL;
+    if (peer->cause == PX_BYSTANDER_UNABLE && peer->why[0])
+        return peer->why;
+    return peer->cause < sizeof causes / sizeof *causes ? causes[peer->cause] : NULL;
+}
+
+void causes_print (char *line, size_t size, const char *host, const char *verb, const char *why)
+{
+    bool lacks = !strncmp (why, COMMAND_LACKS, strlen (COMMAND_LACKS));
+    pxi_format (line, size, "%s %s: %s%s", host, verb, lacks ? "it lacks " : "",
+                why + (lacks ? strlen (COMMAND_LACKS) : 0));
+}
+
+void causes_last_words (const command_result *of, char why[LIMITS_WHY_SIZE])
+{
+    const char *errors = (const char *)(of + 1) + of->output_size;
+    size_t size = of->error_size;
+    while (size && errors[size - 1] == '\n')
+        size--;
+    const char *newline = memrchr (errors, '\n', size);
+    const char *line = newline ? newline + 1 : errors;
+    pxi_text_clean (why, LIMITS_WHY_SIZE - 1, line, size - (size_t)(line - errors));
+}

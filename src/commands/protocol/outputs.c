@@ -1,0 +1,96 @@
+#include "commands/protocol/outputs.h"
+
+#include <assert.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "commands/protocol/archive.h"
+
+static_assert (2 * OUTPUTS_INSIDE_MAX + 2 * ARCHIVE_INSIDE_MAX < COMMAND_RESULT_MAX,
+               "a result has room for both outputs and the files");
+
+px_err outputs_gather (outputs_pair *of, px_task *task, uint64_t inside_max, command_result *result)
+{
+    for (int i = 0; i < 2; i++) {
+        char path[32];
+        struct stat status;
+        if (of->large[i].size)
+            continue;
+        of->sizes[i] = fstat (of->fds[i], &status) == 0 ? (uint64_t)status.st_size : 0;
+        if (of->sizes[i] <= inside_max)
+            continue;
+        snprintf (path, sizeof path, "/proc/self/fd/%d", of->fds[i]);
+        px_err err = px_task_deliver (task, path, &of->large[i]);
+        if (err != PX_OK)
+            return err;
+        of->sizes[i] = sizeof of->large[i];
+        result->large |= 1U << i;
+    }
+    result->output_size = of->sizes[0];
+    result->error_size = of->sizes[1];
+    return PX_OK;
+}
+
+bool outputs_read (const outputs_pair *from, char *to)
+{
+    for (int i = 0; i < 2; to += from->sizes[i++]) {
+        if (from->large[i].size)
+            memcpy (to, &from->large[i], sizeof from->large[i]);
+        else if (pxi_file_read_at (from->fds[i], to, from->sizes[i], 0) != (ssize_t)from->sizes[i])
+            return false;
+    }
+    return true;
+}
+
+/* Read a file that was delivered. It has a name only until it is open. */
+static bool take_into (px_job *job, const px_file *file, char *to)
+{
+    char path[PATH_MAX];
+    const char *within = getenv ("TMPDIR");
+    snprintf (path, sizeof path, "%s/peer-run-XXXXXX", within && *within ? within : "/tmp");
+    int made = mkstemp (path), fd = -1;
+    if (made >= 0 && px_job_take_file (job, file, path, NULL) == PX_OK)
+        fd = open (path, O_RDONLY | O_CLOEXEC);
+    bool is_read = fd >= 0 && pxi_file_read_at (fd, to, file->size, 0) == (ssize_t)file->size;
+    if (made >= 0)
+        unlink (path);
+    pxi_descriptor_close (made);
+    pxi_descriptor_close (fd);
+    return is_read;
+}
+
+command_result *outputs_receive (px_job *job, const command_result *told, const char *more)
+{
+    const uint64_t sizes[3] = {told->output_size, told->error_size,
+                               told->files_size + told->note_size};
+    px_file large[2] = {{.size = sizes[0]}, {.size = sizes[1]}};
+    for (int i = 0; i < 2; i++) {
+        if (told->large >> i & 1)
+            memcpy (&large[i], more + (i ? sizes[0] : 0), sizeof large[i]);
+    }
+    command_result *result = malloc (sizeof *result + large[0].size + large[1].size + sizes[2]);
+    if (!result)
+        return NULL;
+    *result = *told;
+    result->output_size = large[0].size;
+    result->error_size = large[1].size;
+    char *to = (char *)(result + 1);
+    for (int i = 0; i < 3; more += sizes[i++]) {
+        bool is_large = i < 2 && (told->large >> i & 1);
+        if (is_large && !take_into (job, &large[i], to)) {
+            free (result);
+            return NULL;
+        }
+        if (!is_large)
+            memcpy (to, more, sizes[i]);
+        to += i < 2 ? large[i].size : 0;
+    }
+    return result;
+}

@@ -1,0 +1,203 @@
+/* Messages between peer-run and its tasks. The root `command.lead` talks with peer-run (peerexec/talk.h). Each
+ * piece that it hears becomes a subtask `command.run`, on any host, and it tells each result as it comes. The root
+ * `command.all` of --detach has all pieces in its input, and all results in its own: see shared/bundle.h. */
+#ifndef PXI_COMMANDS_PROTOCOL_PROTOCOL_H
+#define PXI_COMMANDS_PROTOCOL_PROTOCOL_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <peerexec/file.h>
+#include <peerexec/peer.h>
+
+#define COMMAND_TASK "command.lead"
+#define COMMAND_DETACHED_TASK "command.all"
+/* This root has a plan and one piece, as blocks, and returns the result. */
+#define COMMAND_CALL_TASK "command.call"
+#define COMMAND_SUBMITTER "peer-run-" /* begins the names of peers that only submit */
+#define COMMAND_MODULE "px_command.so"
+
+/* Begins each reason of a host that lacks something, as px_job_bystanders_print () expects it. */
+#define COMMAND_LACKS "the program lacks "
+/* The reason of a peer that leaves the commands to the slots of peer-run, or keeps its host free. */
+#define COMMAND_SAME_HOST "it is on the host of peer-run"
+
+/* The exit codes of a shell for a command that it cannot start. */
+enum { EXIT_NOT_STARTED = 126, EXIT_NOT_FOUND = 127 };
+
+enum { LIMITS_WHY_SIZE = 200, COMMAND_NOTE_SIZE = 1024, COMMAND_SIGNALS_MAX = 8 };
+
+/* --load, --memfree and --delay: see commands/worker/limits.h. */
+typedef struct command_limits {
+    uint64_t load;         /* running threads, in hundredths; 0 = any number */
+    uint64_t load_percent; /* the same, in per cent of the processors; 0 = any number */
+    uint64_t memory;       /* bytes that have to be free */
+    uint64_t delay_ns;     /* between two starts */
+} command_limits;
+
+/* --termseq: how a command is ended. After the last signal and its time, SIGKILL follows. */
+typedef struct command_ending {
+    uint32_t n;
+    struct {
+        uint32_t signal, wait_ms;
+    } steps[COMMAND_SIGNALS_MAX];
+} command_ending;
+
+/* The root's input, which all commands share. The words of the template follow, each with a NUL byte behind it, then
+ * the place where commands start (commands/shared/place.h). */
+typedef struct command_plan {
+    uint64_t n_inputs; /* at most, of one command */
+    uint64_t n_words;
+    uint64_t nonce;  /* of this run of peer-run */
+    uint64_t server; /* command_server */
+    command_limits limits;
+    command_ending ending;
+    uint64_t cpus, memory; /* --cpus, and the bytes of --memory, of each command; 0 = not given */
+    uint64_t software_max; /* bytes of a unit that may travel */
+    bool once;             /* a command that may have started is never started again */
+    bool repeats;          /* as in template_values */
+    bool streams;          /* --line-buffer: see COMMAND_STREAM */
+    bool same_programs;    /* a host with other versions of the programs runs no commands */
+    bool spares_host;      /* no peer on the host of peer-run runs commands */
+    bool is_detached;      /* nobody is there to take files that travel by themselves */
+    bool
+        is_call; /* commands/calls/call.h: the words are no template, and all comes back in the result */
+    bool is_mirrored; /* files have their absolute paths: commands/worker/mirror.h */
+    char own_peer[PX_NAME_SIZE_MAX + 1]; /* with the slots of peer-run; "" = none */
+} command_plan;
+
+/* The form of the messages that a program with --server gets, and of its answers. */
+typedef enum command_server {
+    COMMAND_ENDS,  /* it does not stay: each command is a program of its own */
+    COMMAND_LINES, /* with the newline */
+    /* COMMAND_PACKET_HEAD bytes of length, the most significant first, then so many bytes */
+    COMMAND_PACKETS,
+} command_server;
+
+enum {
+    COMMAND_RESULT_MAX =
+        64 << 20, /* bytes: larger results are refused by peers with the default limit */
+    COMMAND_PACKET_HEAD = 4,
+    COMMAND_BATCH_MAX = 64, /* requests of one piece */
+};
+
+/* The highest byte of a serial number tells the jobs of one peer-run apart. */
+#define COMMAND_LANE_SHIFT 56
+#define COMMAND_SERIAL_MASK ((UINT64_C (1) << COMMAND_LANE_SHIFT) - 1)
+
+/* Return the size of a packet, with its length, which `head` begins with. */
+static inline size_t command_packet_size (const void *head)
+{
+    const uint8_t *at = head;
+    return COMMAND_PACKET_HEAD +
+           ((size_t)at[0] << 24 | (size_t)at[1] << 16 | (size_t)at[2] << 8 | at[3]);
+}
+
+/* An order for all commands that were handed out, which the root passes on by px_best (). */
+typedef enum command_stop { COMMAND_GO_ON, COMMAND_START_NONE, COMMAND_END_ALL } command_stop;
+typedef struct command_order {
+    uint32_t stop;       /* command_stop */
+    uint32_t timeout_ms; /* in place of the time limit of requests; 0 = theirs holds */
+} command_order;
+
+/* The first byte of a note says what the rest is. */
+enum {
+    NOTE_VARIABLE = '=', /* NAME=VALUE, for this command only */
+    NOTE_BARRED = 'x',   /* name of a peer that runs no more commands */
+    NOTE_UNIT = 'u',     /* a unit of software is offered: commands/shared/unit.h */
+    NOTE_COVERED = 'c',  /* of a mirror: a folder that has nothing of the host */
+    NOTE_WRITTEN = 'w',  /* and a file that comes back */
+    /* Absolute paths, each behind the identity of its folder (commands/shared/absolute.h): */
+    NOTE_OWN = '!', /* it leads into the command's own directory, unless the host has that folder */
+    NOTE_LINKED = '~', /* the same, with links to what the host has at that path */
+    NOTE_STAYS = '-',  /* it leads to what the host has */
+    NOTE_RETURNS =
+        '<', /* a pattern of --return, for files that the command writes to the host's disk */
+};
+
+/* The beginning of a piece for the root. Notes follow, each with a NUL byte behind it, and then a request. */
+typedef struct command_head {
+    uint32_t is_order;   /* 1 = nothing follows */
+    uint32_t notes_size; /* a multiple of 8: empty notes fill it */
+    command_order order;
+} command_head;
+
+/* A request to run a command. The command's inputs follow, each with a NUL byte. Last
+ * come the files that it takes along (commands/shared/archive.h).
+ *
+ * For a program that stays, the line or packet follows, of block_size bytes, and then perhaps further requests. Their
+ * results are one piece, too. The serial numbers of piece n begin with n * COMMAND_BATCH_MAX. */
+typedef struct command_request {
+    uint64_t serial;     /* 0, 1, 2, ...: a command that is started again has a new one */
+    uint64_t number;     /* {#} */
+    uint64_t timeout_ns; /* the command is ended after so long; 0 = never */
+    uint64_t block_size; /* bytes behind the inputs, for its standard input; 0 = it has none */
+    uint64_t files_size; /* behind all these */
+} command_request;
+
+/* The bytes of an ARCHIVE_LARGE of a mirror: the file is a part of a pack. */
+typedef struct mirror_packed {
+    px_file pack;
+    uint64_t offset, size;
+} mirror_packed;
+
+/* The part of a host in the end of a command, as far as it knows. The result's note says more. */
+typedef enum command_fault {
+    FAULT_NONE,  /* note: a program that has another version there, if any */
+    FAULT_LACKS, /* note: names of programs that can't start there, each followed by what it lacks */
+    FAULT_SURE,  /* note: what is wrong with the host, as a full disk */
+    FAULT_MAYBE,   /* the same, unless the command fails like this on any host */
+    FAULT_CROWDED, /* killed, since all commands of the job were over --job-memory */
+    FAULT_HUNGRY,  /* the same, and it was over the limit by itself */
+} command_fault;
+
+/* With --line-buffer, a task prints a copy of its command's output as it comes, in lines of this beginning. The serial
+ * number, the stream (0 or 1) and the offset follow, and then the bytes in hexadecimal. */
+#define COMMAND_STREAM "px-stream "
+
+/* A piece from the root. All that the command printed follows: standard output first, then standard error, then the
+ * files that come back, then the note, which consists of strings with their NUL bytes. */
+typedef struct command_result {
+    uint64_t serial;
+    /* px_err. PX_EAGAIN: the command has not started, since its host is over a limit, or wants the units whose keys the
+     * note has. Other errors than PX_OK: it has no end to tell of. Standard error says why */
+    uint32_t err;
+    /* {%}; 0 = not known. Of programs that stay: a whole piece has failed, and `serial` is its number */
+    uint32_t slot;
+    /* 127 = there is no such program, 126 = it cannot be started, -1 = its time was up */
+    int32_t exit_code;
+    int32_t signal;    /* that ended the command; 0 = none */
+    uint64_t start_ns; /* Unix time at the host that ran it */
+    uint64_t run_ns;
+    uint64_t output_size, error_size, files_size;
+    uint32_t large; /* a px_file stands in place of standard output (1), of standard error (2) */
+    uint32_t note_size;
+    uint32_t fault;                  /* command_fault */
+    uint32_t memory_mib;             /* the limit, for the last two faults */
+    bool is_unstarted;               /* its program could not be started */
+    bool was_ended;                  /* by --termseq */
+    bool is_like_here;               /* the peer has the host, the user and the files of peer-run */
+    char peer[PX_NAME_SIZE_MAX + 1]; /* that ran it */
+} command_result;
+
+/* Return the size of a result with all that follows it. */
+static inline size_t command_result_size (const command_result *of)
+{
+    return sizeof *of + of->output_size + of->error_size + of->files_size + of->note_size;
+}
+
+/* Return the exit status as a shell has it; 255 = its time was up. */
+static inline int command_status (int exit_code, int signal)
+{
+    return exit_code < 0 ? 255 : signal ? 128 + signal : exit_code;
+}
+
+/* Return true if the command has run and failed by itself, and not because it was ended. */
+static inline bool command_has_failed (const command_result *result)
+{
+    return !result->err && !result->was_ended && command_status (result->exit_code, result->signal);
+}
+
+#endif

@@ -1,0 +1,333 @@
+#include "commands/protocol/shell.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "wire/text.h"
+
+#define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./,:@%+^"
+#define LAST_TWO(a, b) ((uint32_t)(a) << 8 | (uint32_t)(b))
+#define LAST_CASE UINT32_C (0x63617365) /* the word `case` */
+
+void text_add (text *to, const char *bytes, size_t size)
+{
+    if (to->size + size >= to->room) {
+        size_t room = 2 * (to->size + size) + 64;
+        char *grown = to->failed ? NULL : realloc (to->bytes, room);
+        if (!grown) {
+            to->failed = true;
+            return;
+        }
+        to->bytes = grown;
+        to->room = room;
+    }
+    memcpy (to->bytes + to->size, bytes, size);
+    to->size += size;
+    to->bytes[to->size] = '\0';
+}
+
+void text_push (text *to, const char *string)
+{
+    text_add (to, string, strlen (string) + 1);
+}
+
+void text_put (text *to, const char *string)
+{
+    text_add (to, string, strlen (string));
+}
+
+char *text_end (text *of)
+{
+    if (!of->failed)
+        return of->bytes;
+    free (of->bytes);
+    return NULL;
+}
+
+const char *text_pop (text *from)
+{
+    if (!from->size)
+        return NULL;
+    const char *before = from->size > 1 ? memrchr (from->bytes, 0, from->size - 1) : NULL;
+    const char *last = before ? before + 1 : from->bytes;
+    from->size = (size_t)(last - from->bytes);
+    return last;
+}
+
+size_t text_count (const char *const *strings)
+{
+    size_t n = 0;
+    while (strings && strings[n])
+        n++;
+    return n;
+}
+
+const char **text_strings (const char **at, const char *end, uint64_t n)
+{
+    const char **strings = n <= (uint64_t)(end - *at) ? calloc (n + 1, sizeof *strings) : NULL;
+    for (uint64_t i = 0; strings && i < n; i++) {
+        const char *last = memchr (*at, 0, (size_t)(end - *at));
+        if (!last) {
+            free (strings);
+            return NULL;
+        }
+        strings[i] = *at;
+        *at = last + 1;
+    }
+    return strings;
+}
+
+void text_free_all (char **strings)
+{
+    for (char **string = strings; string && *string; string++)
+        free (*string);
+    free (strings);
+}
+
+/* Bytes of other characters than ASCII's mean nothing to a shell. */
+static bool is_plain (const char *bytes, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        if (!bytes[i] || (!((unsigned char)bytes[i] & 0x80) && !strchr (PLAIN, bytes[i])))
+            return false;
+    }
+    return true;
+}
+
+bool shell_is_needed (const char *word, size_t size)
+{
+    return !is_plain (word, size);
+}
+
+static char innermost (const shell_state *state)
+{
+    return state->n_open ? state->open[state->n_open - 1] : '\0';
+}
+
+static void enter (shell_state *state, char what)
+{
+    if (state->n_open == SHELL_DEPTH_MAX)
+        state->broken = "the command is nested too deeply";
+    else
+        state->open[state->n_open++] = what;
+}
+
+/* Neither in quotes nor in a comment. */
+static void read_bare (shell_state *state, char byte)
+{
+    char in = innermost (state), before = (char)(state->last >> 8 & 0xff);
+    uint32_t two = state->last & 0xffff;
+    if (two == LAST_TWO ('$', '\''))
+        state->broken = "shells differ in what $'...' means";
+    else if (two == LAST_TWO ('<', '<'))
+        state->broken = "it stands behind <<, where quotes may be text";
+    else if (state->last == LAST_CASE && in == '(')
+        state->broken = "it stands behind a case in parentheses";
+    if (byte == '\'' || byte == '"' || byte == '`' || byte == '(' ||
+        (byte == '#' && (!before || strchr (" \t\n;&|(", before))))
+        enter (state, byte);
+    else if (two == LAST_TWO ('$', '{'))
+        enter (state, '{');
+    else if ((byte == ')' && in == '(') || (byte == '}' && in == '{'))
+        state->n_open--;
+}
+
+static void read_double (shell_state *state, char byte)
+{
+    uint32_t two = state->last & 0xffff;
+    if (byte == '"')
+        state->n_open--;
+    else if (byte == '`' || two == LAST_TWO ('$', '(') || two == LAST_TWO ('$', '{'))
+        enter (state, byte);
+}
+
+static void read_byte (shell_state *state, char byte)
+{
+    char in = innermost (state);
+    state->last = state->last << 8 | (unsigned char)byte;
+    if (in == '\'' || in == '#') {
+        state->n_open -= byte == (in == '#' ? '\n' : in);
+    } else if (state->escaped) {
+        state->escaped = false;
+        state->last = 'x'; /* no part of an operator */
+    } else if (byte == '\\') {
+        state->escaped = true;
+    } else if (in == '`') {
+        state->n_open -= byte == in;
+    } else if (in == '"') {
+        read_double (state, byte);
+    } else {
+        read_bare (state, byte);
+    }
+}
+
+void shell_read (shell_state *state, const char *bytes, size_t size)
+{
+    for (size_t i = 0; i < size; i++)
+        read_byte (state, bytes[i]);
+}
+
+static const char *refusal (const shell_state *state)
+{
+    if (state->broken)
+        return state->broken;
+    if (state->escaped)
+        return "it stands behind a backslash";
+    if (innermost (state) != '\'' && (state->last & 0xff) == '$')
+        return "it stands behind a $";
+    if (memchr (state->open, '`', state->n_open))
+        return "it stands in `...`; write $(...)";
+    if (memchr (state->open, '{', state->n_open))
+        return "it stands in ${...}";
+    return innermost (state) == '#' ? "it stands in a comment" : NULL;
+}
+
+shell_place shell_put (shell_state *state, const char **why)
+{
+    const char *refused = refusal (state);
+    char in = innermost (state);
+    bool sum = in == '(' && state->n_open > 1 && state->open[state->n_open - 2] == '(';
+    state->last = 'x';
+    if (refused)
+        *why = refused;
+    return refused      ? SHELL_REFUSED
+           : in == '"'  ? SHELL_DOUBLE
+           : in == '\'' ? SHELL_SINGLE
+           : sum        ? SHELL_SUM
+                        : SHELL_BARE;
+}
+
+/* Inside '...' only a ' needs care: it is written between two quoted parts. */
+static void add_single (text *to, const char *input)
+{
+    for (const char *quote; (quote = strchr (input, '\'')); input = quote + 1) {
+        text_add (to, input, (size_t)(quote - input));
+        text_add (to, "'\\''", 4);
+    }
+    text_add (to, input, strlen (input));
+}
+
+void shell_add (text *to, shell_place place, const char *input)
+{
+    if (place == SHELL_SINGLE || (place == SHELL_SUM && is_plain (input, strlen (input)))) {
+        add_single (to, input);
+        return;
+    }
+    text_add (to, "\"", place == SHELL_DOUBLE); /* "a{}b" becomes "a"'input'"b". */
+    text_add (to, "'", 1);
+    add_single (to, input);
+    text_add (to, "'", 1);
+    text_add (to, "\"", place == SHELL_DOUBLE);
+}
+
+void shell_print (text *to, const char *word)
+{
+    if (*word && is_plain (word, strlen (word)))
+        text_add (to, word, strlen (word));
+    else
+        shell_add (to, SHELL_BARE, word);
+}
+
+void shell_show (text *to, const char *word)
+{
+    if (pxi_text_valid (word, strlen (word))) {
+        shell_print (to, word);
+        return;
+    }
+    text_add (to, "$'", 2);
+    for (; *word; word++) {
+        char shown[5];
+        unsigned char byte = (unsigned char)*word;
+        if (byte == '\n')
+            strcpy (shown, "\\n");
+        else if (byte < ' ' || byte >= 0x7f)
+            snprintf (shown, sizeof shown, "\\%03o", byte);
+        else
+            snprintf (shown, sizeof shown, "%s%c", strchr ("'\\", byte) ? "\\" : "", byte);
+        text_add (to, shown, strlen (shown));
+    }
+    text_add (to, "'", 1);
+}
+
+#define BETWEEN " \t\n;&|<>()" /* words */
+
+/* Add what stands in '...' or "...", and return the size of it all. */
+static size_t add_quoted (text *to, const char *from)
+{
+    char quote = *from;
+    size_t at = 1;
+    for (; from[at] && from[at] != quote; at++) {
+        if (quote == '"' && from[at] == '\\' && from[at + 1] && strchr ("\\\"$`\n", from[at + 1]))
+            at++;
+        text_add (to, from + at, 1);
+    }
+    return at + (from[at] != '\0');
+}
+
+/* Return the size of a sum, $((...)); 0 = it is none. */
+static size_t sum_size (const char *from)
+{
+    const char *end = strncmp (from, "$((", 3) ? NULL : strstr (from, "))");
+    return end ? (size_t)(end - from) + 2 : 0;
+}
+
+/* Return the size of what is added. */
+static size_t add_piece (text *to, const char *from)
+{
+    if (*from == '\'' || *from == '"')
+        return add_quoted (to, from);
+    if (*from == '\\' && from[1]) {
+        text_add (to, from + 1, 1);
+        return 2;
+    }
+    if (sum_size (from))
+        return sum_size (from); /* it names no file */
+    size_t size = strcspn (from, BETWEEN "'\"\\$");
+    text_add (to, from, size ? size : 1);
+    return size ? size : 1;
+}
+
+bool split_next (const char *command, size_t *at, text *word, split_word *where)
+{
+    size_t next = *at + strspn (command + *at, BETWEEN);
+    word->size = 0;
+    text_add (word, "", 0);
+    *where = (split_word){.begin = next, .is_plain = true};
+    while (command[next] && !strchr (BETWEEN, command[next])) {
+        where->is_plain = where->is_plain && !strchr ("'\"\\", command[next]);
+        next += add_piece (word, command + next);
+    }
+    *at = where->end = next;
+    return next > where->begin && word->bytes && !word->failed;
+}
+
+size_t split_redirections (const char *command, const split_word *where)
+{
+    size_t begin = where->begin, n = 0;
+    while (begin && (command[begin - 1] == ' ' || command[begin - 1] == '\t'))
+        begin--;
+    while (n < begin && command[begin - 1 - n] == '>')
+        n++;
+    return n;
+}
+
+bool split_pattern (const char *command, const split_word *where, text *pattern)
+{
+    bool is_pattern = false;
+    text piece = {0};
+    pattern->size = 0;
+    for (size_t at = where->begin; at < where->end;) {
+        bool is_quoted = strchr ("'\"\\", command[at]) != NULL;
+        piece.size = 0;
+        at += add_piece (&piece, command + at);
+        for (size_t i = 0; i < piece.size && !piece.failed; i++) {
+            bool is_special = strchr ("*?[\\", piece.bytes[i]) != NULL;
+            is_pattern = is_pattern || (is_special && !is_quoted);
+            text_add (pattern, "\\", is_special && is_quoted);
+            text_add (pattern, piece.bytes + i, 1);
+        }
+    }
+    free (piece.bytes);
+    return is_pattern && !pattern->failed;
+}

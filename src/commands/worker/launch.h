@@ -1,0 +1,14 @@
+/* The process of a command: its start in the user's surroundings, and its end by --termseq. */
+#ifndef PXI_COMMANDS_WORKER_LAUNCH_H
+#define PXI_COMMANDS_WORKER_LAUNCH_H
+
+#include "base/child.h"
+#include "commands/worker/work.h"
+
+/* Start the program that the first word names, in a process group of its own. `streams` become its standard input
+ * (-1 = none), output and error. Return 0 or an errno. */
+int launch_start (pxi_child *child, const work *of, char *const *words, const int streams[3]);
+/* End the program and all others of its group, reap it, and close it. */
+void launch_end (pxi_child *child, const command_ending *ending, pxi_child_death *death);
+
+#endif

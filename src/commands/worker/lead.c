@@ -1,0 +1,388 @@
+/* The roots. Each runs commands as subtasks, and waits without a slot. */
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <peerexec/peerexec.h>
+
+#include "base/clock.h"
+#include "commands/protocol/detached.h"
+#include "commands/worker/work.h"
+
+/* ---- orders ----------------------------------------------------------------------------------- */
+
+/* All tasks of a job share the lowest value of a name. So each order is a lower number than the one before: minus its
+ * own number, with the order in the bits below. A double holds 2^19 such orders exactly. */
+enum { STOP_SHIFT = 32, NUMBER_SHIFT = 34 };
+
+static void announce (px_task *task, int64_t *n_orders, const command_order *order)
+{
+    int64_t bits =
+        ++*n_orders << NUMBER_SHIFT | (int64_t)order->stop << STOP_SHIFT | order->timeout_ms;
+    (void)px_best (task, "order", -bits);
+}
+
+command_order work_order (px_task *task)
+{
+    int64_t bound = px_best (task, "order", (int64_t)0), bits = bound ? 1 - bound : 0;
+    return (command_order){(uint32_t)(bits >> STOP_SHIFT) & 3, (uint32_t)bits};
+}
+
+static px_err open_branch (px_task *task, const command_plan *plan, size_t size,
+                           px_reaction_fn *react, px_branch *branch)
+{
+    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
+    options.react = react;
+    options.react_context = task;
+    options.shared = plan;
+    options.shared_size = size;
+    options.once = size >= sizeof *plan && plan->once;
+    return px_branch_open (task, "command.all", &options, branch);
+}
+
+/* The root counts failed commands for peer-top and the page: a worker forgets a job when it has nothing of it. */
+static void count_failure (px_task *task, const px_outcome *outcome)
+{
+    command_result result;
+    if (outcome->code != PX_OK || outcome->bytes_size < sizeof result || !px_task_show_failure)
+        return;
+    memcpy (&result, outcome->bytes, sizeof result);
+    if (command_has_failed (&result))
+        px_task_show_failure (task, NULL);
+}
+
+/* ---- with peer-run ---------------------------------------------------------------------------- */
+
+typedef struct failure_piece {
+    command_result result;
+    char why[4096];
+} failure_piece;
+
+/* The subtask has no result: it crashed again and again, its output was too large, or it is lost with its host and must
+ * not start again. */
+static void describe (uint64_t serial, const px_outcome *outcome, failure_piece *piece)
+{
+    const px_failure *failure = outcome->n_failures ? outcome->failures : NULL;
+    piece->result = (command_result){.serial = serial, .err = outcome->code};
+    snprintf (piece->result.peer, sizeof piece->result.peer, "%s", failure ? failure->peer : "");
+    snprintf (piece->why, sizeof piece->why, "%s",
+              failure && failure->message[0] ? failure->message : px_err_text (outcome->code));
+    piece->result.error_size = strlen (piece->why);
+}
+
+/* Subtasks are numbered as commands are. */
+static px_err tell_end (void *context, uint64_t index, const px_outcome *outcome)
+{
+    failure_piece piece;
+    count_failure (context, outcome);
+    if (outcome->code == PX_OK)
+        return px_task_tell (context, outcome->bytes, outcome->bytes_size);
+    describe (index, outcome, &piece);
+    return px_task_tell (context, &piece, command_result_size (&piece.result));
+}
+
+/* Run each command that the root hears of, and tell how it ended. */
+static px_err lead (px_task *task, const void *input, size_t input_size)
+{
+    px_branch commands;
+    const void *piece;
+    size_t size;
+    int64_t n_orders = 0;
+    px_err err = open_branch (task, input, input_size, tell_end, &commands);
+    while (err == PX_OK && (err = px_task_hear (task, &piece, &size)) == PX_OK) {
+        command_head head = {0};
+        memcpy (&head, piece, size < sizeof head ? size : sizeof head);
+        if (head.is_order)
+            announce (task, &n_orders, &head.order);
+        else
+            err = px_branch_add (commands, run, piece, size);
+    }
+    if (err != PX_EEND)
+        return err;
+    err = px_branch_join (commands);
+    return err == PX_EFAILED ? PX_OK : err; /* each failure was told */
+}
+PX_TASK (lead)
+
+/* ---- for a dispatcher ------------------------------------------------------------------------- */
+
+static px_err call (px_task *task, const void *input, size_t input_size)
+{
+    uint64_t plan_size, size, index;
+    px_branch one;
+    px_outcome outcome;
+    const char *at = input, *end = at + input_size, *plan = block_next (&at, end, &plan_size),
+               *piece = plan ? block_next (&at, end, &size) : NULL;
+    if (!piece)
+        return px_task_fail (task, "want a command_plan and a piece");
+    PX_TRY (open_branch (task, (const void *)plan, plan_size, NULL, &one));
+    PX_TRY (px_branch_add (one, run, piece, size));
+    PX_TRY (px_branch_next (one, &index, &outcome));
+    return outcome.code == PX_OK ? px_task_return (task, outcome.bytes, outcome.bytes_size)
+                                 : outcome.code;
+}
+PX_TASK (call)
+
+/* ---- detached --------------------------------------------------------------------------------- */
+
+/* The root has no host of the user at which to try a failed command. So it compares hosts with each other: if one has
+ * had nothing but failures, and another one a success, its commands run again without it. Whatever has no result in the
+ * end, or is in doubt, runs at --attach. */
+
+enum { HOSTS_MAX = 1024, TIMES_MAX = 1024, TIMES_MIN = 3 };
+#define PATIENCE_NS UINT64_C (30000000000) /* while hosts only refuse */
+
+typedef struct entry {
+    const char *piece;
+    uint64_t size;
+    uint32_t n_starts, n_tries;
+    command_result *result; /* the last one, with all behind it; NULL = none */
+} entry;
+
+typedef struct host {
+    char name[PX_NAME_SIZE_MAX + 1];
+    bool has_succeeded, is_barred;
+} host;
+
+typedef struct root {
+    px_task *task;
+    control_limits limits;
+    px_branch branch;
+    entry *entries;
+    uint64_t n_entries;
+    text started; /* index of the entry of each subtask */
+    size_t size;  /* of the result so far */
+    host hosts[HOSTS_MAX];
+    uint32_t n_hosts, n_successes;
+    uint64_t times_ns[TIMES_MAX], ended_ns;
+    halt_tally tally;
+    command_order order;
+    int64_t n_orders;
+} root;
+
+static atomic_uint n_roots;
+
+bool work_has_root (void)
+{
+    return n_roots > 0;
+}
+
+static host *host_of (root *in, const char *name)
+{
+    uint32_t i = 0;
+    while (i < in->n_hosts && i < HOSTS_MAX - 1 && strcmp (in->hosts[i].name, name))
+        i++;
+    in->n_hosts += i == in->n_hosts;
+    snprintf (in->hosts[i].name, sizeof in->hosts[i].name, "%s", name);
+    return &in->hosts[i];
+}
+
+/* A root that runs again finds the results of subtasks that it asks for in the same way. So the serial number counts
+ * the starts of this command only. */
+static px_err start (root *in, entry *command)
+{
+    text piece = {0};
+    command_head head;
+    memcpy (&head, command->piece, sizeof head);
+    size_t front = sizeof head + head.notes_size;
+    text_add (&piece, command->piece, front);
+    for (uint32_t i = 0; i < in->n_hosts; i++) {
+        const char kind = NOTE_BARRED;
+        text_add (&piece, &kind, in->hosts[i].is_barred);
+        if (in->hosts[i].is_barred)
+            text_push (&piece, in->hosts[i].name);
+    }
+    text_add (&piece, "\0\0\0\0\0\0\0", -piece.size % 8);
+    head.notes_size = (uint32_t)(piece.size - sizeof head);
+    uint64_t serial = command->n_starts++, index = (uint64_t)(command - in->entries);
+    text_add (&piece, (const char *)&serial, sizeof serial);
+    text_add (&piece, command->piece + front + sizeof serial,
+              command->size - front - sizeof serial);
+    text_add (&in->started, (const char *)&index, sizeof index);
+    px_err err = piece.failed || in->started.failed ? PX_ENOMEM : PX_OK;
+    if (err == PX_OK) {
+        memcpy (piece.bytes, &head, sizeof head);
+        err = px_branch_add (in->branch, run, piece.bytes, piece.size);
+    }
+    free (piece.bytes);
+    return err;
+}
+
+static void stop (root *in, command_stop how)
+{
+    if (in->order.stop >= how)
+        return;
+    in->order.stop = how;
+    announce (in->task, &in->n_orders, &in->order);
+}
+
+static int by_time (const void *a, const void *b)
+{
+    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
+    return (left > right) - (left < right);
+}
+
+/* --timeout in per cent is of the median of the first successful commands. */
+static void count_success (root *in, uint64_t run_ns)
+{
+    if (in->n_successes++ >= TIMES_MAX || !in->limits.timeout_percent)
+        return;
+    in->times_ns[in->n_successes - 1] = run_ns;
+    if (in->n_successes < TIMES_MIN)
+        return;
+    qsort (in->times_ns, in->n_successes, sizeof *in->times_ns, by_time);
+    uint64_t limit_ms =
+        in->times_ns[in->n_successes / 2] / 100 * in->limits.timeout_percent / 1000000;
+    in->order.timeout_ms = limit_ms < UINT32_MAX ? (uint32_t)limit_ms + 1 : UINT32_MAX;
+    announce (in->task, &in->n_orders, &in->order);
+}
+
+/* Keep a result in place of the one before; NULL = none. Without room for it, no further command starts. */
+static void keep (root *in, entry *of, const command_result *result)
+{
+    size_t size = result ? command_result_size (result) : 0, blocks = 4 * sizeof (uint64_t);
+    in->size -= of->result ? command_result_size (of->result) + blocks : 0;
+    free (of->result);
+    of->result = size && in->size + size + blocks <= DETACHED_SIZE_MAX ? malloc (size) : NULL;
+    if (of->result) {
+        memcpy (of->result, result, size);
+        in->size += size + blocks;
+    } else if (size) {
+        stop (in, COMMAND_START_NONE);
+    }
+}
+
+/* Return true if the command is to start again. */
+static bool take_result (root *in, entry *of, const command_result *result)
+{
+    int status = command_status (result->exit_code, result->signal);
+    host *where = host_of (in, result->peer);
+    if (result->err == PX_EAGAIN)
+        return !result->fault || pxi_clock_ns () - in->ended_ns < PATIENCE_NS;
+    in->ended_ns = pxi_clock_ns ();
+    if (in->order.stop == COMMAND_END_ALL)
+        return false;
+    keep (in, of, result);
+    if (result->fault == FAULT_CROWDED)
+        return true;
+    if (!status && !result->fault) {
+        where->has_succeeded = true;
+        count_success (in, result->run_ns);
+    } else if (status && (!in->limits.tries || ++of->n_tries < in->limits.tries)) {
+        return true;
+    }
+    halt_count (&in->tally, status);
+    if (in->tally.applies)
+        stop (in, in->limits.halt.when == HALT_NOW ? COMMAND_END_ALL : COMMAND_START_NONE);
+    return false;
+}
+
+/* Wait for all commands that have started. */
+static px_err wait_for_all (root *in)
+{
+    uint64_t number, index;
+    px_outcome outcome;
+    px_err err;
+    while ((err = px_branch_next (in->branch, &number, &outcome)) == PX_OK) {
+        memcpy (&index, in->started.bytes + number * sizeof index, sizeof index);
+        entry *of = &in->entries[index];
+        const command_result *result = outcome.bytes;
+        count_failure (in->task, &outcome);
+        bool is_whole = outcome.code == PX_OK && outcome.bytes_size >= sizeof *result &&
+                        outcome.bytes_size == command_result_size (result);
+        if (is_whole && take_result (in, of, result) && !in->order.stop &&
+            (err = start (in, of)) != PX_OK)
+            return err;
+    }
+    return err == PX_EEND ? PX_OK : err;
+}
+
+/* Bar the hosts that have only failed, and start their commands again. Return how many those are. */
+static uint64_t start_doubtful (root *in, px_err *err)
+{
+    uint64_t n = 0;
+    for (uint64_t i = 0; i < in->n_entries && in->n_successes; i++) {
+        host *where = in->entries[i].result ? host_of (in, in->entries[i].result->peer) : NULL;
+        if (where && !where->has_succeeded && in->entries[i].result->exit_code >= 0)
+            where->is_barred = true;
+    }
+    for (uint64_t i = 0; i < in->n_entries && *err == PX_OK; i++) {
+        entry *of = &in->entries[i];
+        if (!of->result || !host_of (in, of->result->peer)->is_barred)
+            continue;
+        keep (in, of, NULL);
+        *err = start (in, of);
+        n++;
+    }
+    return n;
+}
+
+static px_err return_results (const root *in, const char *memo, uint64_t memo_size)
+{
+    text all = {0};
+    text_put (&all, DETACHED_MAGIC);
+    block_add (&all, memo, memo_size);
+    for (uint64_t i = 0; i < in->n_entries; i++) {
+        if (!in->entries[i].result)
+            continue;
+        block_add (&all, &i, sizeof i);
+        block_add (&all, in->entries[i].result, command_result_size (in->entries[i].result));
+    }
+    px_err err = all.failed ? PX_ENOMEM : px_task_return (in->task, all.bytes, all.size);
+    free (all.bytes);
+    return err;
+}
+
+/* All commands are added at once: while the root's own slots run commands, it can add none. */
+static px_err run_entries (root *in, const char *at, const char *end)
+{
+    uint64_t memo_size, plan_size;
+    const char *memo = block_next (&at, end, &memo_size);
+    const command_plan *plan = memo ? (const void *)block_next (&at, end, &plan_size) : NULL;
+    if (!plan || plan_size < sizeof *plan)
+        return px_task_fail (in->task, "want a memo and a command_plan");
+    in->size = strlen (DETACHED_MAGIC) + memo_size + 2 * sizeof memo_size;
+    px_err err = open_branch (in->task, plan, plan_size, NULL, &in->branch);
+    for (uint64_t i = 0; i < in->n_entries && err == PX_OK; i++) {
+        entry *next = &in->entries[i];
+        next->piece = block_next (&at, end, &next->size);
+        size_t least = sizeof (command_head) + sizeof (command_request);
+        if (!next->piece || next->size < least ||
+            ((const command_head *)(const void *)next->piece)->notes_size > next->size - least)
+            return px_task_fail (in->task, "want a piece for each command");
+        err = start (in, next);
+    }
+    do
+        err = err == PX_OK ? wait_for_all (in) : err;
+    while (err == PX_OK && !in->order.stop && start_doubtful (in, &err));
+    return err == PX_OK ? return_results (in, memo, memo_size) : err;
+}
+
+static px_err all (px_task *task, const void *input, size_t input_size)
+{
+    const detached_head *head = input;
+    if (input_size < sizeof *head || head->n_commands > input_size)
+        return px_task_fail (task, "want a detached_head");
+    root *in = calloc (1, sizeof *in);
+    entry *entries = calloc (head->n_commands + 1, sizeof *entries);
+    px_err err = PX_ENOMEM;
+    if (in && entries) {
+        in->task = task;
+        in->limits = head->limits;
+        in->entries = entries;
+        in->n_entries = head->n_commands;
+        in->ended_ns = pxi_clock_ns ();
+        in->tally = (halt_tally){.rule = head->limits.halt, .total = head->n_commands};
+        n_roots++;
+        err = run_entries (in, (const char *)(head + 1), (const char *)input + input_size);
+        n_roots--;
+        for (uint64_t i = 0; i < head->n_commands; i++)
+            free (entries[i].result);
+        free (in->started.bytes);
+    }
+    free (entries);
+    free (in);
+    return err;
+}
+PX_TASK (all)

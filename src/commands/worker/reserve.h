@@ -1,0 +1,21 @@
+/* The share of a command among all commands of its host, of any job and user: the number of its slot, the slots
+ * of --cpus, and the memory of --memory. */
+#ifndef PXI_COMMANDS_WORKER_RESERVE_H
+#define PXI_COMMANDS_WORKER_RESERVE_H
+
+#include <peerexec/branch.h>
+
+#include "commands/worker/work.h"
+
+typedef struct reservation {
+    int fd, needs_fd; /* that hold the number and the rest; -1 = none */
+    px_branch others; /* subtasks that keep further slots; id 0 = none */
+} reservation;
+
+/* Return the lowest number, from 1 on, that no command of this peer has; 0 = this host can't tell. */
+uint32_t reserve_number (reservation *made, const px_task *task);
+/* Reserve what the plan asks for. False: other commands have too much of it now. */
+bool reserve_needs (reservation *in, const work *of);
+void reserve_end (reservation *of);
+
+#endif

@@ -1,0 +1,395 @@
+/* px_command.so: the module whose task runs a program.
+ *
+ * The program has a process group of its own, and no standard input but a block of --pipe. It prints to files in
+ * memory: so its output is whole whatever it leaves running, and it never waits for a reader. The thread of the task
+ * waits meanwhile, and its slot is the program's. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <peerexec/module.h>
+
+#include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/print.h"
+#include "commands/protocol/outputs.h"
+#include "commands/worker/blame.h"
+#include "commands/worker/launch.h"
+#include "commands/worker/limits.h"
+#include "commands/worker/reserve.h"
+#include "commands/worker/setup.h"
+#include "commands/worker/standin.h"
+#include "commands/worker/workspace.h"
+
+enum {
+    LOOK_MS = 25,       /* between two looks at whether the command is to end */
+    FILES_EACH = 16,    /* descriptors that this process may need for a command */
+    STREAM_SIZE = 2000, /* bytes of --line-buffer in one line, which stays whole up to 4,096 */
+};
+
+#define TURN_NS UINT64_C (1000000000) /* so long, a command waits at a host that is over a limit, */
+#define RESERVED_NS UINT64_C (250000000) /* or at one that has no room for it */
+#define LOOK_OVER_NS 20000000            /* between two looks at the host */
+#define LOOK_SOON_NS 200000              /* at a command that has just started, and may end soon */
+#define LOOK_RESERVED_NS 2000000
+
+PX_MODULE ("command", "1")
+
+/* ---- slots ------------------------------------------------------------------------------------ */
+
+/* All commands of a job run under one process of their host. */
+static atomic_bool slots_used[RUN_SLOTS_MAX];
+
+/* Raise the soft limit of open files, if `n` commands at once need more here. */
+static void make_room (uint32_t n)
+{
+    struct rlimit limit;
+    if (getrlimit (RLIMIT_NOFILE, &limit) != 0 || n * FILES_EACH <= limit.rlim_cur)
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit (RLIMIT_NOFILE, &limit);
+}
+
+/* Return the lowest number that no command of this process has, from 1 on. */
+static uint32_t take_slot (void)
+{
+    uint32_t slot = 0;
+    while (slot < RUN_SLOTS_MAX - 1 && atomic_exchange (&slots_used[slot], true))
+        slot++;
+    make_room (slot + 1);
+    return slot + 1;
+}
+
+/* ---- the program ------------------------------------------------------------------------------ */
+
+/* Open standard input, output and error. False: errno says why. */
+static bool open_streams (const work *of, int streams[3])
+{
+    const command_request *request = of->request;
+    const char *block =
+        (const char *)request + of->size - request->files_size - request->block_size;
+    for (int i = !request->block_size; i < 3; i++) {
+        streams[i] = pxi_child_fd (pxi_descriptor_memory (i ? "output" : "input"));
+        if (streams[i] < 0)
+            return false;
+        if (i) /* processes of one command write behind each other */
+            fcntl (streams[i], F_SETFL, O_APPEND);
+    }
+    return !request->block_size || pxi_file_write_at (streams[0], block, request->block_size, 0);
+}
+
+/* Print the whole lines that an output has gained, for peer-run. */
+static void stream (const work *of, int fd, int which, uint64_t *at)
+{
+    unsigned char bytes[STREAM_SIZE];
+    char line[2 * STREAM_SIZE + 80];
+    for (ssize_t n; (n = pxi_file_read_at (fd, bytes, sizeof bytes, (off_t)*at)) > 0;) {
+        const unsigned char *last = memrchr (bytes, '\n', (size_t)n);
+        if (!last && n < STREAM_SIZE)
+            return;
+        n = last ? last - bytes + 1 : n;
+        char *to = line + sprintf (line, COMMAND_STREAM "%" PRIu64 " %d %" PRIu64 " ",
+                                   of->request->serial, which, *at);
+        for (ssize_t i = 0; i < n; i++) {
+            *to++ = "0123456789abcdef"[bytes[i] >> 4];
+            *to++ = "0123456789abcdef"[bytes[i] & 15];
+        }
+        *to++ = '\n';
+        pxi_file_write (STDERR_FILENO, line, (size_t)(to - line));
+        *at += (uint64_t)n;
+    }
+}
+
+/* Wait for the program's end, and end it if nobody wants it any more or its time is up. Return false if it was. */
+static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t start_ns,
+                      pxi_child_death *death)
+{
+    uint64_t streamed[2] = {0, 0};
+    struct pollfd end = {.fd = child->fd, .events = POLLIN};
+    for (uint64_t left_ms = 1;
+         poll (&end, 1, (int)left_ms) < 1 || !pxi_child_reap (child, death);) {
+        uint64_t now_ns = pxi_clock_ns (), until_ns = work_deadline_ns (of, of->request, start_ns);
+        if (now_ns >= until_ns || px_task_cancelled (of->task) ||
+            work_order (of->task).stop == COMMAND_END_ALL) {
+            launch_end (child, &of->plan->ending, death);
+            of->result.was_ended = true;
+            return now_ns < until_ns;
+        }
+        left_ms = (until_ns - now_ns) / 1000000 + 1;
+        left_ms = left_ms < LOOK_MS ? left_ms : LOOK_MS;
+        for (int i = 0; outputs && i < 2; i++)
+            stream (of, outputs[i], i, &streamed[i]);
+    }
+    pxi_child_close (child);
+    return true;
+}
+
+static void run_program (work *of, char *const *words, const int streams[3], bool may_stream)
+{
+    command_result *result = &of->result;
+    pxi_child child = PXI_CHILD_NONE;
+    pxi_child_death death = {0};
+    uint32_t mark = blame_begin ();
+    result->start_ns = pxi_clock_unix_ns ();
+    uint64_t start_ns = pxi_clock_ns ();
+    int error = launch_start (&child, of, words, streams);
+    pid_t pid = child.pid;
+    if (error) {
+        bool is_shell = error == ENOENT && *of->place.shell && !strcmp (words[0], "/bin/sh");
+        dprintf (streams[2], "%s: %s\n", is_shell ? of->place.shell : words[0], strerror (error));
+        result->exit_code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
+        result->is_unstarted = true;
+    } else {
+        bool in_time = wait_for (of, &child, may_stream ? streams + 1 : NULL, start_ns, &death);
+        result->exit_code = !in_time ? -1 : death.signal ? 0 : death.code;
+        blame_memory (of, pid, mark);
+    }
+    result->signal = death.signal;
+    result->run_ns = pxi_clock_ns () - start_ns;
+    of->is_lost = blame_shutdown (of, result, start_ns);
+}
+
+/* ---- the result ------------------------------------------------------------------------------- */
+
+static px_err make_result (work *of, outputs_pair *printed, uint64_t inside_max, void **bytes)
+{
+    command_result *result = &of->result;
+    px_err err = outputs_gather (printed, of->task, inside_max, result);
+    return err == PX_OK ? px_task_result (of->task, command_result_size (result), bytes) : err;
+}
+
+/* Return what the command has printed, and its files. A peer may have a low limit of results: then outputs of any size
+ * are sent separately. */
+static px_err return_all (work *of, const int fds[2], const text *files)
+{
+    void *bytes;
+    command_result *result = &of->result;
+    outputs_pair printed = {.fds = {fds[0], fds[1]}};
+    if (!result->fault && of->setup->differs[0])
+        text_push (&of->note, of->setup->differs);
+    result->files_size = files->size;
+    result->note_size = (uint32_t)of->note.size;
+    bool is_inside = of->plan->is_detached || of->plan->is_call;
+    px_err err = make_result (of, &printed, is_inside ? UINT64_MAX : OUTPUTS_INSIDE_MAX, &bytes);
+    if (err == PX_ETOOBIG && !is_inside)
+        err = make_result (of, &printed, 0, &bytes);
+    uint64_t size = result->output_size + result->error_size;
+    if (err == PX_ETOOBIG || err == PX_ENOMEM)
+        return px_task_fail (
+            of->task, "the command printed %llu bytes, and its files have %llu: %s",
+            (unsigned long long)size, (unsigned long long)files->size, px_err_text (err));
+    if (err != PX_OK)
+        return err;
+    char *to = (char *)bytes + sizeof *result;
+    memcpy (bytes, result, sizeof *result);
+    if (files->size)
+        memcpy (to + size, files->bytes, files->size);
+    if (of->note.size)
+        memcpy (to + size + files->size, of->note.bytes, of->note.size);
+    return outputs_read (&printed, to)
+               ? PX_OK
+               : px_task_fail (of->task, "the output cannot be read: %s", strerror (errno));
+}
+
+/* The command has not started, and may later. `why` is "" if only other commands of this job are in its way. */
+static px_err return_unstarted (work *of, const char *why)
+{
+    void *bytes;
+    command_result *result = &of->result;
+    if (of->plan->server) { /* all requests of the piece */
+        result->serial = (result->serial & COMMAND_SERIAL_MASK) / COMMAND_BATCH_MAX;
+        result->slot = 0;
+    }
+    result->err = PX_EAGAIN;
+    result->error_size = strlen (why);
+    result->note_size = (uint32_t)of->note.size;
+    px_err err = px_task_result (of->task, command_result_size (result), &bytes);
+    if (err != PX_OK)
+        return err;
+    memcpy (bytes, result, sizeof *result);
+    memcpy ((char *)bytes + sizeof *result, why, result->error_size);
+    if (of->note.size)
+        memcpy ((char *)bytes + sizeof *result + result->error_size, of->note.bytes, of->note.size);
+    return PX_OK;
+}
+
+/* This host runs no command of the job. The peer of a detached root takes its own subtasks whatever they say, so it
+ * gives them back, and not too quickly. */
+static px_err refuse (work *of, const char *why)
+{
+    of->note.size = 0;
+    if (!work_has_root ())
+        return px_task_cannot (of->task, "%s", why);
+    poll (NULL, 0, 4 * LOOK_MS);
+    of->result.fault = FAULT_SURE;
+    return return_unstarted (of, why);
+}
+
+/* This host shuts down. Its peer reports the failure as a loss (agent/process/shutdown.h). The root of a detached job
+ * gets its own subtasks back without that peer, and starts the command again. */
+static px_err lose (work *of)
+{
+    of->note.size = 0;
+    if (work_has_root ()) {
+        of->result.exit_code = of->result.signal = 0;
+        return return_unstarted (of, "");
+    }
+    px_task_fail (of->task, "the host is shutting down");
+    return PX_ELOST;
+}
+
+/* ---- the command ------------------------------------------------------------------------------ */
+
+/* All who see the page see this, as all users of a host see its list of processes. Outputs stay private. */
+static void show_failure (const work *of, char *const *words)
+{
+    char message[200];
+    pxi_printer to = {message, sizeof message, 0};
+    const command_result *result = &of->result;
+    if (!px_task_show_failure || !command_has_failed (result) || px_task_cancelled (of->task))
+        return;
+    if (result->exit_code < 0)
+        pxi_print (&to, "timed out:");
+    else
+        pxi_print (&to, result->signal ? "signal %d:" : "exit code %d:",
+                   result->signal ? result->signal : result->exit_code);
+    for (; *words; words++)
+        pxi_print (&to, " %s", *words);
+    px_task_show_failure (of->task, message);
+}
+
+static px_err run_in (workspace *in, work *of)
+{
+    int streams[3] = {-1, -1, -1};
+    text bytes = {0};
+    standins absolute = {.of = of, .own = &in->own};
+    char **given = work_words (of);
+    char **words = given && in->own.folder && standins_are_wanted (of)
+                       ? standins_replace (&absolute, given, &bytes)
+                       : given;
+    px_err err = PX_OK;
+    if (!words || !words[0])
+        err =
+            px_task_fail (of->task, "want a command_plan and a command_request with their strings");
+    else if (!open_streams (of, streams))
+        err = px_task_fail (of->task, "no file for input and output: %s", strerror (errno));
+    else
+        run_program (of, words, streams, of->plan->streams && !absolute.is_used);
+    standins_end (&absolute, streams + 1);
+    if (err == PX_OK && !of->is_lost)
+        err = workspace_gather (in, of);
+    if (err == PX_OK && !of->is_lost) {
+        show_failure (of, given);
+        blame_host (of, streams[2], in->files.size > 0);
+        err = return_all (of, streams + 1, &in->files);
+    }
+    for (int i = 0; i < 3; i++)
+        pxi_descriptor_close (streams[i]);
+    if (words != given)
+        free (words);
+    free (given);
+    free (bytes.bytes);
+    return err;
+}
+
+static px_err run_command (work *of)
+{
+    char why[PX_WHY_SIZE];
+    workspace in = {.files = {0}};
+    if (of->plan->is_mirrored && !setup_has_programs (of, why)) /* before any header travels */
+        return refuse (of, why);
+    px_err err =
+        of->plan->server ? workspace_share (of->task, &of->place) : workspace_open (&in, of);
+    if (err == PX_OK && !setup_has_programs (of, why))
+        err = refuse (of, why);
+    else if (err == PX_OK)
+        err = of->plan->server ? server_answer (of) : run_in (&in, of);
+    workspace_close (&in);
+    return of->is_lost ? lose (of) : err;
+}
+
+static bool is_unwanted (const work *of)
+{
+    return px_task_cancelled (of->task) || work_order (of->task).stop;
+}
+
+/* Wait until a command may start on this host. False: the host is over a limit, or the command is not wanted. */
+static bool wait_for_turn (const work *of, char *why)
+{
+    uint64_t until_ns = pxi_clock_ns () + TURN_NS;
+    limits_turn turn;
+    while ((turn = limits_take_turn (&of->plan->limits, why)) != LIMITS_START) {
+        if (is_unwanted (of) || (turn == LIMITS_OVER && pxi_clock_ns () >= until_ns))
+            return false;
+        nanosleep (&(struct timespec){.tv_nsec = turn == LIMITS_SOON ? LOOK_SOON_NS : LOOK_OVER_NS},
+                   NULL);
+    }
+    return true;
+}
+
+/* Wait until this host has room for the command, which then counts as running. Another host may have room sooner, so
+ * the wait is short. */
+static bool wait_for_room (const work *of, reservation *reserved, char *why)
+{
+    setup *in = of->setup;
+    for (uint64_t until_ns = pxi_clock_ns () + RESERVED_NS; !is_unwanted (of);) {
+        uint32_t n = ++in->n_running, most = in->running_max;
+        if ((!most || n <= most) && reserve_needs (reserved, of))
+            return true;
+        if (--in->n_running == 0)
+            strcpy (why, "commands of other jobs have what --cpus or --memory asks for");
+        else
+            *why = '\0';
+        if (pxi_clock_ns () >= until_ns)
+            return false;
+        nanosleep (&(struct timespec){.tv_nsec = LOOK_RESERVED_NS}, NULL);
+    }
+    return false;
+}
+
+static px_err run_in_turn (work *of, reservation *reserved)
+{
+    char why[PX_WHY_SIZE];
+    if (!setup_allows (of, why))
+        return refuse (of, why);
+    install_answer software = install_all (&of->setup->software, of, why);
+    if (software != INSTALL_DONE)
+        return software == INSTALL_WANTS ? return_unstarted (of, "") : refuse (of, why);
+    if (!wait_for_room (of, reserved, why))
+        return return_unstarted (of, why);
+    bool starts = wait_for_turn (of, why);
+    px_err err = starts ? run_command (of) : return_unstarted (of, why);
+    if (starts)
+        limits_end_turn ();
+    of->setup->n_running--;
+    return err;
+}
+
+/* A program that stays keeps the number of its slot between its tasks: that is one of this process. */
+px_err run (px_task *task, const void *input, size_t input_size)
+{
+    work of;
+    reservation reserved = {.fd = -1, .needs_fd = -1};
+    uint32_t slot = take_slot ();
+    px_err err = PX_OK;
+    if (work_open (&of, task, input, input_size)) {
+        uint32_t number = of.plan->server ? 0 : reserve_number (&reserved, task);
+        of.result = (command_result){.serial = of.request->serial, .slot = number ? number : slot};
+        snprintf (of.result.peer, sizeof of.result.peer, "%s", px_task_peer_name (task));
+        err = setup_take (&of) ? run_in_turn (&of, &reserved) : PX_ENOMEM;
+    } else {
+        err = px_task_fail (task, "want a command_plan with a place, and a request");
+    }
+    reserve_end (&reserved);
+    atomic_store (&slots_used[slot - 1], false);
+    work_close (&of);
+    return err;
+}
+PX_TASK (run)

@@ -1,0 +1,275 @@
+/* A command has the environment of its peer, changed by the variables that travel. On the host of peer-run it has all
+ * variables of peer-run: its own peer has inherited them, and another one reads them from /proc. So they never pass
+ * the network. A peer of another user can't read them, and other people's tasks could read them there: it leaves the
+ * commands to the slots of peer-run. */
+#include "commands/worker/setup.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/descriptor.h"
+#include "base/print.h"
+#include "commands/cc/call.h"
+#include "commands/worker/spool.h"
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows, and all setups */
+static setup *first;
+
+/* ---- the environment -------------------------------------------------------------------------- */
+
+/* False: the variables of peer-run cannot be read. */
+static bool put_all (variables *to, uint64_t pid)
+{
+    char path[48], *variable = NULL;
+    size_t room = 0;
+    snprintf (path, sizeof path, "/proc/%llu/environ", (unsigned long long)pid);
+    FILE *file = fopen (path, "re");
+    if (!file)
+        return false;
+    while (getdelim (&variable, &room, '\0', file) > 0) {
+        if (!variable_is (variable, "TMPDIR") && !variable_is (variable, "PWD"))
+            variables_put (to, variable);
+    }
+    free (variable);
+    fclose (file);
+    return true;
+}
+
+/* The user's folders come first. */
+static void put_path (variables *to, const char *users)
+{
+    text path = {0};
+    const char *hosts = getenv ("PATH");
+    text_put (&path, ":");
+    text_put (&path, users);
+    for (const char *at = hosts ? hosts : "/usr/bin:/bin"; *at; at += *at == ':') {
+        char folder[PATH_MAX];
+        size_t size = strcspn (at, ":");
+        pxi_format (folder, sizeof folder, ":%.*s", (int)size, at);
+        const char *found = path.failed ? NULL : strstr (path.bytes, folder);
+        if (size && !(found && strchr (":", found[strlen (folder)])))
+            text_put (&path, folder);
+        at += size;
+    }
+    to->failed |= path.failed;
+    if (!path.failed)
+        variables_set (to, "PATH", path.bytes + 1);
+    free (path.bytes);
+}
+
+/* With a name that a host lacks, programs would silently take UTC. */
+static void put_zone (variables *to, const command_place *place)
+{
+    char path[PATH_MAX];
+    pxi_format (path, sizeof path, "/usr/share/zoneinfo/%s", place->zone);
+    variables_set (to, "TZ",
+                   *place->zone && access (path, R_OK) == 0 ? place->zone : place->zone_rule);
+}
+
+static void make_environment (setup *made, const work *of)
+{
+    variables *to = &made->environment;
+    const command_place *place = &of->place;
+    for (char **variable = environ; *variable; variable++)
+        variables_put (to, *variable);
+    if (*place->home)
+        variables_put (to, "PWD"); /* it would lead elsewhere */
+    bool has_all = made->is_own || (made->is_same_host && put_all (to, place->from.pid));
+    if (!has_all && made->is_same_host && of->plan->own_peer[0])
+        snprintf (made->refusal, sizeof made->refusal, COMMAND_SAME_HOST);
+    if (!has_all && *place->path)
+        put_path (to, place->path);
+    if (!has_all)
+        put_zone (to, place);
+    if (of->plan->is_call)
+        variables_set (to, CALL_INSIDE, "1");
+    for (const char *const *variable = place->environment; *variable; variable++)
+        variables_put (to, *variable);
+    if (*place->spool) {
+        char folder[PATH_MAX];
+        spool_folder (of, made->is_like_here, folder);
+        variables_set (to, SPOOL_VARIABLE, folder);
+    }
+}
+
+/* Give the command the variables of its job, of its notes, and its own numbers. */
+static bool list_environment (work *of)
+{
+    const variables *common = &of->setup->environment;
+    size_t n = 0, n_own = 2;
+    for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_VARIABLE, 0}, note));)
+        n_own++;
+    char **all = of->environment = calloc (common->n + n_own + 1, sizeof *all);
+    if (!all)
+        return false;
+    snprintf (of->number[0], sizeof of->number[0], "PARALLEL_SEQ=%llu",
+              (unsigned long long)of->request->number);
+    snprintf (of->number[1], sizeof of->number[1], "PARALLEL_JOBSLOT=%u", of->result.slot);
+    all[n++] = of->number[1];
+    if (!of->plan->server)
+        all[n++] = of->number[0];
+    for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_VARIABLE, 0}, note));) {
+        if (!variable_is (note, "PARALLEL_SEQ") && !variable_is (note, "PARALLEL_JOBSLOT"))
+            all[n++] = (char *)(uintptr_t)note;
+    }
+    n_own = n;
+    for (size_t i = 0; i < common->n; i++) {
+        size_t own = 0;
+        while (own < n_own && !variable_is (common->all[i], all[own]))
+            own++;
+        if (own == n_own && strchr (common->all[i], '='))
+            all[n++] = common->all[i];
+    }
+    return true;
+}
+
+/* ---- setups ----------------------------------------------------------------------------------- */
+
+/* Soft limits are those of the user, as far as the hard ones of this host allow. */
+static void read_process (setup *made, const place_process *from)
+{
+    struct sigaction action;
+    for (int i = 0; i < PLACE_LIMITS; i++) {
+        struct rlimit *limit = &made->limits[i];
+        getrlimit (place_resources[i], limit);
+        limit->rlim_cur = from->limits[i] < limit->rlim_max ? from->limits[i] : limit->rlim_max;
+    }
+    sigemptyset (&made->ignored);
+    for (int number = 1; number < SIGRTMIN; number++) {
+        if (sigaction (number, NULL, &action) == 0 && action.sa_handler == SIG_IGN)
+            sigaddset (&made->ignored, number);
+    }
+}
+
+static void setup_free (setup *of)
+{
+    install_end (&of->software);
+    variables_free (&of->environment);
+    free (of);
+}
+
+static setup *setup_new (const work *of)
+{
+    setup *made = calloc (1, sizeof *made);
+    const command_place *place = &of->place;
+    if (!made)
+        return NULL;
+    made->nonce = of->plan->nonce;
+    pthread_mutex_init (&made->software.lock, NULL);
+    place_host_read (&made->host);
+    made->is_own = !strcmp (of->plan->own_peer, px_task_peer_name (of->task));
+    made->is_same_host = place->from.pid && place_host_is (&made->host, &place->from.host);
+    made->is_like_here =
+        made->is_own || (made->is_same_host && made->host.user == place->from.host.user &&
+                         made->host.mounts == place->from.host.mounts);
+    read_process (made, &place->from);
+    make_environment (made, of);
+    for (const char *const *locale = place->locales; *locale && !made->is_own; locale++) {
+        if (!place_has_locale (*locale))
+            pxi_format (made->refusal, sizeof made->refusal, COMMAND_LACKS "the locale %s",
+                        *locale);
+    }
+    if (of->plan->spares_host && place_host_is (&made->host, &place->from.host))
+        snprintf (made->refusal, sizeof made->refusal, COMMAND_SAME_HOST);
+    if (!made->environment.failed)
+        return made;
+    setup_free (made);
+    return NULL;
+}
+
+/* Setups of earlier jobs go when another job comes. */
+static setup *find (const work *of)
+{
+    for (setup **at = &first; *at;) {
+        setup *found = *at;
+        if (found->nonce == of->plan->nonce)
+            return found;
+        if (found->n_users) {
+            at = &found->next;
+            continue;
+        }
+        *at = found->next;
+        setup_free (found);
+    }
+    setup *made = setup_new (of);
+    if (made) {
+        made->next = first;
+        first = made;
+    }
+    return made;
+}
+
+bool setup_take (work *of)
+{
+    pthread_mutex_lock (&lock);
+    of->setup = find (of);
+    if (of->setup)
+        of->setup->n_users++;
+    pthread_mutex_unlock (&lock);
+    if (!of->setup)
+        return false;
+    of->result.is_like_here = of->setup->is_like_here;
+    return list_environment (of);
+}
+
+void setup_release (setup *of)
+{
+    pthread_mutex_lock (&lock);
+    if (of)
+        of->n_users--;
+    pthread_mutex_unlock (&lock);
+}
+
+bool setup_allows (work *of, char why[PX_WHY_SIZE])
+{
+    const char *own = px_task_peer_name (of->task);
+    pthread_mutex_lock (&lock);
+    memcpy (why, of->setup->refusal, PX_WHY_SIZE);
+    pthread_mutex_unlock (&lock);
+    for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_BARRED, 0}, note));) {
+        if (!strcmp (note, own))
+            snprintf (why, PX_WHY_SIZE, "commands have failed there, and not elsewhere");
+    }
+    return !*why && (of->plan->is_mirrored || place_is_here (&of->place, why));
+}
+
+/* Missing libraries show when a command fails, which costs nothing before. But a command that starts at most once, or a
+ * program that stays, has no second chance. */
+static void look_for_programs (work *of)
+{
+    setup *in = of->setup;
+    char lack[LIMITS_WHY_SIZE], version[PROGRAM_VERSION_SIZE];
+    const program_search search = work_search (of);
+    bool with_libraries = of->plan->once || of->plan->server || of->plan->is_detached;
+    for (size_t i = 0; of->place.programs[i] && !in->refusal[0]; i++) {
+        const char *name = of->place.programs[i], *wanted = of->place.versions[i];
+        if (!program_can_start (&search, name, with_libraries, lack)) {
+            snprintf (in->refusal, sizeof in->refusal, COMMAND_LACKS "%s", lack);
+            return;
+        }
+        if (!*wanted || in->differs[0] || of->result.is_like_here)
+            continue;
+        program_version (&search, name, version);
+        if (strcmp (version, wanted))
+            pxi_format (in->differs, sizeof in->differs, "%s", name);
+        if (in->differs[0] && of->plan->same_programs)
+            snprintf (in->refusal, sizeof in->refusal, COMMAND_LACKS "this version of %s%s",
+                      in->differs, of->plan->is_call ? "" : " (--same-programs)");
+    }
+}
+
+bool setup_has_programs (work *of, char why[PX_WHY_SIZE])
+{
+    pthread_mutex_lock (&lock);
+    if (!of->setup->has_looked && !of->setup->is_own)
+        look_for_programs (of);
+    of->setup->has_looked = true;
+    memcpy (why, of->setup->refusal, PX_WHY_SIZE);
+    pthread_mutex_unlock (&lock);
+    return !*why;
+}

@@ -1,0 +1,90 @@
+#include "commands/worker/work.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <peerexec/branch.h>
+
+#include "commands/protocol/template.h"
+#include "commands/worker/setup.h"
+
+bool work_open (work *made, px_task *task, const void *piece, size_t size)
+{
+    size_t shared_size;
+    const command_head *head = piece;
+    *made = (work){.task = task, .plan = px_task_shared (task, &shared_size)};
+    if (!made->plan || shared_size < sizeof *made->plan ||
+        size < sizeof *head + sizeof *made->request || head->notes_size % 8 ||
+        head->notes_size > size - sizeof *head - sizeof *made->request)
+        return false;
+    const char *at = (const char *)(made->plan + 1), *end = (const char *)made->plan + shared_size;
+    made->notes = (const char *)(head + 1);
+    made->notes_end = made->notes + head->notes_size;
+    made->request = (const void *)made->notes_end;
+    made->size = size - sizeof *head - head->notes_size;
+    made->words = text_strings (&at, end, made->plan->n_words);
+    return made->words && (!head->notes_size || !made->notes_end[-1]) &&
+           place_read (at, (size_t)(end - at), &made->place);
+}
+
+void work_close (work *of)
+{
+    setup_release (of->setup);
+    place_free (&of->place);
+    free (of->words);
+    free (of->environment);
+    free (of->note.bytes);
+}
+
+const char *work_note (const work *of, const char *kinds, const char *after)
+{
+    const char *at = after ? after + strlen (after) + 1 : of->notes;
+    while (at < of->notes_end && !(*at && strchr (kinds, *at)))
+        at += strlen (at) + 1;
+    return at < of->notes_end ? at + 1 : NULL;
+}
+
+/* Behind the request are the inputs, the block for standard input, and the files. */
+char **work_inputs (const work *of, size_t *n)
+{
+    const command_request *request = of->request;
+    size_t size = of->size - sizeof *request;
+    if (request->files_size > size || request->block_size > size - request->files_size)
+        return NULL;
+    const char *at = (const char *)(request + 1),
+               *end = at + size - request->files_size - request->block_size;
+    *n = 0;
+    for (const char *byte = at; byte < end; byte++)
+        *n += !*byte;
+    if (at < end && end[-1])
+        return NULL;
+    return (char **)(uintptr_t)text_strings (&at, end, *n);
+}
+
+char **work_words (const work *of)
+{
+    char why[PX_WHY_SIZE];
+    const command_plan *plan = of->plan;
+    if (plan->is_call) {
+        char **words = calloc (plan->n_words + 1, sizeof *words);
+        return words ? memcpy (words, of->words, plan->n_words * sizeof *words) : NULL;
+    }
+    template_values values = {
+        .number = of->request->number, .slot = of->result.slot, .repeats = plan->repeats};
+    char **inputs = plan->server ? NULL : work_inputs (of, &values.n_inputs);
+    template *from = plan->server ? template_new_server (of->words, plan->n_words, why)
+                     : inputs     ? template_new (of->words, plan->n_words, plan->n_inputs, why)
+                                  : NULL;
+    values.inputs = inputs;
+    char **words = from ? template_fill (from, &values) : NULL;
+    template_free (&from);
+    free (inputs);
+    return words;
+}
+
+uint64_t work_deadline_ns (const work *of, const command_request *request, uint64_t start_ns)
+{
+    uint64_t ordered_ns = work_order (of->task).timeout_ms * UINT64_C (1000000);
+    uint64_t limit_ns = ordered_ns ? ordered_ns : request->timeout_ns;
+    return limit_ns ? start_ns + limit_ns : UINT64_MAX;
+}

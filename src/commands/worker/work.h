@@ -1,0 +1,63 @@
+/* A subtask `command.run` at its host: what all files of this folder know of it. */
+#ifndef PXI_COMMANDS_WORKER_WORK_H
+#define PXI_COMMANDS_WORKER_WORK_H
+
+#include <peerexec/task.h>
+
+#include "commands/protocol/place.h"
+#include "commands/protocol/programs.h"
+#include "commands/protocol/protocol.h"
+#include "commands/protocol/variables.h"
+#include "commands/worker/view.h"
+
+#pragma weak px_task_show_failure /* release 0.2.0 lacks it */
+
+enum { RUN_SLOTS_MAX = 4096 /* of one host */ };
+
+typedef struct setup setup;
+
+typedef struct work {
+    px_task *task;
+    const command_plan *plan;
+    const char **words;  /* of the template */
+    command_place place; /* its folder is the command's own, once that is made */
+    setup *setup;
+    view view; /* that the command has; others close it */
+    const char *notes, *notes_end;
+    const command_request *request; /* the first one, for a program that stays */
+    size_t size;                    /* of the request with all that follows */
+    char **environment;             /* of the command; the strings are not its own */
+    char number[2][48];             /* PARALLEL_SEQ and PARALLEL_JOBSLOT */
+    command_result result;
+    bool is_lost; /* this host shuts down: the result does not count */
+    text note;    /* of the result */
+} work;
+
+/* Read the plan and the piece. False: they are none, or there is no memory. work_close () follows in any case. */
+bool work_open (work *made, px_task *task, const void *piece, size_t size);
+void work_close (work *of);
+/* Return the text of the next note of one of these kinds, behind `after`, which is NULL at first. NULL = none. */
+const char *work_note (const work *of, const char *kinds, const char *after);
+/* Return the inputs behind the request, NULL last. The caller frees the pointers. NULL: out of memory, or these are no
+ * inputs. */
+char **work_inputs (const work *of, size_t *n);
+/* Return the command's words, NULL last, which the caller frees. NULL: out of memory, or something is no command. */
+char **work_words (const work *of);
+static inline program_search work_search (const work *of)
+{
+    return (program_search){of->environment, of->place.folder, of->view.root};
+}
+
+/* lead.c: return the latest order of the root. */
+command_order work_order (px_task *task);
+/* lead.c: return true if this process runs the root of a detached job. */
+bool work_has_root (void);
+/* Return when the time of a command is up that has started at `start_ns`; UINT64_MAX = never. */
+uint64_t work_deadline_ns (const work *of, const command_request *request, uint64_t start_ns);
+
+/* run.c: the task. */
+px_err run (px_task *task, const void *input, size_t input_size);
+/* server.c: have the program of this slot answer all requests, one after the other. The task returns their results. */
+px_err server_answer (work *of);
+
+#endif
