@@ -48,7 +48,7 @@ readme_embed = executable('readme_embed', 'readme_embed.c', dependencies: peerex
 readme_self = executable('readme_self', 'readme_self.c', dependencies: peerexec_dep)
 
 # Python
-example_sources += files('python/README.md', 'python/peerexecutor.py')
+install_data('../tools/python/README.md', '../tools/python/peerexecutor.py', install_dir: examplesdir / 'python')
 
 install_data(example_sources, 'buckets.h', 'collatz.cpp', 'readme_embed.c', 'readme_self.c', preserve_path: true,
   install_dir: examplesdir)

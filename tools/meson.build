@@ -1,19 +1,21 @@
+# Every program is built in this directory, also those whose sources are in bench/, so that they find each other.
+
 # ---- px_exec ----
-# Modules find its functions before those of the C library: see exec/print.c. All others are hidden from them.
-exec_linker_src = files('exec/linker.c') # also of its test
-exec_serve_src = files('common/signals.c', 'exec/begin.c', 'exec/crash.c', 'exec/library.c', 'exec/print.c', '../src/cli/scratch.c',
-  'exec/serve.c') + exec_linker_src
+# Modules find its functions before those of the C library: see libexec/print.c. All others are hidden from them.
+exec_linker_src = files('libexec/linker.c') # also of its test
+exec_serve_src = files('common/signals.c', 'libexec/begin.c', 'libexec/crash.c', 'libexec/library.c', 'libexec/print.c', '../src/cli/scratch.c',
+  'libexec/serve.c') + exec_linker_src
 exec_args = ['-DLIBRARY="libpeerexec.so.0"']
 # px_exec has it loaded into programs, where it takes the place of px_main ().
-px_program = shared_module('px_program', 'px_program.c', exec_serve_src, name_prefix: '',
+px_program = shared_module('px_program', 'libexec/px_program.c', exec_serve_src, name_prefix: '',
   include_directories: [src_inc, inc], link_with: base_lib, dependencies: [thread_dep, dl_dep],
   c_args: exec_args + '-ftls-model=initial-exec', gnu_symbol_visibility: 'hidden', install: true,
   install_dir: libexecdir)
 # Executors have it loaded for --px-try and peer-run --try.
-px_try = shared_module('px_try', 'px_try.c', name_prefix: '', include_directories: inc, dependencies: dl_dep,
+px_try = shared_module('px_try', 'libexec/px_try.c', name_prefix: '', include_directories: inc, dependencies: dl_dep,
   gnu_symbol_visibility: 'hidden', install: true, install_dir: libexecdir)
-px_exec = executable('px_exec', 'px_exec.c', 'common/rights.c', 'common/files.c', 'exec/execute.c',
-  'exec/reaper.c', exec_serve_src, module_executable_src,
+px_exec = executable('px_exec', 'libexec/px_exec.c', 'common/rights.c', 'common/files.c', 'libexec/execute.c',
+  'libexec/reaper.c', exec_serve_src, module_executable_src,
   include_directories: [src_inc, inc], link_with: base_lib, link_depends: [px_program, px_try], dependencies: [thread_dep, dl_dep],
   c_args: exec_args, export_dynamic: true, gnu_symbol_visibility: 'hidden',
   build_rpath: '$ORIGIN/../src', install: true,
@@ -21,7 +23,7 @@ px_exec = executable('px_exec', 'px_exec.c', 'common/rights.c', 'common/files.c'
   install_rpath: libexec_rpath)
 
 # ---- px_device ----
-px_device = executable('px_device', 'px_device.c', 'common/rights.c', 'common/files.c', 'common/signals.c', include_directories: [src_inc, inc],
+px_device = executable('px_device', 'libexec/px_device.c', 'common/rights.c', 'common/files.c', 'common/signals.c', include_directories: [src_inc, inc],
   dependencies: device_helper_dep, install: true, install_dir: libexecdir)
 
 if not get_option('tools')
@@ -44,7 +46,7 @@ px_command = shared_module('px_command', px_command_src, '../src/cli/scratch.c',
   gnu_symbol_visibility: 'hidden', install: true, install_dir: libexecdir)
 
 # ---- the web server of peerd ----
-subdir('http')
+subdir('common/http')
 
 # ---- peerd ----
 tools_common = static_library('pxtools', '../src/cli/abbreviations.c', '../src/cli/cluster.c', '../src/cli/options.c', '../src/cli/executor.c', 'common/files.c', '../src/cli/hosts.c', '../src/cli/local.c', '../src/cli/output.c', '../src/cli/reference.c', '../src/cli/say.c',
@@ -59,30 +61,30 @@ peerd = executable('peerd', 'peerd/files.c', 'peerd/loop.c', 'peerd/main.c',
   install: true, install_rpath: bin_rpath)
 
 # ---- peer-sim ----
-peer_sim = executable('peer-sim', 'peer-sim.c', 'common/words.c', include_directories: [src_inc, inc],
+peer_sim = executable('peer-sim', '../bench/peer-sim/main.c', 'common/words.c', include_directories: [src_inc, inc],
   dependencies: [sim_dep, tune_dep, carrier_dep, tree_dep, tools_common_dep, core_dep, base_dep], install: true)
 
 # ---- peer-cc, and the dispatcher of its calls ----
-px_dispatch = executable('px_dispatch', 'px_dispatch.c', commands_dispatch_src, core_need_src,
+px_dispatch = executable('px_dispatch', 'libexec/px_dispatch.c', commands_dispatch_src, core_need_src,
   include_directories: [src_inc, inc], link_depends: px_command,
   dependencies: [peerexec_dep, commands_dep, tools_common_dep, store_dep, thread_dep],
   install: true, install_dir: libexecdir, install_rpath: libexec_rpath)
-peer_cc = executable('peer-cc', 'peer-cc.c', include_directories: [src_inc, inc], link_depends: px_dispatch,
+peer_cc = executable('peer-cc', 'peer-cc/main.c', include_directories: [src_inc, inc], link_depends: px_dispatch,
   dependencies: [commands_dep, tools_common_dep], install: true)
 
 # ---- peer-run, peer-top, peer-jobs ----
-peer_run = executable('peer-run', 'peer-run.c', api_try_src, commands_run_src,
+peer_run = executable('peer-run', 'peer-run/main.c', api_try_src, commands_run_src,
   '../src/cli/attached.c', '../src/cli/job_json.c', 'common/printed.c', 'common/program.c',
   'common/start_time.c', '../src/cli/watch.c',
   wire_id_src, core_need_src,
   include_directories: [src_inc, inc], link_depends: [px_command, px_dispatch, px_try],
   dependencies: [peerexec_dep, tools_common_dep, commands_dep, store_dep, jansson_dep, thread_dep, dl_dep],
   install: true, install_rpath: bin_rpath)
-peer_jobs = executable('peer-jobs', 'peer-jobs.c', '../src/cli/job_json.c', include_directories: [src_inc, inc],
+peer_jobs = executable('peer-jobs', 'peer-jobs/main.c', '../src/cli/job_json.c', include_directories: [src_inc, inc],
   dependencies: [peerexec_static_dep, tools_common_dep, jansson_dep], install: true)
 # It joins what peers tell as the page of peerd does.
-top_src = files('top/details.c', 'top/jobs.c', 'top/peers.c', 'top/rows.c', 'top/top.c')
-peer_top = executable('peer-top', 'peer-top.c', 'top/screen.c', top_src, cluster_src,
+top_src = files('peer-top/details.c', 'peer-top/jobs.c', 'peer-top/peers.c', 'peer-top/rows.c', 'peer-top/top.c')
+peer_top = executable('peer-top', 'peer-top/main.c', 'peer-top/screen.c', top_src, cluster_src,
   include_directories: [src_inc, inc], dependencies: [peerexec_static_dep, tools_common_dep, jansson_dep], install: true)
 
 # ---- what peer-figures and peer-bench draw and write with ----
@@ -93,28 +95,28 @@ tools_plot_dep = declare_dependency(link_with: tools_plot, dependencies: [tools_
 
 # ---- peer-tune ----
 # It uses the library as an application does; of its layers only what writes profiles, beside it.
-peer_tune = executable('peer-tune', 'tune/main.c', 'tune/report.c', 'tune/trial.c', 'common/program.c', '../src/cli/units.c', '../src/cli/watch.c', include_directories: [src_inc, inc],
+peer_tune = executable('peer-tune', 'peer-tune/main.c', 'peer-tune/report.c', 'peer-tune/trial.c', 'common/program.c', '../src/cli/units.c', '../src/cli/watch.c', include_directories: [src_inc, inc],
   dependencies: [peerexec_dep, tune_dep, store_dep, base_dep, tools_common_dep, tools_plot_dep, thread_dep, dl_dep],
   install: true, install_rpath: bin_rpath)
 
 # ---- peer-figures ----
-peer_figures = executable('peer-figures', 'figures/main.c', 'figures/plan.c',
-  'figures/cluster.c', 'figures/control.c', 'figures/detection.c', 'figures/figure.c', 'figures/kept.c', 'figures/loss.c', 'figures/makespan.c',
-  'figures/probes.c', 'figures/runs.c', 'figures/sparrow.c', 'figures/speculation.c', 'figures/sweep.c',
-  'figures/tree.c', 'figures/views.c',
-  include_directories: [src_inc, inc],
+peer_figures = executable('peer-figures', '../bench/figures/main.c', '../bench/figures/plan.c',
+  '../bench/figures/cluster.c', '../bench/figures/control.c', '../bench/figures/detection.c', '../bench/figures/figure.c', '../bench/figures/kept.c', '../bench/figures/loss.c', '../bench/figures/makespan.c',
+  '../bench/figures/probes.c', '../bench/figures/runs.c', '../bench/figures/sparrow.c', '../bench/figures/speculation.c', '../bench/figures/sweep.c',
+  '../bench/figures/tree.c', '../bench/figures/views.c',
+  include_directories: [src_inc, inc, include_directories('../bench')],
   dependencies: [sim_dep, core_dep, base_dep, tools_common_dep, tools_plot_dep], install: true)
 
 # ---- peer-bench ----
 # The library is inside, whole: modules find it there, and it asks peers for their status. What the module computes,
 # the tool computes as well, serially.
-bench_serial = files('bench/plain_kernels.c', 'bench/tasks/serial.c')
-bench_module = shared_module('bench', 'bench/tasks/module.c', 'bench/tasks/call.c', 'bench/tasks/known.c',
-  'bench/tasks/memory.c', 'bench/tasks/range.c', 'bench/tasks/shared.c', 'bench/tasks/sort.c', 'bench/tasks/spawn.c', 'bench/tasks/stencil.c', 'bench/tasks/sum.c',
-  'bench/tasks/tail.c',
-  bench_serial, name_prefix: '', include_directories: [inc, include_directories('.', '../examples')], gnu_symbol_visibility: 'hidden',
+bench_serial = files('../bench/peer-bench/plain_kernels.c', '../bench/peer-bench/tasks/serial.c')
+bench_module = shared_module('bench', '../bench/peer-bench/tasks/module.c', '../bench/peer-bench/tasks/call.c', '../bench/peer-bench/tasks/known.c',
+  '../bench/peer-bench/tasks/memory.c', '../bench/peer-bench/tasks/range.c', '../bench/peer-bench/tasks/shared.c', '../bench/peer-bench/tasks/sort.c', '../bench/peer-bench/tasks/spawn.c', '../bench/peer-bench/tasks/stencil.c', '../bench/peer-bench/tasks/sum.c',
+  '../bench/peer-bench/tasks/tail.c',
+  bench_serial, name_prefix: '', include_directories: [inc, include_directories('.', '../bench', '../examples')], gnu_symbol_visibility: 'hidden',
   install: true, install_dir: libexecdir)
-bench_build = vcs_tag(input: 'bench/build.h.in', output: 'build.h', replace_string: '@commit@',
+bench_build = vcs_tag(input: '../bench/peer-bench/build.h.in', output: 'build.h', replace_string: '@commit@',
   command: ['git', 'describe', '--always', '--dirty', '--abbrev=12'], fallback: 'unknown')
 
 # The tests of 'peer-bench rivals', whose kernels are those of two examples. The rivals are built where they are
@@ -125,29 +127,29 @@ foreach name : ['uts', 'queens']
     include_directories: include_directories('../examples'), dependencies: nettle_dep,
     c_args: ['-ffp-contract=off', '-Dexample=contest_@0@_program'.format(name)])
 endforeach
-contest = static_library('contest', 'bench/contest/contest.c', '../examples/common/example.c',
-  include_directories: include_directories('.', '../examples'), link_with: contest_kernels)
+contest = static_library('contest', '../bench/peer-bench/contest/contest.c', '../examples/common/example.c',
+  include_directories: include_directories('.', '../bench', '../examples'), link_with: contest_kernels)
 bench_rivals = []
 if get_option('b_sanitize') == 'none'
   openmp_dep = dependency('openmp', language: 'c', required: false)
   if openmp_dep.found()
-    bench_rivals += executable('rival-openmp', 'bench/contest/main.c', 'bench/contest/openmp.c', link_with: contest,
-      include_directories: include_directories('.', '../examples'), dependencies: [openmp_dep, nettle_dep, m_dep])
+    bench_rivals += executable('rival-openmp', '../bench/peer-bench/contest/main.c', '../bench/peer-bench/contest/openmp.c', link_with: contest,
+      include_directories: include_directories('.', '../bench', '../examples'), dependencies: [openmp_dep, nettle_dep, m_dep])
   endif
   tbb_dep = dependency('tbb', required: false)
   if tbb_dep.found() and add_languages('cpp', required: false, native: false)
-    bench_rivals += executable('rival-tbb', 'bench/contest/main.c', 'bench/contest/tbb.cpp', link_with: contest,
-      include_directories: include_directories('.', '../examples'), dependencies: [tbb_dep, nettle_dep, m_dep])
+    bench_rivals += executable('rival-tbb', '../bench/peer-bench/contest/main.c', '../bench/peer-bench/contest/tbb.cpp', link_with: contest,
+      include_directories: include_directories('.', '../bench', '../examples'), dependencies: [tbb_dep, nettle_dep, m_dep])
   endif
 endif
 
-bench_plain = files(cl_headers ? 'bench/plain.c' : 'bench/plain_absent.c')
-peer_bench = executable('peer-bench', 'bench/main.c', 'bench/call.c', 'bench/child.c', 'bench/compare.c', 'bench/devices.c', 'bench/examples.c',
-  'bench/known.c', 'bench/memory.c', 'bench/net.c', 'bench/peers.c', bench_plain, 'bench/ranges.c', 'bench/raw.c',
-  'bench/rivals.c', 'bench/contest/serial.c',  'bench/report.c',
-  'bench/shared.c', 'bench/spawn.c', 'bench/startup.c', 'bench/stencil.c', 'bench/survive.c', 'bench/tail.c', 'bench/task.c', 'bench/whom.c', bench_serial,
+bench_plain = files(cl_headers ? '../bench/peer-bench/plain.c' : '../bench/peer-bench/plain_absent.c')
+peer_bench = executable('peer-bench', '../bench/peer-bench/main.c', '../bench/peer-bench/call.c', '../bench/peer-bench/child.c', '../bench/peer-bench/compare.c', '../bench/peer-bench/devices.c', '../bench/peer-bench/examples.c',
+  '../bench/peer-bench/known.c', '../bench/peer-bench/memory.c', '../bench/peer-bench/net.c', '../bench/peer-bench/peers.c', bench_plain, '../bench/peer-bench/ranges.c', '../bench/peer-bench/raw.c',
+  '../bench/peer-bench/rivals.c', '../bench/peer-bench/contest/serial.c',  '../bench/peer-bench/report.c',
+  '../bench/peer-bench/shared.c', '../bench/peer-bench/spawn.c', '../bench/peer-bench/startup.c', '../bench/peer-bench/stencil.c', '../bench/peer-bench/survive.c', '../bench/peer-bench/tail.c', '../bench/peer-bench/task.c', '../bench/peer-bench/whom.c', bench_serial,
   'common/program.c', bench_build,
-  include_directories: [src_inc, inc, include_directories('.', '../examples')],
+  include_directories: [src_inc, inc, include_directories('.', '../bench', '../examples')],
   c_args: ['-DBUILD_COMPILER="@0@ @1@"'.format(cc.get_id(), cc.version()),
            '-DBUILD_TYPE="@0@"'.format(get_option('buildtype'))],
   link_whole: library_layers, link_with: [contest, device_helper_lib, sim_lib, rivals_lib], export_dynamic: true,

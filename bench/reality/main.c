@@ -1,5 +1,5 @@
 /* reality: one tree on real peers of this host, or on virtual ones; a JSON object per run on standard
- * output. bench/reality.py runs both and compares. */
+ * output. bench/scripts/reality.py runs both and compares. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-"""Make a wheel of examples/python/peerexecutor.py (PEP 517).
+"""Make a wheel of tools/python/peerexecutor.py (PEP 517).
 
 A new virtual environment has no tool that makes wheels, and hosts of a cluster often have no index to get one from."""
 
@@ -9,14 +9,14 @@ import re
 import zipfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-EXAMPLES = ROOT / 'examples/python'
+MODULE = ROOT / 'tools/python'
 
 
 def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: object = None) -> str:
     version = re.findall(r"(?m)^  version: '(.*)',", (ROOT / 'meson.build').read_text(encoding='utf-8'))[0]
     name = f'peerexecutor-{version}'
     files = {
-        'peerexecutor/__init__.py': (EXAMPLES / 'peerexecutor.py').read_bytes(),
+        'peerexecutor/__init__.py': (MODULE / 'peerexecutor.py').read_bytes(),
         'peerexecutor/py.typed': b'',
         f'{name}.dist-info/LICENSE': (ROOT / 'LICENSE').read_bytes(),
         f'{name}.dist-info/WHEEL': b'Wheel-Version: 1.0\nGenerator: peerexec\nRoot-Is-Purelib: true\n'
@@ -25,7 +25,7 @@ def build_wheel(wheel_directory: str, config_settings: object = None, metadata_d
             f'Metadata-Version: 2.1\nName: peerexecutor\nVersion: {version}\n'
             'Summary: An executor of concurrent.futures whose functions run on all hosts of a cluster\n'
             'Requires-Python: >=3.9\nProvides-Extra: sessions\nRequires-Dist: cloudpickle; extra == "sessions"\n'
-            'Description-Content-Type: text/markdown\n\n'.encode() + (EXAMPLES / 'README.md').read_bytes()}
+            'Description-Content-Type: text/markdown\n\n'.encode() + (MODULE / 'README.md').read_bytes()}
     record = f'{name}.dist-info/RECORD'
     lines = [f'{path},sha256={base64.urlsafe_b64encode(hashlib.sha256(content).digest()).decode().rstrip("=")},'
              f'{len(content)}\n' for path, content in files.items()]

@@ -1,7 +1,7 @@
 /* The search for good branch numbers: which setting to run next, when to stop, what to believe.
  *
  * It asks for runs, one at a time, and is told how each went. No clock, no I/O: a program that runs modules
- * (tools/tune), a simulator and a test drive it alike. The same seed and the same answers give the same questions.
+ * (tools/peer-tune), a simulator and a test drive it alike. The same seed and the same answers give the same questions.
  * One thread. */
 #ifndef PXI_TUNE_SEARCH_H
 #define PXI_TUNE_SEARCH_H

@@ -1,4 +1,4 @@
-"""The executor of concurrent.futures in examples/python/, as a script uses it.
+"""The executor of concurrent.futures in tools/python/, as a script uses it.
 
     commands_python.py BUILD_DIRECTORY [between_hosts]      writes TAP; between hosts only where network namespaces are
                                                             permitted
@@ -23,7 +23,7 @@ import time
 import harness
 from harness import Lan, Masked, Peerd, Tap
 
-sys.path.append(str(pathlib.Path(__file__).parents[2] / 'examples/python'))
+sys.path.append(str(pathlib.Path(__file__).parents[2] / 'tools/python'))
 from peerexecutor import PeerExecutor  # noqa: E402
 
 N = 400
@@ -233,7 +233,7 @@ def scripts(build, scratch):
     """Scripts behave as they do with ProcessPoolExecutor."""
     folder = scratch / 'scripts'
     folder.mkdir()
-    shutil.copy(ROOT / 'examples/python/peerexecutor.py', folder)
+    shutil.copy(ROOT / 'tools/python/peerexecutor.py', folder)
     for what, line, wanted in ENDINGS:
         (folder / 'script.py').write_text(PRELUDE + line)
         done = harness.run(sys.executable, 'script.py', build / 'tools/peer-run', cwd=folder, start_new_session=True)
@@ -254,7 +254,7 @@ def package(build, scratch):
 
 def read_me(build, scratch):
     """The example of the page, as its reader tries it."""
-    examples = pathlib.Path(__file__).parents[2] / 'examples/python'
+    examples = pathlib.Path(__file__).parents[2] / 'tools/python'
     shutil.copy(examples / 'peerexecutor.py', scratch)
     script = scratch / 'script.py'
     script.write_text(re.search('```python\n(.*?)```', (examples / 'README.md').read_text(), re.S)[1])
@@ -346,7 +346,7 @@ def without_files(build, scratch):
         (home / name).parent.mkdir(parents=True, exist_ok=True)
         (home / name).write_text(text)
     for folder in home, home / 'pack':
-        shutil.copy(ROOT / 'examples/python/peerexecutor.py', folder)
+        shutil.copy(ROOT / 'tools/python/peerexecutor.py', folder)
     other = scratch / 'other'  # a Python that says that it is another one
     other.mkdir()
     (other / 'sitecustomize.py').write_text('import sys; sys.version_info = (3, 99, 0)')

@@ -134,7 +134,7 @@ class Page(http.server.BaseHTTPRequestHandler):
 
 
 def names(source):
-    Page.folder = source / 'tools/http/page'
+    Page.folder = source / 'tools/common/http/page'
     with http.server.ThreadingHTTPServer(('127.0.0.1', 0), Page) as server, Browser() as page:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         page.look(390, 844)

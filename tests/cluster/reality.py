@@ -1,7 +1,7 @@
-"""bench/reality.py compares like with like: real peers that walk a tree of the simulator give the answer
+"""bench/scripts/reality.py compares like with like: real peers that walk a tree of the simulator give the answer
 that its worlds give, whatever befalls one of them, and count their messages; a world is its seed's.
 
-    reality.py BUILD_DIRECTORY      writes TAP. Nothing here is timed: bench/reality.py is for that"""
+    reality.py BUILD_DIRECTORY      writes TAP. Nothing here is timed: bench/scripts/reality.py is for that"""
 
 import json
 import pathlib
@@ -68,10 +68,10 @@ def refusals(program):
 
 
 def comparison(build):
-    done = run(sys.executable, SOURCE / 'bench/reality.py', build / 'bench', '--rounds', 1, '--worlds', 1,
+    done = run(sys.executable, SOURCE / 'bench/scripts/reality.py', build / 'bench', '--rounds', 1, '--worlds', 1,
                '--only', '4x1', 'flat', 'none', timeout_s=150)
     rows = [line for line in done.stdout.splitlines() if re.match(r' 4 x 1  flat   none   \|', line)]
-    yield done.returncode == 0 and len(rows) == 1, 'bench/reality.py compares', done
+    yield done.returncode == 0 and len(rows) == 1, 'bench/scripts/reality.py compares', done
 
 
 def main(build):

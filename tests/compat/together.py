@@ -260,7 +260,7 @@ def attached(scratch):
 
 
 def scripts(scratch):
-    """Users have copies of what examples/python/ had."""
+    """Users have copies of the Python file of a release."""
     shutil.copy(SECOND.parent / 'source/examples/python/peerexecutor.py', scratch)
     (scratch / 'squares.py').write_text(SQUARES)
     done = run(sys.executable, 'squares.py', TODAY / 'tools/peer-run', cwd=scratch)

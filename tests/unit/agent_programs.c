@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "exec/linker.h"
+#include "libexec/linker.h"
 #include "module/elf_file.h"
 #include "module/told.h"
 #include "process_rig.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "top/top.h"
+#include "peer-top/top.h"
 
 enum { PEERS = 1000, NOW_MS = 1000000 };
 

@@ -3,7 +3,7 @@
 #include <criterion/redirect.h>
 #include <stdio.h>
 
-#include "top/rows.h"
+#include "peer-top/rows.h"
 
 static struct text text;
 

@@ -4,7 +4,7 @@
 
 #include <limits.h>
 
-#include "http/http.h"
+#include "common/http/http.h"
 #include "peerd/loop.h"
 #include "peerd/settings.h"
 

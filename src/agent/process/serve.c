@@ -1,5 +1,5 @@
 /* The library's part of an executor process: loads one module, hosts a pool for one job after the other, and passes
- * commands down and notices up. What makes it a program (signals, limits, exit) is in tools/px_exec.c.
+ * commands down and notices up. What makes it a program (signals, limits, exit) is in tools/libexec/px_exec.c.
  *
  * Threads: the main thread and those of the pool take turns to read commands and to write notices
  * (agent/event_loop.h). A thread may wait for the agent to read; the agent never waits for a thread. */

@@ -1,0 +1,238 @@
+/* rivals: local tasks beside the same work by runtimes for one host, on one thread and on all.
+ *
+ * Each figure has a process or a peer of its own, which does the work twice: the second time counts. All take turns.
+ * The rivals are programs beside this one (bench/contest), built where their runtime is installed. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "bench.h"
+#include "peer-bench/contest/contest.h"
+#include "cli/executor.h"
+
+/* ---- what is compared ------------------------------------------------------------------------- */
+
+typedef struct test {
+    const char *name, *title;
+    const char *contest, *words, *small; /* a test of bench/contest, and its arguments */
+    const char *module, *task, *more;    /* the same task of ours, and further arguments */
+    const char *answer; /* the word before the answer in its text; NULL = it is a contest_answer */
+} test_t;
+
+static const test_t tests[] = {
+    {"fib", "fib, a task for every call", "fib", "30", "12", NULL, "bench.fib_again", "", NULL},
+    {"t1", "UTS T1, a task for every node with children", "uts", "-t 1 -a 3 -d 10 -b 4 -r 19",
+     "-t 1 -a 3 -d 5 -b 4 -r 19", "uts.so", "uts.tree", " --chunk 1", "nodes "},
+    {"t3", "UTS T3, the same for a deep tree", "uts", "-t 0 -b 2000 -q 0.124875 -m 8 -r 42",
+     "-t 0 -b 50 -q 0.1 -m 8 -r 42", "uts.so", "uts.tree", " --chunk 1", "nodes "},
+    {"loop", "A loop that adds up numbers", "sum", "30000000", "30000", NULL, "bench.sum", "",
+     NULL},
+    {"short-loop", "A thirtieth of that loop", "sum", "1000000", "1000", NULL, "bench.sum", "",
+     NULL},
+    {"rested-loop", "The short loop after a rest", "rested", "1000000", "1000", NULL,
+     "bench.sum_rested", "", NULL},
+    {"queens", "N queens, a task for every queen of the first 3 rows", "queens", "--size 14",
+     "--size 8", "queens.so", "queens.count", "", "solutions "},
+};
+enum { N_TESTS = sizeof tests / sizeof *tests };
+
+static const struct rival {
+    const char *name, *program, *packages;
+} rivals[] = {
+    {"OpenMP", "rival-openmp", "gcc"},
+    {"oneTBB", "rival-tbb", "g++ and libtbb-dev"},
+};
+enum { N_RIVALS = sizeof rivals / sizeof *rivals, SET_UPS = 1 + 2 * (1 + N_RIVALS) };
+
+/* A runtime, and on how many threads it does the work. */
+typedef struct set_up {
+    const char *line, *path; /* path: of a rival's program */
+    uint32_t slots;
+} set_up_t;
+
+typedef struct rivals_run {
+    bench_t *bench;
+    bool wanted[N_TESTS];
+    set_up_t set_ups[SET_UPS]; /* the first is serial, the next ones are peerexec */
+    uint32_t n_set_ups;
+    char paths[N_RIVALS][PATH_MAX];
+    double scale; /* from nanoseconds to the table's unit */
+    table_t *table;
+} rivals_run_t;
+
+static const char *words_of (const rivals_run_t *run, const test_t *test)
+{
+    return run->bench->settings.small ? test->small : test->words;
+}
+
+/* ---- one measurement -------------------------------------------------------------------------- */
+
+/* A task of ours: it does its work twice itself, and says how long the second time took. */
+static bool run_task (const rivals_run_t *run, const test_t *test, peers_t *peers,
+                      contest_answer *answer)
+{
+    result_t result;
+    uint64_t n = strtoull (words_of (run, test), NULL, 10);
+    return run_fixed (peers, test->task, &n, sizeof n, answer, sizeof *answer, &result);
+}
+
+/* An example, whose whole job is measured. */
+static bool run_example (const rivals_run_t *run, const test_t *test, peers_t *peers,
+                         contest_answer *answer)
+{
+    char text[256];
+    result_t result;
+    snprintf (text, sizeof text, "%s%s", words_of (run, test), test->more);
+    if (!run_root (peers, test->task, text, strlen (text), &result))
+        return false;
+    ((char *)result.bytes)[result.size] = 0;
+    const char *found = strstr (result.bytes, test->answer);
+    answer->value = found ? strtoull (found + strlen (test->answer), NULL, 10) : 0;
+    answer->duration_ns = (uint64_t)(result.s * 1e9);
+    result_fini (&result);
+    return true;
+}
+
+static bool run_peer (const rivals_run_t *run, const test_t *test, uint32_t slots,
+                      contest_answer *answer)
+{
+    const peers_plan_t plan = {.module = test->module, .slots = slots};
+    peers_t peers;
+    bool fine = peers_open (run->bench, &plan, &peers);
+    if (!test->answer)
+        fine = fine && run_task (run, test, &peers, answer);
+    for (int i = 0; i < 2 && test->answer; i++)
+        fine = fine && run_example (run, test, &peers, answer);
+    peers_close (&peers);
+    return fine;
+}
+
+static bool run_rival (const rivals_run_t *run, const test_t *test, const set_up_t *set_up,
+                       contest_answer *answer)
+{
+    char slots[16];
+    snprintf (slots, sizeof slots, "%" PRIu32, set_up->slots);
+    const char *words[] = {set_up->path, slots, test->contest, words_of (run, test), NULL};
+    return program_run (run->bench, words, answer, sizeof *answer) ||
+           complain (run->bench, set_up->path, "it gave no answer");
+}
+
+static bool measure_once (rivals_run_t *run, const test_t *test, uint32_t repeat)
+{
+    uint64_t expected = 0;
+    for (uint32_t i = 0; i < run->n_set_ups; i++) {
+        const set_up_t *set_up = &run->set_ups[i];
+        contest_answer answer = {0};
+        progress (run->bench->settings.quiet, "rivals: %s: %s, %u: %u of %u ", test->name,
+                  set_up->line, set_up->slots, repeat + 1, (uint32_t)run->bench->settings.repeats);
+        bool fine = i == 0         ? contest_run (test->contest, words_of (run, test), &answer)
+                    : set_up->path ? run_rival (run, test, set_up, &answer)
+                                   : run_peer (run, test, set_up->slots, &answer);
+        if (!fine)
+            return false;
+        expected = i == 0 ? answer.value : expected;
+        if (answer.value != expected)
+            return complain (run->bench, set_up->line, "its answer is not the serial one");
+        report_value (run->table, set_up->line, set_up->slots,
+                      (double)answer.duration_ns * run->scale,
+                      set_up->path ? "peerexec" : "serial");
+    }
+    return true;
+}
+
+/* Serial, then peerexec beside serial, then each rival beside peerexec on as many threads. */
+static bool measure (rivals_run_t *run, const test_t *test)
+{
+    bool by_task = !strcmp (test->contest, "fib");
+    /* fib (n) has as many tasks as fib has calls with 2 or more: the next number of the row, less one. */
+    uint64_t n = by_task ? strtoull (words_of (run, test), NULL, 10) : 0;
+    run->scale = by_task ? 1 / (double)(contest_fib (n + 1) - 1) : 1e-6;
+    run->table =
+        report_table (run->bench, test->name, test->title, "threads", by_task ? "ns a task" : "ms");
+    bool fine = true;
+    for (uint32_t i = 0; i < run->bench->settings.repeats && fine; i++)
+        fine = measure_once (run, test, i);
+    return fine;
+}
+
+/* ---- what was asked for ----------------------------------------------------------------------- */
+
+static void want (void *context, const char *name)
+{
+    rivals_run_t *run = context;
+    uint32_t i = 0;
+    while (i < N_TESTS && strcmp (tests[i].name, name) != 0)
+        i++;
+    if (i == N_TESTS)
+        wrong ("--what", name, "one of fib, t1, t3, loop, short-loop, rested-loop, queens");
+    run->wanted[i] = true;
+}
+
+static void add_set_ups (rivals_run_t *run, const char *line, const char *path, uint32_t slots)
+{
+    run->set_ups[run->n_set_ups++] = (set_up_t){line, path, 1};
+    if (slots > 1)
+        run->set_ups[run->n_set_ups++] = (set_up_t){line, path, slots};
+}
+
+static void plan_set_ups (rivals_run_t *run)
+{
+    long processors = sysconf (_SC_NPROCESSORS_ONLN);
+    uint64_t slots = run->bench->settings.slots;
+    if (!slots)
+        slots = processors > 0 ? (uint64_t)processors : 1;
+    add_set_ups (run, "serial", NULL, 1);
+    add_set_ups (run, "peerexec", NULL, (uint32_t)slots);
+    for (uint32_t i = 0; i < N_RIVALS; i++) {
+        if (sibling_find (rivals[i].program, run->paths[i]))
+            add_set_ups (run, rivals[i].name, run->paths[i], (uint32_t)slots);
+        else
+            fprintf (stderr,
+                     "peer-bench rivals: %s is left out. To compare with it, install %s, run "
+                     "'meson setup --reconfigure build' and 'ninja -C build', and start "
+                     "build/tools/peer-bench.\n",
+                     rivals[i].name, rivals[i].packages);
+    }
+}
+
+static int rivals_main (bench_t *bench)
+{
+    static rivals_run_t run;
+    run.bench = bench;
+    each_word (&run,
+               bench->settings.what ? bench->settings.what
+                                    : "fib,t1,t3,loop,short-loop,rested-loop,queens",
+               want);
+    plan_set_ups (&run);
+    for (uint32_t i = 0; i < N_TESTS; i++) {
+        if (run.wanted[i] && !measure (&run, &tests[i]))
+            return EXIT_SHORT;
+    }
+    return report_end (bench);
+}
+
+static const option_entry rivals_entries[] = {
+    {TEXT ("what", AT (what), "LIST",
+           "of fib, t1, t3, loop, short-loop, rested-loop, queens (all)")},
+    {FLAG ("small", AT (small), "little work: shows that all of it runs, in a second")},
+};
+
+const command_t command_rivals = {
+    .name = "rivals",
+    .purpose = "local tasks, beside OpenMP, oneTBB and a serial program",
+    .figures =
+        "Figures: milliseconds, or nanoseconds a task, on one thread and on --slots. Each\n"
+        "program does its work twice, and the second time counts. peerexec is compared with the\n"
+        "serial program, and each rival with peerexec on as many threads.\n"
+        "  fib          fib (30): one of its two calls is a task, at every level\n"
+        "  t1, t3       Unbalanced Tree Search, a task for every node with children\n"
+        "  loop         a sum over 30 million numbers, a nanosecond or less for each\n"
+        "  short-loop   the same over 1 million\n"
+        "  rested-loop  the same after a rest of 50 ms, in which all threads fall asleep\n"
+        "  queens       14 queens, a task for every queen of the first 3 rows\n"
+        "A rival that was not installed when peerexec was built is left out.\n",
+    OPTIONS (rivals_entries),
+    .company = COMPANY_NONE,
+    .run = rivals_main,
+};

@@ -1,0 +1,73 @@
+/* A task of the user's: how much sooner it is done with more slots and more peers. */
+#include <stdlib.h>
+
+#include "peer-bench/compare.h"
+#include "common/program.h"
+
+typedef struct task_run {
+    compare_t compare;
+    const char *word; /* the task, as on the command line */
+    struct input input;
+} task_run_t;
+
+static bool run_task (compare_t *compare, peers_t *peers, const char *words, double *s)
+{
+    const task_run_t *run = (const task_run_t *)compare;
+    char name[PX_TASK_NAME_SIZE], why[PX_WHY_SIZE] = "";
+    result_t result;
+    (void)words;
+    if (px_peer_task_name (peers->peer, run->word, name, why) != PX_OK)
+        return complain (compare->bench, run->word, why);
+    if (!run_root (peers, name, run->input.bytes, run->input.size, &result))
+        return false;
+    *s = result.s;
+    result_fini (&result);
+    return true;
+}
+
+/* There is no serial twin: one slot stands for it. */
+static bool run_one_slot (compare_t *compare, double *s)
+{
+    const peers_plan_t plan = {.program = compare->program, .slots = 1};
+    peers_t peers;
+    bool fine = peers_open (compare->bench, &plan, &peers) && run_task (compare, &peers, "", s);
+    peers_close (&peers);
+    return fine;
+}
+
+static int task_main (bench_t *bench)
+{
+    static task_run_t run;
+    char **words = bench->words;
+    if (!words[0] || !words[1] || (words[2] && words[3]))
+        return complain (bench, "arguments", "want PROGRAM TASK [ARG|-]"), EXIT_USAGE;
+    if (!program_input (words[2], &run.input))
+        return complain (bench, "standard input", run.input.why), EXIT_USAGE;
+    bench->settings.executors = true; /* a program runs in processes of its own only */
+    run.word = words[1];
+    run.compare = (compare_t){.bench = bench,
+                              .title = words[1],
+                              .program = words[0],
+                              .serial = run_one_slot,
+                              .parallel = run_task};
+    int code = compare_run (&run.compare);
+    free (run.input.bytes);
+    return code;
+}
+
+const command_t command_task = {
+    .name = "task",
+    .purpose = "a task of yours, on one slot, on this host, and with others",
+    .figures =
+        "Figures: seconds from submitting the job to its answer, peers being there, and how many\n"
+        "times as fast as on one slot that is (each repeat against the one before it).\n"
+        "  one slot            this process's peer alone\n"
+        "  one peer            as many slots as --slots\n"
+        "  peers of one slot   this process and one or --local others, on loopback\n"
+        "  the cluster         this process and those of --join; its x: peers, not slots\n"
+        "PROGRAM is a module (MODULE.so), or a program of px_main (). TASK is 'name' or\n"
+        "'module.name', and ARG its input (- = standard input). Its results are not compared.\n",
+    .words = "PROGRAM TASK [ARG|-]",
+    .local = 3,
+    .run = task_main,
+};

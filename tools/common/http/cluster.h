@@ -1,0 +1,133 @@
+/* The answers of all peers of a cluster so far, joined for people who look at it. One thread makes all calls.
+ *
+ * Answers come again and again, each with what is newer. Times are readings of this host's monotonic clock in ms. */
+#ifndef TOOLS_COMMON_HTTP_CLUSTER_H
+#define TOOLS_COMMON_HTTP_CLUSTER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <jansson.h>
+
+#include "agent/monitor/status.h"
+#include "core/message.h"
+
+enum {
+    WINDOW_MS = 300000, /* bars are kept for so long */
+    LATE_MS = 1500,     /* a host is silent if it is so late with an answer */
+    KINDS_MAX = 256,    /* names of tasks */
+    LANES_MAX = 1024,   /* of one host: peerd has at most so many slots */
+    BARS_MAX = 8192,    /* of one lane */
+};
+
+/* One task on one slot, or several short ones of a kind that followed each other. */
+struct bar {
+    int32_t kind;              /* in cluster.kinds; -1 = not known */
+    uint64_t job;              /* job_key () of its id; 0 = not known */
+    uint64_t begin_ms, end_ms; /* end_ms 0 = it still runs */
+    uint64_t n;
+};
+
+struct lane {
+    struct bar *bars; /* the oldest first */
+    uint32_t n, n_max;
+};
+
+struct host {
+    char address[64];
+    json_t *told; /* members of its last answer: see `kept` in hosts.c */
+    uint64_t heard_ms;
+    int64_t offset_ms;        /* our clock minus that of its host */
+    int32_t kinds[KINDS_MAX]; /* those of its last answer, in cluster.kinds */
+    uint32_t n_kinds, n_lanes;
+    struct lane *lanes;
+};
+
+/* How far a job was at two moments: for its expected end. */
+struct progress {
+    uint64_t job, begin_ms, seen_ms;
+    uint64_t at_ms[2], done[2]; /* the older one first */
+};
+
+enum { JOBS_MAX = 400, PROGRESS_MAX = 512 };
+
+struct cluster {
+    struct host *hosts[PXI_STATUS_PEERS_MAX]; /* the own one is the first */
+    uint32_t n_hosts;
+    json_t *failures; /* as docs/metrics.md has them */
+    uint32_t n_failures_cut;
+    uint64_t failure_cut_ms;              /* when the newest of those was */
+    json_t *kinds, *kind_numbers;         /* names, and their places */
+    uint64_t number, began_ms, period_ms; /* of the snapshot; of the links; between questions */
+    char problem[PX_WHY_SIZE];            /* why nobody can be asked; "" = none */
+    struct progress progress[PROGRESS_MAX];
+};
+
+bool cluster_init (struct cluster *cluster);
+void cluster_fini (struct cluster *cluster);
+
+/* hosts.c: take what a peer has answered. */
+void cluster_take (struct cluster *cluster, const char *address, const json_t *answer,
+                   uint64_t now_ms);
+/* Forget hosts that have left. */
+void cluster_forget (struct cluster *cluster, uint64_t now_ms);
+/* Return the place of a name in `kinds`; -1 = there are too many. */
+int32_t cluster_kind (struct cluster *cluster, const char *name);
+
+/* Write a text that is the same for all peers of one machine, and return it. */
+const char *cluster_machine (const json_t *told, const char *address, char text[64]);
+/* Count the slots of all peers that answer. Processors that several peers of a machine share count once. */
+void cluster_count_slots (const struct cluster *cluster, uint64_t now_ms, uint64_t *slots,
+                          uint64_t *used);
+/* Return a new object that says, by the names of peers, how they are slow. */
+json_t *cluster_slow (const struct cluster *cluster);
+/* Return why a peer does not answer, by its entry in the `peers` of another one. */
+const char *cluster_why_unreached (const json_t *peer);
+
+/* lanes.c */
+void lanes_take (struct host *host, const json_t *answer, uint64_t now_ms);
+/* Put a bar behind those of the lane. */
+void lane_add (struct lane *lane, const struct bar *added);
+bool lanes_resize (struct host *host, uint32_t n);
+void lanes_forget (struct host *host, uint64_t now_ms);
+
+/* older.c: a peer that does not know the question tells what it runs at this moment. */
+void older_take (struct cluster *cluster, struct host *host, const json_t *answer, uint64_t now_ms);
+
+/* failures.c */
+void failures_take (struct cluster *cluster, const struct host *host, const json_t *answer);
+void failures_forget (struct cluster *cluster, uint64_t now_ms);
+
+/* jobs.c: return the jobs of all peers, each once, the oldest first; *n_cut = those for which there was no room. */
+json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut);
+/* Return a number for the id of a job; 0 = it is empty. */
+uint64_t job_key (const char *id);
+
+/* snapshot.c: return everything as JSON, at most some hundred KB, to free (); NULL = out of memory. */
+char *snapshot_write (struct cluster *cluster, uint64_t now_ms, size_t *size);
+
+static inline uint64_t silent_after_ms (const struct cluster *cluster)
+{
+    return cluster->period_ms + LATE_MS;
+}
+
+/* ---- reading JSON of others: a wrong type counts as a missing member -------------------------- */
+
+static inline const char *text_of (const json_t *object, const char *name)
+{
+    const char *text = json_string_value (json_object_get (object, name));
+    return text ? text : "";
+}
+
+static inline uint64_t number_of (const json_t *object, const char *name)
+{
+    json_int_t value = json_integer_value (json_object_get (object, name));
+    return value > 0 ? (uint64_t)value : 0;
+}
+
+static inline bool is_set (const json_t *object, const char *name)
+{
+    return json_is_true (json_object_get (object, name));
+}
+
+#endif

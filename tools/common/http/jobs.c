@@ -1,0 +1,268 @@
+/* The jobs of a cluster. Each peer that has something of a job tells it; what counts most says the state of the job. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/job_json.h"
+#include "common/http/cluster.h"
+
+enum {
+    STEP_MS = 15000 /* between the moments that are compared for the expected end */
+};
+
+/* Words by which a peer says what it has of a job (agent/monitor/status.h), the least first, and what people read. Jobs
+ * that have ended well are no longer shown. */
+static const struct {
+    const char *has;
+    px_job_state state;
+} parts[] = {{"lost", PX_JOB_LOST},
+             {"works", PX_JOB_RUNNING},
+             {"keeps", PX_JOB_RUNNING},
+             {"waits", PX_JOB_WAITING},
+             {"runs", PX_JOB_RUNNING}};
+
+static int weigh (const char *has)
+{
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+        if (strcmp (parts[i].has, has) == 0)
+            return (int)i + 1;
+    }
+    return 0;
+}
+
+uint64_t job_key (const char *id)
+{
+    uint64_t key = UINT64_C (0xcbf29ce484222325); /* FNV-1a */
+    for (const char *at = id; *at; at++)
+        key = (key ^ (uint8_t)*at) * UINT64_C (0x100000001b3);
+    return *id ? key : 0;
+}
+
+static void add_number (json_t *to, const char *name, uint64_t value)
+{
+    json_object_set_new (to, name, json_integer ((json_int_t)(number_of (to, name) + value)));
+}
+
+static json_t *ensure_kind (json_t *kinds, json_int_t kind)
+{
+    json_t *at;
+    for (size_t i = 0; (at = json_array_get (kinds, i)); i++) {
+        if (json_integer_value (json_object_get (at, "kind")) == kind)
+            return at;
+    }
+    at = json_pack ("{s:I}", "kind", kind);
+    json_array_append_new (kinds, at);
+    return at;
+}
+
+static void join_kinds (json_t *to, const struct host *host, const json_t *from)
+{
+    const json_t *told;
+    for (size_t i = 0; (told = json_array_get (from, i)); i++) {
+        json_int_t kind = json_integer_value (json_object_get (told, "kind"));
+        uint64_t done = number_of (told, "done");
+        json_t *joined = ensure_kind (
+            to, kind >= 0 && kind < (json_int_t)host->n_kinds ? host->kinds[kind] : -1);
+        uint64_t before = number_of (joined, "done"),
+                 time_us = number_of (joined, "mean_us") * before;
+        time_us += number_of (told, "mean_us") * done;
+        add_number (joined, "done", done);
+        add_number (joined, "known", number_of (told, "known"));
+        add_number (joined, "failed", number_of (told, "failed"));
+        json_object_set_new (
+            joined, "mean_us",
+            json_integer ((json_int_t)(before + done ? time_us / (before + done) : 0)));
+    }
+}
+
+static bool says (const json_t *object, const char *name)
+{
+    return *text_of (object, name) || number_of (object, name);
+}
+
+/* The peer that runs the root knows best; others fill in what it does not say. */
+static void join (json_t *job, const struct host *host, const json_t *told)
+{
+    static const char *const facts[] = {"name", "submitter", "age_ms", "done", "known"},
+                             *const reasons[] = {"why", "bystanders"};
+    int weight = weigh (text_of (told, "has"));
+    bool counts_more = weight > (int)number_of (job, "weight");
+    for (size_t i = 0; i < sizeof facts / sizeof *facts; i++) {
+        if (says (told, facts[i]) && (counts_more || !says (job, facts[i])))
+            json_object_set (job, facts[i], json_object_get (told, facts[i]));
+    }
+    if (json_array_size (json_object_get (told, "points")))
+        json_object_set (job, "points", json_object_get (told, "points"));
+    join_kinds (json_object_get (job, "kinds"), host, json_object_get (told, "kinds"));
+    if (counts_more) {
+        json_object_set_new (job, "weight", json_integer (weight));
+        json_object_set_new (job, "state", json_string (job_json_state (parts[weight - 1].state)));
+    }
+    if (weight >= weigh ("waits")) { /* others know only why they do not do more */
+        for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
+            json_object_set (job, reasons[i], json_object_get (told, reasons[i]));
+        json_object_set (job, "host", json_object_get (host->told, "name"));
+    }
+    if (!strcmp (text_of (told, "submitter"), text_of (host->told, "name"))) {
+        json_object_set (job, "user", json_object_get (host->told, "user"));
+        json_object_set (job, "from", json_object_get (host->told, "host"));
+    }
+    add_number (job, "peers",
+                !strcmp (text_of (told, "has"), "works") ||
+                    !strcmp (text_of (told, "has"), "runs"));
+}
+
+static struct progress *find_progress (struct cluster *cluster, uint64_t key)
+{
+    struct progress *oldest = cluster->progress;
+    for (uint32_t i = 0; i < PROGRESS_MAX; i++) {
+        if (cluster->progress[i].job == key)
+            return &cluster->progress[i];
+        if (cluster->progress[i].seen_ms < oldest->seen_ms)
+            oldest = &cluster->progress[i];
+    }
+    *oldest = (struct progress){.job = key};
+    return oldest;
+}
+
+/* Expect the rest to take as long as the last subtasks did; before any have ended while somebody looked, as all did. */
+static void expect_end (struct cluster *cluster, json_t *job, uint64_t now_ms)
+{
+    uint64_t done = number_of (job, "done"), known = number_of (job, "known"),
+             age_ms = number_of (job, "age_ms");
+    struct progress *seen = find_progress (cluster, job_key (text_of (job, "id")));
+    if (!seen->begin_ms) /* kept, so that jobs do not change places */
+        seen->begin_ms = now_ms > age_ms ? now_ms - age_ms : 1;
+    json_object_set_new (job, "begin_ms", json_integer ((json_int_t)seen->begin_ms));
+    if (!seen->at_ms[1]) {
+        seen->at_ms[0] = seen->at_ms[1] = now_ms;
+        seen->done[0] = seen->done[1] = done;
+    }
+    uint64_t n = done - (done < seen->done[0] ? done : seen->done[0]),
+             span_ms = now_ms - seen->at_ms[0];
+    if (n < 2 || span_ms < STEP_MS / 5) {
+        n = done;
+        span_ms = age_ms;
+    }
+    if (n && known > done)
+        json_object_set_new (
+            job, "left_ms",
+            json_integer ((json_int_t)((double)span_ms / (double)n * (double)(known - done))));
+    if (now_ms - seen->at_ms[1] > STEP_MS) {
+        seen->at_ms[0] = seen->at_ms[1];
+        seen->done[0] = seen->done[1];
+        seen->at_ms[1] = now_ms;
+        seen->done[1] = done;
+    }
+    seen->seen_ms = now_ms;
+}
+
+/* A silent host may have lost its work long ago; only a root may still be there. */
+static void join_host (json_t *by_id, const struct host *host, bool is_silent)
+{
+    const json_t *told;
+    for (size_t i = 0; (told = json_array_get (json_object_get (host->told, "jobs"), i)); i++) {
+        const char *id = text_of (told, "id"), *has = text_of (told, "has");
+        if (!*id || !weigh (has) || (is_silent && strcmp (has, "runs") != 0))
+            continue;
+        json_t *job = json_object_get (by_id, id);
+        if (!job) {
+            job = json_pack ("{s:s, s:[]}", "id", id, "kinds");
+            json_object_set_new (by_id, id, job);
+        }
+        join (job, host, told);
+    }
+}
+
+/* The oldest first. */
+static int by_begin (const void *a, const void *b)
+{
+    const json_t *left = *(json_t *const *)a, *right = *(json_t *const *)b;
+    uint64_t left_ms = number_of (left, "begin_ms"), right_ms = number_of (right, "begin_ms");
+    return left_ms != right_ms ? (left_ms < right_ms ? -1 : 1)
+                               : strcmp (text_of (left, "id"), text_of (right, "id"));
+}
+
+/* Slots say best what runs: also those of peers that know little of the job. */
+static void count_running (const struct cluster *cluster, json_t *jobs, uint64_t now_ms)
+{
+    uint64_t keys[JOBS_MAX];
+    size_t n_jobs = json_array_size (jobs), at;
+    for (at = 0; at < n_jobs; at++)
+        keys[at] = job_key (text_of (json_array_get (jobs, at), "id"));
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        bool is_silent = now_ms - cluster->hosts[i]->heard_ms > silent_after_ms (cluster);
+        for (uint32_t k = 0; !is_silent && k < cluster->hosts[i]->n_lanes; k++) {
+            const struct lane *lane = &cluster->hosts[i]->lanes[k];
+            const struct bar *last = lane->n ? &lane->bars[lane->n - 1] : NULL;
+            for (at = 0; last && !last->end_ms && at < n_jobs && keys[at] != last->job;)
+                at++;
+            if (last && !last->end_ms && at < n_jobs)
+                add_number (
+                    ensure_kind (json_object_get (json_array_get (jobs, at), "kinds"), last->kind),
+                    "running", 1);
+        }
+    }
+}
+
+/* Only the peer that opens a branch counts its subtasks. If that one does not answer, its workers still tell how far
+ * the whole job is: that goes to the kind which they run. */
+static void count_by_hearsay (json_t *job)
+{
+    json_t *kinds = json_object_get (job, "kinds"), *only = json_array_get (kinds, 0);
+    if (*text_of (job, "host") || json_array_size (kinds) != 1 || number_of (only, "known"))
+        return;
+    json_object_set (only, "done", json_object_get (job, "done"));
+    json_object_set (only, "known", json_object_get (job, "known"));
+}
+
+/* The root of peer-run's commands has counted those that failed. They belong to the kind that runs them. */
+static void count_failed_commands (const struct cluster *cluster, json_t *job)
+{
+    json_t *kind, *root = NULL, *commands = NULL;
+    for (size_t i = 0; (kind = json_array_get (json_object_get (job, "kinds"), i)); i++) {
+        size_t place = (size_t)json_integer_value (json_object_get (kind, "kind"));
+        const char *name = json_string_value (json_array_get (cluster->kinds, place));
+        if (name && strcmp (name, "command.run") == 0)
+            commands = kind;
+        else if (name && strcmp (name, text_of (job, "name")) == 0)
+            root = kind;
+    }
+    if (!root || !commands)
+        return;
+    if (number_of (root, "failed") > number_of (commands, "failed"))
+        json_object_set (commands, "failed", json_object_get (root, "failed"));
+    json_object_set_new (root, "failed", json_integer (0));
+}
+
+json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
+{
+    json_t *by_id = json_object (), *list = json_array ();
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        uint64_t silent_ms = now_ms - cluster->hosts[i]->heard_ms;
+        if (silent_ms < WINDOW_MS / 10)
+            join_host (by_id, cluster->hosts[i], silent_ms > silent_after_ms (cluster));
+    }
+    uint32_t n = 0, n_all = (uint32_t)json_object_size (by_id);
+    json_t **jobs = calloc (n_all + 1, sizeof *jobs);
+    for (void *at = jobs ? json_object_iter (by_id) : NULL; at;
+         at = json_object_iter_next (by_id, at)) {
+        jobs[n] = json_object_iter_value (at);
+        expect_end (cluster, jobs[n++], now_ms);
+    }
+    if (jobs)
+        qsort (jobs, n, sizeof *jobs, by_begin);
+    for (uint32_t i = 0; i < n && i < JOBS_MAX; i++) {
+        json_object_del (jobs[i], "weight");
+        json_object_del (jobs[i], "begin_ms");
+        json_array_append (list, jobs[i]);
+    }
+    count_running (cluster, list, now_ms);
+    for (uint32_t i = 0; i < n && i < JOBS_MAX; i++) {
+        count_by_hearsay (jobs[i]);
+        count_failed_commands (cluster, jobs[i]);
+    }
+    *n_cut = n_all > JOBS_MAX ? n_all - JOBS_MAX : 0;
+    free (jobs);
+    json_decref (by_id);
+    return list;
+}

@@ -1,0 +1,140 @@
+/* Most metrics are the counters of PX_STATS. The name of a metric is that of the counter, with its unit and the endings
+ * that Prometheus wants. */
+#include "common/http/answer.h"
+
+#include <dirent.h>
+#include <inttypes.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "base/names.h"
+
+/* Counters that also fall. A new one of PX_STATS that does so is added here. */
+static const char *const gauges[] = {"peers_known",
+                                     "peers_unresponsive",
+                                     "slots",
+                                     "slots_used",
+                                     "leases",
+                                     "attempts_here",
+                                     "attempts_away",
+                                     "jobs",
+                                     "waiting",
+                                     "data_bytes",
+                                     NULL};
+
+static const struct {
+    const char *name, *text;
+    size_t offset;
+} stats[] = {
+#define ROW(name, text) {#name, text, offsetof (px_stats, name)},
+    PX_STATS (ROW)
+#undef ROW
+};
+
+static void write_head (FILE *to, const char *name, const char *type, const char *text)
+{
+    fprintf (to, "# HELP %s %s\n# TYPE %s %s\n", name, text, name, type);
+}
+
+static void write_stat (FILE *to, const char *name, const char *text, uint64_t value)
+{
+    char full[96];
+    size_t length = strlen (name);
+    bool gauge = pxi_names_find (gauges, name) >= 0,
+         is_time = length > 3 && strcmp (name + length - 3, "_ns") == 0;
+    snprintf (full, sizeof full, "peerexec_%.*s%s%s", (int)(is_time ? length - 3 : length), name,
+              is_time ? "_seconds" : "", gauge ? "" : "_total");
+    write_head (to, full, gauge ? "gauge" : "counter", text);
+    if (is_time)
+        fprintf (to, "%s %.6f\n", full, (double)value / 1e9);
+    else
+        fprintf (to, "%s %" PRIu64 "\n", full, value);
+}
+
+/* Write a label's value: whoever names a peer may use quotes. */
+static void write_label (FILE *to, const char *text)
+{
+    for (; *text; text++) {
+        if (*text == '\n')
+            fputs ("\\n", to);
+        else if (*text == '"' || *text == '\\')
+            fprintf (to, "\\%c", *text);
+        else
+            fputc (*text, to);
+    }
+}
+
+static void write_info (FILE *to, const px_peer *peer)
+{
+    write_head (to, "peerexec_info", "gauge", "version and name of the peer; always 1");
+    fputs ("peerexec_info{version=\"" PX_VERSION_TEXT "\",peer=\"", to);
+    write_label (to, px_peer_name (peer));
+    fputs ("\"} 1\n", to);
+}
+
+static unsigned count_files (void)
+{
+    unsigned n = 0;
+    DIR *folder = opendir ("/proc/self/fd");
+    while (folder && readdir (folder))
+        n++;
+    if (folder)
+        closedir (folder);
+    return n > 3 ? n - 3 : 0; /* without ".", ".." and the folder itself */
+}
+
+static uint64_t resident_bytes (void)
+{
+    uint64_t pages = 0;
+    FILE *file = fopen ("/proc/self/statm", "re");
+    if (file && fscanf (file, "%*u %" SCNu64, &pages) != 1)
+        pages = 0;
+    if (file)
+        fclose (file);
+    return pages * (uint64_t)sysconf (_SC_PAGESIZE);
+}
+
+static void write_process (FILE *to)
+{
+    struct rusage usage;
+    struct rlimit files;
+    getrusage (RUSAGE_SELF, &usage);
+    getrlimit (RLIMIT_NOFILE, &files);
+    write_head (to, "process_cpu_seconds_total", "counter",
+                "processor time of peerd, without the tasks");
+    fprintf (to, "process_cpu_seconds_total %.6f\n",
+             (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
+                 (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6);
+    write_head (to, "process_resident_memory_bytes", "gauge", "memory of peerd, without the tasks");
+    fprintf (to, "process_resident_memory_bytes %" PRIu64 "\n", resident_bytes ());
+    write_head (to, "process_open_fds", "gauge", "open file descriptors of peerd");
+    fprintf (to, "process_open_fds %u\n", count_files ());
+    write_head (to, "process_max_fds", "gauge", "most file descriptors that peerd may open");
+    fprintf (to, "process_max_fds %" PRIu64 "\n", (uint64_t)files.rlim_cur);
+}
+
+char *metrics_write (px_peer *peer, size_t *size)
+{
+    char *text = NULL;
+    px_stats values = {.size = sizeof values};
+    FILE *to = open_memstream (&text, size);
+    if (!to)
+        return NULL;
+    px_peer_stats (peer, &values);
+    write_info (to, peer);
+    for (size_t i = 0; i < sizeof stats / sizeof *stats; i++) {
+        uint64_t value;
+        memcpy (&value, (const char *)&values + stats[i].offset, sizeof value);
+        write_stat (to, stats[i].name, stats[i].text, value);
+    }
+    write_process (to);
+    bool written = !ferror (to);
+    if (fclose (to) == 0 && written)
+        return text;
+    free (text);
+    return NULL;
+}

@@ -1,0 +1,227 @@
+/* The cluster as JSON, of a size that does not grow with what runs: docs/metrics.md lists its members.
+ *
+ * Most bytes are bars, so these are written directly. If a lane has more bars than there is room for, then short ones
+ * that follow each other closely are joined. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "common/http/cluster.h"
+
+enum { SHOWN_LANES_MAX = 128, SHOWN_BARS_MAX = 6000, SHOWN_HOSTS_MAX = 1024, GONE_MAX = 50 };
+
+static const char *state_of (const struct host *host, bool is_silent)
+{
+    return is_silent                            ? "silent"
+           : is_set (host->told, "draining")    ? "leaving"
+           : is_set (host->told, "host_busy")   ? "paused"
+           : is_set (host->told, "files_short") ? "short of files"
+                                                : "ready";
+}
+
+/* [[kind, how many run], ...]. No task is known to run on a host that does not answer. */
+static json_t *count_runs (const struct host *host, bool is_silent)
+{
+    int32_t kinds[32];
+    json_int_t counts[32];
+    uint32_t n = 0;
+    for (uint32_t i = 0; !is_silent && i < host->n_lanes; i++) {
+        const struct lane *at = &host->lanes[i];
+        uint32_t k = 0;
+        if (!at->n || at->bars[at->n - 1].end_ms)
+            continue;
+        while (k < n && kinds[k] != at->bars[at->n - 1].kind)
+            k++;
+        if (k == n && n < 32) {
+            kinds[n] = at->bars[at->n - 1].kind;
+            counts[n++] = 0;
+        }
+        if (k < n)
+            counts[k]++;
+    }
+    json_t *list = json_array ();
+    for (uint32_t k = 0; k < n; k++)
+        json_array_append_new (list, json_pack ("[i, I]", kinds[k], counts[k]));
+    return list;
+}
+
+static json_t *make_host (const struct host *host, bool is_silent, const json_t *slow)
+{
+    char machine[64];
+    static const char *const copied[] = {"name",   "version", "slots",      "slots_used",
+                                         "age_ms", "why",     "memory",     "distribution_permille",
+                                         "host",   "user",    "shares_host"};
+    json_t *made =
+        json_pack ("{s:s, s:s, s:I, s:o, s:b, s:b}", "address", host->address, "state",
+                   state_of (host, is_silent), "heard_ms", (json_int_t)host->heard_ms, "runs",
+                   count_runs (host, is_silent), "older", !json_object_get (host->told, "clock_ms"),
+                   "guest", is_set (host->told, "guest"));
+    for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
+        json_object_set (made, copied[i], json_object_get (host->told, copied[i]));
+    if (is_silent)
+        json_object_set_new (made, "slots_used", json_integer (0));
+    json_object_set_new (made, "machine",
+                         json_string (cluster_machine (host->told, host->address, machine)));
+    json_object_set (made, "slow", json_object_get (slow, text_of (host->told, "name")));
+    return made;
+}
+
+static bool is_there (const struct cluster *cluster, const char *name)
+{
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        if (strcmp (text_of (cluster->hosts[i]->told, "name"), name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The own peer's list will do: each member of a cluster hears who is gone. */
+static json_t *make_gone (const struct cluster *cluster)
+{
+    const json_t *told;
+    json_t *list = json_array ();
+    for (size_t i = 0;
+         (told = json_array_get (
+              json_object_get (cluster->n_hosts ? cluster->hosts[0]->told : NULL, "gone"), i));
+         i++) {
+        if (json_array_size (list) < GONE_MAX && !is_there (cluster, text_of (told, "name")))
+            json_array_append (list, (json_t *)told);
+    }
+    return list;
+}
+
+static bool has_answered (const struct cluster *cluster, const json_t *peer)
+{
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        if (strcmp (cluster->hosts[i]->address, text_of (peer, "address")) == 0)
+            return true;
+    }
+    return is_there (cluster, text_of (peer, "name"));
+}
+
+/* List the peers that the own one knows, and that have never answered. A first answer may still be on its way. */
+static json_t *make_unreached (const struct cluster *cluster, uint64_t now_ms)
+{
+    const json_t *peer, *own = cluster->n_hosts ? cluster->hosts[0]->told : NULL;
+    json_t *list = json_array ();
+    bool is_due = now_ms - cluster->began_ms > silent_after_ms (cluster);
+    for (size_t i = 0; is_due && (peer = json_array_get (json_object_get (own, "peers"), i)); i++) {
+        if (json_array_size (list) < GONE_MAX && !is_set (peer, "leaving") &&
+            !has_answered (cluster, peer))
+            json_array_append_new (
+                list, json_pack ("{s:s, s:s, s:s}", "name", text_of (peer, "name"), "address",
+                                 text_of (peer, "address"), "why", cluster_why_unreached (peer)));
+    }
+    return list;
+}
+
+/* Two bars that are shorter than this together, with a gap that nobody would see, become one. */
+static bool belongs_to (const struct bar *last, const struct bar *next, uint64_t shortest_ms)
+{
+    return last->end_ms && next->end_ms && next->end_ms - last->begin_ms < shortest_ms &&
+           next->begin_ms - last->end_ms <= shortest_ms / 4;
+}
+
+static int32_t find_job (const uint64_t *jobs, uint32_t n_jobs, uint64_t key)
+{
+    for (uint32_t i = 0; key && i < n_jobs; i++) {
+        if (jobs[i] == key)
+            return (int32_t)i;
+    }
+    return -1;
+}
+
+/* Write the bars of a slot. An open bar ends at `silent_since_ms`, which is 0 if its host answers. */
+static void write_lane (FILE *to, const struct lane *lane, uint32_t n_max, const uint64_t *jobs,
+                        uint32_t n_jobs, uint64_t silent_since_ms)
+{
+    uint64_t shortest_ms = lane->n > n_max ? 2 * WINDOW_MS / n_max : 0;
+    for (uint32_t i = 0, n = 0; i < lane->n; n++) {
+        struct bar shown = lane->bars[i++];
+        for (; i < lane->n && belongs_to (&shown, &lane->bars[i], shortest_ms); i++) {
+            const struct bar *next = &lane->bars[i];
+            if (next->end_ms - next->begin_ms > shown.end_ms - shown.begin_ms)
+                shown.kind = next->kind;
+            shown.end_ms = next->end_ms;
+            shown.n += next->n;
+        }
+        if (!shown.end_ms && silent_since_ms)
+            shown.end_ms = silent_since_ms > shown.begin_ms ? silent_since_ms : shown.begin_ms;
+        fprintf (to, "%s[%d,%d,%" PRIu64 ",%" PRIu64 ",%" PRIu64 "]", n ? "," : "", shown.kind,
+                 find_job (jobs, n_jobs, shown.job), shown.begin_ms, shown.end_ms, shown.n);
+    }
+}
+
+/* Return how many there was no room for. Each host has a part of the room, so none is missing. */
+static uint32_t write_lanes (FILE *to, const struct cluster *cluster, const uint64_t *jobs,
+                             uint32_t n_jobs, uint64_t now_ms)
+{
+    uint32_t n_all = 0, n_shown = 0, n_hosts = cluster->n_hosts ? cluster->n_hosts : 1;
+    for (uint32_t i = 0; i < cluster->n_hosts; i++)
+        n_all += cluster->hosts[i]->n_lanes;
+    uint32_t n_each = n_all <= SHOWN_LANES_MAX ? LANES_MAX : SHOWN_LANES_MAX / n_hosts + 1;
+    uint32_t n_bars = SHOWN_BARS_MAX / (n_all < SHOWN_LANES_MAX ? n_all + 1 : SHOWN_LANES_MAX);
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        const struct host *host = cluster->hosts[i];
+        bool is_silent = now_ms - host->heard_ms > silent_after_ms (cluster);
+        for (uint32_t k = 0; k < host->n_lanes && k < n_each && n_shown < SHOWN_LANES_MAX; k++) {
+            fprintf (to, "%s{\"host\":%u,\"slot\":%u,\"bars\":[", n_shown++ ? "," : "", i, k);
+            write_lane (to, &host->lanes[k], n_bars, jobs, n_jobs, is_silent ? host->heard_ms : 0);
+            fputs ("]}", to);
+        }
+    }
+    return n_all - n_shown;
+}
+
+static uint32_t add_hosts (json_t *to, const struct cluster *cluster, uint64_t now_ms)
+{
+    json_t *hosts = json_array (), *slow = cluster_slow (cluster);
+    uint64_t slots, slots_used;
+    for (uint32_t i = 0; i < cluster->n_hosts && i < SHOWN_HOSTS_MAX; i++) {
+        const struct host *at = cluster->hosts[i];
+        json_array_append_new (
+            hosts, make_host (at, now_ms - at->heard_ms > silent_after_ms (cluster), slow));
+    }
+    json_decref (slow);
+    cluster_count_slots (cluster, now_ms, &slots, &slots_used);
+    json_object_set_new (to, "slots", json_integer ((json_int_t)slots));
+    json_object_set_new (to, "slots_used", json_integer ((json_int_t)slots_used));
+    json_object_set_new (to, "unreached", make_unreached (cluster, now_ms));
+    json_object_set_new (to, "failures_cut", json_integer (cluster->n_failures_cut));
+    json_object_set (to, "failures", cluster->failures);
+    json_object_set_new (to, "hosts", hosts);
+    return cluster->n_hosts > SHOWN_HOSTS_MAX ? cluster->n_hosts - SHOWN_HOSTS_MAX : 0;
+}
+
+char *snapshot_write (struct cluster *cluster, uint64_t now_ms, size_t *size)
+{
+    char *text = NULL;
+    uint32_t n_jobs_cut, n_jobs;
+    uint64_t keys[PROGRESS_MAX];
+    FILE *to = open_memstream (&text, size);
+    json_t *jobs = to ? jobs_join (cluster, now_ms, &n_jobs_cut) : NULL;
+    if (!jobs)
+        return NULL;
+    for (n_jobs = 0; n_jobs < json_array_size (jobs) && n_jobs < PROGRESS_MAX; n_jobs++)
+        keys[n_jobs] = job_key (text_of (json_array_get (jobs, n_jobs), "id"));
+    json_t *rest = json_pack (
+        "{s:I, s:s, s:I, s:I, s:i, s:i, s:O, s:o, s:I, s:o}", "number", (json_int_t)cluster->number,
+        "problem", cluster->problem, "now_ms", (json_int_t)now_ms, "unix_ms",
+        (json_int_t)(pxi_clock_unix_ns () / 1000000), "window_ms", WINDOW_MS, "silent_ms",
+        (int)silent_after_ms (cluster), "kinds", cluster->kinds, "jobs", jobs, "jobs_cut",
+        (json_int_t)n_jobs_cut, "gone", make_gone (cluster));
+    json_object_set_new (rest, "hosts_cut", json_integer (add_hosts (rest, cluster, now_ms)));
+    fputs ("{\"lanes\":[", to);
+    uint32_t n_lanes_cut = write_lanes (to, cluster, keys, n_jobs, now_ms);
+    fprintf (to, "],\"lanes_cut\":%u,", n_lanes_cut);
+    json_dumpf (rest, to, JSON_COMPACT | JSON_EMBED);
+    fputc ('}', to);
+    json_decref (rest);
+    bool written = !ferror (to);
+    if (fclose (to) == 0 && written)
+        return text;
+    free (text);
+    return NULL;
+}

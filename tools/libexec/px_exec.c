@@ -1,0 +1,230 @@
+/* px_exec: the process in which a peer runs the tasks of a module. Started by peers, never by hand.
+ *
+ * It is two processes: exec/reaper.h. It divides while it is small, so it does not link with the library, which brings
+ * thirty others, but loads it afterwards. If the module lies in a program, one of the two processes becomes that
+ * program: exec/execute.c.
+ *
+ * Here are the limits and the environment of tasks; exec/serve.h runs them. */
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/files.h"
+#include "common/rights.h"
+#include "libexec/library.h"
+#include "libexec/reaper.h"
+#include "libexec/serve.h"
+
+typedef struct settings {
+    const char *module;
+    const char *program; /* that has the module inside; NULL = none */
+    const char *inside;  /* px_program.so; NULL = it lies beside px_exec */
+    int has_files;       /* that came with the program or module, in the folder of its file */
+    uint64_t key;
+    int marks;
+    pxi_limits limits;
+    const char *user; /* that tasks run as; NULL = the peer's */
+    int is_confined;
+    int is_trial; /* the arguments that follow are files: see try_rights () */
+} settings;
+
+enum { MODULE, PROGRAM, INSIDE, USER, KEY, MEMORY, PROCESSES, TIME, FILES, VALUES };
+
+static uint64_t number_of (const char *text, int base)
+{
+    return text ? strtoull (text, NULL, base) : 0;
+}
+
+static bool read_settings (int argc, char **argv, settings *to)
+{
+    const char *values[VALUES] = {0};
+    const struct option known[] = {{"files", no_argument, &to->has_files, 1},
+                                   {"marks", no_argument, &to->marks, 1},
+                                   {"confine", no_argument, &to->is_confined, 1},
+                                   {"try", no_argument, &to->is_trial, 1},
+                                   {"module", required_argument, NULL, MODULE},
+                                   {"program", required_argument, NULL, PROGRAM},
+                                   {"inside", required_argument, NULL, INSIDE},
+                                   {"task-user", required_argument, NULL, USER},
+                                   {"key", required_argument, NULL, KEY},
+                                   {"job-memory", required_argument, NULL, MEMORY},
+                                   {"job-processes", required_argument, NULL, PROCESSES},
+                                   {"task-ms", required_argument, NULL, TIME},
+                                   {"task-files", required_argument, NULL, FILES},
+                                   {0}};
+    for (int option; (option = getopt_long (argc, argv, "", known, NULL)) != -1;) {
+        if (option == '?')
+            return false;
+        if (optarg)
+            values[option] = optarg;
+    }
+    to->module = values[MODULE];
+    to->program = values[PROGRAM];
+    to->inside = values[INSIDE];
+    to->user = values[USER];
+    to->key = number_of (values[KEY], 16);
+    to->limits.job_memory_mib = number_of (values[MEMORY], 10);
+    to->limits.job_processes = (uint32_t)number_of (values[PROCESSES], 10);
+    to->limits.task_ms = number_of (values[TIME], 10);
+    to->limits.task_files = (uint32_t)number_of (values[FILES], 10);
+    return to->is_trial || (!to->module != !to->program && optind == argc);
+}
+
+/* Look at a process that has the user of tasks as the reaper will. Return what cannot be counted; NULL = nothing. */
+static const char *try_counting (const settings *from, const user *tasks)
+{
+    char byte;
+    int ends[2];
+    if (!tasks->name || socketpair (AF_UNIX, SOCK_STREAM, 0, ends) != 0)
+        return NULL;
+    pid_t child = fork ();
+    if (child == 0) { /* it stays until this process closes its end */
+        close (ends[0]);
+        bool is_ready = user_become (tasks) && write (ends[1], "", 1) == 1;
+        _exit (is_ready && read (ends[1], &byte, 1) == 0 ? 0 : 1);
+    }
+    close (ends[1]);
+    const char *lack =
+        child > 0 && read (ends[0], &byte, 1) == 1 ? usage_lack (&from->limits, child) : NULL;
+    close (ends[0]);
+    if (child > 0)
+        waitpid (child, NULL, 0);
+    return lack;
+}
+
+/* For a peer that opens: give up rights as an executor does, and try to read the modules. Print, for people, why tasks
+ * cannot run in this way, or what this host cannot keep them from. */
+static int try_rights (const settings *from, char *const *files)
+{
+    user tasks;
+    library_functions library;
+    int judge;
+    if (!user_find (&tasks, from->user))
+        return 1;
+    const char *uncounted = try_counting (from, &tasks);
+    if (!user_become (&tasks)) {
+        fprintf (stderr, "cannot run tasks as '%s': %s\n", tasks.name, strerror (errno));
+        return 1;
+    }
+    const char *lack = from->is_confined ? confine (&judge) : NULL;
+    for (; *files; files++) {
+        if (access (*files, R_OK) != 0) {
+            fprintf (stderr, "tasks cannot read %s: %s\n", *files, strerror (errno));
+            return 1;
+        }
+    }
+    if (!library_load (&library)) {
+        fprintf (stderr, "tasks cannot use the library: %s\n", dlerror ());
+        return 1;
+    }
+    if (lack)
+        fprintf (stderr, "tasks are not fully confined: %s\n", lack);
+    if (uncounted)
+        fprintf (stderr, "%s\n", uncounted);
+    return 0;
+}
+
+static void limit (__rlimit_resource_t what, rlim_t most)
+{
+    const struct rlimit both = {most, most};
+    setrlimit (what, &both);
+}
+
+/* A program that a task has started may open /dev/stderr: the pipe to the peer, which another user has made. Only
+ * processes that may look into this one get that far. */
+static void open_outputs (void)
+{
+    for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++) {
+        if (fchmod (fd, S_IRUSR | S_IWUSR | S_IWGRP | S_IWOTH) != 0)
+            perror ("px_exec: cannot open standard output to tasks");
+    }
+}
+
+/* Our own files are no affair of what tasks start. A program still needs them when it begins. */
+static void close_to_tasks (const settings *from)
+{
+    for (int fd = PX_EXECUTOR_FD_PAGE; fd < PX_EXECUTOR_FD_PIPE + PXI_PROGRAM_FDS_MAX; fd++)
+        fcntl (fd, F_SETFD, from->program ? 0 : FD_CLOEXEC);
+}
+
+/* The page is there before the process divides, since both halves write to it. */
+static px_executor_page *divide (const settings *from, beginning *program, scratch *folder,
+                                 size_t *page_size)
+{
+    user tasks;
+    px_executor_page *page = page_map (page_size);
+    if (!from->program)
+        close (PX_EXECUTOR_FD_PAGE);
+    close_to_tasks (from);
+    if (!user_find (&tasks, from->user))
+        return NULL;
+    if (from->marks && tasks.name)
+        open_outputs ();
+    const reaper_plan plan = {.limits = &from->limits,
+                              .verdict = page ? (void *)((char *)page + PXI_VERDICT_OFFSET) : NULL,
+                              .user = &tasks,
+                              .is_confined = from->is_confined != 0,
+                              .program = from->program ? program : NULL};
+    if (!page || (from->program && !begin_watch (program, page)) ||
+        !reaper_divide (&plan, folder)) {
+        perror ("px_exec: cannot start a second process");
+        return NULL;
+    }
+    return page;
+}
+
+static _Noreturn void become (const settings *from, const beginning *program, const scratch *folder)
+{
+    program->to->size = sizeof *program->to;
+    program->to->key = from->key;
+    program->to->task_ms = from->limits.task_ms;
+    program->to->marks = (uint32_t)from->marks;
+    program->to->has_folder = folder->path[0] != '\0';
+    program->to->has_files = (uint32_t)from->has_files;
+    execute (from->program, from->inside, program);
+}
+
+int main (int argc, char **argv)
+{
+    settings given = {0};
+    beginning program;
+    scratch folder;
+    if (!read_settings (argc, argv, &given)) {
+        fputs ("px_exec runs tasks for a peer, which starts it: see peerd --help\n", stderr);
+        return 2;
+    }
+    if (given.is_trial)
+        return try_rights (&given, argv + optind);
+    limit (RLIMIT_CORE, 0);
+    files_restore_limit ();
+    size_t page_size;
+    px_executor_page *page = divide (&given, &program, &folder, &page_size);
+    if (!page)
+        _exit (1);
+    if (folder.path[0])
+        setenv ("TMPDIR", folder.path, 1);
+    if (given.limits.task_files)
+        limit (RLIMIT_NOFILE, given.limits.task_files);
+    if (given.program)
+        become (&given, &program, &folder);
+    /* A peer that goes on after an upgrade has us load its own library by a descriptor of its own. */
+    library_forget ("LD_PRELOAD");
+    library_forget ("LD_LIBRARY_PATH");
+    serve (&(serve_plan){.path = given.module,
+                         .files = given.has_files ? given.module : NULL,
+                         .key = given.key,
+                         .task_ms = given.limits.task_ms,
+                         .marks = given.marks != 0,
+                         .page = page,
+                         .page_size = page_size,
+                         .folder = &folder});
+}

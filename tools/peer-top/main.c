@@ -1,0 +1,256 @@
+/* peer-top: what every peer in reach does now. Asks the given peers, and every peer that they name. */
+#include <inttypes.h>
+#include <jansson.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/monitor/status.h"
+#include "base/clock.h"
+#include "base/names.h"
+#include "cli/cluster.h"
+#include "common/files.h"
+#include "cli/options.h"
+#include "cli/output.h"
+#include "peer-top/screen.h"
+#include "peer-top/top.h"
+
+enum { EXIT_DONE = 0, EXIT_NOBODY = 1, EXIT_USAGE = 2, EXIT_FEWER = 3 };
+enum { PERIOD_MS = 1000 };
+#define ASK_NS UINT64_C (1000000000)
+
+struct settings {
+    struct asked asked;
+    bool once, json, only;
+    const char *sort, *filter;
+    uint64_t expect;
+};
+
+#define AT(member) offsetof (struct settings, member)
+static const option_entry ENTRIES[] = {
+    ASKED_ENTRIES (AT (asked)),
+    {FLAG ("once", AT (once),
+           "print the status once and exit, instead of refreshing every second")},
+    {FLAG ("only", AT (only), "query only the peers of --join, not the rest of the cluster")},
+    {TEXT ("sort", AT (sort), "KEY", "sort peers and jobs by name, busy, memory, age or done")},
+    {TEXT ("filter", AT (filter), "TEXT", "show only peers and jobs whose name contains TEXT")},
+    {NUMBER ("expect", AT (expect), "N", 1, PXI_STATUS_PEERS_MAX,
+             "health check: print one line, and exit with 3 if fewer than N peers respond")},
+    {FLAG ("json", AT (json), "print the status of all peers as a JSON array")},
+};
+
+static const option_table TABLE = {
+    .program = "peer-top",
+    .usage = "[--join ADDRESS] [OPTION]...",
+    .purpose = "Monitor a cluster: its peers, slots, jobs and recent failures.",
+    .entries = ENTRIES,
+    .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
+    .epilogue =
+        "Keys: ? explains the columns, s changes the sort order, the arrows scroll, q quits.\n"
+        "FREE is free memory, and COST% the share of slot time spent on distribution overhead.\n"
+        "Flags of a peer: B paused by its owner (--busy-file, --load-max); L leaving; F refusing\n"
+        "connections because it has reached its limit of open files.\n"
+        "The last table compares each task's estimated and measured run time.\n"
+        "Exit codes: 0 success; 1 no peer responded; 2 invalid options, or the output could not "
+        "be\n"
+        "written; 3 fewer peers than --expect.\n",
+    .lost = EXIT_USAGE,
+};
+
+static const char *const orders[] = {"name", "busy", "memory", "age", "done", NULL};
+
+static void collect (void *context, const char *address, const json_t *answer)
+{
+    json_array_append (context, (json_t *)answer);
+}
+
+static void take_activity (void *context, const char *address, const json_t *answer)
+{
+    struct top *top = context;
+    cluster_take (&top->cluster, address, answer, pxi_clock_ns () / PXI_MS);
+    if (json_object_get (answer, "clock_ms")) /* an older peer has answered with everything */
+        json_object_set (top->activity, text_of (answer, "id"), (json_t *)answer);
+}
+
+/* Ask about everything, and then those that have answered about their activity. */
+static px_err ask (const struct settings *settings, struct top *top, char *why)
+{
+    const pxi_status_question activity = {
+        .about = PXI_STATUS_ACTIVITY, .answer = take_activity, .context = top};
+    const pxi_status_question question = {.next = settings->expect ? NULL : &activity,
+                                          .wants_views = settings->json,
+                                          .addresses = settings->asked.join.items,
+                                          .n_addresses = settings->asked.join.n,
+                                          .is_any_enough = settings->asked.is_any_enough,
+                                          .reach = !settings->only,
+                                          .key = settings->asked.key,
+                                          .timeout_ns = ASK_NS,
+                                          .answer = collect,
+                                          .context = top->answers};
+    json_array_clear (top->answers);
+    json_object_clear (top->activity);
+    px_err err = pxi_status_collect (&question, NULL, NULL, why);
+    top->now_ms = pxi_clock_ns () / PXI_MS;
+    return err;
+}
+
+static bool is_usage (px_err err)
+{
+    return err == PX_EADDRESS || err == PX_ECONFIG;
+}
+
+static void summarize (const struct top *top, struct text *text)
+{
+    uint64_t slots, used;
+    cluster_count_slots (&top->cluster, top->now_ms, &slots, &used);
+    text_section (text, 1, "%s", "");
+    text_row (text, "%zu peers answer, %" PRIu64 " of %" PRIu64 " slots busy; by %s%s%s%s",
+              json_array_size (top->answers), used, slots, orders[top->order],
+              top->filter ? "; only " : "", top->filter ? top->filter : "",
+              top->is_live ? "; ? explains the words" : "");
+}
+
+static struct text make_text (struct top *top)
+{
+    struct text text = {.n = 0};
+    summarize (top, &text);
+    if (top->explains) {
+        glossary_write (&text);
+        return text;
+    }
+    jobs_write (top, &text);
+    peers_write (top, &text);
+    details_write (top, &text);
+    return text;
+}
+
+/* Each answer gets what the peer has told of its activity. */
+static void print_json (const struct top *top)
+{
+    json_t *peer;
+    for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
+        json_object_set (peer, "activity", (json_t *)top_told (top, peer));
+    json_dumpf (top->answers, stdout, JSON_INDENT (2));
+    printf ("\n");
+    output_send ();
+}
+
+/* Print the line that Nagios and the like read. Programs that are there for their own jobs only are no members. */
+static int report_expected (const struct top *top, uint64_t expected)
+{
+    const json_t *peer;
+    uint64_t n = 0;
+    for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
+        n += !is_set (peer, "guest");
+    printf ("PEEREXEC %s - %" PRIu64 " of %" PRIu64 " peers answer | peers=%" PRIu64 ";;%" PRIu64
+            ":;0\n",
+            n < expected ? "CRITICAL" : "OK", n, expected, n, expected);
+    return n < expected ? EXIT_FEWER : EXIT_DONE;
+}
+
+static int show_once (const struct settings *settings, struct top *top)
+{
+    char why[PX_WHY_SIZE] = "";
+    px_err err = ask (settings, top, why);
+    if (settings->expect && !is_usage (err))
+        return report_expected (top, settings->expect);
+    if (err != PX_OK) {
+        output_tell ("peer-top: %s\n", *why ? why : px_err_text (err));
+        return is_usage (err) ? EXIT_USAGE : EXIT_NOBODY;
+    }
+    if (settings->json) {
+        print_json (top);
+        return EXIT_DONE;
+    }
+    struct text text = make_text (top);
+    screen_print (&text);
+    text_free (&text);
+    return EXIT_DONE;
+}
+
+/* Obey keys until it is time to ask again. False: the user has had enough. */
+static bool attend (struct top *top, uint32_t *first)
+{
+    uint64_t until_ms = top->now_ms + PERIOD_MS;
+    for (uint64_t now_ms; (now_ms = pxi_clock_ns () / PXI_MS) < until_ms;) {
+        struct text text = make_text (top);
+        uint32_t n_lines = text_lines (&text);
+        *first = *first < n_lines ? *first : n_lines - 1;
+        screen_show (&text, *first);
+        text_free (&text);
+        enum screen_key key = screen_wait ((int)(until_ms - now_ms));
+        if (key == KEY_QUIT)
+            return false;
+        if (key == KEY_SORT)
+            top->order = (top->order + 1) % ORDERS;
+        top->explains ^= key == KEY_HELP;
+        *first += key == KEY_DOWN;
+        *first -= key == KEY_UP && *first > 0;
+    }
+    return true;
+}
+
+static int show_live (const struct settings *settings, struct top *top)
+{
+    uint32_t first = 0;
+    top->is_live = true;
+    char why[PX_WHY_SIZE] = "";
+    while (attend (top, &first)) {
+        px_err err = ask (settings, top, why);
+        if (err != PX_OK) {
+            output_tell_lines ("\npeer-top: %s\n", *why ? why : px_err_text (err));
+            return is_usage (err) ? EXIT_USAGE : EXIT_NOBODY;
+        }
+        cluster_forget (&top->cluster, top->now_ms);
+    }
+    return EXIT_DONE;
+}
+
+static bool find_order (const char *name, enum top_order *order)
+{
+    int found = name ? pxi_names_find (orders, name) : 0;
+    *order = (enum top_order)found;
+    if (found < 0)
+        output_tell ("peer-top: --sort %s: it is name, busy, memory, age or done\n", name);
+    return found >= 0;
+}
+
+static int run (const struct settings *settings, struct top *top)
+{
+    int code = show_once (settings, top);
+    if (settings->once || settings->expect || code != EXIT_DONE)
+        return code;
+    if (!settings->json && screen_begin ())
+        return show_live (settings, top);
+    while (code == EXIT_DONE && output_send ()) {
+        poll (NULL, 0, PERIOD_MS);
+        code = show_once (settings, top);
+    }
+    return code;
+}
+
+int main (int argc, char **argv)
+{
+    static struct settings settings;
+    static struct top top;
+    int code;
+    if (!asked_read (&TABLE, argc, argv, &settings, &settings.asked, &code))
+        return code;
+    if (!find_order (settings.sort, &top.order))
+        return EXIT_USAGE;
+    top.filter = settings.filter;
+    top.reaches = !settings.only;
+    top.answers = json_array ();
+    top.activity = json_object ();
+    if (!top.answers || !top.activity || !cluster_init (&top.cluster)) {
+        output_tell ("peer-top: %s\n", px_err_text (PX_ENOMEM));
+        return EXIT_NOBODY;
+    }
+    files_raise_limit ();
+    code = run (&settings, &top);
+    json_decref (top.answers);
+    json_decref (top.activity);
+    cluster_fini (&top.cluster);
+    return code;
+}

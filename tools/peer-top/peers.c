@@ -1,0 +1,115 @@
+/* A row for each peer that answers, and one for each that others know and that does not. */
+#include "peer-top/top.h"
+
+static uint64_t available (const struct top *top, const json_t *peer)
+{
+    return number_of (json_object_get (top_told (top, peer), "memory"), "available_bytes");
+}
+
+static double place (const struct top *top, const json_t *peer)
+{
+    double slots = (double)top_number (peer, "slots"),
+           used = (double)top_number (peer, "slots_used");
+    return top->order == ORDER_BUSY     ? (slots > 0 ? used / slots : 0)
+           : top->order == ORDER_MEMORY ? -(double)available (top, peer)
+           : top->order == ORDER_AGE    ? (double)top_number (peer, "age_ms")
+           : top->order == ORDER_DONE
+               ? (double)top_number (json_object_get (peer, "stats"), "subtasks_run")
+               : 0;
+}
+
+static const char *machine_of (const json_t *peer, char text[64])
+{
+    return cluster_machine (peer, text_of (peer, "address"), text);
+}
+
+/* Only the first peer of a host has its name. */
+static void write_peer (const struct top *top, const json_t *peer, const char *host,
+                        const json_t *slow, struct text *text)
+{
+    const char *how = text_of (slow, text_of (peer, "name"));
+    const json_t *stats = json_object_get (peer, "stats"), *told = top_told (top, peer);
+    char marks[4] = "", memory[16] = "", share[16] = "";
+    snprintf (marks, sizeof marks, "%s%s%s", is_set (peer, "host_busy") ? "B" : "",
+              is_set (peer, "draining") ? "L" : "", is_set (peer, "files_short") ? "F" : "");
+    if (json_object_get (told, "memory"))
+        top_bytes (available (top, peer), memory);
+    if (json_object_get (told, "distribution_permille"))
+        snprintf (share, sizeof share, "%.1f",
+                  (double)top_number (told, "distribution_permille") / 10);
+    text_row (text, "%-22s %-12s %-26s %3lld/%-3lld %4zu %9lld %9lld %6lld %6s %5s %-3s %s%s%s",
+              text_of (peer, "name"), host, text_of (peer, "address"),
+              top_number (peer, "slots_used"), top_number (peer, "slots"),
+              json_array_size (json_object_get (peer, "jobs")), top_number (stats, "subtasks_run"),
+              top_number (stats, "subtasks_sent"), top_number (stats, "attempts_redone"), memory,
+              share, marks, how, *how ? "; " : "", text_of (peer, "why"));
+}
+
+/* Return the peers that any peer knows and that have not answered, by id. One that some peer hears counts as heard. */
+static json_t *find_silent (const struct top *top)
+{
+    const json_t *answer;
+    json_t *silent = json_object (), *peer;
+    for (size_t i = 0; (answer = json_array_get (top->answers, i)); i++) {
+        for (size_t k = 0; (peer = json_array_get (json_object_get (answer, "peers"), k)); k++) {
+            const json_t *known = json_object_get (silent, text_of (peer, "id"));
+            if (!known || number_of (peer, "heard_ms_ago") < number_of (known, "heard_ms_ago"))
+                json_object_set (silent, text_of (peer, "id"), peer);
+        }
+    }
+    for (size_t i = 0; (answer = json_array_get (top->answers, i)); i++)
+        json_object_del (silent, text_of (answer, "id"));
+    return silent;
+}
+
+/* With --only, other peers were not asked. */
+static void write_silent (const struct top *top, struct text *text)
+{
+    json_t *silent = find_silent (top);
+    for (void *at = json_object_iter (silent); at; at = json_object_iter_next (silent, at)) {
+        char age[16], why[64];
+        const json_t *peer = json_object_iter_value (at);
+        bool is_lost = is_set (peer, "unresponsive");
+        snprintf (why, sizeof why, "unresponsive, heard %s ago",
+                  top_age (number_of (peer, "heard_ms_ago"), age));
+        if ((is_lost || (top->reaches && !is_set (peer, "leaving"))) &&
+            top_wants (top, text_of (peer, "name")))
+            text_row (text, "%-22s %-12s %-26s %s", text_of (peer, "name"), "?",
+                      text_of (peer, "address"), is_lost ? why : cluster_why_unreached (peer));
+    }
+    json_decref (silent);
+}
+
+/* Return the peers as lists by host. Hosts are in the order of their first peers. */
+static json_t *group (const struct top *top)
+{
+    char machine[64];
+    json_t *sorted = top_sorted (top->answers, "name", place, top), *hosts = json_object (), *peer;
+    for (size_t i = 0; (peer = json_array_get (sorted, i)); i++) {
+        if (!top_wants (top, text_of (peer, "name")) && !top_wants (top, text_of (peer, "host")))
+            continue;
+        if (!json_object_get (hosts, machine_of (peer, machine)))
+            json_object_set_new (hosts, machine, json_array ());
+        json_array_append (json_object_get (hosts, machine), peer);
+    }
+    json_decref (sorted);
+    return hosts;
+}
+
+void peers_write (const struct top *top, struct text *text)
+{
+    const json_t *peer;
+    json_t *hosts = group (top), *slow = cluster_slow (&top->cluster);
+    text_section (text, 3, "%-22s %-12s %-26s %7s %4s %9s %9s %6s %6s %5s %-3s %s", "PEER", "HOST",
+                  "ADDRESS", "SLOTS", "JOBS", "RUN", "SENT", "REDONE", "FREE", "COST%", "", "WHY");
+    for (void *at = json_object_iter (hosts); at; at = json_object_iter_next (hosts, at)) {
+        for (size_t i = 0; (peer = json_array_get (json_object_iter_value (at), i)); i++) {
+            const char *name =
+                *text_of (peer, "host") ? text_of (peer, "host") : json_object_iter_key (at);
+            write_peer (top, peer, i ? "\"" : name, slow, text);
+        }
+    }
+    write_silent (top, text);
+    json_decref (hosts);
+    json_decref (slow);
+}

@@ -1,0 +1,39 @@
+/* The text of peer-top, in sections: a title, and a row for each thing. */
+#ifndef TOOLS_PEER_TOP_ROWS_H
+#define TOOLS_PEER_TOP_ROWS_H
+
+#include <stdint.h>
+
+enum { SECTIONS_MAX = 16, ROW_SIZE_MAX = 1024 };
+
+struct section {
+    char *title; /* NULL = its rows need none */
+    char **rows;
+    uint32_t n, n_max;
+    uint32_t n_least; /* rows that are shown even if there is little room */
+};
+
+/* Zeroed at first. */
+struct text {
+    struct section sections[SECTIONS_MAX];
+    uint32_t n;
+};
+
+/* Begin a section with this title, or with none if it is empty. The rows that follow belong to it. */
+void text_section (struct text *text, uint32_t n_least, const char *format, ...)
+    __attribute__ ((format (printf, 3, 4)));
+/* Add a row. Names come from other peers, so whatever a terminal would obey is shown as '?'. */
+void text_row (struct text *text, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
+void text_free (struct text *text);
+
+/* Write all of it, as it is. */
+void text_print (const struct text *text);
+/* Write what fits so many lines and columns, without a newline at the end. Where rows are left out, a line says how
+ * many. `first`: rows at the beginning that are not shown; then nothing is left out between. Each line ends
+ * with `end`. */
+void text_fit (const struct text *text, uint32_t n_lines, uint32_t n_columns, uint32_t first,
+               const char *end);
+/* Return how many lines all of it has. */
+uint32_t text_lines (const struct text *text);
+
+#endif

@@ -1,0 +1,53 @@
+/* The answers that peer-top has, and the parts of its text. */
+#ifndef TOOLS_PEER_TOP_TOP_H
+#define TOOLS_PEER_TOP_TOP_H
+
+#include <jansson.h>
+
+#include "common/http/cluster.h"
+#include "peer-top/rows.h"
+
+enum top_order { ORDER_NAME, ORDER_BUSY, ORDER_MEMORY, ORDER_AGE, ORDER_DONE, ORDERS };
+
+struct top {
+    json_t *answers;        /* of all peers, about everything */
+    json_t *activity;       /* their answers about that, by id */
+    struct cluster cluster; /* joined from what they tell of their activity */
+    uint64_t now_ms;
+    bool is_live;  /* keys are read */
+    bool reaches;  /* peers that others name were asked, too */
+    bool explains; /* the words are shown in place of the tables */
+    enum top_order order;
+    const char *filter; /* only peers and jobs with this in a name; NULL = all */
+};
+
+/* Return whether a name has the filter in it, in capital letters or not. */
+bool top_wants (const struct top *top, const char *name);
+/* Return what this peer has told of its activity; NULL = nothing. */
+const json_t *top_told (const struct top *top, const json_t *peer);
+/* Return the name of the task that an object's `kind` is about. */
+const char *top_kind (const struct top *top, const json_t *object);
+/* Sort an array as `order` wants it. It gives a number for each item: larger ones come first, and equal ones by
+ * name. */
+json_t *top_sorted (const json_t *array, const char *name,
+                    double (*order) (const struct top *top, const json_t *item),
+                    const struct top *top);
+/* Write a time as people say it: 12 s, 3.5 min, 2.1 h, 4 d. */
+const char *top_age (uint64_t ms, char text[16]);
+/* Write a number of bytes: 512M, 3.1G. */
+const char *top_bytes (uint64_t bytes, char text[16]);
+
+/* Each adds its sections. */
+void jobs_write (struct top *top, struct text *text);
+void peers_write (const struct top *top, struct text *text);
+/* Explain the words of the tables. */
+void glossary_write (struct text *text);
+/* Failures, members that are gone, devices, attributes, costs. */
+void details_write (const struct top *top, struct text *text);
+
+static inline long long top_number (const json_t *object, const char *name)
+{
+    return json_integer_value (json_object_get (object, name));
+}
+
+#endif
