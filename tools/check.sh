@@ -258,7 +258,7 @@ check_scripts ()
 check_types ()
 {
     find bench docs examples packaging tools -name '*.py' -exec env \
-        MYPYPATH=.:tests/cluster:tools/python:packaging/reference mypy \
+        MYPYPATH=.:tests/lib:tests/cluster/failover:tests/cluster/network:tools/python:packaging/reference mypy \
         --cache-dir="$out/mypy" --explicit-package-bases --namespace-packages --follow-imports=silent \
         --disallow-untyped-defs {} +
 }

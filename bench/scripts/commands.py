@@ -24,7 +24,7 @@ import tempfile
 import time
 import typing
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'))
 
 from harness import ENVIRONMENT, Peerd  # noqa: E402
 

@@ -24,7 +24,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'tests/cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'tests/lib'))
 import harness  # noqa: E402
 
 SLEEP_S, N_CALLS, HOUR_S = 0.3, 100, 3600

@@ -20,7 +20,8 @@ import statistics
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/cluster/failover'))
 
 from harness import run  # noqa: E402
 from heirs import Cluster  # noqa: E402

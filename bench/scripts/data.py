@@ -21,7 +21,7 @@ import zlib
 from collections.abc import Iterator
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'))
 import harness  # noqa: E402
 
 numpy = importlib.import_module('numpy')

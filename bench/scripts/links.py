@@ -21,7 +21,8 @@ import tempfile
 import time
 from typing import Any, Callable
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/cluster/network'))
 
 import harness  # noqa: E402
 from harness import Lan, Masked, Peerd, run  # noqa: E402

@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = str(ROOT / 'tests/cluster'), str(ROOT / 'tools/python')
+sys.path[:0] = str(ROOT / 'tests/lib'), str(ROOT / 'tools/python')
 import harness  # noqa: E402
 from peerexecutor import PeerExecutor  # noqa: E402
 

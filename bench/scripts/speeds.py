@@ -16,7 +16,8 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/cluster/network'))
 
 from harness import Peerd, run  # noqa: E402
 from links import read  # noqa: E402

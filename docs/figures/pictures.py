@@ -13,7 +13,7 @@ import tempfile
 import time
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'))
 import harness  # noqa: E402
 from browser import Browser  # noqa: E402
 

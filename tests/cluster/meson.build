@@ -2,14 +2,14 @@
 # nothing has to end for them. The longest follow.
 
 # ---- peers in one process, executors in processes of their own ----
-cluster_work = shared_module('work', 'work.c', 'circles.c', 'parcels.c', 'prints.c', 'ranges.c', 'recurs.c', 'search.c', 'uses.c', name_prefix: '', dependencies: peerexec_dep)
+cluster_work = shared_module('work', 'programs/work.c', 'programs/circles.c', 'programs/parcels.c', 'programs/prints.c', 'programs/ranges.c', 'programs/recurs.c', 'programs/search.c', 'programs/uses.c', name_prefix: '', dependencies: peerexec_dep)
 cluster_args = ['-DTEST_MODULE="@0@"'.format(cluster_work.full_path()),
                 '-DTEST_EXECUTOR="@0@"'.format(px_exec.full_path())]
-cluster_common = static_library('clustercommon', 'cluster.c', objects: cluster_work.extract_all_objects(recursive: false),
+cluster_common = static_library('clustercommon', 'api/cluster.c', objects: cluster_work.extract_all_objects(recursive: false),
   dependencies: [peerexec_dep, criterion_dep], c_args: cluster_args)
 foreach name : ['cycles', 'peers', 'executors', 'files', 'hosts', 'limits', 'lists', 'prints', 'ranges', 'reload', 'requests', 'search', 'talk']
   test('cluster-' + name,
-    executable('test-cluster-' + name, 'test_' + name + '.c', link_whole: cluster_common,
+    executable('test-cluster-' + name, 'api/test_' + name + '.c', link_whole: cluster_common,
       include_directories: [include_directories('..')],
       dependencies: [peerexec_dep, criterion_dep], c_args: cluster_args),
     protocol: 'tap', args: ['--tap', '--jobs', '1'], suite: 'cluster', timeout: 300,
@@ -17,8 +17,8 @@ foreach name : ['cycles', 'peers', 'executors', 'files', 'hosts', 'limits', 'lis
 endforeach
 
 # ---- devices ----
-cluster_kernels = shared_module('kernels', 'kernels.c', name_prefix: '', dependencies: peerexec_dep)
-cluster_kernels_program = executable('kernels-program', 'kernels.c', c_args: '-DPROGRAM', dependencies: peerexec_dep)
+cluster_kernels = shared_module('kernels', 'programs/kernels.c', name_prefix: '', dependencies: peerexec_dep)
+cluster_kernels_program = executable('kernels-program', 'programs/kernels.c', c_args: '-DPROGRAM', dependencies: peerexec_dep)
 
 # ---- examples ----
 example_app_list = [readme_embed, readme_self]
@@ -29,190 +29,190 @@ foreach name, app : example_apps
   example_app_list += [app, example_twins[name]]
 endforeach
 test('cluster-examples', python, protocol: 'tap', suite: 'cluster', timeout: 300,
-  args: [files('examples.py'), meson.project_build_root() / 'examples'], depends: [example_app_list, px_device])
+  args: [files('library/examples.py'), meson.project_build_root() / 'examples'], depends: [example_app_list, px_device])
 
 # ---- results that are shared ----
-cluster_job = executable('job', 'job.c', dependencies: peerexec_dep)
-cluster_dice = executable('dice', 'dice.c', dependencies: peerexec_dep)
-cluster_slow_disk = shared_module('slow_disk', 'slow_disk.c', name_prefix: '')
+cluster_job = executable('job', 'programs/job.c', dependencies: peerexec_dep)
+cluster_dice = executable('dice', 'programs/dice.c', dependencies: peerexec_dep)
+cluster_slow_disk = shared_module('slow_disk', 'programs/slow_disk.c', name_prefix: '')
 
 test('cluster-commands-manual', python, protocol: 'tap', suite: 'cluster', timeout: 120,
-  args: [files('commands_manual.py'), meson.project_build_root(), files('../../docs/commands.md')],
+  args: [files('commands/manual.py'), meson.project_build_root(), files('../../docs/commands.md')],
   depends: [peerd, peer_run, px_command, px_exec])
 
 # ---- large files ----
-cluster_courier = executable('courier', 'courier.c', dependencies: peerexec_dep)
+cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)
 
 # ---- the page and metrics of peerd --http ----
 if microhttpd_dep.found()
   http_needs = [cluster_work, peerd, peer_run, px_exec]
   test('cluster-http', python, protocol: 'tap', suite: 'cluster', timeout: 300,
-    args: [files('http_api.py'), meson.project_source_root(), meson.project_build_root()], depends: http_needs)
+    args: [files('monitoring/http_api.py'), meson.project_source_root(), meson.project_build_root()], depends: http_needs)
   test('cluster-http-hosts', python, protocol: 'tap', suite: 'cluster', timeout: 300,
-    args: [files('http_api.py'), meson.project_source_root(), meson.project_build_root(), '--hosts'], depends: http_needs)
+    args: [files('monitoring/http_api.py'), meson.project_source_root(), meson.project_build_root(), '--hosts'], depends: http_needs)
   test('cluster-http-page', python, protocol: 'tap', suite: 'cluster', timeout: 300, is_parallel: false, priority: 2,
-    args: [files('http_page.py'), meson.project_source_root(), meson.project_build_root()], depends: http_needs)
+    args: [files('monitoring/http_page.py'), meson.project_source_root(), meson.project_build_root()], depends: http_needs)
 endif
 
-cluster_wrong_clock = shared_module('wrong_clock', 'wrong_clock.c', name_prefix: '')
+cluster_wrong_clock = shared_module('wrong_clock', 'programs/wrong_clock.c', name_prefix: '')
 
 # ---- subtasks that start at most once ----
-cluster_mails = shared_module('mails', 'mails.c', name_prefix: '', dependencies: peerexec_dep)
+cluster_mails = shared_module('mails', 'programs/mails.c', name_prefix: '', dependencies: peerexec_dep)
 
 # ---- results that stay ----
-cluster_stays = shared_module('stays', 'stays.c', name_prefix: '', dependencies: peerexec_dep)
+cluster_stays = shared_module('stays', 'programs/stays.c', name_prefix: '', dependencies: peerexec_dep)
 
 # ---- what a job leaves ----
-cluster_programs = shared_module('programs', 'programs.c', name_prefix: '', dependencies: peerexec_dep)
+cluster_programs = shared_module('programs', 'programs/programs.c', name_prefix: '', dependencies: peerexec_dep)
 
 # ---- what tasks may do to their peer ----
-cluster_reach = executable('reach', 'reach.c')
-cluster_deny = executable('deny', 'deny.c')
+cluster_reach = executable('reach', 'programs/reach.c')
+cluster_deny = executable('deny', 'programs/deny.c')
 
 # ---- what tasks print ----
-cluster_talks = shared_library('talks', 'talks.c', name_prefix: '', dependencies: peerexec_dep)
-cluster_full_disk = shared_module('full_disk', 'full_disk.c', name_prefix: '', dependencies: dl_dep)
+cluster_talks = shared_library('talks', 'programs/talks.c', name_prefix: '', dependencies: peerexec_dep)
+cluster_full_disk = shared_module('full_disk', 'programs/full_disk.c', name_prefix: '', dependencies: dl_dep)
 
 # ---- real peers, by a script each ----
 # test: [script, further arguments], seconds that it may take, what is built for it
 scripts = {
-  'devices': [['devices.py'], 600, [cluster_kernels, cluster_kernels_program, peerd, peer_run, peer_top, px_exec, px_device,
+  'devices': [['devices/devices.py'], 600, [cluster_kernels, cluster_kernels_program, peerd, peer_run, peer_top, px_exec, px_device,
     px_program]],
-  'nvidia': [['nvidia.py'], 120, [peerd, peer_top, px_exec, px_device]],
-  'recurrence': [['recurrence.py'], 120,
+  'nvidia': [['devices/nvidia.py'], 120, [peerd, peer_top, px_exec, px_device]],
+  'recurrence': [['library/recurrence.py'], 120,
     [example_programs['recurrence'], cluster_work, cluster_job, peerd, peer_top, px_exec, px_program]],
-  'kept': [['kept.py'], 120,
+  'kept': [['library/kept.py'], 120,
     [cluster_dice, cluster_slow_disk, example_programs['recurrence'], example_programs['fold'], peerd, peer_run,
      px_exec, px_program]],
   # programs with many inputs
-  'commands': [['commands.py'], 120, [cluster_work, peer_run, px_command, px_exec]],
-  'commands-input': [['commands_input.py'], 120, [peer_run, px_command, px_exec]],
-  'commands-input-between-hosts': [['commands_input.py', 'between_hosts'], 120,
+  'commands': [['commands/basics.py'], 120, [cluster_work, peer_run, px_command, px_exec]],
+  'commands-input': [['commands/input.py'], 120, [peer_run, px_command, px_exec]],
+  'commands-input-between-hosts': [['commands/input.py', 'between_hosts'], 120,
     [peerd, peer_run, px_command, px_exec]],
-  'commands-limits': [['commands_limits.py'], 120, [peerd, peer_run, px_command, px_exec]],
-  'commands-output': [['commands_output.py'], 120, [peerd, peer_run, px_command, px_exec]],
-  'commands-server': [['commands_server.py'], 120, [peerd, peer_run, px_command, px_exec]],
-  'commands-python': [['commands_python.py'], 120, [peer_run, px_command, px_exec]],
-  'commands-python-between-hosts': [['commands_python.py', 'between_hosts'], 120,
+  'commands-limits': [['commands/limits.py'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-output': [['commands/output.py'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-server': [['commands/server.py'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-python': [['commands/python.py'], 120, [peer_run, px_command, px_exec]],
+  'commands-python-between-hosts': [['commands/python.py', 'between_hosts'], 120,
     [peerd, peer_run, px_command, px_exec]],
-  'commands-hosts': [['commands_hosts.py'], 300, [peerd, peer_run, px_command, px_exec]],
-  'commands-between-hosts': [['commands_hosts.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
-  'commands-once': [['commands_once.py'], 120, [peerd, peer_run, px_command, px_exec]],
-  'commands-once-between-hosts': [['commands_once.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
-  'commands-elsewhere': [['commands_elsewhere.py'], 120, [cluster_work, peerd, peer_run, px_command, px_exec]],
-  'commands-files': [['commands_files.py'], 120, [peerd, peer_run, px_command, px_exec]],
-  'commands-calls': [['commands_calls.py'], 120, [peerd, peer_cc, peer_run, px_command, px_exec]],
-  'commands-software': [['commands_software.py'], 120, [cluster_deny, peerd, peer_run, px_command, px_exec]],
-  'files-between-hosts': [['files.py'], 120, [cluster_courier, peerd, px_exec, px_program]],
-  'data': [['data.py'], 300, [cluster_stays, peerd, peer_run, peer_top, px_exec, px_program, example_programs['pictures'],
+  'commands-hosts': [['commands/hosts.py'], 300, [peerd, peer_run, px_command, px_exec]],
+  'commands-between-hosts': [['commands/hosts.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-once': [['commands/once.py'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-once-between-hosts': [['commands/once.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-elsewhere': [['commands/elsewhere.py'], 120, [cluster_work, peerd, peer_run, px_command, px_exec]],
+  'commands-files': [['commands/files.py'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-calls': [['commands/calls.py'], 120, [peerd, peer_cc, peer_run, px_command, px_exec]],
+  'commands-software': [['commands/software.py'], 120, [cluster_deny, peerd, peer_run, px_command, px_exec]],
+  'files-between-hosts': [['library/files.py'], 120, [cluster_courier, peerd, px_exec, px_program]],
+  'data': [['library/data.py'], 300, [cluster_stays, peerd, peer_run, peer_top, px_exec, px_program, example_programs['pictures'],
     example_programs['records'], example_programs['words']]],
   # jobs that outlive their submitter
-  'heirs': [['heirs.py'], 300, [cluster_job, cluster_work, peerd, peer_run, px_exec]],
-  'timed': [['timed.py'], 300, [cluster_work, cluster_wrong_clock, peerd, peer_jobs, peer_run, px_exec]],
-  'survivors': [['survivors.py'], 300, [cluster_job, cluster_work, peerd, peer_run, px_exec]],
-  'jobs': [['jobs.py'], 300, [cluster_job, cluster_work, peerd, peer_jobs, peer_run, peer_top, px_exec]],
-  'jobs-hosts': [['jobs.py', '--hosts'], 300, [cluster_work, peerd, peer_jobs, peer_run, peer_top, px_exec]],
-  'mails': [['mails.py'], 120, [cluster_mails, peerd, peer_run, px_exec]],
+  'heirs': [['failover/heirs.py'], 300, [cluster_job, cluster_work, peerd, peer_run, px_exec]],
+  'timed': [['failover/timed.py'], 300, [cluster_work, cluster_wrong_clock, peerd, peer_jobs, peer_run, px_exec]],
+  'survivors': [['failover/survivors.py'], 300, [cluster_job, cluster_work, peerd, peer_run, px_exec]],
+  'jobs': [['failover/jobs.py'], 300, [cluster_job, cluster_work, peerd, peer_jobs, peer_run, peer_top, px_exec]],
+  'jobs-hosts': [['failover/jobs.py', '--hosts'], 300, [cluster_work, peerd, peer_jobs, peer_run, peer_top, px_exec]],
+  'mails': [['failover/mails.py'], 120, [cluster_mails, peerd, peer_run, px_exec]],
   # journals
-  'journal': [['journal.py'], 120, [cluster_work, peerd, peer_run, px_exec]],
-  'retention': [['retention.py'], 120, [cluster_full_disk, peerd, peer_jobs, peer_run, px_command, px_exec]],
-  'journal-lan': [['journal.py', 'between_hosts'], 120, [cluster_work, peerd, peer_run, px_exec]],
+  'journal': [['failover/journal.py'], 120, [cluster_work, peerd, peer_run, px_exec]],
+  'retention': [['failover/retention.py'], 120, [cluster_full_disk, peerd, peer_jobs, peer_run, px_command, px_exec]],
+  'journal-lan': [['failover/journal.py', 'between_hosts'], 120, [cluster_work, peerd, peer_run, px_exec]],
   # results that are compared
-  'verify': [['verify.py'], 120,
+  'verify': [['library/verify.py'], 120,
     [example_programs['clock'], example_programs['sweep'], peerd, peer_run, px_exec, px_program,
-     shared_module('once', 'once.c', name_prefix: '', dependencies: peerexec_dep)]],
+     shared_module('once', 'programs/once.c', name_prefix: '', dependencies: peerexec_dep)]],
   # what is not ready for a cluster
-  'try': [['try.py'], 120,
-    [peer_run, peerd, px_exec, px_program, executable('tried', 'tried.c', dependencies: peerexec_dep, pie: true)]],
+  'try': [['library/try.py'], 120,
+    [peer_run, peerd, px_exec, px_program, executable('tried', 'programs/tried.c', dependencies: peerexec_dep, pie: true)]],
   # first programs
-  'beginner': [['beginner.py'], 120,
+  'beginner': [['library/beginner.py'], 120,
     [peerd, peer_run, peer_top, px_command, px_exec, px_program,
-     executable('beginner', 'beginner.c', dependencies: peerexec_dep, pie: true)]],
+     executable('beginner', 'programs/beginner.c', dependencies: peerexec_dep, pie: true)]],
   # global variables
-  'globals': [['globals.py'], 30,
-    [peerd, peer_top, px_exec, px_program, example_modules['uts'], executable('globals', 'globals.c',
+  'globals': [['library/globals.py'], 30,
+    [peerd, peer_top, px_exec, px_program, example_modules['uts'], executable('globals', 'programs/globals.c',
      dependencies: peerexec_dep, pie: true)]],
   # what must hold
-  'must-hold': [['must_hold.py'], 300, [cluster_job, peerd, px_exec, example_modules['uts']]],
+  'must-hold': [['failover/must_hold.py'], 300, [cluster_job, peerd, px_exec, example_modules['uts']]],
   # what is done to a peer's processes by accident
-  'processes': [['processes.py'], 300,
+  'processes': [['daemon/processes.py'], 300,
     [cluster_job, cluster_work, peerd, peer_run, peer_top, px_exec, px_device, example_apps['uts'],
      example_modules['uts']]],
-  'shutdown': [['shutdown.py'], 120, [cluster_programs, peerd, peer_run, px_command, px_exec]],
-  'remains': [['remains.py'], 300, [cluster_programs, peerd, peer_run, peer_top, px_exec]],
+  'shutdown': [['failover/shutdown.py'], 120, [cluster_programs, peerd, peer_run, px_command, px_exec]],
+  'remains': [['daemon/remains.py'], 300, [cluster_programs, peerd, peer_run, peer_top, px_exec]],
   # what a host allows
-  'allowed': [['allowed.py'], 300, [cluster_programs, cluster_work, peerd, peer_run, peer_top, px_command, px_exec]],
-  'rights': [['rights.py'], 300,
+  'allowed': [['daemon/allowed.py'], 300, [cluster_programs, cluster_work, peerd, peer_run, peer_top, px_command, px_exec]],
+  'rights': [['daemon/rights.py'], 300,
     [cluster_deny, cluster_programs, cluster_reach, cluster_work, example_apps['queens'], peerd, peer_run, px_exec]],
   # what surrounds a peer by accident
-  'service': [['service.py'], 300, [peerd, peer_run, peer_top, px_exec, example_modules['uts']]],
-  'surroundings': [['surroundings.py'], 300,
+  'service': [['daemon/service.py'], 300, [peerd, peer_run, peer_top, px_exec, example_modules['uts']]],
+  'surroundings': [['daemon/surroundings.py'], 300,
     [cluster_deny, peerd, peer_run, peer_top, px_command, px_exec, px_device, example_apps['uts'],
      example_modules['uts']]],
   # what C and C++ promise to functions
-  'languages': [['languages.py'], 300, [peerexec_shared]],
+  'languages': [['library/languages.py'], 300, [peerexec_shared]],
   # types, linkers and code models that programs choose
-  'toolchains': [['toolchains.py'], 300, [peerexec_shared]],
+  'toolchains': [['library/toolchains.py'], 300, [peerexec_shared]],
   # the tools
-  'tools': [['tools.py'], 300,
+  'tools': [['tools/tools.py'], 300,
     [peerd, peer_run, peer_top, px_exec, example_apps['uts'], example_modules['uts'], test_modules]],
-  'full': [['full.py'], 300,
+  'full': [['tools/full.py'], 300,
     [cluster_full_disk, cluster_work, example_modules['bogosity'], peerd, peer_bench, peer_figures, peer_jobs,
      peer_run, peer_sim, peer_top, peer_tune, px_command, px_exec]],
-  'output': [['output.py'], 300,
+  'output': [['library/output.py'], 300,
     [cluster_work, cluster_kernels, peerd, peer_run, peer_tune, px_exec, px_device, cluster_talks,
-     executable('talker', 'talker.c', link_with: cluster_talks, dependencies: peerexec_dep)]],
+     executable('talker', 'programs/talker.c', link_with: cluster_talks, dependencies: peerexec_dep)]],
   # what people do by accident
-  'mistakes': [['mistakes.py'], 300,
+  'mistakes': [['library/mistakes.py'], 300,
     [peerd, peer_bench, peer_figures, peer_jobs, peer_run, peer_sim, peer_top, peer_tune, px_exec,
-     example_modules['uts'], shared_module('slips', 'slips.c', name_prefix: '', dependencies: peerexec_dep),
-     shared_module('deep', 'deep.c', name_prefix: '', dependencies: peerexec_dep), executable('deep-program',
-     'deep.c', dependencies: peerexec_dep), executable('typo', 'typo.c', dependencies: peerexec_dep)]],
+     example_modules['uts'], shared_module('slips', 'programs/slips.c', name_prefix: '', dependencies: peerexec_dep),
+     shared_module('deep', 'programs/deep.c', name_prefix: '', dependencies: peerexec_dep), executable('deep-program',
+     'programs/deep.c', dependencies: peerexec_dep), executable('typo', 'programs/typo.c', dependencies: peerexec_dep)]],
   # peer-tune
-  'tune': [['tune.py'], 300,
+  'tune': [['tools/tune.py'], 300,
     [peer_tune, peer_run, peerd, px_exec, px_program, example_modules['bogosity'], example_modules['pi']]],
   # names, in a network of the test's own
-  'names': [['names.py'], 300, [peerd, peer_jobs, peer_run, peer_top, px_exec, px_device, example_modules['uts']]],
+  'names': [['network/names.py'], 300, [peerd, peer_jobs, peer_run, peer_top, px_exec, px_device, example_modules['uts']]],
   # programs that no other peer has
-  'travel': [['travel.py'], 300, [peerd, peer_top, px_exec, px_program, px_device, peerexec_shared]],
+  'travel': [['library/travel.py'], 300, [peerd, peer_top, px_exec, px_program, px_device, peerexec_shared]],
   # files that travel with a program
-  'bundle': [['bundle.py'], 300,
+  'bundle': [['library/bundle.py'], 300,
     [cluster_work, peerd, peer_run, peer_top, peer_tune, px_exec, px_program, px_device, peerexec_shared]],
   # peers that do not help, and why
-  'bystanders': [['bystanders.py'], 300,
+  'bystanders': [['monitoring/bystanders.py'], 300,
     [peerd, peer_run, peer_top, px_exec, px_program, px_device, peerexec_shared, example_modules['uts']]],
   # jobs that only some hosts fit
-  'needs': [['needs.py'], 300,
+  'needs': [['library/needs.py'], 300,
     [peerd, peer_run, peer_top, px_exec, px_device, example_apps['uts'], example_modules['uts']]],
   # several users in one cluster
-  'users': [['users.py'], 120,
+  'users': [['daemon/users.py'], 120,
     [cluster_work, peerd, peer_run, peer_top, px_command, px_exec, px_program,
-     executable('users', 'users.c', dependencies: peerexec_dep)]],
-  'users-between-hosts': [['users.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
+     executable('users', 'programs/users.c', dependencies: peerexec_dep)]],
+  'users-between-hosts': [['daemon/users.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
   # cluster files, on a network of the test's own
-  'members': [['members.py'], 300,
+  'members': [['network/members.py'], 300,
     [bench_module, peerd, peer_bench, peer_jobs, peer_run, peer_top, peer_tune, px_command, px_exec, px_device,
      bench_module, example_apps['uts'], example_modules['uts']]],
   # one configuration for all hosts, on a network of the test's own
-  'seeds': [['seeds.py'], 300,
+  'seeds': [['network/seeds.py'], 300,
     [cluster_work, peerd, peer_run, peer_top, px_exec, px_program, example_modules['uts'], example_programs['fold']]],
   # what people see of a cluster
-  'activity': [['activity.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec]],
-  'top': [['top.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec, example_modules['pricing']]],
+  'activity': [['monitoring/activity.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec]],
+  'top': [['monitoring/top.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec, example_modules['pricing']]],
   # thirty hosts: storms, rest and a wide loop
-  'crowd': [['crowd.py'], 300, [cluster_work, peerd, peer_jobs, peer_run, peer_top]],
+  'crowd': [['network/crowd.py'], 300, [cluster_work, peerd, peer_jobs, peer_run, peer_top]],
   # addresses, on networks of the test's own
-  'addresses': [['addresses.py'], 300, [peerd, peer_run, peer_top, px_exec, example_modules['uts']]],
+  'addresses': [['network/addresses.py'], 300, [peerd, peer_run, peer_top, px_exec, example_modules['uts']]],
   # on a LAN of the test's own; what is beside chaos, moments or the beacon only makes them harder
-  'beacon': [['beacon.py'], 300, [peerd, peer_run, peer_top, px_exec, example_modules['uts']]],
-  'moments': [['moments.py'], 300,
+  'beacon': [['network/beacon.py'], 300, [peerd, peer_run, peer_top, px_exec, example_modules['uts']]],
+  'moments': [['failover/moments.py'], 300,
     [cluster_job, peerd, peer_top, px_exec, example_modules['bogosity'], example_modules['pi'],
      example_twins['pi']]],
-  'home': [['home.py'], 300, [cluster_job, cluster_work, peerd, px_exec]],
+  'home': [['library/home.py'], 300, [cluster_job, cluster_work, peerd, px_exec]],
   # the simulator's trees on real peers
-  'reality': [['reality.py'], 300, [bench_reality, peer_bench, peerd, bench_module]],
+  'reality': [['tools/reality.py'], 300, [bench_reality, peer_bench, peerd, bench_module]],
   # peer-bench: that it measures what it says, not how fast anything is
-  'bench': [['bench.py'], 300,
+  'bench': [['tools/bench.py'], 300,
     [peer_bench, bench_module, bench_rivals, peerd, px_exec, px_device, example_modules['uts'],
      example_modules['queens'], example_modules['mandelbrot']]],
 }
@@ -225,8 +225,8 @@ endforeach
 
 # ---- on a LAN of the test's own ----
 test('cluster-links', python, protocol: 'tap', suite: 'cluster', timeout: 300, is_parallel: false, priority: 2,
-  args: [files('links.py'), meson.project_build_root()], depends: [cluster_job, cluster_work, peerd, peer_run])
-chaos = [files('chaos.py'), meson.project_build_root()]
+  args: [files('network/links.py'), meson.project_build_root()], depends: [cluster_job, cluster_work, peerd, peer_run])
+chaos = [files('failover/chaos.py'), meson.project_build_root()]
 chaos_needs = [cluster_job, cluster_work, peerd, peer_top, px_exec]
 foreach name : ['uts', 'queens', 'pi', 'pricing']
   chaos_needs += [example_modules[name], example_twins[name]]
@@ -237,7 +237,7 @@ test('cluster-chaos', python, protocol: 'tap', suite: 'cluster', timeout: 400, p
 run_target('chaos', command: [python] + chaos + ['--seconds', '600'], depends: chaos_needs)
 
 # ---- months of a cluster, in two minutes beside earlier releases ----
-months = [files('months.py'), meson.project_build_root(), released_builds]
+months = [files('failover/months.py'), meson.project_build_root(), released_builds]
 months_needs = [cluster_work, peerd, peer_run, peer_top, px_command, px_exec, px_program, example_programs['fold'],
                 example_twins['pricing']]
 foreach name : ['bogosity', 'pricing', 'queens', 'uts']
@@ -249,10 +249,10 @@ test('compat-months', python, protocol: 'tap', suite: 'compat', timeout: 400, pr
 run_target('months', command: [python] + months + ['--seconds', '3600'], depends: months_needs)
 
 test('compat-data', python, protocol: 'tap', suite: 'compat', timeout: 120,
-  args: [files('data.py'), meson.project_build_root(), released_builds],
+  args: [files('library/data.py'), meson.project_build_root(), released_builds],
   depends: [cluster_stays, peerd, peer_run, peer_top, px_exec])
 
 # ---- another key for a cluster that works ----
 test('compat-keys', python, protocol: 'tap', suite: 'compat', timeout: 300,
-  args: [files('keys.py'), meson.project_build_root(), released_builds],
+  args: [files('network/keys.py'), meson.project_build_root(), released_builds],
   depends: [peerd, peer_run, peer_top, px_exec, example_modules['bogosity']])

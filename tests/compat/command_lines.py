@@ -14,7 +14,7 @@ import signal
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 import harness  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent

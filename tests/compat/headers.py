@@ -12,7 +12,7 @@ import shutil
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 from grown.grow import GROWING  # noqa: E402
 from harness import Tap, run  # noqa: E402
 

@@ -11,7 +11,7 @@ import pathlib
 import re
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 from harness import ENVIRONMENT, Tap, run  # noqa: E402
 
 BUILD, SHIM = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[2]).resolve()

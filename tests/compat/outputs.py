@@ -13,7 +13,8 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster/monitoring'))
 from harness import Peerd, Tap, run, start, top, wait_for, with_devices  # noqa: E402
 from http_api import Web  # noqa: E402
 

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 import harness  # noqa: E402
 from harness import ENVIRONMENT, Peerd, Tap, run, top, wait_for  # noqa: E402
 

@@ -11,7 +11,7 @@ import shutil
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 import readme  # noqa: E402
 from harness import Tap, run, wait_for  # noqa: E402
 from machine import Machine, make_root, need_tools  # noqa: E402

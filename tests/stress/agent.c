@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../cluster/work.h"
+#include "../cluster/programs/work.h"
 
 #include <peerexec/peerexec.h>
 

@@ -17,7 +17,7 @@ test('stress-pool shares', stress_pool, suite: 'stress', timeout: 120, args: ['s
 test('stress-loop', executable('stress-loop', 'loop.c',
     include_directories: layer_inc, dependencies: agent_dep), suite: 'stress', timeout: 120)
 
-test('stress-agent', executable('stress-agent', 'agent.c', '../cluster/work.c',
+test('stress-agent', executable('stress-agent', 'agent.c', '../cluster/programs/work.c',
     dependencies: [peerexec_dep, thread_dep]), suite: 'stress', timeout: 120,
     env: ['TSAN_OPTIONS=suppressions=@0@/tsan.supp'.format(meson.current_source_dir())])
 

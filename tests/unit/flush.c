@@ -1,5 +1,5 @@
 /* A full quota that the file system reports only when a file is closed, as NFS does: no such file counts as written.
- * tests/cluster/full.py has the files that users name. */
+ * tests/cluster/tools/full.py has the files that users name. */
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <fcntl.h>

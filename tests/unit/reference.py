@@ -14,7 +14,7 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 from harness import Tap, run  # noqa: E402
 
 SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:3])

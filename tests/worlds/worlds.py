@@ -28,7 +28,7 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'cluster'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 from harness import Tap, marked, signal_all  # noqa: E402
 
 REPEATS, WRONG_MIN, EXPLAIN_S = 20, 3, 300

@@ -1,0 +1,234 @@
+"""make -j on all hosts: peer-cc, and peer-run with one command in a shared directory.
+
+    commands_calls.py BUILD_DIRECTORY      writes TAP; skipped where namespaces are not permitted"""
+
+import contextlib
+import os
+import pathlib
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+import harness  # noqa: E402
+from harness import Lan, Masked, Peerd, Tap  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+SOURCES = {
+    'src/main.c': '#include <stdio.h>\n#include "own.h"\n#include <linked/far.h>\n#define NAMED "named.h"\n'
+                  '#include NAMED\n#if __has_include(<absent.h>) || !__has_include("asked.h")\n#error wrong\n#endif\n'
+                  'int main (void) { int unused;\n'
+                  'return printf (__FILE__ __TIMESTAMP__ "%d", OWN + FAR + twice (1)); }\n',
+    'src/own.h': '#pragma once\n#include "../src/own.h"\n#define OWN 1\n',
+    'src/named.h': 'static inline int twice (int n) { return 2 * n; }\n',
+    'src/asked.h': '',
+    'elsewhere/far.h': '#define FAR 2\n',
+    'src/plus.cpp': '#include <array>\nint last (std::array<int, 3> &all) { return all.at (2); }\n',
+    'src/bad.c': 'int main (void) { return x; }\n',
+    'src/pasted.c': '#define TEXT(x) #x\n#include TEXT(asked.h)\nint pasted;\n',
+    'src/binary.c': '__asm__ (".incbin \\"src/own.h\\"");\n',
+}
+MAIN = '-Iinc', '-c', 'src/main.c', '-o', 'out/main.o'
+SAME = [('gcc', '-g', '-O2', '-Wall', '-MD', '-MP', *MAIN),
+        ('gcc', '-g3', '-DBRACES={}', '-MMD', '-MF', 'out/deps', '-MT', 'a b', '-ffile-prefix-map=/tmp=/x', *MAIN),
+        ('gcc', '-g', '-include', 'src/own.h', '-Wp,-MD,out/.main.d', '-isystem', 'inc', '-c', 'src/main.c'),
+        ('g++', '-g', '-O1', '-c', 'src/plus.cpp'),
+        *([('gcc', '-g', '-O2', '-march=native', *MAIN)] if os.uname().machine == 'x86_64' else []),
+        *([('clang', '-g', '-Wall', '-MD', *MAIN)] if shutil.which('clang') else [])]
+
+
+class Site:
+    """A user with sources, and a host that has none of them, and one more header of its own."""
+
+    def __init__(self, scratch, lan):
+        self.scratch, self.key, self.work = scratch, scratch / 'key', scratch / 'home/a project'
+        self.here, self.there, self.peer = lan.host(), lan.host(), None
+        self.user = harness.user_at(self.here, scratch / 'home')
+        self.user['env'].update(PATH='/usr/bin:/bin')
+        harness.run(BUILD / 'tools/peerd', '--new-key', self.key)
+        for name, text in SOURCES.items():
+            (self.work / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.work / name).write_text(text)
+        for name in 'inc', 'out':
+            (self.work / name).mkdir()
+        (self.work / 'inc/linked').symlink_to(self.work / 'elsewhere')
+
+    @contextlib.contextmanager
+    def worker(self, name, *options, script=':', enter=(), shares=False):
+        own = 'mount -t tmpfs none /usr/local/include && : > /usr/local/include/absent.h'
+        host = Masked(self.there, *([] if shares else [self.scratch / 'home']), script=f'{own} && {script}')
+        host.enter += enter
+        with Peerd(BUILD, self.scratch, name, '--key', self.key, '--listen', f'tcp://{host.address}:*', *options,
+                   host=host, modules=(), cwd='/', env={**harness.without_programs(self.scratch), 'FAR': name,
+                                                        'CPATH': '/usr/local/include'}) as self.peer:
+            try:
+                yield
+            finally:
+                harness.signal_all(harness.dispatchers(), signal.SIGTERM)
+
+    def start(self, *words):
+        return harness.start(*words, cwd=self.work, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                             stderr=subprocess.PIPE, **self.user)
+
+    def call(self, *words):
+        return self.start(BUILD / 'tools/peer-cc', '--key', self.key, '--join', self.peer.address, '-j', 1, *words)
+
+    @contextlib.contextmanager
+    def busy(self):
+        """The only slot of this host is taken. Return a function that frees it, and returns what was said there."""
+        os.mkfifo(gate := self.scratch / 'gate')
+        holder = self.call('sh', '-c', f'cat {gate}')
+        with holder, gate.open('w') as opened:
+            gate.unlink()
+            yield lambda: opened.close() or holder.communicate()[1]
+
+    def end(self, process):
+        """Return exit code, outputs, and the files that were made, which are removed."""
+        outputs = process.communicate(timeout=harness.TIMEOUT_S)
+        made = {path.name: path.read_bytes() for path in [*self.work.glob('out/*'), *self.work.glob('*.o')]}
+        for path in [*self.work.glob('out/*'), *self.work.glob('*.o')]:
+            path.unlink()
+        return process.returncode, *outputs, made
+
+    def compare(self, *words):
+        here, there = self.end(self.start(*words)), self.end(self.call(*words))
+        return here == there, f'{str(here)[:600]}\n{str(there)[:600]}'
+
+
+def elsewhere(site):
+    with site.busy():
+        for words in SAME:
+            yield site.compare(*words), f'as here: {" ".join(words)}'
+        (site.work / 'src/own.h').write_text(SOURCES['src/own.h'].replace('1', '7'))
+        yield site.compare(*SAME[0]), 'after a header has changed'
+        (site.work / 'src/stdio.h').write_text('int printf (const char *, ...);\n')
+        yield site.compare('gcc', '-Isrc', *SAME[0][1:]), 'or hides another one'
+        for words in '--version', '-E -Iinc src/main.c', '-Iinc src/main.c -o out/a':
+            yield site.compare('gcc', *words.split()), f'needs no slot: gcc {words}'
+
+
+def in_front(site):
+    """Other ways to the dispatcher, while the slot of this host is taken."""
+    launcher = site.scratch / 'launcher'
+    launcher.write_text(f'#!/bin/sh\nexec {BUILD}/tools/peer-cc --key {site.key} --join {site.peer.address} -j 1 "$@"')
+    launcher.chmod(0o755)
+    with site.busy():
+        if shutil.which('ccache'):
+            ends = [site.end(site.start(*words, *SAME[0]))
+                    for words in ((), ('env', f'CCACHE_PREFIX={launcher}', 'ccache'))]
+            yield (ends[0] == ends[1], ends), 'behind ccache'
+        ends = [site.end(site.start('script', '-qec', shlex.join(map(str, [*words, *SAME[0]])), '/dev/null'))
+                for words in (('env', 'TERM=xterm'), ('env', 'TERM=xterm', launcher))]
+        yield (ends[0] == ends[1] and '\x1b[' in ends[0][1], ends), 'a terminal gets colours'
+
+
+def here(site):
+    """Calls that cannot leave, or fail elsewhere, end only when the slot is free."""
+    for words, says in ((('-c', 'src/bad.c'), ''), (('-c', 'src/pasted.c'), ''),
+                        (('-fstack-usage', *MAIN), 'peer-cc: out/main.o stays on this host: -fstack-usage\n'),
+                        (('-c', 'src/binary.c'), 'peer-cc: binary.o stays on this host: its assembler reads '
+                                                 'further files\n')):
+        wanted = site.end(site.start('gcc', *words))
+        with site.worker('far'), site.busy() as free:
+            process = site.call('gcc', *words)
+            wait_until_asked(process)
+            behind = site.call('gcc', '-c', 'src/plus.cpp', '-o', 'behind')  # it leaves after the first call
+            said = behind.communicate(timeout=harness.TIMEOUT_S)[1]
+            has_waited = process.poll() is None
+            said += free()
+            code, output, errors, made = site.end(process)
+        errors = said + errors
+        yield (has_waited and says in errors and (code, output, errors.replace(says, ''), made) == wanted,
+               (has_waited, code, errors, wanted[:3])), f'runs here: {" ".join(words)}'
+
+
+def wait_until_asked(process):
+    """A client that sleeps and has a socket has sent its request."""
+    def has_asked():
+        own = pathlib.Path(f'/proc/{process.pid}')
+        with contextlib.suppress(FileNotFoundError):
+            return any('socket' in os.readlink(fd) for fd in (own / 'fd').iterdir()) and \
+                ') S ' in (own / 'stat').read_text()
+        return False
+
+    harness.wait_for(has_asked)
+
+
+def unfit(site, name, says, *options, **more):
+    with site.worker(name, *options, **more), site.busy() as free:
+        process = site.call(*SAME[0])
+        said = process.stderr.readline()
+        free()
+        code = site.end(process)[0]
+    return code == 0 and f'{name} is not used: it lacks {says}' in said, said
+
+
+def frozen(site):
+    with site.worker('far'), site.busy() as free:
+        site.compare(*SAME[0])
+        wanted = site.end(site.start(*SAME[0]))
+        site.peer.signal(signal.SIGSTOP)
+        process = site.call(*SAME[0])
+        wait_until_asked(process)
+        free()
+        yield (site.end(process) == wanted, process), 'a slot here takes over from a frozen host'
+
+
+def wrong(site):
+    done = harness.run(BUILD / 'tools/peer-cc', '--key', site.scratch / 'none', *SAME[0], cwd=site.work, **site.user)
+    yield (done.returncode == 255 and 'none' in done.stderr, done), 'a key that is missing is an error'
+    done = harness.run(BUILD / 'tools/peer-cc', 'no-such-cc', '-c', 'a.c', cwd=site.work, **site.user)
+    yield (done.returncode == 127 and 'no-such-cc' in done.stderr, done), 'and so is a compiler'
+    process = site.start(BUILD / 'tools/peer-cc', *SAME[0])
+    yield (site.end(process) == site.end(site.start(*SAME[0])), process), 'without a cluster it only compiles'
+
+
+def shared(site):
+    """The script of the manual. Each command waits until both hosts have started one."""
+    script = site.work / 'step'
+    script.write_text('echo "${FAR:-here}" >> starts\n'
+                      'until grep -q here starts && grep -q far starts; do sleep 0.01; done\n'
+                      'echo "$1"; test "$1" != 3\n')
+    script.chmod(0o755)
+    with site.worker('far', shares=True), \
+            Peerd(BUILD, site.scratch, 'near', '--key', site.key, '--listen', f'tcp://{site.here.address}:*', '--join',
+                  site.peer.address, modules=(), **site.user):
+        far = BUILD / 'tools/peer-run', '--key', site.key, '--join', site.peer.address, '--shared', '/', '-n', 0, '--'
+        calls = [site.start(*far, './step', number, ':::', 'x') for number in range(6)]
+        ends = [site.end(process)[:3] for process in calls]
+        yield (ends == [(int(number == 3), f'{number}\n', '') for number in range(6)], ends), 'peer-run uses both hosts'
+        yield (len(harness.dispatchers()) == 1, harness.dispatchers()), 'with one peer for all calls'
+        for words in SAME[0], ('gcc', '-E', 'src/own.h'):
+            script = site.start(*far, *words, ':::', 'x')
+            yield (site.end(script) == site.end(site.start(*words)), words), f'the same script with {" ".join(words)}'
+        yield (not [*site.work.glob('.peer-run-*')], 'marks'), 'and leaves no file'
+
+
+def all_cases(site):
+    with site.worker('far'):
+        yield from elsewhere(site)
+        yield from in_front(site)
+    with site.worker('plain', enter=['unshare', '--user', '--map-user=1000', '--map-group=1000']), site.busy():
+        yield site.compare(*SAME[0]), 'a peerd that is not root'
+    yield from here(site)
+    assembler = pathlib.Path(shutil.which('as', path='/usr/bin')).resolve()
+    yield unfit(site, 'other', 'this version of as', script=f'mount --bind /bin/true {assembler}'), 'another as'
+    yield unfit(site, 'closed', 'a mount namespace', '--confine'), 'a host without namespaces'
+    yield from frozen(site)
+    yield from shared(site)
+    yield from wrong(site)
+
+
+def main():
+    harness.enter_own_network()
+    tap = Tap()
+    with tempfile.TemporaryDirectory() as directory, Lan() as lan:
+        tap.run((good, what, detail) for (good, detail), what in all_cases(Site(pathlib.Path(directory), lan)))
+        harness.signal_all(harness.dispatchers(), signal.SIGTERM)
+    return tap.end()
+
+
+sys.exit(main())

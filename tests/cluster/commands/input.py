@@ -1,0 +1,172 @@
+"""Standard input of commands, and lists of inputs as people save them.
+
+    commands_input.py BUILD_DIRECTORY [between_hosts]      writes TAP"""
+
+import codecs
+import os
+import pathlib
+import pty
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+import harness  # noqa: E402
+from harness import Lan, Tap, workers  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+
+
+def run(*arguments, **more):
+    """The result of a run has bytes."""
+    return harness.run(BUILD / 'tools/peer-run', *arguments, text=False, **more)
+
+
+def blocks():
+    lines = b''.join(b'%d\n' % number for number in range(200000))
+    done = run('-k', '--pipe', '--block', '100k', '--', 'cat', input=lines, stdin=None)
+    yield done.stdout == lines, '--pipe: no byte is lost, doubled or out of order', len(done.stdout)
+    done = run('--pipe', '--block', '100k', '--', 'wc', '-l', input=lines, stdin=None)
+    counts = list(map(int, done.stdout.split()))
+    yield sum(counts) == 200000 and len(counts) > 10, 'each command has a part', done
+    done = run('-k', '--pipe', '-N', '2', '--', 'echo {#}; cat', input=b'a\nb\nc', stdin=None)
+    yield done.stdout == b'1\na\nb\n2\nc', '-N: so many lines, and the rest', done
+    done = run('--pipe', '--', 'cat', input=b'', stdin=None)
+    yield done.returncode == 0 and not done.stdout, 'no input, no command', done
+    with harness.start(BUILD / 'tools/peer-run', '--pipe', '-N', '1', '--', 'cat', stdin=subprocess.PIPE,
+                       stdout=subprocess.PIPE) as process:
+        process.stdin.write('a\n')
+        process.stdin.flush()
+        yield process.stdout.readline() == 'a\n', 'a line is passed on before the next one comes'
+        process.stdin.close()
+
+
+def mistakes():
+    for arguments, what in ((['--block', '1M'], '--pipe'), (['--pipe', '--block', '1G'], 'at most'),
+                            (['--pipe', '-0'], '-0'), (['--pipe', '--block', '0'], 'at most')):
+        done = run(*arguments, '--', 'cat')
+        yield done.returncode == 255 and what.encode() in done.stderr and len(done.stderr.splitlines()) == 1, \
+            f'refused: {" ".join(arguments)}', done
+    done = run('-k', 'echo', ':::', 'a')
+    yield done.returncode == 2 and b'write -- in front' in done.stderr, 'a command without -- is told apart', done
+    done = run('--pipe', '--', 'cat', ':::', 'a')
+    yield done.returncode == 255 and b'blocks come from one file' in done.stderr, 'words have no blocks', done
+
+
+def between_hosts(scratch):
+    """All blocks go to another host, and their output comes back."""
+    key, lines = scratch / 'key', b''.join(b'%d\n' % number for number in range(100000))
+    harness.run(BUILD / 'tools/peerd', '--new-key', key)
+    with Lan() as lan:
+        here, there = lan.host(), lan.host()
+        with workers(BUILD, scratch, [there], '--key', key) as peers:
+            done = run('-k', '--not-here', '--pipe', '--block', '50k', '--memfree', '1M', '--key', key, '--joblog',
+                       scratch / 'log', '--join', peers[0].address, '--', 'tr', '1', 'x', input=lines, stdin=None,
+                       host=here)
+    hosts = {line.split('\t')[1] for line in (scratch / 'log').read_text().splitlines()[1:]}
+    yield done.stdout == lines.replace(b'1', b'x') and hosts == {'w0'}, 'blocks travel to other hosts', (done, hosts)
+
+
+def jobs(scratch):
+    """Each command waits until all slots have had one."""
+    for text, most in (('1', 1), ('3', 3), ('-1000', 1), ('1%', 1)):
+        slots = pathlib.Path(tempfile.mkdtemp(dir=scratch))
+        command = f'touch {slots}/{{%}}; until [ $(ls {slots} | wc -l) -ge {most} ]; do sleep 0.01; done; ' \
+            'echo {%}; : {}'
+        done = run('-j', text, '--', command, ':::', *range(3 * most))
+        yield max(map(int, done.stdout.split())) == most, f'-j {text}', done
+    for text in ('+1', '100%'):
+        done = run('-j', text, '--', 'echo', ':::', 'a')
+        yield done.stdout == b'a\n', f'-j {text}, of the processors', done
+    for text in ('0', '', 'x', '5x', '1%%', '0%', '99999'):
+        done = run('-j', text, '--', 'echo', ':::', 'a')
+        yield done.returncode == 255 and b'--jobs: want' in done.stderr, f'-j {text} is refused', done
+
+
+def no_input():
+    done = run('-k', '--', 'cat; echo {}', input=b'a\nb\n', stdin=None)
+    yield done.stdout == b'a\nb\n', 'without --pipe, commands have no standard input', done
+
+
+def terminal():
+    """Type inputs into peer-run at a terminal."""
+    keys, typed = pty.openpty()
+    with harness.start(BUILD / 'tools/peer-run', '--', 'echo', stdin=typed, stdout=subprocess.PIPE,
+                       stderr=subprocess.PIPE) as process:
+        greeting = process.stderr.readline()
+        os.write(keys, b'a\n\x04')
+        printed = process.stdout.read()
+    yield 'Ctrl-D' in greeting and ':::' in greeting, 'who types the inputs is told so', greeting
+    yield printed == 'a\n', 'and they are read', printed
+    done = run('--', 'echo', ':::', 'a', stdin=typed)
+    yield not done.stderr, 'nothing is said where a source was given', done
+    os.close(keys)
+    os.close(typed)
+
+
+def tables():
+    rows = b'alpha , 1\nb c,2,x\n'
+    done = run('-k', '--colsep', ',', '--', 'printf', '<%s|%s|%s|%s>', '{2}', '{1}', '{3}', 'end',
+               input=rows, stdin=None)
+    yield done.stdout == b'<1|alpha|end|><2|b c|x|end>', '--colsep: {2} is a column, without blanks', done
+    done = run('-k', '-C', r'\t', '--', 'echo', '{1}-{2}-{3}', ':::', 'a\tb', ':::', 'c', 'd')
+    yield done.stdout == b'a-b-c\na-b-d\n', 'columns of several sources follow each other', done
+    done = run('-k', '--header', ':', '--tagstring', '{b}', '--', 'echo', '{a.}-{b}-{2}',
+               ':::', 'a', 'x.y', 'z', ':::', 'b', '1')
+    yield done.stdout == b'1\tx-1-1\n1\tz-1-1\n', '--header: sources have names', done
+    done = run('-k', '--header', ':', '-C', ',', '--', 'echo', '{n}{some name}',
+               input=b'n,some name\n1,a\n', stdin=None)
+    yield done.stdout == b'1a\n', 'and so have columns', done
+    done = run('-k', '--csv', '--header', ':', '--', 'printf', '<%s>', '{b}', '{a}',
+               input=b'\xef\xbb\xbfa,b\r\n"x,""y","two\nlines"\r\n\r\n1,\r\n', stdin=None)
+    yield done.stdout == b'<two\nlines><x,"y><><1>', '--csv: quotes, a row of two lines, and none for a blank one', done
+    done = run('--header', ':', '--', 'echo', ':::')
+    yield done.returncode == 255 and b'has no header' in done.stderr, 'an empty source has none', done
+    for separator, what in (('|', 'write \\|'), ('(', 'nmatched')):
+        done = run('--colsep', separator, '--', 'echo', ':::', 'a')
+        yield done.returncode == 255 and what.encode() in done.stderr, f'{separator} separates nothing', done
+    done = run('-k', '-d', ',', '--', 'printf', '<%s>', input=b'a,b\nc,', stdin=None)
+    yield done.stdout == b'<a><b\nc>', '-d: inputs end with any byte', done
+    done = run('-d', 'ab', '--', 'echo')
+    yield done.returncode == 255 and b'one character' in done.stderr, 'but not with two', done
+    done = run('-k', '-r', '--', 'echo', '{#}', input=b'a\n \n\nb\n', stdin=None)
+    yield done.stdout == b'1\n2\n', '-r leaves out blank inputs', done
+
+
+def saved_lists(scratch):
+    names = ['é', 'two words']
+    text = ''.join(f'{name}\n' for name in names)
+    same = {'with a byte-order mark': codecs.BOM_UTF8 + text.encode(),
+            'with CR LF': text.replace('\n', '\r\n').encode(),
+            'without a last newline': text.encode()[:-1]}
+    for what, saved in same.items():
+        (scratch / 'list').write_bytes(saved)
+        done = run('-k', '--', 'printf', '%s;', '::::', scratch / 'list')
+        yield done.stdout == 'é;two words;'.encode(), f'a list {what} is read as it is meant', done
+    (scratch / 'list').write_bytes(text.encode('latin-1'))
+    done = run('-k', '--', 'printf', '%s;', '::::', scratch / 'list')
+    yield done.stdout == 'é;two words;'.encode('latin-1'), 'names in Latin-1 stay as they are', done
+    (scratch / 'list').write_bytes(text.encode('utf-16'))
+    done = run('-k', '--', 'printf', '%s;', '::::', scratch / 'list')
+    yield done.stdout == 'é;two words;'.encode(), 'a list in UTF-16 with its mark is read as UTF-8', done
+    for encoding in ('utf-16-le', 'utf-16-be'):
+        (scratch / 'list').write_bytes(text.encode(encoding))
+        done = run('--', 'echo', '::::', scratch / 'list')
+        yield done.returncode == 255 and not done.stdout and b'NUL byte' in done.stderr, \
+            f'a list in {encoding} without a mark is refused with its cause', done
+
+
+def main():
+    if 'between_hosts' in sys.argv:
+        harness.enter_own_network()
+    tap = Tap()
+    with tempfile.TemporaryDirectory() as directory:
+        if 'between_hosts' in sys.argv:
+            tap.run(between_hosts(pathlib.Path(directory)))
+            return tap.end()
+        scratch = pathlib.Path(directory)
+        tap.run(blocks(), mistakes(), no_input(), terminal(), tables(), jobs(scratch), saved_lists(scratch))
+    return tap.end()
+
+
+sys.exit(main())

@@ -1,0 +1,185 @@
+"""Accidents that happen to the processes of a peer.
+
+    processes.py BUILD_DIRECTORY      writes TAP
+
+Waits for events only: files renamed, processes ended."""
+
+import pathlib
+import resource
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+import harness  # noqa: E402
+from harness import Peerd, Tap, children_of, wait_for  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+TOOLS, UTS = BUILD / 'tools', BUILD / 'examples/uts.so'
+WORK = 'tests/cluster/work.so'
+MEMORY = 300 << 20
+COUNTS = 'nodes 4130071\nleaves 3305118\ndepth 10\n'
+
+
+def peer_run(*arguments, **more):
+    return harness.run(TOOLS / 'peer-run', '--quiet', *arguments, **more)
+
+
+def answers(done, what):
+    return done.returncode == 0 and done.stdout == COUNTS, what, f'{done.returncode}: {done.stdout} {done.stderr}'
+
+
+# ---- who starts a program may have it ignore SIGCHLD ------------------------------------------------------
+
+def ignore_sigchld():
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+
+
+def deaths_that_nobody_tells(scratch):
+    ignored = {'preexec_fn': ignore_sigchld}
+    with Peerd(BUILD, scratch, 'deaf', **ignored) as peer:
+        for k in range(2):
+            yield answers(peer_run('--join', peer.address, UTS, 'tree'), f'a peerd that ignores SIGCHLD: job {k + 1}')
+            harness.signal_all(children_of(peer.process.pid), signal.SIGKILL)
+            wait_for(lambda: not children_of(peer.process.pid))
+        yield peer.end() == 0, 'and it leaves when it is told to'
+    for name, command in (('peer-run --local', [TOOLS / 'peer-run', '--quiet', '--local', '2', UTS, 'tree']),
+                          ('px_main --px-local', [BUILD / 'examples/uts', '--px-local', '2'])):
+        done = harness.run(*command, **ignored)
+        yield done.returncode == 0, f'{name} with SIGCHLD ignored ends', f'{done.returncode}: {done.stderr}'
+
+
+# ---- an upgrade -------------------------------------------------------------------------------------------
+
+class Installation:
+    """An installation of the test's own, which it can replace."""
+
+    def __init__(self, directory):
+        self.folder = directory
+        for name, files in (('tools', ('peerd', 'px_exec', 'px_device')), ('src', ('libpeerexec.so.0',)),
+                            ('tests/cluster', ('work.so',))):
+            (directory / name).mkdir(parents=True)
+            for file in files:
+                shutil.copy(BUILD / name / file, directory / name)
+
+    def remove(self):
+        for name in ('tools', 'src', 'tests'):
+            shutil.rmtree(self.folder / name)
+
+    def replace(self):
+        """By a release that this one cannot work with."""
+        for file in ('tools/px_exec', 'src/libpeerexec.so.0', 'tests/cluster/work.so'):
+            new = self.folder / 'new'
+            new.write_text('#!/bin/sh\nexit 3\n')
+            new.chmod(0o755)
+            new.rename(self.folder / file)
+
+
+def upgrades(scratch):
+    """A peer goes on with the files that it has begun with."""
+    for name, change in (('replaced', Installation.replace), ('removed', Installation.remove)):
+        installation = Installation(scratch / f'{name}-files')
+        with Peerd(installation.folder, scratch, name, '--devices', 'none', modules=[WORK]) as peer:
+            change(installation)
+            job = harness.run(BUILD / 'tests/cluster/job', '--speculation', 0, 1, peer.address, 1, BUILD / WORK,
+                              'work.loads', '4 10000 0 0 1')  # none of them by who submits
+            good = '\nloads 4 ' in job.stdout and f'\nshare.{name} ' in job.stdout
+            yield good, f'a peer whose files are {name} works on', job.stdout + peer.log.read_text()
+            yield peer.end() == 0, 'and leaves as ever'
+
+
+def changed_in_place(scratch):
+    """No module can be run that is not the one which the peer has loaded: whoever submits hears of it."""
+    installation = Installation(scratch / 'written-files')
+    module = installation.folder / WORK
+    with Peerd(installation.folder, scratch, 'written', '--devices', 'none', modules=[WORK]) as peer:
+        module.write_bytes(module.read_bytes() + b'changed')
+        command = [TOOLS / 'peer-run', '--slots', '1', '--join', peer.address, BUILD / WORK, 'work.lingers', '4 100']
+        for _ in range(2):
+            done = harness.until_placed(lambda: harness.run(*command), lambda done: 'lingered 4' in done.stdout,
+                                        lambda done: ' on written: ' in done.stderr)
+            heard = 'lingered 4' in done.stdout and ' on written: ' in done.stderr
+            yield heard, 'a job hears why a peer does nothing for it', done.stdout + done.stderr
+        yield peer.says('file has changed since its peer was started'), 'and so does the log of that peer'
+        yield peer.end() == 0, 'which leaves as ever'
+
+
+# ---- memory is short ----------------------------------------------------------------------------------------
+
+def limit_memory():
+    resource.setrlimit(resource.RLIMIT_AS, (MEMORY, MEMORY))
+
+
+def memory_is_short(_):
+    """A task that keeps all there is fails, and its job says why."""
+    task = [BUILD / WORK, 'work.hoard', '']
+    for where, command in (('an executor', [TOOLS / 'peer-run', '--quiet', '--slots', '2', *task]),
+                           ('the host program', [BUILD / 'tests/cluster/job', 2, '-', 0, *task])):
+        done = harness.run(*command, preexec_fn=limit_memory, timeout_s=20)
+        said = done.stdout + done.stderr
+        yield 'out of memory' in said, f'without memory in {where} a job fails, and says so', \
+            f'{done.returncode}: {said}'
+
+
+# ---- a stop of a whole unit, a Ctrl-C, a closed terminal ---------------------------------------------------
+
+def signals_for_everybody(scratch):
+    """The subtasks that a peer has in hand are finished where they are, and begun nowhere else."""
+    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+        with Peerd(BUILD, scratch, f'unit{number}', '--devices', 'none', slots=2, modules=[WORK]) as peer:
+            job = harness.start(BUILD / 'tests/cluster/job', '--speculation', 0, 1, peer.address, 1, BUILD / WORK,
+                                'work.lingers', '3 1000', stdout=subprocess.PIPE)
+            wait_for(lambda: harness.top(BUILD, peer.address, '--only')[0]['slots_used'] == 2)
+            executors = children_of(peer.process.pid)
+            harness.signal_all([*executors, peer.process.pid], number)
+            said, _ = job.communicate(timeout=harness.TIMEOUT_S)
+            good = {'code PX_OK', 'lingered 3', 'stat.attempts_redone 0'} <= set(said.splitlines())
+            yield good and len(executors) > 0, f'signal {number} for everybody of a unit costs no subtask', said
+            leaves = peer.end() if number == signal.SIGHUP else peer.process.wait(timeout=harness.TIMEOUT_S)
+            yield leaves == 0, 'and its peer leaves when it is told to'
+
+
+# ---- a laptop that is closed in the middle of its job --------------------------------------------------------
+
+def top(peer):
+    return harness.top(BUILD, peer.address, '--only')[0]
+
+
+def wait_for_each(peers, condition):
+    """Wait until the condition has held once for each peer, not for all at the same time."""
+    left = set(peers)
+    while left:
+        left -= wait_for(lambda: {peer for peer in left if condition(peer)})
+
+
+def sleeping_submitter(scratch):
+    """A submitter that sleeps so long that its peers take it for lost goes on when it wakes."""
+    plan = {'modules': [WORK]}
+    with Peerd(BUILD, scratch, 'awake', '--devices', 'none', **plan) as one, \
+            Peerd(BUILD, scratch, 'aware', '--devices', 'none', '--join', one.address, **plan) as two:
+        job = harness.start(TOOLS / 'peer-run', '--quiet', '--slots', '1', '--join', one.address, BUILD / WORK,
+                            'work.lingers', '60 100', stdout=subprocess.PIPE)
+        wait_for_each((one, two), lambda peer: top(peer)['slots_used'] > 0)
+        asleep = [job.pid, *harness.descendants_of(job.pid)]
+        for number in (signal.SIGSTOP, signal.SIGCONT):
+            harness.signal_all(asleep, number)
+            if number == signal.SIGSTOP:
+                wait_for_each((one, two), lambda peer: top(peer)['stats']['peers_unresponsive'] > 0)
+        said, _ = job.communicate(timeout=harness.TIMEOUT_S)
+        yield said == 'lingered 60', 'a job whose submitter was asleep ends with its answer', said
+
+
+def main():
+    tap = Tap()
+    with tempfile.TemporaryDirectory() as scratch:
+        directory = pathlib.Path(scratch)
+        tap.run(deaths_that_nobody_tells(directory), signals_for_everybody(directory), memory_is_short(directory),
+                sleeping_submitter(directory),
+                upgrades(directory), changed_in_place(directory))
+    return tap.end()
+
+
+if __name__ == '__main__':
+    sys.exit(main())
