@@ -14,6 +14,12 @@ LIBRARY = LAYERS
 MAY_INCLUDE = {layer: set(LAYERS[:rank + 1]) for rank, layer in enumerate(LAYERS)}
 MAY_INCLUDE['sim'] = {'base', 'core', 'sim'}
 MAY_INCLUDE['tune'] = {'base', 'tune'}
+# Layers of the programs, above the library. Each part of commands/ includes itself and the parts before it.
+COMMAND_PARTS = ['protocol', 'input', 'files', 'cc']
+PROGRAMS_MAY_INCLUDE = {'cli': [*LAYERS, 'cli']}
+for part in [*COMMAND_PARTS, 'worker', 'client']:
+    lower = COMMAND_PARTS[:COMMAND_PARTS.index(part)] if part in COMMAND_PARTS else COMMAND_PARTS
+    PROGRAMS_MAY_INCLUDE[f'commands/{part}'] = [*LAYERS, 'cli', *(f'commands/{name}' for name in [*lower, part])]
 
 # All that the core may have: computing, and memory.
 CORE_BASE_HEADERS = {'assert', 'error', 'prng', 'heap', 'map', 'list', 'number'}
@@ -113,6 +119,15 @@ def layers_include_downwards(project):
                         yield '%s includes "%s" without its layer' % (project.where(path, number), name)
                 elif name.split('/')[0] not in allowed:
                     yield '%s: %s may not include "%s"' % (project.where(path, number), layer, name)
+
+
+def layers_of_programs_include_downwards(project):
+    for path in project.layer_files('cli') + project.layer_files('commands'):
+        layer = str(path.parent.relative_to(project.source / 'src'))
+        allowed = tuple(f'{name}/' for name in PROGRAMS_MAY_INCLUDE.get(layer, []))
+        for number, kind, name in includes(path):
+            if kind == '"' and not name.startswith(allowed):
+                yield '%s: %s may not include "%s"' % (project.where(path, number), layer, name)
 
 
 def rivals_know_nothing_of_the_core(project):
@@ -340,7 +355,7 @@ def the_wall_clock_decides_nothing(project):
 
 def tools_stay_in_the_locale_of_c(project):
     """They write JSON, and read numbers from options and files: with a comma in them neither would work."""
-    for folder in ('tools', 'bench', 'examples'):
+    for folder in ('src/cli', 'src/commands', 'tools', 'bench', 'examples'):
         for path in sources(project.source / folder, '.c', '.h'):
             for number, line in enumerate(read(path).splitlines(), 1):
                 if re.search(r'\b(setlocale|uselocale)\b', line):
@@ -356,7 +371,8 @@ def files_are_locked_by_one_function(project):
 
 
 CHECKS = [
-    layers_include_downwards, rivals_know_nothing_of_the_core, core_includes_only_what_computes,
+    layers_include_downwards, layers_of_programs_include_downwards,
+    rivals_know_nothing_of_the_core, core_includes_only_what_computes,
     public_headers_include_only_each_other, examples_use_the_public_interface_only,
     public_functions_say_who_may_call_them, public_headers_are_short, the_version_is_the_same_everywhere,
     lines_fit_and_nothing_is_left_to_do, comments_begin_with_a_noun_or_a_verb, files_open_with_what_they_decide,
