@@ -458,7 +458,8 @@ def own_words(errors):
     errors = errors.replace(b'Not a directory', b'No such file or directory')
     errors = re.sub(b'(?m)^(/bin/sh): \\d+:', b'\\1:', errors)
     errors = re.sub(b'peer-run: .*: \\d+ commands? ran here.*\n', b'', errors)
-    errors = re.sub(b'peer-run: w. was (not used|excluded): it (lacks (tally|the locale)|did not respond|takes no in).*\n',
+    errors = re.sub(b'peer-run: w. was (not used|excluded): it (lacks (tally|the locale)|did not respond|'
+                    b'takes no in).*\n',
                     b'', errors)
     errors = re.sub(b'# \\d+ sec .*\n\\d+\n|ETA: \\d+s Left: .*\n', b'', errors)
     lines = errors.splitlines(keepends=True)

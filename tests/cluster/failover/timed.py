@@ -114,7 +114,7 @@ def clock_behind(build):
 def clock_back(build):
     """The clock is set back when the job has begun, and its peer is lost."""
     with Cluster(build, 2) as cluster:
-        job_id = cluster.detach('--at', f'@{int(time.time()) + 3}', '--copies', 2, task_ms=LONG_MS)
+        job_id = cluster.detach('--at', f'@{int(time.time()) + 3}', '--replicas', 2, task_ms=LONG_MS)
         holder = cluster.holder()
         # the heir has been told before the root gets a process
         wait_for(lambda: 'started for module' in holder.log.read_text().partition('root begins')[2])
