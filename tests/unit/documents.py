@@ -15,11 +15,11 @@ import sys
 
 FOLDERS = ('src', 'include', 'tools', 'bench', 'tests', 'examples', 'docs', 'packaging')
 SOURCES = ('.c', '.h', '.py', '.sh', '.proto', '.build')
-ABOUT_THE_SOURCE = ('src/README.md', 'src/decisions.md', 'docs/protocol.md')
+ABOUT_THE_SOURCE = ('src/README.md', 'docs/design/*.md', 'docs/protocol.md')
 MS, SECOND, MIB, GIB, LIMITS = 10 ** 6, 10 ** 9, 1 << 20, 1 << 30, 'src/core/limits.h'
 # page, its words with a place for the number, file and name of the constant, unit
 CLAIMS = [
-    ('README.md', 'missed after {} seconds', 'src/core/core.c', '.detect_ns', SECOND),
+    ('README.md', 'declared dead after {} seconds', 'src/core/core.c', '.detect_ns', SECOND),
     ('README.md', 'at most {} MiB', LIMITS, 'PXI_SIZE_MAX_DEFAULT', MIB),
     ('docs/guarantees.md', 'after {} s at most', 'src/core/core.c', '.detect_ns', SECOND),
     ('docs/guarantees.md', 'is tried {} times', LIMITS, 'PXI_CRASHES_MAX', 1),
@@ -179,7 +179,7 @@ def options_exist(project):
 def names_in_the_source_exist(project):
     """Also those without quotes, and files by their layer: core/place.c."""
     layers = '|'.join(sorted(path.name for path in (project.source / 'src').iterdir() if path.is_dir()))
-    for document in ABOUT_THE_SOURCE:
+    for document in (project.where(path) for pattern in ABOUT_THE_SOURCE for path in project.source.glob(pattern)):
         text = project.read(document)
         for path in re.findall(r'(?<![\w./])(?:%s)/[\w./-]*\w' % layers, text):
             if not (project.source / 'src' / path).exists():
@@ -220,7 +220,7 @@ def numbers_are_those_of_the_code(project):
 
 def headlines_are_those_of_the_measurements(project):
     """Each number in the figures of the README stands in the page that its row links to."""
-    table = project.read('README.md').partition('## Figures')[2]
+    table = project.read('README.md').partition('## Benchmarks')[2]
     rows = re.findall(r'^\| \[.*?\]\((.*?)#.*?\) \| (.*) \|$', table, re.M)
     if not rows:
         yield 'README.md has no figures'
