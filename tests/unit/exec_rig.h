@@ -54,8 +54,8 @@ static void notified (void *context, pxi_notice *notice)
     if (rig_at_notice)
         rig_at_notice (notice);
     pthread_mutex_lock (&rig->lock);
-    cr_assert_lt (rig->n, NOTICES_MAX);
-    rig->notices[rig->n++] = *notice;
+    cr_assert_lt (rig->n - rig->read, NOTICES_MAX);
+    rig->notices[rig->n++ % NOTICES_MAX] = *notice;
     pthread_cond_signal (&rig->came);
     pthread_mutex_unlock (&rig->lock);
 }
@@ -145,9 +145,7 @@ static pxi_notice wait_notice (struct rig *rig, pxi_notice_kind kind)
         while (rig->read == rig->n && !late)
             late = pthread_cond_timedwait (&rig->came, &rig->lock, &until);
         cr_assert (!late, "no notice of kind %d came", kind);
-        pxi_notice notice = rig->notices[rig->read++];
-        if (rig->read == rig->n)
-            rig->read = rig->n = 0;
+        pxi_notice notice = rig->notices[rig->read++ % NOTICES_MAX];
         pthread_mutex_unlock (&rig->lock);
         if (notice.kind == PXI_NOTE_REQUEST && !notice.request.again)
             submit (rig, PXI_COMMAND (GIVE_BACK, give_back, .subtask = notice.request.subtask));
