@@ -1,5 +1,5 @@
-/* Batches that go up the tree of a job: records of a traced job's attempts (agent/monitor/tracing.c), and text that tasks
- * have printed (agent/process/printing.c). */
+/* Batches that go up the tree of a job: records of a traced job's attempts (agent/monitor/tracing.c), and text that
+ * tasks have printed (agent/process/printing.c). */
 #ifndef PXI_WIRE_BATCH_H
 #define PXI_WIRE_BATCH_H
 

@@ -10,8 +10,8 @@
  * question on. A peer with a key obeys everybody who has that key: they can run any program here. A peer without a key
  * obeys its own user on its own host.
  *
- * An application that cancels a job with copies hears its outcome (agent/failover/outcomes.c). If the job has no copies,
- * the peer that has stopped it answers. */
+ * An application that cancels a job with copies hears its outcome (agent/failover/outcomes.c). If the job has no
+ * copies, the peer that has stopped it answers. */
 #include <jansson.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
-/* Questions to peers about their work, for people and tools (peer-top). The answers are JSON, which agent/monitor/report.c
- * writes. The questions are no part of the protocol, and never reach the core. */
+/* Questions to peers about their work, for people and tools (peer-top). The answers are JSON, which
+ * agent/monitor/report.c writes. The questions are no part of the protocol, and never reach the core. */
 #ifndef PXI_AGENT_MONITOR_STATUS_H
 #define PXI_AGENT_MONITOR_STATUS_H
 

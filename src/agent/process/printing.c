@@ -347,7 +347,7 @@ bool pxi_printing_hold (pxi_agent *agent, pxi_agent_executor *executor, const px
 {
     if (!executor->job || !pxi_unsettled_has (executor->job->unsettled, outcome->subtask))
         return false;
-    /* Its stop is still pending. */
+    /* Only a retry whose stop has not been submitted yet can go on. */
     pxi_agent_run *retry =
         PXI_LIST_FIND (pxi_agent_run, run, in_executor, &executor->runs,
                        run->attempt.key.subtask == outcome->subtask &&

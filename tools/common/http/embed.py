@@ -16,8 +16,8 @@ def main(output: str, *names: str) -> None:
         url = '/' if path.name == 'index.html' else f'/{path.name}'
         arrays.append(f'static const unsigned char file_{number}[] = {{{",".join(map(str, data))}}};\n')
         rows.append(f'    {{"{url}", "{TYPES[path.suffix]}", file_{number}, sizeof file_{number}}},\n')
-    text = ('#include "common/http/answer.h"\n\n' + ''.join(arrays) + '\nconst page_file page_files[] = {\n' + ''.join(rows) +
-            '};\nconst size_t n_page_files = sizeof page_files / sizeof *page_files;\n')
+    text = ('#include "common/http/answer.h"\n\n' + ''.join(arrays) + '\nconst page_file page_files[] = {\n' +
+            ''.join(rows) + '};\nconst size_t n_page_files = sizeof page_files / sizeof *page_files;\n')
     pathlib.Path(output).write_text(text, encoding='ascii')
 
 
