@@ -208,7 +208,8 @@ def program_prints_error(host):
         def run():
             return harness.run(BUILD / 'tests/cluster/kernels-program', '--px-slots', 1, '--px-join', peer.address,
                                'kernels.all_broken', LARGE, env=host.environment)
-        harness.again_until(lambda _: is_barred(peer, 'broken'), run)
+        harness.until_placed(run, lambda done: done.stdout == 2 * f'0 of {LARGE} wrong\n',
+                             lambda _: is_barred(peer, 'broken'))
         done = run()
         yield done.stdout == 2 * f'0 of {LARGE} wrong\n' and done.stderr.count('done, after') == 1 and \
             'undeclared' in done.stderr, "a program prints the compiler's message, once for its two jobs", done

@@ -8,7 +8,7 @@
 #include <peerexec/peerexec.hpp>
 #endif
 
-enum { N = 6, LARGE_SIZE = 1 << 20 };
+enum { N = 6, LARGE_SIZE = 5 << 20 }; /* C passes smaller inputs by value */
 
 /* The compiler must not conclude from a pointer's type that it is aligned. */
 static void require_aligned (const void *address, size_t alignment)

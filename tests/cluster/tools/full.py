@@ -30,7 +30,7 @@ STREAM = ('peer-figures', 'delay', '--quiet', '--peers', 4, '--tasks', 2, '--job
           '--policies', 'ours')
 WORLD = 'peer-sim', '--peers', 2
 TUNE = 'peer-tune', '--cluster', 'none', '--local', 1, '--slots', 1, '--budget', 2, '--quiet'
-TREE = BUILD / 'examples/bogosity.so', 'tree', '--width 6 --depth 1 --sleep 5'
+TREE = BUILD / 'examples/bogosity.so', 'tree', '--width 6 --depth 1 --sleep 50'  # long enough to offer subtasks
 
 
 def on_output(peer):
