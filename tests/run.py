@@ -150,6 +150,8 @@ def check(options):
 
     totals = collections.Counter()
     tests = select(introspect('tests'), options)
+    if len({test['name'] for test in tests}) < len(tests):
+        sys.exit('two tests have the same name')
     outputs = {target['id']: target['filename'] for target in introspect('targets')}
     needs = {test['name']: sorted(file for target in test['depends'] for file in outputs[target]) for test in tests}
     files = {*itertools.chain(*needs.values())} or [options.build / 'all']

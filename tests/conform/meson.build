@@ -53,7 +53,7 @@ conform_device = executable('test-conform-device', 'device.c', include_directori
 # Oclgrind is a second OpenCL implementation: it checks every access, and has memory of its own, as a GPU has. If it is
 # not installed, the loader finds no device, and the tests are skipped.
 foreach name, variables : {
-  'device': {},
+  'device-opencl': {},
   'device-oclgrind': {'OCL_ICD_VENDORS': '/usr/lib/oclgrind/liboclgrind-rt-icd.so'},
 }
   test(name, conform_device, env: variables, protocol: 'tap', args: tap_args, suite: 'conform', timeout: 300,
