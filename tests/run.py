@@ -25,7 +25,7 @@ import time
 TESTS = pathlib.Path(__file__).resolve().parent
 DETERMINISTIC = {'unit', 'trace', 'sim', 'tune', 'figures', 'alloc'}
 GOOD = {'OK', 'EXPECTEDFAIL'}
-DETAIL_LINES_MAX, PROGRESS_S = 30, 10
+DETAIL_LINES_MAX, MESSAGE_LINES_MAX, PROGRESS_S = 30, 200, 10
 
 
 # ---- selecting and building -------------------------------------------------------------------------------
@@ -56,17 +56,18 @@ def select(tests, options):
 
 
 def build(directory, name, files):
-    """Return whether the files were built. Only compiler messages and a progress line now and then are shown."""
+    """Return whether the files were built. Messages of the compiler are shown only if they were not."""
     targets = sorted(os.path.relpath(file, directory) for file in files)
-    next_s = time.monotonic() + PROGRESS_S
+    next_s, messages = time.monotonic() + PROGRESS_S, collections.deque(maxlen=MESSAGE_LINES_MAX)
     with subprocess.Popen(['flock', f'{directory}.lock', 'ninja', '-C', directory, *targets], stdout=subprocess.PIPE,
                           text=True, errors='replace') as ninja:
         for line in ninja.stdout:
             if not (step := re.match(r'\[(\d+/\d+)\]|ninja: (Entering|no work)', line)):
-                print(line, end='', flush=True)
+                messages.append(line)
             elif step[1] and time.monotonic() > next_s:
                 print(f'{name}: building {step[1]}', flush=True)
                 next_s = time.monotonic() + PROGRESS_S
+    print(*messages if ninja.returncode else '', sep='', end='')
     return ninja.returncode == 0
 
 
@@ -109,6 +110,8 @@ def run(options, tests):
         for line in meson.stdout:
             if line.startswith('Summary of Failures'):
                 meson.stdout.read()
+            elif line.startswith('Meson test encountered an error'):
+                sys.exit(line + meson.stdout.read())
             elif found := re.match(r' *(\d+/\d+) \S+ / (.*?) +([A-Z]+) +([\d.]+)s', line):
                 print(f'{options.name}: {found[1]} {found[2]}: {found[3]}, {float(found[4]):.0f} s', flush=True)
     lines = log.read_text(encoding='utf-8', errors='replace').splitlines() if log.exists() else []
