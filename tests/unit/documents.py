@@ -221,7 +221,7 @@ def numbers_are_those_of_the_code(project):
 def headlines_are_those_of_the_measurements(project):
     """Each number in the figures of the README stands in the page that its row links to."""
     table = project.read('README.md').partition('## Benchmarks')[2]
-    rows = re.findall(r'^\| \[.*?\]\((.*?)#.*?\) \| (.*) \|$', table, re.M)
+    rows = re.findall(r'^\| \[.*?\]\((.*?)#.*?\)[^|]*\|(.*)\|$', table, re.M)
     if not rows:
         yield 'README.md has no figures'
     for page, figures in rows:
