@@ -18,7 +18,7 @@ typedef struct raw_key {
 /* A process at the other end. */
 typedef struct raw_server {
     const raw_key_t *key; /* set by the caller; NULL = no CURVE */
-    bool second_host;     /* set by the caller: on that of common/hosts.h */
+    bool second_host;     /* set by the caller: on that of cli/hosts.h */
     pid_t pid;            /* 0 = none */
     char endpoint[RAW_ENDPOINT_SIZE];
 } raw_server_t;

@@ -32,7 +32,7 @@ enum { VIEW_LARGE = 128, VIEW_LARGEST = 64 }; /* what they take of memory is mos
 static volatile int interrupted;
 
 typedef struct options {
-    /* As given (common/options.h). */
+    /* As given (cli/options.h). */
     uint64_t peers, slots, jobs, number;
     uint64_t load_percent; /* 0 = `jobs` at once */
     uint64_t for_s, mean_ms, view, rtt_us, loss_ppm, duplicate_ppm, reorder_ppm;

@@ -1,4 +1,4 @@
-/* px_dispatch: the peer behind all calls of one user on one host (commands/calls/call.h). A client starts it, with the
+/* px_dispatch: the peer behind all calls of one user on one host (commands/cc/call.h). A client starts it, with the
  * listening socket as its first further descriptor. */
 #include <errno.h>
 #include <fcntl.h>

@@ -1,10 +1,10 @@
 /* px_exec: the process in which a peer runs the tasks of a module. Started by peers, never by hand.
  *
- * It is two processes: exec/reaper.h. It divides while it is small, so it does not link with the library, which brings
+ * It is two processes: reaper.h. It divides while it is small, so it does not link with the library, which brings
  * thirty others, but loads it afterwards. If the module lies in a program, one of the two processes becomes that
  * program: exec/execute.c.
  *
- * Here are the limits and the environment of tasks; exec/serve.h runs them. */
+ * Here are the limits and the environment of tasks; libexec/serve.h runs them. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>

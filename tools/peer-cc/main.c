@@ -1,4 +1,4 @@
-/* peer-cc: a compiler that uses all hosts. It is a client of commands/calls/call.h, and links no peer, to start
+/* peer-cc: a compiler that uses all hosts. It is a client of commands/cc/call.h, and links no peer, to start
  * quickly. */
 #include <errno.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Ranges as the plain OpenCL program computes them (bench/plain.h), as data-parallel tasks: bound by computing
+/* Ranges as the plain OpenCL program computes them (peer-bench/plain.h), as data-parallel tasks: bound by computing
  * or by memory, from inputs in the root's memory to results there.
  *
  * Each is there twice. The second one's C works so long for each item that nobody who measures it has it do

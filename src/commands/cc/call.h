@@ -46,7 +46,7 @@ typedef enum call_kind {
     CALL_FAILED, /* the same, and nothing is to run */
 } call_kind;
 
-/* A request has the words of the command, each with a NUL byte, and then the place (commands/shared/place.h). */
+/* A request has the words of the command, each with a NUL byte, and then the place (commands/protocol/place.h). */
 typedef struct call_packet {
     uint32_t kind, status;
     uint32_t n_words;

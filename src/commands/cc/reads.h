@@ -12,7 +12,7 @@
 typedef struct reads reads;
 
 typedef struct reads_list {
-    text archive; /* commands/shared/archive.h, with ARCHIVE_LARGE for a mirror_packed */
+    text archive; /* commands/protocol/archive.h, with ARCHIVE_LARGE for a mirror_packed */
     text notes;   /* NOTE_COVERED, NOTE_WRITTEN */
 } reads_list;
 

@@ -1,4 +1,4 @@
-/* --detach and --attach. The memo of a detached job (commands/shared/detached.h) has all that a run knows of its
+/* --detach and --attach. The memo of a detached job (commands/protocol/detached.h) has all that a run knows of its
  * commands. --attach makes a run of it again, in which commands end at once if the cluster has kept their results. So
  * the same rules hold for files, outputs and failures, and what has no result runs then.
  *

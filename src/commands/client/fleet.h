@@ -44,9 +44,9 @@ typedef struct fleet_command {
     uint64_t number;
     const inputs *inputs;
     uint64_t timeout_ns; /* it may run so long; 0 = as long as it needs */
-    const char *files;   /* that it takes along: commands/shared/archive.h */
+    const char *files;   /* that it takes along: commands/protocol/archive.h */
     size_t files_size;
-    text *notes; /* commands/shared/protocol.h; NULL = none */
+    text *notes; /* commands/protocol/protocol.h; NULL = none */
     int lane;    /* 0 = any host */
 } fleet_command;
 

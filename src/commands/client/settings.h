@@ -35,7 +35,7 @@ struct settings {
 options_end settings_read (int argc, char **argv, struct settings *read, control_limits *limits,
                            joblog **log, int *first);
 
-/* Return true if the options in front of `first` are those of a call (commands/calls/call.h). */
+/* Return true if the options in front of `first` are those of a call (commands/cc/call.h). */
 bool settings_are_of_call (const struct settings *read, char **argv, int first);
 
 /* Return true if the command line has an option that `others` lacks, and that commands have. `is_all` becomes true if

@@ -54,8 +54,8 @@ typedef struct manifest {
     manifest_item *items;
     size_t n;
     bool names_home; /* a word names `home` itself, which is taken without what is in it */
-    text archive;    /* commands/shared/archive.h */
-    uint64_t key;    /* of the command: commands/history.h */
+    text archive;    /* commands/protocol/archive.h */
+    uint64_t key;    /* of the command: commands/files/history.h */
 } manifest;
 
 typedef enum manifest_answer {

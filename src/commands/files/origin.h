@@ -1,4 +1,4 @@
-/* The directory and the environment of peer-run, as hosts of commands need to know them: see shared/place.h. */
+/* The directory and the environment of peer-run, as hosts of commands need to know them: see protocol/place.h. */
 #ifndef PXI_COMMANDS_FILES_ORIGIN_H
 #define PXI_COMMANDS_FILES_ORIGIN_H
 

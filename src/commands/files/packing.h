@@ -39,7 +39,7 @@ const char *const *packing_words (const packing *of);
 /* Return what all commands have. */
 const manifest *packing_shared (const packing *of);
 /* Take what one command has besides. `told` becomes its inputs with other paths, for inputs_free (); none = they name
- * no files. `notes` gets those of absolute paths (commands/shared/protocol.h). False: `why` says what is wrong. */
+ * no files. `notes` gets those of absolute paths (commands/protocol/protocol.h). False: `why` says what is wrong. */
 bool packing_take (const packing *by, const inputs *with, uint64_t number, manifest *to,
                    inputs *told, text *notes, char why[PX_WHY_SIZE]);
 

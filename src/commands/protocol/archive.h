@@ -10,7 +10,7 @@
 
 #include <peerexec/file.h>
 
-struct text; /* commands/shared/shell.h */
+struct text; /* commands/protocol/shell.h */
 
 /* Return the time of a file as Unix time in ns, and set it. */
 static inline int64_t archive_time (const struct timespec *at)

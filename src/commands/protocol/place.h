@@ -15,7 +15,7 @@
 
 #include <peerexec/peer.h>
 
-struct text; /* commands/shared/shell.h */
+struct text; /* commands/protocol/shell.h */
 
 enum { PLACE_LIMITS = 7 };
 extern const int place_resources[PLACE_LIMITS]; /* whose soft limits travel */
@@ -51,7 +51,7 @@ typedef struct command_place {
     const char *const *versions;    /* for each program, as of program_version () */
     const char *const *locales;     /* that commands need; NULL last */
     const char *const *software;    /* units, as of unit_print (); NULL last */
-    const char *files;              /* of all commands, as commands/shared/archive.h has them */
+    const char *files;              /* of all commands, as commands/protocol/archive.h has them */
     size_t files_size;
 } command_place;
 

@@ -1,6 +1,6 @@
 /* Messages between peer-run and its tasks. The root `command.lead` talks with peer-run (peerexec/talk.h). Each
  * piece that it hears becomes a subtask `command.run`, on any host, and it tells each result as it comes. The root
- * `command.all` of --detach has all pieces in its input, and all results in its own: see shared/bundle.h. */
+ * `command.all` of --detach has all pieces in its input, and all results in its own: see protocol/detached.h. */
 #ifndef PXI_COMMANDS_PROTOCOL_PROTOCOL_H
 #define PXI_COMMANDS_PROTOCOL_PROTOCOL_H
 
@@ -46,7 +46,7 @@ typedef struct command_ending {
 } command_ending;
 
 /* The root's input, which all commands share. The words of the template follow, each with a NUL byte behind it, then
- * the place where commands start (commands/shared/place.h). */
+ * the place where commands start (commands/protocol/place.h). */
 typedef struct command_plan {
     uint64_t n_inputs; /* at most, of one command */
     uint64_t n_words;
@@ -63,7 +63,7 @@ typedef struct command_plan {
     bool spares_host;      /* no peer on the host of peer-run runs commands */
     bool is_detached;      /* nobody is there to take files that travel by themselves */
     bool
-        is_call; /* commands/calls/call.h: the words are no template, and all comes back in the result */
+        is_call; /* commands/cc/call.h: the words are no template, and all comes back in the result */
     bool is_mirrored; /* files have their absolute paths: commands/worker/mirror.h */
     char own_peer[PX_NAME_SIZE_MAX + 1]; /* with the slots of peer-run; "" = none */
 } command_plan;
@@ -106,10 +106,10 @@ typedef struct command_order {
 enum {
     NOTE_VARIABLE = '=', /* NAME=VALUE, for this command only */
     NOTE_BARRED = 'x',   /* name of a peer that runs no more commands */
-    NOTE_UNIT = 'u',     /* a unit of software is offered: commands/shared/unit.h */
+    NOTE_UNIT = 'u',     /* a unit of software is offered: commands/protocol/unit.h */
     NOTE_COVERED = 'c',  /* of a mirror: a folder that has nothing of the host */
     NOTE_WRITTEN = 'w',  /* and a file that comes back */
-    /* Absolute paths, each behind the identity of its folder (commands/shared/absolute.h): */
+    /* Absolute paths, each behind the identity of its folder (commands/protocol/absolute.h): */
     NOTE_OWN = '!', /* it leads into the command's own directory, unless the host has that folder */
     NOTE_LINKED = '~', /* the same, with links to what the host has at that path */
     NOTE_STAYS = '-',  /* it leads to what the host has */
@@ -125,7 +125,7 @@ typedef struct command_head {
 } command_head;
 
 /* A request to run a command. The command's inputs follow, each with a NUL byte. Last
- * come the files that it takes along (commands/shared/archive.h).
+ * come the files that it takes along (commands/protocol/archive.h).
  *
  * For a program that stays, the line or packet follows, of block_size bytes, and then perhaps further requests. Their
  * results are one piece, too. The serial numbers of piece n begin with n * COMMAND_BATCH_MAX. */

@@ -1,4 +1,4 @@
-/* The software of a job on this host (commands/shared/unit.h). If the host has a unit at its path, commands use that.
+/* The software of a job on this host (commands/protocol/unit.h). If the host has a unit at its path, commands use that.
  * Otherwise they get a view in which a copy from the host's cache lies there. */
 #ifndef PXI_COMMANDS_WORKER_INSTALL_H
 #define PXI_COMMANDS_WORKER_INSTALL_H

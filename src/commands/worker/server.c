@@ -10,7 +10,7 @@
  * A slot runs one task at a time, so its program has one message at a time, and what it prints next is the answer. The
  * thread of the task waits meanwhile, and looks at whether the task is cancelled or its time is up.
  *
- * Programs end with their job: the executor then ends all processes that its tasks have started (exec/reaper.c). */
+ * Programs end with their job: the executor then ends all processes that its tasks have started (libexec/reaper.c). */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>

@@ -1,4 +1,4 @@
-/* Folders in a command's own directory that stand in for absolute ones: see commands/shared/absolute.h. */
+/* Folders in a command's own directory that stand in for absolute ones: see commands/protocol/absolute.h. */
 #ifndef PXI_COMMANDS_WORKER_STANDIN_H
 #define PXI_COMMANDS_WORKER_STANDIN_H
 

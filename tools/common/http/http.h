@@ -2,7 +2,7 @@
  * three.
  *
  * The server has no thread of its own. Its owner waits until http_fd () is readable, and calls http_step (). Questions
- * to other peers take time, so a thread asks them (http/watch.h), and only while somebody looks.
+ * to other peers take time, so a thread asks them (common/http/watch.h), and only while somebody looks.
  *
  * All calls come from one thread, and return at once unless they say otherwise. */
 #ifndef TOOLS_COMMON_HTTP_HTTP_H
