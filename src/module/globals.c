@@ -214,11 +214,11 @@ static void find_given (const pxi_globals *globals, pxi_reads *reads)
     for (size_t i = 0; fd >= 0 && i < reads->n; i++) {
         pxi_variable *variable = &reads->variables[i];
         size_t size = variable->size < GIVEN_MAX ? variable->size : GIVEN_MAX;
-        char before[GIVEN_MAX] = {0};
+        char now[GIVEN_MAX], before[GIVEN_MAX] = {0};
+        pxi_pages_read (now, bytes_at (globals, variable, AT_START), size);
         if (variable->file_at < 0 ||
             pxi_file_read_at (fd, before, size, variable->file_at) == (ssize_t)size)
-            variable->is_given =
-                is_given (bytes_at (globals, variable, AT_START), before, size, globals->arguments);
+            variable->is_given = is_given (now, before, size, globals->arguments);
     }
     pxi_descriptor_close (fd);
 }
@@ -263,7 +263,7 @@ static bool can_travel (const pxi_variable *variable)
     if (variable->size > PX_GLOBALS_SIZE_MAX)
         return false;
     for (size_t at = 0; at + sizeof value <= variable->size; at += sizeof value) {
-        __builtin_memcpy (&value, (const char *)variable->at + at, sizeof value);
+        pxi_pages_read (&value, (const char *)variable->at + at, sizeof value);
         value &= ~(uintptr_t)(sysconf (_SC_PAGESIZE) - 1);
         if (value && mincore ((void *)value, 1, &touched) == 0)
             return false;

@@ -63,8 +63,7 @@ static unsigned char *touched_pages (const pxi_pages *pages)
 
 /* ---- copies ------------------------------------------------------------------------------------ */
 
-/* AddressSanitizer has memcpy () complain of the room that it leaves between variables. */
-static void copy_bytes (void *to, const void *from, size_t size)
+void pxi_pages_read (void *to, const void *from, size_t size)
 {
     __asm__ volatile("rep movsb" : "+D"(to), "+S"(from), "+c"(size) : : "memory");
 }
@@ -84,7 +83,7 @@ bool pxi_pages_copy (const pxi_pages *pages, char **copy_p)
     }
     for (size_t i = 0; touched && *copy_p && i < n; i++)
         if (touched[i])
-            copy_bytes (*copy_p + i * page, pages->begin + i * page, page);
+            pxi_pages_read (*copy_p + i * page, pages->begin + i * page, page);
     free (touched);
     return *copy_p != NULL;
 }

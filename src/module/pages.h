@@ -26,4 +26,8 @@ bool pxi_pages_equal_copy (const pxi_pages *pages, const char *copy);
  * their untouched pages are not zero. */
 uint64_t pxi_pages_checksum (const char *bytes, size_t size, bool from_file, uint64_t *n_read);
 
+/* Copy bytes of the program's variables. In a program with AddressSanitizer, memcpy () and memcmp () would abort at the
+ * red zones between them. */
+void pxi_pages_read (void *to, const void *from, size_t size);
+
 #endif

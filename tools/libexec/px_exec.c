@@ -2,7 +2,7 @@
  *
  * It is two processes: reaper.h. It divides while it is small, so it does not link with the library, which brings
  * thirty others, but loads it afterwards. If the module lies in a program, one of the two processes becomes that
- * program: exec/execute.c.
+ * program: execute.c.
  *
  * Here are the limits and the environment of tasks; libexec/serve.h runs them. */
 #include <dlfcn.h>
