@@ -165,7 +165,7 @@ def options(build, scratch):
     yield asyncio.run(in_loop(PeerExecutor(**here))) == 49, 'asyncio'
 
 
-PRELUDE = '''import atexit, dataclasses, enum, multiprocessing, os, pathlib, signal, sys, tempfile, threading, time
+PRELUDE = '''import atexit, dataclasses, enum, os, pathlib, signal, sys, tempfile, threading, time
 from peerexecutor import PeerExecutor
 
 @dataclasses.dataclass
@@ -221,7 +221,7 @@ ENDINGS = [
      'atexit.register(executor.shutdown); '
      'threading.Thread(target=lambda: (threading.main_thread().join(), save_all(folder))).start()', '8'),
     ('a forked pool does not block the exit',
-     'pool = multiprocessing.get_context("fork").Pool(1); save_all(folder)', '8'),
+     'import multiprocessing; pool = multiprocessing.get_context("fork").Pool(1); save_all(folder)', '8'),
     ('Ctrl-C fails pending calls, and the next call works', 'stop(interrupt)', 'True 2'),
     ('and so does the death of peer-run', 'stop(executor.runner.process.kill)', 'True 2'),
     ('calls fail, however late, if peer-run refused its options',
