@@ -201,7 +201,7 @@ stage_asan ()
 {
     try "asan: configure" "$out/asan.log" configure_asan && {
         run_tests asan asan --suite unit --suite trace --suite sim --suite tune --suite conform --suite alloc
-        try "asan: warnings elsewhere" "$out/asan.log" python3 tests/warnings.py "$out/asan"
+        try "asan: warnings elsewhere" "$out/asan.log" python3 tests/clang_warnings.py "$out/asan"
     }
 }
 

@@ -2,7 +2,7 @@
 programs is looked at once. Clang needs half of its time to start, so one process looks at all sources that have the
 same options.
 
-    warnings.py BUILD_DIRECTORY"""
+    clang_warnings.py BUILD_DIRECTORY"""
 
 import concurrent.futures
 import json
