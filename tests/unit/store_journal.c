@@ -601,7 +601,7 @@ Test (journal, is_refused_to_a_peer_that_it_does_not_belong_to)
     chmod (directory, 0755);
     refuse (CLUSTER, PX_ECONFIG, "other users can read it");
     chmod (directory, 0700);
-    if (chown (directory, 65534, (gid_t)-1) == 0) /* we are root */
+    if (geteuid () == 0 && chown (directory, 65534, (gid_t)-1) == 0)
         refuse (CLUSTER, PX_ECONFIG, "belongs to another user");
 }
 

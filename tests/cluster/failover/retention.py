@@ -10,6 +10,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+import harness  # noqa: E402
 from harness import ENVIRONMENT, Peerd, Tap, run, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -152,6 +153,8 @@ def stored():
 
 
 def main():
+    harness.enter_own_network()  # as root of it, since only root may read the mappings of peerd
+    harness.ip('link set lo up')
     tap = Tap()
     parts = with_journal, expired, without_journal, other_quota, no_file, full_at_close, stored
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
