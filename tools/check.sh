@@ -348,12 +348,21 @@ archive_is_whole ()
         meson setup -Dtools=false -Dexamples=false "$out/tmp/archive" "$out/tmp/peerexec-$version"
 }
 
+# The last lines come from a process that outlives meson. A pipe is read until that one has closed it, too.
+install_gcc ()
+{
+    text=$(meson install -C "$out/gcc" --no-rebuild)
+    status=$?
+    say "$text"
+    return $status
+}
+
 stage_install ()
 {
     log=$out/install.log moved=$out/moved
     rm -rf "$out/installed" "$moved"
     try "install: build" "$log" build_gcc || return
-    try "install: install" "$log" meson install -C "$out/gcc" --no-rebuild || return
+    try "install: install" "$log" install_gcc || return
     try "install: its last lines" "$log" last_lines_work || return
     try "install: move" "$log" mv "$out/installed" "$moved" || return
     PKG_CONFIG_PATH=$(dirname "$(find "$moved" -name peerexec.pc)")
