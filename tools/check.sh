@@ -17,8 +17,9 @@
 #     tsan     clang with ThreadSanitizer: the stress tests
 #     fuzz     libFuzzer for 40 s, and a planted bug that it must find
 #
-# The last line is "N passed, N failed, N skipped". It counts written tests; the line before it counts seeds. The exit
-# status is 0 only if nothing failed. Tests that need root are skipped without it. Builds and logs are in build-check/.
+# The last line is "N passed, N failed, N skipped". It counts written tests, and also seeds that failed; the line
+# before it counts all seeds. The exit status is 0 only if nothing failed. Tests that need root are skipped without it.
+# Builds and logs are in build-check/.
 #
 # The stages cluster, install and compat mostly wait, and lint and tsan follow them. The others run beside these, one
 # after the other and at a lower priority, so that no CPU is idle.

@@ -1,7 +1,8 @@
 /* Memory for the inputs and results of typed calls. Programs use the macros of typed.h, not this header.
  *
  * The library aligns its buffers to 16 bytes, so a value with a stricter alignment is copied to aligned memory. A large
- * value is kept on the heap, never on the stack. Both decisions are made at compile time, so other types pay nothing.
+ * value is kept on the heap: in C, an input of over 4 MiB, and otherwise a value of over 64 KiB. Both decisions are
+ * made at compile time, so other types pay nothing.
  * The code is in a header because modules also run with the libraries of earlier releases. */
 #ifndef PEEREXEC_TYPED_VALUES_H
 #define PEEREXEC_TYPED_VALUES_H
