@@ -324,7 +324,7 @@ static void set_results (pxi_arena *arena, const pxi_message *message, bool with
     SET_COLUMN (out, result_run_ns, arena, n, results[at].run_ns);
     SET_COLUMN (out, result_sizes, arena, n, results[at].size_bytes);
     for (size_t i = 0; i < n; i++) {
-        any_device |= results[i].device != 0;
+        any_device |= results[i].device != 0 || results[i].first;
         any_stays |= results[i].stayed.sum != 0;
     }
     if (any_stays) {
@@ -521,6 +521,8 @@ static px_err check_plain (const pxi_message *message, uint32_t needs, char *why
            PXI_DEVICES_MAX);
     CHECK (message->device_class <= DEVICE_CLASS_MAX, "device class %u is not known",
            message->device_class);
+    CHECK (message->for_device || (message->task == 0 && message->n_items == 0),
+           "a message about slots names a task");
     CHECK (message->fixed_ns <= DURATION_MAX_NS, "fixed_ns is over an hour");
     CHECK (message->queue_ns <= DURATION_MAX_NS, "queue_ns is over an hour");
     return PX_OK;
@@ -528,8 +530,6 @@ static px_err check_plain (const pxi_message *message, uint32_t needs, char *why
 
 static px_err check_device_probe (const pxi_message *message, char *why)
 {
-    CHECK (message->for_device || (message->task == 0 && message->n_items == 0),
-           "a probe for slots names a task");
     CHECK (!message->for_device || message->n_items != 0, "a probe for a device and 0 items");
     CHECK (!message->for_device || (!message->has_inline && !message->reserve),
            "a probe for a device carries attempts, or asks for a reservation");

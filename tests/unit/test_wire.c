@@ -257,6 +257,7 @@ static const wrong wrongs[] = {
     {"4294967296 bytes", PXI_ANSWER, result_of_4_gib},
     {"tells of a device", PXI_OFFER, slots_of_class},
     {"names a task", PXI_PROBE, task_for_slots},
+    {"names a task", PXI_DECLINE, task_for_slots},
     {"device 17", PXI_DISPATCH, attempt_device},
     {"0 items on a device", PXI_DISPATCH, attempt_no_items},
     {"rides in a probe", PXI_PROBE, inline_device},
