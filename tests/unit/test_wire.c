@@ -143,7 +143,7 @@ SPOIL (device_slots, in->n_slots = PXI_DEVICE_SLOTS_MAX + 1)
 SPOIL (device_accepted, in->has_accepted = true; in->accepted = true)
 SPOIL (slots_of_class, in->has_device_class = true; in->device_class = 1)
 SPOIL (no_items, in->n_items = 0)
-SPOIL (task_for_slots, in->has_task = true; in->task = 1)
+SPOIL (task_for_slots, in->for_device = false; in->has_task = true; in->task = 1)
 SPOIL (device_reserve, in->has_reserve = true; in->reserve = true)
 SPOIL (attempt_device, in->attempts[0]->has_device = true; in->attempts[0]->device = 17)
 SPOIL (attempt_no_items, in->attempts[0]->has_device = true; in->attempts[0]->device = 1;
