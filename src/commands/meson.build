@@ -1,9 +1,11 @@
 # Commands with many inputs: protocol < input < files < cc < worker, client. They are no part of the library.
 commands_inc = [src_inc, inc]
+sodium_dep = dependency('libsodium')
 commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'protocol/absolute.c', 'protocol/archive.c', 'protocol/outputs.c',
   'protocol/paths.c', 'protocol/place.c', 'protocol/programs.c', 'protocol/shell.c', 'protocol/template.c', 'protocol/unit.c',
+  'protocol/records.c', 'protocol/table.c',
   'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
-  include_directories: commands_inc, pic: true, gnu_symbol_visibility: 'hidden')
+  include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
 
 # Without peers, so that unit tests can use it.
 commands = static_library('pxcommands', 'input/blocks.c', 'cc/call.c', 'cc/client.c', 'cc/compiler.c',

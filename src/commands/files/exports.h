@@ -1,0 +1,40 @@
+/* The export policy: which of the submitter's files a remote command may read and write. A worker is not trusted, so
+ * every request and every log is checked against this. A policy that is too narrow only costs a local run.
+ *
+ * An object never changes after it was made, so any thread may use it. */
+#ifndef PXI_COMMANDS_FILES_EXPORTS_H
+#define PXI_COMMANDS_FILES_EXPORTS_H
+
+#include <stdbool.h>
+
+#include "commands/protocol/records.h"
+
+typedef struct exports exports;
+
+/* Lists end with NULL, and may be NULL. */
+typedef struct exports_plan {
+    const char *directory;      /* absolute; commands start there */
+    char *const *environment;   /* of the user */
+    const char *const *words;   /* of the command, possibly with replacement strings */
+    const char *const *secrets; /* the key and the cluster file, which are never exported */
+    const char *const *served;  /* directories of hosts that commands see from the submitter */
+    const char *spool;          /* --spool, absolute; NULL or "" = none */
+} exports_plan;
+
+/* The paths that one command names. */
+typedef struct exports_names {
+    const char *const *words;  /* as they are executed: a shell command is behind `/bin/sh -c` */
+    const char *const *inputs; /* of the command */
+    const char *const *with, *const *returns; /* --with and --return, filled in */
+} exports_names;
+
+/* Make the policy of a job: its project, its software and temporary files. The plan is copied. NULL: out of memory. */
+exports *exports_new (const exports_plan *plan);
+/* Make the policy of one command of a job, which must outlive it. NULL: out of memory. */
+exports *exports_for_command (const exports *job, const exports_names *names);
+void exports_free (exports **of);
+
+/* Add the directories of the user's software outside the project and the system, each with a NUL byte. */
+void exports_list_software (const exports *job, text *to);
+
+#endif

@@ -1,0 +1,15 @@
+/* The submitter's replies to workers: facts about files, as records. No symbolic link is followed, and nothing is
+ * revealed that the export policy withholds. Any thread. */
+#ifndef PXI_COMMANDS_FILES_SERVE_H
+#define PXI_COMMANDS_FILES_SERVE_H
+
+#include "commands/files/exports.h"
+#include "commands/files/recall.h"
+
+/* Add what a command is likely to need at its start: RECORD_DISK, RECORD_SERVED, its start directory, the paths that it
+ * names with the content of small files, and what earlier commands read. `earlier` may be NULL. */
+void serve_start (const exports *command, recall *earlier, text *to);
+/* Add the replies to RECORD_WANT_ requests. Return false if they are malformed. */
+bool serve_requests (const exports *command, const void *requests, size_t size, text *to);
+
+#endif

@@ -1,0 +1,153 @@
+#include "commands/protocol/records.h"
+
+#include <limits.h>
+#include <string.h>
+
+#include <sodium/crypto_generichash_blake2b.h>
+
+#include <peerexec/file.h>
+
+#include "base/prng.h"
+
+/* The path with a NUL byte follows, then the bytes. */
+typedef struct record_head {
+    uint16_t kind, path_size;
+    uint32_t flags;
+    uint64_t offset, size;
+    file_state state;
+} record_head;
+
+void record_add_head (text *to, const record *added)
+{
+    const record_head head = {.kind = (uint16_t)added->kind,
+                              .path_size = (uint16_t)(strlen (added->path) + 1),
+                              .flags = added->flags,
+                              .offset = added->offset,
+                              .size = added->size,
+                              .state = added->state};
+    text_add (to, (const char *)&head, sizeof head);
+    text_push (to, added->path);
+}
+
+void record_add (text *to, const record *added)
+{
+    record_add_head (to, added);
+    text_add (to, added->size ? added->bytes : "", added->size);
+}
+
+static bool is_name (const char *name, size_t size)
+{
+    return size && size <= NAME_MAX && !(size <= 2 && name[0] == '.' && name[size - 1] == '.');
+}
+
+bool record_path_is_valid (const char *path)
+{
+    const char *at = path;
+    for (size_t size; *at == '/' && is_name (at + 1, size = strcspn (at + 1, "/"));)
+        at += 1 + size;
+    return !strcmp (path, "/") || (at > path && !*at && at - path < PATH_MAX);
+}
+
+static bool is_string (const char *bytes, uint64_t size)
+{
+    return size > 1 && size <= PATH_MAX && memchr (bytes, 0, size) == bytes + size - 1;
+}
+
+static bool is_listing (const char *at, const char *end)
+{
+    for (const char *last; end - at > 1 && (last = memchr (at + 1, 0, (size_t)(end - at - 1)));
+         at = last + 1) {
+        if (!is_name (at + 1, (size_t)(last - at - 1)) || strchr (at + 1, '/'))
+            return false;
+    }
+    return at == end;
+}
+
+static bool has_valid_bytes (const record *read)
+{
+    const char *bytes = read->bytes;
+    switch (read->kind) {
+    case RECORD_FILE:
+        return read->size < PATH_MAX;
+    case RECORD_LISTING:
+        return is_listing (bytes, bytes + read->size);
+    case RECORD_OFFERED:
+        return read->size == sizeof (px_file);
+    case RECORD_DIGEST:
+        return read->size == BLOCK_DIGEST_SIZE;
+    case RECORD_DISK:
+        return read->size == sizeof (disk_state);
+    case RECORD_ABORT:
+        return read->flags < ABORT_CAUSES;
+    case RECORD_SYMLINK:
+        return is_string (bytes, read->size);
+    case RECORD_LINK:
+    case RECORD_RENAME:
+        return is_string (bytes, read->size) && record_path_is_valid (bytes);
+    default:
+        return true;
+    }
+}
+
+bool record_next (record_reader *from, record *read)
+{
+    record_head head;
+    size_t left = (size_t)(from->end - from->at);
+    if (left < sizeof head)
+        return false;
+    memcpy (&head, from->at, sizeof head);
+    left -= sizeof head;
+    const char *path = from->at + sizeof head;
+    if (head.kind >= RECORD_KINDS || head.path_size > left || head.size > left - head.path_size ||
+        head.offset > (head.kind == RECORD_SAW_LISTING ? UINT64_MAX : INT64_MAX - head.size) ||
+        !is_string (path, head.path_size) || !record_path_is_valid (path))
+        return false;
+    *read = (record){(record_kind)head.kind, head.flags, head.offset, head.state, path,
+                     path + head.path_size,  head.size};
+    if (!has_valid_bytes (read))
+        return false;
+    from->at = path + head.path_size + head.size;
+    return true;
+}
+
+/* Times beyond the years 1678 to 2262 wrap around, the same way on each call. */
+static int64_t time_of (const struct timespec *at)
+{
+    return (int64_t)((uint64_t)at->tv_sec * 1000000000 + (uint64_t)at->tv_nsec);
+}
+
+file_state file_state_of (const struct stat *status)
+{
+    return (file_state){.mode = status->st_mode,
+                        .n_links = (uint32_t)status->st_nlink,
+                        .device = status->st_dev,
+                        .inode = status->st_ino,
+                        .size = (uint64_t)status->st_size,
+                        .mtime_ns = time_of (&status->st_mtim),
+                        .ctime_ns = time_of (&status->st_ctim)};
+}
+
+bool file_state_holds (const file_state *then, const file_state *now)
+{
+    return then->mode == now->mode &&
+           (!then->mode || S_ISDIR (then->mode) ||
+            (then->device == now->device && then->inode == now->inode && then->size == now->size &&
+             then->mtime_ns == now->mtime_ns && then->ctime_ns == now->ctime_ns));
+}
+
+uint64_t listing_sum (const char *listing, size_t size)
+{
+    uint64_t sum = 0;
+    for (size_t at = 0; at < size; at++) {
+        uint64_t name = 1;
+        while (listing[++at])
+            name = pxi_mix64 (name ^ (uint8_t)listing[at]);
+        sum += name;
+    }
+    return sum;
+}
+
+void block_digest (const void *bytes, size_t size, uint8_t digest[BLOCK_DIGEST_SIZE])
+{
+    crypto_generichash_blake2b (digest, BLOCK_DIGEST_SIZE, bytes, size, NULL, 0);
+}

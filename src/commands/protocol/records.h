@@ -1,0 +1,170 @@
+/* Records: the one format in which a worker and the submitter talk about files. A worker requests files, the submitter
+ * replies with facts, and a finished command returns a log of what it read and wrote. A snapshot is a list of facts.
+ *
+ * Both sides run the same module, so numbers are in host byte order. Logs of detached jobs are stored (see
+ * docs/compatibility.md): kinds and flags keep their values. */
+#ifndef PXI_COMMANDS_PROTOCOL_RECORDS_H
+#define PXI_COMMANDS_PROTOCOL_RECORDS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/stat.h>
+
+#include "commands/protocol/shell.h"
+
+enum {
+    BLOCK_BYTES = 1 << 20, /* files are fetched and cached in blocks of this size */
+    BLOCK_DIGEST_SIZE = 32,
+    BLOCKS_REPLY_MAX = 8 << 20, /* bytes of blocks in one reply */
+};
+
+/* The metadata of a name on the submitter. Symbolic links are never followed. */
+typedef struct file_state {
+    uint32_t mode; /* with the file type; 0 = the name is missing */
+    uint32_t n_links;
+    uint64_t device, inode, size;
+    int64_t mtime_ns, ctime_ns; /* Unix time */
+} file_state;
+
+typedef enum record_kind {
+    /* Requests of a worker. */
+    RECORD_WANT_FILE,    /* flags: WANT_SIBLINGS, WANT_ALL_SIBLINGS */
+    RECORD_WANT_LISTING, /* the names in a directory */
+    RECORD_WANT_BLOCK,   /* at `offset` of the file in `state`. flags: WANT_DIGEST */
+
+    /* Facts from the submitter. */
+    RECORD_FILE,    /* `state` and FILE_ flags. bytes: the target of a symbolic link */
+    RECORD_LISTING, /* bytes: for each name except . and .., its d_type, the name and a NUL byte */
+    RECORD_CONTENT, /* bytes: a whole file, after its RECORD_FILE */
+    RECORD_OFFERED, /* bytes: a px_file with the content of a file, after its RECORD_FILE; only in copy mode */
+    RECORD_BLOCK,  /* bytes: the block at `offset`. flags: one of BLOCK_, and then no block */
+    RECORD_DIGEST, /* bytes: block_digest () of the block at `offset` */
+    RECORD_SERVED, /* a path in a directory of the host that must show the submitter's file */
+    RECORD_DISK,   /* bytes: a disk_state of the start directory */
+
+    /* The log, part 1: the read set. */
+    RECORD_SAW,         /* `state` must still hold. flags: SAW_ */
+    RECORD_SAW_LISTING, /* `offset` is listing_sum (). flags: SAW_STRICT */
+    RECORD_ABORT,       /* the virtual root cannot present this path. flags: an abort_cause */
+
+    /* The log, part 2: changes in their order. A path is the one that the file had at that moment. */
+    RECORD_WRITE, /* open a regular file. flags: WRITE_. A new file gets state.mode */
+    RECORD_DATA, /* write the bytes at `offset` of the file of the last RECORD_WRITE; the path is "/" */
+    RECORD_MKDIR,   /* with state.mode */
+    RECORD_SYMLINK, /* bytes: the target, with a NUL byte */
+    RECORD_LINK,    /* bytes: the path of the existing file, with a NUL byte */
+    RECORD_RENAME, /* bytes: the old path, with a NUL byte. The new path is replaced if it exists */
+    RECORD_REMOVE, /* flags: REMOVE_DIRECTORY, REMOVE_IF_PRESENT */
+    RECORD_SET,    /* flags: SET_, with the values in `state` */
+    RECORD_KINDS
+} record_kind;
+
+enum {
+    WANT_SIBLINGS = 1,     /* also the listing and all files of its directory, if that is small */
+    WANT_ALL_SIBLINGS = 2, /* the same for a large directory */
+    WANT_DIGEST = 4,       /* the digest is enough, since the block may be in the worker's cache */
+};
+
+enum {
+    /* The export policy. */
+    FILE_READS = 1 << 0,     /* the content or the listing is exported */
+    FILE_WRITES = 1 << 1,    /* this name may be changed, removed, or created if it is missing */
+    FILE_TAKES_NEW = 1 << 2, /* a directory in which new names may be created */
+    FILE_IS_HIDDEN = 1 << 3, /* not even its state is exported: a lookup aborts */
+    /* The permissions of the submitting user, as access () reports them. */
+    FILE_MAY_READ = 1 << 4,
+    FILE_MAY_WRITE = 1 << 5,
+    FILE_MAY_EXECUTE = 1 << 6,
+    FILE_IS_OWNED = 1 << 7,   /* that user may change its mode and times */
+    FILE_HAS_XATTRS = 1 << 8, /* other than security.* */
+    FILE_IS_CACHE =
+        1 << 9, /* in __pycache__ or --spool: not validated, and changes may be dropped */
+    FILE_IS_HOT = 1 << 10, /* earlier commands read its content: prefetch it */
+};
+
+enum {
+    BLOCK_CHANGED = 1,   /* the file no longer has the requested state */
+    BLOCK_REFUSED = 2,   /* it is not exported, or cannot be read */
+    BLOCK_TOO_NEW = 3,   /* a further change might not show in its ctime yet: ask again shortly */
+    BLOCK_POSTPONED = 4, /* the reply is full: ask again */
+};
+
+enum {
+    SAW_CONTENT = 1,   /* the command read the file */
+    SAW_EMPTINESS = 2, /* it only appended: the file must still be empty or missing, or still not */
+    SAW_LOCKED = 4,    /* it held a shared lock of fcntl () */
+    SAW_FLOCKED = 8,   /* it held a shared lock of flock () */
+    SAW_STRICT = 16,   /* it relied on the exact listing, as rmdir () does */
+};
+
+enum {
+    WRITE_CREATES = 1,   /* the file is created if it is missing */
+    WRITE_EXCLUSIVE = 2, /* it must be missing */
+    WRITE_APPENDS = 4,   /* data goes to its present end, whatever the offset is */
+    WRITE_TRUNCATES = 8, /* it is first cut to `offset` bytes, and in the end has state.size */
+};
+
+enum { REMOVE_DIRECTORY = 1, REMOVE_IF_PRESENT = 2 };
+
+enum {
+    SET_MODE = 1,
+    SET_MTIME = 2, /* the command chose this time */
+    SET_WRITTEN =
+        4, /* the time of its last write. All such times move so that the latest is the commit's */
+};
+
+typedef enum abort_cause {
+    ABORT_NOT_EXPORTED,
+    ABORT_NOT_WRITABLE,
+    ABORT_SPECIAL,     /* a socket, FIFO or device */
+    ABORT_LOCK,        /* an exclusive lock on an existing file, or a wait for a lock */
+    ABORT_OWNER,       /* chown () to another user or group */
+    ABORT_UNSUPPORTED, /* extended attributes, and other operations that are not implemented */
+    ABORT_BACKGROUND,  /* a process outlived the command */
+    ABORT_NOT_IN_SNAPSHOT,
+    ABORT_CHANGED, /* a file changed while the command ran: a conflict, so it may run anywhere again */
+    ABORT_CAUSES
+} abort_cause;
+
+typedef struct disk_state {
+    uint64_t block_size, n_blocks, n_free, n_available, n_files, n_free_files;
+} disk_state;
+
+typedef struct record {
+    record_kind kind;
+    uint32_t flags;
+    uint64_t offset;
+    file_state state;
+    const char *path; /* as record_path_is_valid () wants it */
+    const void *bytes;
+    uint64_t size;
+} record;
+
+/* The records that are left to read. After the last one, `at` equals `end`; otherwise the bytes are malformed. */
+typedef struct record_reader {
+    const char *at, *end;
+} record_reader;
+
+static inline record_reader records_of (const void *bytes, size_t size)
+{
+    return (record_reader){bytes, size ? (const char *)bytes + size : bytes};
+}
+
+void record_add (text *to, const record *added);
+/* Add all of a record but its bytes, which the caller writes next. */
+void record_add_head (text *to, const record *added);
+/* Read the next record, whose path and bytes point into the input. Paths, link targets, listings and the sizes of fixed
+ * structs are checked. Return false at the end, or at a malformed record. */
+bool record_next (record_reader *from, record *read);
+/* Return true for an absolute path below PATH_MAX without empty, dot or dot-dot components. */
+bool record_path_is_valid (const char *path);
+
+file_state file_state_of (const struct stat *status);
+/* Return true if a name is as it was. A directory only has to be a directory with the same mode. */
+bool file_state_holds (const file_state *then, const file_state *now);
+/* Return a checksum of the names in a listing that does not depend on their order. */
+uint64_t listing_sum (const char *listing, size_t size);
+/* Compute the BLAKE2b digest by which a block is cached. */
+void block_digest (const void *bytes, size_t size, uint8_t digest[BLOCK_DIGEST_SIZE]);
+
+#endif
