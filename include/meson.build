@@ -1,5 +1,5 @@
 public_headers = files(
-  'peerexec/attach.h',
+  'peerexec/ask.h', 'peerexec/attach.h',
   'peerexec/peerexec.h', 'peerexec/error.h', 'peerexec/peer.h', 'peerexec/task.h',
   'peerexec/branch.h', 'peerexec/catch.h', 'peerexec/cost.h', 'peerexec/data.h', 'peerexec/device.h', 'peerexec/errno.h',
   'peerexec/executor.h', 'peerexec/file.h', 'peerexec/job.h', 'peerexec/key.h', 'peerexec/module.h', 'peerexec/service.h', 'peerexec/spawn.h', 'peerexec/talk.h', 'peerexec/typed.h', 'peerexec/typed_parts.h',

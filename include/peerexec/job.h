@@ -84,12 +84,15 @@ typedef struct px_job_options {
      * here, but at the peer that then goes on with the job. If this peer is still open after this
      * time, it begins here. 0 = it begins here at once */
     uint64_t leave_ns;
+    /* not NULL: tasks of this job may ask the application, and each question comes with this
+     * pointer: see peerexec/ask.h */
+    void *question_context;
 } px_job_options;
 
 #define PX_JOB_OPTIONS_INIT                                                                        \
     {                                                                                              \
         sizeof (px_job_options), NULL, 0, 0, 0, NULL, 0, NULL, NULL, NULL, 0, 0, NULL, 0, 0, 0, 0, \
-            0, 0                                                                                   \
+            0, 0, NULL                                                                             \
     }
 
 /** Submit a root task by its full name, "module.task". Does not block, except to read a profile.

@@ -35,6 +35,7 @@
  *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run (); px_main ()
  *     attach.h     jobs that outlive the process that submitted them
  *     talk.h       root tasks that get inputs and tell results while they run
+ *     ask.h        questions of any task to the application that submitted its job
  *     file.h       files that are too large for inputs and results
  *     verify.h     which tasks have turned out not to be pure
  *     peer.h       this process as a peer of a cluster
@@ -46,6 +47,7 @@
 #ifndef PEEREXEC_H
 #define PEEREXEC_H
 
+#include <peerexec/ask.h>
 #include <peerexec/attach.h>
 #include <peerexec/branch.h>
 #include <peerexec/cost.h>

@@ -535,7 +535,10 @@ static bool take_status (pxi_agent *agent, pxi_link link, pxi_bytes *const *fram
     if (status.kind == PXI_OUTPUT &&
         (n_frames != 2 || !pxi_printing_receives (agent, status.from, frames[1])))
         refuse (agent, "text of tasks that is none");
-    if (status.kind >= PXI_CANCEL_JOB &&
+    if (status.kind == PXI_DIALOG &&
+        !pxi_dialog_receive (agent, link, status.from, frames, n_frames))
+        refuse (agent, "a malformed question or answer");
+    if (status.kind >= PXI_CANCEL_JOB && status.kind != PXI_DIALOG &&
         (n_frames != 2 || !take_job_status (agent, link, &status, frames[1])))
         refuse (agent, "words about a job that are none");
     if (status.kind == PXI_REASON && n_frames == 3 &&
@@ -581,6 +584,7 @@ void pxi_mail_arriving (void *context, pxi_link link)
     PXI_LIST_EACH_OF (const pxi_seen, seen, in_mail, &agent->mail->all_seen) {
         if (seen->link != link && seen->former != link)
             continue;
+        pxi_asks_heard (agent, seen->id);
         const pxi_arrival arrival = pxi_transport_arrival (agent->transport, link);
         pxi_event event = {.kind = PXI_EV_ARRIVING,
                            .peer = seen->id,

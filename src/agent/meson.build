@@ -12,7 +12,7 @@ agent_src = files(
   'process/pipe.c', 'process/printing.c', 'process/process.c', 'process/processes.c', 'process/serve.c',
   'process/shutdown.c', 'process/unsettled.c',
   'transfer/data.c', 'transfer/deliveries.c', 'transfer/files.c', 'transfer/offers.c', 'transfer/programs.c', 'transfer/transfers.c',
-  'transfer/transfer.c',
+  'transfer/transfer.c', 'transfer/asks.c', 'transfer/dialog.c', 'transfer/questions.c',
 )
 agent_lib = static_library('pxagent', agent_src,
   include_directories: layer_inc, c_args: layer_args, pic: true, implicit_include_directories: false,

@@ -690,6 +690,7 @@ static void let_go (pxi_agent *agent, pxi_agent_executor *executor)
     taken_nothing (agent, executor);
     pxi_requests_lost (agent, executor);
     pxi_files_forget (agent, executor->number, 0);
+    pxi_asks_forget (agent, executor->number, 0);
     pxi_shutdown_release (agent, executor);
 }
 
@@ -784,6 +785,9 @@ void pxi_notices_take (pxi_agent *agent, uint64_t number, pxi_notice *notice)
         break;
     case PXI_NOTE_READ:
         pxi_data_ask (agent, executor, &notice->read);
+        break;
+    case PXI_NOTE_ASK:
+        pxi_asks_take (agent, executor, &notice->ask);
         break;
     case PXI_NOTE_CLOSED:
         on_closed (agent, executor);

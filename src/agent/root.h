@@ -66,7 +66,8 @@ typedef struct pxi_root {
     uint64_t talk_run;           /* that hears it; 0 = the task has not begun */
     px_output_fn *output;        /* NULL: nobody wants to know what its tasks print */
     void *output_context;
-    uint64_t output_left; /* bytes that it may still get */
+    void *question_context; /* NULL: its tasks may not ask */
+    uint64_t output_left;   /* bytes that it may still get */
     bool trace;
     char **task_names; /* for the trace: a copy; NULL without */
     uint32_t n_task_names;

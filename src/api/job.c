@@ -144,6 +144,7 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
     root->n_copies = options->copies;
     root->start_ns = options->start_ns;
     root->leave_ns = options->copies ? options->leave_ns : 0;
+    root->question_context = options->question_context;
     root->talks = options->talks != 0;
     root->talk_size_max = pxi_agent_configuration (agent)->input_size_max;
     root->secret = options->copies ? pxi_system_seed () : 0;

@@ -1,7 +1,7 @@
 api_fault_src = files('fault.c') # also of peerd
 api_joining_src = files('joining.c') # also of the tools
 api_try_src = files('try.c') # also of peer-run
-api_src = files('attach.c', 'bundle.c', 'cluster.c', 'console.c', 'file.c', 'job.c', 'main.c', 'main_settings.c',
+api_src = files('ask.c', 'attach.c', 'bundle.c', 'cluster.c', 'console.c', 'file.c', 'job.c', 'main.c', 'main_settings.c',
   'outcome.c', 'peer.c', 'released.c', 'reload.c', 'run.c', 'talk.c', 'typed.c') + api_fault_src + api_joining_src + api_try_src
 api_args = ['-DPX_LIBEXEC_DIRECTORY="@0@"'.format(prefix / libexecdir),
             '-DPX_LIBEXEC_FROM_PROGRAM="@0@"'.format(libexec_from[0]),

@@ -85,7 +85,9 @@ enum {
     PXI_LEVEL_PROGRAMS = 7,
     /* takes large files that tasks deliver: agent/transfer/offers.c. Goes with programs */
     PXI_LEVEL_FILES = 8,
-    PXI_LEVEL = PXI_LEVEL_FILES,
+    /* takes questions of tasks: agent/transfer/dialog.h. Goes with programs */
+    PXI_LEVEL_QUESTIONS = 9,
+    PXI_LEVEL = PXI_LEVEL_QUESTIONS,
 };
 
 typedef struct pxi_peer_record {

@@ -657,6 +657,9 @@ static void submit (pxi_executor *executor, pxi_command *command)
     case PXI_CMD_READ:
         pxi_read_answer (pool, &command->read);
         break;
+    case PXI_CMD_ANSWER:
+        pxi_question_answered (pool, &command->answer);
+        break;
     case PXI_CMD_CLOSE:
         ended_items = pxi_run_stop_all (pool);
         /* Tasks that still run may use every slot to come to their end. */
@@ -761,6 +764,7 @@ int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor)
     pxi_map_init (&pool->away, EXPORTED_MAX, config->id_base);
     pxi_list_init (&pool->runs);
     pxi_list_init (&pool->reads);
+    pxi_list_init (&pool->questions);
     pxi_list_init (&pool->ranges);
     pxi_reuse_begin (pool, config->id_base);
     atomic_store (&pool->next_sleep_ns, UINT64_MAX);

@@ -39,6 +39,8 @@ void pxi_command_release (pxi_command *command)
         release (&command->file.text);
     } else if (command->kind == PXI_CMD_READ) {
         release (&command->read.bytes);
+    } else if (command->kind == PXI_CMD_ANSWER) {
+        release (&command->answer.bytes);
     }
 }
 
@@ -70,4 +72,6 @@ void pxi_notice_release (pxi_notice *notice)
         release (&notice->told.bytes);
     else if (notice->kind == PXI_NOTE_FILE)
         close_file (&notice->file.fd);
+    else if (notice->kind == PXI_NOTE_ASK)
+        release (&notice->ask.bytes);
 }

@@ -46,6 +46,7 @@ typedef enum pxi_command_kind {
     PXI_CMD_FILE,     /* the answer to a PXI_NOTE_FILE */
     PXI_CMD_CLOSE,    /* last command: stop everything, then PXI_NOTE_CLOSED */
     PXI_CMD_READ,     /* the answer to a PXI_NOTE_READ */
+    PXI_CMD_ANSWER,   /* the answer to a PXI_NOTE_ASK */
 } pxi_command_kind;
 
 typedef struct pxi_cmd_run {
@@ -134,6 +135,12 @@ typedef struct pxi_cmd_read {
     pxi_bytes *bytes; /* NULL = none */
 } pxi_cmd_read;
 
+typedef struct pxi_cmd_answer {
+    uint64_t token;
+    uint32_t err;     /* px_err */
+    pxi_bytes *bytes; /* aligned; NULL with an error */
+} pxi_cmd_answer;
+
 /* Moved to the executor on submit: it then owns all references in the command. */
 typedef struct pxi_command {
     pxi_command_kind kind;
@@ -153,6 +160,7 @@ typedef struct pxi_command {
         pxi_cmd_tell tell;
         pxi_cmd_file file;
         pxi_cmd_read read;
+        pxi_cmd_answer answer;
     };
 } pxi_command;
 
@@ -185,6 +193,7 @@ typedef enum pxi_notice_kind {
     PXI_NOTE_TOLD, /* a root tells its application something, or has heard something */
     PXI_NOTE_FILE, /* a task waits for a large file */
     PXI_NOTE_READ, /* a task waits for the bytes of a data */
+    PXI_NOTE_ASK,  /* a task waits for an answer of its application */
 } pxi_notice_kind;
 
 /* Sent when the count becomes non-zero, not for every change; ACTIVE tells that none is left. If a range is for
@@ -312,6 +321,15 @@ typedef struct pxi_note_read {
     px_data data;
 } pxi_note_read;
 
+/* No peer takes larger results, and so none takes larger questions. */
+#define PXI_QUESTION_SIZE_MAX ((uint64_t)UINT32_MAX)
+
+/* Only for agents with pxi_executor_config.has_questions. */
+typedef struct pxi_note_ask {
+    uint64_t token;   /* names the question; an id as those of subtasks */
+    pxi_bytes *bytes; /* NULL = the task does not wait any longer */
+} pxi_note_ask;
+
 #define PXI_NOTE_MINE UINT64_MAX
 
 /* Moved to the receiver: it releases what the notice refers to. */
@@ -337,6 +355,7 @@ typedef struct pxi_notice {
         pxi_note_told told;
         pxi_note_file file;
         pxi_note_read read;
+        pxi_note_ask ask;
     };
 } pxi_notice;
 
@@ -405,6 +424,7 @@ typedef struct pxi_executor_config {
     bool default_rises; /* nobody has set branch_number: where it is too small it may rise */
     bool devices;       /* this peer has some, or looks for them */
     bool has_data;      /* the agent knows results that stay: those of 0.1.0 and 0.2.0 do not */
+    bool has_questions; /* the agent knows PXI_NOTE_ASK: those up to 0.3.0 do not */
     /* subtasks in one PXI_NOTE_TAKEN, if an agent asks for more; 0 = any number */
     uint32_t taken_max;
     pxi_bests *bests;         /* what tasks have found; NULL = the pool has a table of its own */

@@ -198,6 +198,7 @@ struct pxi_trouble {
     px_task_fn *stranger; /* last function that the task gave to a branch and that is no task */
     pxi_bytes **read;     /* by px_data_read () */
     uint32_t n_read;
+    pxi_bytes *answer; /* of its last px_task_ask (); NULL = none */
 };
 
 /* A branch. Its memory is reused, but not freed while the pool lives: a stale handle then finds another
@@ -401,6 +402,7 @@ struct pxi_pool {
     pxi_file_ask *file_asks; /* of tasks that wait for files */
     uint64_t n_file_asks;    /* so far */
     pxi_list reads;          /* of tasks that wait for data */
+    pxi_list questions;      /* of tasks that wait for their application */
     pxi_nesting nesting;     /* not under `lock`; last, away from the fields that all tasks read */
 };
 

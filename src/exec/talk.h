@@ -1,4 +1,4 @@
-/* Roots that talk with their application, and tasks that wait for large files (file.c). */
+/* Roots that talk with their application, and tasks that wait for large files or for answers. */
 #ifndef PXI_EXEC_TALK_H
 #define PXI_EXEC_TALK_H
 
@@ -6,6 +6,9 @@
 
 /* file.c, with the lock: a task's question about a file has its answer. Takes what the task needs of it. */
 void pxi_file_answer (pxi_pool *pool, pxi_cmd_file *answer);
+
+/* question.c, with the lock: the application has answered a task. Takes the bytes if the task still waits. */
+void pxi_question_answered (pxi_pool *pool, pxi_cmd_answer *answer);
 
 /* talk.c */
 pxi_talk *pxi_talk_new (void);       /* NULL = out of memory */

@@ -100,6 +100,7 @@ static void trouble_free (pxi_trouble *trouble)
     pxi_failures_fini (&trouble->causes);
     pxi_bytes_release_all (trouble->read, trouble->n_read);
     free (trouble->read);
+    pxi_bytes_release (trouble->answer);
     free (trouble->message);
     free (trouble);
 }

@@ -75,7 +75,8 @@ enum {
     PXI_JOB_CANCELLED = 72, /* one without copies */
     PXI_FILE_GIVE = 73,     /* to the peer of a job's root: a task of it delivers a file */
     PXI_FILE_GIVEN = 74,    /* all of it is there, or cannot be kept there */
-    PXI_STATUS_LAST = PXI_FILE_GIVEN,
+    PXI_DIALOG = 75,        /* about a question of a task: agent/transfer/dialog.h */
+    PXI_STATUS_LAST = PXI_DIALOG,
 };
 pxi_bytes *pxi_codec_encode_status (uint32_t kind, uint64_t from, uint64_t sequence);
 typedef struct pxi_status_message {

@@ -97,6 +97,8 @@ static const frame_layout commands[] = {
     [PXI_CMD_CLOSE] = {{{0}}, {{0}}},
     [PXI_CMD_READ] = {{{CMD (read.token, token)}, {CMD (read.err, code)}, {CMD (read.waits, flag)}},
                       {{CMD_PART (read.bytes, 0)}}},
+    [PXI_CMD_ANSWER] = {{{CMD (answer.token, token)}, {CMD (answer.err, code)}},
+                        {{CMD_PART (answer.bytes, 0)}}},
 };
 
 /* TAKEN, and the meta of REQUEST and FILE, have functions of their own. */
@@ -173,6 +175,7 @@ static const frame_layout notices[] = {
                         {NOTE (read.data.sum, branch)},
                         {NOTE (read.data.holder, peer)}},
                        {{0}}},
+    [PXI_NOTE_ASK] = {{{NOTE (ask.token, token)}}, {{NOTE_PART (ask.bytes, 0)}}},
 };
 
 /* ---- fields ---------------------------------------------------------------------------------- */
@@ -256,7 +259,7 @@ void pxi_frame_put_command (pxi_frame *frame, const pxi_command *command)
 bool pxi_frame_get_command (pxi_frame *frame, pxi_command *command)
 {
     pxi_frame_header *header = &frame->header;
-    if (header->n_parts != COMMAND_PARTS || header->sub > PXI_CMD_READ)
+    if (header->n_parts != COMMAND_PARTS || header->sub > PXI_CMD_ANSWER)
         return false;
     header->wanted = header->wanted < PX_ANSWERS_MAX ? header->wanted : 0; /* px_answer */
     *command = (pxi_command){.kind = (pxi_command_kind)header->sub};
@@ -368,7 +371,7 @@ void pxi_frame_put_notice (pxi_frame *frame, const pxi_notice *notice)
 static bool notice_is_valid (const pxi_frame *frame)
 {
     const pxi_frame_header *header = &frame->header;
-    if (header->result > PXI_RESULT_CANNOT || header->sub > PXI_NOTE_READ ||
+    if (header->result > PXI_RESULT_CANNOT || header->sub > PXI_NOTE_ASK ||
         header->sub == PXI_NOTE_DIED) /* which is the peer's to say */
         return false;
     if (header->sub == PXI_NOTE_TAKEN)

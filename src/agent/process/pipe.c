@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "exec/port.h"
 
 enum { STAGE_HEADER, STAGE_META, STAGE_SIZES, STAGE_PARTS };
 enum {
@@ -132,10 +133,14 @@ static pxi_channel_state header_done (pxi_pipe *pipe)
 
 static pxi_channel_state sizes_done (pxi_pipe *pipe)
 {
+    /* The limit for a question is that of the submitting peer, which checks it. */
+    const pxi_frame_header *header = &pipe->frame.header;
+    bool is_question = header->kind == PXI_FRAME_NOTICE && header->sub == PXI_NOTE_ASK;
+    uint64_t size_max = is_question ? PXI_QUESTION_SIZE_MAX : pipe->part_size_max;
     for (uint32_t i = 0; i < pipe->frame.header.n_parts; i++) {
         if (pipe->sizes[i] == UINT64_MAX)
             continue;
-        if (pipe->sizes[i] > pipe->part_size_max)
+        if (pipe->sizes[i] > size_max)
             return PXI_CHANNEL_CLOSED;
         pipe->frame.parts[i] = pxi_bytes_new (pipe->sizes[i]);
         pipe->starved = !pipe->frame.parts[i];

@@ -31,7 +31,7 @@ typedef enum pxi_frame_kind {
      * for people. In both, part 1 = what the program printed before. */
     PXI_FRAME_READY = 1,
     PXI_FRAME_REFUSED,
-    PXI_FRAME_OPEN, /* to the process: meta = pxi_open; part 0 = the job's specification; flag = has_data */
+    PXI_FRAME_OPEN, /* to the process: meta = pxi_open; part 0 = the job's specification; flag = PXI_OPEN_ bits */
     PXI_FRAME_COMMAND, /* sub = pxi_command_kind */
     PXI_FRAME_NOTICE,  /* sub = pxi_notice_kind */
     PXI_FRAME_STARVED, /* last from the process: it ends, having no memory left */
@@ -61,6 +61,9 @@ typedef struct pxi_frame {
 
 /* Releases what the frame holds. */
 void pxi_frame_fini (pxi_frame *frame);
+
+/* Features of the agent. Executors of 0.3.0 take any bit for PXI_OPEN_DATA. */
+enum { PXI_OPEN_DATA = 1, PXI_OPEN_QUESTIONS = 2 };
 
 /* The part of the peer's and job's configuration that is not in the specification. */
 typedef struct pxi_open {

@@ -231,12 +231,6 @@ void pxi_offers_tell_arrived (pxi_agent *agent, uint64_t peer, uint64_t number, 
         pxi_tell_peer (agent, peer, PXI_FILE_GIVEN, words, ANSWER_WORDS);
 }
 
-/* Return whether files may be exchanged with this peer. Without a key, only peers of our user on this host may. */
-static bool may_exchange (const pxi_agent *agent, pxi_link link)
-{
-    return agent->config.key || pxi_transport_is_near (agent->transport, link);
-}
-
 static void take_delivery (pxi_agent *agent, pxi_job_id id, const px_file *file, uint64_t number)
 {
     const pxi_agent_job *job = pxi_jobs_find (agent, id);
@@ -250,7 +244,7 @@ static void take_delivery (pxi_agent *agent, pxi_job_id id, const px_file *file,
 bool pxi_offers_given (pxi_agent *agent, pxi_link link, uint64_t from, const pxi_bytes *body)
 {
     uint64_t words[WORDS];
-    if (!pxi_words_decode (body, words, WORDS) || !may_exchange (agent, link))
+    if (!pxi_words_decode (body, words, WORDS) || !pxi_may_exchange (agent, link))
         return false;
     px_file file = {.size = words[SIZE], .peer = from};
     for (uint32_t i = DIGEST; i < WORDS; i++)
@@ -263,7 +257,7 @@ bool pxi_offers_given (pxi_agent *agent, pxi_link link, uint64_t from, const pxi
 bool pxi_offers_arrived (pxi_agent *agent, pxi_link link, uint64_t from, const pxi_bytes *body)
 {
     uint64_t words[ANSWER_WORDS];
-    if (!pxi_words_decode (body, words, ANSWER_WORDS) || !may_exchange (agent, link))
+    if (!pxi_words_decode (body, words, ANSWER_WORDS) || !pxi_may_exchange (agent, link))
         return false;
     has_arrived (agent, from, words[ARRIVED],
                  pxi_err_is_known ((px_err)words[ERR]) ? (px_err)words[ERR] : PX_ESYSTEM);

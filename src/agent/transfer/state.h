@@ -7,6 +7,7 @@
 
 #include "agent/errands.h"
 #include "agent/state.h"
+#include "agent/transfer/dialog.h"
 #include "agent/transfer/transfer.h"
 #include "store/cache.h"
 
@@ -47,6 +48,8 @@ typedef struct pxi_transfer {
 struct pxi_travel {
     pxi_programs programs;
     pxi_agent_files files;
+    pxi_asks asks;
+    pxi_questions questions;
     pxi_errands errands; /* that may wait for the disk */
     pxi_errands unpacks; /* each may take seconds, and errands are done in order */
     pxi_transfer transfers[PXI_TRANSFERS_MAX];
@@ -69,6 +72,12 @@ static inline uint64_t pxi_file_key (const px_file *file)
     uint64_t second;
     memcpy (&second, file->digest + sizeof second, sizeof second);
     return be64toh (second);
+}
+
+/* Return whether files may be exchanged with this peer. Without a key, only peers of our user on this host may. */
+static inline bool pxi_may_exchange (const pxi_agent *agent, pxi_link link)
+{
+    return agent->config.key || pxi_transport_is_near (agent->transport, link);
 }
 
 /* Return whether both name the same bytes. */

@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 
+#include <peerexec/ask.h>
 #include <peerexec/file.h>
 
 #include "agent/types.h"
@@ -92,6 +93,22 @@ px_err pxi_agent_withdraw (pxi_agent *agent, const px_file *file);
 /* As px_job_take_file (). */
 px_err pxi_root_take_file (pxi_root *root, const px_file *file, const char *to, char *why);
 void pxi_deliveries_free (pxi_delivery *first);
+
+/* ---- dialog.c, asks.c, questions.c: questions of tasks to their application ------------------ */
+
+/* Take a message of the kind PXI_DIALOG, with its envelope. Return false if it is malformed. */
+bool pxi_dialog_receive (pxi_agent *agent, pxi_link link, uint64_t from, pxi_bytes *const *frames,
+                         uint32_t n_frames);
+/* Take the question of a task, or its notice that it no longer waits. */
+void pxi_asks_take (pxi_agent *agent, const pxi_agent_executor *executor, const pxi_note_ask *note);
+/* Forget the question of a task; token 0 = of all tasks of the executor, which is gone. */
+void pxi_asks_forget (pxi_agent *agent, uint64_t executor, uint64_t token);
+/* A large message moves on the link to this peer: it is alive, though its replies may have to wait. */
+void pxi_asks_heard (pxi_agent *agent, uint64_t peer);
+/* On any thread but the loop's: as px_peer_question (), px_question_answer () and px_peer_questions_end (). */
+px_err pxi_questions_next (pxi_agent *agent, uint64_t deadline_ns, px_question **next);
+px_err pxi_questions_answer (px_question *shown, const void *bytes, size_t size);
+void pxi_questions_end (pxi_agent *agent);
 
 /* ---- data.c: the bytes of results that stay -------------------------------------------------- */
 

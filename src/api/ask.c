@@ -1,0 +1,33 @@
+/* The application's side of questions of tasks: checks arguments, and hands over to the agent. */
+#include <peerexec/ask.h>
+
+#include "agent/transfer/transfer.h"
+#include "api/keep.h"
+#include "api/peer.h"
+
+px_err px_peer_question (px_peer *peer, uint64_t deadline_ns, px_question **question)
+{
+    PXI_KEEP_ERRNO;
+    if (!peer || !question)
+        return PX_EINVAL;
+    if (!pxi_agent_is_here (peer->agent))
+        return PX_ESTATE;
+    return pxi_questions_next (peer->agent, deadline_ns, question);
+}
+
+px_err px_question_answer (px_question **question, const void *bytes, size_t size)
+{
+    PXI_KEEP_ERRNO;
+    if (!question || !*question)
+        return PX_EINVAL;
+    px_question *answered = *question;
+    *question = NULL;
+    return pxi_questions_answer (answered, bytes, size);
+}
+
+void px_peer_questions_end (px_peer *peer)
+{
+    PXI_KEEP_ERRNO;
+    if (peer && pxi_agent_is_here (peer->agent))
+        pxi_questions_end (peer->agent);
+}

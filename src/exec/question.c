@@ -1,0 +1,99 @@
+/* The task's side of peerexec/ask.h. The agent passes the question on, and answers exactly once. The task keeps its
+ * slot meanwhile, so a peer has at most one question for each slot.
+ *
+ * Threads: waiters are under pool->lock; each lies on the stack of its task. */
+#include <peerexec/ask.h>
+
+#include "base/clock.h"
+#include "base/thread.h"
+#include "exec/fiber.h"
+#include "exec/talk.h"
+#include "exec/task.h"
+
+#define LOOK_NS (50 * PXI_MS) /* between two checks for cancellation; an answer wakes at once */
+
+typedef struct waiter {
+    pxi_list in_pool;
+    pxi_cmd_answer answer;
+    bool is_answered;
+    pthread_cond_t answered;
+} waiter;
+
+void pxi_question_answered (pxi_pool *pool, pxi_cmd_answer *answer)
+{
+    waiter *found =
+        PXI_LIST_FIND (waiter, one, in_pool, &pool->questions, one->answer.token == answer->token);
+    if (!found || found->is_answered)
+        return;
+    found->answer = *answer;
+    found->is_answered = true;
+    answer->bytes = NULL;
+    pthread_cond_signal (&found->answered);
+}
+
+/* Send the question, whose reference is taken, and wait. The reference of *answer is the caller's. */
+static px_err exchange (const px_task *task, pxi_bytes *question, pxi_bytes **answer)
+{
+    pxi_pool *pool = task->fiber->pool;
+    waiter own = {0};
+    bool is_cancelled = false;
+    pxi_wait_init_condition (&own.answered);
+    pthread_mutex_lock (&pool->lock);
+    own.answer.token = pool->config.id_base + ++pool->next_id;
+    pxi_list_add_last (&pool->questions, &own.in_pool);
+    pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own.answer.token, .bytes = question));
+    while (!own.is_answered && !is_cancelled) {
+        pxi_wait (&pool->lock, &own.answered, pxi_clock_ns () + LOOK_NS);
+        pthread_mutex_unlock (&pool->lock);
+        is_cancelled = px_task_cancelled (task);
+        pthread_mutex_lock (&pool->lock);
+    }
+    if (!own.is_answered)
+        pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own.answer.token));
+    pxi_list_remove (&own.in_pool);
+    pthread_mutex_unlock (&pool->lock);
+    pthread_cond_destroy (&own.answered);
+    *answer = own.answer.bytes;
+    return is_cancelled ? PX_ECANCELLED : (px_err)own.answer.err;
+}
+
+static px_err fail (px_task *task, px_err err)
+{
+    const char *why = px_err_text (err);
+    if (err == PX_ELOST)
+        why = "its peer does not answer, or no longer has the job";
+    else if (err == PX_ESTATE)
+        why = "the job takes no questions (px_job_options.question_context), one of the peers is "
+              "older than 0.4, or they are on different hosts without a key";
+    else if (err == PX_ETOOBIG)
+        why = "the question or its answer is too large: " PXI_RESULT_RAISED;
+    if (err != PX_ECANCELLED)
+        px_task_fail_at (task, "", 0, "the application cannot be asked: %s", why);
+    return err;
+}
+
+px_err px_task_ask (px_task *task, const void *bytes, size_t size, const void **answer,
+                    size_t *answer_size)
+{
+    if (!task || (size && !bytes) || !answer || !answer_size)
+        return PX_EINVAL;
+    pxi_task_check_thread (task);
+    pxi_fiber_bind (task->fiber); /* another application would answer differently */
+    if (px_task_cancelled (task))
+        return PX_ECANCELLED;
+    if (!task->fiber->pool->config.has_questions)
+        return fail (task, PX_ESTATE);
+    if (size > PXI_QUESTION_SIZE_MAX)
+        return fail (task, PX_ETOOBIG);
+    pxi_trouble *trouble = pxi_task_trouble (task);
+    pxi_bytes *question = trouble ? pxi_bytes_copy (bytes, size) : NULL;
+    if (!question)
+        return PX_ENOMEM;
+    pxi_bytes_release (trouble->answer); /* only now: the question may be a part of it */
+    px_err err = exchange (task, question, &trouble->answer);
+    if (err != PX_OK)
+        return fail (task, err);
+    *answer = pxi_bytes_data (trouble->answer);
+    *answer_size = pxi_bytes_size (trouble->answer);
+    return PX_OK;
+}
