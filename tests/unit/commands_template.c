@@ -210,7 +210,8 @@ Test (commands_template, replacement_strings_that_only_gnu_parallel_has_are_refu
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char why[PX_WHY_SIZE] = "";
         const char *refused = cases[i].refused;
-        bool is_supported = template_is_supported (cases[i].words, count (cases[i].words), why);
+        bool is_supported =
+            template_is_supported (cases[i].words, count (cases[i].words), false, why);
         cr_expect (refused ? !is_supported && !strncmp (why, refused, strlen (refused))
                            : is_supported,
                    "case %zu: %s", i, why);

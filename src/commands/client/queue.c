@@ -275,6 +275,11 @@ queue_answer queue_find_logged (queue *of, char why[PX_WHY_SIZE])
     plan->line_of = of->is_unsure ? NULL : plan->line_of;
     plan->sources = of->is_unsure ? NULL : plan->sources; /* all was read */
     of->is_unsure = false;
+    if (plan->is_shuffled && plan->log && !plan->line_of && !joblog_is_empty (plan->log)) {
+        snprintf (why, PX_WHY_SIZE,
+                  "with --shuf, only a job log whose commands show these inputs can be resumed");
+        return QUEUE_FAILED;
+    }
     size_t n = of->n_items;
     of->n_items = 0;
     for (size_t i = 0; i < n; i++) {

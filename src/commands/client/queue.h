@@ -24,6 +24,7 @@ typedef struct queue_plan {
     const void *context;
     const results *results; /* those that have results are skipped; NULL = none */
     bool not_empty;         /* commands are skipped whose inputs are blank */
+    bool is_shuffled;       /* numbers in the log do not identify commands */
 } queue_plan;
 
 typedef enum queue_answer {

@@ -10,6 +10,7 @@
 #include "base/cgroup.h"
 #include "commands/cc/client.h"
 #include "commands/cc/compiler.h"
+#include "commands/input/words.h"
 #include "commands/protocol/detached.h"
 #include "commands/protocol/programs.h"
 #include "commands/client/state.h"
@@ -135,43 +136,29 @@ bool run_open_fleet (struct run *in)
 /* ---- words and inputs ------------------------------------------------------------------------- */
 
 /* Return the text with the places that templates know. The caller frees it. NULL: what is wrong was said. */
-static char *read_places (const struct run *in, const char *given, bool is_checked)
+static char *read_places (const struct run *in, const char *given)
 {
     const struct settings *settings = &in->settings;
-    bool has_mark = settings->mark && strcmp (settings->mark, "{}");
-    char *marked = has_mark ? mark_replace (given, settings->mark) : strdup (given);
-    char *named = marked ? header_replace (marked, in->shape.names) : NULL;
-    size_t size;
-    const char *unknown =
-        named && settings->header && is_checked ? header_find_unknown (named, &size) : NULL;
-    free (marked);
-    if (!named)
-        run_complain ("command", strerror (ENOMEM));
-    if (!unknown)
-        return named;
-    text names = {0};
-    for (size_t i = 0; i < in->shape.names->n; i++) {
-        text_put (&names, i ? ", " : "");
-        text_put (&names, in->shape.names->items[i]);
-    }
-    output_tell ("peer-run: %.*s: no header has this name, only %s; if it is text, write a blank "
-                 "behind the brace\n",
-                 (int)size, unknown, names.size ? names.bytes : "none");
-    free (names.bytes);
-    free (named);
-    return NULL;
+    char why[PX_WHY_SIZE];
+    const words_plan plan = {.mark = settings->mark,
+                             .names = in->shape.names,
+                             .is_plus = settings->is_plus,
+                             .splits = settings->splits,
+                             .sources = settings->fleet.head.is_detached ? NULL : in->sources,
+                             .n_slots =
+                                 settings->fleet.slots ? settings->fleet.slots : pxi_processors ()};
+    char *read = words_translate (&plan, given, why);
+    if (!read)
+        run_complain (given, why);
+    return read;
 }
 
-/* Programs for awk and jq have words in braces. */
 static bool read_command (struct run *in, const char *const *words)
 {
     size_t n = sources_n_command (words);
-    bool has_braces = false;
-    for (size_t i = 0; i < n; i++)
-        has_braces = has_braces || strstr (words[i], "awk") || strstr (words[i], "jq");
     in->shape.words = calloc (n + 1, sizeof *in->shape.words);
     for (size_t i = 0; in->shape.words && i < n; i++) {
-        if (!(in->shape.words[i] = read_places (in, words[i], !has_braces)))
+        if (!(in->shape.words[i] = read_places (in, words[i])))
             return false;
     }
     return in->shape.words || !run_complain ("command", strerror (ENOMEM));
@@ -203,6 +190,7 @@ static bool read_sources (struct run *in, const char *const *words)
     plan->n_files = settings->files.n;
     plan->columns = in->columns;
     plan->header = settings->header;
+    plan->skips_blank = settings->not_empty;
     plan->take = (uint32_t)settings->take;
     if (settings->fills)
         measure_places (words, settings->mark, plan);
@@ -239,13 +227,11 @@ static bool open_outputs (struct run *in)
 {
     struct settings *settings = &in->settings;
     char why[PX_WHY_SIZE];
+    bool is_default = settings->tagged && !strcmp (settings->tag, "{}") && settings->mark;
     if ((settings->tag &&
-         !(in->tag = read_places (
-               in,
-               settings->tagged && !strcmp (settings->tag, "{}") && settings->mark ? settings->mark
-                                                                                   : settings->tag,
-               true))) ||
-        (settings->results && !(in->to = read_places (in, settings->results, true))))
+         !(in->tag = read_places (in, is_default ? settings->mark : settings->tag))) ||
+        (settings->results && !(in->to = read_places (in, settings->results))) ||
+        (settings->workdir && !(in->workdir = read_places (in, settings->workdir))))
         return false;
     in->template = read_template (in, why);
     if (!in->template)
@@ -262,24 +248,56 @@ static bool open_outputs (struct run *in)
     return !in->to || in->results || !run_complain ("--results", why);
 }
 
-static bool is_supported (const char *what, const char *const *words, size_t n_words)
+/* Check the text of an option in which inputs are replaced. NULL is fine. */
+static bool check_text (const struct run *in, const char *option, const char *given)
 {
     char why[PX_WHY_SIZE];
-    return template_is_supported (words, n_words, why) || !run_complain (what, why);
+    if (!given)
+        return true;
+    bool is_supported = template_is_supported (&given, 1, in->settings.is_plus, why);
+    bool is_per_slot = in->settings.from.lines && given == in->workdir;
+    template *read = !is_supported ? NULL
+                     : is_per_slot ? template_new_server (&given, 1, why)
+                                   : template_text (given, in->shape.n_inputs, why);
+    if (!read)
+        return !run_complain (option, why);
+    sources_need_columns (in->sources, template_n_positions (read));
+    template_free (&read);
+    return true;
 }
 
-/* Check every text in which inputs are replaced. */
-static bool are_supported (const struct run *in)
+static void warn (char *warning)
 {
-    const char *const *words = (const char *const *)in->shape.words, *tag = in->tag, *to = in->to;
+    if (warning)
+        output_tell ("peer-run: warning: %s\n", warning);
+    free (warning);
+}
+
+/* Check every text in which inputs are replaced. `given` is the command as the user wrote it. */
+static bool check_texts (const struct run *in, const char *const *given)
+{
+    const char *const *words = (const char *const *)in->shape.words;
     const struct settings *settings = &in->settings;
-    bool is_right = is_supported ("command", words, text_count (words)) &&
-                    is_supported ("--tagstring", &tag, tag != NULL) &&
-                    is_supported ("--results", &to, to != NULL);
+    size_t n = text_count (words);
+    char why[PX_WHY_SIZE];
+    if (!template_is_supported (words, n, settings->is_plus, why))
+        return !run_complain ("command", why);
+    if (settings->is_quoted && (!n || (n == 1 && template_is_for_shell (in->template))))
+        return !run_complain ("-q", "want the program and its arguments as separate words");
+    sources_need_columns (in->sources, template_n_positions (in->template));
+    bool is_right = check_text (in, "--tagstring", in->tag) &&
+                    check_text (in, "--results", in->to) &&
+                    check_text (in, "--workdir", in->workdir);
     for (size_t i = 0; is_right && i < settings->with.n; i++)
-        is_right = is_supported ("--with", &settings->with.items[i], 1);
+        is_right = check_text (in, "--with", settings->with.items[i]);
     for (size_t i = 0; is_right && i < settings->returns.n; i++)
-        is_right = is_supported ("--return", &settings->returns.items[i], 1);
+        is_right = check_text (in, "--return", settings->returns.items[i]);
+    if (is_right && !settings->is_quoted && !settings->from.lines)
+        warn (words_warn_of_shell (given, n));
+    if (is_right && settings->repeats_unasked)
+        warn (words_warn_of_context (words, n));
+    if (is_right)
+        warn (words_warn_of_typo (words, n, in->shape.names));
     return is_right;
 }
 
@@ -302,7 +320,9 @@ static bool open_queue (struct run *in)
                              .line_of = is_told ? line_for_log : NULL,
                              .context = in,
                              .results = settings->resume && !in->log ? in->results : NULL,
-                             .not_empty = settings->not_empty};
+                             .not_empty = settings->not_empty,
+                             .is_shuffled = settings->from.shuffles &&
+                                            (settings->resume || settings->resume_failed)};
     in->queue = queue_new (&from);
     if (!in->queue || (in->kept && !kept_queue (in->kept, in->queue)))
         return !run_complain ("inputs", strerror (errno));
@@ -327,9 +347,11 @@ static int dry_run (struct run *in)
     return in->failed ? EXIT_OTHER : 0;
 }
 
-static origin_plan origin_of (const struct settings *settings, bool is_alone)
+static origin_plan origin_of (const struct run *in, bool is_alone)
 {
+    const struct settings *settings = &in->settings;
     return (origin_plan){.shared = settings->shared,
+                         .workdir = in->workdir,
                          .alone = is_alone,
                          .names = settings->environment.items,
                          .n_names = settings->environment.n,
@@ -354,7 +376,7 @@ static bool prepare (struct run *in)
         plan->join = settings->join.n ? settings->join.items : NULL;
     if (in->results && !results_begin (in->results))
         return !run_complain (settings->results, strerror (errno));
-    const origin_plan from = origin_of (settings, fleet_is_alone (plan));
+    const origin_plan from = origin_of (in, fleet_is_alone (plan));
     bool has_software = !from.alone && !settings->uses_hosts_software;
     if (!origin_open (&in->origin, &from) ||
         (has_software && !software_open (&in->software, from.words, from.n_words, &in->origin)) ||
@@ -368,8 +390,7 @@ static bool prepare (struct run *in)
     in->limits.slots_max = RUNNING_MAX;
     in->control = control_new (&in->limits);
     in->commands = calloc (RUNNING_MAX, sizeof *in->commands);
-    in->here.plan =
-        (inplace_plan){plan, origin_of (settings, true), plan->head.once || plan->not_here};
+    in->here.plan = (inplace_plan){plan, origin_of (in, true), plan->head.once || plan->not_here};
     return (in->control && in->commands) || !run_complain ("commands", strerror (errno));
 }
 
@@ -407,7 +428,7 @@ static int hand_over (struct run *in)
     queue_item only;
     plan->words = (const char *const *)in->shape.words;
     plan->head.n_words = text_count (plan->words);
-    const origin_plan from = origin_of (&in->settings, false);
+    const origin_plan from = origin_of (in, false);
     if (run_next_item (in, &only) != QUEUE_ITEM)
         return EXIT_OTHER;
     const template_values values = run_values (in, &only, 1);
@@ -452,6 +473,7 @@ static int clean (struct run *in, int code)
     text_free_all (in->shape.words);
     free (in->tag);
     free (in->to);
+    free (in->workdir);
     kept_close (&in->kept);
     if (is_free) {
         sources_free (&in->sources);
@@ -470,7 +492,8 @@ int commands_run (int argc, char **argv)
     if (read == OPTIONS_SHOWN)
         return 0;
     if (read != OPTIONS_RUN || !read_sources (&run, (const char *const *)argv + first) ||
-        !open_outputs (&run) || !are_supported (&run) || !open_queue (&run))
+        !open_outputs (&run) || !check_texts (&run, (const char *const *)argv + first) ||
+        !open_queue (&run))
         return clean (&run, EXIT_OTHER);
     if (run.settings.dry_run)
         return clean (&run, dry_run (&run));

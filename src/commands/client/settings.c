@@ -45,6 +45,20 @@ static const option_entry ENTRIES[] = {
     {FLAG (
         "fill", AT (fills),
         "pass as many inputs as fit on a command line; the last ones are spread over all slots")},
+    {FLAG ("multiple", AT (splits),
+           "like --fill, but the text around {} is not repeated for each input")},
+    {NUMBER ("max-lines", AT (lines), "N", 0, SOURCES_TAKE_MAX,
+             "like --max-args, but a line that ends with a blank continues on the next one. With "
+             "--pipe, a record has N lines")},
+    {FLAG ("shuf", AT (from.shuffles),
+           "read all inputs first, and run the commands in random order")},
+    {FLAG ("plus", AT (is_plus),
+           "enable more replacement strings, such as {..}, {+.}, {##}, {%.gz} and {/old/new}")},
+    {FLAG ("quote", AT (is_quoted), "pass words such as '>' to the program without a warning")},
+    {TEXT ("workdir", AT (workdir), "DIR",
+           "run each command in DIR, which is created if it is missing; DIR may contain {}")},
+    {TEXT ("wd", AT (workdir), "DIR", "the same as --workdir")},
+    {NUMBER ("nice", AT (fleet.head.nice), "N", 0, 19, "run commands at niceness N")},
     {FLAG ("link", AT (from.link),
            "take one input from each source at a time instead of all combinations; shorter sources "
            "wrap around")},
@@ -106,6 +120,8 @@ static const option_entry ENTRIES[] = {
     {FLAG ("line-buffer", AT (fleet.head.streams),
            "print each line immediately instead of when its command finishes")},
     {FLAG ("lb", AT (fleet.head.streams), "the same as --line-buffer")},
+    {FLAG ("linebuffer", AT (fleet.head.streams), "the same as --line-buffer")},
+    {FLAG ("ungroup", AT (fleet.head.streams), "the same as --line-buffer")},
     {FLAG ("group", AT (groups), "print the output of each command in one piece (the default)")},
     {FLAG ("tag", AT (tagged), "prefix each line of output with the input and a tab")},
     {TEXT ("tagstring", AT (tag), "TEXT",
@@ -115,6 +131,7 @@ static const option_entry ENTRIES[] = {
     {FLAG ("bar", AT (bar), "show a progress bar on standard error")},
     {FLAG ("eta", AT (eta),
            "show the estimated remaining time and the commands finished by each host")},
+    {FLAG ("progress", AT (eta), "the same as --eta")},
     {TEXT ("json", AT (json), "FILE",
            "write a JSON summary of each host's work, and of unused hosts with the reason; - = "
            "standard error")},
@@ -129,6 +146,7 @@ static const option_entry ENTRIES[] = {
            "signals used to kill a command, each followed by milliseconds to wait; default "
            "TERM,2000, then KILL")},
     {TEXT ("halt", AT (halt), "RULE", "stop early: soon,fail=1 or now,success=3 or soon,fail=10%")},
+    {TEXT ("halt-on-error", AT (halt), "RULE", "the same as --halt")},
     {TEXT ("joblog", AT (joblog), "FILE",
            "log each finished command to FILE; - = standard output, +FILE appends")},
     {FLAG ("resume", AT (resume), "skip the commands that are in the job log")},
@@ -140,12 +158,16 @@ static const option_entry ENTRIES[] = {
     {FLAG ("dryrun", AT (dry_run), "the same as --dry-run")},
     {TEXT ("tmpdir", AT (tmpdir), "DIR", "directory for local temporary files; default: $TMPDIR")},
     {FLAG ("will-cite", AT (ignored), "ignored, for compatibility with GNU parallel")},
+    {FLAG ("no-notice", AT (ignored), "the same as --will-cite")},
+    {FLAG ("gnu", AT (ignored), "the same as --will-cite")},
+    {FLAG ("citation", AT (cites), "ignored with a command; without one, exit at once")},
 };
 static const option_letter LETTERS[] = {
     {'a', "arg-file"},        {'0', "null"},          {'d', "delimiter"}, {'C', "colsep"},
     {'n', "max-args"},        {'N', "max-args"},      {'j', "jobs"},      {'P', "jobs"},
     {'r', "no-run-if-empty"}, {'k', "keep-order"},    {'t', "verbose"},   {'X', "fill"},
-    {'I', "replace"},         {'v', "print-command"}, {0, NULL}};
+    {'I', "replace"},         {'v', "print-command"}, {'m', "multiple"},  {'L', "max-lines"},
+    {'q', "quote"},           {'u', "ungroup"},       {0, NULL}};
 
 static const option_table TABLE = {
     .program = "peer-run",
@@ -167,17 +189,25 @@ static const option_table TABLE = {
 /* False: an option of --pipe is wrong, and that was said. */
 static bool read_blocks (struct settings *settings)
 {
+    bool has_lines = settings->lines != TAKE_DEFAULT;
+    settings->from.record_lines = has_lines ? settings->lines : 0;
+    if (has_lines && !settings->pipe && settings->take == TAKE_DEFAULT)
+        settings->take = settings->lines;
     bool is_counted = settings->is_counted = settings->take != TAKE_DEFAULT;
+    settings->fills |= settings->splits;
     if (settings->pipe) {
         settings->from.block_size = BLOCKS_SIZE;
         settings->from.block_lines = is_counted ? settings->take : 0;
     }
     if (!is_counted)
         settings->take = settings->fills ? SOURCES_TAKE_MAX : 1;
-    settings->fleet.head.repeats = settings->take > 1;
+    settings->fleet.head.repeats = settings->take > 1 && !settings->splits;
     if (settings->fills &&
         (settings->pipe || settings->from.lines || settings->separator || settings->csv))
-        return output_complain ("-X", "does not go with --pipe, --server, --colsep or --csv");
+        return output_complain (settings->splits ? "-m" : "-X",
+                                "does not go with --pipe, --server, --colsep or --csv");
+    if (settings->from.shuffles && (settings->pipe || settings->from.packets))
+        return output_complain ("--shuf", "does not go with --pipe or --packets");
     if (settings->block && !settings->pipe)
         return output_complain ("--block", "want --pipe, too");
     if (settings->pipe && (settings->from.raw || settings->from.lines))
@@ -314,6 +344,10 @@ static bool read_texts (struct settings *settings)
         return output_complain ("--csv", "want one character as --colsep, and no --pipe");
     if (settings->mark && !*settings->mark)
         return output_complain ("-I", "want the text that stands for the input, as -I XX");
+    if (settings->workdir && !strcmp (settings->workdir, "..."))
+        return output_complain (
+            "--workdir",
+            "... is not supported: name a directory for each command, such as 'tmp/{#}'");
     if (settings->groups || settings->results)
         settings->fleet.head.streams = false;
     if (!settings->tmpdir)
@@ -394,13 +428,24 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
                            joblog **log, int *first)
 {
     bool is_attached = read->is_attached;
-    *read =
-        (struct settings){.take = TAKE_DEFAULT, .tries = TRIES_DEFAULT, .is_attached = is_attached};
+    *read = (struct settings){.take = TAKE_DEFAULT,
+                              .lines = TAKE_DEFAULT,
+                              .tries = TRIES_DEFAULT,
+                              .is_attached = is_attached};
     options_end parsed = options_parse (&TABLE, argc, argv, true, read, first);
     read->tag = read->tagged && !read->tag ? "{}" : read->tag;
     read->fleet.head.is_detached &= !is_attached;
     if (parsed != OPTIONS_RUN)
         return parsed;
+    if (read->cites && *first == argc && !is_attached) {
+        puts ("peer-run has no citation notice.");
+        return OPTIONS_SHOWN;
+    }
+    read->repeats_unasked = read->take != TAKE_DEFAULT && read->take > 1 &&
+                            read->lines == TAKE_DEFAULT && !read->fills && !read->splits &&
+                            !read->pipe;
+    for (int i = 1; i < *first; i++) /* -N is the same option as -n */
+        read->repeats_unasked &= argv[i][0] != '-' || argv[i][1] == '-' || !strchr (argv[i], 'N');
     bool all_right = read_jobs (read) && read_header (read) && read_delimiter (read) &&
                      read_blocks (read) && read_host (read) && read_reserved (read) &&
                      read_termseq (read) && read_texts (read) && is_right (read, limits) &&

@@ -16,16 +16,18 @@ struct settings {
     fleet_plan fleet; /* as far as options say it */
     sources_plan from;
     list_option files, join, environment, with, returns;
-    uint64_t take, tries;
+    uint64_t take, tries, lines;
     const char *joblog, *halt, *timeout, *delay, *jobs, *delimiter, *separator, *header;
     const char *tag, *results, *block, *json, *load, *memory, *shared;
     const char *mark, *termseq, *reserved, *tmpdir, *software;
-    const char *spool;
+    const char *spool, *workdir;
     char spool_path[PATH_MAX];  /* absolute; "" = none */
     char need[PXI_NEED_SIZE];   /* with that of --memory */
     bool has_tries, is_counted; /* --retries and -n were given */
     bool uses_hosts_software;   /* --software host */
     bool csv, fills, groups, heads, ignored;
+    bool repeats_unasked; /* -n alone repeats words, which it does not in GNU parallel */
+    bool splits, is_plus, is_quoted, cites; /* -m, --plus, -q, --citation */
     bool is_attached; /* set by the caller: the options are those of a job that was detached */
     bool appends;     /* the job log is one that was there */
     bool bar, eta, in_order, resume, resume_failed, dry_run, not_empty, tagged, pipe, verbose;

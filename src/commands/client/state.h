@@ -60,7 +60,8 @@ struct run {
     sources *sources;
     columns *columns; /* NULL = an input is one */
     shape shape;
-    char *tag, *to; /* --tagstring and --results, changed as the words are; NULL = none */
+    char *tag, *to,
+        *workdir; /* --tagstring, --results and --workdir, changed as the words are; NULL = none */
     queue *queue;
     template *template;
     joblog *log;

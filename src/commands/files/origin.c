@@ -251,6 +251,7 @@ static bool take_surroundings (origin *to, const origin_plan *plan)
     const char *threads = getenv ("OMP_NUM_THREADS");
     take_process (&place->from, !plan->is_detached);
     place->shell = find_shell ();
+    place->workdir = plan->workdir;
     place->path = getenv ("PATH");
     if (!plan->alone) {
         take_locale (to);

@@ -11,6 +11,7 @@
 
 typedef struct origin_plan {
     const char *shared;       /* --shared: directory that all hosts have; NULL = none */
+    const char *workdir;      /* as in command_place; NULL = none */
     bool alone;               /* no other host takes part */
     const char *const *names; /* --env: of variables; "_" = all */
     size_t n_names;

@@ -10,7 +10,8 @@ struct blocks {
     int fd;
     size_t size;
     uint64_t lines; /* 0 = by size */
-    char *bytes;    /* what has been read, and is in no block yet: from `begin` to `end` */
+    uint64_t record_lines;
+    char *bytes; /* what has been read, and is in no block yet: from `begin` to `end` */
     size_t room, begin, end;
     size_t seen;     /* up to here, line ends were counted */
     uint64_t n_seen; /* lines */
@@ -29,6 +30,12 @@ blocks *blocks_new (int fd, size_t size, uint64_t lines)
     return made;
 }
 
+void blocks_keep_records (blocks *of, uint64_t n)
+{
+    of->record_lines = n;
+    of->lines *= n;
+}
+
 void blocks_free (blocks **of)
 {
     if (*of)
@@ -38,14 +45,14 @@ void blocks_free (blocks **of)
 }
 
 /* Return the size of a block of so many lines; 0 = more has to be read. */
-static size_t cut_by_lines (blocks *of)
+static size_t cut_by_lines (blocks *of, uint64_t lines)
 {
-    while (of->n_seen < of->lines && of->seen < of->end) {
+    while (of->n_seen < lines && of->seen < of->end) {
         const char *line = memchr (of->bytes + of->seen, '\n', of->end - of->seen);
         of->n_seen += line != NULL;
         of->seen = line ? (size_t)(line - of->bytes) + 1 : of->end;
     }
-    return of->n_seen == of->lines ? of->seen - of->begin : 0;
+    return of->n_seen == lines ? of->seen - of->begin : 0;
 }
 
 /* Return the size of a block that ends at the last line end that fits, or else at the next one; 0 = more has to be
@@ -61,6 +68,18 @@ static size_t cut_by_size (const blocks *of)
     return line ? (size_t)(line - from) + 1 : 0;
 }
 
+/* The same for whole records. */
+static size_t cut_by_records (blocks *of)
+{
+    size_t size = cut_by_size (of);
+    uint64_t n = 0;
+    if (!size || of->record_lines < 2)
+        return size;
+    for (size_t i = 0; i < size; i++)
+        n += of->bytes[of->begin + i] == '\n';
+    return cut_by_lines (of, n < of->record_lines ? of->record_lines : n - n % of->record_lines);
+}
+
 /* Move what is left to the front, or make more room. Return NULL, or why there is none. */
 static const char *make_room (blocks *in)
 {
@@ -73,8 +92,9 @@ static const char *make_room (blocks *in)
         return NULL;
     }
     if (in->room == BLOCKS_SIZE_MAX)
-        return in->lines > 1 ? "so many lines are larger than the largest block, of 67 MB"
-                             : "has a line of over 67 MB";
+        return in->lines > 1 || in->record_lines > 1
+                   ? "so many lines are larger than the largest block, of 67 MB"
+                   : "has a line of over 67 MB";
     size_t room = in->room < BLOCKS_SIZE_MAX / 2 ? 2 * in->room : BLOCKS_SIZE_MAX;
     char *grown = realloc (in->bytes, room);
     if (!grown)
@@ -115,7 +135,8 @@ static char *take (blocks *from, size_t size, const char **why)
 char *blocks_next (blocks *of, size_t *size, const char **why)
 {
     *why = NULL;
-    while (!(*size = of->lines ? cut_by_lines (of) : cut_by_size (of)) && !of->is_over) {
+    while (!(*size = of->lines ? cut_by_lines (of, of->lines) : cut_by_records (of)) &&
+           !of->is_over) {
         *why = read_more (of);
         if (*why)
             return NULL;

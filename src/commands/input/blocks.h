@@ -17,6 +17,8 @@ typedef struct blocks blocks;
 
 /* Read from a descriptor that stays the caller's. With `lines`, `size` does not matter. NULL: out of memory. */
 blocks *blocks_new (int fd, size_t size, uint64_t lines);
+/* Cut only between records of `n` lines, and count records in place of lines. Call it before blocks_next (). */
+void blocks_keep_records (blocks *of, uint64_t n);
 /* Return the next block, which the caller frees. NULL: `why` says what is wrong, or is NULL at the end. */
 char *blocks_next (blocks *of, size_t *size, const char **why);
 void blocks_free (blocks **of);

@@ -1,6 +1,5 @@
 #include "commands/input/columns.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <regex.h>
 #include <stdio.h>
@@ -193,18 +192,6 @@ char *header_replace (const char *from, const inputs *names)
         from += 1 + size;
     }
     return text_end (&made);
-}
-
-const char *header_find_unknown (const char *word, size_t *size)
-{
-    for (const char *at = word; (at = strchr (at, '{')); at++) {
-        size_t n = strspn (at + 1, SHELL_NAME);
-        *size = n + strspn (at + 1 + n, "/.") + 2;
-        if (n && !isdigit ((unsigned char)at[1]) && at[*size - 1] == '}' &&
-            (at == word || !strchr ("$%\\", at[-1])))
-            return at;
-    }
-    return NULL;
 }
 
 char *mark_replace (const char *from, const char *mark)

@@ -25,8 +25,6 @@ bool columns_split (const columns *by, inputs *split, char why[PX_WHY_SIZE]);
 
 /* Return the text with numbers in place of names. The caller frees it. NULL: out of memory. */
 char *header_replace (const char *text, const inputs *names);
-/* Return the first place with a name that is left, and its size; NULL = none. ${NAME} and %{NAME} are no places. */
-const char *header_find_unknown (const char *word, size_t *size);
 
 /* -I: return the text with {} in place of `mark`. A {} that is there stays text. The caller frees it. NULL: out of
  * memory. */

@@ -11,7 +11,10 @@
 #include <unistd.h>
 
 #include "base/cgroup.h"
+#include "base/clock.h"
 #include "base/number.h"
+#include "base/print.h"
+#include "base/prng.h"
 #include "commands/input/blocks.h"
 #include "commands/input/columns.h"
 #include "commands/protocol/protocol.h"
@@ -36,9 +39,10 @@ typedef struct source {
     const char *const *words; /* that are left; NULL = the source is a file */
     const char *name;         /* of the file */
     FILE *file;
-    list_file list; /* how it is read, without -0 */
-    uint64_t line;  /* of the last input; 0 = none was read */
-    bool crlf;      /* lines end with CR LF */
+    list_file list;   /* how it is read, without -0 */
+    uint64_t line;    /* of the last input; 0 = none was read */
+    uint64_t n_inner; /* further lines of that input */
+    bool crlf;        /* lines end with CR LF */
     bool linked;
     inputs seen;    /* --link: all so far */
     size_t n_again; /* and how many were given again */
@@ -62,10 +66,14 @@ struct sources {
     size_t held_size, held_size_max; /* bytes of the inputs that are needed again */
     blocks *blocks;                  /* NULL = none */
     inputs names;
-    inputs pool;        /* -X: inputs that were read ahead */
-    size_t n_given;     /* of them */
-    uint32_t n_spread;  /* commands that share them */
-    size_t spread_take; /* combinations of each */
+    size_t n_columns; /* that each combination needs */
+    bool is_loaded;   /* all combinations are in `loaded` */
+    inputs loaded;
+    size_t *order, n_order, n_taken; /* indexes of those combinations */
+    inputs pool;                     /* -X: inputs that were read ahead */
+    size_t n_given;                  /* of them */
+    uint32_t n_spread;               /* commands that share them */
+    size_t spread_take;              /* combinations of each */
     char line[SOURCES_INPUT_MAX + MARK_SIZE + sizeof "\r"];
 };
 
@@ -281,15 +289,26 @@ static char *clean (source *from, char *line, size_t *size, bool is_whole)
     return line;
 }
 
+/* With -L, as in xargs, a line that ends with a blank continues on the next one. */
+static bool continues (const sources *all, size_t size)
+{
+    return all->plan.record_lines && size &&
+           (all->line[size - 1] == ' ' || all->line[size - 1] == '\t');
+}
+
 /* Read up to the next LF or NUL byte. `line` is valid until the next call. */
 static sources_answer read_line (sources *all, source *from, const char **line, char *why)
 {
     int end = all->plan.raw ? (unsigned char)all->plan.end : '\n', byte;
     size_t size = 0;
+    uint64_t n_inner = 0;
     bool is_quoted = false, may_quote = true; /* a column of --csv */
     while ((byte = all->plan.raw ? getc_unlocked (from->file)
                                  : next_byte (&from->list, from->file)) != EOF &&
-           (byte != end || is_quoted) && size < sizeof all->line - 1) {
+           (byte != end || is_quoted || continues (all, size)) && size < sizeof all->line - 1) {
+        n_inner += byte == end;
+        if (byte == end && !is_quoted)
+            continue;
         all->line[size++] = (char)byte;
         bool is_quote = all->plan.csv && byte == '"' && (is_quoted || may_quote);
         bool is_mark = !from->line && size == MARK_SIZE && !memcmp (all->line, MARK, MARK_SIZE);
@@ -302,7 +321,8 @@ static sources_answer read_line (sources *all, source *from, const char **line, 
     }
     if (byte == EOF && !size)
         return SOURCES_END;
-    from->line++;
+    from->line += 1 + from->n_inner;
+    from->n_inner = n_inner;
     all->line[size] = '\0';
     *line = all->plan.raw ? all->line : clean (from, all->line, &size, byte == end);
     if (byte == EOF && from->line == 1 && !all->plan.raw && memchr (*line, '\r', size))
@@ -329,6 +349,7 @@ static sources_answer read_input (sources *all, source *from, char **input, char
         if (!*from->words || separator_of (*from->words))
             return SOURCES_END;
         text = *from->words++;
+        from->line++;
     } else {
         sources_answer answer = read_line (all, from, &text, why);
         if (answer != SOURCES_MORE)
@@ -377,6 +398,8 @@ static bool begin_whole (sources *all, const sources_plan *plan, char *why)
     if (!has_file (all, "blocks", why))
         return false;
     all->blocks = blocks_new (fileno (all->sources[0].file), plan->block_size, plan->block_lines);
+    if (all->blocks && plan->record_lines)
+        blocks_keep_records (all->blocks, plan->record_lines);
     return all->blocks || fail (why, "%s", strerror (errno));
 }
 
@@ -538,7 +561,7 @@ static sources_answer begin (sources *all, char *why)
 }
 
 /* Go to the next combination. */
-static sources_answer advance (sources *all, char *why)
+static sources_answer advance_groups (sources *all, char *why)
 {
     if (!all->begun)
         return begin (all, why);
@@ -554,7 +577,7 @@ static sources_answer advance (sources *all, char *why)
 
 /* ---- commands --------------------------------------------------------------------------------- */
 
-static bool add_combination (const sources *all, inputs *to, char *why)
+static bool add_current (const sources *all, inputs *to, char *why)
 {
     for (size_t i = 0; i < all->n_groups; i++) {
         const group *from = &all->groups[i];
@@ -564,6 +587,114 @@ static bool add_combination (const sources *all, inputs *to, char *why)
         }
     }
     return true;
+}
+
+static bool is_skipped (const sources *all, char *const *items, size_t n)
+{
+    while (n && !items[n - 1][strspn (items[n - 1], " \t\r\n")])
+        n--;
+    return all->plan.skips_blank && !n;
+}
+
+void sources_need_columns (sources *all, size_t n)
+{
+    size_t take = all->plan.take ? all->plan.take : 1;
+    if (all->plan.columns)
+        all->n_columns = pxi_max (all->n_columns, (n + take - 1) / take);
+}
+
+/* Fail if the current combination has too few columns, and name its line in each source. */
+static bool has_columns (const sources *all, char *why)
+{
+    inputs row = {0};
+    if (all->n_columns <= all->n_sources)
+        return true;
+    bool is_split = add_current (all, &row, why) && columns_split (all->plan.columns, &row, why);
+    size_t n = row.n;
+    bool is_enough = is_split && (n >= all->n_columns || is_skipped (all, row.items, n));
+    inputs_free (&row);
+    if (is_enough || !is_split)
+        return is_enough;
+    pxi_printer to = {why, PX_WHY_SIZE, 0};
+    for (const group *in = all->groups; in < all->groups + all->n_groups; in++) {
+        for (const source *from = in->sources; from < in->sources + in->n_sources; from++) {
+            uint64_t line = in->ended ? in->at + 1 + all->plan.header : from->line;
+            pxi_print (&to, "%s%s, %s %llu", from == all->sources ? "" : " with ",
+                       from->name ? from->name : ":::", from->name ? "line" : "input",
+                       (unsigned long long)line);
+        }
+    }
+    pxi_print (&to,
+               ": has %zu column%s, but the command uses column %zu. Check the row and --colsep", n,
+               n == 1 ? "" : "s", all->n_columns);
+    return false;
+}
+
+static sources_answer advance_checked (sources *all, char *why)
+{
+    sources_answer answer = advance_groups (all, why);
+    return answer == SOURCES_MORE && !has_columns (all, why) ? SOURCES_FAILED : answer;
+}
+
+/* Read all combinations, and give them their order. */
+static bool load (sources *all, char *why)
+{
+    sources_answer answer;
+    uint64_t seed = pxi_clock_unix_ns ();
+    while ((answer = advance_checked (all, why)) == SOURCES_MORE) {
+        if (!add_current (all, &all->loaded, why))
+            return false;
+        for (size_t i = all->loaded.n - all->n_sources; i < all->loaded.n; i++)
+            all->held_size += strlen (all->loaded.items[i]) + OVERHEAD_SIZE;
+        if (all->held_size > all->held_size_max)
+            return fail (
+                why, "--shuf, {##} and {0#} hold all inputs in memory, and these exceed %zu MiB",
+                all->held_size_max >> 20);
+    }
+    if (answer == SOURCES_FAILED)
+        return false;
+    all->n_order = all->loaded.n / all->n_sources;
+    if (!(all->order = calloc (all->n_order + 1, sizeof *all->order)))
+        return fail (why, "%s", strerror (errno));
+    for (size_t i = 0; i < all->n_order; i++) { /* Fisher-Yates */
+        size_t other = all->plan.shuffles ? pxi_mix64 (seed + i) % (i + 1) : i;
+        all->order[i] = all->order[other];
+        all->order[other] = i;
+    }
+    return all->is_loaded = true;
+}
+
+bool sources_count (sources *all, uint64_t *n, char why[PX_WHY_SIZE])
+{
+    if (!all || all->blocks || all->plan.packets || all->plan.fill_places)
+        return fail (why, "{##} and {0#} do not go with -X, -m, --pipe, --packets or --detach");
+    if (!all->is_loaded && !load (all, why))
+        return false;
+    size_t take = all->plan.take ? all->plan.take : 1;
+    *n = 0;
+    for (size_t i = 0; i < all->n_order; i += take)
+        *n += !is_skipped (all, all->loaded.items + i * all->n_sources,
+                           pxi_min (take, all->n_order - i) * all->n_sources);
+    return true;
+}
+
+/* Go to the next combination, in the order of the commands. */
+static sources_answer advance (sources *all, char *why)
+{
+    if (all->plan.shuffles && !all->is_loaded && !load (all, why))
+        return SOURCES_FAILED;
+    if (!all->is_loaded)
+        return advance_checked (all, why);
+    return all->n_taken++ < all->n_order ? SOURCES_MORE : SOURCES_END;
+}
+
+static bool add_combination (const sources *all, inputs *to, char *why)
+{
+    for (size_t i = 0; all->is_loaded && i < all->n_sources; i++) {
+        if (!push (to, all->loaded.items[all->order[all->n_taken - 1] * all->n_sources + i], why))
+            return false;
+    }
+    return all->is_loaded || add_current (all, to, why);
 }
 
 void sources_spread (sources *all, uint32_t n_slots)
@@ -704,6 +835,8 @@ void sources_free (sources **all)
     blocks_free (&(*all)->blocks);
     inputs_free (&(*all)->names);
     inputs_free (&(*all)->pool);
+    inputs_free (&(*all)->loaded);
+    free ((*all)->order);
     free (*all);
     *all = NULL;
 }

@@ -48,7 +48,12 @@ typedef struct sources_plan {
     uint64_t block_lines;          /* lines of each block; 0 = by size */
     const struct columns *columns; /* each input has several; NULL = it is one */
     bool header;                   /* the first input of each source names it, or its columns */
-    char csv;  /* --csv: the byte between columns; a line in quotes goes on. 0 = no such rule */
+    char csv;      /* --csv: the byte between columns; a line in quotes goes on. 0 = no such rule */
+    bool shuffles; /* --shuf: all combinations are read first, and come in random order */
+    bool
+        skips_blank; /* -r: the caller drops blank inputs, so they need no columns and do not count */
+    uint64_t
+        record_lines; /* -L: a line that ends with a blank continues; blocks have a multiple of so many lines */
     bool link; /* --link: all sources advance together, and shorter ones begin again */
     /* -X: each command gets as many inputs as fit, at most `take`, if each needs so many bytes more, and stands in so
      * many places. 0 places = not so */
@@ -74,6 +79,10 @@ size_t sources_n_sources (const sources *all);
 const inputs *sources_names (const sources *all);
 /* Return the most inputs that a command gets. The last command can get fewer. */
 size_t sources_n_inputs (const sources *all);
+/* Make it an error if a row of a table lacks some of the first `n` columns. */
+void sources_need_columns (sources *all, size_t n);
+/* Read all inputs ahead and count the commands. `all` may be NULL. False: `why` says why they cannot be counted. */
+bool sources_count (sources *all, uint64_t *n, char why[PX_WHY_SIZE]);
 /* With -X, share the last inputs among so many commands. Call it before sources_next (). */
 void sources_spread (sources *all, uint32_t n_slots);
 /* Read the inputs of the next command; wait for them if they come from a pipe. The caller frees them. */

@@ -44,6 +44,7 @@ typedef struct command_place {
     /* the time zone: its name, or "", and its rule as POSIX has it, for hosts that lack the name */
     const char *zone, *zone_rule;
     const char *spool;              /* --spool, as an absolute path; "" = none */
+    const char *workdir;            /* --workdir, as of template_text (); "" = none */
     const char *shell;              /* for what /bin/sh does not know; "" = none */
     const char *const *environment; /* "NAME=VALUE", or "NAME" if it is not set; NULL last */
     const char *const *returns;     /* --return, as of template_text (); NULL last */

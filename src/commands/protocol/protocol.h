@@ -56,6 +56,7 @@ typedef struct command_plan {
     command_ending ending;
     uint64_t cpus, memory; /* --cpus, and the bytes of --memory, of each command; 0 = not given */
     uint64_t software_max; /* bytes of a unit that may travel */
+    uint64_t nice;         /* --nice; 0 = that of the executor */
     bool once;             /* a command that may have started is never started again */
     bool repeats;          /* as in template_values */
     bool streams;          /* --line-buffer: see COMMAND_STREAM */

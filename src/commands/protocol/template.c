@@ -8,20 +8,22 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "commands/protocol/plus.h"
 #include "commands/protocol/shell.h"
 
 enum { INDEX_DIGITS_MAX = 6 };
 
-typedef enum kind { KIND_TEXT, KIND_INPUT, KIND_NUMBER, KIND_SLOT } kind;
-typedef enum part { PART_ALL, PART_STEM, PART_NAME, PART_FOLDER, PART_NAME_STEM } part;
+typedef enum kind { KIND_TEXT, KIND_INPUT, KIND_TOTAL, KIND_NUMBER, KIND_SLOT } kind;
+typedef enum part { PART_ALL, PART_STEM, PART_NAME, PART_FOLDER, PART_NAME_STEM, PART_PLUS } part;
 
 typedef struct piece {
     kind kind;
     part part;         /* of an input */
     int32_t index;     /* of an input, from 1 on, or from -1 on back from the end; 0 = all inputs */
     shell_place place; /* of an input, in a shell command */
-    const char *bytes; /* of text */
-    size_t size;
+    const char *bytes; /* of text, of a total, or the form of PART_PLUS */
+    size_t size;       /* of these; the least width of a number or slot */
+    bool splits;       /* TEMPLATE_SPLITS */
     bool ends_word;
     bool is_break; /* text that is no part of the words beside it, as a blank */
 } piece;
@@ -37,8 +39,16 @@ struct template
 
 /* ---- reading ---------------------------------------------------------------------------------- */
 
-/* Read what stands between { and }. */
-static bool read_place (const char *from, size_t size, piece *to)
+/* Read the position in front of a form, if there is one, and return its length. */
+static size_t read_index (const char *from, int32_t *index)
+{
+    size_t minus = *from == '-', digits = strspn (from + minus, "0123456789");
+    *index = digits && digits <= INDEX_DIGITS_MAX ? (int32_t)strtol (from, NULL, 10) : 0;
+    return *index ? minus + digits : 0;
+}
+
+/* Read a replacement string without its braces and markers. */
+static bool read_form (const char *from, size_t size, bool is_plus, piece *to)
 {
     static const struct {
         const char *text;
@@ -48,27 +58,47 @@ static bool read_place (const char *from, size_t size, piece *to)
                  {"/", KIND_INPUT, PART_NAME},       {"//", KIND_INPUT, PART_FOLDER},
                  {"/.", KIND_INPUT, PART_NAME_STEM}, {"#", KIND_NUMBER, PART_ALL},
                  {"%", KIND_SLOT, PART_ALL}};
+    int32_t index;
+    size_t n = read_index (from, &index);
+    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
+        if (strlen (forms[i].text) != size - n || memcmp (forms[i].text, from + n, size - n) ||
+            (n && forms[i].kind != KIND_INPUT))
+            continue;
+        *to = (piece){.kind = forms[i].kind, .part = forms[i].part, .index = index};
+        return true;
+    }
+    *to = (piece){
+        .kind = KIND_INPUT, .part = PART_PLUS, .index = index, .bytes = from + n, .size = size - n};
+    return is_plus && plus_kind_of (to->bytes, to->size) == PLUS_SUPPORTED;
+}
+
+/* Read what stands between { and }. */
+static bool read_place (const char *from, size_t size, piece *to)
+{
     if (size == 1 && *from == TEMPLATE_BRACES[1]) {
         *to = (piece){.kind = KIND_TEXT, .bytes = "{}", .size = 2};
         return true;
     }
-    size_t minus = size && *from == '-', digits = 0;
-    int32_t index = 0;
-    while (minus + digits < size && from[minus + digits] >= '0' && from[minus + digits] <= '9')
-        index = 10 * index + (from[minus + digits++] - '0');
-    if (digits > INDEX_DIGITS_MAX || (digits && !index) || (minus && !digits))
-        return false;
-    from += minus + digits;
-    size -= minus + digits;
-    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
-        if (strlen (forms[i].text) != size || memcmp (forms[i].text, from, size) ||
-            (digits && forms[i].kind != KIND_INPUT))
-            continue;
-        *to =
-            (piece){.kind = forms[i].kind, .part = forms[i].part, .index = minus ? -index : index};
+    if (*from == *TEMPLATE_COUNT) {
+        char last = from[size - 1];
+        *to = (piece){.kind = KIND_TOTAL, .bytes = from + 1, .size = size - 1};
+        if (last == '#' || last == '%')
+            *to = (piece){.kind = last == '#' ? KIND_NUMBER : KIND_SLOT,
+                          .size = strtoul (from + 1, NULL, 10) % 21};
         return true;
     }
-    return false;
+    bool splits = *from == *TEMPLATE_SPLITS, is_plus = from[splits] == *TEMPLATE_PLUS;
+    bool is_read = read_form (from + splits + is_plus, size - splits - is_plus, is_plus, to);
+    to->splits = splits;
+    return is_read;
+}
+
+bool template_is_input (const char *open, bool is_plus)
+{
+    piece place;
+    size_t size = strcspn (open + 1, "{}");
+    return open[1 + size] == '}' && read_form (open + 1, size, is_plus, &place) &&
+           place.kind == KIND_INPUT;
 }
 
 /* Return the next place for an input in a word, or the end of the word. */
@@ -76,8 +106,7 @@ static const char *find_place (const char *from, const char **behind, piece *pla
 {
     for (const char *open = from; (open = strchr (open, '{')); open++) {
         size_t size = strcspn (open + 1, "{}");
-        if (size <= INDEX_DIGITS_MAX + 3 && open[1 + size] == '}' &&
-            read_place (open + 1, size, place)) {
+        if (open[1 + size] == '}' && read_place (open + 1, size, place)) {
             *behind = open + size + 2;
             return open;
         }
@@ -145,6 +174,19 @@ bool template_has_places (const template *of)
     return has_places (of, KIND_SLOT);
 }
 
+bool template_is_for_shell (const template *of)
+{
+    return of->shell;
+}
+
+size_t template_n_positions (const template *of)
+{
+    size_t most = 0;
+    for (size_t i = 0; of && i < of->n_pieces; i++)
+        most = (size_t)abs (of->pieces[i].index) > most ? (size_t)abs (of->pieces[i].index) : most;
+    return most;
+}
+
 bool template_tells_inputs (const template *of)
 {
     size_t i = 0;
@@ -161,7 +203,8 @@ static bool read_words (template *to, const char *const *words, size_t n_words)
             return false;
     }
     for (size_t i = 0; i < to->n_pieces && n_words == 1; i++)
-        to->shell = to->shell || shell_is_needed (to->pieces[i].bytes, to->pieces[i].size);
+        to->shell = to->shell || (to->pieces[i].kind == KIND_TEXT &&
+                                  shell_is_needed (to->pieces[i].bytes, to->pieces[i].size));
     return true;
 }
 
@@ -266,28 +309,23 @@ static size_t perl_size (const char *open)
 }
 
 /* Return the size of a string of --plus, or of a positional one such as {0} or {1 .}; 0 = there is none at `open`. */
-static size_t other_size (const char *open)
+static size_t other_size (const char *open, bool is_plus)
 {
-    static const char *const forms[] = {"+/",   "+.", "+..", "+...", "..",       "...",  "/..",
-                                        "/...", "##", "0%",  "0#",   "choose_k", "uniq", NULL};
     piece place;
     size_t size = strcspn (open + 1, "{}");
-    if (open[1 + size] != '}' ||
-        (size <= INDEX_DIGITS_MAX + 3 && read_place (open + 1, size, &place)))
+    if (open[1 + size] != '}' || read_place (open + 1, size, &place))
         return 0;
     size_t minus = open[1] == '-', digits = strspn (open + 1 + minus, "0123456789");
     size_t index = digits ? minus + digits + strspn (open + 1 + minus + digits, " \t") : 0;
     const char *form = open + 1 + index;
+    if (is_plus)
+        return plus_kind_of (form, size - index) ? size + 2 : 0;
     bool is_found = digits && !isdigit ((unsigned char)*form) && size - index <= 2 &&
                     read_place (form, size - index, &place);
-    for (const char *const *known = forms; *known && !is_found; known++)
-        is_found = strlen (*known) == size - index && !memcmp (*known, form, size - index);
-    return is_found ? size + 2 : 0;
+    return is_found || plus_is_fixed (form, size - index) ? size + 2 : 0;
 }
 
-/* Return true if the braces stand in what looks like a file name: an argument that is no program text, or an unquoted
- * word of a shell command. Elsewhere {0} or {...} belongs to Python, C, a regular expression or the shell. */
-static bool is_in_name (const char *word, const char *open, size_t size, bool is_script)
+bool template_is_in_name (const char *word, const char *open, size_t size, bool is_script)
 {
     static const char code[] = " \t\n'\"`\\$()[]<>;|&*?^";
     shell_state state = {0};
@@ -298,7 +336,8 @@ static bool is_in_name (const char *word, const char *open, size_t size, bool is
     return !state.n_open && !state.escaped && !state.broken && (!before || open[-1] != '$');
 }
 
-bool template_is_supported (const char *const *words, size_t n_words, char why[PX_WHY_SIZE])
+bool template_is_supported (const char *const *words, size_t n_words, bool is_plus,
+                            char why[PX_WHY_SIZE])
 {
     text all = {0}; /* an expression may span words */
     const char *found = NULL, *advice = NULL;
@@ -315,11 +354,20 @@ bool template_is_supported (const char *const *words, size_t n_words, char why[P
     }
     for (size_t i = 0; i < n_words; i++) {
         for (const char *at = words[i]; !found && (at = strchr (at, '{')); at++) {
-            size = other_size (at);
-            found = size && is_in_name (words[i], at, size, n_words == 1) ? at : NULL;
-            advice = "this replacement string of GNU parallel is not supported: use {}, {.}, {/}, "
-                     "{//}, {/.}, {#}, {%} or {1}. If it is text, write the command as one string "
-                     "and put the braces in quotes";
+            if (is_plus && (size = other_size (at, true))) {
+                found = at;
+                advice =
+                    "this string of --plus is not supported here. Patterns may have only text, "
+                    "dots and escaped punctuation; for more, use a shell command";
+            } else if ((size = other_size (at, false)) &&
+                       template_is_in_name (words[i], at, size, n_words == 1)) {
+                found = at;
+                advice = "this replacement string of GNU parallel needs --plus, or is not "
+                         "supported: use "
+                         "{}, {.}, {/}, {//}, {/.}, {#}, {%} or {1}. If it is text, write the "
+                         "command as one "
+                         "string and put the braces in quotes";
+            }
         }
     }
     if (found)
@@ -392,7 +440,10 @@ static void end_word (filling *to)
 static void add_input (filling *to, const piece *place, const char *input)
 {
     to->part.size = 0;
-    add_part (&to->part, input, place->part);
+    if (place->part == PART_PLUS)
+        plus_add (&to->part, place->bytes, place->size, input);
+    else
+        add_part (&to->part, input, place->part);
     if (to->part.failed)
         to->words.failed = true;
     else if (to->of->shell && (!to->values->is_shown || !to->part.size ||
@@ -403,11 +454,11 @@ static void add_input (filling *to, const piece *place, const char *input)
     to->has_text = true;
 }
 
-/* True for {} as a word of its own. */
+/* Return true if each input of this place begins a word. */
 static bool is_word (const template *of, const piece *place)
 {
-    return !of->shell && !of->text && (place == of->pieces || place[-1].ends_word) &&
-           place[1].ends_word;
+    return !of->shell && !of->text &&
+           (place->splits || ((place == of->pieces || place[-1].ends_word) && place[1].ends_word));
 }
 
 static void add_all_inputs (filling *to, const piece *place)
@@ -431,22 +482,22 @@ static void add_one_input (filling *to, const piece *place)
         add_input (to, place, to->values->inputs[place->index > 0 ? index - 1 : n - index]);
 }
 
-static void add_count (filling *to, uint64_t count)
+static void add_count (filling *to, uint64_t count, size_t width)
 {
     char digits[24];
-    add (to, digits, (size_t)snprintf (digits, sizeof digits, "%" PRIu64, count));
+    add (to, digits, (size_t)snprintf (digits, sizeof digits, "%0*" PRIu64, (int)width, count));
 }
 
 static void fill_piece (filling *to, const piece *from)
 {
     if (from->ends_word)
         end_word (to);
-    else if (from->kind == KIND_TEXT)
+    else if (from->kind == KIND_TEXT || from->kind == KIND_TOTAL)
         add (to, from->bytes, from->size);
     else if (from->kind == KIND_NUMBER)
-        add_count (to, to->values->number);
+        add_count (to, to->values->number, from->size);
     else if (from->kind == KIND_SLOT)
-        add_count (to, to->values->slot);
+        add_count (to, to->values->slot, from->size);
     else if (from->index)
         add_one_input (to, from);
     else if (to->only)

@@ -23,7 +23,7 @@
  *
  * GNU parallel joins all words with blanks and always has a shell read the result. It differs for:
  *     grep 'a  b' {}     the shell there gets a and b as two words, unless -q is given
- *     echo {} '>' x      a redirection there, and a word here; write it as one string
+ *     echo {} '>' x      a redirection there, and a word here, with a warning; write it as one string
  *     'echo "{}"'        its quotes become text there
  *     exit ::: 1 2       is the shell's own exit there; write 'exit {}'
  *     '{} -v'            an input as the program is cut at its blanks there
@@ -39,6 +39,11 @@
 
 /* Stands for the text {} in words, where -I has named another place for inputs. */
 #define TEMPLATE_BRACES "{\1}"
+/* Markers after the opening brace, in this order. They make a template independent of options: see input/words.h. */
+#define TEMPLATE_SPLITS "\3" /* -m: each input but the first begins a new word */
+#define TEMPLATE_PLUS "\2"   /* a form of protocol/plus.h follows, after its position */
+#define TEMPLATE_COUNT                                                                             \
+    "\4" /* a number follows: the total for {##}, or the width of a # or % after it */
 
 typedef struct template template;
 
@@ -53,12 +58,21 @@ void template_free (template **of);
 /* Read one text, as the name of a file. No shell reads it; {} stands for all inputs, with blanks between them. */
 template *template_text (const char *word, size_t n_inputs, char why[PX_WHY_SIZE]);
 bool template_has_places (const template *of);
+bool template_is_for_shell (const template *of);
+/* Return the highest position, such as 3 for {3} or {-3}; 0 = there is none, or `of` is NULL. */
+size_t template_n_positions (const template *of);
+/* Return true if the brace at `open` begins a replacement string for an input, with or without --plus. */
+bool template_is_input (const char *open, bool is_plus);
+/* Return true if the `size` bytes at `open` stand in what looks like a file name: an argument that is no program text,
+ * or an unquoted word of a shell command. Elsewhere braces belong to Python, C, a regular expression or the shell. */
+bool template_is_in_name (const char *word, const char *open, size_t size, bool is_script);
 /* Return true if the words of a command tell its inputs, and do not depend on its slot. */
 bool template_tells_inputs (const template *of);
 
 /* Return false if these words have a replacement string of GNU parallel that is not implemented. It would stay as text,
  * the same for all inputs, and `mv` would move all files to one name. `why` names it. */
-bool template_is_supported (const char *const *words, size_t n_words, char why[PX_WHY_SIZE]);
+bool template_is_supported (const char *const *words, size_t n_words, bool is_plus,
+                            char why[PX_WHY_SIZE]);
 
 typedef struct template_values {
     char *const *inputs;

@@ -5,9 +5,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -22,10 +25,32 @@ typedef struct launch {
     const char *program;
     char *const *words;
     const int *streams;
-    volatile int error; /* of the child */
+    char **environment;
+    char *workdir;                      /* NULL = none */
+    char pwd[sizeof "PWD=" + PATH_MAX]; /* in the environment, if there is a workdir */
+    volatile int error;                 /* of the child */
+    volatile bool lacks_workdir;        /* that error is about the workdir */
 } launch;
 
-static bool prepare (const launch *plan)
+/* Do what mkdir -p and cd do. */
+static bool enter_workdir (launch *plan)
+{
+    char *path = plan->workdir;
+    bool is_inside = !*path || chdir (path) == 0;
+    for (char *end = path; !is_inside && *end;) {
+        end = strchrnul (end + 1, '/');
+        char kept = *end;
+        *end = '\0';
+        bool exists = mkdir (path, 0777) == 0 || errno == EEXIST;
+        *end = kept;
+        if (!exists)
+            return false;
+    }
+    return (is_inside || chdir (path) == 0) &&
+           syscall (SYS_getcwd, plan->pwd + strlen ("PWD="), PATH_MAX) > 0;
+}
+
+static bool prepare (launch *plan)
 {
     const setup *from = plan->of->setup;
     const char *folder = plan->of->place.folder;
@@ -38,6 +63,11 @@ static bool prepare (const launch *plan)
         input > STDERR_FILENO)
         close (input); /* all others of ours close with the start */
     umask ((mode_t)plan->of->place.from.umask);
+    plan->lacks_workdir = plan->workdir && !enter_workdir (plan);
+    if (plan->lacks_workdir)
+        return false;
+    if (plan->of->plan->nice) /* fails only if the executor is even nicer */
+        setpriority (PRIO_PROCESS, 0, (int)plan->of->plan->nice);
     for (int i = 0; i < PLACE_LIMITS; i++)
         setrlimit (place_resources[i], &from->limits[i]);
     for (int number = 1; number < SIGRTMIN; number++) {
@@ -52,7 +82,7 @@ __attribute__ ((noinline)) static _Noreturn void become (launch *plan)
     sigset_t none;
     sigemptyset (&none);
     if (prepare (plan) && sigprocmask (SIG_SETMASK, &none, NULL) == 0)
-        execve (plan->program, plan->words, plan->of->environment);
+        execve (plan->program, plan->words, plan->environment);
     plan->error = errno;
     _exit (EXIT_NOT_STARTED);
 }
@@ -105,7 +135,8 @@ static int start_any (pxi_child *child, launch *plan)
     const char *shell = of->place.shell, *name = plan->words[0];
     bool is_function = *shell && variables_function (of->environment, name);
     bool is_bash = is_function || (*shell && is_for_bash (of, plan->words));
-    if (!program_find (&search, is_bash ? shell : name, path))
+    bool is_in_workdir = plan->workdir && !is_bash && strchr (name, '/');
+    if (!is_in_workdir && !program_find (&search, is_bash ? shell : name, path))
         return errno;
     strcpy (stpncpy (call, name, NAME_MAX), " \"$@\"");
     if (is_bash)
@@ -120,12 +151,41 @@ static int start_any (pxi_child *child, launch *plan)
                : error;
 }
 
+/* Return a copy of the environment's pointers, with `pwd` in place of PWD. NULL: out of memory. */
+static char **replace_pwd (char *const *environment, char *pwd)
+{
+    char **all = calloc (text_count ((const char *const *)environment) + 2, sizeof *all),
+         **to = all;
+    if (!all)
+        return NULL;
+    for (*to++ = pwd; *environment; environment++) {
+        if (!variable_is (*environment, "PWD"))
+            *to++ = *environment;
+    }
+    return all;
+}
+
 int launch_start (pxi_child *child, const work *of, char *const *words, const int streams[3])
 {
-    launch plan = {.of = of, .words = words, .streams = streams};
+    launch plan = {.of = of,
+                   .words = words,
+                   .streams = streams,
+                   .environment = of->environment,
+                   .pwd = "PWD="};
+    int error = ENOMEM;
+    if (*of->place.workdir) {
+        plan.workdir = work_directory (of);
+        plan.environment = plan.workdir ? replace_pwd (of->environment, plan.pwd) : NULL;
+    }
     pthread_rwlock_rdlock (&unpack_starts);
-    int error = start_any (child, &plan);
+    if (plan.environment)
+        error = start_any (child, &plan);
     pthread_rwlock_unlock (&unpack_starts);
+    if (plan.lacks_workdir) /* the caller adds the program and the error */
+        dprintf (streams[2], "cannot enter the --workdir %s to run ", plan.workdir);
+    if (plan.workdir)
+        free (plan.environment);
+    free (plan.workdir);
     return error;
 }
 

@@ -82,6 +82,20 @@ char **work_words (const work *of)
     return words;
 }
 
+char *work_directory (const work *of)
+{
+    char why[PX_WHY_SIZE];
+    template_values values = {.number = of->request->number, .slot = of->result.slot};
+    char **inputs = of->plan->server ? NULL : work_inputs (of, &values.n_inputs);
+    template *from = template_text (of->place.workdir, of->plan->n_inputs, why);
+    values.inputs = inputs;
+    char *directory =
+        from && (inputs || of->plan->server) ? template_fill_text (from, &values) : NULL;
+    template_free (&from);
+    free (inputs);
+    return directory;
+}
+
 uint64_t work_deadline_ns (const work *of, const command_request *request, uint64_t start_ns)
 {
     uint64_t ordered_ns = work_order (of->task).timeout_ms * UINT64_C (1000000);

@@ -43,6 +43,8 @@ const char *work_note (const work *of, const char *kinds, const char *after);
 char **work_inputs (const work *of, size_t *n);
 /* Return the command's words, NULL last, which the caller frees. NULL: out of memory, or something is no command. */
 char **work_words (const work *of);
+/* Return the directory of --workdir for this command, which the caller frees. NULL: as for work_words (). */
+char *work_directory (const work *of);
 static inline program_search work_search (const work *of)
 {
     return (program_search){of->environment, of->place.folder, of->view.root};

@@ -113,7 +113,7 @@ def first_use():
     done = run('gzip', input=b'a\n', stdin=None)
     yield (done.returncode and b'write -- in front' in done.stderr, done), 'a missing -- is named'
     done = run('--header', ':', '--', 'echo', '{nmae}', ':::', 'name', 'a')
-    yield (done.returncode == 255 and b'{nmae}: no header' in done.stderr, done), 'so is a name that no header has'
+    yield (done.stdout == b'{nmae} a\n' and b'mean {name}?' in done.stderr, done), 'so is a misspelt column'
     for option in ('--tagstring', '--results', '--with', '--return', '--'):
         done = run(option, '{= s/a/b/ =}', *['--'][:option != '--'], 'echo', ':::', 'a')
         yield (done.returncode == 255 and b'Perl expressions' in done.stderr and not done.stdout, done), \

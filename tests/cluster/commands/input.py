@@ -105,10 +105,10 @@ def terminal():
 
 
 def tables():
-    rows = b'alpha , 1\nb c,2,x\n'
+    rows = b'alpha , 1,\nb c,2,x\n'
     done = run('-k', '--colsep', ',', '--', 'printf', '<%s|%s|%s|%s>', '{2}', '{1}', '{3}', 'end',
                input=rows, stdin=None)
-    yield done.stdout == b'<1|alpha|end|><2|b c|x|end>', '--colsep: {2} is a column, without blanks', done
+    yield done.stdout == b'<1|alpha||end><2|b c|x|end>', '--colsep: {2} is a column, without blanks', done
     done = run('-k', '-C', r'\t', '--', 'echo', '{1}-{2}-{3}', ':::', 'a\tb', ':::', 'c', 'd')
     yield done.stdout == b'a-b-c\na-b-d\n', 'columns of several sources follow each other', done
     done = run('-k', '--header', ':', '--tagstring', '{b}', '--', 'echo', '{a.}-{b}-{2}',
@@ -131,6 +131,75 @@ def tables():
     yield done.returncode == 255 and b'one character' in done.stderr, 'but not with two', done
     done = run('-k', '-r', '--', 'echo', '{#}', input=b'a\n \n\nb\n', stdin=None)
     yield done.stdout == b'1\n2\n', '-r leaves out blank inputs', done
+
+
+def missing_columns():
+    for options, rows, line in ((['-C', ','], b'a,1\nb\n', 2), (['-C', ',', '--shuf'], b'a,1\nb\nc,3\n', 2),
+                                (['--csv', '--header', ':'], b'x,y\n"a\nb",1\n\nc\n', 5)):
+        done = run(*options, '--', 'echo', '{2}', input=rows, stdin=None)
+        yield done.returncode == 255 and b'standard input, line %d: has 1 column' % line in done.stderr, \
+            f'a row without a used column is named: {" ".join(options)}', done
+    done = run('-C', ',', '--tagstring', '{3}', '--', 'echo', ':::', 'a,b')
+    yield done.returncode == 255 and b'uses column 3' in done.stderr, 'also if only an option uses it', done
+
+
+def braces_with_header():
+    for words, wanted in (([sys.executable, '-c', 'x = 3; print(f"{x}", {x}, "{name}")'], b'3 {3} a\n'),
+                          (['awk', 'BEGIN {print "{name}"} END {exit}', '/dev/null'], b'a\n'),
+                          (['echo', '{print}', '{name}'], b'{print} a\n')):
+        done = run('--header', ':', '--', *words, ':::', 'name', 'a')
+        yield done.stdout == wanted and not done.stderr, f'--header leaves other braces alone: {words[-1]}', done
+
+
+def gnu_options():
+    """The outputs are those of GNU parallel."""
+    for line, wanted in (
+            ('--no-notice --gnu --citation --linebuffer --halt-on-error 2 -- echo ::: a', 'a'),
+            ('-u --progress -- echo ::: a', 'a'),
+            ('-q -- echo {} > x ::: a', 'a > x'),
+            ('-j1 -m -- printf [%s] a{}b ::: 1 2 3', '[a1][2][3b]'),
+            ('-L2 -- echo a{} ::: 1 2 3', 'a1 a2|a3'),
+            ('--plus -- echo {0#}/{##} {..} {%.gz} {/a/b} ::: d/a.b.gz', '1/1 d/a d/a.b d/b.b.gz'),
+            ('--nice 19 -n0 -- nice ::: a', '19')):
+        done = run('-k', *line.split())
+        yield done.stdout.decode().splitlines() == wanted.split('|') and b'warning' not in done.stderr, line, done
+    done = run('--citation', input=b'echo will cite\n', stdin=None)
+    yield done.returncode == 0 and b'will cite' not in done.stdout, '--citation alone runs nothing', done
+    done = run('-k', '--pipe', '-L3', '--block', '9', '--', 'wc', '-l', input=b'1\n' * 7 + b'long line\n' * 3,
+               stdin=None)
+    yield done.stdout == b'3\n3\n3\n1\n', '--pipe -L keeps records whole', done
+    done = run('--', 'echo', '{}', '>', '{}.txt', ':::', 'a', 'b')
+    yield b'a > a.txt' in done.stdout and done.stderr.count(b"'echo {} > {}.txt'") == 1, \
+        'a shell operator as a word is literal, with one warning', done
+    for option, n_warnings in (('-n2', 1), ('-N2', 0)):
+        done = run(option, '--', 'echo', 'a{}', ':::', '1', '2')
+        yield done.stdout == b'a1 a2\n' and done.stderr.count(b'warning:') == n_warnings, f'{option} repeats', done
+    for words in (['--plus', '--', 'echo', '{%.*}'], ['--wd', '...', '--', 'pwd'], ['-q', '--', 'echo {}'],
+                  ['--plus', '-X', '--', 'echo', '{##}'], ['--wd', '{2}', '--', 'pwd']):
+        done = run(*words, ':::', 'a')
+        yield done.returncode == 255 and not done.stdout, f'refused: {" ".join(words)}', done
+
+
+def shuffled_resume(scratch):
+    log = ['--shuf', '--joblog', scratch / 'shuffled', '--resume', '--']
+    run(*log, 'echo', ':::', *range(5))
+    done = run(*log, 'echo', ':::', *range(8))
+    yield sorted(done.stdout.split()) == [b'5', b'6', b'7'], '--shuf resumes by the text of commands', done
+    done = run(*log, 'printf', ':::', *range(20))
+    yield done.returncode == 255 and not done.stdout, 'and never by their numbers', done
+
+
+def workdir(scratch):
+    scratch = scratch.resolve()
+    done = run('-k', '--workdir', 'new/{.}', '-n1', '--', 'sh', '-c', 'pwd -P; printenv PWD', ':::', 'a b.c',
+               cwd=scratch)
+    yield done.stdout.decode() == f'{scratch}/new/a b\n' * 2, '--workdir is created, entered and in PWD', done
+    (scratch / 'new/tool').write_text('#!/bin/sh\necho "$1"\n')
+    (scratch / 'new/tool').chmod(0o700)
+    done = run('--wd', 'new', '--', './tool', ':::', 'a', cwd=scratch)
+    yield done.stdout == b'a\n', 'a relative program is found there', done
+    done = run('--wd', 'new/tool/x', '--', 'echo', ':::', 'a', cwd=scratch)
+    yield done.returncode == 1 and b'--workdir new/tool/x' in done.stderr, 'one that cannot be made is named', done
 
 
 def saved_lists(scratch):
@@ -166,6 +235,7 @@ def main():
             return tap.end()
         scratch = pathlib.Path(directory)
         tap.run(blocks(), mistakes(), no_input(), terminal(), tables(), jobs(scratch), saved_lists(scratch))
+        tap.run(missing_columns(), braces_with_header(), gnu_options(), shuffled_resume(scratch), workdir(scratch))
     return tap.end()
 
 
