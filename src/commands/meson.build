@@ -10,7 +10,9 @@ commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'prot
 # Without peers, so that unit tests can use it.
 commands = static_library('pxcommands', 'input/blocks.c', 'cc/call.c', 'cc/client.c', 'cc/compiler.c',
   'cc/includes.c', 'protocol/causes.c', 'input/columns.c', 'files/history.c', 'client/joblog.c', 'files/manifest.c', 'files/needs.c', 'files/origin.c',
-  'files/packing.c', 'input/sources.c', 'input/words.c', 'files/staging.c', 'files/target.c', 'client/verdicts.c', 'files/writeback.c', include_directories: commands_inc)
+  'files/packing.c', 'input/sources.c', 'input/words.c', 'files/staging.c', 'files/target.c', 'client/verdicts.c', 'files/writeback.c',
+  'files/commit.c', 'files/cursor.c', 'files/exports.c', 'files/facts.c', 'files/mentions.c', 'files/prefixes.c', 'files/recall.c',
+  'files/replay.c', 'files/serve.c', include_directories: commands_inc)
 commands_dep = declare_dependency(link_with: [commands, commands_shared, base_lib], dependencies: nettle_dep,
   include_directories: src_inc)
 commands_run_src = files('client/detach.c', 'client/ends.c', 'client/fleet.c', 'client/helpers.c', 'client/inplace.c', 'client/live.c', 'client/loop.c', 'client/printer.c', 'client/queue.c',

@@ -1,0 +1,425 @@
+#include "commands/files/exports.h"
+
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/print.h"
+#include "commands/files/rules.h"
+
+enum { LINKS_MAX = 40 /* as in Linux */ };
+
+/* ---- paths ------------------------------------------------------------------------------------ */
+
+bool path_is_within (const char *path, const char *directory)
+{
+    size_t size = directory[1] ? strlen (directory) : 0;
+    return !strncmp (path, directory, size) && (!path[size] || path[size] == '/');
+}
+
+void path_parent (const char *path, char parent[PATH_MAX])
+{
+    size_t size = (size_t)(strrchr (path, '/') - path);
+    memmove (parent, path, size + 1);
+    parent[size ? size : 1] = '\0';
+}
+
+static bool is_of_kernel (const char *path)
+{
+    return path_is_within (path, "/proc") || path_is_within (path, "/sys") ||
+           (path_is_within (path, "/dev") && !path_is_within (path, "/dev/shm"));
+}
+
+static const char *const system_software[] = {"/usr",   "/bin",   "/sbin",   "/lib",
+                                              "/lib32", "/lib64", "/libx32", NULL};
+
+bool exports_is_system (const char *path)
+{
+    for (const char *const *directory = system_software; *directory; directory++) {
+        if (path_is_within (path, *directory))
+            return true;
+    }
+    return path_is_within (path, "/etc") || is_of_kernel (path);
+}
+
+void way_begin (way *made, const exports *of, const char *spelled)
+{
+    strcpy (made->path, *spelled == '/' ? "/" : of->job->directory);
+    pxi_format (made->rest, sizeof made->rest, "%s", spelled);
+    made->state = (file_state){.mode = S_IFDIR};
+    made->n_links = 0;
+    made->follows_new_links = false;
+    made->is_lost = !*spelled || strlen (spelled) >= PATH_MAX;
+}
+
+static bool follow_link (way *on, const exports *of)
+{
+    char target[PATH_MAX];
+    ssize_t size = readlink (on->path, target, sizeof target);
+    if (size <= 0 || (size_t)size + strlen (on->rest) >= sizeof on->rest ||
+        on->n_links++ == LINKS_MAX ||
+        (on->state.ctime_ns > of->job->start_ns && !on->follows_new_links))
+        return false;
+    memmove (on->rest + size, on->rest, strlen (on->rest) + 1);
+    memcpy (on->rest, target, (size_t)size);
+    path_parent (*target == '/' ? "/" : on->path, on->path);
+    on->state = (file_state){.mode = S_IFDIR};
+    return true;
+}
+
+bool way_next (way *on, const exports *of)
+{
+    struct stat status;
+    on->is_lost = on->is_lost || (S_ISLNK (on->state.mode) && !follow_link (on, of));
+    const char *name = on->rest + strspn (on->rest, "/");
+    size_t size = strcspn (name, "/"), done = on->path[1] ? strlen (on->path) : 0;
+    on->is_lost = on->is_lost || size > NAME_MAX || done + size + 2 > PATH_MAX;
+    if (on->is_lost || !size)
+        return false;
+    if (size == 2 && !strncmp (name, "..", 2))
+        path_parent (on->path, on->path);
+    else if (size != 1 || *name != '.')
+        pxi_format (on->path + done, PATH_MAX - done, "/%.*s", (int)size, name);
+    memmove (on->rest, name + size, strlen (name + size) + 1);
+    /* The links of /proc and /dev, such as /dev/stdout, lead elsewhere for each process. */
+    bool is_there = !is_of_kernel (on->path) && lstat (on->path, &status) == 0;
+    on->state = is_there ? file_state_of (&status) : (file_state){0};
+    return true;
+}
+
+bool way_resolve (way *made, const exports *of, const char *spelled)
+{
+    for (way_begin (made, of, spelled); way_next (made, of);)
+        continue;
+    return !made->is_lost;
+}
+
+/* ---- rules ------------------------------------------------------------------------------------ */
+
+void rules_add (exports *to, const char *path, uint32_t rules)
+{
+    char at[PATH_MAX];
+    uint32_t above = rules & (RULE_NEVER | RULE_FROZEN | RULE_PINNED) ? RULE_PINNED : 0;
+    strcpy (at, path);
+    for (rules |= above;; path_parent (at, at), rules = above) {
+        uint32_t *item = table_get (&to->rules, at, sizeof *item);
+        to->failed |= !item;
+        if (item)
+            *item |= rules;
+        if (!at[1])
+            return;
+    }
+}
+
+/* A table that lacks a path has nothing below it either, so it is struck from `in`. */
+static uint32_t find_rules (const table *in[2], const char *path)
+{
+    uint32_t rules = 0;
+    for (int i = 0; i < 2; i++) {
+        const uint32_t *item = in[i] ? table_find (in[i], path) : NULL;
+        if (item)
+            rules |= *item;
+        else
+            in[i] = NULL;
+    }
+    return rules;
+}
+
+uint32_t rules_at (const exports *of, const char *path)
+{
+    return find_rules ((const table *[]){&of->rules, &of->job->rules}, path);
+}
+
+static bool has_named_stem (const exports *of, char *path, char *name)
+{
+    for (char *end = name + 1;; end++) {
+        end += strcspn (end, ".-_~");
+        char separator = *end;
+        *end = '\0';
+        bool is_named = rules_at (of, path) & RULE_STEM;
+        *end = separator;
+        if (is_named || !separator)
+            return is_named;
+    }
+}
+
+/* The rules of a path's ancestors, applied from the root down, so that the most specific one wins. */
+typedef struct standing {
+    bool reads, writes, is_private, is_frozen, is_in_git, is_cache;
+} standing;
+
+static void apply (standing *to, const char *name, uint32_t above, uint32_t own)
+{
+    bool is_private = *name == '.' && ((above & RULE_HOME) || !strcasecmp (name, ".env"));
+    if (is_private) {
+        to->is_private = true;
+        to->reads = to->writes = false;
+    }
+    if (own & RULE_SOFTWARE) {
+        to->is_frozen |= to->is_private || (own & RULE_FROZEN);
+        to->writes &= !to->is_frozen;
+        to->is_private = false;
+        to->reads = true;
+    }
+    if ((own & RULE_TEMPORARY) && !is_private)
+        to->is_private = false;
+    if ((own & RULE_NAMED) && !to->is_private) {
+        to->reads = true;
+        to->writes = !to->is_frozen;
+    }
+    if ((own & RULE_WITH) || ((own & RULE_PROJECT) && !is_private)) {
+        to->is_private = to->is_frozen = false;
+        to->reads = to->writes = true;
+    }
+    to->is_in_git |= *name == '.' && !strcasecmp (name, ".git");
+    to->is_cache |= (own & RULE_CACHE) || !strcmp (name, "__pycache__");
+}
+
+uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
+{
+    const table *in[2] = {&of->job->rules, of == of->job ? NULL : &of->rules};
+    char at[PATH_MAX], *name = strcpy (at, path) + 1;
+    uint32_t above = 0, own = find_rules (in, "/");
+    standing now = {0};
+    if (is_of_kernel (path)) /* /dev is on the way to /dev/shm */
+        return strcmp (path, "/dev") ? IS_NEVER | IS_BARRED : IS_BARRED;
+    apply (&now, "", 0, own);
+    for (char *end; *name; name = end + 1) {
+        bool is_last = !*(end = strchrnul (name, '/'));
+        *end = '\0';
+        above = own;
+        own = find_rules (in, at);
+        if ((own & RULE_NEVER) ||
+            (*name == '.' && (!strcasecmp (name, ".ssh") || !strcasecmp (name, ".gnupg"))))
+            return IS_NEVER | IS_BARRED;
+        if (is_last && (above & RULE_TAKES_NEW) && !now.writes && !S_ISDIR (mode) &&
+            has_named_stem (of, at, name))
+            own |= RULE_NAMED;
+        apply (&now, name, above, own);
+        if (is_last)
+            break;
+        *end = '/';
+    }
+    bool lists = (own & RULE_LISTS) && S_ISDIR (mode) && !now.is_private;
+    uint32_t verdict = (now.reads || lists ? ALLOWS_READ : 0) | (now.is_cache ? IS_CACHE : 0);
+    if (now.is_private || now.is_frozen || now.is_in_git)
+        return verdict | IS_BARRED | (now.is_in_git ? IS_IN_GIT : 0);
+    if (now.writes)
+        return verdict | ALLOWS_WRITE | ALLOWS_CREATE | ALLOWS_NEW_NAMES;
+    if ((above & RULE_TEMPORARY) || ((above & RULE_TAKES_NEW) && *name != '.') ||
+        (own & RULE_CREATES))
+        verdict |= ALLOWS_CREATE;
+    return verdict | (own & (RULE_TEMPORARY | RULE_TAKES_NEW) ? ALLOWS_NEW_NAMES : 0);
+}
+
+bool rules_is_secret (const exports *of, const file_state *state)
+{
+    const file_state *all = (const void *)of->job->secrets.bytes;
+    for (size_t i = 0; i < of->job->secrets.size / sizeof *all; i++) {
+        if (all[i].inode == state->inode && all[i].device == state->device)
+            return true;
+    }
+    return false;
+}
+
+bool rules_is_too_wide (const exports *of, const char *path)
+{
+    struct stat status;
+    return path_is_within (of->job->home, path) || is_of_kernel (path) ||
+           (lstat (path, &status) == 0 && S_ISDIR (status.st_mode) && (status.st_mode & S_ISVTX));
+}
+
+const char *rules_variable (const exports *of, const char *name)
+{
+    char *const *all = of->job->environment.all;
+    return all ? variables_get (all, name, strlen (name)) : NULL;
+}
+
+/* ---- the rules of a job ----------------------------------------------------------------------- */
+
+/* Return the canonical path, which the caller frees, after adding its rules. NULL: there is none. */
+static char *add_place (exports *job, const char *spelled, uint32_t rules)
+{
+    way to;
+    if (!spelled || !way_resolve (&to, job, spelled))
+        return NULL;
+    rules_add (job, to.path, rules);
+    char *path = strdup (to.path);
+    job->failed |= !path;
+    return path;
+}
+
+/* The entries of a directory may be links to keys elsewhere, or have further hard links. */
+static void add_secret (exports *job, const char *directory, const char *name, bool with_entries)
+{
+    char path[2 * PATH_MAX];
+    way to;
+    pxi_format (path, sizeof path, "%s%s", directory ? directory : "", name);
+    for (way_begin (&to, job, path); directory && way_next (&to, job);) {
+        if (S_ISLNK (to.state.mode))
+            rules_add (job, to.path, to.rest[0] ? RULE_PINNED : RULE_NEVER);
+    }
+    if (!directory || to.is_lost)
+        return;
+    rules_add (job, to.path, RULE_NEVER);
+    if (S_ISREG (to.state.mode))
+        text_add (&job->secrets, (const char *)&to.state, sizeof to.state);
+    DIR *all = with_entries && S_ISDIR (to.state.mode) ? opendir (to.path) : NULL;
+    pxi_format (path, sizeof path, "%s/", to.path);
+    for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {
+        if (entry->d_type != DT_DIR && entry->d_name[0] != '.')
+            add_secret (job, path, entry->d_name, false);
+    }
+}
+
+static void add_home (exports *job)
+{
+    char room[4096];
+    struct passwd entry, *found = NULL;
+    const char *home = rules_variable (job, "HOME");
+    if (!home || *home != '/') {
+        getpwuid_r (job->user, &entry, room, sizeof room, &found);
+        home = found ? found->pw_dir : NULL;
+    }
+    if (!(job->home = add_place (job, home, RULE_HOME)))
+        job->home = add_place (job, "/", RULE_HOME);
+    add_secret (job, job->home, "/.ssh", true);
+    add_secret (job, job->home, "/.gnupg", true);
+    add_secret (job, job->home, "/.config/peerexec", true);
+    add_secret (job, rules_variable (job, "XDG_CONFIG_HOME"), "/peerexec", true);
+    add_secret (job, "/etc", "/peerexec", true);
+}
+
+static mode_t mode_of (const char *directory, const char *name)
+{
+    char path[2 * PATH_MAX];
+    struct stat status;
+    pxi_format (path, sizeof path, "%s/%s", directory, name);
+    return stat (path, &status) == 0 ? status.st_mode : 0;
+}
+
+/* A submodule, whose .git is a file, belongs to the repository around it. */
+static void add_project (exports *job)
+{
+    char at[PATH_MAX], project[PATH_MAX] = "";
+    for (strcpy (at, job->directory); !rules_is_too_wide (job, at); path_parent (at, at)) {
+        mode_t mode = mode_of (at, ".git") | mode_of (at, ".hg") | mode_of (at, ".jj");
+        if (mode || !*project)
+            strcpy (project, at);
+        if (S_ISDIR (mode))
+            break;
+    }
+    if (*project)
+        job->project = add_place (job, project, RULE_PROJECT | RULE_PINNED | RULE_SERVED);
+    else
+        rules_add (job, job->directory, RULE_LISTS | RULE_TAKES_NEW);
+}
+
+static void add_places (exports *job, const exports_plan *plan)
+{
+    const char *temporary = rules_variable (job, "TMPDIR");
+    for (const char *const *path = plan->secrets; path && *path; path++)
+        add_secret (job, "", *path, false);
+    for (const char *const *path = system_software; *path; path++)
+        rules_add (job, *path, RULE_SOFTWARE);
+    for (const char *const *path = plan->served; path && *path; path++)
+        free (add_place (job, *path, RULE_SOFTWARE | RULE_SERVED));
+    free (add_place (job, plan->spool, RULE_SOFTWARE | RULE_FROZEN | RULE_CACHE));
+    free (add_place (job, "/tmp", RULE_TEMPORARY));
+    free (add_place (job, "/var/tmp", RULE_TEMPORARY));
+    free (add_place (job, "/dev/shm", RULE_TEMPORARY));
+    job->temporary = add_place (job, temporary && *temporary ? temporary : "/tmp", RULE_TEMPORARY);
+}
+
+static exports *finish (exports *made)
+{
+    if (made->failed || made->secrets.failed || made->environment.failed)
+        exports_free (&made);
+    return made;
+}
+
+exports *exports_new (const exports_plan *plan)
+{
+    exports *job = calloc (1, sizeof *job);
+    if (!job)
+        return NULL;
+    job->job = job;
+    job->user = geteuid ();
+    job->start_ns = INT64_MAX; /* no worker has had a say yet */
+    for (char *const *variable = plan->environment; variable && *variable; variable++)
+        variables_put (&job->environment, *variable);
+    if ((job->directory = add_place (job, *plan->directory == '/' ? plan->directory : NULL, 0)))
+        add_home (job);
+    job->failed |= !job->home;
+    if (!job->failed) {
+        add_project (job);
+        add_places (job, plan);
+        prefixes_add_environment (job);
+        mentions_add_words (job, plan->words);
+    }
+    job->start_ns = (int64_t)pxi_clock_unix_ns ();
+    return finish (job);
+}
+
+exports *exports_for_command (const exports *job, const exports_names *names)
+{
+    exports *command = calloc (1, sizeof *command);
+    if (!command)
+        return NULL;
+    command->job = job->job;
+    mentions_add_paths (command, names->inputs, NAMED_BY_INPUT);
+    mentions_add_paths (command, names->with, NAMED_BY_WITH);
+    mentions_add_paths (command, names->returns, NAMED_BY_RETURN);
+    mentions_add_words (command, names->words);
+    return finish (command);
+}
+
+void exports_free (exports **of)
+{
+    exports *freed = *of;
+    if (!freed)
+        return;
+    table_clear (&freed->rules);
+    table_clear (&freed->named);
+    table_clear (&freed->programs);
+    variables_free (&freed->environment);
+    free (freed->secrets.bytes);
+    free (freed->directory);
+    free (freed->project);
+    free (freed->home);
+    free (freed->temporary);
+    free (freed);
+    *of = NULL;
+}
+
+void exports_list_software (const exports *job, text *to)
+{
+    TABLE_EACH (const uint32_t, rules, &job->rules) {
+        char at[PATH_MAX];
+        const char *path = table_key (rules);
+        uint32_t around = *rules & ~(uint32_t)RULE_SOFTWARE;
+        for (strcpy (at, path); at[1]; around |= rules_at (job, at))
+            path_parent (at, at);
+        if ((*rules & RULE_SOFTWARE) && !(around & (RULE_SOFTWARE | RULE_PROJECT | RULE_CACHE)) &&
+            !exports_is_system (path) && S_ISDIR (mode_of (path, ".")))
+            text_push (to, path);
+    }
+}
+
+const table *exports_named (const exports *command)
+{
+    return &command->named;
+}
+
+const char *exports_directory (const exports *of)
+{
+    return of->job->directory;
+}
+
+const char *exports_project (const exports *of)
+{
+    return of->job->project;
+}

@@ -1,0 +1,323 @@
+#include "commands/files/facts.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <sys/xattr.h>
+
+#include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "commands/files/rules.h"
+
+enum { GIT_CONFIG_MAX = 1 << 16, PIECE_SIZE = 1 << 15 };
+
+/* A file system stamps changes within this time alike; the second is for those that keep no fractions. */
+#define TICK_NS INT64_C (20000000)
+#define COARSE_TICK_NS INT64_C (2000000000)
+
+void facts_close (facts *of)
+{
+    table_clear (&of->added);
+    cursor_close (&of->at);
+}
+
+/* ---- looking ---------------------------------------------------------------------------------- */
+
+/* A file that is too large to examine counts as one with credentials. */
+static bool has_credentials (facts *of, const char *path)
+{
+    char *config = calloc (1, GIT_CONFIG_MAX + 1);
+    int fd = config ? cursor_open (&of->at, path, O_RDONLY, 0) : -1;
+    ssize_t size = fd < 0 ? -1 : pxi_file_read (fd, config, GIT_CONFIG_MAX);
+    bool has = size < 0 || size == GIT_CONFIG_MAX;
+    for (char *rest = config, *line; !has && (line = strsep (&rest, "\n"));) {
+        const char *url = strstr (line, "://"), *value = strchr (line, '=');
+        size_t user = url ? strcspn (url + 3, "@/") : 0;
+        /* Over HTTP, a token may stand in place of the user's name. */
+        has = url && url[3 + user] == '@' &&
+              (memchr (url + 3, ':', user) || strcasestr (line, "http"));
+        has |= value && !strchr (line, '[') &&
+               (strcasestr (line, "extraheader") || strcasestr (line, "password") ||
+                strcasestr (line, "smtppass") || strcasestr (line, "token =") ||
+                strcasestr (line, "token=") || strcasestr (line, "secret ="));
+    }
+    pxi_descriptor_close (fd);
+    free (config);
+    return has;
+}
+
+static bool is_withheld (facts *of, const char *path, uint32_t verdict, const file_state *state)
+{
+    const char *name = strrchr (path, '/') + 1;
+    if (S_ISDIR (state->mode) || S_ISLNK (state->mode))
+        return false;
+    return !(verdict & ALLOWS_READ) || rules_is_secret (of->command, state) ||
+           ((verdict & IS_IN_GIT) && S_ISREG (state->mode) &&
+            (!strcasecmp (name, "config") || !strcasecmp (name, "config.worktree")) &&
+            !(rules_at (of->command, path) & RULE_WITH) && has_credentials (of, path));
+}
+
+static uint32_t permissions_of (uid_t user, int parent, const char *name, const struct stat *status)
+{
+    mode_t mode = status->st_mode;
+    uint32_t owned = !user || status->st_uid == user ? FILE_IS_OWNED : 0;
+    if (!user || S_ISLNK (mode))
+        mode |= S_IRUSR | S_IWUSR | (S_ISDIR (mode) || (mode & 0111) ? S_IXUSR : 0);
+    else if (!owned)
+        mode = (faccessat (parent, name, R_OK, 0) ? 0 : S_IRUSR) |
+               (faccessat (parent, name, W_OK, 0) ? 0 : S_IWUSR) |
+               (faccessat (parent, name, X_OK, 0) ? 0 : S_IXUSR);
+    return owned | (mode & S_IRUSR ? FILE_MAY_READ : 0) | (mode & S_IWUSR ? FILE_MAY_WRITE : 0) |
+           (mode & S_IXUSR ? FILE_MAY_EXECUTE : 0);
+}
+
+static bool has_xattrs (const char *path)
+{
+    char names[1024];
+    ssize_t size = llistxattr (path, names, sizeof names);
+    for (ssize_t at = 0; at < size; at += (ssize_t)strlen (names + at) + 1) {
+        if (strncmp (names + at, "security.", strlen ("security.")))
+            return true;
+    }
+    return size < 0 && errno == ERANGE;
+}
+
+/* Root keeps the setuid bit of a file that it writes, so such a file is not writable. */
+static uint32_t changes_of (facts *of, const char *path, uint32_t verdict, const fact *found)
+{
+    struct statvfs disk;
+    mode_t mode = found->state.mode;
+    uint32_t flags = 0;
+    if ((verdict & ALLOWS_WRITE) && !(S_ISREG (mode) && (mode & (S_ISUID | S_ISGID))) &&
+        !cursor_forbids (&of->at, !(found->flags & FILE_IS_OWNED)))
+        flags |= FILE_WRITES;
+    if ((verdict & ALLOWS_NEW_NAMES) && S_ISDIR (mode) && statvfs (path, &disk) == 0 &&
+        !(disk.f_flag & ST_RDONLY))
+        flags |= FILE_TAKES_NEW;
+    /* Software is spared this second system call. */
+    return flags | ((verdict & ALLOWS_WRITE) && has_xattrs (path) ? FILE_HAS_XATTRS : 0);
+}
+
+fact facts_look (facts *of, const char *path)
+{
+    const fact hidden = {.flags = FILE_IS_HIDDEN};
+    const char *name;
+    struct stat status;
+    int parent = cursor_parent (&of->at, path, &name);
+    bool is_there = parent >= 0 && fstatat (parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
+    if (!is_there && errno != ENOENT && errno != ENOTDIR)
+        return hidden;
+    fact found = {.state = is_there ? file_state_of (&status) : (file_state){0}};
+    uint32_t verdict = rules_judge (of->command, path, found.state.mode);
+    if ((verdict & IS_NEVER) || (is_there && is_withheld (of, path, verdict, &found.state)))
+        return hidden;
+    found.flags =
+        (verdict & ALLOWS_READ ? FILE_READS : 0) | (verdict & IS_CACHE ? FILE_IS_CACHE : 0);
+    if (!is_there) {
+        if ((verdict & ALLOWS_CREATE) && (parent < 0 || !cursor_forbids (&of->at, false)))
+            found.flags |= FILE_WRITES;
+        return found;
+    }
+    ssize_t size = S_ISLNK (status.st_mode) ? readlinkat (parent, name, of->target, PATH_MAX) : 0;
+    if (size < 0 || size == PATH_MAX)
+        return hidden;
+    of->target[size] = '\0';
+    found.flags |= permissions_of (of->command->job->user, parent, name, &status);
+    found.flags |= changes_of (of, path, verdict, &found);
+    return found;
+}
+
+long facts_list (facts *of, const char *path, size_t names_max, text *listing)
+{
+    size_t n = 0, before = listing->size;
+    bool is_exported = rules_judge (of->command, path, S_IFDIR) & ALLOWS_READ;
+    int fd = is_exported ? cursor_open (&of->at, path, O_RDONLY | O_DIRECTORY, 0) : -1;
+    DIR *all = fd < 0 ? NULL : fdopendir (fd);
+    if (!all)
+        return pxi_descriptor_close (fd);
+    const struct dirent *entry;
+    while (n <= names_max && (errno = 0, entry = readdir (all))) {
+        if (!strcmp (entry->d_name, ".") || !strcmp (entry->d_name, ".."))
+            continue;
+        text_add (listing, (const char *)&entry->d_type, 1);
+        text_push (listing, entry->d_name);
+        n++;
+    }
+    bool is_whole = n <= names_max && !errno && !listing->failed;
+    closedir (all);
+    if (!is_whole)
+        listing->size = before;
+    return is_whole ? (long)n : -1;
+}
+
+static bool still_holds (int fd, const file_state *then)
+{
+    struct stat status;
+    file_state now = fstat (fd, &status) == 0 ? file_state_of (&status) : (file_state){0};
+    return file_state_holds (then, &now);
+}
+
+static bool is_too_new (const file_state *state)
+{
+    int64_t now = (int64_t)pxi_clock_unix_ns ();
+    int64_t tick = state->ctime_ns % 1000000000 ? TICK_NS : COARSE_TICK_NS;
+    return state->ctime_ns >= now - tick && state->ctime_ns <= now + tick;
+}
+
+int facts_open (facts *of, const char *path, const file_state *then, uint32_t *why)
+{
+    const fact now = facts_look (of, path);
+    *why = !(now.flags & FILE_READS)              ? BLOCK_REFUSED
+           : !file_state_holds (then, &now.state) ? BLOCK_CHANGED
+           : !S_ISREG (now.state.mode)            ? BLOCK_REFUSED
+           : is_too_new (&now.state)              ? BLOCK_TOO_NEW
+                                                  : 0;
+    int fd = *why ? -1 : cursor_open (&of->at, path, O_RDONLY, 0);
+    if (!*why && fd < 0)
+        *why = errno == ENOENT ? BLOCK_CHANGED : BLOCK_REFUSED;
+    else if (!*why && !still_holds (fd, then))
+        *why = BLOCK_CHANGED;
+    return *why ? pxi_descriptor_close (fd) : fd;
+}
+
+uint32_t facts_read (facts *of, const char *path, const file_state *then, uint64_t offset,
+                     uint64_t size, text *to)
+{
+    char piece[PIECE_SIZE];
+    size_t before = to->size;
+    uint32_t why;
+    int fd = facts_open (of, path, then, &why);
+    for (uint64_t done = 0; !why && done < size; done += sizeof piece) {
+        size_t n = size - done < sizeof piece ? (size_t)(size - done) : sizeof piece;
+        if (pxi_file_read_at (fd, piece, n, (off_t)(offset + done)) == (ssize_t)n)
+            text_add (to, piece, n);
+        else
+            why = BLOCK_REFUSED;
+    }
+    if (fd >= 0 && !still_holds (fd, then))
+        why = BLOCK_CHANGED;
+    pxi_descriptor_close (fd);
+    if (why)
+        to->size = before;
+    return why ? why : to->failed ? BLOCK_REFUSED : 0;
+}
+
+/* ---- adding ----------------------------------------------------------------------------------- */
+
+fact *facts_add_entry (facts *of, const char *path, uint32_t hot)
+{
+    size_t n_before = of->added.n;
+    fact *item = table_get (&of->added, path, sizeof *item);
+    of->to->failed |= !item;
+    if (!item || of->added.n == n_before)
+        return item;
+    enum { HOT_BYTES_MAX = 8 << 20 };
+    *item = facts_look (of, path);
+    if (S_ISREG (item->state.mode) && item->state.size <= HOT_BYTES_MAX)
+        item->flags |= hot;
+    record_add (of->to, &(record){RECORD_FILE, item->flags, 0, item->state, path, of->target,
+                                  S_ISLNK (item->state.mode) ? strlen (of->target) : 0});
+    return item;
+}
+
+fact *facts_add_file (facts *of, const char *path, uint32_t hot)
+{
+    char at[PATH_MAX];
+    const fact *above;
+    path_parent (path, at);
+    while (!(above = table_find (&of->added, at)) && at[1])
+        path_parent (at, at);
+    above = above ? above : facts_add_entry (of, "/", 0);
+    for (size_t size = strlen (at); above && S_ISDIR (above->state.mode);) {
+        if (path[size])
+            size += 1 + strcspn (path + size + 1, "/");
+        if (!path[size])
+            return facts_add_entry (of, path, hot);
+        memcpy (at, path, size);
+        at[size] = '\0';
+        above = facts_add_entry (of, at, 0);
+    }
+    return NULL;
+}
+
+fact *facts_add_path (facts *of, const char *spelled)
+{
+    way on;
+    way_begin (&on, of->command, spelled);
+    on.follows_new_links = true;
+    const fact *last = facts_add_file (of, on.path, 0);
+    while (last && last->state.mode && way_next (&on, of->command))
+        last = facts_add_file (of, on.path, 0);
+    return last && !on.is_lost && !on.rest[strspn (on.rest, "/")] ? facts_add_file (of, on.path, 0)
+                                                                  : NULL;
+}
+
+bool facts_add_listing (facts *of, fact *directory, size_t names_max, text *listing)
+{
+    if (directory->is_listed && !listing)
+        return true;
+    text own = {0}, *names = listing ? listing : &own;
+    size_t before = names->size;
+    const char *path = table_key (directory);
+    bool has_any = facts_list (of, path, names_max, names) >= 0;
+    size_t size = names->size - before;
+    if (has_any && !directory->is_listed)
+        record_add (of->to, &(record){RECORD_LISTING, .path = path, .size = size,
+                                      .bytes = size ? names->bytes + before : ""});
+    directory->is_listed |= has_any;
+    free (own.bytes);
+    return has_any;
+}
+
+uint32_t facts_add_content (facts *of, fact *file)
+{
+    if (file->has_content)
+        return 0;
+    size_t before = of->to->size;
+    record added = {RECORD_FILE, file->flags, .state = file->state, .path = table_key (file)};
+    record_add (of->to, &added);
+    added = (record){RECORD_CONTENT, .state = file->state, .path = added.path,
+                     .size = file->state.size};
+    record_add_head (of->to, &added);
+    uint32_t why = facts_read (of, added.path, &file->state, 0, added.size, of->to);
+    if (why)
+        of->to->size = before;
+    file->has_content = !why;
+    return why;
+}
+
+static void add_served (facts *of, const exports *by)
+{
+    TABLE_EACH (const uint32_t, rules, &by->rules) {
+        const char *path = table_key (rules);
+        bool may_be_hosts = exports_is_system (path) || path_is_within (path, "/run") ||
+                            (path_is_within (path, "/var") && !path_is_within (path, "/var/tmp"));
+        const fact *found =
+            (*rules & RULE_SERVED) && may_be_hosts ? facts_add_file (of, path, 0) : NULL;
+        if (found && (found->state.mode || (found->flags & FILE_IS_HIDDEN)))
+            record_add (of->to, &(record){RECORD_SERVED, .state = found->state, .path = path});
+    }
+}
+
+void facts_add_places (facts *of)
+{
+    const exports *job = of->command->job;
+    struct statvfs disk;
+    if (statvfs (job->directory, &disk) == 0) {
+        const disk_state state = {disk.f_frsize, disk.f_blocks, disk.f_bfree,
+                                  disk.f_bavail, disk.f_files,  disk.f_ffree};
+        record_add (of->to, &(record){RECORD_DISK, .path = job->directory, .bytes = &state,
+                                      .size = sizeof state});
+    }
+    facts_add_file (of, job->directory, 0);
+    facts_add_path (of, "/tmp");
+    facts_add_path (of, "/dev/shm");
+    if (job->temporary)
+        facts_add_file (of, job->temporary, 0);
+    add_served (of, job);
+    if (of->command != job)
+        add_served (of, of->command);
+}

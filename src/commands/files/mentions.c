@@ -1,0 +1,228 @@
+/* The paths and programs that the words of a command name. This is a guess, and only decides what is exported: a path
+ * that it misses makes the command run locally. */
+#include <fnmatch.h>
+#include <glob.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/print.h"
+#include "commands/files/rules.h"
+#include "commands/protocol/programs.h"
+
+enum { SHELLS_MAX = 3 /* inside each other */, MATCHES_MAX = 4096 /* of one glob */ };
+
+/* ---- paths ------------------------------------------------------------------------------------ */
+
+/* Programs put index files, journals and temporary copies beside the files that they are given. */
+static void add_siblings (exports *to, const char *path, mode_t mode)
+{
+    char at[PATH_MAX];
+    path_parent (path, at);
+    if (!at[1] || exports_is_system (at))
+        return;
+    rules_add (to, at, RULE_TAKES_NEW);
+    char *name = strrchr (strcpy (at, path), '/') + 1;
+    name[1 + strcspn (name + 1, ".")] = '\0';
+    if (!S_ISDIR (mode))
+        rules_add (to, at, RULE_STEM);
+}
+
+/* Return false for a file of the host. */
+static bool add_end (exports *to, const way *end, uint32_t by)
+{
+    mode_t mode = end->state.mode;
+    uint32_t rules = by == NAMED_BY_WITH ? RULE_WITH : RULE_NAMED;
+    if (exports_is_system (end->path) && (by == NAMED_BY_WORD || !mode))
+        return false;
+    if (by != NAMED_BY_WITH && S_ISDIR (mode) && rules_is_too_wide (to, end->path))
+        return true;
+    if (by != NAMED_BY_WORD && mode)
+        rules |= RULE_SERVED;
+    rules_add (to, end->path, rules | (by == NAMED_BY_INPUT ? RULE_INPUT : 0));
+    add_siblings (to, end->path, mode);
+    return true;
+}
+
+static bool is_program (const way *end)
+{
+    return !end->is_lost && S_ISREG (end->state.mode) && (end->state.mode & 0111);
+}
+
+static void add_path (exports *to, const char *spelled, uint32_t by)
+{
+    way on;
+    const uint32_t *known = table_find (&to->named, spelled);
+    if (known && (*known & by))
+        return;
+    /* A word that names software does not make it writable. */
+    bool is_named = by == NAMED_BY_WORD && way_resolve (&on, to, spelled) && is_program (&on);
+    if (is_named && strchr (spelled, '/')) {
+        prefixes_add_program (to, spelled);
+        is_named = !exports_is_system (on.path);
+    } else {
+        for (way_begin (&on, to, spelled); way_next (&on, to);) {
+            bool is_last = !on.rest[strspn (on.rest, "/")];
+            if (is_last && S_ISLNK (on.state.mode))
+                is_named |= add_end (to, &on, by);
+            else if (!is_last && !on.state.mode && !exports_is_system (on.path))
+                rules_add (to, on.path, RULE_CREATES);
+        }
+        is_named |= !on.is_lost && add_end (to, &on, by);
+    }
+    uint32_t *item = is_named ? table_get (&to->named, spelled, sizeof *item) : NULL;
+    to->failed |= is_named && !item;
+    if (item)
+        *item |= by;
+}
+
+static void add_listing (exports *to, const char *path, size_t size)
+{
+    char directory[PATH_MAX];
+    way end;
+    const char *slash = memrchr (path, '/', size);
+    pxi_format (directory, sizeof directory, "%.*s.", slash ? (int)(slash - path) + 1 : 0, path);
+    if (way_resolve (&end, to, directory) && !exports_is_system (end.path) &&
+        !rules_is_too_wide (to, end.path))
+        rules_add (to, end.path, RULE_LISTS);
+}
+
+/* Return true if the pattern matches anything. */
+static bool add_matches (exports *to, const char *pattern, uint32_t by)
+{
+    text whole = {0};
+    glob_t found;
+    const char *start = *pattern == '/' ? "" : to->job->directory;
+    for (const char *at = start; *at; at++) {
+        text_add (&whole, "\\", strchr ("*?[\\", *at) != NULL);
+        text_add (&whole, at, 1);
+    }
+    text_add (&whole, "/", *start != '\0');
+    text_put (&whole, pattern);
+    add_listing (to, pattern, strcspn (pattern, "*?["));
+    bool has_any = !whole.failed && glob (whole.bytes, 0, NULL, &found) == 0;
+    for (size_t i = 0; has_any && i < found.gl_pathc && i < MATCHES_MAX; i++) {
+        const char *path = found.gl_pathv[i] + strlen (start);
+        path += *start ? strspn (path, "/") : 0;
+        add_listing (to, path, strlen (path));
+        add_path (to, path, by);
+    }
+    if (has_any)
+        globfree (&found);
+    free (whole.bytes);
+    return has_any;
+}
+
+void mentions_add_paths (exports *to, const char *const *paths, uint32_t by)
+{
+    for (; paths && *paths; paths++) {
+        add_path (to, *paths, by);
+        if (by != NAMED_BY_INPUT && strpbrk (*paths, "*?["))
+            add_matches (to, *paths, by);
+    }
+}
+
+/* ---- words ------------------------------------------------------------------------------------ */
+
+/* Besides the word itself: --out=PATH, @PATH, -IPATH, and the existing paths in PATH:PATH or PATH,PATH. */
+static void add_word (exports *to, const char *word)
+{
+    const char *value = strchr (word, '=');
+    char list[PATH_MAX];
+    way end;
+    add_path (to, word, NAMED_BY_WORD);
+    if (value)
+        add_path (to, word = value + 1, NAMED_BY_WORD);
+    else if (*word == '-' && word[1] && word[1] != '-' && strchr (word + 2, '/'))
+        add_path (to, word += 2, NAMED_BY_WORD);
+    if (*word == '@')
+        add_path (to, word + 1, NAMED_BY_WORD);
+    pxi_format (list, sizeof list, "%s", word);
+    for (char *rest = strpbrk (list, ":,") ? list : NULL, *part; (part = strsep (&rest, ":,"));) {
+        if (strchr (part, '/') && way_resolve (&end, to, part) && end.state.mode)
+            add_path (to, part, NAMED_BY_WORD);
+    }
+}
+
+/* Expand ~ and variables in a word whose quotes are gone; `raw` still has them. NULL: a value is unknown. */
+static const char *expand (const exports *by, const char *word, const char *raw, size_t raw_size,
+                           text *to)
+{
+    shell_state state = {0};
+    bool has_variables = false, has_tilde = false;
+    for (size_t i = 0; i < raw_size; shell_read (&state, raw + i++, 1)) {
+        has_tilde |= raw[i] == '~' && !state.escaped && !state.n_open;
+        has_variables |= raw[i] == '$' && !state.escaped && (!state.n_open || *state.open != '\'');
+    }
+    to->size = 0;
+    text_put (to, "");
+    for (const char *at = word; *at; at++) {
+        bool is_braced = at[1] == '{';
+        size_t size = has_variables && *at == '$' ? strspn (at + 1 + is_braced, SHELL_NAME) : 0;
+        char *const *all = by->job->environment.all;
+        const char *value = size && all ? variables_get (all, at + 1 + is_braced, size) : NULL;
+        if (size && (!value || (is_braced && at[2 + size] != '}')))
+            return NULL;
+        if (has_tilde && *at == '~' && (at == word || at[-1] == '=') && (!at[1] || at[1] == '/'))
+            value = by->job->home;
+        text_add (to, value ? value : at, value ? strlen (value) : 1);
+        at += size + (size && is_braced ? 2 : 0);
+    }
+    return to->failed ? NULL : to->bytes;
+}
+
+typedef struct reader {
+    exports *to;
+    int depth;
+    bool follows_shell, is_script; /* the last words were `sh`, or `sh -c` */
+} reader;
+
+static void add_script (exports *to, const char *script, int depth);
+
+/* Any word of a job may be a program, as after `timeout 5`. For each command, that search would be too slow. */
+static void take_word (reader *by, const char *word, bool is_first)
+{
+    bool is_job = by->to == by->to->job, is_script = by->is_script;
+    by->is_script = by->follows_shell && fnmatch ("-*c", word, 0) == 0;
+    by->follows_shell = fnmatch ("*sh", word, 0) == 0 || (by->follows_shell && *word == '-');
+    if (is_script && by->depth < SHELLS_MAX) {
+        add_script (by->to, word, by->depth + 1);
+        return;
+    }
+    if (is_first || (is_job && *word != '-'))
+        prefixes_add_program (by->to, word);
+    if (!is_job && (!is_first || strpbrk (word, "/=")))
+        add_word (by->to, word);
+}
+
+static void add_script (exports *to, const char *script, int depth)
+{
+    reader by = {.to = to, .depth = depth};
+    text word = {0}, pattern = {0}, room = {0};
+    split_word where;
+    bool follows = false;
+    for (size_t at = 0; split_next (script, &at, &word, &where);) {
+        const char *raw = script + where.begin, *expanded;
+        size_t size = where.end - where.begin;
+        bool is_first = program_is_word (script, &word, &where, &follows);
+        if (to != to->job && split_pattern (script, &where, &pattern) &&
+            (expanded = expand (to, pattern.bytes, raw, size, &room)) &&
+            add_matches (to, expanded, NAMED_BY_WORD))
+            continue;
+        expanded = by.is_script ? word.bytes : expand (to, word.bytes, raw, size, &room);
+        if (expanded)
+            take_word (&by, expanded, is_first);
+    }
+    free (word.bytes);
+    free (pattern.bytes);
+    free (room.bytes);
+}
+
+void mentions_add_words (exports *to, const char *const *words)
+{
+    reader by = {.to = to};
+    for (size_t i = 0; words && words[i]; i++) {
+        take_word (&by, words[i], !i);
+        if (to == to->job && shell_is_needed (words[i], strlen (words[i])))
+            add_script (to, words[i], 1);
+    }
+}

@@ -1,0 +1,170 @@
+#include "commands/files/recall.h"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/print.h"
+#include "commands/files/rules.h"
+
+enum { PATHS_MAX = 8192, RECENT_LOGS = 32, FILE_BYTES_MAX = 64 << 20 };
+
+/* Logs are numbered from 1. */
+typedef struct recalled {
+    uint64_t last, before_last; /* the logs that saw the path */
+    uint32_t flags;             /* SAW_CONTENT, and SAW_STRICT for a listing */
+} recalled;
+
+/* The file is a RECORD_DIGEST of the command line with the number of logs, and a RECORD_SAW for each path. Command
+ * lines share 256 files, which bounds the cache. */
+struct recall {
+    char file[PATH_MAX]; /* "" = none */
+    uint8_t key[BLOCK_DIGEST_SIZE];
+    pthread_mutex_t lock; /* protects what follows */
+    table paths;
+    uint64_t n_logs;
+    bool has_changed;
+};
+
+static bool is_recent (const recall *of, uint64_t log)
+{
+    return log && of->n_logs - log < RECENT_LOGS;
+}
+
+static void load (recall *to)
+{
+    struct stat status;
+    record read;
+    int fd = open (to->file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    size_t size = fd >= 0 && fstat (fd, &status) == 0 ? (size_t)status.st_size : 0;
+    char *bytes = size && size <= FILE_BYTES_MAX ? malloc (size) : NULL;
+    bool is_read = bytes && pxi_file_read (fd, bytes, size) == (ssize_t)size;
+    record_reader from = records_of (bytes, is_read ? size : 0);
+    if (record_next (&from, &read) && read.kind == RECORD_DIGEST &&
+        !memcmp (read.bytes, to->key, sizeof to->key))
+        to->n_logs = read.offset;
+    while (to->n_logs && to->paths.n < PATHS_MAX && record_next (&from, &read)) {
+        recalled *item = table_get (&to->paths, read.path, sizeof *item);
+        if (item)
+            *item = (recalled){read.offset, read.state.size, read.flags};
+    }
+    pxi_descriptor_close (fd);
+    free (bytes);
+}
+
+recall *recall_open (const char *directory, const char *const *words)
+{
+    const char *cache = getenv ("XDG_CACHE_HOME"), *home = getenv ("HOME");
+    text line = {0};
+    text_push (&line, directory);
+    for (; words && *words; words++)
+        text_push (&line, *words);
+    recall *made = line.failed ? NULL : calloc (1, sizeof *made);
+    if (made) {
+        pthread_mutex_init (&made->lock, NULL);
+        block_digest (line.bytes, line.size, made->key);
+        const char *base = cache && *cache == '/' ? cache : home;
+        if (!base || *base != '/' ||
+            pxi_format (made->file, PATH_MAX, "%s%s/peerexec/recall-1/%02x", base,
+                        base == cache ? "" : "/.cache", made->key[0]) >= PATH_MAX)
+            *made->file = '\0';
+        load (made);
+    }
+    free (line.bytes);
+    return made;
+}
+
+static void save (const recall *of)
+{
+    char directory[PATH_MAX];
+    text all = {0};
+    record_add (&all, &(record){RECORD_DIGEST, .offset = of->n_logs, .path = "/", .bytes = of->key,
+                                .size = sizeof of->key});
+    TABLE_EACH (const recalled, item, &of->paths) {
+        if (is_recent (of, item->last))
+            record_add (&all, &(record){RECORD_SAW,
+                                        item->flags,
+                                        item->last,
+                                        {.size = item->before_last},
+                                        .path = table_key (item)});
+    }
+    path_parent (of->file, directory);
+    if (!all.failed && pxi_folder_make (directory, 0700, 0700))
+        pxi_file_put (of->file, all.bytes, all.size, PXI_FILE_ANEW);
+    free (all.bytes);
+}
+
+void recall_close (recall **of)
+{
+    if (!*of)
+        return;
+    if ((*of)->has_changed && *(*of)->file)
+        save (*of);
+    table_clear (&(*of)->paths);
+    pthread_mutex_destroy (&(*of)->lock);
+    free (*of);
+    *of = NULL;
+}
+
+/* Keep the paths that are sent, and those of the last log. */
+static void make_room (recall *of)
+{
+    table kept = {0};
+    TABLE_EACH (const recalled, item, &of->paths) {
+        bool stays = item->last == of->n_logs || is_recent (of, item->before_last);
+        recalled *copy = stays ? table_get (&kept, table_key (item), sizeof *copy) : NULL;
+        if (copy)
+            *copy = *item;
+    }
+    table_clear (&of->paths);
+    of->paths = kept;
+}
+
+static void note (recall *by, const record *seen)
+{
+    recalled *item = by->paths.n < PATHS_MAX ? table_get (&by->paths, seen->path, sizeof *item)
+                                             : table_find (&by->paths, seen->path);
+    if (!item)
+        return;
+    if (item->last != by->n_logs)
+        *item = (recalled){by->n_logs, item->last, item->flags};
+    item->flags |= seen->kind == RECORD_SAW ? seen->flags & SAW_CONTENT : SAW_STRICT;
+}
+
+void recall_learn (recall *by, const exports *command, const void *log, size_t size)
+{
+    table written = {0};
+    record read;
+    for (record_reader from = records_of (log, size); record_next (&from, &read);) {
+        if (read.kind >= RECORD_WRITE && read.kind != RECORD_DATA)
+            table_get (&written, read.path, 0);
+        if (read.kind == RECORD_RENAME)
+            table_get (&written, read.bytes, 0);
+    }
+    pthread_mutex_lock (&by->lock);
+    if (by->paths.n > PATHS_MAX * 3 / 4)
+        make_room (by);
+    by->n_logs++;
+    by->has_changed = true;
+    for (record_reader from = records_of (log, size); record_next (&from, &read);) {
+        if ((read.kind == RECORD_SAW || read.kind == RECORD_SAW_LISTING) &&
+            !table_find (&written, read.path) && !(rules_at (command, read.path) & RULE_INPUT))
+            note (by, &read);
+    }
+    pthread_mutex_unlock (&by->lock);
+    table_clear (&written);
+}
+
+void recall_list (recall *of, text *to)
+{
+    pthread_mutex_lock (&of->lock);
+    TABLE_EACH (const recalled, item, &of->paths) {
+        if (of->n_logs == 1 || is_recent (of, item->before_last))
+            record_add (to, &(record){item->flags & SAW_STRICT ? RECORD_SAW_LISTING : RECORD_SAW,
+                                      item->flags & SAW_CONTENT, .path = table_key (item)});
+    }
+    pthread_mutex_unlock (&of->lock);
+}

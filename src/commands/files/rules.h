@@ -1,0 +1,99 @@
+/* The inside of an export policy: rules by canonical path. Private to this directory. */
+#ifndef PXI_COMMANDS_FILES_RULES_H
+#define PXI_COMMANDS_FILES_RULES_H
+
+#include "commands/files/facts.h"
+#include "commands/protocol/variables.h"
+
+enum {
+    /* For a path and all below it. */
+    RULE_NEVER = 1 << 0,
+    RULE_SOFTWARE = 1 << 1, /* readable, even in a hidden entry of $HOME */
+    RULE_FROZEN = 1 << 2,   /* not writable, even in the project */
+    RULE_PROJECT = 1 << 3,
+    RULE_NAMED = 1 << 4,
+    RULE_WITH = 1 << 5,
+    RULE_CACHE = 1 << 6,
+    /* For the path alone. */
+    RULE_HOME = 1 << 7,
+    RULE_PINNED = 1 << 8, /* renaming or replacing it would move a rule away from its files */
+    RULE_LISTS = 1 << 9,
+    RULE_TAKES_NEW = 1 << 10, /* names that are not hidden */
+    RULE_TEMPORARY = 1 << 11, /* takes any new name */
+    RULE_CREATES = 1 << 12,   /* a missing directory on the way to a named path */
+    RULE_STEM = 1 << 13,      /* files whose names begin like this one count as named */
+    RULE_SERVED = 1 << 14,
+    RULE_INPUT = 1 << 15,
+    RULE_EXAMINED = 1 << 16, /* as a software prefix */
+};
+
+struct exports {
+    const exports *job; /* itself for a job */
+    table rules;        /* of uint32_t. Each ancestor of a key is a key, too */
+    table named, programs;
+    bool failed; /* out of memory */
+
+    /* Only in a job. */
+    char *directory, *project, *home, *temporary;
+    variables environment;
+    text secrets; /* file_state of each file that is never exported under any name */
+    uid_t user;
+    /* A worker may have planted the links and files that are newer, so those never widen the policy. */
+    int64_t start_ns;
+};
+
+enum {
+    ALLOWS_READ = 1 << 0,
+    ALLOWS_WRITE = 1 << 1,
+    ALLOWS_CREATE = 1 << 2,    /* of this name, if it is missing */
+    ALLOWS_NEW_NAMES = 1 << 3, /* in this directory */
+    IS_NEVER = 1 << 4,
+    IS_BARRED = 1 << 5, /* not writable, even in a directory that the command has made */
+    IS_IN_GIT = 1 << 6,
+    IS_CACHE = 1 << 7,
+};
+
+/* exports.c */
+
+/* Return the ALLOWS_ and IS_ flags of a canonical path, whose file has `mode`. */
+uint32_t rules_judge (const exports *of, const char *path, mode_t mode);
+/* Return the RULE_ flags of exactly this path. */
+uint32_t rules_at (const exports *of, const char *path);
+void rules_add (exports *to, const char *path, uint32_t rules);
+bool rules_is_secret (const exports *of, const file_state *state);
+/* Return true for a directory that only --with exports: /, $HOME, its ancestors, and sticky directories. */
+bool rules_is_too_wide (const exports *of, const char *path);
+/* Return the value of one of the user's variables; NULL = it is not set. */
+const char *rules_variable (const exports *of, const char *name);
+
+/* Return true if `path` is `directory` or lies below it. Both are canonical. */
+bool path_is_within (const char *path, const char *directory);
+/* Write the directory that holds a canonical path. `parent` may be `path`. */
+void path_parent (const char *path, char parent[PATH_MAX]);
+
+/* The resolution of a spelled path, as by realpath (), but its end may be missing. */
+typedef struct way {
+    char path[PATH_MAX];     /* canonical, as far as it has come */
+    char rest[2 * PATH_MAX]; /* the components that are left */
+    file_state state;        /* of `path` */
+    int n_links;
+    bool follows_new_links; /* also those that are newer than the job */
+    bool is_lost;           /* too long, a loop, or a link that is not followed */
+} way;
+
+void way_begin (way *made, const exports *of, const char *spelled);
+/* Go to the next component, which may be a symbolic link. Return false at the end, or if the way is lost. */
+bool way_next (way *on, const exports *of);
+/* Go to the end. Return false if the way is lost. */
+bool way_resolve (way *made, const exports *of, const char *spelled);
+
+/* mentions.c: add rules for the programs that words name, and for a command also for the paths. */
+void mentions_add_words (exports *to, const char *const *words);
+/* `by` is one of NAMED_BY_. */
+void mentions_add_paths (exports *to, const char *const *paths, uint32_t by);
+
+/* prefixes.c: add rules for the software that the user's environment names, or that one program needs. */
+void prefixes_add_environment (exports *job);
+void prefixes_add_program (exports *to, const char *word);
+
+#endif

@@ -1,0 +1,124 @@
+#include "commands/files/serve.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/print.h"
+#include "commands/files/rules.h"
+
+enum {
+    INLINE_BYTES_MAX = 64 << 10, /* less is sent at once, which saves a round trip */
+    HOT_NAMES_MAX = 2000,
+    SIBLINGS_MAX = 256,
+    ALL_SIBLINGS_MAX = 16384,
+    DIGESTED_MAX = 256 << 20, /* bytes that one reply reads */
+};
+
+static void add_recalled (facts *of, recall *earlier)
+{
+    text list = {0};
+    record seen;
+    recall_list (earlier, &list);
+    for (record_reader from = records_of (list.bytes, list.size); record_next (&from, &seen);) {
+        fact *added = facts_add_file (of, seen.path, seen.flags & SAW_CONTENT ? FILE_IS_HOT : 0);
+        if (added && seen.kind == RECORD_SAW_LISTING)
+            facts_add_listing (of, added, HOT_NAMES_MAX, NULL);
+    }
+    free (list.bytes);
+}
+
+void serve_start (const exports *command, recall *earlier, text *to)
+{
+    facts of = {.command = command, .to = to};
+    uint64_t room = INLINE_BYTES_MAX;
+    facts_add_places (&of);
+    if (earlier)
+        add_recalled (&of, earlier);
+    TABLE_EACH (const uint32_t, by, exports_named (command)) {
+        fact *file = facts_add_path (&of, table_key (by));
+        if (file && S_ISREG (file->state.mode) && !file->has_content && file->state.size <= room &&
+            !facts_add_content (&of, file))
+            room -= file->state.size;
+    }
+    facts_close (&of);
+}
+
+static void add_siblings (facts *of, const char *path, size_t n_max)
+{
+    char at[PATH_MAX], sibling[PATH_MAX];
+    text listing = {0};
+    size_t n = 0;
+    path_parent (path, at);
+    fact *parent = facts_add_entry (of, at, 0);
+    if (parent && !parent->has_siblings && (!parent->is_listed || n_max > SIBLINGS_MAX))
+        facts_add_listing (of, parent, SIZE_MAX, &listing);
+    for (size_t i = 0; i < listing.size; i += 2 + strlen (listing.bytes + i + 1))
+        n++;
+    for (size_t i = 0; n <= n_max && i < listing.size; i += 2 + strlen (listing.bytes + i + 1)) {
+        const char *name = listing.bytes + i + 1;
+        if (pxi_format (sibling, sizeof sibling, "%s/%s", at[1] ? at : "", name) < PATH_MAX)
+            facts_add_entry (of, sibling, 0);
+    }
+    if (n && (n <= n_max || n_max > SIBLINGS_MAX))
+        parent->has_siblings = true;
+    free (listing.bytes);
+}
+
+static uint64_t size_of_block (const record *want)
+{
+    uint64_t rest = want->offset < want->state.size ? want->state.size - want->offset : 0;
+    return rest < BLOCK_BYTES ? rest : BLOCK_BYTES;
+}
+
+/* `room` is what is left of the reply's bytes for blocks, or for digests. */
+static void add_block (facts *of, const record *want, bool as_digest, uint64_t *room)
+{
+    uint8_t digest[BLOCK_DIGEST_SIZE];
+    uint64_t size = size_of_block (want);
+    record reply = {RECORD_BLOCK, 0, want->offset, want->state, want->path, .size = size};
+    size_t before = of->to->size;
+    record_add_head (of->to, &reply);
+    reply.flags = size > *room
+                      ? BLOCK_POSTPONED
+                      : facts_read (of, want->path, &want->state, want->offset, size, of->to);
+    reply.size = 0;
+    if (!reply.flags) {
+        *room -= size;
+        if (!as_digest)
+            return;
+        block_digest (of->to->bytes + of->to->size - size, size, digest);
+        reply.kind = RECORD_DIGEST;
+        reply.bytes = digest;
+        reply.size = sizeof digest;
+    }
+    of->to->size = before;
+    record_add (of->to, &reply);
+}
+
+bool serve_requests (const exports *command, const void *requests, size_t size, text *to)
+{
+    record want;
+    record_reader from = records_of (requests, size);
+    uint64_t wanted = 0, room[2] = {BLOCKS_REPLY_MAX, DIGESTED_MAX};
+    while (record_next (&from, &want)) {
+        if (want.kind > RECORD_WANT_BLOCK || want.offset % BLOCK_BYTES)
+            return false;
+        wanted += want.kind == RECORD_WANT_BLOCK ? size_of_block (&want) : 0;
+    }
+    if (from.at != from.end)
+        return false;
+    facts of = {.command = command, .to = to};
+    for (from = records_of (requests, size); record_next (&from, &want);) {
+        bool as_digest = (want.flags & WANT_DIGEST) && wanted > INLINE_BYTES_MAX;
+        fact *file = want.kind == RECORD_WANT_BLOCK ? NULL : facts_add_entry (&of, want.path, 0);
+        if (want.kind == RECORD_WANT_BLOCK)
+            add_block (&of, &want, as_digest, &room[as_digest]);
+        else if (file && want.kind == RECORD_WANT_LISTING)
+            facts_add_listing (&of, file, SIZE_MAX, NULL);
+        else if (want.flags & (WANT_SIBLINGS | WANT_ALL_SIBLINGS))
+            add_siblings (&of, want.path,
+                          want.flags & WANT_ALL_SIBLINGS ? ALL_SIBLINGS_MAX : SIBLINGS_MAX);
+    }
+    facts_close (&of);
+    return true;
+}
