@@ -217,7 +217,8 @@ int pxi_program_start (const pxi_program *program, const pxi_module *module, con
     const char *library = program->library.path && pxi_kept_is_replaced (&program->library)
                               ? pxi_kept_lend (&program->library, lent, &n_fds, names[0])
                               : NULL;
-    snprintf (key, sizeof key, "%016" PRIx64, needs_check (module) ? module->key : 0);
+    snprintf (key, sizeof key, "%016" PRIx64,
+              needs_check (module) ? pxi_digest_key (&module->digest) : 0);
     add (&all, program->executor.path);
     if (module->files)
         lend_files (module->files, lent, &n_fds, names[1], file);

@@ -4,13 +4,16 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent/ask.h"
 #include "base/error.h"
+#include "base/print.h"
 #include "module/bundle.h"
 #include "module/elf_file.h"
 #include "module/files.h"
+#include "module/libraries.h"
 #include "store/cache.h"
 
 static uint32_t count (const char *const *paths)
@@ -21,7 +24,7 @@ static uint32_t count (const char *const *paths)
     return n;
 }
 
-bool pxi_bundle_is_wanted (const px_peer_options *options)
+static bool is_wanted (const px_peer_options *options)
 {
     return count (options->with) || count (options->also);
 }
@@ -29,7 +32,7 @@ bool pxi_bundle_is_wanted (const px_peer_options *options)
 px_err pxi_bundle_check (const px_peer_options *options, char *why)
 {
     uint32_t n = count (options->modules) + (options->module != NULL);
-    if (!n && pxi_bundle_is_wanted (options))
+    if (!n && is_wanted (options))
         return pxi_fail (PX_EINVAL, why, "no module is given that files could travel with");
     if (n > 1 && count (options->also))
         return pxi_fail (PX_EINVAL, why,
@@ -57,21 +60,62 @@ static px_err write_bundle (const pxi_cache *cache, const pxi_bundle_plan *plan,
     return err;
 }
 
-/* `name` is a path that ends with the name of the program. */
-static px_err make (const px_peer_options *options, const char *program, const char *name,
-                    pxi_digest *digest, pxi_files **files_p, char *why)
+static const char *file_name (const char *path)
+{
+    const char *slash = strrchr (path, '/');
+    return slash ? slash + 1 : path;
+}
+
+static pxi_bundle_plan plan_of (const px_peer_options *options, const char *program,
+                                const char *path)
+{
+    return (pxi_bundle_plan){.program = program,
+                             .name = file_name (path),
+                             .also = options->also,
+                             .with = options->with,
+                             .size_max = PXI_CACHE_BYTES};
+}
+
+static bool is_for_us (const char *path)
+{
+    pxi_elf file;
+    if (!pxi_elf_open (path, &file))
+        return false;
+    pxi_elf_close (&file);
+    return pxi_elf_is_for_us (&file);
+}
+
+/* Add the private libraries of the build for this host to the plan. The module for commands is a part of peerexec, and
+ * uses each host's libraries as libpeerexec does. */
+static px_err find_libraries (pxi_bundle_plan *plan, bool is_loaded, char *why)
+{
+    const char *build = plan->program;
+    for (uint32_t i = 0; i < count (plan->also) && !is_for_us (build); i++)
+        build = plan->also[i];
+    if (strcmp (plan->name, "px_command.so") == 0 || !is_for_us (build))
+        return PX_OK;
+    return pxi_libraries_find (build, is_loaded, &plan->libraries, why);
+}
+
+static void name_libraries (const pxi_libraries *libraries, pxi_module *module)
+{
+    char *text = module->libraries;
+    for (uint32_t i = 0; i < libraries->n; i++) {
+        const char *name = file_name (libraries->all[i].path);
+        size_t used = strlen (text);
+        if (!strstr (text, name))
+            pxi_format (text + used, sizeof module->libraries - used, "%s%s", used ? ", " : "",
+                        name);
+    }
+}
+
+static px_err make (const pxi_bundle_plan *plan, pxi_digest *digest, pxi_files **files_p, char *why)
 {
     pxi_cache cache;
     char path[PATH_MAX];
-    const char *slash = strrchr (name, '/');
-    const pxi_bundle_plan plan = {.program = program,
-                                  .name = slash ? slash + 1 : name,
-                                  .also = options->also,
-                                  .with = options->with,
-                                  .size_max = PXI_CACHE_BYTES};
     px_err err = pxi_cache_open (&cache, NULL, why);
     if (err == PX_OK)
-        err = write_bundle (&cache, &plan, digest, path, why);
+        err = write_bundle (&cache, plan, digest, path, why);
     if (err != PX_OK)
         return err;
     return pxi_files_unpack (path, files_p, why);
@@ -87,12 +131,12 @@ static px_err ask (const px_peer_options *options, const pxi_files *files, pxi_m
     return err;
 }
 
-px_err pxi_bundle_load (const px_peer_options *options, const char *path, pxi_module **module_p,
-                        char *why)
+static px_err load_planned (const px_peer_options *options, const pxi_bundle_plan *plan,
+                            pxi_module **module_p, char *why)
 {
     pxi_digest digest;
     pxi_files *files = NULL;
-    px_err err = make (options, path, path, &digest, &files, why);
+    px_err err = make (plan, &digest, &files, why);
     if (err != PX_OK)
         return err;
     bool is_program = options->executor && pxi_is_executable (files->program);
@@ -107,14 +151,74 @@ px_err pxi_bundle_load (const px_peer_options *options, const char *path, pxi_mo
     return err;
 }
 
+px_err pxi_bundle_load (const px_peer_options *options, const char *path, pxi_module **module_p,
+                        char *why)
+{
+    if (!is_wanted (options)) {
+        px_err err = pxi_ask_module (options->executor, path, module_p, why);
+        return err == PX_OK && !(*module_p)->files ? pxi_bundle_add (options, *module_p, why) : err;
+    }
+    pxi_bundle_plan plan = plan_of (options, path, path);
+    px_err err = find_libraries (&plan, false, why);
+    if (err == PX_OK)
+        err = load_planned (options, &plan, module_p, why);
+    if (err == PX_OK)
+        name_libraries (&plan.libraries, *module_p);
+    pxi_libraries_fini (&plan.libraries);
+    return err;
+}
+
+/* Let a module run without its bundle, which is too large or has no cache. The module still gets the bundle's key, so
+ * only peers that were started with the same program and libraries run its tasks. */
+static px_err withhold (pxi_bundle_plan *plan, pxi_module *module, const char *reason, char *why)
+{
+    plan->size_max = UINT64_MAX;
+    px_err err = pxi_bundle_write (plan, -1, &module->given, why);
+    module->key = pxi_digest_key (&module->given);
+    pxi_format (module->withheld, sizeof module->withheld, "%s", reason);
+    return err;
+}
+
+static px_err add_planned (const px_peer_options *options, pxi_bundle_plan *plan,
+                           pxi_module *module, char *why)
+{
+    char reason[PX_WHY_SIZE];
+    pxi_digest digest;
+    pxi_files *files = NULL;
+    name_libraries (&plan->libraries, module);
+    px_err err = make (plan, &digest, &files, reason);
+    if (err == PX_OK) {
+        pxi_module_bundle (module, &digest, files);
+        return PX_OK;
+    }
+    if (err == PX_ENOMEM || is_wanted (options))
+        return pxi_fail (err, why, "%s", reason);
+    return withhold (plan, module, reason, why);
+}
+
 px_err pxi_bundle_add (const px_peer_options *options, pxi_module *module, char *why)
 {
     char program[PXI_KEPT_NAME_SIZE];
-    pxi_digest digest;
-    pxi_files *files = NULL;
     snprintf (program, sizeof program, "/proc/self/fd/%d", module->file.fd);
-    px_err err = make (options, program, module->path, &digest, &files, why);
-    if (err == PX_OK)
-        pxi_module_bundle (module, &digest, files);
+    pxi_bundle_plan plan =
+        plan_of (options, module->is_told ? module->path : program, module->path);
+    px_err err = find_libraries (&plan, !module->is_told, why);
+    if (err == PX_OK && (plan.libraries.n || is_wanted (options)))
+        err = add_planned (options, &plan, module, why);
+    pxi_libraries_fini (&plan.libraries);
+    return err;
+}
+
+px_err pxi_bundle_prepare (const char *path, pxi_files **files_p, char *why)
+{
+    char real[PATH_MAX];
+    pxi_digest digest;
+    if (!realpath (path, real))
+        return PX_OK; /* whoever loads the file reports this */
+    pxi_bundle_plan plan = plan_of (&(px_peer_options){0}, real, real);
+    px_err err = find_libraries (&plan, false, why);
+    if (err == PX_OK && plan.libraries.n && make (&plan, &digest, files_p, why) == PX_ENOMEM)
+        err = PX_ENOMEM;
+    pxi_libraries_fini (&plan.libraries);
     return err;
 }

@@ -10,7 +10,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/ask.h"
 #include "agent/discovery.h"
 #include "api/bundle.h"
 #include "api/cluster.h"
@@ -220,20 +219,18 @@ static px_err add_module (pxi_registry *registry, px_err err, pxi_module *module
 static px_err load_modules (const px_peer_options *options, pxi_registry **registry_p, char *why)
 {
     pxi_registry *registry = pxi_registry_new ();
-    const bool has_files = pxi_bundle_is_wanted (options);
     px_err err = registry ? pxi_bundle_check (options, why)
                           : pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     if (err == PX_OK && options->module) {
         pxi_module *module = NULL;
         err = pxi_module_compiled_in (options->module, &module, why);
-        if (err == PX_OK && has_files)
+        if (err == PX_OK)
             err = pxi_bundle_add (options, module, why);
         err = add_module (registry, err, module, why);
     }
     for (size_t i = 0; err == PX_OK && options->modules && options->modules[i]; i++) {
         pxi_module *module = NULL;
-        err = has_files ? pxi_bundle_load (options, options->modules[i], &module, why)
-                        : pxi_ask_module (options->executor, options->modules[i], &module, why);
+        err = pxi_bundle_load (options, options->modules[i], &module, why);
         err = add_module (registry, err, module, why);
     }
     if (err != PX_OK)

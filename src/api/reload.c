@@ -3,10 +3,34 @@
 #include <peerexec/service.h>
 
 #include "agent/reload.h"
+#include "api/bundle.h"
 #include "api/cluster.h"
 #include "api/keep.h"
 #include "api/peer.h"
 #include "base/error.h"
+#include "module/files.h"
+#include "module/registry.h"
+
+/* Reload with bundles in place of modules that have private libraries, so that they get the keys of a fresh start. */
+static px_err reload_bundled (pxi_agent *agent, const pxi_agent_config *config,
+                              const char *const *modules, char *why)
+{
+    /* with one too many, which the agent reports */
+    const char *paths[PXI_MODULES_MAX + 2] = {0};
+    pxi_files *files[PXI_MODULES_MAX + 1] = {0};
+    px_err err = PX_OK;
+    uint32_t n = 0;
+    for (; err == PX_OK && modules && modules[n] && n <= PXI_MODULES_MAX; n++) {
+        if (pxi_agent_configuration (agent)->executor)
+            err = pxi_bundle_prepare (modules[n], &files[n], why);
+        paths[n] = files[n] ? files[n]->bundle : modules[n];
+    }
+    if (err == PX_OK)
+        err = pxi_agent_reload (agent, config, paths, why);
+    while (n)
+        pxi_files_free (&files[--n]);
+    return err;
+}
 
 static px_err reload (pxi_agent *agent, px_peer_options *options, char *why)
 {
@@ -20,7 +44,7 @@ static px_err reload (pxi_agent *agent, px_peer_options *options, char *why)
     if (err == PX_OK)
         err = pxi_options_check_joins (options, why);
     if (err == PX_OK)
-        err = pxi_agent_reload (agent, &config, options->modules, why);
+        err = reload_bundled (agent, &config, options->modules, why);
     if (err == PX_OK) {
         pxi_membership_warn (&membership, pxi_agent_log (agent));
         pxi_keep_joining (agent, options->join, NULL); /* has been checked */

@@ -1,13 +1,17 @@
 /* The format: a header, a record for each file, and the bytes of all files in this order. Numbers are little-endian.
  *
  * A bundle comes from another host, so every field is checked before it is used: names lead to no other folder and
- * differ from each other, and the sizes add up to that of the bundle. */
+ * differ from each other, and the sizes add up to that of the bundle.
+ *
+ * Version 2 has the same layout, and says that executors must preload some of the files. Only such bundles get it, so
+ * that releases before 0.4.0 refuse them and accept all others. */
 #include "module/bundle.h"
 
 #include <assert.h>
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -17,7 +21,8 @@
 #include "base/error.h"
 #include "base/file.h"
 
-enum { VERSION = 1, IS_BUILD = 1, IS_EXECUTABLE = 2, CHUNK_SIZE = 65536, MIB = 1 << 20 };
+enum { VERSION = 1, VERSION_PRELOADS = 2 };
+enum { IS_BUILD = 1, IS_EXECUTABLE = 2, CHUNK_SIZE = 65536, MIB = 1 << 20 };
 
 #define MAGIC "PXBUNDLE"
 enum { MAGIC_SIZE = sizeof MAGIC - 1 };
@@ -42,12 +47,13 @@ typedef struct source {
     const char *path, *shown; /* to people */
     uint64_t size;
     record record;
-    pxi_elf elf; /* of a build: its header */
+    pxi_elf elf;           /* of a build: its header */
+    pxi_elf_table dynamic; /* replaces the file's dynamic section in the bundle; may be empty */
 } source;
 
 typedef struct sources {
     source *all;
-    uint32_t n;
+    uint32_t n, version;
     uint64_t size;
 } sources;
 
@@ -123,6 +129,73 @@ static px_err add_file (sources *to, const char *path, char *why)
     return err;
 }
 
+static source *find_source (const sources *in, const char *name)
+{
+    for (uint32_t i = 0; i < in->n; i++) {
+        if (strcmp (in->all[i].record.name, name) == 0)
+            return &in->all[i];
+    }
+    return NULL;
+}
+
+/* Copies of a library differ in their x bit, which must not change the digest. */
+static px_err add_library (sources *to, const pxi_library *library, char *why)
+{
+    if (find_source (to, library->name))
+        return PX_OK;
+    source *added = &to->all[to->n++];
+    added->path = added->shown = library->path;
+    px_err err = look_at (added, library->name, 0, why);
+    added->record.flags = 0;
+    to->size += added->size;
+    return err;
+}
+
+/* Edit the bundle's copy of an ELF file, so that the dynamic linker prefers the shipped libraries. Executors put them
+ * into LD_LIBRARY_PATH, but DT_RPATH takes precedence over that, and a needed name with a slash bypasses the search. So
+ * DT_RPATH becomes DT_RUNPATH, and such a name loses its directory. */
+static px_err relink (const sources *in, source *file, char *why)
+{
+    pxi_elf elf;
+    if (file->dynamic.entries || !pxi_elf_open (file->path, &elf))
+        return PX_OK;
+    bool has_memory =
+        !pxi_elf_is_for_us (&elf) || pxi_elf_table_read (&elf, SHT_DYNAMIC, &file->dynamic);
+    pxi_elf_close (&elf);
+    if (!has_memory)
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    ElfW (Dyn) *entries = file->dynamic.entries;
+    size_t n = file->dynamic.size / sizeof *entries;
+    bool has_runpath = false;
+    for (size_t i = 0; i < n; i++)
+        has_runpath |= entries[i].d_tag == DT_RUNPATH;
+    for (size_t i = 0; i < n; i++) {
+        if (entries[i].d_tag == DT_RPATH && !has_runpath)
+            entries[i].d_tag = DT_RUNPATH;
+        if (entries[i].d_tag != DT_NEEDED)
+            continue;
+        const char *name = pxi_elf_table_text (&file->dynamic, entries[i].d_un.d_val);
+        const char *slash = strrchr (name, '/');
+        if (slash && find_source (in, slash + 1))
+            entries[i].d_un.d_val += (size_t)(slash + 1 - name);
+    }
+    return PX_OK;
+}
+
+static px_err add_libraries (sources *to, uint32_t n_builds, const pxi_libraries *libraries,
+                             char *why)
+{
+    px_err err = PX_OK;
+    for (uint32_t i = 0; i < libraries->n && err == PX_OK; i++)
+        err = add_library (to, &libraries->all[i], why);
+    for (uint32_t i = 0; i < libraries->n && err == PX_OK; i++)
+        err = relink (to, find_source (to, libraries->all[i].name), why);
+    for (uint32_t i = 0; libraries->n && i < n_builds && err == PX_OK; i++)
+        err = relink (to, &to->all[i], why);
+    to->version = libraries->has_preloads ? VERSION_PRELOADS : VERSION;
+    return err;
+}
+
 static int by_name (const void *a, const void *b)
 {
     const source *const both[] = {a, b};
@@ -140,10 +213,11 @@ static uint32_t count (const char *const *paths)
 static px_err gather (const pxi_bundle_plan *plan, sources *to, char *why)
 {
     uint32_t n_also = count (plan->also), n_with = count (plan->with);
-    if (1 + n_also + n_with > PXI_BUNDLED_MAX)
+    uint32_t n_max = 1 + n_also + n_with + plan->libraries.n;
+    if (n_max > PXI_BUNDLED_MAX)
         return pxi_fail (PX_ETOOBIG, why, "at most %d files can travel with a program",
                          PXI_BUNDLED_MAX - 1);
-    to->all = calloc (1 + n_also + n_with, sizeof *to->all);
+    to->all = calloc (n_max, sizeof *to->all);
     if (!to->all)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     px_err err = add_build (to, plan->program, plan->name, plan->name, why);
@@ -151,8 +225,10 @@ static px_err gather (const pxi_bundle_plan *plan, sources *to, char *why)
         err = add_build (to, plan->also[i], plan->also[i], plan->name, why);
     for (uint32_t i = 0; i < n_with && err == PX_OK; i++)
         err = add_file (to, plan->with[i], why);
+    if (err == PX_OK)
+        err = add_libraries (to, 1 + n_also, &plan->libraries, why);
     if (err == PX_OK) /* the same files are the same bundle */
-        qsort (to->all + 1 + n_also, n_with, sizeof *to->all, by_name);
+        qsort (to->all + 1 + n_also, to->n - 1 - n_also, sizeof *to->all, by_name);
     if (err == PX_OK && to->size > plan->size_max)
         err = pxi_fail (
             PX_ETOOBIG, why,
@@ -179,6 +255,17 @@ static px_err put (const sink *to, const void *bytes, size_t size, char *why)
     return PX_OK;
 }
 
+/* Copy the part of an edited table that lies in a chunk, which begins at `offset` in the file. */
+static void overlay (const pxi_elf_table *table, char *chunk, uint64_t offset, size_t size)
+{
+    uint64_t begin = table->offset > offset ? table->offset : offset;
+    uint64_t table_end = table->offset + table->size;
+    uint64_t end = table_end < offset + size ? table_end : offset + size;
+    if (begin < end)
+        memcpy (chunk + (begin - offset), (const char *)table->entries + (begin - table->offset),
+                end - begin);
+}
+
 static px_err put_file (const sink *to, const source *from, char *why)
 {
     static const char changed[] = "it has become shorter meanwhile";
@@ -190,6 +277,7 @@ static px_err put_file (const sink *to, const source *from, char *why)
     for (uint64_t left = from->size; left && err == PX_OK;) {
         size_t size = left < sizeof chunk ? (size_t)left : sizeof chunk;
         ssize_t n = pxi_file_read_at (fd, chunk, size, (off_t)(from->size - left));
+        overlay (&from->dynamic, chunk, from->size - left, size);
         err = n == (ssize_t)size ? put (to, chunk, size, why)
                                  : refuse (from, n < 0 ? strerror (errno) : changed, why);
         left -= size;
@@ -200,7 +288,8 @@ static px_err put_file (const sink *to, const source *from, char *why)
 
 static px_err put_all (const sink *to, const sources *from, char *why)
 {
-    const header begins = {.magic = MAGIC, .version = htole32 (VERSION), .n = htole32 (from->n)};
+    const header begins = {
+        .magic = MAGIC, .version = htole32 (from->version), .n = htole32 (from->n)};
     px_err err = put (to, &begins, sizeof begins, why);
     for (uint32_t i = 0; err == PX_OK && i < from->n; i++)
         err = put (to, &from->all[i].record, sizeof from->all[i].record, why);
@@ -218,6 +307,8 @@ px_err pxi_bundle_write (const pxi_bundle_plan *plan, int fd, pxi_digest *digest
     if (err == PX_OK)
         err = put_all (&to, &from, why);
     pxi_digesting_end (&to.digesting, digest);
+    for (uint32_t i = 0; i < from.n; i++)
+        pxi_elf_table_fini (&from.all[i].dynamic);
     free (from.all);
     return err;
 }
@@ -297,11 +388,21 @@ static bool read_records (pxi_bundle *bundle, uint32_t n)
     return offset == bundle->bytes.size;
 }
 
+static bool has_preloads (const pxi_bundle *bundle)
+{
+    char first[PXI_BUNDLED_NAME_SIZE];
+    bool found = false;
+    snprintf (first, sizeof first, PXI_PRELOAD_NAME, 0U);
+    for (uint32_t i = 0; i < bundle->n; i++)
+        found |= strcmp (bundle->files[i].name, first) == 0;
+    return found;
+}
+
 static px_err read_bundle (pxi_bundle *bundle)
 {
     header begins;
     if (!pxi_elf_read (&bundle->bytes, 0, &begins, sizeof begins) ||
-        le32toh (begins.version) != VERSION)
+        (le32toh (begins.version) != VERSION && le32toh (begins.version) != VERSION_PRELOADS))
         return PX_EMALFORMED;
     uint32_t n = le32toh (begins.n);
     if (!n || n > PXI_BUNDLED_MAX)
@@ -309,7 +410,9 @@ static px_err read_bundle (pxi_bundle *bundle)
     bundle->files = calloc (n, sizeof *bundle->files);
     if (!bundle->files)
         return PX_ENOMEM;
-    return read_records (bundle, n) ? PX_OK : PX_EMALFORMED;
+    if (!read_records (bundle, n))
+        return PX_EMALFORMED;
+    return le32toh (begins.version) == VERSION || has_preloads (bundle) ? PX_OK : PX_EMALFORMED;
 }
 
 px_err pxi_bundle_open (const char *path, pxi_bundle *bundle)

@@ -30,11 +30,26 @@ typedef struct pxi_bundle {
     pxi_bundled *files;
 } pxi_bundle;
 
+/* The file name of the Nth library that executors preload, counted from 0. */
+#define PXI_PRELOAD_NAME "px-preload-%u.so"
+
+typedef struct pxi_library {
+    char *name; /* file name that the dynamic linker looks for, or PXI_PRELOAD_NAME */
+    char *path;
+} pxi_library;
+
+typedef struct pxi_libraries { /* see module/libraries.h */
+    pxi_library *all;
+    uint32_t n;
+    bool has_preloads;
+} pxi_libraries;
+
 typedef struct pxi_bundle_plan {
     const char *program;     /* path of the first build */
     const char *name;        /* by which all builds are unpacked */
     const char *const *also; /* paths of further builds, NULL last; may be NULL */
     const char *const *with; /* paths of other files, likewise */
+    pxi_libraries libraries; /* of the program; a file of `with` replaces the one of its name */
     uint64_t size_max;
 } pxi_bundle_plan;
 

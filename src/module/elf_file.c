@@ -151,6 +151,40 @@ bool pxi_elf_read_symbols (const pxi_elf *file, ElfW (Sym) * *symbols, size_t *n
     return *names != NULL;
 }
 
+bool pxi_elf_table_read (const pxi_elf *file, uint32_t type, pxi_elf_table *table)
+{
+    ElfW (Shdr) entries, texts;
+    uint64_t i = 0;
+    *table = (pxi_elf_table){0};
+    while (read_section (file, i, &entries) && entries.sh_type != type)
+        i++;
+    if (!read_section (file, i, &entries) || !read_section (file, entries.sh_link, &texts) ||
+        !pxi_elf_has (file, entries.sh_offset, entries.sh_size) ||
+        !pxi_elf_has (file, texts.sh_offset, texts.sh_size))
+        return true;
+    *table = (pxi_elf_table){.entries = read_whole (file, &entries),
+                             .texts = read_whole (file, &texts),
+                             .offset = entries.sh_offset,
+                             .size = entries.sh_size,
+                             .texts_size = texts.sh_size};
+    if (table->entries && table->texts)
+        return true;
+    pxi_elf_table_fini (table);
+    return false;
+}
+
+const char *pxi_elf_table_text (const pxi_elf_table *table, uint64_t offset)
+{
+    return offset < table->texts_size ? table->texts + offset : "";
+}
+
+void pxi_elf_table_fini (pxi_elf_table *table)
+{
+    free (table->entries);
+    free (table->texts);
+    *table = (pxi_elf_table){0};
+}
+
 /* ---- programs --------------------------------------------------------------------------------- */
 
 enum { ENTRIES_MAX = 1000 }; /* of a dynamic section: linkers write about thirty */

@@ -39,6 +39,20 @@ bool pxi_elf_find_symbol (const pxi_elf *file, pxi_symbol *wanted);
 bool pxi_elf_read_symbols (const pxi_elf *file, ElfW (Sym) * *symbols, size_t *n, char **names,
                            size_t *names_size);
 
+/* A section of fixed-size entries, with the strings that they refer to. */
+typedef struct pxi_elf_table {
+    void *entries;
+    char *texts;
+    uint64_t offset;         /* of the entries in the file */
+    size_t size, texts_size; /* in bytes */
+} pxi_elf_table;
+
+/* Read the first section of a type, such as SHT_DYNAMIC. The table is empty if there is none. False: out of memory. */
+bool pxi_elf_table_read (const pxi_elf *file, uint32_t type, pxi_elf_table *table);
+/* Return the string at an offset; "" if the offset lies outside the table. */
+const char *pxi_elf_table_text (const pxi_elf_table *table, uint64_t offset);
+void pxi_elf_table_fini (pxi_elf_table *table);
+
 /* Return whether the file is a program, which cannot be loaded, only executed. */
 bool pxi_is_executable (const char *path);
 /* Return why the program cannot be an executor, to follow "the program "; NULL = it can, as far as its file tells. */

@@ -15,6 +15,8 @@ typedef struct pxi_files pxi_files;
 
 enum { PXI_TASKS_MAX = 4096 }; /* of one module: far over what people write, bounds the tables */
 
+enum { PXI_LIBRARIES_TEXT_SIZE = 100 };
+
 typedef struct pxi_module {
     const char *name, *version; /* in the module's own image */
     char *path;                 /* absolute; of the program itself when compiled in */
@@ -30,6 +32,9 @@ typedef struct pxi_module {
     void *kernels;   /* range_of points into, if it was told; NULL = none */
     pxi_kept file;   /* that other peers get, and that executors start from if it came alone */
     pxi_files *files; /* that came with it; NULL = none. Then `file` is a bundle */
+    char libraries[PXI_LIBRARIES_TEXT_SIZE]; /* names of its private libraries, for messages */
+    /* the reason why no bundle with these libraries exists, so that no peer may fetch `file`; "" = none */
+    char withheld[PX_WHY_SIZE];
     /* Tasks in the order of their names: the order in the file is the compiler's whim. The index is
      * what messages carry, beside the digest. The arrays are as pxi_executor_config wants them. */
     uint32_t n_tasks;

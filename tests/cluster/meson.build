@@ -178,6 +178,8 @@ scripts = {
   # files that travel with a program
   'bundle': [['library/bundle.py'], 300,
     [cluster_work, peerd, peer_run, peer_top, peer_tune, px_exec, px_program, px_device, peerexec_shared]],
+  # shared libraries that the submitter has selected
+  'libraries': [['library/libraries.py'], 300, [peerd, peer_run, px_exec, px_program, px_device, peerexec_shared]],
   # peers that do not help, and why
   'bystanders': [['monitoring/bystanders.py'], 300,
     [peerd, peer_run, peer_top, px_exec, px_program, px_device, peerexec_shared, example_modules['uts']]],
@@ -217,7 +219,8 @@ scripts = {
      example_modules['queens'], example_modules['mandelbrot']]],
 }
 foreach name, line : scripts
-  roots = name in ['languages', 'toolchains', 'travel', 'bundle', 'bystanders'] ? [meson.project_source_root()] : []
+  compiles = name in ['languages', 'toolchains', 'travel', 'bundle', 'bystanders', 'libraries']
+  roots = compiles ? [meson.project_source_root()] : []
   test('cluster-' + name, python, protocol: 'tap', suite: 'cluster', timeout: line[1], depends: line[2],
     priority: name in ['must-hold', 'tune', 'bench'] ? 1 : 0, # the longest
     args: [files(line[0][0]), roots, meson.project_build_root(), line[0].length() > 1 ? line[0][1] : []])

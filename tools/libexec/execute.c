@@ -46,8 +46,21 @@ static bool find_own (char path[PATH_MAX])
     return true;
 }
 
+/* Append the libraries that the submitter has preloaded to `list`. Return false if they do not fit. */
+static bool add_shipped (handover *to, const char *program, char list[PATH_MAX])
+{
+    char path[PATH_MAX];
+    for (unsigned i = 0; to->has_files && library_preloaded (program, i, path); i++) {
+        size_t used = strlen (list);
+        if ((size_t)snprintf (list + used, PATH_MAX - used, ":%s", path) >= PATH_MAX - used)
+            return false;
+        to->n_preloaded++;
+    }
+    return true;
+}
+
 /* A peer that goes on after an upgrade has put its own library first: see px_exec.c. */
-static bool set_preload (handover *to, const char *inside)
+static bool set_preload (handover *to, const char *program, const char *inside)
 {
     char own[PATH_MAX], library[PATH_MAX] = "", *all;
     const char *given = getenv ("LD_PRELOAD");
@@ -62,7 +75,8 @@ static bool set_preload (handover *to, const char *inside)
     if (!is_given && library_find (library))
         make_preloadable (library);
     to->n_preloaded = 1 + (is_given || library[0]);
-    if (asprintf (&all, "%s%s%s%s%s", own, library[0] ? ":" : "", library,
+    if (!add_shipped (to, program, own) ||
+        asprintf (&all, "%s%s%s%s%s", own, library[0] ? ":" : "", library,
                   given && *given ? ":" : "", given ? given : "") < 0)
         return false;
     return setenv ("LD_PRELOAD", all, 1) == 0;
@@ -104,7 +118,7 @@ _Noreturn void execute (const char *path, const char *inside, const beginning *p
     const char *fault = pxi_executable_fault (path);
     if (fault)
         give_up (program, fault);
-    if (!set_preload (program->to, inside))
+    if (!set_preload (program->to, path, inside))
         give_up (program, "cannot be started: px_program.so is missing beside px_exec");
     program->to->binds_now = !getenv ("LD_BIND_NOW");
     setenv ("LD_BIND_NOW", "1", 1);

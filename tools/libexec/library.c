@@ -10,6 +10,8 @@
 
 #include <peerexec/task.h>
 
+#include "module/bundle.h"
+
 void library_forget (const char *variable)
 {
     const char *value = getenv (variable);
@@ -20,6 +22,15 @@ void library_forget (const char *variable)
         setenv (variable, others + 1, 1);
     else
         unsetenv (variable);
+}
+
+bool library_preloaded (const char *program, unsigned index, char path[PATH_MAX])
+{
+    const char *slash = strrchr (program, '/');
+    if (!slash)
+        return false;
+    snprintf (path, PATH_MAX, "%.*s/" PXI_PRELOAD_NAME, (int)(slash - program), program, index);
+    return access (path, F_OK) == 0;
 }
 
 bool library_find (char path[PATH_MAX])

@@ -21,6 +21,10 @@ typedef struct library_functions {
 /* Take the path of our peer out of this variable: programs that tasks start have the environment of the peer. */
 void library_forget (const char *variable);
 
+/* Write the path of the library number `index` that is preloaded for the shipped program or module at `program`.
+ * False: there is no such library. */
+bool library_preloaded (const char *program, unsigned index, char path[PATH_MAX]);
+
 /* Find the file of the library without loading it. False: it lies in no folder that the linker's path names. */
 bool library_find (char path[PATH_MAX]);
 /* Find them, for modules too: they call the library without being linked with it. False: `dlerror ()` says why. */

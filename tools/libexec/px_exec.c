@@ -193,6 +193,19 @@ static _Noreturn void become (const settings *from, const beginning *program, co
     execute (from->program, from->inside, program);
 }
 
+/* Load the libraries that the submitter has preloaded. LD_PRELOAD would run their code before this process has given up
+ * its rights. They precede everything but libc, whose functions they are not shipped for. */
+static void preload_shipped (const char *module)
+{
+    char path[PATH_MAX];
+    for (unsigned i = 0; library_preloaded (module, i, path); i++) {
+        if (!dlopen (path, RTLD_LAZY | RTLD_GLOBAL)) {
+            fprintf (stderr, "px_exec: cannot preload a library of the job: %s\n", dlerror ());
+            _exit (1);
+        }
+    }
+}
+
 int main (int argc, char **argv)
 {
     settings given = {0};
@@ -219,6 +232,8 @@ int main (int argc, char **argv)
     /* A peer that goes on after an upgrade has us load its own library by a descriptor of its own. */
     library_forget ("LD_PRELOAD");
     library_forget ("LD_LIBRARY_PATH");
+    if (given.has_files)
+        preload_shipped (given.module);
     serve (&(serve_plan){.path = given.module,
                          .files = given.has_files ? given.module : NULL,
                          .key = given.key,

@@ -11,6 +11,7 @@
 #include "agent/root.h"
 #include "agent/state.h"
 #include "base/clock.h"
+#include "base/print.h"
 #include "wire/text.h"
 
 /* ---- words ----------------------------------------------------------------------------------- */
@@ -51,6 +52,26 @@ const char *pxi_reasons_find (const pxi_agent *agent, uint64_t peer, uint64_t mo
 
 /* ---- who they are ---------------------------------------------------------------------------- */
 
+/* Name the private libraries of the job if they may be why the peer is not used. A peer that takes no programs may have
+ * the same module with other libraries, and an earlier release refuses a bundle with preloaded ones. */
+static void name_libraries (const pxi_module *module, px_bystander *bystander)
+{
+    px_bystander_cause cause = bystander->cause;
+    bool is_fetching = cause == PX_BYSTANDER_LATE || cause == PX_BYSTANDER_UNABLE;
+    if (module->withheld[0] && is_fetching) {
+        bystander->cause = PX_BYSTANDER_UNABLE;
+        pxi_format (bystander->why, sizeof bystander->why, "%s cannot be shipped: %s",
+                    module->libraries, module->withheld);
+    } else if (cause == PX_BYSTANDER_UNABLE && strstr (bystander->why, "from a newer release")) {
+        pxi_format (bystander->why, sizeof bystander->why,
+                    "its release cannot preload the submitter's %s", module->libraries);
+    } else if (cause == PX_BYSTANDER_REFUSES || cause == PX_BYSTANDER_RELEASE ||
+               cause == PX_BYSTANDER_NO_KEY) {
+        pxi_format (bystander->why, sizeof bystander->why, "the job needs the submitter's %s",
+                    module->libraries);
+    }
+}
+
 static void fill (pxi_agent *agent, const pxi_bystander_look *look, const pxi_root *root,
                   px_bystander *bystander)
 {
@@ -65,6 +86,8 @@ static void fill (pxi_agent *agent, const pxi_bystander_look *look, const pxi_ro
     snprintf (bystander->peer_name, sizeof bystander->peer_name, "%s",
               pxi_mail_name (agent, look->peer));
     snprintf (bystander->why, sizeof bystander->why, "%s", why && !lacks_values ? why : "");
+    if (root->module->libraries[0])
+        name_libraries (root->module, bystander);
 }
 
 /* Allocate the results: the loop may run on the stack of a task, which has no room for arrays. */

@@ -434,6 +434,8 @@ void pxi_programs_ready (pxi_agent *agent, const pxi_agent_process *process)
 int pxi_programs_open_file (const pxi_module *module)
 {
     char path[PXI_KEPT_NAME_SIZE];
+    if (module->withheld[0])
+        return -1;
     snprintf (path, sizeof path, "/proc/self/fd/%d", module->file.fd);
     return open (module->file.fd >= 0 ? path : module->path, O_RDONLY | O_CLOEXEC);
 }

@@ -26,7 +26,7 @@ def build(*command):
 
 
 def program_that_needs(scratch, library):
-    """It finds the library here, and no other peer does."""
+    """It finds the library here, and no other peer does. The name is that of a GPU driver, which is not shipped."""
     (scratch / 'mine').mkdir()
     source = scratch / 'mine/none.c'
     source.write_text('int px_test_none;\n')
@@ -53,7 +53,7 @@ def says(end, *command, **more):
 
 
 def causes(scratch):
-    program_that_needs(scratch, 'absent')
+    program_that_needs(scratch, 'nvidia-absent')
     home = at_home(scratch)
     mine = {**home, 'LD_LIBRARY_PATH': str(scratch / 'mine')}
     busy = scratch / 'busy'
@@ -64,7 +64,7 @@ def causes(scratch):
             Peerd(BUILD, scratch, 'paused', '--busy-file', busy, '--join', able.address, **options) as paused:
         wait_for(lambda: len(harness.top(BUILD, able.address)) == 3)
         where = ['--px-slots', 1, '--px-join', able.address, '--px-join', paused.address]
-        good, done = says(': 3 of 3 other peers were not used: 1 lacks libabsent.so.27, 1 takes no programs '
+        good, done = says(': 3 of 3 other peers were not used: 1 lacks libnvidia-absent.so.27, 1 takes no programs '
                           '(peerd --programs), 1 was busy\n', scratch / 'needs', *where, env=mine)
         yield good and done.stderr.count('\n') == 1, 'each cause is told, in one line', done.stderr
         good, done = says(': 2 of 3 other peers were not used: 1 takes no programs (peerd --programs), 1 was busy\n',
@@ -94,7 +94,7 @@ def wanted(scratch):
         yield done.returncode == 0 and not done.stderr, '--px-want 1: one can, and nothing is said', done.stderr
         done = run(scratch / 'needs', *where, env=mine)
         yield done.returncode == 5 and not done.stdout and done.stderr.endswith(
-            ': 1 of 1 other peers was not used: 1 lacks libabsent.so.27\n'), '--px-want 1: none can', \
+            ': 1 of 1 other peers was not used: 1 lacks libnvidia-absent.so.27\n'), '--px-want 1: none can', \
             f'{done.returncode} {done.stderr}'
         done = run(BUILD / 'tools/peer-run', '--slots', 1, '--join', peer.address, '--want', 1, scratch / 'needs.so',
                    'travels.all', env=mine)

@@ -8,7 +8,10 @@
 
 PX_MODULE ("carries", "1")
 
-enum { PIECES = 16, PIECE_MS = 50, ROUNDS_MAX = 200, TEXT_SIZE = 1000 };
+#ifndef PIECE_MS
+#define PIECE_MS 50
+#endif
+enum { PIECES = 16, ROUNDS_MAX = 200, TEXT_SIZE = 1000 };
 
 int helps (void); /* of the library */
 
