@@ -256,3 +256,28 @@ Test (commands_sources, linked_sources_begin_again_until_the_longest_has_ended)
     cr_expect_str_eq (told, "a,1,x;b,2,x;c,1,x;");
     TEST_NO_LEAKS ();
 }
+
+Test (commands_sources, shuffling_keeps_each_combination)
+{
+    static const char *const words[] = {
+        ":::", "a", "b", "c", "d", "e", ":::", "1", "2", "3", "4", "5", NULL};
+    char ordered[TEXT_MAX], shuffled[TEXT_MAX];
+    tell (&(sources_plan){.words = words, .take = 1}, ordered);
+    tell (&(sources_plan){.words = words, .take = 1, .shuffles = true}, shuffled);
+    cr_expect_str_neq (shuffled, ordered); /* one of 25! orders */
+    cr_expect_eq (strlen (shuffled), strlen (ordered));
+    for (const char *at = ordered; *at; at += 4)
+        cr_expect_not_null (memmem (shuffled, strlen (shuffled), at, 4));
+    TEST_NO_LEAKS ();
+}
+
+Test (commands_sources, a_line_that_ends_with_a_blank_continues_with_max_lines)
+{
+    char path[PATH_SIZE], told[TEXT_MAX];
+    make_file ("a \nb\nc\nd\n", 9, path);
+    tell (&(sources_plan){.words = (const char *const[]){"::::", path, NULL},
+                          .take = 2,
+                          .record_lines = 2},
+          told);
+    cr_expect_str_eq (told, "a b,c;d;");
+}

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "commands/input/words.h"
 #include "commands/protocol/template.h"
 #include "leak.h"
 
@@ -18,17 +19,17 @@ static size_t count (const char *const *words)
 }
 
 /* Write the words as "[a][b c]", or the error behind a '!'. */
-static void tell (const char *const *words, const char *const *inputs, char told[TEXT_MAX])
+static void tell (const char *const *words, const char *const *given, char told[TEXT_MAX])
 {
     char why[PX_WHY_SIZE];
-    size_t n = count (inputs), size = 0;
+    size_t n = count (given), size = 0;
     template *of = template_new (words, count (words), n, why);
     if (!of) {
         snprintf (told, TEXT_MAX, "!%s", why);
         return;
     }
     const template_values values = {
-        .inputs = (char *const *)inputs, .n_inputs = n, .number = 7, .slot = 3};
+        .inputs = (char *const *)given, .n_inputs = n, .number = 7, .slot = 3};
     char **filled = template_fill (of, &values);
     cr_assert_not_null (filled);
     told[0] = '\0';
@@ -122,7 +123,7 @@ static void run (char *const *words, char printed[TEXT_MAX])
 
 Test (commands_template, a_shell_takes_inputs_as_they_are)
 {
-    static const char *const inputs[] = {
+    static const char *const given[] = {
         "a",         "two  words", "it's",      "'",         "\"", "\\",        "a\\",
         "$HOME",     "$(echo no)", "`echo no`", "new\nline", "*",  "~",         "#x",
         "; echo no", "-n x",       "",          "\xff\xfe",  "!x", "a'\"b\"'c",
@@ -144,15 +145,15 @@ Test (commands_template, a_shell_takes_inputs_as_they_are)
         char why[PX_WHY_SIZE] = "";
         template *of = template_new (&strings[i], 1, 1, why);
         cr_assert_not_null (of, "%s: %s", strings[i], why);
-        for (size_t k = 0; k < sizeof inputs / sizeof *inputs; k++) {
+        for (size_t k = 0; k < sizeof given / sizeof *given; k++) {
             char printed[TEXT_MAX], wanted[TEXT_MAX];
-            if (strstr (strings[i], "'<{}>") && strpbrk (inputs[k], "\\"))
+            if (strstr (strings[i], "'<{}>") && strpbrk (given[k], "\\"))
                 continue; /* printf reads backslashes itself */
             char **words = template_fill (
-                of, &(template_values){.inputs = (char *[]){(char *)inputs[k]}, .n_inputs = 1});
+                of, &(template_values){.inputs = (char *[]){(char *)given[k]}, .n_inputs = 1});
             run (words, printed);
-            snprintf (wanted, sizeof wanted, "<%s>", inputs[k]);
-            cr_expect_str_eq (printed, wanted, "%s with %s: %s", strings[i], inputs[k], words[2]);
+            snprintf (wanted, sizeof wanted, "<%s>", given[k]);
+            cr_expect_str_eq (printed, wanted, "%s with %s: %s", strings[i], given[k], words[2]);
             free (words);
         }
         template_free (&of);
@@ -215,6 +216,71 @@ Test (commands_template, replacement_strings_that_only_gnu_parallel_has_are_refu
         cr_expect (refused ? !is_supported && !strncmp (why, refused, strlen (refused))
                            : is_supported,
                    "case %zu: %s", i, why);
+    }
+    TEST_NO_LEAKS ();
+}
+
+/* The expected words are those of GNU parallel. */
+Test (commands_template, strings_of_plus_edit_an_input)
+{
+    static const char *const cases[][3] = {
+        {"{+/},{+.},{+..},{+...}", "d/a.tar.gz", "d,gz,tar.gz,"},
+        {"{..},{/..},{...},{/...}", "d.e/a.tar.gz", "d.e/a,a,d.e/a.tar.gz,a.tar.gz"},
+        {"{+/},{+.},{..}", "a", ",,a"},
+        {"{#a},{##a.},{%.c},{%%\\.c},{#b}", "ab-c", "b-c,-c,ab,ab-c,ab-c"},
+        {"{/a/X},{//a/},{/#a/X},{/%a/X/}", "aba", "Xba,b,Xba,abX/"},
+        {"{^a},{^^a},{,B},{,,B}", "aBa", "ABa,ABA,aBa,aba"},
+        {"{:1},{:1:2},{:4},{:-x}", "abcd", "bcd,bc,,abcd"},
+        {"{:-x}", "0", "x"},
+        {"{1%.c},{-1..},{0%},{slot},{a},{1,2}", "a.b.c", "a.b,a,03,3,{a},a.b.c"},
+        {"{%.*}", "", NULL},
+        {"{/a/$1}", "", NULL},
+        {"{1uniq}", "", NULL},
+        {"{host}", "", NULL}};
+    const words_plan plan = {.names = &(inputs){0}, .is_plus = true, .n_slots = 10};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char why[PX_WHY_SIZE], told[TEXT_MAX], wanted[TEXT_MAX];
+        char *word = words_translate (&plan, cases[i][0], why);
+        const char *const words[] = {"echo", word, NULL};
+        cr_expect_eq (template_is_supported (words, 2, true, why), cases[i][2] != NULL, "case %zu",
+                      i);
+        tell (words, (const char *const[]){cases[i][1], NULL}, told);
+        free (word);
+        if (!cases[i][2])
+            continue;
+        snprintf (wanted, sizeof wanted, "[echo][%s]", cases[i][2]);
+        cr_expect_str_eq (told, wanted, "case %zu: %s", i, told);
+    }
+    TEST_NO_LEAKS ();
+}
+
+Test (commands_template, words_for_a_shell_get_a_warning_and_program_texts_do_not)
+{
+    static const struct {
+        bool warns;
+        const char *words[WORDS_MAX];
+    } cases[] = {{true, {"echo", "{}", ">", "x"}},
+                 {true, {"zcat", "{}", ">{.}"}},
+                 {true, {"sleep", "{};", "date"}},
+                 {true, {"cat", "{} | wc"}},
+                 {true, {"make", "2>&1"}},
+                 {true, {"echo", "$HOME"}},
+                 {true, {"A=1", "env"}},
+                 {true, {"perl", "-e", "'print 1'"}},
+                 {true, {"ls", "{}/*"}},
+                 {true, {"{} | wc"}},
+                 {false, {"echo {} > x"}},
+                 {false, {"sh", "-c", "cat {} | wc"}},
+                 {false, {"printf", "<%s>"}},
+                 {false, {"awk", "NR > 1 {print $NF}"}},
+                 {false, {"jq", ".a | .b"}},
+                 {false, {"sed", "s/a/b/;"}},
+                 {false, {"find", "{}", "-name", "*.c", "-exec", "true", ";"}},
+                 {false, {NULL}}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char *warning = words_warn_of_shell (cases[i].words, count (cases[i].words));
+        cr_expect_eq (warning != NULL, cases[i].warns, "case %zu", i);
+        free (warning);
     }
     TEST_NO_LEAKS ();
 }

@@ -78,6 +78,8 @@ static bool is_for_shell (const char *word, const char *before)
     const char *at = word + plain, *brace = memchr (word, '{', plain);
     bool has_input = brace && template_is_input (brace, true);
     bool is_value = before[0] == '-' && before[1] && strpbrk (word, " \t\n");
+    if (*word == '\'' || *word == '"') /* quotes for a second shell */
+        return size > 2 && strchr (word + 1, *word) == word + size - 1;
     if (is_value || !*at)
         return false;
     if (*at == '<' && at[1] != '(' && strchr (at, '>') && !strchr (at, ' ')) /* markup */
@@ -89,14 +91,16 @@ static bool is_for_shell (const char *word, const char *before)
         return (at[1] == '(' || at[1] == '{' || isalpha ((unsigned char)at[1])) &&
                !(brace && !has_input) && strncmp (at, "$NF", 3) && strncmp (at, "$(NF", 4) &&
                !(at[1] != '(' && strpbrk (at, ";()"));
-    if (*at == '\'' || *at == '"')
-        return !plain && size > 1 && word[size - 1] == *at;
     return *at == '`' || (*at == '*' && has_input && before[0] != '-');
 }
 
 char *words_warn_of_shell (const char *const *words, size_t n_words)
 {
     text joined = {0}, warning = {0};
+    if (n_words == 1 && !strncmp (words[0], "{} ", 3))
+        return strdup (
+            "{} is one program name here, even if it has blanks. Write 'eval {} ...' to run "
+            "inputs as commands, or '\"{}\" ...' to silence this");
     const char *found = n_words > 1 && strpbrk (words[0], " =<>|&;($`") && !strchr ("./", *words[0])
                             ? words[0]
                             : NULL;

@@ -112,8 +112,10 @@ static void substitute (text *to, const substitution *by, const char *input)
             text_add (to, input++, 1);
         else if (how->has_replacement)
             text_add (to, by->pattern_end + 1, (size_t)(by->end - by->pattern_end - 1));
-        for (size_t i = 0; how->convert && i < n; i++)
-            text_add (to, &(char){(char)how->convert ((unsigned char)input[i])}, 1);
+        for (size_t i = 0; how->convert && i < n; i++) {
+            char byte = (char)how->convert ((unsigned char)input[i]);
+            text_add (to, &byte, 1);
+        }
         input += n;
         goes_on = how->where == 'g' || (!n && how->where != '^');
     }
