@@ -2,12 +2,13 @@
 # nothing has to end for them. The longest follow.
 
 # ---- peers in one process, executors in processes of their own ----
-cluster_work = shared_module('work', 'programs/work.c', 'programs/circles.c', 'programs/parcels.c', 'programs/prints.c', 'programs/ranges.c', 'programs/recurs.c', 'programs/search.c', 'programs/uses.c', name_prefix: '', dependencies: peerexec_dep)
+cluster_work = shared_module('work', 'programs/work.c', 'programs/asks.c', 'programs/circles.c', 'programs/parcels.c', 'programs/prints.c', 'programs/ranges.c', 'programs/recurs.c', 'programs/search.c', 'programs/uses.c', name_prefix: '', dependencies: peerexec_dep)
 cluster_args = ['-DTEST_MODULE="@0@"'.format(cluster_work.full_path()),
                 '-DTEST_EXECUTOR="@0@"'.format(px_exec.full_path())]
-cluster_common = static_library('clustercommon', 'api/cluster.c', objects: cluster_work.extract_all_objects(recursive: false),
+cluster_common = static_library('clustercommon', 'api/cluster.c', 'api/relay.c',
+  objects: cluster_work.extract_all_objects(recursive: false),
   dependencies: [peerexec_dep, criterion_dep], c_args: cluster_args)
-foreach name : ['cycles', 'peers', 'executors', 'files', 'hosts', 'limits', 'lists', 'prints', 'ranges', 'reload', 'requests', 'search', 'talk']
+foreach name : ['ask', 'cycles', 'peers', 'executors', 'files', 'hosts', 'limits', 'lists', 'prints', 'ranges', 'reload', 'requests', 'search', 'talk']
   test('cluster-' + name,
     executable('test-cluster-' + name, 'api/test_' + name + '.c', link_whole: cluster_common,
       include_directories: [include_directories('..')],

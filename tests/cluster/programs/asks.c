@@ -1,0 +1,75 @@
+/* Tasks that ask their application. */
+#include <stdlib.h>
+#include <string.h>
+
+#include <peerexec/peerexec.h>
+
+#include "asks.h"
+
+static px_err ask_once (px_task *task, const ask_order *order, unsigned char *question)
+{
+    const void *answer;
+    size_t size;
+    PX_TRY (px_task_ask (task, question, order->question_size, &answer, &size));
+    bool is_right = (uintptr_t)answer % 8 == 0 && size == order->answer_size &&
+                    ask_is_filled (answer, size, order->seed + 1, 0);
+    return is_right ? PX_OK : PX_EMALFORMED;
+}
+
+/* Ask as the order says. The result is the first error of px_task_ask (). */
+static px_err ask (px_task *task, const void *input, size_t input_size)
+{
+    ask_order order;
+    memcpy (&order, input, sizeof order);
+    unsigned char *question = malloc (order.question_size + 1);
+    if (!question)
+        return PX_ENOMEM;
+    ask_fill (question, order.question_size, order.seed);
+    if (order.question_size >= sizeof order)
+        memcpy (question, &order, sizeof order);
+    px_err err = PX_OK;
+    for (uint64_t i = 0; i < order.n && err == PX_OK; i++)
+        err = ask_once (task, &order, question);
+    free (question);
+    uint64_t result = err;
+    return px_task_return (task, &result, sizeof result);
+}
+PX_TASK (ask)
+
+/* The same by one subtask, `depth` levels below this one. */
+static px_err ask_below (px_task *task, const void *input, size_t input_size)
+{
+    ask_order order;
+    uint64_t result;
+    memcpy (&order, input, sizeof order);
+    px_task_fn *next = --order.depth ? ask_below : ask;
+    PX_TRY (px_map (task, "asks.below", next, &order, sizeof order, 1, &result, sizeof result));
+    return px_task_return (task, &result, sizeof result);
+}
+PX_TASK (ask_below)
+
+/* The same by ASK_MANY subtasks with seeds of their own. */
+static px_err ask_many (px_task *task, const void *input, size_t input_size)
+{
+    ask_order orders[ASK_MANY];
+    uint64_t results[ASK_MANY], result = PX_OK;
+    for (uint64_t i = 0; i < ASK_MANY; i++) {
+        memcpy (&orders[i], input, sizeof *orders);
+        orders[i].seed += 2 * i;
+    }
+    PX_TRY (px_map (task, "asks.many", ask, orders, sizeof *orders, ASK_MANY, results,
+                    sizeof *results));
+    for (int i = 0; i < ASK_MANY; i++)
+        result = result ? result : results[i];
+    return px_task_return (task, &result, sizeof result);
+}
+PX_TASK (ask_many)
+
+/* The same by a subtask of a subtask. */
+static px_err ask_many_below (px_task *task, const void *input, size_t input_size)
+{
+    uint64_t result;
+    PX_TRY (px_map (task, "asks.top", ask_many, input, input_size, 1, &result, sizeof result));
+    return px_task_return (task, &result, sizeof result);
+}
+PX_TASK (ask_many_below)
