@@ -15,32 +15,38 @@
 #define AT(member) offsetof (settings_t, member)
 
 static const option_entry entries[] = {
-    {TEXT ("policies", AT (policies), "LIST", "which ones, of those below")},
-    {TEXT ("loads", AT (loads), "LIST", "e.g. 0.5,0.9: share of all slots in use")},
-    {NUMBER ("seeds", AT (seeds), "N", 1, 100000, "runs of each figure")},
-    {NUMBER ("seed", AT (seed), "S", 1, 1e15, "of the first run (1)")},
-    {NUMBER ("jobs", AT (jobs), "N", 1, 10000000, "measured in each run")},
-    {NUMBER ("tasks", AT (tasks), "N", 1, 100000, "of each job")},
-    {TEXT ("peers", AT (peers), "N", "of the cluster; tree, control: a LIST of sizes")},
-    {TEXT ("points", AT (points), "LIST", "along the axis of one that is not against peers")},
-    {NUMBER ("slots", AT (slots), "N", 1, PXI_SLOTS_MAX, "of each peer")},
-    {NUMBER ("rtt-us", AT (rtt_us), "N", 2, 60000000, "round trip between any two peers (1000)")},
+    {TEXT ("policies", AT (policies), "LIST", "scheduling policies to simulate, see below")},
+    {TEXT ("loads", AT (loads), "LIST", "fractions of all slots in use, such as 0.5,0.9")},
+    {NUMBER ("seeds", AT (seeds), "N", 1, 100000, "simulation runs per data point")},
+    {NUMBER ("seed", AT (seed), "S", 1, 1e15, "random seed of the first run (default 1)")},
+    {NUMBER ("jobs", AT (jobs), "N", 1, 10000000, "jobs measured in each run")},
+    {NUMBER ("tasks", AT (tasks), "N", 1, 100000, "tasks per job")},
+    {TEXT ("peers", AT (peers), "N",
+           "number of peers; for tree and control, a list of cluster sizes")},
+    {TEXT ("points", AT (points), "LIST",
+           "values of the x axis, where that is not the number of peers")},
+    {NUMBER ("slots", AT (slots), "N", 1, PXI_SLOTS_MAX, "slots per peer")},
+    {NUMBER ("rtt-us", AT (rtt_us), "N", 2, 60000000,
+             "round-trip time between any two peers (default 1000)")},
     {TEXT ("law", AT (law), "LAW",
-           "of run times, mean 100 ms: exp-jobs (one draw per job), exponential,\n"
-           "shifted, pareto, lognormal, uniform, constant (exp-jobs)")},
+           "distribution of run times, with a mean of 100 ms: exp-jobs (default, one sample per "
+           "job), exponential, shifted, pareto, lognormal, uniform or constant")},
     {NUMBER ("view", AT (view), "N", 2, PXI_VIEW_MAX,
-             "peers that each of ours knows at most (delay, messages, probes: 512)")},
-    {TEXT ("against", AT (against), "POLICY", "that ours is compared with (late2)")},
-    {FLAG ("demand", AT (demand), "exit 1 when ours is worse than that, or over its budget")},
-    {FLAG ("checked", AT (checked), "ours with the simulator's invariants: slower")},
-    {TEXT ("trace", AT (trace), "FILE", "every decision of ours, in all runs: large")},
+             "maximum size of the membership view of a peerexec peer (default for delay, messages "
+             "and probes: 512)")},
+    {TEXT ("against", AT (against), "POLICY", "policy to compare peerexec with (default late2)")},
+    {FLAG ("demand", AT (demand),
+           "exit with code 1 if peerexec is worse than that policy, or exceeds its budget")},
+    {FLAG ("checked", AT (checked),
+           "check the simulator's invariants for peerexec, which is slower")},
+    {TEXT ("trace", AT (trace), "FILE",
+           "write every decision of peerexec in all runs; the file is large")},
     {TEXT ("runs", AT (runs), "FILE",
-           "keep the result of each run there, and take those that it has already: delay\n"
-           "and messages share theirs, and several processes can compute them; remove it\n"
-           "when the code has changed")},
-    {TEXT ("json", AT (json), "FILE", "write the figure as JSON; - = standard output")},
-    {TEXT ("plot", AT (plot), "FILE", "draw it as SVG (needs gnuplot)")},
-    {FLAG ("quiet", AT (quiet), "no progress")},
+           "cache the result of each run in FILE. The commands delay and messages share results, "
+           "and several processes can use one file. Remove the file when the code changes")},
+    {TEXT ("json", AT (json), "FILE", "write the results as JSON; - = standard output")},
+    {TEXT ("plot", AT (plot), "FILE", "write an SVG plot (needs gnuplot)")},
+    {FLAG ("quiet", AT (quiet), "do not show progress")},
 };
 
 /* Options that some commands take besides those of all. */
@@ -54,33 +60,35 @@ static const struct {
     const char *takes, *text;
 } commands[] = {
     {"sparrow", command_sparrow, STREAM,
-     "Sparrow's own set-up, beside the figures of its own simulator"},
+     "Sparrow's setup, compared with the results of Sparrow's own simulator"},
     {"delay", command_sweep, STREAM " against demand trace runs " OURS,
-     "time beyond a job's longest task, against load"},
+     "delay of a job beyond its longest task, against load"},
     {"messages", command_sweep, STREAM " against demand trace runs " OURS,
      "messages per task, against load"},
     {"probes", command_probes, STREAM " trace " OURS,
-     "random peers asked until one is free, against theory"},
+     "probes until a free peer is found, compared with theory"},
     {"tree", command_tree, "peers " OURS, "efficiency and messages of one tree, against peers"},
     {"grain", command_tree, "peers points " OURS,
-     "the same on 256 peers, against leaf over round trip (points: leaf in ms)"},
+     "the same on 256 peers, against the ratio of leaf time to round-trip time\n"
+     "(points: leaf time in ms)"},
     {"number", command_number, "peers tasks points " OURS,
      "makespan against branch number (points)"},
     {"speculation", command_speculation, "peers slots tasks points demand " OURS,
-     "what doing late subtasks again gains and costs, by law of run times\n"
-     "(points: extra attempts allowed, in % of those under way)"},
+     "benefit and cost of speculative execution, by distribution of run times\n"
+     "(points: extra attempts allowed, in % of the running ones)"},
     {"slow", command_slow, "peers tasks points " OURS,
      "makespan with slow peers (points: % of the peers)"},
     {"loss", command_loss, "peers slots " OURS,
-     "work done, over time: 30 % of the peers killed, back, a partition, healed"},
+     "throughput over time while 30 % of the peers are killed and restarted,\n"
+     "and the network is partitioned and healed"},
     {"detection", command_detection, "peers points " OURS,
-     "how soon a dead peer is found against how often a living one is taken\n"
-     "for dead (points: limit of silence in s)"},
+     "failure detection time against the rate of false positives\n"
+     "(points: detection timeout in s)"},
     {"views", command_views, "peers points view checked",
-     "who is known by how many; and dead links after half of the peers were\n"
-     "killed (points: seconds after)"},
+     "in-degrees of the membership views, and stale entries after half of the\n"
+     "peers were killed (points: seconds since the kill)"},
     {"control", command_control, "peers " OURS,
-     "messages about who is there and alive, per peer and second, against peers"},
+     "gossip and heartbeat messages per peer and second, against peers"},
 };
 enum { N_COMMANDS = sizeof commands / sizeof *commands };
 
@@ -88,15 +96,16 @@ static const option_table table = {
     .program = "peer-figures",
     .usage = "COMMAND [OPTION]...",
     .purpose =
-        "Simulate the schedulers that experts know and the core of this project on the same\n"
-        "jobs, and what the core does in large clusters and through faults.",
+        "Compare peerexec with well-known schedulers on the same simulated jobs, and simulate\n"
+        "peerexec in large clusters and under faults.",
     .entries = entries,
     .n_entries = sizeof entries / sizeof *entries,
     .epilogue =
-        "Exit: 0; 1 a figure is outside its band (sparrow: three standard deviations of the\n"
-        "difference of the means; probes: 0.02 of the share of full peers; control: 1.25\n"
-        "between the largest and the smallest; with --demand also delay, messages and\n"
-        "speculation), or a file could not be written; 2 usage.\n",
+        "Exit codes: 0 success; 2 invalid options; 1 a file could not be written, or a result is\n"
+        "outside its tolerance. That is three standard deviations of the difference of the means\n"
+        "for sparrow, 0.02 of the fraction of busy peers for probes, and a factor of 1.25 between\n"
+        "the largest and the smallest value for control. With --demand, delay, messages and\n"
+        "speculation are checked too.\n",
 };
 
 static void print_indented (const char *text)

@@ -15,23 +15,26 @@
 #define OWN_DRAWS UINT64_C (0x6f776e)
 
 static const policy_t all[] = {
-    {"central", "one queue that knows every slot", false, PXI_RIVAL_CENTRAL, 1, NULL},
+    {"central", "a central queue that knows the state of every slot", false, PXI_RIVAL_CENTRAL, 1,
+     NULL},
     {"random", "each task to a random queue", false, PXI_RIVAL_RANDOM, 1, NULL},
     {"pairs", "each task to the shorter of two random queues", false, PXI_RIVAL_PAIRS, 2, NULL},
     {"batch", "a job's n tasks to the n shortest of 2 n queues", false, PXI_RIVAL_BATCH, 2, NULL},
     {"late", "late binding, 2 reservations per task, never cancelled", false, PXI_RIVAL_LATE, 2,
      NULL},
-    {"late2", "the same, cancelled", false, PXI_RIVAL_CANCEL, 2, NULL},
-    {"late3", "the same, 3 per task", false, PXI_RIVAL_CANCEL, 3, NULL},
-    {"ask", "one random peer after the other, without memory", false, PXI_RIVAL_ASK, 1, NULL},
-    {"steal", "work stealing, half of what is there", false, PXI_RIVAL_STEAL_HALF, 1, NULL},
+    {"late2", "late binding with cancellation", false, PXI_RIVAL_CANCEL, 2, NULL},
+    {"late3", "late binding with cancellation, 3 reservations per task", false, PXI_RIVAL_CANCEL, 3,
+     NULL},
+    {"ask", "probe one random peer after another, without keeping state", false, PXI_RIVAL_ASK, 1,
+     NULL},
+    {"steal", "work stealing, half of the victim's queue", false, PXI_RIVAL_STEAL_HALF, 1, NULL},
     {"steal1", "work stealing, one task", false, PXI_RIVAL_STEAL_ONE, 1, NULL},
-    {"ours", "the core of this project", true, 0, 0, ""},
-    {"ours-reservations", "ours without reservations", true, 0, 0, "reservations"},
-    {"ours-inlining", "ours without small tasks in probes", true, 0, 0, "inlining"},
-    {"ours-volunteers", "ours without volunteers", true, 0, 0, "volunteers"},
-    {"ours-backoff", "ours without back-off", true, 0, 0, "backoff"},
-    {"ours-speculation", "ours without speculation", true, 0, 0, "speculation"},
+    {"ours", "peerexec", true, 0, 0, ""},
+    {"ours-reservations", "peerexec without reservations", true, 0, 0, "reservations"},
+    {"ours-inlining", "peerexec without inlining small tasks in probes", true, 0, 0, "inlining"},
+    {"ours-volunteers", "peerexec without volunteers", true, 0, 0, "volunteers"},
+    {"ours-backoff", "peerexec without backoff", true, 0, 0, "backoff"},
+    {"ours-speculation", "peerexec without speculative execution", true, 0, 0, "speculation"},
 };
 
 const policy_t *policy_find (const char *name)

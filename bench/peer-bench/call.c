@@ -200,44 +200,47 @@ static int call_main (bench_t *bench)
 #define HOSTS_ENTRY                                                                                \
     {                                                                                              \
         NUMBER ("hosts", AT (hosts), "N", 1, 2,                                                    \
-                "2: the other peers, and libzmq's other end, on a second host:\n"                  \
-                "a network namespace of its own, joined to this one's")                            \
+                "2 = run the other peers and the libzmq server on a second host, emulated by a "   \
+                "network namespace")                                                               \
     }
 
 #define CURVE_ENTRY                                                                                \
     {                                                                                              \
         FLAG ("curve", AT (curve),                                                                 \
-              "all of it encrypted: peerexec over TCP with a key, libzmq\nwith CURVE")             \
+              "encrypt all traffic: peerexec over TCP with a key, and libzmq with CURVE")          \
     }
 
 static const option_entry call_entries[] = {
     {TEXT ("sizes", AT (sizes), "LIST",
-           "bytes of input and result (1,64,1024,16384,262144,4194304,\n16777216,67108864)")},
+           "sizes of input and result in bytes (default 1,64,1024,16384,\n"
+           "262144,4194304,16777216,67108864)")},
     {NUMBER ("calls", AT (calls), "N", 1, 100000,
-             "calls of each repeat (1000); of large ones fewer, as 128 MiB\nallow")},
+             "calls per repetition (default 1000); fewer for large sizes, to stay within 128 MiB")},
     {NUMBER ("every", AT (every_ms), "MS", 1, 10000,
-             "rest so long before each call: what one costs after idling")},
+             "sleep MS before each call, to measure the latency after idling")},
     CURVE_ENTRY,
     HOSTS_ENTRY,
-    {FLAG ("through-net", AT (net), "also through src/net alone: what the transport adds")},
+    {FLAG ("through-net", AT (net), "also measure the transport layer (src/net) alone")},
 };
 
 const command_t command_call = {
     .name = "call",
-    .purpose = "round trip of a remote call without work, beside libzmq's",
+    .purpose = "round-trip time of an empty remote call, compared with libzmq",
     .figures =
-        "Figures:\n"
-        "  peerexec p50, p90, p99, max   from px_branch_add () to the outcome, one call at a "
-        "time,\n"
-        "                                at a peer of this process with one slot, which it holds\n"
-        "  libzmq p50, p90, p99, max     DEALER to ROUTER in another process and back, the same\n"
-        "                                bytes, loopback TCP, in turns with ours\n"
-        "  src/net ...                   the same through our transport alone (--through-net)\n"
-        "  MiB/s                         bytes both ways over the p50\n"
-        "Each repeat has its own percentiles; median, minimum and maximum are over the repeats.\n"
-        "The same over TCP with CURVE comes behind (64 and 1048576 bytes, or --sizes); with "
-        "--curve\n"
-        "or --key it is all there is. Without a key peers of one host do not use TCP.\n",
+        "Results:\n"
+        "  peerexec p50, p90, p99, max   time from px_branch_add () to the outcome, one call at a\n"
+        "                                time, while the only local slot is occupied\n"
+        "  libzmq p50, p90, p99, max     the same bytes from DEALER to ROUTER in another process "
+        "and\n"
+        "                                back, over loopback TCP, alternating with peerexec\n"
+        "  src/net ...                   the same through the transport layer alone "
+        "(--through-net)\n"
+        "  MiB/s                         bytes in both directions divided by the p50\n"
+        "Percentiles are computed per repetition; median, minimum and maximum are over "
+        "repetitions.\n"
+        "The same measurement over TCP with CURVE follows (64 and 1048576 bytes, or --sizes). "
+        "With\n"
+        "--curve or --key, only that one runs. Without a key, peers on one host do not use TCP.\n",
     OPTIONS (call_entries),
     .local = 1,
     .run = call_main,
@@ -362,26 +365,27 @@ static int rate_main (bench_t *bench)
 }
 
 static const option_entry rate_entries[] = {
-    {TEXT ("workers", AT (workers), "LIST", "peers that are started, in turns (1,2,4)")},
-    {NUMBER ("calls", AT (calls), "N", 1, 1000000, "calls of each repeat (20000)")},
-    {NUMBER ("size", AT (size), "BYTES", 1, 65536, "of input and result (64)")},
+    {TEXT ("workers", AT (workers), "LIST",
+           "numbers of worker peers to measure with (default 1,2,4)")},
+    {NUMBER ("calls", AT (calls), "N", 1, 1000000, "calls per repetition (default 20000)")},
+    {NUMBER ("size", AT (size), "BYTES", 1, 65536, "size of input and result (default 64)")},
     CURVE_ENTRY,
     HOSTS_ENTRY,
 };
 
 const command_t command_rate = {
     .name = "rate",
-    .purpose = "remote calls without work per second, beside libzmq's messages",
-    .figures =
-        "Figures:\n"
-        "  libzmq, 64 under way   requests and replies per second, DEALER to ROUTER in another\n"
-        "                         process, 64 not yet answered\n"
-        "  libzmq, one way        messages per second, until the last has arrived\n"
-        "  peerexec               subtasks per second of one branch that holds all of them, at as\n"
-        "                         many peers of one slot; this process's only slot is held, "
-        "asleep\n"
-        "  messages               about work, that this process sent for each of them\n"
-        "With --join: at the cluster's peers, shown as one worker.\n",
+    .purpose = "throughput of empty remote calls, compared with libzmq messages",
+    .figures = "Results:\n"
+               "  libzmq, 64 under way   requests and replies per second, from DEALER to ROUTER in "
+               "another\n"
+               "                         process, with 64 requests in flight\n"
+               "  libzmq, one way        messages per second, until the last one has arrived\n"
+               "  peerexec               subtasks per second of a single branch, on --workers "
+               "peers with one\n"
+               "                         slot each; a sleeping task occupies the only local slot\n"
+               "  messages               scheduling messages that this process sent per subtask\n"
+               "With --join, the cluster's peers run the subtasks and are shown as one worker.\n",
     OPTIONS (rate_entries),
     .run = rate_main,
 };

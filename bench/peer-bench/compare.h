@@ -37,15 +37,15 @@ struct compare {
 
 /* The meaning of the tables, for --help. */
 #define COMPARE_FIGURES                                                                            \
-    "Figures: seconds from submitting the job to its answer, peers being there, and how many\n"    \
-    "times as fast as the serial program that is (each repeat against the serial run before\n"     \
-    "it). Answers are compared with the serial one.\n"                                             \
+    "Results: seconds from job submission to the result, without starting the peers, and\n"        \
+    "the speedup over the serial run that precedes each repetition. Each job's result is\n"        \
+    "checked against the serial one.\n"                                                            \
     "  serial              the same source without peerexec, in this process\n"                    \
-    "  serial, at once     one for each slot, and their time divided by their number: what\n"      \
-    "                      the processors can do\n"                                                \
-    "  one peer            1 slot, and as many as --slots\n"                                       \
-    "  peers of one slot   this process and one or --local others, on loopback\n"                  \
-    "  the cluster         this process and those of --join; its x: peers, not slots\n"
+    "  serial, at once     one serial run per slot in parallel, with the time divided by\n"        \
+    "                      their number: the best that the CPUs can do\n"                          \
+    "  one peer            with 1 slot, and with --slots\n"                                        \
+    "  peers of one slot   this process and one or --local other peers, on loopback\n"             \
+    "  the cluster         this process and the peers of --join; x counts peers, not slots\n"
 
 /* All repeats, and the report. Returns the program's exit code. */
 int compare_run (compare_t *compare);

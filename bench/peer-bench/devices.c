@@ -309,27 +309,26 @@ static int devices_main (bench_t *bench)
 }
 
 static const option_entry devices_entries[] = {
-    {NUMBER (
-        "size", AT (size), "N", 16, 1 << 20,
-        "thousands (1,024) of items of a range, 4 bytes each (8192);\nof the compute-bound one "
-        "a 64th")},
+    {NUMBER ("size", AT (size), "N", 16, 1 << 20,
+             "items of a range, in units of 1024, 4 bytes each (default 8192); the compute-bound "
+             "range has 1/64 as many")},
     {FLAG ("once", AT (once),
-           "be the program alone: writes its figures in binary\n(this is how it measures)")},
+           "internal: run as the standalone OpenCL program, and write binary results")},
 };
 
 const command_t command_devices = {
     .name = "devices",
-    .purpose = "OpenCL devices through their helpers, beside one program alone",
+    .purpose = "OpenCL devices through px_device, compared with a standalone program",
     .figures =
-        "Figures, for each device of this host:\n"
-        "  one item       microseconds from a chunk of one item until its result is there\n"
-        "  to it, from it GB/s between the program's memory and the device, by its helper with a\n"
-        "                 launch\n"
+        "Results, for each device of this host:\n"
+        "  one item       latency of a chunk of one item, in microseconds\n"
+        "  to it, from it GB/s between the program's memory and the device; through the helper\n"
+        "                 process (px_device), this includes a kernel launch\n"
         "  compute-bound, memory-bound\n"
-        "                 items per second, copies of inputs and results included: 2,000\n"
-        "                 steps of x * x + c; a * x + y\n"
-        "each of a plain OpenCL program in a process of its own (alone), and of chunks that\n"
-        "a peer's helper computes.\n",
+        "                 items per second, including the transfer of inputs and results, for\n"
+        "                 2,000 steps of x * x + c, and for a * x + y\n"
+        "Each is measured for a plain OpenCL program in its own process (alone), and for chunks\n"
+        "that a peer's helper process computes.\n",
     .words = "[DEVICE ITEMS STEPPED]",
     OPTIONS (devices_entries),
     .company = COMPANY_NONE,

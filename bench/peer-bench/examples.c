@@ -169,16 +169,16 @@ static int uts_main (bench_t *bench)
 
 static const option_entry uts_entries[] = {
     {TEXT ("tree", AT (tree), "NAME",
-           "a sample tree of the benchmark: T1 (the usual one), T2, T3,\nT4, T5, T1L, T3L, T1XL")},
+           "a sample tree of the benchmark: T1 (default), T2, T3, T4, T5, T1L, T3L or T1XL")},
 };
 
 const command_t command_uts = {
     .name = "uts",
-    .purpose = "Unbalanced Tree Search, against its serial twin",
+    .purpose = "Unbalanced Tree Search, compared with the serial version",
     .figures = COMPARE_FIGURES
-    "  a task per node     no cut-off: a task for every node that has children\n"
-    "After -- (or from the first short option on): any options of the paper (-t -a -b -d -r -q -m "
-    "-f -g) and of examples/uts.\n",
+    "  a task per node     no cutoff: one task for every node that has children\n"
+    "The options of the UTS paper (-t -a -b -d -r -q -m -f -g) and of examples/uts go after --,\n"
+    "or start at the first short option.\n",
     .words = "[UTS OPTION]...",
     OPTIONS (uts_entries),
     .local = 3,
@@ -189,8 +189,8 @@ const command_t command_uts = {
 
 const command_t command_queens = {
     .name = "queens",
-    .purpose = "N queens, against the serial twin",
-    .figures = COMPARE_FIGURES "After --: options of examples/queens (--size 13).\n",
+    .purpose = "N queens, compared with the serial version",
+    .figures = COMPARE_FIGURES "Options of examples/queens go after -- (default --size 13).\n",
     .words = "[QUEENS OPTION]...",
     .local = 3,
     .usual = "--size 13",
@@ -199,8 +199,8 @@ const command_t command_queens = {
 
 const command_t command_mandelbrot = {
     .name = "mandelbrot",
-    .purpose = "a picture by parallel rows, against the serial twin",
-    .figures = COMPARE_FIGURES "After --: options of examples/mandelbrot.\n",
+    .purpose = "a Mandelbrot image with parallel rows, compared with the serial version",
+    .figures = COMPARE_FIGURES "Options of examples/mandelbrot go after --.\n",
     .words = "[MANDELBROT OPTION]...",
     .local = 3,
     .usual = "",

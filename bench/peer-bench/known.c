@@ -85,18 +85,18 @@ static int known_main (bench_t *bench)
 }
 
 static const option_entry known_entries[] = {
-    {NUMBER ("calls", AT (calls), "N", 1, 100000, "requests of each repeat (1000)")},
+    {NUMBER ("calls", AT (calls), "N", 1, 100000, "requests per repetition (default 1000)")},
 };
 
 const command_t command_known = {
     .name = "known",
-    .purpose = "a request whose result is known, in its job, in a later one, and to another peer",
-    .figures = "Figures, in microseconds for each request whose result is known:\n"
-               "  of the same job      a hundred subtasks of one branch that ask for the same\n"
-               "  of an earlier job    a branch of one subtask, from its opening to its end\n"
-               "  at another peer      the same, asked by a peer that has just started\n"
-               "  libzmq, round trip   8 bytes there and back, between two processes\n"
-               "With --executors, the two jobs have processes of their own.\n",
+    .purpose = "latency of memoized results: same job, earlier job, and another peer",
+    .figures = "Results, in microseconds per request for a memoized result:\n"
+               "  of the same job      100 identical subtasks in one branch\n"
+               "  of an earlier job    a branch with one subtask, from opening to closing\n"
+               "  at another peer      the same, requested by a peer that has just started\n"
+               "  libzmq, round trip   8 bytes in each direction between two processes\n"
+               "With --executors, the two jobs run in separate processes.\n",
     OPTIONS (known_entries),
     .company = COMPANY_NONE,
     .run = known_main,

@@ -15,22 +15,23 @@
 static const option_entry common[] = {
     {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX, "start N peers on loopback for the run")},
     {LIST ("join", AT (join), "ADDRESS",
-           "use the cluster of this peer instead; peers that take no\n"
-           "programs need --module with what --modules prints")},
+           "use the cluster of the peer at ADDRESS instead; peers that accept no programs need "
+           "--module for each file that --modules prints")},
     CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
     KEY_ENTRY (AT (key)),
-    {NUMBER ("repeats", AT (repeats), "N", 1, REPEATS_MAX,
-             "measurements that each figure is made of")},
+    {NUMBER ("repeats", AT (repeats), "N", 1, REPEATS_MAX, "repeat each measurement N times")},
     {NUMBER ("slots", AT (slots), "N", 1, 1024,
-             "of this process's peer where it is to use all (the\nprocessors)")},
+             "slots of the local peer in measurements that use all of them (default: the number of "
+             "CPUs)")},
     {FLAG ("executors", AT (executors),
-           "tasks run in processes of their own, as at a peerd, which\n"
-           "outlives a task that crashes; otherwise in the peer's")},
-    DEVICES_ENTRY (AT (devices), "none\n(of this process's peer)"),
-    {REAL ("timeout", AT (timeout_s), "SECONDS", 0.01, 1e6, "for one job (300)")},
-    {TEXT ("json", AT (json), "FILE", "write all figures; - = standard output, and no text")},
-    {TEXT ("plot", AT (plot), "DIR", "draw an SVG file per table there (needs gnuplot)")},
-    {FLAG ("quiet", AT (quiet), "no progress")},
+           "run tasks in executor processes, as peerd does, instead of in the peer's own process")},
+    DEVICES_ENTRY (AT (devices), "none (applies to the local peer)"),
+    {REAL ("timeout", AT (timeout_s), "SECONDS", 0.01, 1e6,
+           "time limit of each job (default 300)")},
+    {TEXT ("json", AT (json), "FILE",
+           "write all results as JSON; - = standard output, instead of the tables")},
+    {TEXT ("plot", AT (plot), "DIR", "write an SVG plot of each table to DIR (needs gnuplot)")},
+    {FLAG ("quiet", AT (quiet), "do not show progress")},
 };
 
 enum { N_COMMON = sizeof common / sizeof *common, ENTRIES_MAX = N_COMMON + 8 };
@@ -44,17 +45,18 @@ static const command_t *const commands[] = {
 enum { N_COMMANDS = sizeof commands / sizeof *commands };
 
 static const option_entry own[] = {
-    {FLAG ("modules", 0, "print the modules that peers need for --join if they take no programs")},
+    {FLAG ("modules", 0,
+           "print the modules that peers must load for --join if they accept no programs")},
 };
 static const option_table table_of_all = {
     .program = "peer-bench",
     .usage = "COMMAND [OPTION]...",
-    .purpose = "Measure what peerexec costs and gains, on this host or on a cluster.",
+    .purpose = "Measure the overhead and speedup of peerexec, on this host or on a cluster.",
     .entries = own,
     .n_entries = sizeof own / sizeof *own,
     .epilogue =
-        "Exit codes: 0 measured; 1 a job failed, an answer was wrong, or a file could not be\n"
-        "written; 2 wrong options; 5 no peer answered.\n",
+        "Exit codes: 0 success; 1 a job failed, a result was wrong, or a file could not be\n"
+        "written; 2 invalid options; 5 no peer answered.\n",
 };
 
 static void print_help (void)
@@ -62,10 +64,13 @@ static void print_help (void)
     printf ("Usage: %s %s\n%s\n\n", table_of_all.program, table_of_all.usage, table_of_all.purpose);
     for (size_t i = 0; i < N_COMMANDS; i++)
         printf ("  %-12s %s\n", commands[i]->name, commands[i]->purpose);
-    printf ("\n  --modules    %s\n"
+    printf ("\n"
+            "  --modules    %s\n"
             "  --version    print the version\n"
-            "  --help       print this; 'peer-bench COMMAND --help': its options, and what each\n"
-            "               figure means\n\n%s",
+            "  --help       print this help; 'peer-bench COMMAND --help' describes the options\n"
+            "               and results of a command\n"
+            "\n"
+            "%s",
             own[0].text, table_of_all.epilogue);
 }
 

@@ -151,25 +151,26 @@ static int memory_main (bench_t *bench)
 }
 
 static const option_entry memory_entries[] = {
-    {NUMBER ("seconds", AT (seconds), "N", 1, 3600, "that the peer is watched at rest (3)")},
+    {NUMBER ("seconds", AT (seconds), "N", 1, 3600,
+             "how long to observe the idle peer (default 3)")},
 };
 
 const command_t command_memory = {
     .name = "memory",
-    .purpose = "what a peer, a task, a subtask, a known peer take; what an idle peer does",
+    .purpose = "memory use of peers, tasks and subtasks; CPU use of an idle peer",
     .figures =
-        "Figures:\n"
-        "  idle peer         resident memory of a peerd alone, with the module loaded, and the\n"
-        "                    share of one processor that it takes at rest\n"
-        "  known peer        what its memory grows by for each of --local others that it knows,\n"
-        "                    with the links to them\n"
-        "  waiting task      of 1,000 that have begun and wait at once: its stack as far as it "
-        "was\n"
-        "                    touched, and all that is kept of it\n"
-        "  waiting subtask   of 100,000 without input in one branch that have not begun\n"
-        "  subtask away      of 1,000 at another peer at once: what the one who sent them keeps\n"
-        "  branch of 10 million  at most, of a px_for () with a subtask for each of so many\n"
-        "                    indices: not more than for those under way\n",
+        "Results:\n"
+        "  idle peer         resident memory of a single peerd with the module loaded, and the\n"
+        "                    fraction of one CPU that it uses while idle\n"
+        "  known peer        additional memory for each of the --local other peers, including\n"
+        "                    the connections to them\n"
+        "  waiting task      memory per task while 1,000 started tasks wait: the touched part of\n"
+        "                    the stack, and all bookkeeping\n"
+        "  waiting subtask   memory per subtask while 100,000 without input are queued in a "
+        "branch\n"
+        "  subtask away      the master's memory per subtask while 1,000 are at another peer\n"
+        "  branch of 10 million  peak memory of a px_for () with one subtask per index; only the\n"
+        "                    subtasks in flight should need memory\n",
     OPTIONS (memory_entries),
     .repeats = 3,
     .local = 8,

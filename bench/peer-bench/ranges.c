@@ -326,30 +326,32 @@ static int ranges_main (bench_t *bench)
 }
 
 static const option_entry ranges_entries[] = {
-    {TEXT ("what", AT (what), "LIST", "of compute, memory, split (all)")},
+    {TEXT ("what", AT (what), "LIST",
+           "measurements to run: compute, memory, split (default: all)")},
     {NUMBER ("size", AT (size), "N", 16, 1 << 20,
-             "thousands (1,024) of items of the memory-bound range (16384)")},
-    {NUMBER ("stepped", AT (stepped), "N", 1, 1 << 20, "and of the compute-bound one (128)")},
+             "items of the memory-bound range, in units of 1024 (default 16384)")},
+    {NUMBER ("stepped", AT (stepped), "N", 1, 1 << 20,
+             "items of the compute-bound range, in units of 1024 (default 128)")},
 };
 
 const command_t command_ranges = {
     .name = "ranges",
-    .purpose = "data-parallel branches through peers with an OpenCL device",
+    .purpose = "data-parallel branches on peers with an OpenCL device",
     .figures =
-        "The device is that of --devices, one number as 'peer-bench devices' counts (0).\n"
-        "Figures: items per second, from inputs in a program's memory to results there:\n"
-        "  plain OpenCL         a program without peers, in a process of its own\n"
-        "  all C                one peer that has no device\n"
-        "  all OpenCL           one peer that has; C is so slow that it never chooses it\n"
-        "  as the peer chooses  one peer that has; compared with the better of those two as well\n"
-        "for a range bound by computing (2,000 steps of x * x + c) and one bound by memory\n"
-        "(a * x + y), kernels being compiled and speeds known. And seconds for the first one:\n"
-        "  one device           one peer of one slot; and the same while its helper is stopped "
-        "for\n"
-        "                       2 ms of every 4\n"
-        "  the ideal split      by who knew both speeds, and whose messages took no time "
-        "(computed)\n"
-        "  both                 two such peers, the helper of the second one being stopped so\n",
+        "--devices selects one device by its index in 'peer-bench devices' (default 0).\n"
+        "Results: items per second, from inputs to results in the program's memory, for a\n"
+        "compute-bound range (2,000 steps of x * x + c) and a memory-bound one (a * x + y), after\n"
+        "the kernels have been compiled and their speeds measured:\n"
+        "  plain OpenCL         a program without peerexec, in its own process\n"
+        "  all C                one peer without a device\n"
+        "  all OpenCL           one peer with a device, and C code too slow to be chosen\n"
+        "  as the peer chooses  one peer with a device; also compared with the better of those "
+        "two\n"
+        "Seconds for the compute-bound range:\n"
+        "  one device           one peer with one slot; and the same while its helper process is\n"
+        "                       stopped for 2 ms of every 4\n"
+        "  the ideal split      computed for known speeds and messages without latency\n"
+        "  both                 two such peers, the second of which is slowed in that way\n",
     OPTIONS (ranges_entries),
     .company = COMPANY_NONE,
     .run = ranges_main,

@@ -214,24 +214,25 @@ static int rivals_main (bench_t *bench)
 
 static const option_entry rivals_entries[] = {
     {TEXT ("what", AT (what), "LIST",
-           "of fib, t1, t3, loop, short-loop, rested-loop, queens (all)")},
-    {FLAG ("small", AT (small), "little work: shows that all of it runs, in a second")},
+           "workloads to run: fib, t1, t3, loop, short-loop, rested-loop, queens (default: all)")},
+    {FLAG ("small", AT (small), "use tiny workloads, as a smoke test of about a second")},
 };
 
 const command_t command_rivals = {
     .name = "rivals",
-    .purpose = "local tasks, beside OpenMP, oneTBB and a serial program",
+    .purpose = "local tasks, compared with OpenMP, oneTBB and a serial program",
     .figures =
-        "Figures: milliseconds, or nanoseconds a task, on one thread and on --slots. Each\n"
-        "program does its work twice, and the second time counts. peerexec is compared with the\n"
-        "serial program, and each rival with peerexec on as many threads.\n"
-        "  fib          fib (30): one of its two calls is a task, at every level\n"
-        "  t1, t3       Unbalanced Tree Search, a task for every node with children\n"
-        "  loop         a sum over 30 million numbers, a nanosecond or less for each\n"
-        "  short-loop   the same over 1 million\n"
-        "  rested-loop  the same after a rest of 50 ms, in which all threads fall asleep\n"
-        "  queens       14 queens, a task for every queen of the first 3 rows\n"
-        "A rival that was not installed when peerexec was built is left out.\n",
+        "Results: milliseconds, or nanoseconds per task, on one thread and on --slots threads.\n"
+        "Each program runs its workload twice, and the second run is measured. peerexec is "
+        "compared\n"
+        "with the serial program, and each other library with peerexec on as many threads.\n"
+        "  fib          fib (30), where one of the two recursive calls is a task at every level\n"
+        "  t1, t3       Unbalanced Tree Search, with a task for every node that has children\n"
+        "  loop         a sum of 30 million numbers, at most a nanosecond each\n"
+        "  short-loop   the same for 1 million numbers\n"
+        "  rested-loop  the same after 50 ms of idling, during which all threads go to sleep\n"
+        "  queens       14 queens, with a task for every queen in the first 3 rows\n"
+        "A library that was not installed when peerexec was built is skipped.\n",
     OPTIONS (rivals_entries),
     .company = COMPANY_NONE,
     .run = rivals_main,

@@ -83,22 +83,24 @@ static int shared_main (bench_t *bench)
 }
 
 static const option_entry shared_entries[] = {
-    {NUMBER ("size", AT (size), "MIB", 1, 60, "that all subtasks read (4)")},
-    {NUMBER ("tasks", AT (tasks), "N", 1, 100000, "of the loop (64)")},
-    {NUMBER ("task-ms", AT (task_ms), "MS", 1, 60000, "that each takes besides reading (20)")},
+    {NUMBER ("size", AT (size), "MIB", 1, 60,
+             "size of the data that all subtasks read (default 4)")},
+    {NUMBER ("tasks", AT (tasks), "N", 1, 100000, "number of subtasks (default 64)")},
+    {NUMBER ("task-ms", AT (task_ms), "MS", 1, 60000,
+             "run time of each subtask, not counting reading (default 20)")},
 };
 
 const command_t command_shared = {
     .name = "shared",
-    .purpose = "a loop over bytes that all its subtasks read, sent once to each peer",
+    .purpose = "a loop with broadcast data, which is sent once to each peer",
     .figures =
-        "Figures, for half of --local other peers and for all of them:\n"
-        "  shared           the branch has the bytes: they are sent once to each worker\n"
-        "  in each input    each subtask has them: they are sent with each that leaves\n"
-        "in seconds from submitting the job to its answer, and in bytes sent by its peer, as a\n"
-        "multiple of the bytes for each worker: 1 = once.\n"
-        "Peers: this process and the others, of one slot each, started for every run; a task\n"
-        "reads all the bytes, and then holds its slot asleep.\n",
+        "Results, for half of the --local other peers and for all of them:\n"
+        "  shared           the data is broadcast: it is sent once to each worker\n"
+        "  in each input    the data is part of each input: it is sent with every remote subtask\n"
+        "Both are given in seconds from job submission to the result, and in bytes sent by the\n"
+        "submitting peer, as a multiple of the data size per worker (1 = sent once).\n"
+        "All peers, including this process, have one slot and are restarted for every run. A task\n"
+        "reads all the data, and then sleeps in its slot.\n",
     OPTIONS (shared_entries),
     .repeats = 3,
     .local = 4,

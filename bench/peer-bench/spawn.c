@@ -142,22 +142,22 @@ static int spawn_main (bench_t *bench)
 }
 
 static const option_entry spawn_entries[] = {
-    {NUMBER ("fib", AT (fib), "N", 2, 45, "of which the Fibonacci number is computed (30)")},
+    {NUMBER ("fib", AT (fib), "N", 2, 45, "compute the Nth Fibonacci number (default 30)")},
 };
 
 const command_t command_spawn = {
     .name = "spawn",
-    .purpose = "spawn and join of a local subtask, beside a serial twin",
+    .purpose = "cost of spawning and joining a local subtask, compared with a plain call",
     .figures =
-        "Figures, in nanoseconds for each subtask (the time of the run over their number):\n"
-        "  serial                   fib as plain calls that are not inlined\n"
-        "  a loop ...               px_spawn () and px_sync () of a subtask without work\n"
-        "  fib, px_spawn            one of fib's two calls spawned, at every level\n"
-        "  fib, PX_SPAWN            the same by typed calls\n"
-        "  fib, a branch per call   the same by px_branch_open, _add, _join, _result, _close\n"
-        "  ... on processors        the processor time of this process in place of the clock's\n"
-        "  subtasks in one branch   when so many wait in it at once\n"
-        "  branches open            when so many are open at once\n",
+        "Results, in nanoseconds per subtask (run time divided by the number of subtasks):\n"
+        "  serial                   fib with plain calls that are not inlined\n"
+        "  a loop ...               px_spawn () and px_sync () of an empty subtask\n"
+        "  fib, px_spawn            one of fib's two calls is spawned, at every level\n"
+        "  fib, PX_SPAWN            the same with typed calls\n"
+        "  fib, a branch per call   the same with px_branch_open, _add, _join, _result, _close\n"
+        "  ... on processors        CPU time of this process instead of elapsed time\n"
+        "  subtasks in one branch   the cost when that many subtasks are queued in one branch\n"
+        "  branches open            the cost when that many branches are open at once\n",
     OPTIONS (spawn_entries),
     .company = COMPANY_NONE,
     .run = spawn_main,

@@ -103,18 +103,20 @@ static int startup_main (bench_t *bench)
 
 static const option_entry startup_entries[] = {
     {FLAG ("once", AT (once),
-           "be the process that starts: writes its moments in binary\n(this is how it measures)")},
+           "internal: run as the measured process, and write binary timestamps")},
 };
 
 const command_t command_startup = {
     .name = "startup",
-    .purpose = "until the first remote result; until N peers know each other",
-    .figures = "Figures, in milliseconds:\n"
-               "  one process             from before it was started until its main begins, its\n"
-               "                          peer has joined, and it has the result of a remote call\n"
-               "  from opening its peer   the last of these, from its main on\n"
-               "  peerd                   from starting the first of --local peers until each of\n"
-               "                          them knows all others, by their own word\n",
+    .purpose = "time to the first remote result, and for N peers to discover each other",
+    .figures =
+        "Results, in milliseconds:\n"
+        "  one process             from starting a process until its main () begins, until its "
+        "peer\n"
+        "                          has joined, and until it has the result of a remote call\n"
+        "  from opening its peer   the last of these, counted from the start of main ()\n"
+        "  peerd                   from starting the first of --local peers until each of them\n"
+        "                          reports that it knows all the others\n",
     OPTIONS (startup_entries),
     .local = 4,
     .run = startup_main,

@@ -69,16 +69,17 @@ static int stencil_main (bench_t *bench)
 }
 
 static const option_entry stencil_entries[] = {
-    {NUMBER ("size", AT (size), "N", 1, 65536, "points of a row and of a column (16384)")},
-    {NUMBER ("parts", AT (parts), "N", 1, 1024, "that rows and columns are divided into (16)")},
+    {NUMBER ("size", AT (size), "N", 1, 65536, "points per row and per column (default 16384)")},
+    {NUMBER ("parts", AT (parts), "N", 1, 1024,
+             "divide rows and columns into N parts each (default 16)")},
 };
 
 const command_t command_stencil = {
     .name = "stencil",
-    .purpose = "an autoregressive wave: parts that wait for their neighbours",
+    .purpose = "a wavefront stencil, whose tiles depend on their neighbours",
     .figures = COMPARE_FIGURES
-    "Each point of a square follows from three neighbours; a part is added to the branch when\n"
-    "the parts above and beside it have come.\n",
+    "Each point of a square is computed from three neighbours. A tile is added to the branch\n"
+    "when the tiles above and beside it are complete.\n",
     OPTIONS (stencil_entries),
     .local = 3,
     .run = stencil_main,
@@ -128,16 +129,16 @@ static int sort_main (bench_t *bench)
 }
 
 static const option_entry sort_entries[] = {
-    {NUMBER ("size", AT (size), "N", 1, 1 << 28, "values of 8 bytes (4194304)")},
-    {NUMBER ("parts", AT (parts), "N", 1, 65536, "that they are dealt out to (16)")},
+    {NUMBER ("size", AT (size), "N", 1, 1 << 28, "number of 8-byte values (default 4194304)")},
+    {NUMBER ("parts", AT (parts), "N", 1, 65536, "number of buckets (default 16)")},
 };
 
 const command_t command_sort = {
     .name = "sort",
-    .purpose = "sorting by samples: every value travels to its part and back",
-    .figures =
-        COMPARE_FIGURES "Serial is qsort () over all values; here over each part. Times are from\n"
-                        "the values being there to their being in order, at their root.\n",
+    .purpose = "sample sort, which transfers every value to its bucket and back",
+    .figures = COMPARE_FIGURES
+    "The serial version calls qsort () on all values, the parallel one on each bucket. The time\n"
+    "is measured in the root task, from unsorted to sorted values.\n",
     OPTIONS (sort_entries),
     .local = 3,
     .run = sort_main,

@@ -98,20 +98,21 @@ static int survive_main (bench_t *bench)
 }
 
 static const option_entry survive_entries[] = {
-    {NUMBER ("calls", AT (calls), "N", 1, 1000000, "jobs of each repeat (40)")},
-    {NUMBER ("seconds", AT (seconds), "N", 1, 3600, "how long the job takes if no peer dies (60)")},
+    {NUMBER ("calls", AT (calls), "N", 1, 1000000, "jobs per repetition (default 40)")},
+    {NUMBER ("seconds", AT (seconds), "N", 1, 3600,
+             "run time of the job without failures (default 60)")},
 };
 
 const command_t command_survive = {
     .name = "survive",
-    .purpose = "how many jobs are lost when peers keep dying, with and without copies (simulated)",
-    .figures = "Figures, for a loop on 16 simulated peers of one slot, of which one dies now and "
-               "then, and is\n"
-               "back 10 s later:\n"
-               "  without copies, 1 copy, 2 copies   jobs of a hundred that are lost: their peers "
-               "were, or\n"
-               "                                     they took ten times as long\n"
-               "Nothing is started, and the figures do not depend on this host.\n",
+    .purpose = "jobs lost while peers keep failing, with and without replicas (simulated)",
+    .figures =
+        "Results, for a loop on 16 simulated peers with one slot each. From time to time one peer\n"
+        "fails, and returns 10 s later:\n"
+        "  without copies, 1 copy, 2 copies   percentage of jobs that are lost with 0, 1 or 2\n"
+        "                                     replicas: their peers failed, or they took ten\n"
+        "                                     times as long\n"
+        "No processes are started, and the results do not depend on this host.\n",
     OPTIONS (survive_entries),
     .company = COMPANY_NONE,
     .run = survive_main,

@@ -169,22 +169,23 @@ static int tail_main (bench_t *bench)
 }
 
 static const option_entry tail_entries[] = {
-    {TEXT ("faults", AT (faults), "LIST", "of none, slowed, frozen, killed (all)")},
-    {NUMBER ("tasks", AT (tasks), "N", 1, 100000, "of the loop (64)")},
-    {NUMBER ("task-ms", AT (task_ms), "MS", 1, 60000, "that each takes (50)")},
+    {TEXT ("faults", AT (faults), "LIST",
+           "faults to inject: none, slowed, frozen, killed (default: all)")},
+    {NUMBER ("tasks", AT (tasks), "N", 1, 100000, "number of subtasks (default 64)")},
+    {NUMBER ("task-ms", AT (task_ms), "MS", 1, 60000, "run time of each subtask (default 50)")},
 };
 
 const command_t command_tail = {
     .name = "tail",
     .purpose = "a loop while one of its peers is slowed, frozen or killed",
     .figures =
-        "Figures, in seconds from submitting the job to its answer:\n"
-        "  at best          by who knew beforehand, and whose messages took no time (computed)\n"
-        "  speculation      with late subtasks done again beside where they are, as usual\n"
-        "  no speculation   what is lost is done again, what is late is not\n"
-        "Peers: this process and --local others, of one slot each; tasks hold their slot asleep.\n"
-        "The fault befalls each other peer in turn: slowed = its tasks go on at a tenth of their\n"
-        "speed, frozen = SIGSTOP, killed = SIGKILL.\n",
+        "Results, in seconds from job submission to the result:\n"
+        "  at best          computed for a scheduler that foresees the fault and has no latency\n"
+        "  speculation      stragglers are executed speculatively, which is the default\n"
+        "  no speculation   lost subtasks are retried, but stragglers are not\n"
+        "This process and the --local other peers have one slot each, in which tasks sleep.\n"
+        "The fault is injected into each other peer in turn: slowed = its tasks run at a tenth of\n"
+        "their speed, frozen = SIGSTOP, killed = SIGKILL.\n",
     OPTIONS (tail_entries),
     .repeats = 3,
     .local = 3,

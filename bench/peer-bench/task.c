@@ -57,16 +57,17 @@ static int task_main (bench_t *bench)
 
 const command_t command_task = {
     .name = "task",
-    .purpose = "a task of yours, on one slot, on this host, and with others",
+    .purpose = "your own task on one slot, on this host, and with other peers",
     .figures =
-        "Figures: seconds from submitting the job to its answer, peers being there, and how many\n"
-        "times as fast as on one slot that is (each repeat against the one before it).\n"
-        "  one slot            this process's peer alone\n"
-        "  one peer            as many slots as --slots\n"
-        "  peers of one slot   this process and one or --local others, on loopback\n"
-        "  the cluster         this process and those of --join; its x: peers, not slots\n"
-        "PROGRAM is a module (MODULE.so), or a program of px_main (). TASK is 'name' or\n"
-        "'module.name', and ARG its input (- = standard input). Its results are not compared.\n",
+        "Results: seconds from job submission to the result, without starting the peers, and\n"
+        "the speedup over the one-slot run that precedes each repetition.\n"
+        "  one slot            the local peer alone, with one slot\n"
+        "  one peer            the local peer with --slots\n"
+        "  peers of one slot   this process and one or --local other peers, on loopback\n"
+        "  the cluster         this process and the peers of --join; x counts peers, not slots\n"
+        "PROGRAM is a module (MODULE.so), or a program that calls px_main (). TASK is 'name' or\n"
+        "'module.name', and ARG is its input (- = standard input). Task results are not "
+        "compared.\n",
     .words = "PROGRAM TASK [ARG|-]",
     .local = 3,
     .run = task_main,

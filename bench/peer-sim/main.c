@@ -53,52 +53,59 @@ typedef struct options {
 #define AT(member) offsetof (options_t, member)
 
 static const option_entry entries[] = {
-    {NUMBER ("peers", AT (peers), "N", 1, PEERS_MAX, "peers (4)")},
-    {NUMBER ("slots", AT (slots), "N", 1, PXI_SLOTS_MAX, "slots of each (2)")},
-    {NUMBER ("jobs", AT (jobs), "N", 1, PXI_JOBS_MAX, "jobs at once, from different peers (1)")},
+    {NUMBER ("peers", AT (peers), "N", 1, PEERS_MAX, "number of peers (default 4)")},
+    {NUMBER ("slots", AT (slots), "N", 1, PXI_SLOTS_MAX, "slots per peer (default 2)")},
+    {NUMBER ("jobs", AT (jobs), "N", 1, PXI_JOBS_MAX,
+             "concurrent jobs, submitted by different peers (default 1)")},
     {LIST ("tree", AT (trees), "SPEC",
-           "what a job computes: see below\n(split:work=8s,leaf=10ms,parts=2)")},
+           "task tree of each job, see below (default split:work=8s,leaf=10ms,parts=2)")},
     {NUMBER ("load", AT (load_percent), "P", 1, 1000,
-             "instead: jobs of four applications that arrive at\nrandom, and use P % of all slots: "
-             "loops and trees,\nlognormal times")},
-    {NUMBER ("for-s", AT (for_s), "N", 1, 1000000, "for so long (3600)")},
+             "instead of --jobs, simulate random arrivals from four applications (loops and trees "
+             "with lognormal run times) that use P % of all slots")},
+    {NUMBER ("for-s", AT (for_s), "N", 1, 1000000,
+             "with --load: simulated seconds (default 3600)")},
     {NUMBER ("mean-ms", AT (mean_ms), "N", 1, 1000000,
-             "mean time of a task in the largest of them (5000)")},
-    {NUMBER (
-        "view", AT (view), "N", PXI_RECORDS_MAX, PXI_VIEW_MAX,
-        "how many peers each one knows at most (1024; of more\nthan 1,024 peers 128, of more than "
-        "32,768 peers 64)")},
+             "with --load: mean task run time of the largest application (default 5000)")},
+    {NUMBER ("view", AT (view), "N", PXI_RECORDS_MAX, PXI_VIEW_MAX,
+             "maximum size of each peer's membership view (default 1024; 128 above 1,024 peers; 64 "
+             "above 32,768 peers)")},
     {NUMBER ("number", AT (number), "B", 0, PXI_NUMBER_MAX,
-             "branch number of every branch (65535)")},
+             "branch number of every branch (default 65535)")},
     {NUMBER ("tune", AT (tune), "LEVELS", 1, PXI_TREE_NUMBERS_MAX,
-             "find the branch number of each of the first so many\nlevels of the tree (1 to 4), as "
-             "peer-tune does;\n--number is the default (64)")},
-    {NUMBER ("rtt-us", AT (rtt_us), "N", 0, 60000000, "round trip between any two peers (1000)")},
-    {NUMBER ("loss-ppm", AT (loss_ppm), "N", 0, 1000000, "messages lost, of a million (0)")},
-    {NUMBER ("duplicate-ppm", AT (duplicate_ppm), "N", 0, 1000000, "messages that come twice (0)")},
+             "tune the branch numbers of the first LEVELS levels of the tree (1 to 4), as "
+             "peer-tune does; --number is the default for the search (64)")},
+    {NUMBER ("rtt-us", AT (rtt_us), "N", 0, 60000000,
+             "round-trip time between any two peers (default 1000)")},
+    {NUMBER ("loss-ppm", AT (loss_ppm), "N", 0, 1000000, "messages lost, per million (default 0)")},
+    {NUMBER ("duplicate-ppm", AT (duplicate_ppm), "N", 0, 1000000,
+             "messages duplicated, per million (default 0)")},
     {NUMBER ("reorder-ppm", AT (reorder_ppm), "N", 0, 1000000,
-             "messages that may overtake others (0)")},
+             "messages reordered, per million (default 0)")},
     {TEXT ("faults", AT (fault_list), "LIST",
-           "none, all, or e.g. crash=2,pause,partition: see below\n(none)")},
+           "faults to inject: none (default), all, or a list such as crash=2,pause,partition; see "
+           "below")},
     {LIST ("without", AT (without), "LIST",
-           "of speculation, inlining, reservations, volunteers,\nbackoff, adaptation")},
-    {TEXT ("seed", AT (seeds), "S", "what everything is drawn from (1)")},
-    {TEXT ("seeds", AT (seeds), "A..B", "one world after the other")},
-    {FLAG ("swarm", AT (swarm), "the seed draws the world too: size, tree, limits, faults")},
-    {TEXT (
-        "keep", AT (keep), "LIST",
-        "of what --swarm draws, only these: faults by number (as\n--verbose lists them) and loss, "
-        "duplicates, ...;\nnone = nothing")},
+           "features to disable: speculation, inlining, reservations, volunteers, backoff, "
+           "adaptation")},
+    {TEXT ("seed", AT (seeds), "S", "random seed (default 1)")},
+    {TEXT ("seeds", AT (seeds), "A..B", "run one simulation for each seed from A to B")},
+    {FLAG ("swarm", AT (swarm),
+           "also derive the scenario from the seed: size, tree, limits and faults")},
+    {TEXT ("keep", AT (keep), "LIST",
+           "with --swarm: inject only these faults, given by their numbers in --verbose or as "
+           "loss, duplicates, ...; none = no faults")},
     {FLAG ("shrink", AT (shrink),
-           "of a world that fails, find what it needs to fail, and\nthe command for it")},
+           "reduce a failing scenario to the faults that cause the failure, and print the command "
+           "that reproduces it")},
     {TEXT ("wrong", AT (wrong_what), "WHAT",
-           "one executor does something wrong once, to see the\nchecks go red: result, hang")},
-    {FLAG ("unchecked", AT (unchecked), "without the invariants, for the speed of large worlds")},
+           "make one executor misbehave once, to test the invariant checks: result or hang")},
+    {FLAG ("unchecked", AT (unchecked),
+           "skip the invariant checks, which speeds up large simulations")},
     {TEXT ("trace", AT (trace), "FILE",
-           "every decision of every peer, one line each;\n- = standard output")},
-    {FLAG ("messages", AT (messages), "every message too")},
-    {FLAG ("json", AT (json), "figures as JSON, one object per world")},
-    {FLAG ("verbose", AT (verbose), "also a line per world, and all counters")},
+           "write each decision of each peer as a line; - = standard output")},
+    {FLAG ("messages", AT (messages), "also trace every message")},
+    {FLAG ("json", AT (json), "print results as JSON, one object per simulation run")},
+    {FLAG ("verbose", AT (verbose), "also print a line for each run, and all counters")},
 };
 
 /* The end of --help: words of the values of --tree and --faults, and exit codes. */
@@ -111,8 +118,10 @@ static const char *epilogue (void)
                                pxi_fault_name ((pxi_fault_kind)kind));
     snprintf (
         text + n, sizeof text - n,
-        "\n\nExit: 0 every world was fine; 1 an invariant broke, or a world got stuck; 2 usage;\n"
-        "130 interrupted.\n");
+        "\n"
+        "\n"
+        "Exit codes: 0 all runs passed; 1 an invariant was violated, or a run made no progress;\n"
+        "2 invalid options; 130 interrupted.\n");
     return text;
 }
 
@@ -198,12 +207,14 @@ static void parse_seeds (options_t *options, const char *text)
 
 static void parse_options (options_t *options, int argc, char **argv)
 {
-    const option_table table = {.program = "peer-sim",
-                                .usage = "[OPTION]...",
-                                .purpose = "Run virtual clusters and print what they did.",
-                                .entries = entries,
-                                .n_entries = sizeof entries / sizeof *entries,
-                                .epilogue = epilogue ()};
+    const option_table table = {
+        .program = "peer-sim",
+        .usage = "[OPTION]...",
+        .purpose =
+            "Simulate clusters in virtual time, check their invariants, and print the results.",
+        .entries = entries,
+        .n_entries = sizeof entries / sizeof *entries,
+        .epilogue = epilogue ()};
     int first;
     options_end end = options_parse (&table, argc, argv, false, options, &first);
     if (end != OPTIONS_RUN)

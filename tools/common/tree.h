@@ -10,14 +10,14 @@
 enum { TREE_WHY_SIZE = 160 };
 
 #define TREE_HELP                                                                                  \
-    "  split:work=T,leaf=T,parts=N      divisible work, cut at random\n"                           \
+    "  split:work=T,leaf=T,parts=N      divisible work, split at random\n"                         \
     "  random:depth=N,fan=N,leaf=T,inner=T,law=LAW\n"                                              \
     "  flat:n=N,leaf=T,law=LAW          one loop\n"                                                \
-    "  recurrence:n=N,depth=N,leaf=T,inner=T   n requests, each for the same depth - 1 others, "   \
-    "and so on\n"                                                                                  \
-    "  random:distinct=N                of one depth only N subtasks differ; equal ones share a "  \
-    "result\n"                                                                                     \
-    "  T: 5s, 10ms, 50us; LAW: constant, uniform, exponential, pareto, lognormal\n"
+    "  recurrence:n=N,depth=N,leaf=T,inner=T\n"                                                    \
+    "                                   n requests that share depth - 1 others, recursively\n"     \
+    "  random:distinct=N                N distinct subtasks per level, with memoized results\n"    \
+    "  T is a time such as 5s, 10ms or 50us. LAW is the distribution of run times:\n"              \
+    "  constant, uniform, exponential, pareto or lognormal\n"
 
 /* Return the values of keys that are not given. */
 pxi_tree tree_default (void);

@@ -319,7 +319,7 @@ def text_and_plots(scratch):
                  env=dict(harness.ENVIRONMENT, PATH=str(scratch / 'bin')))
     yield done.returncode == 1 and 'gnuplot-nox' in done.stderr, 'without gnuplot a plot says what to install', done
     helps = [bench(command, '--help').stdout for command in sorted({command for command, _, _ in COMMANDS})]
-    yield all('Figures' in text and '--repeats' in text for text in helps), 'help says what each figure means', helps
+    yield all('Results' in text and '--repeats' in text for text in helps), 'help explains each result', helps
 
 
 def main():
