@@ -60,7 +60,7 @@ static px_err ask (const pxi_program *program, const pxi_module *untold, pxi_mod
     else
         err = pxi_fail (PX_ENOMODULE, why, "%s: %s", untold->files ? untold->name : untold->path,
                         process->refused[0] ? process->refused
-                                            : "the program does not tell its tasks");
+                                            : "the program did not report its tasks");
     if (!is_dead)
         end (process);
     pxi_process_free (&process);

@@ -33,7 +33,7 @@ px_err pxi_bundle_check (const px_peer_options *options, char *why)
 {
     uint32_t n = count (options->modules) + (options->module != NULL);
     if (!n && is_wanted (options))
-        return pxi_fail (PX_EINVAL, why, "no module is given that files could travel with");
+        return pxi_fail (PX_EINVAL, why, "files to ship are given, but no module");
     if (n > 1 && count (options->also))
         return pxi_fail (PX_EINVAL, why,
                          "%u modules are given, and it is not clear whose build %s is", n,

@@ -191,8 +191,8 @@ px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options,
         if (!name[0])
             return PX_OK;
         return is_hidden ? pxi_fail (PX_ESYSTEM, why, "%s", membership->hidden)
-                         : pxi_fail (PX_ESYSTEM, why, "there is no cluster '%.64s': no file %s",
-                                     name, path);
+                         : pxi_fail (PX_ESYSTEM, why,
+                                     "no cluster '%.64s': the file %s does not exist", name, path);
     }
     px_err err = pxi_cluster_read (path, &membership->file, why);
     if (err != PX_OK)
@@ -259,8 +259,7 @@ static px_err fill_addresses (pxi_cluster *file, new_lines *lines, const char *l
     if (!file->n_addresses || !wanted.port)
         return pxi_fail (PX_EADDRESS, why,
                          "this host has no address that others can reach: connect it to a network, "
-                         "or say at which "
-                         "address its peer listens");
+                         "or specify the address that its peer listens on");
     for (uint32_t i = 0; i < file->n_addresses; i++) {
         pxi_address_print (&addresses[i], lines->texts[i]);
         lines->list[i] = lines->texts[i];
@@ -286,13 +285,13 @@ px_err px_cluster_make (const char *cluster, const char *listen, char path[PX_PA
     if (!path)
         return pxi_fail (PX_EINVAL, why, "no place for the path given");
     if (pxi_cluster_find (cluster && cluster[0] ? cluster : NULL, file.path))
-        return pxi_fail (
-            PX_ESYSTEM, why,
-            "there is a cluster file %s already, which peers may use: remove it to begin anew",
-            file.path);
+        return pxi_fail (PX_ESYSTEM, why,
+                         "the cluster file %s already exists, and peers may be using it: remove it "
+                         "to create a new cluster",
+                         file.path);
     if (!file.path[0])
         return pxi_fail (PX_ESYSTEM, why,
-                         "no folder for the cluster file: set HOME, or give a path");
+                         "no directory for the cluster file: set HOME, or give a path");
     fill_name (&file);
     px_err err = fill_addresses (&file, &lines, listen, why);
     if (err == PX_OK)
@@ -317,7 +316,7 @@ px_err px_cluster_find (const char *cluster, char path[PX_PATH_SIZE], char why[P
         return pxi_fail (PX_EINVAL, why, "no place for the path given");
     if (pxi_cluster_find (cluster && cluster[0] ? cluster : NULL, path))
         return PX_OK;
-    return pxi_fail (PX_ESYSTEM, why, "there is no cluster file %s",
+    return pxi_fail (PX_ESYSTEM, why, "the cluster file %s does not exist",
                      path[0] ? path : "of this user, nor of this host");
 }
 

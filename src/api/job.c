@@ -85,7 +85,7 @@ static px_err apply_profile (pxi_agent *agent, const pxi_module *module, const c
     char digest[PXI_DIGEST_HEX_SIZE];
     bool found;
     if (options->n_numbers > PXI_SPEC_POINTS_MAX)
-        return pxi_fail (PX_EFULL, options->why, "%zu branch numbers: at most %d fit a job",
+        return pxi_fail (PX_EFULL, options->why, "%zu branch numbers: a job can have at most %d",
                          options->n_numbers, PXI_SPEC_POINTS_MAX);
     pxi_digest_hex (&module->digest, digest);
     pxi_profile_wanted wanted = {.module = module->name, .task = task, .digest = digest};
@@ -234,7 +234,8 @@ static px_err submit_task (px_peer *peer, const char *task, const void *input, s
         return PX_EINVAL;
     if (!(options->verify >= 0 && options->verify <= 1))
         return pxi_fail (PX_EINVAL, options->why,
-                         "px_job_options.verify is %g: want a share from 0 to 1", options->verify);
+                         "px_job_options.verify is %g: expected a fraction from 0 to 1",
+                         options->verify);
     if (options->copies > PXI_COPIES_MAX)
         return pxi_fail (PX_EINVAL, options->why, "px_job_options.copies is %u: at most %d",
                          options->copies, PXI_COPIES_MAX);

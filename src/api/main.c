@@ -275,7 +275,7 @@ static bool start_copy (const main_settings *from, const px_peer *peer, pxi_chil
     const pxi_child_plan plan = {.program = "/proc/self/exe", .arguments = from->copy};
     int result = pxi_child_start (copy, &plan);
     if (result)
-        fprintf (stderr, "%s: cannot start a copy: %s\n", program, strerror (result));
+        fprintf (stderr, "%s: cannot start a local peer: %s\n", program, strerror (result));
     return result == 0;
 }
 

@@ -111,9 +111,9 @@ static bool take_number (main_settings *to, int option, const char *text)
         return true;
     const char *unit = options[option].unit;
     if (option < STACK_KIB)
-        snprintf (why, sizeof why, "want a number of %s, at most %lu", unit, max);
+        snprintf (why, sizeof why, "expected a number of %s, at most %lu", unit, max);
     else
-        snprintf (why, sizeof why, "want %s, from %lu to %lu", unit, min, max);
+        snprintf (why, sizeof why, "expected %s, from %lu to %lu", unit, min, max);
     return complain (why, options[option].name);
 }
 

@@ -338,7 +338,7 @@ static px_err join_cluster (pxi_agent *agent, const px_peer_options *options,
     if (err != PX_ENOPEER)
         return pxi_fail (err, why, "%s", reason);
     pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "cluster",
-             "nobody of the cluster in %s answers, so this peer is alone: %s", path, reason);
+             "no peer of the cluster in %s answers, so this peer is alone: %s", path, reason);
     return PX_OK;
 }
 
@@ -409,7 +409,8 @@ static px_err open_agent (const px_peer_options *options, const pxi_membership *
     pxi_membership_warn (membership, pxi_agent_log (*agent));
     err = join (*agent, options, membership, &joins, why);
     if (err == PX_ENOPEER && why && options->key)
-        pxi_format (why + strlen (why), PX_WHY_SIZE - strlen (why), " (here: %s)", options->key);
+        pxi_format (why + strlen (why), PX_WHY_SIZE - strlen (why), " (local key file: %s)",
+                    options->key);
     if (err != PX_OK)
         pxi_agent_close (agent, 0);
     return err;

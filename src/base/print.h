@@ -31,6 +31,6 @@ void pxi_print (pxi_printer *to, const char *format, ...) PX_PRINTF (2, 3);
  * because it may mean 1 % as well as all. */
 bool pxi_share_read (const char *text, double *share);
 
-#define PXI_SHARE_WANTED "want a share, as 5% or 0.05, at most 100%"
+#define PXI_SHARE_WANTED "expected a fraction, such as 5% or 0.05, at most 100%"
 
 #endif

@@ -33,11 +33,11 @@ static px_err cancel (px_job *job, uint64_t patience_ns, px_outcome *outcome)
 static const char *explain (const struct attached *wanted, bool has_secret)
 {
     if (!wanted->cancel)
-        return "the job has not ended; --attach waits for it";
+        return "the job has not finished; --attach waits for it";
     return has_secret ? "no peer has cancelled the job: is the id complete?"
                       : "not cancelled, as the secret is missing: give all 39 digits that --detach "
                         "has printed, or cancel the job on the host that runs it, as the user of "
-                        "the peer there";
+                        "that host's peer";
 }
 
 static px_err hear (const struct attached *wanted, px_peer *peer, px_job **job, px_outcome *outcome,
@@ -122,8 +122,9 @@ px_err attached_leave (px_job **job, watch_t *watch)
         }
         watch_job (watch, *job);
         if (err == PX_ETIMEOUT && !is_told)
-            fprintf (stderr, "peer-run: no other peer can go on with the job yet: this process "
-                             "stays until one can, or until the job has ended here\n");
+            fprintf (stderr,
+                     "peer-run: no other peer can take over the job yet: this process keeps "
+                     "running until one can, or until the job has finished locally\n");
         is_told = true;
     }
     return stay (*job, id, watch);

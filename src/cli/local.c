@@ -52,7 +52,7 @@ static bool spawn (struct local_cluster *cluster, const struct local_plan *plan,
     struct arguments arguments = {0};
     char program[PATH_MAX], results_mib[24];
     if (!sibling_find ("peerd", program)) {
-        output_tell ("%s: not there: is the installation complete?\n", program);
+        output_tell ("%s: not found: is the installation complete?\n", program);
         return false;
     }
     snprintf (peer->name, sizeof peer->name, "w%u", at + 1);
@@ -126,7 +126,7 @@ static bool wait_ready (struct local_peer *peer)
     while (!read_ready (peer)) {
         if (waitpid (peer->pid, NULL, WNOHANG) != 0) {
             peer->pid = 0;
-            output_tell ("%s ended before it was ready\n", peer->name);
+            output_tell ("%s exited before it was ready\n", peer->name);
             return false;
         }
         if (px_now_ns () >= deadline_ns) {

@@ -5,8 +5,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define UNITS_TIME_WANTED "want seconds, as 2.5, 90s, 10m, 1h or 1d"
-#define UNITS_SIZE_WANTED "want bytes, as 500k, 10M or 1.5G; K, M, G count in 1024, k, m, g in 1000"
+#define UNITS_TIME_WANTED "expected a duration, such as 2.5 (seconds), 90s, 10m, 1h or 1d"
+#define UNITS_SIZE_WANTED                                                                          \
+    "expected a size, such as 500k, 10M or 1.5G; K, M and G are powers of 1024, and k, m and g "   \
+    "of 1000"
 
 bool units_read_time (const char *text, uint64_t *time_ns);
 bool units_read_size (const char *text, uint64_t *size);

@@ -360,9 +360,9 @@ static bool check_word (const need_word *word, char *why)
     }
     bool is_order = word->relation != EQUAL && word->relation != UNEQUAL;
     if (kind == TEXT && is_order)
-        return refuse (word, "is no number, so it takes = or !=", why);
+        return refuse (word, "is not a number, so it takes = or !=", why);
     if ((kind == NUMBER || is_order) && !read_number (word->value, &ignored))
-        return refuse (word, "its value is no number or size", why);
+        return refuse (word, "its value is not a number or size", why);
     return true;
 }
 
@@ -381,7 +381,7 @@ bool pxi_need_check (const char *need, char *why)
     const char *at = need;
     bool any = false;
     if (strlen (need) >= PXI_NEED_SIZE || !is_printable (need)) {
-        pxi_fail (PX_EINVAL, why, "want at most %d characters, in one line", PXI_NEED_SIZE - 1);
+        pxi_fail (PX_EINVAL, why, "expected at most %d characters, in one line", PXI_NEED_SIZE - 1);
         return false;
     }
     for (; next_word (&at, &word); any = true) {
@@ -398,7 +398,7 @@ bool pxi_need_check_attribute (const char *text, char *why)
     bool is_word = next_word (&at, &word) && word.all.at == text && !*at && is_printable (text);
     if (!is_word || !word.name.size || word.relation != EQUAL || !word.value.size ||
         strcspn (word.value.at, "=<>!") < word.value.size)
-        fault = "want NAME=VALUE without blanks, as gpu=a100";
+        fault = "expected NAME=VALUE without blanks, such as gpu=a100";
     else if (word.name.size >= PXI_ATTRIBUTE_SIZE || word.value.size >= PXI_ATTRIBUTE_SIZE)
         fault = "name and value have at most 63 characters";
     else if (kind_of (word.name) != ATTRIBUTE)

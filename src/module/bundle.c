@@ -61,14 +61,14 @@ static px_err refuse (const source *from, const char *fault, char *why)
 {
     bool is_build = (le32toh (from->record.flags) & IS_BUILD) != 0;
     return pxi_fail (PX_EINVAL, why, "%s cannot %s the program: %s", from->shown,
-                     is_build ? "be" : "travel with", fault);
+                     is_build ? "be" : "be shipped with", fault);
 }
 
 static const char *fault_of (const struct stat *status)
 {
     if (S_ISDIR (status->st_mode))
         return "it is a directory";
-    return S_ISREG (status->st_mode) ? NULL : "it is no file";
+    return S_ISREG (status->st_mode) ? NULL : "it is not a regular file";
 }
 
 static px_err look_at (source *added, const char *name, uint32_t flags, char *why)
@@ -104,7 +104,7 @@ static px_err add_build (sources *to, const char *path, const char *shown, const
     for (uint32_t i = 0; i < to->n; i++) {
         const source *other = &to->all[i];
         if (pxi_elf_is_like (&added->elf, &other->elf))
-            return pxi_fail (PX_EINVAL, why, "%s and %s are built for the same kind of processor",
+            return pxi_fail (PX_EINVAL, why, "%s and %s are built for the same CPU architecture",
                              other->shown, shown);
     }
     to->size += added->size;
@@ -121,7 +121,8 @@ static px_err add_file (sources *to, const char *path, char *why)
     for (uint32_t i = 0; i < to->n && err == PX_OK; i++) {
         const source *other = &to->all[i];
         if (strcmp (other->record.name, name) == 0)
-            err = pxi_fail (PX_EINVAL, why, "%s and %s cannot travel together: both are named '%s'",
+            err = pxi_fail (PX_EINVAL, why,
+                            "%s and %s cannot be shipped together: both are named '%s'",
                             other->shown, path, name);
     }
     to->size += added->size;
@@ -215,7 +216,7 @@ static px_err gather (const pxi_bundle_plan *plan, sources *to, char *why)
     uint32_t n_also = count (plan->also), n_with = count (plan->with);
     uint32_t n_max = 1 + n_also + n_with + plan->libraries.n;
     if (n_max > PXI_BUNDLED_MAX)
-        return pxi_fail (PX_ETOOBIG, why, "at most %d files can travel with a program",
+        return pxi_fail (PX_ETOOBIG, why, "at most %d files can be shipped with a program",
                          PXI_BUNDLED_MAX - 1);
     to->all = calloc (n_max, sizeof *to->all);
     if (!to->all)
@@ -230,11 +231,10 @@ static px_err gather (const pxi_bundle_plan *plan, sources *to, char *why)
     if (err == PX_OK) /* the same files are the same bundle */
         qsort (to->all + 1 + n_also, to->n - 1 - n_also, sizeof *to->all, by_name);
     if (err == PX_OK && to->size > plan->size_max)
-        err = pxi_fail (
-            PX_ETOOBIG, why,
-            "%s and the files that travel with it have %llu MiB, and at most %llu can travel",
-            plan->name, (unsigned long long)(to->size / MIB + 1),
-            (unsigned long long)(plan->size_max / MIB));
+        err = pxi_fail (PX_ETOOBIG, why,
+                        "%s and its files have %llu MiB, and at most %llu can be shipped",
+                        plan->name, (unsigned long long)(to->size / MIB + 1),
+                        (unsigned long long)(plan->size_max / MIB));
     return err;
 }
 
@@ -250,7 +250,7 @@ static px_err put (const sink *to, const void *bytes, size_t size, char *why)
 {
     pxi_digesting_add (to->digesting, bytes, size);
     if (to->fd >= 0 && !pxi_file_write (to->fd, bytes, size))
-        return pxi_fail (PX_ESYSTEM, why, "cannot copy the files that travel with the program: %s",
+        return pxi_fail (PX_ESYSTEM, why, "cannot copy the files to ship with the program: %s",
                          strerror (errno));
     return PX_OK;
 }

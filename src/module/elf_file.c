@@ -242,7 +242,7 @@ static const char *fault_of (const pxi_elf *file)
 {
     ElfW (Phdr) part;
     if (!pxi_elf_is_for_us (file))
-        return "is for another kind of processor";
+        return "is for another CPU architecture";
     if (!find_part (file, PT_INTERP, &part))
         return "is linked statically: leave -static out";
     if (calls (file, "px_main"))

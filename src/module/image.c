@@ -20,7 +20,7 @@
 static const char *fault_of_header (const pxi_elf *file)
 {
     if (!pxi_elf_is_for_us (file))
-        return "it is for another kind of processor";
+        return "it is for another CPU architecture";
     if (file->header.e_type == ET_REL)
         return "it is not linked yet: build it with -shared -fPIC";
     return file->header.e_type == ET_DYN ? NULL : "it is a program: build it with -shared -fPIC";
@@ -53,7 +53,7 @@ static px_err check_file (pxi_elf *file, const char *path, char *why)
     if (S_ISDIR (status.st_mode))
         fault = "it is a directory";
     else if (!S_ISREG (status.st_mode) || !file->size)
-        fault = S_ISREG (status.st_mode) ? "it is empty" : "it is no file";
+        fault = S_ISREG (status.st_mode) ? "it is empty" : "it is not a regular file";
     else if (!pxi_elf_read (file, 0, &file->header, sizeof file->header) ||
              memcmp (file->header.e_ident, ELFMAG, SELFMAG) != 0)
         fault = "build one with cc -shared -fPIC";

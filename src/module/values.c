@@ -17,10 +17,10 @@ px_err pxi_values_add (pxi_module *module, const px_module_def *def, char *why)
         const px_global_def *global = module->globals[i];
         if (!global || !PXI_HAS (global, value_size) || !global->address ||
             global->value_size > PX_GLOBALS_SIZE_MAX)
-            return pxi_fail (
-                PX_EINVAL, why,
-                "%s: a variable of module '%s' cannot travel: register it with PX_GLOBAL ()",
-                module->path, module->name);
+            return pxi_fail (PX_EINVAL, why,
+                             "%s: a variable of module '%s' cannot be sent to other hosts: "
+                             "register it with PX_GLOBAL ()",
+                             module->path, module->name);
         module->values_size += global->value_size;
         if (module->values_size > PX_GLOBALS_SIZE_MAX)
             return pxi_fail (PX_ETOOBIG, why,

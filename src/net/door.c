@@ -121,7 +121,7 @@ static const char *words_of (pxi_refusal why, bool with_key)
         return with_key ? "has no key, refused: it needs the key file of this cluster, --key FILE"
                         : "has a key and this peer has none: it needs the same, --key FILE";
     case PXI_REFUSED_SILENT:
-        return "connected, and went away or fell silent before it had shaken hands";
+        return "connected, but disconnected or stopped responding before it had authenticated";
     case PXI_REFUSED_FULL:
         return "was turned away: this process has no free file descriptor";
     case PXI_REFUSED_KEY:

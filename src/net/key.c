@@ -55,8 +55,8 @@ static px_err cannot (const char *path, const char *what, char *why)
 static px_err wrong (const char *path, const char *what, char *why)
 {
     return pxi_fail (PX_ECONFIG, why,
-                     "key file %s: %s; 'peerd --new-key FILE' makes one, which every peer of the "
-                     "cluster gets a copy of",
+                     "key file %s: %s; create a key with 'peerd --new-key FILE', and copy it to "
+                     "every peer of the cluster",
                      path, what);
 }
 
@@ -99,7 +99,7 @@ static const char *parse_key (const pxi_zpl *section, pxi_cluster_key *key)
         return "not a CURVE certificate";
     if (!find_value (section, "secret-key", key->secret_text) ||
         !zmq_z85_decode (secret, key->secret_text))
-        return "lacks the secret half of the key: that of a public certificate is not enough";
+        return "the secret half of the key is missing: a public certificate is not enough";
     bool fits = zmq_curve_public (derived, key->secret_text) == 0 &&
                 strcmp (derived, key->public_text) == 0;
     explicit_bzero (secret, sizeof secret);
@@ -190,7 +190,7 @@ px_err pxi_key_make (const char *path, char *why)
     int fd = open (path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
     if (fd < 0 && errno == EEXIST)
         return pxi_fail (PX_ESYSTEM, why,
-                         "key file %s: is there already, and is not overwritten: peers that use it "
+                         "key file %s: already exists, and is not overwritten: peers that use it "
                          "would be cut off",
                          path);
     if (fd < 0)

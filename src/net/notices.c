@@ -71,12 +71,14 @@ void pxi_notices_gone (pxi_transport *transport, const pxi_dealer *link)
     pxi_address_print (&link->address, endpoint);
     if (!link->was_reached)
         snprintf (text, sizeof text,
-                  "%s: no connection: nothing listens there, or its host is out of reach",
+                  "%s: no connection: nothing listens at that address, or its host is unreachable",
                   endpoint);
     else
-        snprintf (text, sizeof text, "%s: no connection: not a peer, or not there, or %s", endpoint,
-                  transport->keys.n ? "without this cluster's key: its log says whom it refuses"
-                                    : "of a cluster with a key, and this peer has none");
+        snprintf (text, sizeof text, "%s: no connection: not a peer, or not running, or %s",
+                  endpoint,
+                  transport->keys.n
+                      ? "without this cluster's key: its log lists the connections that it refuses"
+                      : "of a cluster with a key, and this peer has none");
     if (transport->config.events.absent)
         transport->config.events.absent (transport->config.context, &link->address, text);
     else
@@ -87,8 +89,9 @@ void pxi_notices_open (pxi_transport *transport)
 {
     char text[PXI_ENDPOINT_SIZE + 200];
     snprintf (text, sizeof text,
-              "%s: whoever reaches this address can run the tasks of its modules here, and nothing "
-              "is encrypted: give all peers a key (--key FILE), or trust everybody on that network",
+              "%s: anyone who can reach this address can run the tasks of this peer's modules, and "
+              "nothing is encrypted: give all peers a key (--key FILE), or trust everybody on that "
+              "network",
               transport->endpoint);
     pxi_notices_say (transport, PX_LOG_WARNING, text);
 }

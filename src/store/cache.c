@@ -75,7 +75,7 @@ px_err pxi_cache_open_folder (pxi_cache *cache, const char *folder, const char *
                      try_folder (cache, getenv ("HOME"), ".cache/peerexec/", what) ||
                      try_folder (cache, temporary && *temporary ? temporary : "/tmp", own, what))
         return PX_OK;
-    return pxi_fail (PX_ESYSTEM, why, "no folder for %s of other peers can be made%s%s: %s", what,
+    return pxi_fail (PX_ESYSTEM, why, "cannot create a cache directory for %s%s%s: %s", what,
                      folder ? " in " : "", folder ? folder : "", strerror (errno));
 }
 
@@ -354,7 +354,7 @@ px_err pxi_coming_fits (uint64_t file_bytes, char *why)
     if (file_bytes <= PXI_CACHE_BYTES)
         return PX_OK;
     return pxi_fail (PX_ETOOBIG, why,
-                     "the program has %" PRIu64 " MiB: at most %" PRIu64 " MiB travel",
+                     "the program has %" PRIu64 " MiB: at most %" PRIu64 " MiB can be shipped",
                      (file_bytes >> 20) + 1, PXI_CACHE_BYTES >> 20);
 }
 

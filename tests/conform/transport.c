@@ -280,7 +280,7 @@ Test (transport, a_peer_that_is_not_there_is_reported_and_not_called_again)
     for (int i = 0; i < 10; i++)
         cr_assert_eq (node_send (&a, &address, 0, "anybody?", 8), PX_OK);
     /* once the last message has been given up */
-    PUMP_UNTIL (strstr (a.notice, "nothing listens there"), &a);
+    PUMP_UNTIL (strstr (a.notice, "nothing listens at that address"), &a);
     cr_expect_geq (a.n_unreachable, 1);
     cr_expect (pxi_address_same (&a.unreachable, &address));
     cr_expect_eq (links_of (&a), 0);

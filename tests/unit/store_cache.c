@@ -177,7 +177,7 @@ Test (coming, is_no_larger_than_the_cache)
     char why[PX_WHY_SIZE];
     cr_expect_eq (pxi_coming_fits (PXI_CACHE_BYTES, why), PX_OK);
     cr_expect_eq (pxi_coming_fits (PXI_CACHE_BYTES + 1, why), PX_ETOOBIG);
-    cr_expect_str_eq (why, "the program has 1025 MiB: at most 1024 MiB travel");
+    cr_expect_str_eq (why, "the program has 1025 MiB: at most 1024 MiB can be shipped");
 }
 
 Test (cache, a_relative_folder_is_kept_with_its_whole_path)

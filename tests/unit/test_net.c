@@ -149,7 +149,7 @@ Test (key, a_new_one_is_its_owners_and_is_not_overwritten)
     cr_assert_eq (pxi_key_read (path, &key, why), PX_OK, "%s", why);
     cr_expect_not (key.exposed);
     cr_expect_eq (pxi_key_make (path, why), PX_ESYSTEM);
-    cr_expect (strstr (why, "is there already"), "%s", why);
+    cr_expect (strstr (why, "already exists"), "%s", why);
     cr_assert_eq (pxi_key_read (path, &again, why), PX_OK);
     cr_expect_str_eq (key.secret_text, again.secret_text);
     static const mode_t others_may[] = {0644, 0640, 0604, 0620, 0602, 0666};
@@ -182,7 +182,7 @@ Test (key, czmq_reads_ours_and_we_read_czmqs)
     cr_expect_str_eq (zcert_secret_txt (cert), key.secret_text);
     cr_assert_eq (zcert_save_public (cert, path), 0);
     cr_expect_eq (pxi_key_read (path, &key, why), PX_ECONFIG);
-    cr_expect (strstr (why, "lacks the secret half"), "%s", why);
+    cr_expect (strstr (why, "the secret half of the key is missing"), "%s", why);
     zcert_destroy (&cert);
 }
 
@@ -213,9 +213,9 @@ Test (key, a_bad_file_is_refused_and_what_is_wrong_is_said)
          "not a CURVE certificate"},
         {"curve\n    public-key = \"" PUBLIC "x\"\n    secret-key = \"" SECRET "\"\n",
          "not a CURVE certificate"},
-        {"curve\n    public-key = \"" PUBLIC "\"\n", "lacks the secret half"},
+        {"curve\n    public-key = \"" PUBLIC "\"\n", "the secret half of the key is missing"},
         {"curve\n    public-key = \"" PUBLIC "\"\nother\n    secret-key = \"" SECRET "\"\n",
-         "lacks the secret half"},
+         "the secret half of the key is missing"},
         {"curve\n    public-key = \"" SECRET "\"\n    secret-key = \"" SECRET "\"\n",
          "do not belong to one key"},
         {"\x7f\x45\x4c\x46\x01", "not a CURVE certificate"},
@@ -275,13 +275,13 @@ Test (key, one_bad_key_of_several_is_named_by_its_line)
         const char *text, *word;
     } table[] = {
         {GOOD "curve\n    public-key = \"" PUBLIC "\"\n",
-         "section 'curve' in line 4: lacks the secret half"},
+         "section 'curve' in line 4: the secret half of the key is missing"},
         {GOOD "\n\ncurve\n", "section 'curve' in line 6: not a CURVE certificate"},
         {GOOD "curve\n    public-key = \"" SECRET "\"\n    secret-key = \"" SECRET "\"\n",
          "section 'curve' in line 4: its two halves do not belong to one key"},
         /* halves of one key in two sections */
         {"curve\n    public-key = \"" PUBLIC "\"\ncurve\n    secret-key = \"" SECRET "\"\n",
-         "lacks the secret half"},
+         "the secret half of the key is missing"},
     };
     char why[PX_WHY_SIZE] = "", file[32], all[2000] = "", text[200];
     pxi_keys keys;
@@ -345,7 +345,7 @@ Test (key, a_change_that_cannot_be_made_leaves_the_file_alone)
     char before[4000], text[4000], why[PX_WHY_SIZE] = "";
     write_file ("curve\n    public-key = \"" PUBLIC "\"\n");
     cr_expect_eq (pxi_keyfile_add (path, why), PX_ECONFIG);
-    cr_expect (strstr (why, "lacks the secret half"), "%s", why);
+    cr_expect (strstr (why, "the secret half of the key is missing"), "%s", why);
     write_file (GOOD);
     for (int i = 1; i < PXI_CLUSTER_KEYS_MAX; i++)
         cr_assert_eq (pxi_keyfile_add (path, why), PX_OK, "%s", why);

@@ -116,7 +116,7 @@ static const char *set_line (struct place *in, char *line, char **what)
     if (!*key || *key == '#')
         return NULL;
     if (is_indented || !equal)
-        return is_indented ? "indented: there are no sections here" : "want: key = value";
+        return is_indented ? "indented, but this file has no sections" : "expected key = value";
     *equal = '\0';
     const option_entry *entry = options_find (in->table, trim (key));
     if (!entry || is_command (key))
@@ -180,7 +180,7 @@ bool hosts_read (const char *path, list_option *list, config_texts *texts,
         if (!*text)
             continue;
         if (!looks_like_address (text))
-            good = fail (why, path, n, text, "want an address: host:port");
+            good = fail (why, path, n, text, "expected an address: host:port");
         else if (list->n == ADDRESS_LIST_MAX)
             good = fail (why, path, n, text, "more than 4096 addresses to join: any few will do");
         else

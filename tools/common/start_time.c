@@ -120,8 +120,9 @@ static bool find_date (const struct tm *wanted, const char *at, const char *text
     }
     const char *end = strptime (at, "%z", &zone);
     if (!end || *end)
-        return fail (why, text,
-                     "want Z or an offset as +01:00 behind the time, or nothing for local time");
+        return fail (
+            why, text,
+            "expected Z or an offset such as +01:00 after the time, or nothing for local time");
     *seconds = timegm (&copy) - zone.tm_gmtoff;
     return true;
 }
@@ -146,7 +147,7 @@ static bool find (const char *text, int64_t now, int64_t *seconds, char *why)
         return find_date (&wanted, at, text, seconds, why);
     return fail (
         why, text,
-        "want HH:MM, 'YYYY-MM-DD HH:MM', @UNIXSECONDS, or +90s, +15m, +2h, +1d from now on");
+        "expected HH:MM, 'YYYY-MM-DD HH:MM', @UNIXSECONDS, or +90s, +15m, +2h, +1d from now on");
 }
 
 bool start_time_read (const char *text, uint64_t now_ns, uint64_t *at_ns,

@@ -96,7 +96,7 @@ static void print_table (const pxi_listing *listing, bool all)
     }
     if (!n_shown)
         output_tell ("peer-jobs: no jobs%s\n",
-                     listing->n ? "; --all also lists those that have ended" : "");
+                     listing->n ? "; --all also lists finished jobs" : "");
 }
 
 static void print_json (const pxi_listing *listing, bool all)
@@ -149,11 +149,10 @@ int main (int argc, char **argv)
     else
         print_table (&listing, settings.all);
     if (listing.n_left_out || listing.is_out_of_memory)
-        fprintf (
-            stderr,
-            "peer-jobs: the list is not complete: a peer tells of %d jobs at most, and %" PRIu64
-            " more are there\n",
-            PXI_ROSTER_MAX, listing.n_left_out);
+        fprintf (stderr,
+                 "peer-jobs: the list is not complete: a peer reports at most %d jobs, and %" PRIu64
+                 " more exist\n",
+                 PXI_ROSTER_MAX, listing.n_left_out);
     pxi_listing_fini (&listing);
     return EXIT_DONE;
 }

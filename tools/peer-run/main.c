@@ -174,7 +174,7 @@ static bool read_numbers (const list_option *from, px_point_number *numbers)
         long number = equals ? strtol (equals + 1, &end, 10) : -1;
         if (!equals || equals == point || end == equals + 1 || *end || number < 0 ||
             number > PX_TUNABLE_MAX) {
-            complain (from->items[i], "want --branch-number POINT=N, N not below 0");
+            complain (from->items[i], "expected --branch-number POINT=N, N not below 0");
             free (point);
             return false;
         }
@@ -485,7 +485,7 @@ static int run_job (const struct settings *settings, px_peer *peer, const char *
     uint32_t n_others = settings->want ? (uint32_t)settings->want : settings->detach;
     bool are_there = px_peer_wait (peer, n_others, px_deadline_ns (WANTED_NS)) == PX_OK;
     if (settings->detach && !are_there) { /* else the job fails, and says why */
-        complain ("--detach", "too few other peers are there that could go on with the job");
+        complain ("--detach", "too few other peers can take over the job");
         return EXIT_NOBODY;
     }
     options.profile = profile_of (settings, directory);
@@ -549,7 +549,7 @@ static int run_on (const struct settings *settings, struct local_cluster *local,
     px_peer_options options = PX_PEER_OPTIONS_INIT;
     px_peer *peer = NULL;
     if (!executor_find (executor))
-        return complain (executor, "not there: is the installation complete?");
+        return complain (executor, "not found: is the installation complete?");
     options.name = settings->name;
     options.key = settings->each.key;
     options.join = local->n ? local_join : settings->join.n ? settings->join.items : NULL;
@@ -688,7 +688,7 @@ int main (int argc, char **argv)
         return argc == first ? attach (&settings)
                              : complain (argv[first], "a job that runs takes no arguments");
     if (argc - first < 2 || argc - first > 3)
-        return complain ("arguments", "want PROGRAM TASK [ARG|-]; see 'peer-run --help'");
+        return complain ("arguments", "expected PROGRAM TASK [ARG|-]; see 'peer-run --help'");
     char why[PX_WHY_SIZE];
     if (settings.need && !pxi_need_check (settings.need, why))
         return complain ("--need", why);
@@ -707,7 +707,8 @@ int main (int argc, char **argv)
     if (settings.local && settings.join.n)
         return complain ("--local", "does not go with --join");
     if (settings.local && settings.detach)
-        return complain ("--detach", "does not go with --local, whose peers end with this process");
+        return complain ("--detach",
+                         "does not go with --local, whose peers exit with this process");
     run.printed = (struct printed){.program = "peer-run",
                                    .directory = settings.output,
                                    .progress = !settings.quiet && isatty (STDERR_FILENO)};
@@ -716,7 +717,7 @@ int main (int argc, char **argv)
     run.input.limit_mib = settings.each.input_mib;
     if (!program_input (argv[first + 2], &run.input))
         return complain ("standard input", run.input.why);
-    watch_block (&run.watch, "peer-run: cancels everywhere; once more ends at once");
+    watch_block (&run.watch, "peer-run: cancels everywhere; a second signal exits immediately");
     const char *modules[] = {argv[first], NULL};
     settings.each.n = (uint32_t)settings.local;
     settings.each.modules = modules;

@@ -153,20 +153,20 @@ void glossary_write (struct text *text)
 {
     static const char *const words[][2] = {
         {"peer", "a process of the cluster: peerd, or a program while it runs"},
-        {"HOST", "its machine; \" = the same as above. Its peers share its processors"},
+        {"HOST", "its machine; \" = the same as above. Its peers share its CPUs"},
         {"SLOTS", "tasks that run now, of those that can run at once"},
         {"JOB", "one run of a program; its SUBMITTER is the peer that started it"},
         {"subtask", "a piece of a job that any peer may run; DONE, OF count them"},
-        {"LEFT", "time until the job ends, if it goes on like this"},
+        {"LEFT", "estimated time until the job finishes"},
         {"RUN", "subtasks that the peer has run; SENT: those it gave to others"},
-        {"REDONE", "subtasks started again, as their peer was lost or late"},
+        {"REDONE", "subtasks retried because their peer was lost or straggling"},
         {"FREE", "memory that is available on the host"},
         {"COST%", "share of the slots' time that distribution takes"},
         {"B", "paused by its owner (--busy-file, --load-max)"},
         {"L", "leaving: it finishes what it has, and takes nothing new"},
         {"F", "at its limit of open files, so it turns connections away"},
         {"NUMBER", "most subtasks of one loop that other peers may hold at once"},
-        {"GONE", "peers of the last day that are not there"},
+        {"GONE", "peers that left or were lost during the last day"},
         {"RATIO", "median of real over expected time of a task"},
     };
     text_section (text, 0, "%-8s %s", "WORD", "MEANING (? goes back, s sorts, q ends)");

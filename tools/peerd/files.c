@@ -60,7 +60,7 @@ int change_keys (const struct settings *from)
     output_tell ("peerd: %s %s: copy it to each other host, and reload peerd on all%s\n", path,
                  from->add_key ? "has a new key, and accepts the old one"
                                : "has only its first key",
-                 from->add_key ? "; then 'peerd --drop-old-keys' ends the change" : "");
+                 from->add_key ? "; then 'peerd --drop-old-keys' completes the change" : "");
     return 0;
 }
 
@@ -78,7 +78,7 @@ static void tell_copy (const char *name, const char *path)
     text_put (&words, " < ");
     shell_print (&words, path);
     output_tell ("peerd: the file of the new cluster is %s. Copy it to each other host, and start "
-                 "peerd there:\n",
+                 "peerd on that host:\n",
                  path);
     if (!once.failed && !words.failed)
         output_tell ("    ssh %shost-b install -D -m %s /dev/stdin %s\n", is_service ? "root@" : "",
@@ -109,7 +109,7 @@ void warn_of_key (const struct settings *from)
         first[i] = from->join.items[i];
     const char *path = from->key ? NULL : cluster_key (NULL, from->cluster, first);
     if (path)
-        output_tell ("peerd: --join: that peer wants a key: add --key %s\n", path);
+        output_tell ("peerd: --join: that peer requires a key: add --key %s\n", path);
 }
 
 bool line_file_write (const char *path, const char *line)

@@ -59,8 +59,8 @@ static int start_beacon (px_peer *peer, const struct settings *settings, struct 
         *beacon = beacon_start (peer, (int)settings->beacon);
         return 0;
     }
-    output_tell ("peerd: --beacon: nobody else can reach %s: say with --listen tcp://ADDRESS:PORT "
-                 "by which address of this host others do\n",
+    output_tell ("peerd: --beacon: other hosts cannot reach %s: give an address that they can "
+                 "reach with --listen tcp://ADDRESS:PORT\n",
                  address);
     bool is_everywhere =
         strstr (listen, "*:") || strstr (listen, "0.0.0.0:") || strstr (listen, "[::]:");
@@ -207,7 +207,7 @@ static void serve (struct served *served, struct beacon *beacon)
     beacon_stop (&beacon);
     web_end (&served->web, loop);
     uint64_t drain_ms = served->reload.drain_ms;
-    say_log (NULL, PX_LOG_NOTICE, "peerd", "leaves; a second signal ends at once");
+    say_log (NULL, PX_LOG_NOTICE, "peerd", "leaves; a second signal exits immediately");
     service_tell ("STOPPING=1\nSTATUS=leaves, and finishes what it runs\nEXTEND_TIMEOUT_USEC=%llu",
                   (unsigned long long)(drain_ms + CLOSE_MS) * 1000);
     if (!leave (loop, drain_ms * 1000000))
@@ -303,7 +303,7 @@ int main (int argc, char **argv)
     if (settings.add_key || settings.drop_old_keys)
         return change_keys (&settings);
     if (!executor_find (executor)) {
-        output_tell ("peerd: %s: not there: is the installation complete?\n", executor);
+        output_tell ("peerd: %s: not found: is the installation complete?\n", executor);
         return EXIT_RUN;
     }
     device_helper_find (device_helper); /* where it is not: the peer says so, and goes on without */

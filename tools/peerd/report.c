@@ -56,8 +56,8 @@ void service_begin (void)
         manager.fd = socket (AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     else if (text)
         say_log (NULL, PX_LOG_WARNING, "peerd",
-                 "NOTIFY_SOCKET is no path and no abstract name: the service manager hears nothing "
-                 "from this peer");
+                 "NOTIFY_SOCKET is neither a path nor an abstract name: this peer cannot notify "
+                 "the service manager");
     if (manager.fd >= 0) {
         setsockopt (manager.fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
         manager.watchdog_ns = read_watchdog ();

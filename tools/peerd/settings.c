@@ -229,7 +229,7 @@ static bool parse_programs (const struct settings *from, px_programs *programs, 
                           from->programs);
     return found != PX_PROGRAMS_ANY || !from->in_process ||
            !pxi_fail (PX_ECONFIG, why,
-                      "--in-process: programs that peers bring need processes of their own");
+                      "--in-process: programs shipped by other peers need processes of their own");
 }
 
 static bool parse_commands (const struct settings *from, const char **refuse, char *why)

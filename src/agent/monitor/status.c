@@ -362,7 +362,7 @@ static px_err explain (const pxi_status_watch *watch, char *why)
     return pxi_fail (PX_ENOPEER, why,
                      "%s: no answer in %.3g s: not a peer, or not admitted; %s%s%s%s", first,
                      (double)question->timeout_ns / 1e9, pxi_status_advice (question->key),
-                     question->key ? " (here: " : "", question->key ? question->key : "",
+                     question->key ? " (local key file: " : "", question->key ? question->key : "",
                      question->key ? ")" : "");
 }
 

@@ -163,7 +163,7 @@ def cancelled(build):
         waiting = start(cluster.build / 'tools/peer-run', '--join', cluster.peers[1].address, '--attach', job_id,
                         stderr=subprocess.PIPE)
         early = cluster.run(cluster.peers[2], '--result', job_id)
-        yield early.returncode == 4 and 'has not ended' in early.stderr, '--result does not wait', early
+        yield early.returncode == 4 and 'has not finished' in early.stderr, '--result does not wait', early
         ended = cluster.run(cluster.peers[2], '--cancel', job_id)
         yield ended.returncode == 0, '--cancel ends a job', \
             f'{ended}\n{"".join(peer.log.read_text() for peer in cluster.peers)}'

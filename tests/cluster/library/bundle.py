@@ -164,7 +164,7 @@ def mistakes_end_before_anything_starts(hosts, program, module):
     for words, says in ((('--px-with', folder / 'nowhere'), 'No such file'),
                         (('--px-with', folder), 'it is a directory'),
                         (('--px-with', folder / 'carries'), "both are named 'carries'"),
-                        (('--px-also', program), 'built for the same kind of processor'),
+                        (('--px-also', program), 'built for the same CPU architecture'),
                         (('--px-also', HERE / 'carries.c'), 'it is neither a program nor a module')):
         done = run(program, *words, **hosts.mine)
         yield done.returncode == 1 and says in done.stderr and not done.stdout, f'{words[0]}: {says}', done.stderr

@@ -150,7 +150,7 @@ def slips(scratch):
     done = harness.run(BUILD / 'tests/cluster/typo')
     yield says(done, 1, "no task 'squaer' in module 'typo'", 'there is: square'), 'a program of px_main ()'
     for mib, code, words in ((1, 1, ('over this peer\'s limit of 1048576', '--px-input-mib')), (2, 0, ()),
-                             (0, 2, ('want MiB, from 1 to 1024',))):
+                             (0, 2, ('expected MiB, from 1 to 1024',))):
         done = harness.run(BUILD / 'tests/cluster/typo', '--px-input-mib', mib, 'large')
         yield says(done, code, *words), f'--px-input-mib {mib}'
 

@@ -79,7 +79,7 @@ def alone(scratch):
 
 def wrong(scratch):
     """Nothing starts."""
-    for need, says in (('memory>=lots', 'no number or size'), ('memmory>=4G', 'but memory is one'),
+    for need, says in (('memory>=lots', 'not a number or size'), ('memmory>=4G', 'but memory is one'),
                        ('gpu', 'has no operator'), ('gpu=', 'has no value'), ('', 'is empty')):
         done = run(RUN, '--need', need, *MODULE, TREE)
         yield done.returncode == 2 and says in done.stderr and 'processors' in done.stderr, f'--need "{need}"', \

@@ -76,7 +76,7 @@ def three_commands(scratch, lan):
         done = run(program, '--px-name', 'mine', '--px-slots', 1, '--px-cluster', 'none', **b)
         yield {piece[0] for piece in pieces(done)} == {'mine'}, '--px-cluster none', done.stderr
     done = run(program, '--px-name', 'mine', '--px-slots', 1, **b)
-    yield {piece[0] for piece in pieces(done)} == {'mine'} and 'nobody of the cluster' in done.stderr, \
+    yield {piece[0] for piece in pieces(done)} == {'mine'} and 'no peer of the cluster' in done.stderr, \
         'nobody is there: it runs here and says so', done.stderr
 
 
@@ -119,7 +119,8 @@ def large_programs(scratch, lan):
         yield logs.count(f'{80 << 10} KiB from peer') == 1, 'once for a host', logs
         os.truncate(program, (1 << 30) + 1)
         done = run(program, 1, *command[2:], **host)
-        yield 'the program has 1025 MiB: at most 1024 MiB travel' in done.stderr, '1 GiB and a byte do not', done.stderr
+        yield 'the program has 1025 MiB: at most 1024 MiB can be shipped' in done.stderr, \
+            '1 GiB and a byte do not', done.stderr
 
 
 def main():

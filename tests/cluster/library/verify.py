@@ -46,9 +46,9 @@ def as_program(build):
     yield done.returncode == 0 and 'nothing was compared' in done.stderr, 'a peer that is alone says so', done
     for wrong in ('5', '101%', 'nan', '-5%', '5%%', ''):
         done = harness.run(clock, '--px-verify', wrong)
-        yield done.returncode == 2 and 'want a share' in done.stderr, f'"{wrong}" is refused', done
+        yield done.returncode == 2 and 'expected a fraction' in done.stderr, f'"{wrong}" is refused', done
     done = harness.run(build / 'tools/peer-run', '--verify', '20', clock, 'rooms')
-    yield done.returncode == 2 and 'want a share' in done.stderr, 'peer-run refuses such text, too', done
+    yield done.returncode == 2 and 'expected a fraction' in done.stderr, 'peer-run refuses such text, too', done
 
 
 def pure(build):

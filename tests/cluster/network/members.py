@@ -76,7 +76,7 @@ def members(scratch, lan):
         address = first.address
         first.end()
     done = c.run('peer-run', *UTS)
-    yield done.returncode == 0 and 'nobody of the cluster' in done.stderr, 'nobody answers: it runs here and says so', \
+    yield done.returncode == 0 and 'no peer of the cluster' in done.stderr, 'no peer answers: it runs locally', \
         done.stderr
     done = c.run('peer-bench', 'rate', '--calls', 50, '--repeats', 1, '--json', '-')
     yield done.returncode == 0 and 'on this host alone' in done.stderr, 'so does a measurement', done.stderr

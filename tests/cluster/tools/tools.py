@@ -47,7 +47,7 @@ def wrong_inputs(scratch):
         done = run('peerd', '--config', bad_config)
         yield says(done, 2, str(bad_config), words[0].replace('--', ''), words[1]), f'peerd --config: {words[1]}'
     yield says(run('peerd', '--config', scratch / 'none'), 2, 'No such file'), 'peerd --config: no such file'
-    yield says(run('peerd', '--hosts', bad_hosts), 2, 'bad.hosts:3:', 'want an address'), 'peerd --hosts: bad line'
+    yield says(run('peerd', '--hosts', bad_hosts), 2, 'bad.hosts:3:', 'expected an address'), 'peerd --hosts: bad line'
     yield says(run('peerd', '--slots', '0'), 2, '--slots', '1 to 1024'), 'peerd --slots 0'
     yield says(run('peerd', '--nonsense'), 2, '--nonsense', 'no such option'), 'peerd: unknown option'
     yield says(run('peerd', '--slots'), 2, '--slots', 'a value must follow'), 'peerd: missing value'
@@ -96,7 +96,7 @@ def open_address(scratch):
     with Peerd(BUILD, scratch, 'open', '--listen', 'tcp://0.0.0.0:*') as peer:
         yield (peer.end() == 0, ''), 'a peer on every interface'
         told = peer.log.read_text()
-        once = told.count('whoever reaches') == 1 and told.count('warning') == 1
+        once = told.count('anyone who can reach') == 1 and told.count('warning') == 1
         yield (once and '--key FILE' in told, told), 'warns once'
 
 
@@ -106,12 +106,12 @@ def keys(scratch):
         done = run('peerd', '--new-key', path)
         yield (done.returncode == 0 and path.stat().st_mode & 0o777 == 0o600, done.stderr), 'a new key is private'
     kept = key.read_text()
-    yield says(run('peerd', '--new-key', key), 1, str(key), 'is there already'), 'it is not overwritten'
+    yield says(run('peerd', '--new-key', key), 1, str(key), 'already exists'), 'it is not overwritten'
     yield (key.read_text() == kept, ''), 'and stays as it was'
     yield says(run('peerd', '--new-key', '/nowhere/key'), 1, '/nowhere/key', 'cannot be made'), 'nor made nowhere'
     public.write_text(''.join(line for line in kept.splitlines(True) if 'secret-key' not in line))
     for path, words in ((scratch / 'none', ('none', 'No such file')), (MODULE, ('not a CURVE certificate',)),
-                        (public, ('lacks the secret half', '--new-key')), (scratch, ('not a file',))):
+                        (public, ('the secret half of the key is missing', '--new-key')), (scratch, ('not a file',))):
         yield says(run('peerd', '--key', path), 1, *words), f'peerd --key: {words[-1]}'
         yield (run('peer-run', '--key', path, MODULE, 'tree').returncode == 2, ''), 'peer-run refuses it as well'
         done = run('peer-top', '--once', '--join', '127.0.0.1:1', '--key', path)
@@ -142,7 +142,7 @@ def keys(scratch):
         yield (done.returncode == 0 and done.stdout == COUNTS, done.stderr), 'and peer-run --local'
     with Peerd(BUILD, scratch, 'open-keyed', '--listen', 'tcp://0.0.0.0:*', '--key', other) as peer:
         peer.end()
-        yield ('whoever reaches' not in peer.log.read_text(), ''), 'with a key an open address is no matter'
+        yield ('anyone who can reach' not in peer.log.read_text(), ''), 'with a key an open address is no matter'
 
 
 def results_of_peers(address):
