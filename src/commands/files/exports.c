@@ -151,14 +151,14 @@ typedef struct standing {
     bool reads, writes, is_private, is_frozen, is_in_git, is_cache;
 } standing;
 
-static void apply (standing *to, const char *name, uint32_t above, uint32_t own)
+static void apply (standing *to, const char *name, bool is_directory, uint32_t above, uint32_t own)
 {
     bool is_private = *name == '.' && ((above & RULE_HOME) || !strcasecmp (name, ".env"));
     if (is_private) {
         to->is_private = true;
         to->reads = to->writes = false;
     }
-    if (own & RULE_SOFTWARE) {
+    if ((own & RULE_SOFTWARE) && (is_directory || !is_private)) {
         to->is_frozen |= to->is_private || (own & RULE_FROZEN);
         to->writes &= !to->is_frozen;
         to->is_private = false;
@@ -186,7 +186,7 @@ uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
     standing now = {0};
     if (is_of_kernel (path)) /* /dev is on the way to /dev/shm */
         return strcmp (path, "/dev") ? IS_NEVER | IS_BARRED : IS_BARRED;
-    apply (&now, "", 0, own);
+    apply (&now, "", true, 0, own);
     for (char *end; *name; name = end + 1) {
         bool is_last = !*(end = strchrnul (name, '/'));
         *end = '\0';
@@ -198,7 +198,7 @@ uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
         if (is_last && (above & RULE_TAKES_NEW) && !now.writes && !S_ISDIR (mode) &&
             has_named_stem (of, at, name))
             own |= RULE_NAMED;
-        apply (&now, name, above, own);
+        apply (&now, name, !is_last || S_ISDIR (mode), above, own);
         if (is_last)
             break;
         *end = '/';

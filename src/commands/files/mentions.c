@@ -18,13 +18,13 @@ static void add_siblings (exports *to, const char *path, mode_t mode)
 {
     char at[PATH_MAX];
     path_parent (path, at);
-    if (!at[1] || exports_is_system (at))
+    if (S_ISDIR (mode) || !at[1] || exports_is_system (at) ||
+        !(rules_judge (to, path, mode) & ALLOWS_READ))
         return;
     rules_add (to, at, RULE_TAKES_NEW);
     char *name = strrchr (strcpy (at, path), '/') + 1;
     name[1 + strcspn (name + 1, ".")] = '\0';
-    if (!S_ISDIR (mode))
-        rules_add (to, at, RULE_STEM);
+    rules_add (to, at, RULE_STEM);
 }
 
 /* Return false for a file of the host. */
@@ -43,21 +43,24 @@ static bool add_end (exports *to, const way *end, uint32_t by)
     return true;
 }
 
-static bool is_program (const way *end)
+/* A word that names a program does not make it writable. */
+static bool add_as_program (exports *to, const char *spelled, way *end)
 {
-    return !end->is_lost && S_ISREG (end->state.mode) && (end->state.mode & 0111);
+    if (!strchr (spelled, '/') || !way_resolve (end, to, spelled) || !S_ISREG (end->state.mode) ||
+        !(end->state.mode & 0111))
+        return false;
+    prefixes_add_program (to, spelled);
+    return rules_judge (to, end->path, end->state.mode) & ALLOWS_READ;
 }
 
 static void add_path (exports *to, const char *spelled, uint32_t by)
 {
     way on;
     const uint32_t *known = table_find (&to->named, spelled);
+    bool is_named = false;
     if (known && (*known & by))
         return;
-    /* A word that names software does not make it writable. */
-    bool is_named = by == NAMED_BY_WORD && way_resolve (&on, to, spelled) && is_program (&on);
-    if (is_named && strchr (spelled, '/')) {
-        prefixes_add_program (to, spelled);
+    if (by == NAMED_BY_WORD && add_as_program (to, spelled, &on)) {
         is_named = !exports_is_system (on.path);
     } else {
         for (way_begin (&on, to, spelled); way_next (&on, to);) {

@@ -161,16 +161,19 @@ static void add_library (exports *to, const char *path)
 
 static void add_program (exports *to, const char *word, int depth);
 
+/* On some file systems all files are executable, so the first bytes decide. */
 static void add_needs (exports *to, const char *program, int depth)
 {
     char *head = read_file (to, program, &(size_t){HEAD_SIZE}), *rest;
     text libraries = {0};
-    if (head && !strncmp (head, "#!", 2)) {
+    if (head && !strncmp (head, "#!", 2) && add_software (to, program)) {
         head[strcspn (head, "\n")] = '\0';
         for (char *word = strtok_r (head + 2, " \t", &rest); word;
              word = strtok_r (NULL, " \t", &rest))
             add_program (to, word, depth + 1);
-    } else if (head && to == to->job) { /* this starts the loader, which takes milliseconds */
+    } else if (head && !strncmp (head, "\177ELF", 4) && add_software (to, program) &&
+               to == to->job) {
+        /* This starts the loader, which is too slow to do for each command. */
         program_list_libraries (program, &libraries);
     }
     for (const char *library; (library = text_pop (&libraries));)
@@ -196,7 +199,7 @@ static void add_program (exports *to, const char *word, int depth)
         if (!*on.rest && !exports_is_system (path))
             add_prefix_around (to, path, depth);
     }
-    if (add_software (to, on.path))
+    if (!exports_is_system (on.path))
         add_needs (to, on.path, depth);
 }
 
