@@ -34,3 +34,13 @@ if get_option('fuzz')
   executable('fuzz-bundle', 'bundle.c', 'fuzz.c', module_bundle_src,
     include_directories: test_inc, dependencies: base_dep, c_args: fuzz_args + '-w', link_args: fuzz_args)
 endif
+
+# ---- the requests and logs of a worker; compiled once more, so that the fuzzer sees their branches ----
+if get_option('fuzz')
+  fuzz_records_src = []
+  foreach name : ['protocol/records', 'files/commit', 'files/cursor', 'files/exports', 'files/facts', 'files/serve']
+    fuzz_records_src += meson.project_source_root() / 'src/commands' / name + '.c'
+  endforeach
+  executable('fuzz-records', 'records.c', 'fuzz.c', fuzz_records_src, include_directories: test_inc,
+    dependencies: [commands_dep, base_dep, sodium_dep], c_args: fuzz_args + '-w', link_args: fuzz_args)
+endif

@@ -60,6 +60,8 @@ units = {
       'commands_sources.c', 'commands_template.c', 'commands_verdicts.c', 'commands_window.c', '../../src/commands/client/printer.c',
       '../../src/commands/client/queue.c', '../../src/commands/worker/limits.c', '../../src/cli/output.c'],
     'needs': [commands_dep, store_dep, base_dep, jansson_dep]},
+  'commands-exports': {'sources': ['commands_commit.c', 'commands_exports.c', 'commands_tree.c'],
+    'needs': [commands_dep, base_dep], 'timeout': 60},
   'store': {'sources': ['store_cache.c', 'store_journal.c', 'store_profile.c', 'store_limits.c', 'store_records.c',
       'store_results.c', 'store_spill.c', 'store_stock.c'], 'needs': [store_dep, czmq_dep], 'env': stored},
   'flush': {'sources': ['flush.c', '../../src/commands/worker/unpack.c'],
