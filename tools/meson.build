@@ -42,7 +42,7 @@ tree_dep = declare_dependency(link_with: tree, include_directories: include_dire
 
 # ---- commands: programs with many inputs ----
 px_command = shared_module('px_command', px_command_src, '../src/cli/scratch.c', name_prefix: '',
-  include_directories: commands_inc, link_with: commands_shared, dependencies: [store_dep, thread_dep, nettle_dep],
+  include_directories: commands_inc, link_with: commands_shared, dependencies: [store_dep, thread_dep, nettle_dep, fuse_dep, dl_dep],
   gnu_symbol_visibility: 'hidden', install: true, install_dir: libexecdir)
 
 # ---- the web server of peerd ----

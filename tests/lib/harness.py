@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import select
 import shutil
 import shlex
@@ -25,6 +26,9 @@ MARK = 'PX_TEST_MARK'  # inherited by everything that a test starts
 # Profiles of the user who runs the test are not the test's. Peers find OpenCL devices only with_devices ().
 ENVIRONMENT = dict(os.environ, XDG_DATA_HOME='/dev/null', OCL_ICD_VENDORS='/nonexistent', **{MARK: str(os.getpid())})
 ENVIRONMENT.pop('LD_LIBRARY_PATH', None)  # with which the releases' tools would run today's library
+for secret in [name for name in ENVIRONMENT if re.search('(?i)SECRET|PASS|CREDENTIAL|TOKEN|KEY|AUTH|PAT$|_PWD', name) or
+               re.search('://[^/ ]*@', ENVIRONMENT[name])]:
+    del ENVIRONMENT[secret]  # peer-run would warn that it is not sent
 ADDRESSES_MAX = 40  # of a LAN; a host has the one of its number, until it moves
 INSIDE = 'PX_TEST_NETWORK'
 
@@ -226,6 +230,17 @@ def with_devices():
     """The environment of a peer that finds the devices of this host. It loads their drivers for that, which takes more
     processor time than most tests."""
     return {name: value for name, value in ENVIRONMENT.items() if name != 'OCL_ICD_VENDORS'}
+
+
+def has_virtual_root():
+    """Whether this user can mount FUSE in a user namespace, as a remote command needs."""
+    script = 'exec 3<>/dev/fuse && mount -i -t fuse -o fd=3,rootmode=40000,user_id=0,group_id=0 none /tmp'
+    return bool(shutil.which('unshare')) and run('unshare', '-Urm', 'sh', '-c', script).returncode == 0
+
+
+def need_virtual_root():
+    if not has_virtual_root():
+        skip('no virtual root here: it needs user namespaces and /dev/fuse')
 
 
 def without_programs(scratch):

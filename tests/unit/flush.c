@@ -12,8 +12,6 @@
 #include <peerexec/peer.h>
 
 #include "base/file.h"
-#include "commands/protocol/archive.h"
-#include "commands/worker/unpack.h"
 #include "store/records.h"
 #include "store/spill.h"
 #include "store/stock.h"
@@ -110,12 +108,4 @@ Test (flush, a_record_is_not_confirmed)
                   PX_OK);
     cr_expect (pxi_records_flush (records) == PX_ESYSTEM && errno == EDQUOT);
     pxi_records_close (&records);
-}
-
-Test (flush, files_of_commands_are_not_unpacked)
-{
-    const archive_entry entry = {.kind = ARCHIVE_FILE, .mode = 0600, .bytes = "new", .size = 3};
-    cr_expect (!archive_put (AT_FDCWD, path, &entry) && errno == EDQUOT);
-    unlink (path);
-    cr_expect (!unpack_copy (old, path) && errno == EDQUOT);
 }

@@ -16,7 +16,7 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "commands/cc/compiler.h"
-#include "commands/protocol/archive.h"
+#include "commands/protocol/records.h"
 #include "commands/protocol/programs.h"
 #include "commands/protocol/protocol.h"
 #include "cli/executor.h"
@@ -62,7 +62,7 @@ static socklen_t name_socket (const text *arguments, const place_host *host,
     stat (arguments->bytes, &program);
     pxi_format (rest, sizeof rest, "%llu %llu %llu %lld %s %s", (unsigned long long)host->user,
                 (unsigned long long)host->mounts, (unsigned long long)program.st_ino,
-                (long long)archive_time (&program.st_ctim), home ? home : "",
+                (long long)file_state_of (&program).ctime_ns, home ? home : "",
                 settings ? settings : "");
     pxi_digest_parts (
         (const pxi_digest_part[]){{arguments->bytes, arguments->size}, {rest, strlen (rest)}}, 2,
@@ -171,7 +171,7 @@ static int start_here (call *of, bool races)
         if ((of->outputs[i] = pxi_child_fd (pxi_descriptor_memory ("output"))) < 0)
             return errno;
     }
-    if (!program_find (&(program_search){environ, "", 0}, words[0], path) ||
+    if (!program_find (&(program_search){environ, ""}, words[0], path) ||
         setenv (CALL_INSIDE, "1", 1) != 0)
         return errno;
     pxi_child_plan plan = {
@@ -233,27 +233,11 @@ static int take_end (call *of, const pxi_child_death *death)
 
 /* ---- elsewhere -------------------------------------------------------------------------------- */
 
-/* Files have their absolute paths without the first slash. */
-static bool put_files (const char *at, const char *end)
-{
-    archive_entry entry;
-    char path[PATH_MAX];
-    while (archive_next (&at, end, &entry)) {
-        pxi_format (path, sizeof path, "/%s", entry.path);
-        if (!pxi_file_put (path, entry.bytes, entry.size, PXI_FILE_ANEW))
-            return output_complain (path, strerror (errno));
-    }
-    return true;
-}
-
 static int take_result (call *of, const text *file)
 {
     const command_result *result = (const void *)file->bytes;
-    const char *output = (const char *)(result + 1), *errors = output + result->output_size,
-               *files = errors + result->error_size;
+    const char *output = (const char *)(result + 1), *errors = output + result->output_size;
     end_here (of);
-    if (!put_files (files, files + result->files_size))
-        return -1;
     return (pxi_file_write (STDOUT_FILENO, output, result->output_size) &&
             pxi_file_write (STDERR_FILENO, errors, result->error_size)) ||
                    output_complain ("output", strerror (errno))
@@ -354,8 +338,7 @@ int call_compile (const char *const *words, const call_cluster *cluster)
     static const char *const names[] = {CALL_STAYING_VARIABLES, "GCC_COLORS", "GCC_URLS",
                                         "SOURCE_DATE_EPOCH"};
     static origin from;
-    const origin_plan place = {
-        .keeps_folder = true, .names = names, .n_names = sizeof names / sizeof *names};
+    const origin_plan place = {.names = names, .n_names = sizeof names / sizeof *names};
     const call_plan plan = {compiler_compiles (words) ? CALL_COMPILE : CALL_HERE, words, &from,
                             *cluster};
     int status = origin_open (&from, &place) ? call_run (&plan) : -1;

@@ -134,7 +134,7 @@ static const command_result *result_of (const px_outcome *outcome)
     const command_result *result =
         outcome->code == PX_OK && outcome->bytes_size >= sizeof *result ? outcome->bytes : NULL;
     return result && command_result_size (result) == outcome->bytes_size && !result->err &&
-                   !result->large
+                   !(result->flags & (RESULT_LARGE_OUTPUT | RESULT_LARGE_ERRORS))
                ? result
                : NULL;
 }
@@ -310,14 +310,9 @@ static void wait_for_news (dispatcher *by, int listener)
 
 void dispatcher_run (int listener, hosts *with, bool is_alone)
 {
-    dispatcher own = {.hosts = with,
-                      .maker = {.reads = reads_new (with->peer)},
-                      .alone_ns = is_alone ? 0 : px_deadline_ns (ALONE_NS)};
+    dispatcher own = {.hosts = with, .alone_ns = is_alone ? 0 : px_deadline_ns (ALONE_NS)};
     pxi_list_init (&own.clients);
-    if (!own.maker.reads)
-        dispatcher_refuse (listener, strerror (ENOMEM));
-    for (uint64_t end_ns = px_deadline_ns (END_NS), look_ns = 0;
-         own.maker.reads && px_now_ns () < end_ns;) {
+    for (uint64_t end_ns = px_deadline_ns (END_NS), look_ns = 0; px_now_ns () < end_ns;) {
         wait_for_news (&own, listener);
         if (own.n_clients && px_now_ns () >= look_ns) {
             hosts_look (with);
@@ -329,7 +324,6 @@ void dispatcher_run (int listener, hosts *with, bool is_alone)
     }
     close (listener);
     px_peer_close (&with->peer, 0);
-    reads_free (&own.maker.reads);
     toolchain_free_all (&own.maker.toolchains);
     free (own.lines.bytes);
 }

@@ -3,11 +3,10 @@
 #define PXI_COMMANDS_CC_REQUEST_H
 
 #include "commands/cc/call.h"
-#include "commands/cc/reads.h"
+#include "commands/cc/toolchain.h"
 
 /* The dispatcher's knowledge of this host's compilers and their files. */
 typedef struct request_maker {
-    reads *reads;
     toolchain *toolchains;
 } request_maker;
 

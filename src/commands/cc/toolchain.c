@@ -8,7 +8,7 @@
 #include "base/child.h"
 #include "base/descriptor.h"
 #include "base/file.h"
-#include "commands/files/manifest.h"
+#include "commands/protocol/records.h"
 #include "commands/protocol/variables.h"
 
 enum { WORDS_MAX = 256, ANSWER_MS = 10000, SAID_MAX = 1 << 16 };
@@ -91,7 +91,7 @@ const toolchain *toolchain_find (toolchain **known, const program_search *in, co
     text_push (&key, compiler);
     text_push (&key, path);
     text_push (&key, of->language);
-    const manifest_state state = manifest_look (&status);
+    const file_state state = file_state_of (&status);
     text_add (&key, (const char *)&state, sizeof state);
     text_add (&key, of->target.size ? of->target.bytes : "", of->target.size);
     toolchain *found = key.failed ? NULL : *known;

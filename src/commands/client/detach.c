@@ -46,29 +46,19 @@ static void add_strings (text *to, char *const *strings, size_t n)
     free (all.bytes);
 }
 
-static void add_files (text *to, const manifest *files)
+static void add_files (text *to)
 {
-    text items = {0}, paths = {0};
-    for (size_t i = 0; files && i < files->n; i++) {
-        manifest_item item = files->items[i];
-        text_push (&paths, item.path);
-        item.path = NULL;
-        text_add (&items, (const char *)&item, sizeof item);
-    }
-    block_add (to, items.bytes, items.size);
-    block_add (to, paths.bytes, paths.size);
-    to->failed |= items.failed || paths.failed;
-    free (items.bytes);
-    free (paths.bytes);
+    block_add (to, NULL, 0);
+    block_add (to, NULL, 0);
 }
 
 static void add_command (text *to, const struct command *added)
 {
     const inputs *with = &added->item.inputs;
-    block_add (to, &(memo_command){added->item.number, added->manifest.key}, sizeof (memo_command));
+    block_add (to, &(memo_command){added->item.number, 0}, sizeof (memo_command));
     add_strings (to, with->items, with->n);
     block_add (to, with->block, with->block_size);
-    add_files (to, &added->manifest);
+    add_files (to);
 }
 
 bool detach_all (struct run *in, char **options, int n_options)
@@ -85,7 +75,7 @@ bool detach_all (struct run *in, char **options, int n_options)
     add_strings (&memo, in->shape.words, in->settings.fleet.head.n_words);
     add_strings (&memo, &directory, 1);
     add_strings (&memo, in->shape.names->items, in->shape.names->n);
-    add_files (&memo, in->transfer ? transfer_shared (in->transfer) : NULL);
+    add_files (&memo);
     while (!in->failed && memo.size + fleet_collected (in->fleet) <= DETACHED_SIZE_MAX &&
            run_next_item (in, &next.item) == QUEUE_ITEM) {
         loop_send (in, &next);
@@ -101,8 +91,7 @@ bool detach_all (struct run *in, char **options, int n_options)
 /* ---- reading ---------------------------------------------------------------------------------- */
 
 typedef struct kept_command {
-    queue_item item; /* its inputs are the queue's, once that is filled */
-    manifest files;
+    queue_item item;    /* its inputs are the queue's, once that is filled */
     const char *result; /* in the job's result; NULL = none */
     uint64_t result_size;
     bool was_attached,
@@ -112,7 +101,6 @@ typedef struct kept_command {
 struct kept {
     memo_head head;
     inputs options, words, directory, names;
-    manifest shared;
     kept_command *commands; /* by number */
     size_t n;
     int list;                /* in the cache; -1 = there is none */
@@ -146,21 +134,10 @@ static bool read_strings (reader *from, inputs *to)
     return to->items && to->n == n;
 }
 
-static bool read_files (reader *from, manifest *to)
+static bool read_files (reader *from)
 {
     uint64_t size;
-    inputs paths = {0};
-    const char *items = block_next (&from->at, from->end, &size);
-    bool is_whole = items && read_strings (from, &paths) && size == paths.n * sizeof *to->items &&
-                    (to->items = malloc (size + 1));
-    for (size_t i = 0; is_whole && i < paths.n && (is_whole = path_is_short (paths.items[i]));
-         i++) {
-        memcpy (&to->items[i], items + i * sizeof *to->items, sizeof *to->items);
-        to->items[to->n++].path = paths.items[i];
-        paths.items[i] = NULL;
-    }
-    inputs_free (&paths);
-    return is_whole;
+    return block_next (&from->at, from->end, &size) && block_next (&from->at, from->end, &size);
 }
 
 static bool read_command (reader *from, struct kept *to)
@@ -175,12 +152,12 @@ static bool read_command (reader *from, struct kept *to)
         head.number <= (to->n ? all[to->n - 1].item.number : 0))
         return false;
     kept_command *read = &all[to->n++];
-    *read = (kept_command){.item = {.number = head.number}, .files = {.key = head.key}};
+    *read = (kept_command){.item = {.number = head.number}};
     inputs *with = &read->item.inputs;
     const char *block = read_strings (from, with) ? block_next (&from->at, from->end, &size) : NULL;
     if (block && size && (with->block = malloc (size)))
         memcpy (with->block, block, with->block_size = size);
-    return block && with->block_size == size && read_files (from, &read->files);
+    return block && with->block_size == size && read_files (from);
 }
 
 static bool read_result (reader *from, struct kept *to)
@@ -207,7 +184,7 @@ static bool read_all (reader from, struct kept *to)
     bool is_whole = bytes && read_struct (&memo, &to->head, sizeof to->head) &&
                     read_strings (&memo, &to->options) && read_strings (&memo, &to->words) &&
                     read_strings (&memo, &to->directory) && to->directory.n == 1 && to->options.n &&
-                    read_strings (&memo, &to->names) && read_files (&memo, &to->shared);
+                    read_strings (&memo, &to->names) && read_files (&memo);
     while (is_whole && memo.at < memo.end)
         is_whole = read_command (&memo, to);
     while (is_whole && from.at < from.end)
@@ -281,13 +258,11 @@ void kept_close (struct kept **of)
         return;
     for (size_t i = 0; i < closed->n; i++) {
         inputs_free (&closed->commands[i].item.inputs);
-        manifest_free (&closed->commands[i].files);
     }
     inputs_free (&closed->options);
     inputs_free (&closed->words);
     inputs_free (&closed->directory);
     inputs_free (&closed->names);
-    manifest_free (&closed->shared);
     pxi_descriptor_close (closed->list);
     free (closed->commands);
     free (closed);
@@ -336,14 +311,7 @@ bool kept_take (struct kept *of, struct command *command, fleet_end *ended)
         return false;
     *ended = fleet_end_of (memcpy (result, found->result, found->result_size));
     command->was_attached = found->was_attached;
-    command->manifest = found->files;
-    found->files = (manifest){0};
     return true;
-}
-
-const manifest *kept_shared (const struct kept *of)
-{
-    return &of->shared;
 }
 
 /* A command that has failed here, too, is told again as the cluster has kept it. */

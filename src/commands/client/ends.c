@@ -14,6 +14,8 @@
 #define LATE "ended by --timeout"
 #define AGAIN_NS UINT64_C (60000000000) /* a command that has run for longer is not tried here */
 
+enum { CONFLICTS_MAX = 100 /* of a command that cannot run locally */ };
+
 /* ---- output ----------------------------------------------------------------------------------- */
 
 void ends_print (struct run *in)
@@ -47,8 +49,7 @@ static void keep_output (struct run *in, const struct command *ended, fleet_end 
 static const char *name_of_host (const struct run *in, const struct command *command,
                                  const command_result *result)
 {
-    return !result || command->is_here || fleet_is_here (in->fleet, result->peer) ? ":"
-                                                                                  : result->peer;
+    return !result || fleet_is_here (in->fleet, result->peer) ? ":" : result->peer;
 }
 
 static void write_log (struct run *in, const struct command *ended, const control_death *death,
@@ -91,73 +92,83 @@ static void tell_failure (struct run *in, const struct command *failed, uint32_t
     free (command);
 }
 
-static void tell_conflict (struct run *in, const struct command *failed, uint32_t slot,
-                           const writeback_fault *fault, const char *rejects)
+/* Start a command again in a lane. Its end stays, in case that no host fits the lane. */
+static void start_in (struct command *command, int lane, const fleet_end *ended)
 {
-    text why = {0};
-    inplace_explain (fault, &why);
-    text_add (&why, "; what came back is in ", strlen ("; what came back is in "));
-    shell_print (&why, rejects + strlen (in->origin.home) + 1);
-    if (!why.failed)
-        tell_failure (in, failed, slot, why.bytes, why.size);
-    free (why.bytes);
+    command->lane = lane;
+    command->before = *ended;
+    command->was_kept = command->is_kept;
 }
 
-static bool take_no_file (const void *from, const px_file *file, const char *path, char *why)
+/* After a conflict, a command runs once more on any host, and then on this one; after an abort, on this one at once. Return
+ * false if it cannot. */
+static bool run_again (struct run *in, struct command *command, fleet_end *ended)
 {
-    snprintf (why, PX_WHY_SIZE, "%.300s: the cluster has not kept it", path);
-    return false;
+    bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;
+    if (in->settings.fleet.head.once || !run_open_fleet (in))
+        return false;
+    int lane = is_conflict && !command->n_conflicts++ ? 0 : fleet_lane (in->fleet, NULL);
+    if (!lane && (!is_conflict || command->n_conflicts > CONFLICTS_MAX))
+        return false;
+    if (lane) {
+        sharing_note_abort (&in->sharing, &ended->verdict);
+        start_in (command, lane, ended);
+    } else {
+        free (ended->memory);
+    }
+    command->was_sent_home = lane != 0;
+    control_redo (in->control, command->item.number);
+    return true;
 }
 
-/* Put the files of an end at their places, as transfer_end () does. */
-static writeback_answer put_files (struct run *in, const struct command *command,
-                                   const fleet_end *ended, writeback_fault *fault,
-                                   const char *rejects)
+static void tell_uncommitted (struct run *in, const struct command *failed, const fleet_end *ended)
 {
-    if (!command->is_kept)
-        return transfer_end (in->transfer, &command->manifest, ended, fault, rejects);
-    const writeback back = {.scope = {in->origin.home, &command->manifest, kept_shared (in->kept)},
-                            .start_ns = ended->result->start_ns,
-                            .take_file = take_no_file,
-                            .rejects = rejects};
-    writeback_answer answer = writeback_run (&back, ended->files, ended->result->files_size, fault);
-    if (answer == WRITEBACK_FAILED)
-        output_complain ("files", fault->why);
-    return answer;
+    char why[PX_WHY_SIZE + PX_NAME_SIZE_MAX];
+    const fleet_plan *plan = &in->settings.fleet;
+    pxi_format (why, sizeof why, "%s%s", ended->verdict.why,
+                ended->verdict.answer == COMMIT_FAILED ? ""
+                : plan->head.once ? "; without --once, it would run again locally"
+                : plan->not_here  ? "; without --not-here, it would run locally"
+                                  : "; it would run locally if this host matched --need");
+    tell_failure (in, failed, ended->result->slot, why, strlen (why));
 }
 
-/* Put files at their places that came back with a command whose end counts, or that has saved its work when it was told
- * to end. False: it has to run here, since it would have done something else. */
-static bool take_files (struct run *in, const struct command *command, const fleet_end *ended,
+/* Commit the files of a command, also if it has failed or was interrupted: in place they would be there, too. Return
+ * false if it runs again instead. */
+static bool take_files (struct run *in, struct command *command, fleet_end *ended,
                         control_death *death)
 {
-    char path[PATH_MAX];
-    writeback_fault fault;
     const command_result *result = ended->result;
-    bool has_run = result && result->err == PX_OK;
-    if (in->here.fleet && !command->is_here && result && !has_run && !in->cancel_ns)
-        return false; /* its files may have changed before they had travelled */
-    if (!has_run || !result->files_size || command->is_here || command->was_attached)
+    if (!result || result->err != PX_OK || command->was_attached)
         return true;
-    bool has_saved = in->cancel_ns && result->was_ended && !result->signal;
-    if (!has_saved && !control_counts (in->control, command->item.number, death))
+    fleet_commit (in->fleet, ended);
+    commit_answer answer = ended->verdict.answer;
+    if (answer == COMMIT_DONE && (result->flags & RESULT_HAD_ROOT))
+        sharing_note_commit (&in->sharing);
+    if (answer == COMMIT_DONE)
         return true;
-    const char *rejects = inplace_is_sure (&in->here) && !has_saved
-                              ? NULL
-                              : transfer_rejects (in->origin.home, command->item.number, path);
-    writeback_answer answer = put_files (in, command, ended, &fault, rejects);
-    if (answer == WRITEBACK_CONFLICT && !has_saved && run_open_fleet (in) &&
-        inplace_open (&in->here, in->fleet, &fault, &command->item.inputs)) {
-        if (rejects)
-            transfer_remove_rejects (rejects);
+    if (answer != COMMIT_FAILED && !in->cancel_ns && !result->fault &&
+        run_again (in, command, ended))
         return false;
-    }
-    if (answer == WRITEBACK_CONFLICT && rejects)
-        tell_conflict (in, command, result->slot, &fault, rejects);
-    in->failed |= answer == WRITEBACK_FAILED;
-    if (answer != WRITEBACK_DONE)
-        *death = (control_death){.exit_code = EXIT_OTHER, .is_last = true};
+    if (!result->fault)
+        tell_uncommitted (in, command, ended);
+    in->failed |= answer == COMMIT_FAILED;
+    *death = (control_death){.exit_code = EXIT_OTHER, .is_last = true};
     return true;
+}
+
+/* Outputs may wait long for their turn, and need less memory without the log, which comes after them. */
+static void forget_files (fleet_end *of)
+{
+    size_t size = of->result ? (size_t)(of->files - (char *)of->memory) : 0;
+    char *smaller = size && of->result->files_size ? realloc (of->memory, size) : NULL;
+    if (!smaller)
+        return;
+    of->memory = smaller;
+    of->result = (const command_result *)(void *)smaller;
+    of->output = smaller + sizeof *of->result;
+    of->errors = of->output + of->result->output_size;
+    of->files = smaller + size;
 }
 
 static void tell_memory (struct run *in, const struct command *killed, const command_result *result)
@@ -173,8 +184,8 @@ static void tell_memory (struct run *in, const struct command *killed, const com
 static void settle (struct run *in, struct command *command, fleet_end *ended,
                     const control_death *death)
 {
-    in->here.n += command->is_here;
-    transfer_forget (ended);
+    in->sharing.n_local += command->was_sent_home;
+    forget_files (ended);
     const command_result *result = ended->result;
     report_end (in->report, name_of_host (in, command, result), result ? result->run_ns : 0,
                 death->exit_code || death->signal);
@@ -199,11 +210,14 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
 /* Return what the host is at fault for, and write why. A program that it lacks counts if it can start here. */
 static command_fault read_fault (const fleet_end *ended, char why[LIMITS_WHY_SIZE])
 {
+    char real[PATH_MAX];
     command_fault fault = ended->result->fault;
     const char *at = ended->note, *end = at + ended->result->note_size;
     while (fault == FAULT_LACKS && at < end && at + strlen (at) + 1 < end) {
         const char *lack = at + strlen (at) + 1;
-        if (program_can_start (&(program_search){environ, "", 0}, at, true, why)) {
+        const program_search here = {environ, ""};
+        if (program_can_start (&here, at, true, why) &&
+            (!(ended->result->flags & RESULT_HAD_ROOT) || program_is_of_host (&here, at, real))) {
             pxi_format (why, LIMITS_WHY_SIZE, COMMAND_LACKS "%s", lack);
             return FAULT_SURE;
         }
@@ -215,16 +229,6 @@ static command_fault read_fault (const fleet_end *ended, char why[LIMITS_WHY_SIZ
     else
         causes_last_words (ended->result, why);
     return is_hosts ? fault : FAULT_NONE;
-}
-
-/* Start a command again in a lane. Its end stays, in case that no host fits the lane. */
-static void start_in (struct command *command, int lane, const fleet_end *ended)
-{
-    command->lane = lane;
-    command->before = *ended;
-    command->manifest_before = command->manifest;
-    command->was_kept = command->is_kept;
-    command->manifest = (manifest){0};
 }
 
 static bool may_start_again (const struct run *in, const struct command *command,
@@ -271,6 +275,11 @@ static int lane_for_trial (struct run *in, const struct command *command,
     return run_open_fleet (in) ? fleet_lane (in->fleet, NULL) : 0;
 }
 
+static bool is_aborted (const fleet_end *ended)
+{
+    return (ended->result->flags & RESULT_IS_ABORTED) || ended->verdict.answer != COMMIT_DONE;
+}
+
 /* Return true if the end of a command on another host does not count, or not yet. */
 static bool doubt (struct run *in, struct command *command, fleet_end *ended)
 {
@@ -278,7 +287,7 @@ static bool doubt (struct run *in, struct command *command, fleet_end *ended)
     const command_result *result = ended->result;
     if (result->fault == FAULT_HUNGRY || result->fault == FAULT_CROWDED)
         return move_hungry (in, command, ended);
-    if (result->is_like_here || result->was_ended)
+    if (result->is_like_here || result->was_ended || (is_aborted (ended) && !result->fault))
         return false;
     verdict_host *host = verdicts_host (&in->verdicts, result->peer);
     if (host && !result->fault && *ended->note)
@@ -308,15 +317,12 @@ static bool doubt (struct run *in, struct command *command, fleet_end *ended)
 
 /* ---- all ends --------------------------------------------------------------------------------- */
 
-/* The command has not started, since its host is over a limit, has no room for it, or wants software. */
+/* The command has not started, since its host is over a limit or has no room for it, or since it is not its turn. */
 static void take_back (struct run *in, const struct command *command, fleet_end *unstarted)
 {
     char why[LIMITS_WHY_SIZE];
     const char *host = name_of_host (in, command, unstarted->result);
     snprintf (why, sizeof why, "%.*s", (int)unstarted->result->error_size, unstarted->errors);
-    if (unstarted->result->note_size)
-        software_offer (&in->software, fleet_peer (in->fleet), unstarted->note,
-                        unstarted->result->note_size);
     if (*why) {
         report_limit (in->report, host, why);
         snprintf (in->limit, sizeof in->limit, "%.*s: %s", PX_NAME_SIZE_MAX,
@@ -344,7 +350,6 @@ static bool leave_lane (struct run *in, struct command *command, int status)
 static void forget_before (struct command *command)
 {
     free (command->before.memory);
-    manifest_free (&command->manifest_before);
     command->before = (fleet_end){0};
 }
 
@@ -354,7 +359,6 @@ void ends_forget (struct command *command)
         free (command->held.memory);
     forget_before (command);
     inputs_free (&command->item.inputs);
-    manifest_free (&command->manifest);
     free (command->live.bytes[0].bytes);
     free (command->live.bytes[1].bytes);
     *command = (struct command){0};
@@ -364,11 +368,8 @@ static void count (struct run *in, struct command *command, fleet_end *ended)
 {
     control_death death = death_of (ended->result);
     death.is_last |= command->is_kept; /* the cluster has made its tries */
-    if (!take_files (in, command, ended, &death)) {
-        control_redo (in->control, command->item.number);
-        free (ended->memory);
+    if (!take_files (in, command, ended, &death))
         return;
-    }
     in->limited_ns = 0;
     uint64_t run_ns = ended->result ? ended->result->run_ns : 0;
     control_end_kind kind =
@@ -383,6 +384,7 @@ static void count (struct run *in, struct command *command, fleet_end *ended)
         free (ended->memory);
     if (kind == CONTROL_REPEATS)
         return;
+    fleet_forget (in->fleet, command->serial);
     ends_forget (command);
     ends_print (in);
 }
@@ -392,7 +394,7 @@ static void release_all (struct run *in)
     EACH_COMMAND (at, in)
     {
         fleet_end ended = at->held;
-        if (!at->is_held)
+        if (!at->is_held || at->is_early)
             continue;
         at->is_held = false;
         ends_take (in, at, &ended);
@@ -406,19 +408,13 @@ void ends_take (struct run *in, struct command *command, fleet_end *ended)
         take_back (in, command, ended);
         return;
     }
-    /* the command that runs here can be writing to the same files */
-    if (in->runs_here && !command->is_here && result && result->files_size) {
-        command->held = *ended;
-        command->is_held = true;
-        return;
-    }
     bool has_run = result && result->err == PX_OK;
     bool was_trial = leave_lane (
         in, command,
         has_run && !in->cancel_ns ? command_status (result->exit_code, result->signal) : -1);
     forget_before (command);
     command->is_announced = command->has_moved = false;
-    if (!has_run || command->is_here || in->cancel_ns || !doubt (in, command, ended))
+    if (!has_run || in->cancel_ns || !doubt (in, command, ended))
         count (in, command, ended);
     if (was_trial)
         release_all (in);
@@ -429,13 +425,18 @@ static void take_refused (struct run *in, int lane)
 {
     EACH_COMMAND (at, in)
     {
-        if (!at->item.number || at->lane != lane || at->is_here || at->is_held)
+        if (!at->item.number || at->lane != lane || at->is_held)
             continue;
         fleet_end before = at->before;
         leave_lane (in, at, -1);
-        manifest_free (&at->manifest);
-        at->manifest = at->manifest_before;
-        at->manifest_before = (manifest){0};
+        at->was_sent_home = false;
+        if (!before.result) { /* it went there without a remote attempt */
+            if (at->is_away)
+                control_return (in->control, at->item.number);
+            at->is_away = false;
+            continue;
+        }
+        at->is_away = false;
         at->before = (fleet_end){0};
         at->is_kept = at->was_kept;
         control_revive (in->control, at->item.number);
@@ -444,7 +445,7 @@ static void take_refused (struct run *in, int lane)
     release_all (in);
 }
 
-void ends_take_next (struct run *in, const fleet_end *ended, bool is_here)
+void ends_take_next (struct run *in, const fleet_end *ended)
 {
     fleet_end next = *ended;
     struct command *command = NULL;
@@ -454,30 +455,64 @@ void ends_take_next (struct run *in, const fleet_end *ended, bool is_here)
     }
     EACH_COMMAND (at, in)
     {
-        if (at->item.number && at->serial == ended->serial && at->is_here == is_here &&
-            !at->is_kept)
+        if (at->is_away && at->serial == ended->serial)
             command = at;
     }
-    if (command == in->runs_here)
-        in->runs_here = NULL;
-    if (command)
-        ends_take (in, command, &next);
-    else
+    if (!command) {
         free (next.memory);
-    if (is_here)
-        release_all (in);
+        return;
+    }
+    command->is_away = false;
+    command->is_held = command->is_early = in->sharing.is_ordered;
+    if (command->is_held)
+        command->held = next;
+    else
+        ends_take (in, command, &next);
+}
+
+/* Return true if an end was taken. After --halt or an interrupt, a serial loop would not have started the later commands. One
+ * that was given back starts again when the turn has moved on. */
+static bool take_due (struct run *in)
+{
+    uint64_t before = in->turn;
+    bool halts = control_halts (in->control), has_taken = false;
+    in->turn = halts ? in->turn : loop_first (in);
+    EACH_COMMAND (at, in)
+    {
+        fleet_end ended = at->held;
+        bool is_due = at->item.number == in->turn;
+        if (!at->is_early ||
+            (!is_due && !halts && (in->turn == before || ended.result->err != PX_EAGAIN)))
+            continue;
+        at->is_held = at->is_early = false;
+        has_taken = true;
+        if (is_due || !halts) {
+            ends_take (in, at, &ended);
+        } else {
+            control_return (in->control, at->item.number);
+            free (ended.memory);
+        }
+    }
+    return has_taken;
+}
+
+void ends_take_due (struct run *in)
+{
+    while (in->sharing.is_ordered && take_due (in))
+        continue;
 }
 
 void ends_take_all (struct run *in)
 {
     in->failed |= !in->cancel_ns;
-    in->runs_here = NULL;
+    in->cancel_ns = in->cancel_ns ? in->cancel_ns : px_now_ns (); /* nothing runs again */
     control_no_more (in->control);
     EACH_COMMAND (at, in)
     {
         fleet_end ended = at->is_held ? at->held : (fleet_end){0};
-        at->is_held = false;
-        if (at->item.number && !in->has_no_hosts)
+        bool is_dropped = at->is_early || !(at->is_held || at->is_away);
+        at->is_held = at->is_early = at->is_away = false;
+        if (at->item.number && !in->has_no_hosts && !is_dropped)
             count (in, at, &ended);
         else
             free (ended.memory);

@@ -60,10 +60,12 @@ struct fleet {
     struct local_cluster local;
     px_peer *submitter;  /* it has the jobs */
     px_peer *local_peer; /* it has the slots of this host; NULL = none */
+    desk *desk;          /* NULL = none */
     text input;          /* of each root */
     lane lanes[LANES_MAX];
-    int n_lanes;
-    text waiting; /* requests that leave together */
+    int n_lanes, local_lane;
+    text waiting;      /* requests that leave together, */
+    lane *waiting_for; /* in this lane */
     uint32_t n_waiting, batch;
     text collected;       /* pieces of a detached job */
     watch_t watch;        /* of its submission */
@@ -144,8 +146,8 @@ static bool open_submitter (fleet *of, const fleet_plan *plan, const char *modul
     options.log_context = &of->plan;
     /* A host gives back a command for which it has no room. As the result of a repeat, that would end the first run. */
     const command_plan *head = &plan->head;
-    options.speculation = head->cpus < 2 && !head->memory && !head->limits.memory &&
-                          !head->limits.load && !head->limits.load_percent;
+    options.speculation = !fleet_is_alone (plan) && head->cpus < 2 && !head->memory &&
+                          !head->limits.memory && !head->limits.load && !head->limits.load_percent;
     options.busy_file = "/"; /* always there: commands of others would keep the root waiting */
     of->submitter = open_peer (&options, plan, module);
     return of->submitter != NULL;
@@ -182,8 +184,9 @@ static bool knows_other_host (fleet *of)
     return n > 0;
 }
 
-/* Peers that the user has started for this run, or names by addresses of loopback, stand in for other hosts as long as
- * there are none. */
+/* The slots of this process are those of this host, so its peerd runs no commands, unless only that may match --need. Peers
+ * that the user has started for this run, or names by addresses of loopback, stand in for other hosts as long as there are
+ * none. */
 static bool spares_host (fleet *of, const fleet_plan *plan)
 {
     bool stand_in = plan->n_local || plan->join;
@@ -192,7 +195,8 @@ static bool spares_host (fleet *of, const fleet_plan *plan)
         stand_in = stand_in && (!strncmp (host, "127.", 4) || !strncmp (host, "localhost", 9) ||
                                 !strncmp (host, "[::1]", 5) || !strncmp (*address, "ipc:", 4));
     }
-    return plan->not_here && (!stand_in || knows_other_host (of));
+    return (plan->not_here || (of->local_peer && !plan->need)) &&
+           (!stand_in || knows_other_host (of));
 }
 
 static bool open_peers (fleet *of, const fleet_plan *plan)
@@ -226,6 +230,8 @@ static void make_input (fleet *of)
     const fleet_plan *plan = &of->plan;
     command_plan head = plan->head;
     head.spares_host = spares_host (of, plan);
+    head.has_desk = of->desk != NULL;
+    head.has_fallback = of->local_peer && !head.once;
     snprintf (head.own_peer, sizeof head.own_peer, "%s",
               of->local_peer ? px_peer_name (of->local_peer) : "");
     if (getrandom (&head.nonce, sizeof head.nonce, GRND_NONBLOCK) != sizeof head.nonce)
@@ -253,6 +259,7 @@ static px_err submit (lane *to, px_job_options *options, const text *input, char
     all.n_numbers = n;
     all.output = plan->output;
     all.output_context = plan->output_context;
+    all.question_context = to->in->desk;
     all.why = why;
     return input->failed
                ? PX_ENOMEM
@@ -267,8 +274,7 @@ static void tell_why (const fleet *of)
     char why[4096];
     px_job *job = of->lanes[0].job;
     const char *need = of->plan.need;
-    if (px_job_wait (job, 0, &outcome) != PX_OK || outcome.code == PX_OK || of->is_cancelled ||
-        of->plan.is_quiet)
+    if (px_job_wait (job, 0, &outcome) != PX_OK || outcome.code == PX_OK || of->is_cancelled)
         return;
     if (outcome.code == PX_ENOBODY) {
         size_t size = px_job_bystanders_print (job, why, sizeof why);
@@ -302,9 +308,10 @@ static void tell (const lane *to, const void *bytes, size_t size)
         output_complain ("inputs", px_err_text (err));
 }
 
-static void send_waiting (fleet *of, lane *to)
+static void send_waiting (fleet *of)
 {
     text *piece = &of->waiting;
+    lane *to = of->waiting_for;
     of->collected.failed |= piece->failed;
     if (of->plan.head.is_detached)
         block_add (&of->collected, piece->bytes, piece->size);
@@ -331,6 +338,9 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
     text *piece = &of->waiting;
     lane *to = &of->lanes[begun->lane];
     command_server server = (command_server)of->plan.head.server;
+    if (of->n_waiting && of->waiting_for != to)
+        send_waiting (of);
+    of->waiting_for = to;
     if (!of->n_waiting)
         add_head (piece, begun->notes);
     size_t at = piece->size + sizeof (command_request);
@@ -340,6 +350,11 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
                                .timeout_ns = begun->timeout_ns,
                                .block_size = begun->inputs->block_size,
                                .files_size = begun->files_size};
+    const desk_ticket ticket = {request.serial,   begun->number,
+                                of->plan.exports, of->plan.earlier,
+                                begun->names,     begun->lane && begun->lane == of->local_lane};
+    if (of->desk && !of->n_waiting && !desk_add (of->desk, &ticket))
+        fail ("inputs");
     text_add (piece, (const char *)&request, sizeof request);
     add_inputs (piece, begun->inputs, server);
     if (server && !piece->failed) {
@@ -348,11 +363,10 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
     }
     text_add (piece, begun->files ? begun->files : "", begun->files_size);
     if (++of->n_waiting >= of->batch)
-        send_waiting (of, to);
+        send_waiting (of);
     return request.serial;
 }
 
-/* Programs that stay have no lane but the first. */
 void fleet_batch (fleet *of, uint32_t n)
 {
     of->batch = !of->plan.head.server ? 1 : n < COMMAND_BATCH_MAX ? n : COMMAND_BATCH_MAX;
@@ -433,24 +447,78 @@ static void add_end (fleet *to, const fleet_end *added)
     pthread_mutex_unlock (&to->lock);
 }
 
-static void add_results (const lane *from, const char *at, const char *end)
+/* The requests of a persistent worker's piece share one log, which comes with the last result. */
+static desk_verdict commit_piece (fleet *by, px_job *job, uint64_t serial, const char *at,
+                                  const char *end)
+{
+    desk_verdict found = {.answer = COMMIT_DONE};
+    for (command_result told; outputs_next (at, end, &told); at += command_result_size (&told)) {
+        if (told.files_size)
+            desk_commit (by->desk, serial, at + sizeof told + told.output_size + told.error_size,
+                         told.files_size, told.flags & RESULT_LARGE_FILES, job, &found);
+    }
+    return found;
+}
+
+/* `verdict` is that of a persistent worker's piece; NULL = there is none. */
+static void add_results (const lane *from, const char *at, const char *end,
+                         const desk_verdict *verdict)
 {
     fleet *to = from->in;
-    for (command_result told; at < end; at += command_result_size (&told)) {
-        memcpy (&told, at, sizeof told);
+    for (command_result told; outputs_next (at, end, &told) && !(told.flags & RESULT_IS_RECEIPT);
+         at += command_result_size (&told)) {
         /* If all requests of a piece have failed, nobody misses those that it did not have. */
         bool is_piece = to->plan.head.server && !told.slot;
         told.serial *= is_piece ? COMMAND_BATCH_MAX : 1;
         told.serial |= (uint64_t)(from - to->lanes) << COMMAND_LANE_SHIFT;
+        if (to->desk && to->plan.head.server)
+            desk_remove (to->desk, told.serial);
         for (uint32_t i = 0; i < (is_piece ? COMMAND_BATCH_MAX : 1); i++, told.serial++) {
             command_result *result = outputs_receive (from->job, &told, at + sizeof told);
             if (!result)
                 fail ("output");
             fleet_end added = fleet_end_of (result);
             added.job = from->job;
+            added.is_decided = verdict != NULL;
+            if (verdict)
+                added.verdict = *verdict;
             add_end (to, &added);
         }
     }
+}
+
+/* On a thread of the desk. A persistent worker waits for the verdict, so its log is committed at once. */
+static bool take_finished (void *context, uint64_t serial, const void *results, size_t size)
+{
+    fleet *of = context;
+    const lane *from = &of->lanes[serial >> COMMAND_LANE_SHIFT];
+    const char *at = results, *end = at + size;
+    desk_verdict verdict = {.answer = COMMIT_DONE};
+    if (of->plan.head.server)
+        verdict = commit_piece (of, from->job, serial, at, end);
+    add_results (from, at, end, of->plan.head.server ? &verdict : NULL);
+    return verdict.answer == COMMIT_DONE;
+}
+
+void fleet_commit (fleet *of, fleet_end *ended)
+{
+    const command_result *result = ended->result;
+    if (!ended->is_decided && result->files_size && of && of->desk)
+        desk_commit (of->desk, ended->serial, ended->files, result->files_size,
+                     result->flags & RESULT_LARGE_FILES, ended->job, &ended->verdict);
+    ended->is_decided = true;
+}
+
+void fleet_forget (fleet *of, uint64_t serial)
+{
+    if (of && of->desk && !of->plan.head.server)
+        desk_remove (of->desk, serial);
+}
+
+void fleet_turn (fleet *of, uint64_t number)
+{
+    if (of && of->desk)
+        desk_tick (of->desk, number);
 }
 
 /* The root may wait until this process has heard it, while this process tells it something. So a thread hears. No more
@@ -462,9 +530,7 @@ static void *hear_all (void *context)
     const void *bytes;
     size_t size;
     while (px_job_hear (own->job, PX_FOREVER, &bytes, &size) == PX_OK) {
-        add_results (own, bytes, (const char *)bytes + size);
-        if (of->plan.wakes)
-            fleet_wake (of->plan.wakes);
+        add_results (own, bytes, (const char *)bytes + size, NULL);
     }
     pthread_mutex_lock (&of->lock);
     own->is_over = true;
@@ -472,8 +538,6 @@ static void *hear_all (void *context)
     pthread_mutex_unlock (&of->lock);
     if (own != of->lanes)
         add_end (of, &(fleet_end){.refused_lane = (int)(own - of->lanes)});
-    if (of->plan.wakes)
-        fleet_wake (of->plan.wakes);
     return NULL;
 }
 
@@ -507,6 +571,7 @@ int fleet_lane (fleet *of, const char *need)
         i++;
     if (i == of->n_lanes && (i == LANES_MAX || open_lane (of, own, why) != PX_OK))
         return 0;
+    of->local_lane = need ? of->local_lane : i;
     pthread_mutex_lock (&of->lock);
     bool is_over = of->lanes[i].is_over;
     pthread_mutex_unlock (&of->lock);
@@ -530,7 +595,7 @@ bool fleet_wait (fleet *of, uint64_t until_ns, fleet_end *end)
     pthread_mutex_lock (&of->lock);
     if (!of->first && of->n_waiting) {
         pthread_mutex_unlock (&of->lock);
-        send_waiting (of, of->lanes);
+        send_waiting (of);
         pthread_mutex_lock (&of->lock);
     }
     while (!of->first && !of->lanes[0].is_over && !of->woken && in_time)
@@ -565,6 +630,14 @@ static bool begin (fleet *made)
     if (!open_peers (made, plan) ||
         (plan->prepare && !plan->prepare (plan->context, made->submitter, plan)))
         return false;
+    const desk_plan answers = {made->submitter,
+                               take_finished,
+                               made,
+                               made->local_peer ? px_peer_name (made->local_peer) : NULL,
+                               made->local_peer ? plan->slots : 0,
+                               plan->is_ordered};
+    if (plan->exports && !plan->head.is_detached && !(made->desk = desk_open (&answers)))
+        return output_complain ("threads", strerror (errno));
     make_input (made);
     px_err err = plan->head.is_detached ? PX_OK : open_lane (made, "", why);
     return err == PX_OK || output_complain ("command", why[0] ? why : px_err_text (err));
@@ -594,8 +667,10 @@ void fleet_close (fleet **of)
     for (int i = 0; i < closed->n_lanes; i++) {
         if (closed->lanes[i].hears)
             pthread_join (closed->lanes[i].hearer, NULL);
-        px_job_free (&closed->lanes[i].job);
     }
+    desk_close (&closed->desk);
+    for (int i = 0; i < closed->n_lanes; i++)
+        px_job_free (&closed->lanes[i].job);
     for (struct heard *heard; (heard = closed->first);) {
         closed->first = heard->next;
         free (heard->end.memory);
@@ -617,10 +692,14 @@ px_peer *fleet_peer (const fleet *of)
     return of->submitter;
 }
 
+static bool is_spared (const fleet *of, const px_peer_other *peer)
+{
+    return peer->same_host && of->plan.head.spares_host && !fleet_is_here (of, peer->name);
+}
+
 static bool may_run (const fleet *of, const px_peer_other *peer)
 {
-    return !peer->unresponsive && !(peer->same_host && of->plan.head.spares_host) &&
-           !peer->foreign_guest;
+    return !peer->unresponsive && !is_spared (of, peer) && !peer->foreign_guest;
 }
 
 uint32_t fleet_slots (fleet *of)
@@ -644,9 +723,8 @@ bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char
 {
     size_t n;
     const px_peer_other *others = others_of (of, &n);
-    while (n &&
-           (others[n - 1].foreign_guest || (others[n - 1].same_host && of->plan.head.spares_host) ||
-            is_out (context, others[n - 1].name)))
+    while (n && (others[n - 1].foreign_guest || is_spared (of, &others[n - 1]) ||
+                 is_out (context, others[n - 1].name)))
         n--;
     return n > 0;
 }
@@ -666,11 +744,6 @@ bool fleet_runs (const fleet *of)
            !progress.attempts_away)
         i++;
     return i < of->n_lanes;
-}
-
-bool fleet_take_file (const void *job, const px_file *file, const char *path, char *why)
-{
-    return px_job_take_file ((px_job *)(uintptr_t)job, file, path, why) == PX_OK;
 }
 
 void fleet_cancel (fleet *of)

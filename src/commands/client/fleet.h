@@ -13,6 +13,7 @@
 
 #include <peerexec/file.h>
 
+#include "commands/files/desk.h"
 #include "commands/protocol/control.h"
 #include "commands/protocol/place.h"
 #include "commands/protocol/protocol.h"
@@ -35,8 +36,9 @@ typedef struct fleet_plan {
     void *context;
     px_output_fn *output; /* gets what tasks print, within fleet_wait (); NULL = nobody does */
     void *output_context;
-    fleet *wakes;  /* its fleet_wait () returns when a command of this one ends; NULL = none */
-    bool is_quiet; /* nothing is said if no host can run the commands */
+    const exports *exports; /* of the job; NULL = no files are served, and no command is claimed */
+    recall *earlier;
+    bool is_ordered; /* commands are committed in the order of their numbers */
 } fleet_plan;
 
 /* A command to run. */
@@ -44,10 +46,11 @@ typedef struct fleet_command {
     uint64_t number;
     const inputs *inputs;
     uint64_t timeout_ns; /* it may run so long; 0 = as long as it needs */
-    const char *files;   /* that it takes along: commands/protocol/archive.h */
+    const char *files;   /* that it takes along: commands/protocol/records.h */
     size_t files_size;
     text *notes; /* commands/protocol/protocol.h; NULL = none */
     int lane;    /* 0 = any host */
+    exports_names names;
 } fleet_command;
 
 /* The result of a command. */
@@ -56,11 +59,13 @@ typedef struct fleet_end {
     /* NULL = it was cancelled, or the job has failed, which was said */
     const command_result *result;
     const char *output, *errors;
-    const char *files; /* that come back */
-    const char *note;  /* of the result */
-    px_job *job;       /* which has its large files */
-    void *memory;      /* of all these: the caller frees it */
-    int refused_lane;  /* not 0: this is no command's end. No host fits that lane, and it is over */
+    const char *files;    /* its log */
+    const char *note;     /* of the result */
+    px_job *job;          /* which has its large files */
+    void *memory;         /* of all these: the caller frees it */
+    bool is_decided;      /* about its files, */
+    desk_verdict verdict; /* with this outcome */
+    int refused_lane; /* not 0: this is no command's end. No host fits that lane, and it is over */
 } fleet_end;
 
 /* Return the end that is in this memory: a result with all that follows it. */
@@ -101,8 +106,12 @@ bool fleet_runs (const fleet *of);
 uint64_t fleet_begin (fleet *of, const fleet_command *begun);
 /* Send up to `n` lines or packets to programs that stay together. They leave at the latest when fleet_wait () waits. */
 void fleet_batch (fleet *of, uint32_t n);
-/* Put a large file that has come back at its place. False: `why`, which has PX_WHY_SIZE bytes, says what is wrong. */
-bool fleet_take_file (const void *job, const px_file *file, const char *path, char *why);
+/* Commit the files of an end, unless that is decided. */
+void fleet_commit (fleet *of, fleet_end *ended);
+/* Forget a start whose end was taken. */
+void fleet_forget (fleet *of, uint64_t serial);
+/* Say which command's turn it is, as desk_tick () wants it. */
+void fleet_turn (fleet *of, uint64_t number);
 /* Cancel all commands. Their ends follow. */
 void fleet_cancel (fleet *of);
 /* Wait for the end of any command. False: `until_ns` of px_now_ns () came first, or fleet_wake () was called, or no

@@ -29,8 +29,8 @@ static void take_line (struct run *in, const char *line, const char *end)
     {
         live *to = &at->live;
         bool is_first = !to->bytes[0].size && !to->bytes[1].size;
-        if (!at->item.number || at->is_here || at->serial != serial ||
-            (!is_first && to->serial != serial) || offset != to->bytes[which].size)
+        if (!at->item.number || at->serial != serial || (!is_first && to->serial != serial) ||
+            offset != to->bytes[which].size)
             continue;
         to->serial = serial;
         for (const char *digit = line + size; digit + 1 < end; digit += 2)

@@ -1,4 +1,5 @@
 /* The loop of a run: start commands, wait for their ends, and end them early. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,7 +57,6 @@ static void add_notes (struct run *in, const inputs *with, text *to)
         variables_put_named (&named, with->items[i]);
     for (size_t i = 0; i < named.n; i++)
         add_note (to, NOTE_VARIABLE, named.all[i]);
-    text_add (to, in->software.notes.size ? in->software.notes.bytes : "", in->software.notes.size);
     in->origin.has_private |= named.n > 0;
     variables_free (&named);
 }
@@ -67,19 +67,20 @@ void loop_send (struct run *in, struct command *sent)
     fleet_command command = {.number = sent->item.number,
                              .inputs = &sent->item.inputs,
                              .timeout_ns = control_timeout (in->control)};
-    sent->is_here = in->here.fleet != NULL;
-    if (sent->is_here) {
-        sent->serial = fleet_begin (in->here.fleet, &command);
-        in->runs_here = sent;
-        return;
-    }
+    sharing_names names;
+    const template_values values = run_values (in, &sent->item, 1);
+    if (!sharing_name (&in->sharing, in->template, &values, &names, &command.names))
+        exit (run_complain ("inputs", strerror (ENOMEM)));
+    if (!sent->lane && sharing_stays_local (&in->sharing))
+        sent->was_sent_home = (sent->lane = fleet_lane (in->fleet, NULL)) != 0;
+    if (sent->has_started)
+        fleet_forget (in->fleet, sent->serial);
     add_notes (in, command.inputs, &notes);
     command.notes = &notes;
     command.lane = sent->lane;
-    if (!in->transfer)
-        sent->serial = fleet_begin (in->fleet, &command);
-    else if (!transfer_begin (in->transfer, in->fleet, &command, &sent->manifest, &sent->serial))
-        in->failed = true;
+    sent->serial = fleet_begin (in->fleet, &command);
+    sent->is_away = sent->has_started = true;
+    sharing_names_free (&names);
     free (notes.bytes);
 }
 
@@ -89,7 +90,6 @@ static void begin (struct run *in, struct command *begun, bool is_new)
     const template_values values = run_values (in, &begun->item, 1);
     begun->start_ns = pxi_clock_unix_ns ();
     begun->begun_ns = px_now_ns ();
-    manifest_free (&begun->manifest);
     control_begin (in->control, begun->item.number, begun->begun_ns);
     report_begin (in->report, &values);
     begun->is_kept = is_new && in->kept && kept_take (in->kept, begun, &kept);
@@ -117,8 +117,7 @@ static void tell_waits (struct run *in)
     bool is_limited = in->limited_ns && now_ns - in->limited_ns < LIMIT_NS;
     if (in->started_ns == UINT64_MAX)
         return;
-    if (!in->started_ns || in->runs_here || loop_first (in) == UINT64_MAX ||
-        (!is_limited && fleet_runs (in->fleet)))
+    if (!in->started_ns || loop_first (in) == UINT64_MAX || (!is_limited && fleet_runs (in->fleet)))
         in->started_ns = now_ns;
     if (now_ns - in->started_ns < WAITS_NS)
         return;
@@ -187,8 +186,6 @@ static void give_order (struct run *in)
 {
     if (in->fleet)
         fleet_order (in->fleet, &in->order);
-    if (in->here.fleet)
-        fleet_order (in->here.fleet, &in->order);
 }
 
 /* A time limit in per cent also holds for commands that were handed out before it was known. */
@@ -205,18 +202,14 @@ static void tell_timeout (struct run *in)
 
 static bool is_over (const struct run *in)
 {
-    return in->has_no_hosts || (in->fleet && fleet_is_over (in->fleet)) ||
-           (in->here.fleet && fleet_is_over (in->here.fleet));
+    return in->has_no_hosts || (in->fleet && fleet_is_over (in->fleet));
 }
 
 /* A command whose host is frozen or lost never tells its end. */
 static void cancel_if_due (struct run *in)
 {
-    if (!in->cancel_ns || px_now_ns () < in->cancel_ns)
-        return;
-    fleet_cancel (in->fleet);
-    if (in->here.fleet)
-        fleet_cancel (in->here.fleet);
+    if (in->cancel_ns && px_now_ns () >= in->cancel_ns)
+        fleet_cancel (in->fleet);
 }
 
 static void wait_for_end (struct run *in, uint64_t until_ns)
@@ -236,10 +229,9 @@ static void wait_for_end (struct run *in, uint64_t until_ns)
     }
     uint64_t look_ns = is_live ? px_deadline_ns (LIVE_NS) : in->look_ns;
     until_ns = until_ns && until_ns < look_ns ? until_ns : look_ns;
-    if (in->here.fleet && fleet_wait (in->here.fleet, px_now_ns (), &ended))
-        ends_take_next (in, &ended, true);
-    else if (fleet_wait (in->fleet, until_ns, &ended))
-        ends_take_next (in, &ended, false);
+    fleet_turn (in->fleet, control_halts (in->control) ? 0 : in->turn);
+    if (fleet_wait (in->fleet, until_ns, &ended))
+        ends_take_next (in, &ended);
     else if (is_over (in))
         ends_take_all (in);
     if (is_live)
@@ -304,6 +296,7 @@ static control_step next_step (struct run *in)
 {
     if (loop_interrupted)
         control_halt_now (in->control);
+    ends_take_due (in);
     return control_next (in->control, px_now_ns ());
 }
 
@@ -315,10 +308,7 @@ void loop_run (struct run *in)
         look_for_hosts (in);
     expect_signals ();
     while ((step = next_step (in)).act != CONTROL_DONE && !is_over (in)) {
-        bool starts = step.act == CONTROL_START || step.act == CONTROL_AGAIN;
-        if (starts && in->runs_here)
-            wait_for_end (in, 0); /* one at a time */
-        else if (step.act == CONTROL_START)
+        if (step.act == CONTROL_START)
             start_next (in);
         else if (step.act == CONTROL_AGAIN)
             begin (in, find (in, step.number), false);

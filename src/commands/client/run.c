@@ -54,7 +54,7 @@ bool commands_lack_dashes (char **argv, const option_table *tasks)
     if (find_command (argv) || !argv[1])
         return false;
     bool is_program = !strchr (argv[1], '/') && access (argv[1], F_OK) != 0 &&
-                      program_find (&(program_search){environ, "", 0}, argv[1], path) &&
+                      program_find (&(program_search){environ, ""}, argv[1], path) &&
                       !has_tasks (path);
     return is_program || argv[sources_n_command ((const char *const *)argv)] ||
            settings_are_among (argv, tasks, &is_all);
@@ -114,20 +114,18 @@ queue_answer run_next_item (struct run *in, queue_item *next)
 bool run_open_fleet (struct run *in)
 {
     const struct settings *settings = &in->settings;
-    const transfer_plan files = {settings->with.items, settings->returns.items, &in->origin,
-                                 &in->software.needs};
     if (in->fleet || in->has_no_hosts)
         return in->fleet != NULL;
     fleet_plan plan = settings->fleet;
     plan.place = &in->origin.place;
     in->origin.place.spool = settings->spool_path;
-    if (in->software.needs.words && *in->origin.place.home)
-        plan.words = (const char *const *)in->software.needs.words;
+    plan.exports = in->sharing.exports;
+    plan.earlier = in->sharing.earlier;
+    plan.is_ordered = in->sharing.is_ordered;
     plan.output = plan.head.streams && !plan.head.is_detached ? live_hear : NULL;
     plan.output_context = in;
     plan.head.streams = plan.output != NULL;
-    if (!*in->origin.place.home || (in->transfer = transfer_new (&files, &plan)))
-        in->fleet = fleet_open (&plan);
+    in->fleet = fleet_open (&plan);
     in->has_no_hosts = !in->fleet;
     in->failed |= !in->fleet;
     return in->fleet != NULL;
@@ -377,9 +375,8 @@ static bool prepare (struct run *in)
     if (in->results && !results_begin (in->results))
         return !run_complain (settings->results, strerror (errno));
     const origin_plan from = origin_of (in, fleet_is_alone (plan));
-    bool has_software = !from.alone && !settings->uses_hosts_software;
     if (!origin_open (&in->origin, &from) ||
-        (has_software && !software_open (&in->software, from.words, from.n_words, &in->origin)) ||
+        !sharing_open (&in->sharing, settings, in->workdir, &in->origin) ||
         (!in->kept && !run_open_fleet (in)))
         return false;
     if (settings->fills && in->sources) {
@@ -390,7 +387,6 @@ static bool prepare (struct run *in)
     in->limits.slots_max = RUNNING_MAX;
     in->control = control_new (&in->limits);
     in->commands = calloc (RUNNING_MAX, sizeof *in->commands);
-    in->here.plan = (inplace_plan){plan, origin_of (in, true), plan->head.once || plan->not_here};
     return (in->control && in->commands) || !run_complain ("commands", strerror (errno));
 }
 
@@ -405,7 +401,7 @@ static int run_all (struct run *in)
     if (in->log && !joblog_end (in->log))
         run_fail (in, settings->joblog);
     report_hide (in->report);
-    inplace_tell (&in->here);
+    sharing_tell (&in->sharing, &in->origin);
     int code = in->failed ? EXIT_OTHER : control_exit_code (in->control);
     return helpers_report (in, code) ? code : EXIT_OTHER;
 }
@@ -457,10 +453,8 @@ static int clean (struct run *in, int code)
     bool is_free = queue_free (&in->queue);
     EACH_COMMAND (at, in)
     ends_forget (at);
-    inplace_close (&in->here);
     fleet_close (&in->fleet);
-    transfer_free (&in->transfer);
-    software_close (&in->software);
+    sharing_close (&in->sharing);
     origin_close (&in->origin);
     verdicts_free (&in->verdicts);
     free (in->commands);

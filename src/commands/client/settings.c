@@ -22,7 +22,6 @@
     (UINT64_MAX / 4) /* a command's time begins when its host starts it, and that host ends it */
 
 #define TRIES_DEFAULT UINT64_MAX
-#define SOFTWARE_DEFAULT "2G"
 
 enum { JOBS_MAX = 1024, WAIT_MS_MAX = 86400000 };
 enum { TAKE_DEFAULT = SOURCES_TAKE_MAX + 1 }; /* 1, or with --pipe blocks by size */
@@ -83,8 +82,8 @@ static const option_entry ENTRIES[] = {
     {FLAG ("same-programs", AT (fleet.head.same_programs),
            "use only hosts whose programs in /usr are identical to the local ones")},
     {TEXT ("software", AT (software), "SIZE",
-           "ship your own programs and environments of up to SIZE each to remote hosts; default "
-           "2G. host = ship nothing")},
+           "host = use the programs and environments that each remote host has, instead of your "
+           "own. A size is accepted and ignored")},
     {FLAG (
         "detach", AT (fleet.head.is_detached),
         "print the job's id and exit; 'peer-run --attach ID' later fetches the output and files")},
@@ -107,11 +106,13 @@ static const option_entry ENTRIES[] = {
            "DIR is a shared file system that contains the current directory: run commands in "
            "place, and copy no files")},
     {LIST ("with", AT (with), "FILE",
-           "also send FILE to each command; replacement strings such as {} work (repeatable)")},
+           "also let remote commands read and write FILE, a file or directory; replacement strings "
+           "such as {} work (repeatable)")},
     {LIST ("return", AT (returns), "NAME",
            "copy back only the files that match NAME, such as '{.}.*' (repeatable)")},
     {LIST ("env", AT (environment), "NAME",
-           "export this environment variable to remote hosts; _ exports all (repeatable)")},
+           "send this environment variable to remote hosts even if it looks like a secret; _ sends "
+           "all (repeatable)")},
     {FLAG ("pipe", AT (pipe),
            "split standard input into blocks of whole lines, and pipe one block to each command")},
     {TEXT ("block", AT (block), "SIZE",
@@ -269,10 +270,10 @@ static bool read_host (struct settings *settings)
     if (settings->memory &&
         !units_read_size (settings->memory, &settings->fleet.head.limits.memory))
         return output_complain ("--memfree", UNITS_SIZE_WANTED);
-    const char *software = settings->software ? settings->software : SOFTWARE_DEFAULT;
+    uint64_t unused;
+    const char *software = settings->software ? settings->software : "0";
     settings->uses_hosts_software = !strcmp (software, "host");
-    return settings->uses_hosts_software ||
-           units_read_size (software, &settings->fleet.head.software_max) ||
+    return settings->uses_hosts_software || units_read_size (software, &unused) ||
            output_complain ("--software", UNITS_SIZE_WANTED "; or the word host");
 }
 

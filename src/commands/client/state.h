@@ -7,13 +7,11 @@
 #include <signal.h>
 
 #include "commands/input/columns.h"
-#include "commands/client/inplace.h"
 #include "commands/client/printer.h"
 #include "commands/client/queue.h"
 #include "commands/client/report.h"
 #include "commands/client/settings.h"
-#include "commands/files/software.h"
-#include "commands/client/transfer.h"
+#include "commands/client/sharing.h"
 #include "commands/client/verdicts.h"
 
 enum { EXIT_OTHER = 255, RUNNING_MAX = 4096, LOST_MAX = 3 };
@@ -30,19 +28,20 @@ struct command {
     queue_item item;             /* number 0 = none */
     uint64_t serial;             /* of its last start */
     uint64_t start_ns, begun_ns; /* Unix time, and px_now_ns () */
-    manifest manifest;           /* its files */
     int lane;                    /* of its next or last start */
-    bool is_here;                /* in the directory of peer-run */
-    bool is_announced;           /* by -t, and it has not run since */
-    bool is_kept;                /* its end is one that the cluster has kept */
-    bool was_attached;           /* an earlier --attach has put its files in place */
-    bool has_moved;              /* away from a host that was at fault */
-    bool is_trial;               /* see verdicts.h */
-    /* It has ended, and waits: its files until no command runs here, or its failure for a trial. */
-    bool is_held;
+    bool has_started;
+    bool is_away; /* that start has not ended */
+    uint32_t n_conflicts;
+    bool was_sent_home; /* since a remote host cannot run it */
+    bool is_announced;  /* by -t, and it has not run since */
+    bool is_kept;       /* its end is one that the cluster has kept */
+    bool was_attached;  /* an earlier --attach has put its files in place */
+    bool has_moved;     /* away from a host that was at fault */
+    bool is_trial;      /* see verdicts.h */
+    /* It has ended, and waits: for its turn to be committed, or its failure for a trial. */
+    bool is_held, is_early;
     fleet_end held;
     fleet_end before; /* the end that a start in a lane is to replace; memory NULL = none */
-    manifest manifest_before;
     bool was_kept;
     live live;
 };
@@ -67,17 +66,15 @@ struct run {
     joblog *log;
     control *control;
     origin origin;
-    software software;
-    transfer *transfer; /* of files; NULL = none travels */
-    fleet *fleet;       /* NULL = no command has needed it yet */
+    sharing sharing;
+    fleet *fleet; /* NULL = no command has needed it yet */
     verdicts verdicts;
-    struct kept *kept;               /* of --attach; NULL = none */
-    inplace here;                    /* commands that run in the directory of peer-run, */
-    const struct command *runs_here; /* and the present one; NULL = none */
-    struct command *commands;        /* RUNNING_MAX */
-    uint32_t n_used;                 /* of them, ever: the others are free */
-    uint64_t loop_ns;                /* when the loop began */
-    uint64_t look_ns;                /* when to count hosts again */
+    struct kept *kept;        /* of --attach; NULL = none */
+    uint64_t turn;            /* with -j 1: the command that is committed next */
+    struct command *commands; /* RUNNING_MAX */
+    uint32_t n_used;          /* of them, ever: the others are free */
+    uint64_t loop_ns;         /* when the loop began */
+    uint64_t look_ns;         /* when to count hosts again */
     /* when a command ran lately, or none waited; UINT64_MAX = it was said that some wait */
     uint64_t started_ns;
     uint64_t limited_ns; /* when a host was last over a limit, which `limit` explains */
@@ -124,7 +121,9 @@ uint64_t loop_first (const struct run *in);
 /* Take the end of a command, and free it. */
 void ends_take (struct run *in, struct command *command, fleet_end *ended);
 /* The same for what a fleet has returned. */
-void ends_take_next (struct run *in, const fleet_end *ended, bool is_here);
+void ends_take_next (struct run *in, const fleet_end *ended);
+/* With -j 1, take the ends whose turn has come. */
+void ends_take_due (struct run *in);
 /* The job has ended, and all commands with it. */
 void ends_take_all (struct run *in);
 void ends_forget (struct command *command);
@@ -160,8 +159,6 @@ void kept_shape (struct kept *of, shape *to);
 bool kept_queue (struct kept *of, queue *to);
 /* Return true if the cluster has kept an end of this command, which then has the files that it had. */
 bool kept_take (struct kept *of, struct command *command, fleet_end *ended);
-/* Return the files that all commands had. */
-const manifest *kept_shared (const struct kept *of);
 /* Note that the files of a command are in place, so that a further --attach does not add them again. */
 void kept_settle (struct kept *of, const struct command *command, bool has_failed);
 

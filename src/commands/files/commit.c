@@ -270,6 +270,10 @@ static commit_answer check_change (check *by, const record *change, char *step)
         return check_write (by, change, at);
     case RECORD_MKDIR:
     case RECORD_SYMLINK:
+        if (change->kind == RECORD_MKDIR && S_ISDIR (mode) && (change->flags & MKDIR_IF_MISSING)) {
+            *step |= STEP_SKIPS;
+            return COMMIT_DONE;
+        }
         return mode ? refuse (by, ABORT_CHANGED, path)
                     : create (by, at, change->kind == RECORD_MKDIR ? S_IFDIR : S_IFLNK);
     case RECORD_REMOVE:

@@ -2,6 +2,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,9 +15,12 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "commands/protocol/paths.h"
 #include "commands/protocol/programs.h"
 #include "cli/output.h"
 #include "cli/scratch.h"
+
+enum { INTERPRETERS_MAX = 4 };
 
 /* ---- the directory ---------------------------------------------------------------------------- */
 
@@ -170,6 +175,35 @@ static bool take_variables (origin *to, const origin_plan *plan)
     return true;
 }
 
+/* Nobody can see which variables a program reads, so all are sent, except those of this host and likely secrets. */
+static void take_ambient (origin *to)
+{
+    for (char **variable = environ; *variable; variable++) {
+        int size = (int)strcspn (*variable, "=");
+        if (variable_describes_host (*variable) ||
+            variables_get (to->environment.all, *variable, (size_t)size))
+            continue;
+        if (!variable_is_secret (*variable)) {
+            variables_put (&to->ambient, *variable);
+            continue;
+        }
+        text_put (&to->withheld, to->withheld.size ? " " : "");
+        text_add (&to->withheld, *variable, (size_t)size);
+    }
+}
+
+/* Programs ask for the name and the home of their user. */
+static void take_user (origin *to)
+{
+    const struct passwd *user = getpwuid (geteuid ());
+    if (user)
+        pxi_format (to->user, sizeof to->user, "%s:x:%u:%u:%s:%s:%s\n", user->pw_name, user->pw_uid,
+                    user->pw_gid, user->pw_gecos, user->pw_dir, user->pw_shell);
+    const struct group *group = getgrgid (getegid ());
+    if (group)
+        pxi_format (to->group, sizeof to->group, "%s:x:%u:\n", group->gr_name, group->gr_gid);
+}
+
 /* ---- programs --------------------------------------------------------------------------------- */
 
 /* Return the user's shell, if it knows more than /bin/sh; else "". Other hosts may have it in another folder. */
@@ -182,23 +216,28 @@ static const char *find_shell (void)
     if (!name || (strcmp (name, "bash") && strcmp (name, "zsh")))
         return "";
     bool is_found =
-        program_find (&(program_search){environ, "", 0}, name, found) && stat (found, &one) == 0;
+        program_find (&(program_search){environ, ""}, name, found) && stat (found, &one) == 0;
     if (stat (path, &other) != 0)
         return is_found ? name : "";
     return is_found && one.st_dev == other.st_dev && one.st_ino == other.st_ino ? name : path;
 }
 
-/* An absolute path to a program of the user is replaced, since that program travels. */
-static void add_program (origin *to, size_t *n, const char *name)
+/* A virtual root shows the user's own programs. Of those, a host needs only the interpreter. */
+static void add_program (origin *to, size_t *n, const char *name, int depth)
 {
     char lack[LIMITS_WHY_SIZE], version[PROGRAM_VERSION_SIZE] = "", path[PATH_MAX], real[PATH_MAX];
-    const program_search here = {environ, "", 0};
+    const program_search here = {environ, ""};
     if (strpbrk (name, "={") || !program_can_start (&here, name, false, lack))
         return;
-    if (program_find (&here, name, path) && realpath (path, real) && !strncmp (real, "/usr/", 5))
+    if (program_is_of_host (&here, name, real)) {
         program_version (&here, name, version);
-    if (*name == '/' && (!*version || (strncmp (name, "/usr/", 5) && strncmp (name, "/bin/", 5))))
+        name = to->mark[0] || (program_find (&here, name, path) && path_is_of_host (path)) ? name
+                                                                                           : real;
+    } else if (!to->mark[0] || *name == '/') {
+        if (depth < INTERPRETERS_MAX && program_interpreter (real, path))
+            add_program (to, n, path, depth + 1);
         return;
+    }
     to->programs[*n] = strdup (name);
     to->versions[*n] = strdup (version);
     *n += to->programs[*n] && to->versions[*n];
@@ -219,12 +258,12 @@ static bool take_programs (origin *to, const origin_plan *plan)
     if (!to->programs || !to->versions)
         return output_complain ("command", strerror (ENOMEM));
     if (script)
-        add_program (to, &n, plan->words[0]);
+        add_program (to, &n, plan->words[0], 0);
     else if (*to->place.shell && program_needs_bash (command, environ))
-        add_program (to, &n, to->place.shell);
+        add_program (to, &n, to->place.shell, 0);
     for (size_t at = 0; at < end && split_next (command, &at, &word, &where);) {
         if (program_is_word (command, &word, &where, &follows))
-            add_program (to, &n, word.bytes);
+            add_program (to, &n, word.bytes, 0);
     }
     free (word.bytes);
     return true;
@@ -237,6 +276,7 @@ static void take_process (place_process *to, bool stays)
     struct rlimit limit;
     place_host_read (&to->host);
     to->pid = stays ? (uint64_t)getpid () : 0;
+    to->group = getegid ();
     to->umask = umask (0);
     umask ((mode_t)to->umask);
     for (int i = 0; i < PLACE_LIMITS; i++)
@@ -262,21 +302,31 @@ static bool take_surroundings (origin *to, const origin_plan *plan)
         variables_set (&to->environment, "OMP_NUM_THREADS", threads ? threads : cpus);
     if (*place->folder)
         variables_set (&to->environment, "PWD", place->folder);
+    if (getenv ("TMPDIR")) /* --tmpdir may have set it */
+        variables_set (&to->ambient, "TMPDIR", getenv ("TMPDIR"));
     if (!take_variables (to, plan) || (!plan->alone && !take_programs (to, plan)))
         return false;
+    if (!plan->alone)
+        take_ambient (to);
+    if (*place->home)
+        take_user (to);
+    place->user = to->user;
+    place->group = to->group;
+    place->ambient = (const char *const *)to->ambient.all;
     place->zone = to->zone;
     place->zone_rule = to->zone_rule;
     place->locales = to->locales;
     place->environment = (const char *const *)to->environment.all;
     place->programs = (const char *const *)to->programs;
     place->versions = (const char *const *)to->versions;
-    return !to->environment.failed || output_complain ("--env", strerror (ENOMEM));
+    return (!to->environment.failed && !to->ambient.failed) ||
+           output_complain ("--env", strerror (ENOMEM));
 }
 
 bool origin_open (origin *made, const origin_plan *plan)
 {
     *made = (origin){.place = {.folder = "", .mark = "", .home = ""}};
-    if (plan->shared || plan->alone || plan->keeps_folder) {
+    if (plan->shared || plan->alone) {
         if (!find_folder (made))
             return false;
         made->place.folder = made->folder;
@@ -298,6 +348,8 @@ void origin_close (origin *of)
         pxi_descriptor_close (of->mark_lock);
     }
     variables_free (&of->environment);
+    variables_free (&of->ambient);
+    free (of->withheld.bytes);
     text_free_all (of->programs);
     text_free_all (of->versions);
     *of = (origin){0};

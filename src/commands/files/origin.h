@@ -7,6 +7,7 @@
 #include <stddef.h>
 
 #include "commands/protocol/place.h"
+#include "commands/protocol/shell.h"
 #include "commands/protocol/variables.h"
 
 typedef struct origin_plan {
@@ -19,8 +20,6 @@ typedef struct origin_plan {
     size_t n_words;
     uint64_t cpus; /* --cpus */
     bool is_detached;
-    bool
-        keeps_folder; /* commands start at the path of the current directory, though no host shares it */
 } origin_plan;
 
 enum { ORIGIN_LOCALES_MAX = 5 };
@@ -30,7 +29,9 @@ typedef struct origin {
     char folder[PATH_MAX], mark[PATH_MAX], home[PATH_MAX];
     int mark_lock; /* descriptor that shows that the mark is in use; -1 = none */
     char zone[NAME_MAX + 1], zone_rule[NAME_MAX + 1];
-    variables environment;
+    char user[1024], group[256];
+    variables environment, ambient;
+    text withheld;    /* the names of variables that look like secrets, and are not sent */
     bool has_private; /* variables that may be secrets */
     char **programs, **versions;
     const char *locales[ORIGIN_LOCALES_MAX + 1];

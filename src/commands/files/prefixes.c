@@ -186,7 +186,7 @@ static void add_program (exports *to, const char *word, int depth)
 {
     char *const none[] = {NULL};
     char *const *environment = to->job->environment.all;
-    const program_search search = {environment ? environment : none, to->job->directory, 0};
+    const program_search search = {environment ? environment : none, to->job->directory};
     char path[PATH_MAX];
     way on;
     if (depth == DEPTH_MAX || table_find (&to->job->programs, word) ||

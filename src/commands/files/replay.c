@@ -146,7 +146,7 @@ static bool make_change (replay *by, const record *change, char step, record_rea
     switch (change->kind) {
     case RECORD_MKDIR:
         if (mkdirat (parent, name, change->state.mode & 01777) != 0)
-            return false;
+            return errno == EEXIST && (change->flags & MKDIR_IF_MISSING);
         set_mode (parent, name, change->state.mode & 01777, S_ISGID);
         return true;
     case RECORD_SYMLINK:

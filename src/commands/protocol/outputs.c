@@ -1,6 +1,7 @@
 #include "commands/protocol/outputs.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -11,14 +12,13 @@
 
 #include "base/descriptor.h"
 #include "base/file.h"
-#include "commands/protocol/archive.h"
 
-static_assert (2 * OUTPUTS_INSIDE_MAX + 2 * ARCHIVE_INSIDE_MAX < COMMAND_RESULT_MAX,
+static_assert (OUTPUTS * OUTPUTS_INSIDE_MAX < COMMAND_RESULT_MAX,
                "a result has room for both outputs and the files");
 
-px_err outputs_gather (outputs_pair *of, px_task *task, uint64_t inside_max, command_result *result)
+px_err outputs_gather (outputs_set *of, px_task *task, uint64_t inside_max, command_result *result)
 {
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < OUTPUTS; i++) {
         char path[32];
         struct stat status;
         if (of->large[i].size)
@@ -31,37 +31,66 @@ px_err outputs_gather (outputs_pair *of, px_task *task, uint64_t inside_max, com
         if (err != PX_OK)
             return err;
         of->sizes[i] = sizeof of->large[i];
-        result->large |= 1U << i;
+        result->flags |= RESULT_LARGE_OUTPUT << i;
     }
     result->output_size = of->sizes[0];
     result->error_size = of->sizes[1];
+    result->files_size = of->sizes[2];
     return PX_OK;
 }
 
-bool outputs_read (const outputs_pair *from, char *to)
+bool outputs_read (const outputs_set *from, char *to)
 {
-    for (int i = 0; i < 2; to += from->sizes[i++]) {
+    for (int i = 0; i < OUTPUTS; to += from->sizes[i++]) {
         if (from->large[i].size)
             memcpy (to, &from->large[i], sizeof from->large[i]);
-        else if (pxi_file_read_at (from->fds[i], to, from->sizes[i], 0) != (ssize_t)from->sizes[i])
+        else if (from->sizes[i] &&
+                 pxi_file_read_at (from->fds[i], to, from->sizes[i], 0) != (ssize_t)from->sizes[i])
             return false;
     }
     return true;
 }
 
-/* Read a file that was delivered. It has a name only until it is open. */
-static bool take_into (px_job *job, const px_file *file, char *to)
+bool outputs_next (const char *at, const char *end, command_result *read)
+{
+    size_t left = (size_t)(end - at);
+    if (left < sizeof *read)
+        return false;
+    memcpy (read, at, sizeof *read);
+    const uint64_t sizes[OUTPUTS] = {read->output_size, read->error_size, read->files_size};
+    for (int i = 0; i < OUTPUTS; i++) {
+        if (sizes[i] > left ||
+            ((read->flags & RESULT_LARGE_OUTPUT << i) && sizes[i] != sizeof (px_file)))
+            return false;
+    }
+    read->is_unstarted = at[offsetof (command_result, is_unstarted)] != 0;
+    read->was_ended = at[offsetof (command_result, was_ended)] != 0;
+    read->is_like_here = at[offsetof (command_result, is_like_here)] != 0;
+    return command_result_size (read) <= left;
+}
+
+/* The file has a name only until it is open. */
+int outputs_take (px_job *job, const px_file *file)
 {
     char path[PATH_MAX];
     const char *within = getenv ("TMPDIR");
     snprintf (path, sizeof path, "%s/peer-run-XXXXXX", within && *within ? within : "/tmp");
-    int made = mkstemp (path), fd = -1;
-    if (made >= 0 && px_job_take_file (job, file, path, NULL) == PX_OK)
-        fd = open (path, O_RDONLY | O_CLOEXEC);
+    int made = mkostemp (path, O_CLOEXEC);
+    if (made < 0)
+        return -1;
+    px_err err = px_job_take_file (job, file, path, NULL);
+    errno = err == PX_ESYSTEM ? ENOSPC : ESTALE;
+    int fd = err == PX_OK ? open (path, O_RDONLY | O_CLOEXEC) : -1, error = errno;
+    unlink (path);
+    close (made);
+    errno = error;
+    return fd;
+}
+
+static bool take_into (px_job *job, const px_file *file, char *to)
+{
+    int fd = outputs_take (job, file);
     bool is_read = fd >= 0 && pxi_file_read_at (fd, to, file->size, 0) == (ssize_t)file->size;
-    if (made >= 0)
-        unlink (path);
-    pxi_descriptor_close (made);
     pxi_descriptor_close (fd);
     return is_read;
 }
@@ -72,10 +101,14 @@ command_result *outputs_receive (px_job *job, const command_result *told, const 
                                told->files_size + told->note_size};
     px_file large[2] = {{.size = sizes[0]}, {.size = sizes[1]}};
     for (int i = 0; i < 2; i++) {
-        if (told->large >> i & 1)
+        if (told->flags & RESULT_LARGE_OUTPUT << i)
             memcpy (&large[i], more + (i ? sizes[0] : 0), sizeof large[i]);
     }
-    command_result *result = malloc (sizeof *result + large[0].size + large[1].size + sizes[2]);
+    errno = EFBIG;
+    command_result *result =
+        (large[0].size | large[1].size) <= SIZE_MAX / 4
+            ? malloc (sizeof *result + large[0].size + large[1].size + sizes[2])
+            : NULL;
     if (!result)
         return NULL;
     *result = *told;
@@ -83,7 +116,7 @@ command_result *outputs_receive (px_job *job, const command_result *told, const 
     result->error_size = large[1].size;
     char *to = (char *)(result + 1);
     for (int i = 0; i < 3; more += sizes[i++]) {
-        bool is_large = i < 2 && (told->large >> i & 1);
+        bool is_large = i < 2 && (told->flags & RESULT_LARGE_OUTPUT << i);
         if (is_large && !take_into (job, &large[i], to)) {
             free (result);
             return NULL;

@@ -16,10 +16,11 @@ const int place_resources[PLACE_LIMITS] = {RLIMIT_AS,      RLIMIT_CPU,    RLIMIT
                                            RLIMIT_MEMLOCK, RLIMIT_NOFILE, RLIMIT_STACK};
 
 #define AT(member) offsetof (command_place, member)
-static const size_t texts[] = {AT (folder),    AT (mark),  AT (home),  AT (path),   AT (zone),
-                               AT (zone_rule), AT (shell), AT (spool), AT (workdir)};
-static const size_t lists[] = {AT (environment), AT (returns), AT (programs),
-                               AT (versions),    AT (locales), AT (software)};
+static const size_t texts[] = {AT (folder),  AT (mark),      AT (home),  AT (path),
+                               AT (zone),    AT (zone_rule), AT (shell), AT (spool),
+                               AT (workdir), AT (user),      AT (group)};
+static const size_t lists[] = {AT (environment), AT (returns),  AT (programs), AT (versions),
+                               AT (locales),     AT (software), AT (ambient)};
 enum { N_TEXTS = sizeof texts / sizeof *texts, N_LISTS = sizeof lists / sizeof *lists };
 #define TEXT_OF(place, i) (*(const char **)((uintptr_t)(place) + texts[i]))
 #define LIST_OF(place, i) (*(const char *const **)((uintptr_t)(place) + lists[i]))

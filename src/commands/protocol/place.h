@@ -5,7 +5,7 @@
  * on different hosts. So peer-run leaves a file with a random name there, the mark, and a host that does not see it
  * runs no commands. If all peers are on one host, the numbers of device and inode are enough.
  *
- * Or each command has a directory of its own, with the files that travel: see directory.h. */
+ * Without that, a command runs in place only on the host of peer-run, and elsewhere in a virtual root. */
 #ifndef PXI_COMMANDS_PROTOCOL_PLACE_H
 #define PXI_COMMANDS_PROTOCOL_PLACE_H
 
@@ -31,7 +31,7 @@ typedef struct place_host {
 typedef struct place_process {
     place_host host;
     uint64_t pid; /* 0 = it does not stay */
-    uint64_t umask, limits[PLACE_LIMITS];
+    uint64_t group, umask, limits[PLACE_LIMITS];
     uint64_t device, inode; /* of the folder, if there is no mark */
 } place_process;
 
@@ -39,7 +39,7 @@ typedef struct command_place {
     place_process from;
     const char *folder; /* "" = that of the executor */
     const char *mark;   /* path of a file; "" = there is none */
-    const char *home;   /* of peer-run, if each command has its own directory; else "" */
+    const char *home;   /* the directory of peer-run, if other hosts lack it; else "" */
     const char *path;   /* folders that come before those of a host's PATH */
     /* the time zone: its name, or "", and its rule as POSIX has it, for hosts that lack the name */
     const char *zone, *zone_rule;
@@ -47,12 +47,14 @@ typedef struct command_place {
     const char *workdir;            /* --workdir, as of template_text (); "" = none */
     const char *shell;              /* for what /bin/sh does not know; "" = none */
     const char *const *environment; /* "NAME=VALUE", or "NAME" if it is not set; NULL last */
+    const char *user, *group;       /* their lines of /etc/passwd and /etc/group; "" = none */
+    const char *const *ambient;     /* the user's further variables, but no secrets; NULL last */
     const char *const *returns;     /* --return, as of template_text (); NULL last */
     const char *const *programs;    /* that commands need; NULL last */
     const char *const *versions;    /* for each program, as of program_version () */
     const char *const *locales;     /* that commands need; NULL last */
-    const char *const *software;    /* units, as of unit_print (); NULL last */
-    const char *files;              /* of all commands, as commands/protocol/archive.h has them */
+    const char *const *software;    /* directories that each host has for itself; NULL last */
+    const char *files;              /* of all commands, as facts (commands/protocol/records.h) */
     size_t files_size;
 } command_place;
 

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <linux/openat2.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -11,7 +10,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/child.h"
@@ -20,7 +18,8 @@
 #include "base/file.h"
 #include "base/names.h"
 #include "base/print.h"
-#include "commands/protocol/archive.h"
+#include "commands/protocol/paths.h"
+#include "commands/protocol/records.h"
 #include "commands/protocol/variables.h"
 #include "module/elf_file.h"
 
@@ -39,36 +38,13 @@ static bool join (const program_search *in, const char *folder, size_t size, con
                      size ? "/" : "", name) < PATH_MAX;
 }
 
-int program_open (int root, const char *path, int flags)
-{
-    const struct open_how how = {.flags = (uint64_t)flags | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
-    return root ? (int)syscall (SYS_openat2, root, path, &how, sizeof how)
-                : open (path, flags | O_CLOEXEC);
-}
-
-/* Write a path by which this process reaches a file of the search. It holds until the result is closed, unless that is
- * -1. */
-static int reach (const program_search *in, const char *path, char reached[PATH_MAX])
-{
-    int fd = in->root ? program_open (in->root, path, O_PATH) : -1;
-    if (in->root)
-        pxi_format (reached, PATH_MAX, "/proc/self/fd/%d", fd);
-    else
-        pxi_format (reached, PATH_MAX, "%s", path);
-    return fd;
-}
-
 /* Return 0 or an errno. */
-static int try_program (const program_search *in, const char *path)
+static int try_program (const char *path)
 {
-    char reached[PATH_MAX];
     struct stat status;
-    int fd = reach (in, path, reached);
-    int error = stat (reached, &status) != 0 || !S_ISREG (status.st_mode) ? ENOENT
-                : access (reached, X_OK)                                  ? errno
-                                                                          : 0;
-    pxi_descriptor_close (fd);
-    return error;
+    return stat (path, &status) != 0 || !S_ISREG (status.st_mode) ? ENOENT
+           : access (path, X_OK)                                  ? errno
+                                                                  : 0;
 }
 
 bool program_find (const program_search *in, const char *name, char path[PATH_MAX])
@@ -80,7 +56,7 @@ bool program_find (const program_search *in, const char *name, char path[PATH_MA
         return join (in, "", 0, name, path);
     for (folders = folders ? folders : "/usr/bin:/bin"; *name && folders;) {
         size_t size = strcspn (folders, ":");
-        int found = join (in, folders, size, name, path) ? try_program (in, path) : ENOENT;
+        int found = join (in, folders, size, name, path) ? try_program (path) : ENOENT;
         if (!found)
             return true;
         error = found == ENOENT ? error : found;
@@ -105,7 +81,7 @@ static uint64_t digest_once (const char *path)
     if (stat (path, &status) != 0)
         return 0;
     known_version now = {{status.st_dev, status.st_ino, (uint64_t)status.st_size,
-                          (uint64_t)archive_time (&status.st_ctim)},
+                          (uint64_t)file_state_of (&status).ctime_ns},
                          0};
     pthread_mutex_lock (&lock);
     for (size_t i = 0; i < VERSIONS_MAX && !now.key; i++)
@@ -121,13 +97,11 @@ static uint64_t digest_once (const char *path)
 void program_version (const program_search *in, const char *name,
                       char version[PROGRAM_VERSION_SIZE])
 {
-    char path[PATH_MAX], reached[PATH_MAX];
+    char path[PATH_MAX];
     *version = '\0';
     if (!program_find (in, name, path))
         return;
-    int fd = reach (in, path, reached);
-    uint64_t key = digest_once (reached);
-    pxi_descriptor_close (fd);
+    uint64_t key = digest_once (path);
     if (key)
         snprintf (version, PROGRAM_VERSION_SIZE, "%016llx", (unsigned long long)key);
 }
@@ -183,7 +157,7 @@ void program_list_libraries (const char *path, text *to)
     if (!is_dynamic)
         return;
     text_push (to, loader);
-    list_libraries (&(program_search){environ, "", 0}, loader, path, list);
+    list_libraries (&(program_search){environ, ""}, loader, path, list);
     for (char *rest = list, *line; (line = strsep (&rest, "\n"));) {
         char *arrow = strstr (line, " => "), *end = strstr (line, " (0x");
         if (end)
@@ -216,18 +190,18 @@ static bool has_libraries (const program_search *in, const char *loader, const c
 static bool can_start (const program_search *in, const char *name, bool with_libraries, int depth,
                        char *lack);
 
-/* `line` follows #!. The interpreter `env` looks for another one. */
-static bool has_interpreter (const program_search *in, char *line, bool with_libraries, int depth,
-                             char *lack)
+bool program_interpreter (const char *path, char name[PROGRAM_LINE_SIZE])
 {
-    char *rest, *word = strtok_r (line, " \t", &rest);
-    if (!word || !can_start (in, word, with_libraries, depth + 1, lack))
-        return !word;
-    if (fnmatch ("*/env", word, 0) != 0)
-        return true;
-    while ((word = strtok_r (NULL, " \t", &rest)) && (*word == '-' || strchr (word, '=')))
+    char line[PROGRAM_LINE_SIZE] = "", *rest;
+    int fd = open (path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    bool is_script = fd >= 0 && read (fd, line, sizeof line - 1) > 2 && !strncmp (line, "#!", 2);
+    pxi_descriptor_close (fd);
+    line[strcspn (line, "\n")] = '\0';
+    const char *word = is_script ? strtok_r (line + 2, " \t", &rest) : NULL;
+    bool is_env = word && fnmatch ("*/env", word, 0) == 0;
+    while (is_env && (word = strtok_r (NULL, " \t", &rest)) && (*word == '-' || strchr (word, '=')))
         continue;
-    return !word || can_start (in, word, with_libraries, depth + 1, lack);
+    return word && strcpy (name, word);
 }
 
 static bool has_loader (const program_search *in, const char *path, const char *name,
@@ -239,20 +213,18 @@ static bool has_loader (const program_search *in, const char *path, const char *
         return true; /* a script for the shell */
     bool is_for_us = pxi_elf_is_for_us (&file), is_dynamic = read_loader (&file, loader);
     pxi_elf_close (&file);
-    if (!is_for_us || (is_dynamic && try_program (in, loader))) {
+    if (!is_for_us || (is_dynamic && try_program (loader))) {
         pxi_format (lack, LIMITS_WHY_SIZE, "%s for %s", is_for_us ? loader : "the processor", name);
         return false;
     }
-    /* the loader would not see the root */
-    return !is_dynamic || !with_libraries || in->root ||
-           has_libraries (in, loader, path, name, lack);
+    return !is_dynamic || !with_libraries || has_libraries (in, loader, path, name, lack);
 }
 
 /* `path` is NULL if the program was not found, as errno says. */
 static bool can_start_at (const program_search *in, const char *path, const char *name,
                           bool with_libraries, int depth, char *lack)
 {
-    char line[LINE_SIZE] = "";
+    char interpreter[PROGRAM_LINE_SIZE];
     struct statvfs disk;
     if (!path || access (path, X_OK) != 0) {
         bool is_there = errno == EACCES;
@@ -264,24 +236,25 @@ static bool can_start_at (const program_search *in, const char *path, const char
                         name);
         return false;
     }
-    int fd = open (path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    bool is_script = fd >= 0 && read (fd, line, sizeof line - 1) > 2 && !strncmp (line, "#!", 2);
-    pxi_descriptor_close (fd);
-    line[strcspn (line, "\n")] = '\0';
-    return is_script ? depth == INTERPRETERS_MAX ||
-                           has_interpreter (in, line + 2, with_libraries, depth, lack)
-                     : has_loader (in, path, name, with_libraries, lack);
+    return program_interpreter (path, interpreter)
+               ? depth == INTERPRETERS_MAX ||
+                     can_start (in, interpreter, with_libraries, depth + 1, lack)
+               : has_loader (in, path, name, with_libraries, lack);
 }
 
 static bool can_start (const program_search *in, const char *name, bool with_libraries, int depth,
                        char *lack)
 {
-    char path[PATH_MAX], reached[PATH_MAX];
-    bool is_found = program_find (in, name, path);
-    int fd = is_found ? reach (in, path, reached) : -1;
-    bool can = can_start_at (in, is_found ? reached : NULL, name, with_libraries, depth, lack);
-    pxi_descriptor_close (fd);
-    return can;
+    char path[PATH_MAX];
+    return can_start_at (in, program_find (in, name, path) ? path : NULL, name, with_libraries,
+                         depth, lack);
+}
+
+bool program_is_of_host (const program_search *in, const char *name, char real[PATH_MAX])
+{
+    char path[PATH_MAX];
+    *real = '\0';
+    return program_find (in, name, path) && realpath (path, real) && path_is_of_host (real);
 }
 
 bool program_can_start (const program_search *in, const char *name, bool with_libraries,

@@ -13,7 +13,6 @@
 typedef struct program_search {
     char *const *environment; /* has PATH, and what the loader of libraries reads */
     const char *folder;       /* in which commands start; "" = the current one */
-    int root;                 /* an open folder that stands for /; 0 = none */
 } program_search;
 
 /* Find a program as shells do. False: errno says why there is none. */
@@ -25,8 +24,12 @@ bool program_can_start (const program_search *in, const char *name, bool with_li
 
 /* Add the paths of the libraries that a program would load here, each with a NUL byte. */
 void program_list_libraries (const char *path, text *to);
-/* Open a file as a program with this root would, as open () does. */
-int program_open (int root, const char *path, int flags);
+/* Write the real path of a program; "" = there is none. Return true if it is part of the system, of which each host has its own. */
+bool program_is_of_host (const program_search *in, const char *name, char real[PATH_MAX]);
+
+enum { PROGRAM_LINE_SIZE = 256 };
+/* Write the interpreter that a script names, directly or through `env`. False: it is no script. */
+bool program_interpreter (const char *path, char name[PROGRAM_LINE_SIZE]);
 
 enum { PROGRAM_VERSION_SIZE = 17 };
 /* Write a digest of a program; "" = there is none. */

@@ -16,16 +16,19 @@
 #define COMMAND_DETACHED_TASK "command.all"
 /* This root has a plan and one piece, as blocks, and returns the result. */
 #define COMMAND_CALL_TASK "command.call"
-#define COMMAND_SUBMITTER "peer-run-" /* begins the names of peers that only submit */
+#define COMMAND_SUBMITTER "peer-run-"   /* begins the names of peers that only submit */
+#define SPOOL_VARIABLE "PEEREXEC_SPOOL" /* names the directory of --spool */
 #define COMMAND_MODULE "px_command.so"
 
 /* Begins each reason of a host that lacks something, as px_job_bystanders_print () expects it. */
 #define COMMAND_LACKS "the program lacks "
+#define COMMAND_LACKS_ROOT COMMAND_LACKS "a virtual root: " /* the cure follows */
 /* The reason of a peer that leaves the commands to the slots of peer-run, or keeps its host free. */
 #define COMMAND_SAME_HOST "it is on the host of peer-run"
 
 /* The exit codes of a shell for a command that it cannot start. */
 enum { EXIT_NOT_STARTED = 126, EXIT_NOT_FOUND = 127 };
+enum { EXIT_ABORTED = 255 /* of a command that its virtual root has killed */ };
 
 enum { LIMITS_WHY_SIZE = 200, COMMAND_NOTE_SIZE = 1024, COMMAND_SIGNALS_MAX = 8 };
 
@@ -55,17 +58,17 @@ typedef struct command_plan {
     command_limits limits;
     command_ending ending;
     uint64_t cpus, memory; /* --cpus, and the bytes of --memory, of each command; 0 = not given */
-    uint64_t software_max; /* bytes of a unit that may travel */
     uint64_t nice;         /* --nice; 0 = that of the executor */
     bool once;             /* a command that may have started is never started again */
     bool repeats;          /* as in template_values */
     bool streams;          /* --line-buffer: see COMMAND_STREAM */
     bool same_programs;    /* a host with other versions of the programs runs no commands */
-    bool spares_host;      /* no peer on the host of peer-run runs commands */
+    bool spares_host;      /* no peer on the host of peer-run runs commands, except its own */
     bool is_detached;      /* nobody is there to take files that travel by themselves */
     bool
         is_call; /* commands/cc/call.h: the words are no template, and all comes back in the result */
-    bool is_mirrored; /* files have their absolute paths: commands/worker/mirror.h */
+    bool has_desk;     /* the submitter answers the questions of commands/protocol/questions.h */
+    bool has_fallback; /* a command that aborts can run on the submitter */
     char own_peer[PX_NAME_SIZE_MAX + 1]; /* with the slots of peer-run; "" = none */
 } command_plan;
 
@@ -107,15 +110,6 @@ typedef struct command_order {
 enum {
     NOTE_VARIABLE = '=', /* NAME=VALUE, for this command only */
     NOTE_BARRED = 'x',   /* name of a peer that runs no more commands */
-    NOTE_UNIT = 'u',     /* a unit of software is offered: commands/protocol/unit.h */
-    NOTE_COVERED = 'c',  /* of a mirror: a folder that has nothing of the host */
-    NOTE_WRITTEN = 'w',  /* and a file that comes back */
-    /* Absolute paths, each behind the identity of its folder (commands/protocol/absolute.h): */
-    NOTE_OWN = '!', /* it leads into the command's own directory, unless the host has that folder */
-    NOTE_LINKED = '~', /* the same, with links to what the host has at that path */
-    NOTE_STAYS = '-',  /* it leads to what the host has */
-    NOTE_RETURNS =
-        '<', /* a pattern of --return, for files that the command writes to the host's disk */
 };
 
 /* The beginning of a piece for the root. Notes follow, each with a NUL byte behind it, and then a request. */
@@ -126,7 +120,7 @@ typedef struct command_head {
 } command_head;
 
 /* A request to run a command. The command's inputs follow, each with a NUL byte. Last
- * come the files that it takes along (commands/protocol/archive.h).
+ * come the files that it takes along, if any (commands/protocol/records.h).
  *
  * For a program that stays, the line or packet follows, of block_size bytes, and then perhaps further requests. Their
  * results are one piece, too. The serial numbers of piece n begin with n * COMMAND_BATCH_MAX. */
@@ -138,11 +132,14 @@ typedef struct command_request {
     uint64_t files_size; /* behind all these */
 } command_request;
 
-/* The bytes of an ARCHIVE_LARGE of a mirror: the file is a part of a pack. */
-typedef struct mirror_packed {
-    px_file pack;
-    uint64_t offset, size;
-} mirror_packed;
+enum {
+    RESULT_LARGE_OUTPUT = 1, /* a px_file stands in place of standard output, */
+    RESULT_LARGE_ERRORS = 2, /* of standard error, */
+    RESULT_LARGE_FILES = 4,  /* or of the log */
+    RESULT_IS_RECEIPT = 8,   /* nothing follows: the submitter got the result as a question */
+    RESULT_HAD_ROOT = 16,    /* the command ran in a virtual root, */
+    RESULT_IS_ABORTED = 32,  /* which killed it */
+};
 
 /* The part of a host in the end of a command, as far as it knows. The result's note says more. */
 typedef enum command_fault {
@@ -159,11 +156,11 @@ typedef enum command_fault {
 #define COMMAND_STREAM "px-stream "
 
 /* A piece from the root. All that the command printed follows: standard output first, then standard error, then the
- * files that come back, then the note, which consists of strings with their NUL bytes. */
+ * log of its files (commands/protocol/records.h), then the note, which consists of strings with their NUL bytes. */
 typedef struct command_result {
     uint64_t serial;
-    /* px_err. PX_EAGAIN: the command has not started, since its host is over a limit, or wants the units whose keys the
-     * note has. Other errors than PX_OK: it has no end to tell of. Standard error says why */
+    /* px_err. PX_EAGAIN: the command has not started, since its host is over a limit, or it is not its
+     * turn. Other errors than PX_OK: it has no end to tell of. Standard error says why */
     uint32_t err;
     /* {%}; 0 = not known. Of programs that stay: a whole piece has failed, and `serial` is its number */
     uint32_t slot;
@@ -173,7 +170,7 @@ typedef struct command_result {
     uint64_t start_ns; /* Unix time at the host that ran it */
     uint64_t run_ns;
     uint64_t output_size, error_size, files_size;
-    uint32_t large; /* a px_file stands in place of standard output (1), of standard error (2) */
+    uint32_t flags; /* RESULT_ */
     uint32_t note_size;
     uint32_t fault;                  /* command_fault */
     uint32_t memory_mib;             /* the limit, for the last two faults */

@@ -1,8 +1,10 @@
 #include "commands/protocol/records.h"
 
 #include <limits.h>
+#include <pthread.h>
 #include <string.h>
 
+#include <sodium/core.h>
 #include <sodium/crypto_generichash_blake2b.h>
 
 #include <peerexec/file.h>
@@ -147,7 +149,16 @@ uint64_t listing_sum (const char *listing, size_t size)
     return sum;
 }
 
+/* Without this, the library computes the same digests, but not with vector instructions. */
+static void choose_instructions (void)
+{
+    int error = sodium_init ();
+    (void)error;
+}
+
 void block_digest (const void *bytes, size_t size, uint8_t digest[BLOCK_DIGEST_SIZE])
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once (&once, choose_instructions);
     crypto_generichash_blake2b (digest, BLOCK_DIGEST_SIZE, bytes, size, NULL, 0);
 }

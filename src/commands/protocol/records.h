@@ -50,7 +50,7 @@ typedef enum record_kind {
     /* The log, part 2: changes in their order. A path is the one that the file had at that moment. */
     RECORD_WRITE, /* open a regular file. flags: WRITE_. A new file gets state.mode */
     RECORD_DATA, /* write the bytes at `offset` of the file of the last RECORD_WRITE; the path is "/" */
-    RECORD_MKDIR,   /* with state.mode */
+    RECORD_MKDIR,   /* with state.mode. flags: MKDIR_IF_MISSING */
     RECORD_SYMLINK, /* bytes: the target, with a NUL byte */
     RECORD_LINK,    /* bytes: the path of the existing file, with a NUL byte */
     RECORD_RENAME, /* bytes: the old path, with a NUL byte. The new path is replaced if it exists */
@@ -104,6 +104,7 @@ enum {
     WRITE_TRUNCATES = 8, /* it is first cut to `offset` bytes, and in the end has state.size */
 };
 
+enum { MKDIR_IF_MISSING = 1 };
 enum { REMOVE_DIRECTORY = 1, REMOVE_IF_PRESENT = 2 };
 
 enum {

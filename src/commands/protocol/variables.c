@@ -1,5 +1,7 @@
 #include "commands/protocol/variables.h"
 
+#include <fnmatch.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,13 +17,44 @@ bool variable_is (const char *variable, const char *other)
     return !strncmp (variable, other, size) && (!variable[size] || variable[size] == '=');
 }
 
+static bool matches (const char *variable, const char *pattern)
+{
+    char name[NAME_MAX + 1];
+    snprintf (name, sizeof name, "%.*s", (int)strcspn (variable, "="), variable);
+    return fnmatch (pattern, name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+}
+
 bool variable_is_of_host (const char *variable)
 {
-    static const char *const names[] = {"HOSTNAME", "OLDPWD", "PWD", "TMPDIR", "_", NULL};
-    const char *const *name = names;
-    while (*name && !variable_is (variable, *name))
-        name++;
-    return *name != NULL;
+    return matches (variable, "@(HOSTNAME|OLDPWD|PWD|TMPDIR|_)");
+}
+
+bool variable_describes_host (const char *variable)
+{
+    return matches (
+        variable,
+        "@(HOSTNAME|?(WAYLAND_)DISPLAY|XAUTHORITY|DBUS_*|XDG_@(RUNTIME_DIR|SESSION_*)|SSH_*|"
+        "GPG_@(TTY|AGENT_INFO)|TMUX*|STY|SLURM*|PBS_*|LSB_*|*_VISIBLE_DEVICES|GPU_DEVICE_ORDINAL|"
+        "MAKEFLAGS|MFLAGS|NOTIFY_SOCKET|INVOCATION_ID|JOURNAL_STREAM)");
+}
+
+bool variable_is_location (const char *variable)
+{
+    return matches (variable, "@(HOME|USER|LOGNAME|PATH|XDG_*|TMP|TEMP)") ||
+           variable_is_of_host (variable);
+}
+
+/* A URL may have a password between its user and its host. */
+bool variable_is_secret (const char *variable)
+{
+    for (const char *at = variable; (at = strstr (at, "://"));) {
+        at += strlen ("://");
+        const char *host = memchr (at, '@', strcspn (at, "/ "));
+        if (host && memchr (at, ':', (size_t)(host - at)))
+            return true;
+    }
+    return matches (variable, "@(*@(SECRET|PASSWORD|PASSWD|PASSPHRASE|CREDENTIAL)*|*@(TOKEN|KEY)?(_"
+                              "*)|?(*_)@(PASS|PAT|AUTH)|*_PWD)");
 }
 
 /* Return true if there was none of this name. */

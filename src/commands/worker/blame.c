@@ -5,7 +5,6 @@
 #include <stdarg.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -97,7 +96,8 @@ static bool look_at_name (work *of, char *name)
         strlen (name) >= LIMITS_WHY_SIZE)
         return false;
     bool is_relative = *name != '/' && strchr (name, '/');
-    if (is_relative && (!program_find (&search, name, path) || access (path, F_OK) != 0))
+    if (is_relative &&
+        (of->root || !program_find (&search, name, path) || access (path, F_OK) != 0))
         return false;
     if (of->note.size + 2 * LIMITS_WHY_SIZE < COMMAND_NOTE_SIZE &&
         !program_can_start (&search, name, true, lack)) {
@@ -113,6 +113,7 @@ static void look_for_names (work *of, char *errors, int status)
 {
     bool is_sure = status == EXIT_NOT_STARTED || status == EXIT_NOT_FOUND;
     uint32_t n = 0;
+    const char *lacked = NULL; /* a library of a program that only the virtual root shows */
     for (char *line; n < NAMES_MAX && errors;) {
         line = strrchr (errors, '\n'); /* the last lines first */
         if (line)
@@ -121,12 +122,16 @@ static void look_for_names (work *of, char *errors, int status)
             line = strsep (&errors, "\n");
         if (!is_sure && !strstr (line, "not found") && !strstr (line, "loading shared libraries"))
             continue;
+        const char *library = of->root ? strstr (line, "shared libraries: ") : NULL;
+        lacked = library ? library + strlen ("shared libraries: ") : lacked;
         for (char *end; n < NAMES_MAX && line; line = end ? end + 2 : NULL) {
             if ((end = strstr (line, ": ")))
                 *end = '\0';
             n += look_at_name (of, line);
         }
     }
+    if (lacked && !of->result.fault)
+        blame_note (of, FAULT_MAYBE, COMMAND_LACKS "%.*s", (int)strcspn (lacked, ":"), lacked);
 }
 
 /* ---- all -------------------------------------------------------------------------------------- */
@@ -144,14 +149,7 @@ static void read_ends (int fd, char errors[2 * ERRORS_SIZE + 1])
     errors[n > 0 ? n : 0] = '\0';
 }
 
-static bool is_full (const char *folder)
-{
-    struct statvfs disk;
-    return statvfs (folder, &disk) == 0 && disk.f_blocks &&
-           !(geteuid () == 0 ? disk.f_bfree : disk.f_bavail);
-}
-
-void blame_host (work *of, int errors_fd, bool has_written)
+void blame_host (work *of, int errors_fd)
 {
     static const int disk_errors[] = {ENOSPC, EDQUOT, EROFS};
     char errors[2 * ERRORS_SIZE + 1];
@@ -159,9 +157,8 @@ void blame_host (work *of, int errors_fd, bool has_written)
     if (of->result.is_like_here || of->result.fault || of->result.exit_code < 0)
         return;
     read_ends (errors_fd, errors);
-    /* a command that goes on after a failed write has half a file */
-    if (*of->place.home && (status || has_written) && is_full (of->place.folder))
-        blame_note (of, FAULT_SURE, "its disk is full");
+    if (*vroot_fault (of->root))
+        blame_note (of, FAULT_SURE, "%s", vroot_fault (of->root));
     else if (status == 128 + SIGILL)
         blame_note (of, FAULT_MAYBE, "its processor lacks an instruction (signal 4)");
     for (size_t i = 0; i < sizeof disk_errors / sizeof *disk_errors; i++) {

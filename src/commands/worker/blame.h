@@ -10,8 +10,8 @@
 uint32_t blame_begin (void);
 /* Look whether the process of a command was killed for --job-memory since that mark. */
 void blame_memory (work *of, pid_t pid, uint32_t mark);
-/* Look at how the command has ended, and at its standard error. `has_written`: files of it come back. */
-void blame_host (work *of, int errors, bool has_written);
+/* Look at how the command has ended, and at its standard error. */
+void blame_host (work *of, int errors);
 /* Note a fault, and the text that follows "the program lacks" or "it". */
 void blame_note (work *of, command_fault fault, const char *format, ...) PX_PRINTF (3, 4);
 

@@ -1,5 +1,6 @@
-/* posix_spawn () can give a child neither its own umask nor its own limits. So the child of vfork () sets them. It
- * shares this thread's memory until it has become the program, and makes nothing but system calls. */
+/* posix_spawn () can give a child neither its own umask nor its own limits, so the child sets them. In place, it is a
+ * child of vfork (), which shares this thread's memory. In a virtual root, it is forked, since this thread has to serve its
+ * files. Only the child sees those files, so it searches PATH itself. It makes nothing but system calls. */
 #include "commands/worker/launch.h"
 
 #include <errno.h>
@@ -11,25 +12,25 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "commands/worker/attempt.h"
 #include "commands/worker/setup.h"
-#include "commands/worker/unpack.h"
 
 enum { LOOK_MS = 10 /* between two looks at a group that is to end */ };
 
 typedef struct launch {
-    const work *of;
-    const char *program;
-    char *const *words;
+    work *of;
+    const char **words; /* one more place is in front of them */
+    bool is_for_bash;   /* the first word becomes the path of the shell */
     const int *streams;
     char **environment;
     char *workdir;                      /* NULL = none */
     char pwd[sizeof "PWD=" + PATH_MAX]; /* in the environment, if there is a workdir */
     volatile int error;                 /* of the child */
-    volatile bool lacks_workdir;        /* that error is about the workdir */
 } launch;
 
 /* Do what mkdir -p and cd do. */
@@ -50,22 +51,39 @@ static bool enter_workdir (launch *plan)
            syscall (SYS_getcwd, plan->pwd + strlen ("PWD="), PATH_MAX) > 0;
 }
 
+static bool take_streams (const int streams[3])
+{
+    int input = streams[0] < 0 ? open ("/dev/null", O_RDONLY) : streams[0];
+    if (setpgid (0, 0) != 0 || input < 0 || dup2 (input, STDIN_FILENO) < 0 ||
+        dup2 (streams[1], STDOUT_FILENO) < 0 || dup2 (streams[2], STDERR_FILENO) < 0)
+        return false;
+    if (close_range (STDERR_FILENO + 1, ~0U, 0) != 0 && streams[0] < 0 && input > STDERR_FILENO)
+        close (input); /* all others of ours close with the start */
+    return true;
+}
+
+/* The caller adds the program and the error. */
+static bool tell_workdir (launch *plan)
+{
+    char before[] = "cannot enter the --workdir ", after[] = " to run ";
+    int error = errno;
+    const struct iovec parts[] = {{before, strlen (before)},
+                                  {plan->workdir, strlen (plan->workdir)},
+                                  {after, strlen (after)}};
+    if (writev (STDERR_FILENO, parts, 3) >= 0)
+        errno = error;
+    return false;
+}
+
 static bool prepare (launch *plan)
 {
     const setup *from = plan->of->setup;
-    const char *folder = plan->of->place.folder;
-    int input = plan->streams[0] < 0 ? open ("/dev/null", O_RDONLY) : plan->streams[0];
-    if (setpgid (0, 0) != 0 || input < 0 || dup2 (input, STDIN_FILENO) < 0 ||
-        dup2 (plan->streams[1], STDOUT_FILENO) < 0 || dup2 (plan->streams[2], STDERR_FILENO) < 0 ||
-        !view_enter (&plan->of->view) || (*folder && chdir (folder) != 0))
+    const char *folder = plan->of->root ? plan->of->place.home : plan->of->place.folder;
+    if (*folder && chdir (folder) != 0)
         return false;
-    if (close_range (STDERR_FILENO + 1, ~0U, 0) != 0 && plan->streams[0] < 0 &&
-        input > STDERR_FILENO)
-        close (input); /* all others of ours close with the start */
     umask ((mode_t)plan->of->place.from.umask);
-    plan->lacks_workdir = plan->workdir && !enter_workdir (plan);
-    if (plan->lacks_workdir)
-        return false;
+    if (plan->workdir && !enter_workdir (plan))
+        return tell_workdir (plan);
     if (plan->of->plan->nice) /* fails only if the executor is even nicer */
         setpriority (PRIO_PROCESS, 0, (int)plan->of->plan->nice);
     for (int i = 0; i < PLACE_LIMITS; i++)
@@ -77,46 +95,83 @@ static bool prepare (launch *plan)
     return true;
 }
 
-__attribute__ ((noinline)) static _Noreturn void become (launch *plan)
+/* A script that names no interpreter is the shell's. */
+static void execute (launch *plan, const char *path)
+{
+    const char **words = plan->words, *name = words[0];
+    words[0] = plan->is_for_bash ? path : name;
+    execve (path, (char *const *)(uintptr_t)words, plan->environment);
+    words[-1] = "/bin/sh";
+    words[0] = path;
+    if (errno == ENOEXEC)
+        execve (words[-1], (char *const *)(uintptr_t)(words - 1), plan->environment);
+    words[0] = name;
+}
+
+/* Return why no program could be executed. */
+static int search (launch *plan)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    const char *name = plan->words[0],
+               *all = variables_get (plan->environment, "PATH", strlen ("PATH"));
+    int error = ENOENT;
+    if (strchr (name, '/')) {
+        execute (plan, name);
+        return errno;
+    }
+    for (const char *at = all ? all : "/usr/bin:/bin", *end; at && *name;
+         at = *end ? end + 1 : NULL) {
+        end = strchrnul (at, ':');
+        if ((size_t)(end - at) + strlen (name) + 2 > sizeof path)
+            continue;
+        strcpy (stpcpy (mempcpy (path, at, (size_t)(end - at)), end > at ? "/" : ""), name);
+        if (stat (path, &status) != 0 || !S_ISREG (status.st_mode))
+            continue;
+        execute (plan, path);
+        if ((error = errno) != EACCES)
+            break;
+    }
+    return error;
+}
+
+static int become (launch *plan)
 {
     sigset_t none;
     sigemptyset (&none);
-    if (prepare (plan) && sigprocmask (SIG_SETMASK, &none, NULL) == 0)
-        execve (plan->program, plan->words, plan->environment);
-    plan->error = errno;
+    return prepare (plan) && sigprocmask (SIG_SETMASK, &none, NULL) == 0 ? search (plan) : errno;
+}
+
+__attribute__ ((noinline)) static _Noreturn void become_in_place (launch *plan)
+{
+    plan->error = take_streams (plan->streams) ? become (plan) : errno;
     _exit (EXIT_NOT_STARTED);
+}
+
+static pid_t start_in_place (launch *plan)
+{
+    sigset_t all, before;
+    sigfillset (&all);
+    pthread_sigmask (SIG_SETMASK, &all, &before);
+    pid_t pid = vfork ();
+    if (pid == 0)
+        become_in_place (plan);
+    plan->error = pid < 0 ? errno : plan->error;
+    pthread_sigmask (SIG_SETMASK, &before, NULL);
+    return pid;
 }
 
 static int start (pxi_child *child, launch *plan)
 {
-    sigset_t all, before;
-    sigfillset (&all);
-    plan->error = 0;
-    pthread_sigmask (SIG_SETMASK, &all, &before);
-    pid_t pid = vfork ();
+    int error = 0;
+    vroot *root = plan->of->root;
+    pid_t pid = root ? vroot_fork (root, plan->streams, &error) : start_in_place (plan);
     if (pid == 0)
-        become (plan);
-    int error = pid < 0 ? errno : plan->error;
-    pthread_sigmask (SIG_SETMASK, &before, NULL);
+        vroot_exit (become (plan));
+    error = !root ? plan->error : pid < 0 ? LAUNCH_NO_ROOT : error;
     if (pid > 0 && error)
         waitpid (pid, NULL, 0);
     return error ? error : pxi_child_adopt (child, pid);
-}
-
-/* Start a shell with these words in front of the arguments of the command. */
-static int start_shell (pxi_child *child, launch *plan, const char *const *front)
-{
-    size_t n_front = text_count (front), n = text_count ((const char *const *)plan->words);
-    const char **words = calloc (n_front + n, sizeof *words);
-    if (!words)
-        return ENOMEM;
-    memcpy (words, front, n_front * sizeof *words);
-    memcpy (words + n_front, plan->words + 1, (n - 1) * sizeof *words);
-    plan->program = front[0];
-    plan->words = (char *const *)(uintptr_t)words;
-    int error = start (child, plan);
-    free (words);
-    return error;
 }
 
 /* Return true if the words are /bin/sh and a command that the user has written as one string, for bash. */
@@ -127,28 +182,26 @@ static bool is_for_bash (const work *of, char *const *words)
            program_needs_bash (script, of->environment);
 }
 
-static int start_any (pxi_child *child, launch *plan)
+/* An exported function, or a command with the syntax of bash, goes to the user's shell. */
+static int start_words (pxi_child *child, launch *plan, char *const *words)
 {
-    char path[PATH_MAX], call[NAME_MAX + 8];
+    char call[NAME_MAX + 8];
     const work *of = plan->of;
-    const program_search search = work_search (of);
-    const char *shell = of->place.shell, *name = plan->words[0];
+    const char *shell = of->place.shell, *name = words[0];
+    size_t n = text_count ((const char *const *)words);
     bool is_function = *shell && variables_function (of->environment, name);
-    bool is_bash = is_function || (*shell && is_for_bash (of, plan->words));
-    bool is_in_workdir = plan->workdir && !is_bash && strchr (name, '/');
-    if (!is_in_workdir && !program_find (&search, is_bash ? shell : name, path))
-        return errno;
+    const char **all = calloc (n + 5, sizeof *all);
+    if (!all)
+        return ENOMEM;
     strcpy (stpncpy (call, name, NAME_MAX), " \"$@\"");
-    if (is_bash)
-        return start_shell (
-            child, plan, (const char *const[]){path, is_function ? "-c" : NULL, call, name, NULL});
-    /* a script hears of its name as it was written */
-    plan->program = strchr (name, '/') ? name : path;
+    memcpy (all + 1, (const char *const[]){shell, "-c", call}, 3 * sizeof *all);
+    memcpy (all + 4, words, n * sizeof *all);
+    plan->words = all + (is_function ? 1 : 4);
+    plan->is_for_bash = is_function || (*shell && is_for_bash (of, words));
+    plan->words[0] = plan->is_for_bash ? shell : name;
     int error = start (child, plan);
-    /* a script that names no program is the shell's */
-    return error == ENOEXEC
-               ? start_shell (child, plan, (const char *const[]){"/bin/sh", plan->program, NULL})
-               : error;
+    free (all);
+    return error;
 }
 
 /* Return a copy of the environment's pointers, with `pwd` in place of PWD. NULL: out of memory. */
@@ -165,24 +218,16 @@ static char **replace_pwd (char *const *environment, char *pwd)
     return all;
 }
 
-int launch_start (pxi_child *child, const work *of, char *const *words, const int streams[3])
+int launch_start (pxi_child *child, work *of, char *const *words, const int streams[3])
 {
-    launch plan = {.of = of,
-                   .words = words,
-                   .streams = streams,
-                   .environment = of->environment,
-                   .pwd = "PWD="};
+    launch plan = {.of = of, .streams = streams, .environment = of->environment, .pwd = "PWD="};
     int error = ENOMEM;
     if (*of->place.workdir) {
         plan.workdir = work_directory (of);
         plan.environment = plan.workdir ? replace_pwd (of->environment, plan.pwd) : NULL;
     }
-    pthread_rwlock_rdlock (&unpack_starts);
     if (plan.environment)
-        error = start_any (child, &plan);
-    pthread_rwlock_unlock (&unpack_starts);
-    if (plan.lacks_workdir) /* the caller adds the program and the error */
-        dprintf (streams[2], "cannot enter the --workdir %s to run ", plan.workdir);
+        error = start_words (child, &plan, words);
     if (plan.workdir)
         free (plan.environment);
     free (plan.workdir);
@@ -191,7 +236,7 @@ int launch_start (pxi_child *child, const work *of, char *const *words, const in
 
 /* A shell dies of SIGTERM at once, and the programs that it has started need their time. So the whole group is waited
  * for. */
-void launch_end (pxi_child *child, const command_ending *ending, pxi_child_death *death)
+void launch_end (work *of, pxi_child *child, const command_ending *ending, pxi_child_death *death)
 {
     bool is_reaped = false, is_gone = false;
     struct pollfd dies = {.fd = child->fd, .events = POLLIN};
@@ -199,7 +244,7 @@ void launch_end (pxi_child *child, const command_ending *ending, pxi_child_death
         uint64_t until_ns = pxi_clock_ns () + ending->steps[i].wait_ms * UINT64_C (1000000);
         kill (-child->pid, (int)ending->steps[i].signal);
         while (!is_gone && pxi_clock_ns () < until_ns) {
-            poll (&dies, !is_reaped, LOOK_MS);
+            attempt_poll (of, &dies, !is_reaped, LOOK_MS);
             is_reaped = is_reaped || pxi_child_reap (child, death);
             is_gone = is_reaped && kill (-child->pid, 0) != 0;
         }
@@ -207,6 +252,6 @@ void launch_end (pxi_child *child, const command_ending *ending, pxi_child_death
     if (!is_gone)
         kill (-child->pid, SIGKILL);
     while (!is_reaped && !pxi_child_reap (child, death))
-        poll (&dies, 1, LOOK_MS);
+        attempt_poll (of, &dies, 1, LOOK_MS);
     pxi_child_close (child);
 }

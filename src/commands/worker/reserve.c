@@ -49,10 +49,11 @@ static int unlock (int fd)
     return pxi_descriptor_close (fd);
 }
 
-uint32_t reserve_number (reservation *made, const px_task *task)
+uint32_t reserve_number (reservation *made, const work *of)
 {
     *made = (reservation){.fd = open ("/dev/null", O_RDWR | O_CLOEXEC), .needs_fd = -1};
-    int64_t at = lock_first (made->fd, px_task_peer_id (task), RESOURCE_NUMBERS, 1, RUN_SLOTS_MAX);
+    uint64_t owner = of->setup->is_same_host ? of->plan->nonce : of->setup->host.network;
+    int64_t at = lock_first (made->fd, owner, RESOURCE_NUMBERS, 1, RUN_SLOTS_MAX);
     return at < 0 ? 0 : (uint32_t)at + 1;
 }
 

@@ -12,8 +12,9 @@ typedef struct reservation {
     px_branch others; /* subtasks that keep further slots; id 0 = none */
 } reservation;
 
-/* Return the lowest number, from 1 on, that no command of this peer has; 0 = this host can't tell. */
-uint32_t reserve_number (reservation *made, const px_task *task);
+/* Return the lowest number, from 1 on, that no command of this host has, or on the submitting host none of this
+ * run; 0 = this host can't tell. */
+uint32_t reserve_number (reservation *made, const work *of);
 /* Reserve what the plan asks for. False: other commands have too much of it now. */
 bool reserve_needs (reservation *in, const work *of);
 void reserve_end (reservation *of);

@@ -20,13 +20,12 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "commands/protocol/outputs.h"
+#include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
 #include "commands/worker/launch.h"
 #include "commands/worker/limits.h"
 #include "commands/worker/reserve.h"
 #include "commands/worker/setup.h"
-#include "commands/worker/standin.h"
-#include "commands/worker/workspace.h"
 
 enum {
     LOOK_MS = 25,       /* between two looks at whether the command is to end */
@@ -36,8 +35,10 @@ enum {
 
 #define TURN_NS UINT64_C (1000000000) /* so long, a command waits at a host that is over a limit, */
 #define RESERVED_NS UINT64_C (250000000) /* or at one that has no room for it */
-#define LOOK_OVER_NS 20000000            /* between two looks at the host */
-#define LOOK_SOON_NS 200000              /* at a command that has just started, and may end soon */
+#define LINGER_NS                                                                                  \
+    UINT64_C (2000000000)     /* for processes that a command leaves in its virtual root */
+#define LOOK_OVER_NS 20000000 /* between two looks at the host */
+#define LOOK_SOON_NS 200000   /* at a command that has just started, and may end soon */
 #define LOOK_RESERVED_NS 2000000
 
 PX_MODULE ("command", "1")
@@ -114,11 +115,11 @@ static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t s
     uint64_t streamed[2] = {0, 0};
     struct pollfd end = {.fd = child->fd, .events = POLLIN};
     for (uint64_t left_ms = 1;
-         poll (&end, 1, (int)left_ms) < 1 || !pxi_child_reap (child, death);) {
+         attempt_poll (of, &end, 1, (int)left_ms) < 1 || !pxi_child_reap (child, death);) {
         uint64_t now_ns = pxi_clock_ns (), until_ns = work_deadline_ns (of, of->request, start_ns);
         if (now_ns >= until_ns || px_task_cancelled (of->task) ||
             work_order (of->task).stop == COMMAND_END_ALL) {
-            launch_end (child, &of->plan->ending, death);
+            launch_end (of, child, &of->plan->ending, death);
             of->result.was_ended = true;
             return now_ns < until_ns;
         }
@@ -131,7 +132,19 @@ static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t s
     return true;
 }
 
-static void run_program (work *of, char *const *words, const int streams[3], bool may_stream)
+/* Processes that outlive the command lose their files with the virtual root. In place they would go on. */
+static void wait_for_others (work *of)
+{
+    uint64_t until_ns = pxi_clock_ns () + LINGER_NS;
+    while (vroot_has_processes (of->root) && !px_task_cancelled (of->task) &&
+           pxi_clock_ns () < until_ns)
+        attempt_poll (of, NULL, 0, 1);
+    if (of->plan->has_fallback && !of->result.was_ended && vroot_has_processes (of->root))
+        vroot_abort (of->root, ABORT_BACKGROUND, "/");
+}
+
+/* Return false if this host cannot make the virtual root. */
+static bool run_program (work *of, char *const *words, const int streams[3])
 {
     command_result *result = &of->result;
     pxi_child child = PXI_CHILD_NONE;
@@ -141,24 +154,29 @@ static void run_program (work *of, char *const *words, const int streams[3], boo
     uint64_t start_ns = pxi_clock_ns ();
     int error = launch_start (&child, of, words, streams);
     pid_t pid = child.pid;
+    if (error == LAUNCH_NO_ROOT)
+        return false;
     if (error) {
         bool is_shell = error == ENOENT && *of->place.shell && !strcmp (words[0], "/bin/sh");
         dprintf (streams[2], "%s: %s\n", is_shell ? of->place.shell : words[0], strerror (error));
         result->exit_code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
         result->is_unstarted = true;
     } else {
-        bool in_time = wait_for (of, &child, may_stream ? streams + 1 : NULL, start_ns, &death);
+        bool in_time =
+            wait_for (of, &child, of->plan->streams ? streams + 1 : NULL, start_ns, &death);
         result->exit_code = !in_time ? -1 : death.signal ? 0 : death.code;
         blame_memory (of, pid, mark);
+        wait_for_others (of);
     }
     result->signal = death.signal;
     result->run_ns = pxi_clock_ns () - start_ns;
-    of->is_lost = blame_shutdown (of, result, start_ns);
+    of->is_lost = !vroot_is_aborted (of->root) && blame_shutdown (of, result, start_ns);
+    return true;
 }
 
 /* ---- the result ------------------------------------------------------------------------------- */
 
-static px_err make_result (work *of, outputs_pair *printed, uint64_t inside_max, void **bytes)
+static px_err make_result (work *of, outputs_set *printed, uint64_t inside_max, void **bytes)
 {
     command_result *result = &of->result;
     px_err err = outputs_gather (printed, of->task, inside_max, result);
@@ -167,14 +185,13 @@ static px_err make_result (work *of, outputs_pair *printed, uint64_t inside_max,
 
 /* Return what the command has printed, and its files. A peer may have a low limit of results: then outputs of any size
  * are sent separately. */
-static px_err return_all (work *of, const int fds[2], const text *files)
+static px_err return_all (work *of, const int fds[2], int log)
 {
     void *bytes;
     command_result *result = &of->result;
-    outputs_pair printed = {.fds = {fds[0], fds[1]}};
+    outputs_set printed = {.fds = {fds[0], fds[1], log}};
     if (!result->fault && of->setup->differs[0])
         text_push (&of->note, of->setup->differs);
-    result->files_size = files->size;
     result->note_size = (uint32_t)of->note.size;
     bool is_inside = of->plan->is_detached || of->plan->is_call;
     px_err err = make_result (of, &printed, is_inside ? UINT64_MAX : OUTPUTS_INSIDE_MAX, &bytes);
@@ -184,17 +201,15 @@ static px_err return_all (work *of, const int fds[2], const text *files)
     if (err == PX_ETOOBIG || err == PX_ENOMEM)
         return px_task_fail (
             of->task, "the command printed %llu bytes, and its files have %llu: %s",
-            (unsigned long long)size, (unsigned long long)files->size, px_err_text (err));
+            (unsigned long long)size, (unsigned long long)result->files_size, px_err_text (err));
     if (err != PX_OK)
         return err;
     char *to = (char *)bytes + sizeof *result;
     memcpy (bytes, result, sizeof *result);
-    if (files->size)
-        memcpy (to + size, files->bytes, files->size);
     if (of->note.size)
-        memcpy (to + size + files->size, of->note.bytes, of->note.size);
+        memcpy (to + size + result->files_size, of->note.bytes, of->note.size);
     return outputs_read (&printed, to)
-               ? PX_OK
+               ? attempt_finish (of, bytes, command_result_size (result), NULL)
                : px_task_fail (of->task, "the output cannot be read: %s", strerror (errno));
 }
 
@@ -217,7 +232,7 @@ static px_err return_unstarted (work *of, const char *why)
     memcpy ((char *)bytes + sizeof *result, why, result->error_size);
     if (of->note.size)
         memcpy ((char *)bytes + sizeof *result + result->error_size, of->note.bytes, of->note.size);
-    return PX_OK;
+    return attempt_finish (of, bytes, command_result_size (result), NULL);
 }
 
 /* This host runs no command of the job. The peer of a detached root takes its own subtasks whatever they say, so it
@@ -253,7 +268,8 @@ static void show_failure (const work *of, char *const *words)
     char message[200];
     pxi_printer to = {message, sizeof message, 0};
     const command_result *result = &of->result;
-    if (!px_task_show_failure || !command_has_failed (result) || px_task_cancelled (of->task))
+    if (!px_task_show_failure || !command_has_failed (result) || px_task_cancelled (of->task) ||
+        vroot_is_aborted (of->root))
         return;
     if (result->exit_code < 0)
         pxi_print (&to, "timed out:");
@@ -265,53 +281,63 @@ static void show_failure (const work *of, char *const *words)
     px_task_show_failure (of->task, message);
 }
 
-static px_err run_in (workspace *in, work *of)
+px_err work_refuse_root (work *of)
+{
+    char why[PX_WHY_SIZE];
+    if (of->root)
+        pxi_format (why, sizeof why, "%s", vroot_fault (of->root));
+    else
+        pxi_format (why, sizeof why, "it cannot store files: %s", strerror (errno));
+    setup_refuse (of, why);
+    return refuse (of, why);
+}
+
+/* An aborted command was killed by this host, which is no failure of its own. */
+static px_err finish (work *of, char *const *words, const int streams[3])
+{
+    int log = of->root ? attempt_write_log (of) : -1;
+    if (of->root && log < 0 && !*vroot_fault (of->root))
+        return px_task_fail (of->task, "the files of a command cannot be read: %s",
+                             strerror (errno));
+    show_failure (of, words);
+    blame_host (of, streams[2]);
+    of->result.flags = of->root ? RESULT_HAD_ROOT : 0;
+    if (vroot_is_aborted (of->root)) {
+        of->result.flags |= RESULT_IS_ABORTED;
+        of->result.exit_code = EXIT_ABORTED;
+        of->result.signal = 0;
+    }
+    px_err err = return_all (of, streams + 1, log);
+    pxi_descriptor_close (log);
+    return err;
+}
+
+static px_err run_one (work *of)
 {
     int streams[3] = {-1, -1, -1};
-    text bytes = {0};
-    standins absolute = {.of = of, .own = &in->own};
-    char **given = work_words (of);
-    char **words = given && in->own.folder && standins_are_wanted (of)
-                       ? standins_replace (&absolute, given, &bytes)
-                       : given;
+    char **words = work_words (of);
     px_err err = PX_OK;
     if (!words || !words[0])
         err =
             px_task_fail (of->task, "want a command_plan and a command_request with their strings");
     else if (!open_streams (of, streams))
         err = px_task_fail (of->task, "no file for input and output: %s", strerror (errno));
-    else
-        run_program (of, words, streams, of->plan->streams && !absolute.is_used);
-    standins_end (&absolute, streams + 1);
-    if (err == PX_OK && !of->is_lost)
-        err = workspace_gather (in, of);
-    if (err == PX_OK && !of->is_lost) {
-        show_failure (of, given);
-        blame_host (of, streams[2], in->files.size > 0);
-        err = return_all (of, streams + 1, &in->files);
-    }
+    else if (!*of->place.folder && attempt_open_root (of) != REPLY_GO)
+        err = attempt_leave (of);
+    else if ((!*of->place.folder && !of->root) || !run_program (of, words, streams))
+        err = work_refuse_root (of);
+    else if (!of->is_lost)
+        err = finish (of, words, streams);
+    vroot_free (&of->root);
     for (int i = 0; i < 3; i++)
         pxi_descriptor_close (streams[i]);
-    if (words != given)
-        free (words);
-    free (given);
-    free (bytes.bytes);
+    free (words);
     return err;
 }
 
 static px_err run_command (work *of)
 {
-    char why[PX_WHY_SIZE];
-    workspace in = {.files = {0}};
-    if (of->plan->is_mirrored && !setup_has_programs (of, why)) /* before any header travels */
-        return refuse (of, why);
-    px_err err =
-        of->plan->server ? workspace_share (of->task, &of->place) : workspace_open (&in, of);
-    if (err == PX_OK && !setup_has_programs (of, why))
-        err = refuse (of, why);
-    else if (err == PX_OK)
-        err = of->plan->server ? server_answer (of) : run_in (&in, of);
-    workspace_close (&in);
+    px_err err = of->plan->server ? server_answer (of) : run_one (of);
     return of->is_lost ? lose (of) : err;
 }
 
@@ -354,14 +380,21 @@ static bool wait_for_room (const work *of, reservation *reserved, char *why)
     return false;
 }
 
+/* A persistent worker keeps the number of its slot between its tasks: that is one of this process. */
 static px_err run_in_turn (work *of, reservation *reserved)
 {
     char why[PX_WHY_SIZE];
     if (!setup_allows (of, why))
         return refuse (of, why);
-    install_answer software = install_all (&of->setup->software, of, why);
-    if (software != INSTALL_DONE)
-        return software == INSTALL_WANTS ? return_unstarted (of, "") : refuse (of, why);
+    reply_kind claimed = *of->place.folder ? attempt_claim (of) : REPLY_GO;
+    if (claimed != REPLY_GO)
+        return claimed == REPLY_BACK ? return_unstarted (of, "") : attempt_leave (of);
+    if (of->plan->has_desk && is_unwanted (of))
+        return return_unstarted (of, "");
+    uint32_t number = of->plan->server ? 0 : reserve_number (reserved, of);
+    of->result.slot = number ? number : of->result.slot;
+    if (!setup_list_environment (of))
+        return PX_ENOMEM;
     if (!wait_for_room (of, reserved, why))
         return return_unstarted (of, why);
     bool starts = wait_for_turn (of, why);
@@ -372,7 +405,6 @@ static px_err run_in_turn (work *of, reservation *reserved)
     return err;
 }
 
-/* A program that stays keeps the number of its slot between its tasks: that is one of this process. */
 px_err run (px_task *task, const void *input, size_t input_size)
 {
     work of;
@@ -380,8 +412,7 @@ px_err run (px_task *task, const void *input, size_t input_size)
     uint32_t slot = take_slot ();
     px_err err = PX_OK;
     if (work_open (&of, task, input, input_size)) {
-        uint32_t number = of.plan->server ? 0 : reserve_number (&reserved, task);
-        of.result = (command_result){.serial = of.request->serial, .slot = number ? number : slot};
+        of.result = (command_result){.serial = of.request->serial, .slot = slot};
         snprintf (of.result.peer, sizeof of.result.peer, "%s", px_task_peer_name (task));
         err = setup_take (&of) ? run_in_turn (&of, &reserved) : PX_ENOMEM;
     } else {

@@ -10,6 +10,9 @@
  * A slot runs one task at a time, so its program has one message at a time, and what it prints next is the answer. The
  * thread of the task waits meanwhile, and looks at whether the task is cancelled or its time is up.
  *
+ * In a virtual root, the requests of one piece are one transaction. If it is not committed, the program is killed, since its
+ * memory may hold what it read.
+ *
  * Programs end with their job: the executor then ends all processes that its tasks have started (libexec/reaper.c). */
 #include <errno.h>
 #include <fcntl.h>
@@ -29,10 +32,10 @@
 #include "base/child.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "commands/protocol/outputs.h"
+#include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
 #include "commands/worker/launch.h"
-#include "commands/worker/spool.h"
-#include "commands/worker/workspace.h"
 #include "wire/text.h"
 
 enum {
@@ -59,6 +62,8 @@ typedef struct program {
 
 typedef struct place {
     program *program; /* NULL = none */
+    vroot *root;      /* of its programs; NULL = none */
+    uint64_t nonce;   /* of the run that the root belongs to */
     int errors; /* a file in memory, the standard error of this slot's programs; 0 = not open yet */
     off_t n_told; /* bytes of it that belong to earlier tasks */
     char *answer; /* as far as it has come */
@@ -80,14 +85,14 @@ typedef enum end_kind {
 } end_kind;
 
 typedef struct exchange {
-    const work *work;
+    work *work;
     px_task *task;
     place *place;
     const command_request *request;
     const char *message;
     size_t size, sent;
     size_t seen; /* bytes of the answer that have no newline */
-    bool is_packet;
+    bool is_packet, lacks_root;
     bool is_begun; /* the program has read some of the message, or will print nothing */
     bool is_deaf;  /* it has closed its standard input */
     uint64_t start_ns;
@@ -132,7 +137,7 @@ static int open_order (const int ours[2])
 }
 
 /* Return 0 or an errno. */
-static int start (place *in, char *const *words, const work *of)
+static int start (place *in, char *const *words, work *of)
 {
     int theirs[2];
     program *started = calloc (1, sizeof *started);
@@ -156,14 +161,14 @@ static int start (place *in, char *const *words, const work *of)
 }
 
 /* Return whether the program has ended within GRACE_NS. */
-static bool ends_soon (const program *ended)
+static bool ends_soon (work *by, const program *ended)
 {
     uint64_t until_ns = pxi_clock_ns () + GRACE_NS;
     struct pollfd dies = {.fd = ended->child.fd, .events = POLLIN};
     while (!pxi_child_has_died (&ended->child)) {
         if (pxi_clock_ns () >= until_ns)
             return false;
-        poll (&dies, 1, LOOK_MS);
+        attempt_poll (by, &dies, 1, LOOK_MS);
     }
     return true;
 }
@@ -175,9 +180,9 @@ static void end (const exchange *of, bool by_itself, pxi_child_death *death)
     of->place->program = NULL;
     close_both (ended->pipes);
     pxi_descriptor_close (ended->order);
-    bool has_ended = by_itself && ends_soon (ended);
+    bool has_ended = by_itself && ends_soon (of->work, ended);
     const command_ending at_once = {0};
-    launch_end (&ended->child, has_ended ? &at_once : &of->work->plan->ending, death);
+    launch_end (of->work, &ended->child, has_ended ? &at_once : &of->work->plan->ending, death);
     free (ended);
 }
 
@@ -299,7 +304,7 @@ static bool is_whole (const exchange *of)
     struct pollfd input = {.fd = of->place->program->pipes[INPUT], .events = POLLOUT};
     size_t left = unread (of);
     if (left && left < of->sent)
-        poll (&input, 1, LOOK_MS);
+        attempt_poll (of->work, &input, 1, LOOK_MS);
     left = unread (of);
     return !left || left == of->sent;
 }
@@ -332,7 +337,7 @@ static bool wait_for_more (const exchange *of, bool *has_died, end_kind *how)
     uint64_t now_ns = pxi_clock_ns (),
              until_ns = work_deadline_ns (of->work, of->request, of->start_ns),
              left_ms = until_ns > now_ns ? (until_ns - now_ns) / 1000000 + 1 : 0;
-    int n = poll (polled, 3, left_ms < LOOK_MS ? (int)left_ms : LOOK_MS);
+    int n = attempt_poll (of->work, polled, 3, left_ms < LOOK_MS ? (int)left_ms : LOOK_MS);
     *has_died = n > 0 && polled[1].revents && pxi_child_has_died (&with->child);
     *how = left_ms ? END_CANCELLED : END_LATE;
     return !left_ms || (n <= 0 && (px_task_cancelled (of->task) ||
@@ -383,7 +388,7 @@ static int prepare (const exchange *of)
         return 0;
     char **words = work_words (of->work);
     int error = words && words[0] ? start (in, words, of->work) : ENOMEM;
-    if (error)
+    if (error > 0)
         say (in, "%s: %s\n", words && words[0] ? words[0] : "--server", strerror (error));
     free (words);
     return error;
@@ -430,6 +435,7 @@ static end_kind exchange_message (exchange *of, command_result *result)
     end_kind how;
     do {
         int error = prepare (of);
+        of->lacks_root = error == LAUNCH_NO_ROOT;
         if (error) {
             result->exit_code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
             return END_SILENT;
@@ -499,20 +505,6 @@ static bool open_place (place *of)
     return true;
 }
 
-/* Nobody would hear it from the program. */
-static void tell_lost (const place *in)
-{
-    char name[NAME_MAX + 1];
-    text shown = {0};
-    if (!workspace_find_lost (name))
-        return;
-    shell_show (&shown, name);
-    if (!shown.failed)
-        say (in, "%s: has written %s, which is lost: no files of --server come back\n",
-             in->program->name, shown.bytes);
-    free (shown.bytes);
-}
-
 /* Have the program answer one message, and add the result. */
 static void answer (exchange *of, command_result *result, text *to)
 {
@@ -522,8 +514,6 @@ static void answer (exchange *of, command_result *result, text *to)
     end_kind how = exchange_message (of, result);
     result->run_ns = pxi_clock_ns () - of->start_ns;
     size_t size = how == END_ANSWERED ? in->size : 0;
-    if (size)
-        tell_lost (in);
     result->err = how == END_TOO_LARGE ? PX_ETOOBIG : check_size (of->task, to, size);
     if (how == END_TOO_LARGE)
         say (in, "the answer is too large: %zu bytes have come\n", in->size);
@@ -546,46 +536,115 @@ static bool read_request (const char **at, const char *end, command_request *req
     return request->block_size <= left && request->files_size <= left - request->block_size;
 }
 
-px_err server_answer (work *from)
+/* Kill the program, and drop its virtual root. */
+static void discard (work *from, place *in)
 {
-    px_task *task = from->task;
-    place *in = &places[from->result.slot - 1];
+    pxi_child_death death;
+    if (in->root)
+        vroot_abort (in->root, ABORT_CHANGED, "/");
+    if (in->program)
+        end (&(exchange){.work = from, .place = in}, true, &death);
+    vroot_free (&in->root);
+    from->root = NULL;
+}
+
+/* Add the log to the last result, which begins at `last`. */
+static px_err add_log (work *from, text *results, size_t last)
+{
+    command_result result, sizes = {0};
+    outputs_set files = {.fds = {-1, -1, attempt_write_log (from)}};
+    px_err err = files.fds[2] < 0
+                     ? px_task_cannot (from->task, "it cannot store files: %s", strerror (errno))
+                     : outputs_gather (&files, from->task, ROOM_KEPT, &sizes);
+    char *log = err == PX_OK ? malloc (sizes.files_size + 1) : NULL;
+    results->failed |= !log || !outputs_read (&files, log);
+    if (!results->failed) {
+        memcpy (&result, results->bytes + last, sizeof result);
+        result.files_size = sizes.files_size;
+        result.flags |= sizes.flags;
+        memcpy (results->bytes + last, &result, sizeof result);
+        text_add (results, log, sizes.files_size);
+    }
+    free (log);
+    pxi_descriptor_close (files.fds[2]);
+    return err;
+}
+
+static px_err finish (work *from, place *in, text *results, size_t last)
+{
+    reply_kind reply = REPLY_DONE;
+    bool has_log = in->root && !vroot_is_idle (in->root) && results->size;
+    px_err err = has_log ? add_log (from, results, last) : PX_OK;
+    if (err == PX_OK && (err = results->failed ? PX_ENOMEM
+                                               : px_task_return (from->task, results->bytes,
+                                                                 results->size)) != PX_OK)
+        err = px_task_fail (from->task, "the answer has %zu bytes: %s", results->size,
+                            px_err_text (err));
+    if (err == PX_OK)
+        err = attempt_finish (from, results->bytes, results->size, &reply);
+    if (has_log && reply == REPLY_GO && !vroot_is_aborted (in->root))
+        vroot_rebase (in->root);
+    else if (has_log)
+        discard (from, in);
+    return err;
+}
+
+static px_err answer_all (work *from, place *in)
+{
     const char *at = (const char *)from->request, *end = at + from->size;
     command_request request;
     text results = {0};
-    px_err err = PX_OK;
-    bool is_unfit = false; /* this host, so further tasks go back */
-    if (strcmp (program_invocation_short_name, "px_exec") != 0) /* nobody would end the programs */
-        return px_task_cannot (task, "programs stay only where tasks have processes of their own");
-    if (!open_place (in))
-        return px_task_fail (task, "no file for standard error: %s", strerror (errno));
-    while (err == PX_OK && !from->is_lost && at < end && read_request (&at, end, &request)) {
+    size_t last = 0;
+    bool is_unfit = false, lacks_root = false; /* this host, so further tasks go back */
+    while (!lacks_root && !from->is_lost && at < end && read_request (&at, end, &request)) {
         command_result result = from->result;
         exchange of = {.work = from,
-                       .task = task,
+                       .task = from->task,
                        .place = in,
                        .request = &request,
                        .message = at,
                        .size = request.block_size,
                        .is_packet = from->plan->server == COMMAND_PACKETS};
-        err = is_unfit ? PX_OK : spool_fetch (from, at + request.block_size, request.files_size);
         result.serial = request.serial;
         result.err = is_unfit ? PX_EAGAIN : PX_OK;
+        result.flags = in->root ? RESULT_HAD_ROOT : 0;
+        last = results.size;
         if (is_unfit)
             add_result (&results, in, &result, 0);
-        else if (err == PX_OK)
+        else
             answer (&of, &result, &results);
-        from->is_lost = of.start_ns && blame_shutdown (from, &result, of.start_ns);
-        is_unfit |= result.fault == FAULT_SURE;
+        lacks_root = of.lacks_root;
+        from->is_lost = of.start_ns && !vroot_is_aborted (in->root) &&
+                        blame_shutdown (from, &result, of.start_ns);
+        is_unfit |= result.fault == FAULT_SURE || vroot_is_aborted (in->root);
         at += request.block_size + request.files_size;
     }
-    if (err != PX_OK || from->is_lost) {
-        free (results.bytes);
-        return err;
-    }
-    err = results.failed ? PX_ENOMEM : px_task_return (task, results.bytes, results.size);
+    bool is_at_fault = lacks_root || (*vroot_fault (in->root) && !from->plan->once);
+    px_err err = is_at_fault     ? work_refuse_root (from)
+                 : from->is_lost ? PX_OK
+                                 : finish (from, in, &results, last);
+    if (is_at_fault)
+        discard (from, in);
     free (results.bytes);
-    return err == PX_OK ? PX_OK
-                        : px_task_fail (task, "the answer has %zu bytes: %s", results.size,
-                                        px_err_text (err));
+    return err;
+}
+
+px_err server_answer (work *from)
+{
+    px_task *task = from->task;
+    place *in = &places[from->result.slot - 1];
+    if (strcmp (program_invocation_short_name, "px_exec") != 0) /* nobody would end the programs */
+        return px_task_cannot (task, "programs stay only where tasks have processes of their own");
+    if (!open_place (in))
+        return px_task_fail (task, "no file for standard error: %s", strerror (errno));
+    from->root = in->root;
+    if (in->root && in->nonce != from->plan->nonce) /* this process had another job before */
+        discard (from, in);
+    if (*from->place.folder)
+        return answer_all (from, in);
+    if (attempt_open_root (from) != REPLY_GO)
+        return attempt_leave (from);
+    in->root = from->root;
+    in->nonce = from->plan->nonce;
+    return in->root ? answer_all (from, in) : work_refuse_root (from);
 }

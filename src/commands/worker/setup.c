@@ -1,7 +1,7 @@
-/* A command has the environment of its peer, changed by the variables that travel. On the host of peer-run it has all
- * variables of peer-run: its own peer has inherited them, and another one reads them from /proc. So they never pass
- * the network. A peer of another user can't read them, and other people's tasks could read them there: it leaves the
- * commands to the slots of peer-run. */
+/* On the host of peer-run, a command has all variables of peer-run, read from /proc, so they never pass the network. A peer
+ * of another user can't read them, and other people's tasks could read them there: it leaves the commands to the slots of
+ * peer-run. In a virtual root, a command has the variables that were sent, and those that describe its host. Outside one,
+ * on another host, the variables that were sent go on top of those of the peer. */
 #include "commands/worker/setup.h"
 
 #include <errno.h>
@@ -12,10 +12,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <peerexec/ask.h>
+
 #include "base/descriptor.h"
 #include "base/print.h"
 #include "commands/cc/call.h"
-#include "commands/worker/spool.h"
+#include "commands/worker/attempt.h"
+
+#pragma weak px_task_ask /* releases up to 0.3.0 lack it, and cannot claim a command */
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows, and all setups */
 static setup *first;
@@ -31,10 +35,8 @@ static bool put_all (variables *to, uint64_t pid)
     FILE *file = fopen (path, "re");
     if (!file)
         return false;
-    while (getdelim (&variable, &room, '\0', file) > 0) {
-        if (!variable_is (variable, "TMPDIR") && !variable_is (variable, "PWD"))
-            variables_put (to, variable);
-    }
+    while (getdelim (&variable, &room, '\0', file) > 0)
+        variables_put (to, variable);
     free (variable);
     fclose (file);
     return true;
@@ -71,36 +73,59 @@ static void put_zone (variables *to, const command_place *place)
                    *place->zone && access (path, R_OK) == 0 ? place->zone : place->zone_rule);
 }
 
+static void put_sent (variables *to, const work *of, bool has_locations)
+{
+    const command_place *place = &of->place;
+    for (const char *const *variable = place->ambient; *variable; variable++) {
+        if (has_locations || !variable_is_location (*variable))
+            variables_put (to, *variable);
+    }
+    if (of->plan->is_call)
+        variables_set (to, CALL_INSIDE, "1");
+    for (const char *const *variable = place->environment; *variable; variable++)
+        variables_put (to, *variable);
+    if (*place->spool)
+        variables_set (to, SPOOL_VARIABLE, place->spool);
+}
+
+/* A variable that the command's text names, and that only this host has, is meant to be the host's. Without its
+ * optional locks, git only reads a repository, which is all that is exported. */
+static void make_rooted (variables *to, const work *of)
+{
+    for (char **variable = environ; *variable; variable++) {
+        if (variable_describes_host (*variable))
+            variables_put (to, *variable);
+    }
+    for (size_t i = 0; i < of->plan->n_words; i++)
+        variables_put_named (to, of->words[i]);
+    variables_set (to, "GIT_OPTIONAL_LOCKS", "0");
+    put_zone (to, &of->place);
+    put_sent (to, of, true);
+}
+
 static void make_environment (setup *made, const work *of)
 {
     variables *to = &made->environment;
     const command_place *place = &of->place;
-    for (char **variable = environ; *variable; variable++)
+    bool has_all = made->is_same_host && put_all (to, place->from.pid);
+    for (char **variable = environ; !has_all && *variable; variable++)
         variables_put (to, *variable);
-    if (*place->home)
-        variables_put (to, "PWD"); /* it would lead elsewhere */
-    bool has_all = made->is_own || (made->is_same_host && put_all (to, place->from.pid));
+    has_all |= made->is_own;
+    made->is_like_here &= has_all;
     if (!has_all && made->is_same_host && of->plan->own_peer[0])
         snprintf (made->refusal, sizeof made->refusal, COMMAND_SAME_HOST);
     if (!has_all && *place->path)
         put_path (to, place->path);
     if (!has_all)
         put_zone (to, place);
-    if (of->plan->is_call)
-        variables_set (to, CALL_INSIDE, "1");
-    for (const char *const *variable = place->environment; *variable; variable++)
-        variables_put (to, *variable);
-    if (*place->spool) {
-        char folder[PATH_MAX];
-        spool_folder (of, made->is_like_here, folder);
-        variables_set (to, SPOOL_VARIABLE, folder);
-    }
+    put_sent (to, of, has_all);
+    if (*place->home && !made->is_own)
+        make_rooted (&made->rooted, of);
 }
 
-/* Give the command the variables of its job, of its notes, and its own numbers. */
-static bool list_environment (work *of)
+bool setup_list_environment (work *of)
 {
-    const variables *common = &of->setup->environment;
+    const variables *common = *of->place.folder ? &of->setup->environment : &of->setup->rooted;
     size_t n = 0, n_own = 2;
     for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_VARIABLE, 0}, note));)
         n_own++;
@@ -148,7 +173,7 @@ static void read_process (setup *made, const place_process *from)
 
 static void setup_free (setup *of)
 {
-    install_end (&of->software);
+    variables_free (&of->rooted);
     variables_free (&of->environment);
     free (of);
 }
@@ -160,7 +185,6 @@ static setup *setup_new (const work *of)
     if (!made)
         return NULL;
     made->nonce = of->plan->nonce;
-    pthread_mutex_init (&made->software.lock, NULL);
     place_host_read (&made->host);
     made->is_own = !strcmp (of->plan->own_peer, px_task_peer_name (of->task));
     made->is_same_host = place->from.pid && place_host_is (&made->host, &place->from.host);
@@ -174,9 +198,9 @@ static setup *setup_new (const work *of)
             pxi_format (made->refusal, sizeof made->refusal, COMMAND_LACKS "the locale %s",
                         *locale);
     }
-    if (of->plan->spares_host && place_host_is (&made->host, &place->from.host))
+    if (of->plan->spares_host && !made->is_own && place_host_is (&made->host, &place->from.host))
         snprintf (made->refusal, sizeof made->refusal, COMMAND_SAME_HOST);
-    if (!made->environment.failed)
+    if (!made->environment.failed && !made->rooted.failed)
         return made;
     setup_free (made);
     return NULL;
@@ -214,7 +238,9 @@ bool setup_take (work *of)
     if (!of->setup)
         return false;
     of->result.is_like_here = of->setup->is_like_here;
-    return list_environment (of);
+    if (of->setup->is_like_here && *of->place.home && (of->setup->is_own || px_task_ask))
+        of->place.folder = of->place.home;
+    return true;
 }
 
 void setup_release (setup *of)
@@ -225,26 +251,13 @@ void setup_release (setup *of)
     pthread_mutex_unlock (&lock);
 }
 
-bool setup_allows (work *of, char why[PX_WHY_SIZE])
-{
-    const char *own = px_task_peer_name (of->task);
-    pthread_mutex_lock (&lock);
-    memcpy (why, of->setup->refusal, PX_WHY_SIZE);
-    pthread_mutex_unlock (&lock);
-    for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_BARRED, 0}, note));) {
-        if (!strcmp (note, own))
-            snprintf (why, PX_WHY_SIZE, "commands have failed there, and not elsewhere");
-    }
-    return !*why && (of->plan->is_mirrored || place_is_here (&of->place, why));
-}
-
 /* Missing libraries show when a command fails, which costs nothing before. But a command that starts at most once, or a
  * program that stays, has no second chance. */
 static void look_for_programs (work *of)
 {
     setup *in = of->setup;
     char lack[LIMITS_WHY_SIZE], version[PROGRAM_VERSION_SIZE];
-    const program_search search = work_search (of);
+    const program_search search = {in->environment.all, of->place.folder};
     bool with_libraries = of->plan->once || of->plan->server || of->plan->is_detached;
     for (size_t i = 0; of->place.programs[i] && !in->refusal[0]; i++) {
         const char *name = of->place.programs[i], *wanted = of->place.versions[i];
@@ -263,13 +276,28 @@ static void look_for_programs (work *of)
     }
 }
 
-bool setup_has_programs (work *of, char why[PX_WHY_SIZE])
+bool setup_allows (work *of, char why[PX_WHY_SIZE])
 {
+    const char *own = px_task_peer_name (of->task);
+    if (*of->place.folder ? !*of->place.home && !place_is_here (&of->place, why)
+                          : !attempt_can_have_root (of, why))
+        return false;
     pthread_mutex_lock (&lock);
     if (!of->setup->has_looked && !of->setup->is_own)
         look_for_programs (of);
     of->setup->has_looked = true;
     memcpy (why, of->setup->refusal, PX_WHY_SIZE);
     pthread_mutex_unlock (&lock);
+    for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_BARRED, 0}, note));) {
+        if (!strcmp (note, own))
+            snprintf (why, PX_WHY_SIZE, "commands have failed there, and not elsewhere");
+    }
     return !*why;
+}
+
+void setup_refuse (work *of, const char *why)
+{
+    pthread_mutex_lock (&lock);
+    pxi_format (of->setup->refusal, sizeof of->setup->refusal, "%s", why);
+    pthread_mutex_unlock (&lock);
 }

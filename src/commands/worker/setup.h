@@ -6,21 +6,21 @@
 #include <stdatomic.h>
 #include <sys/resource.h>
 
-#include "commands/worker/install.h"
+#include "commands/worker/work.h"
 
 struct setup {
     place_host host;
-    bool is_own;       /* this peer has the slots of peer-run */
-    bool is_same_host; /* as peer-run, which is still there */
-    bool is_like_here; /* as in command_result */
-    variables environment;
+    bool is_own;           /* this peer has the slots of peer-run */
+    bool is_same_host;     /* as peer-run, which is still there */
+    bool is_like_here;     /* as in command_result */
+    variables environment; /* outside a virtual root */
+    variables rooted;      /* inside one */
     struct rlimit limits[PLACE_LIMITS];
     sigset_t ignored;           /* signals that commands would inherit as ignored */
     char refusal[PX_WHY_SIZE];  /* why this host runs no commands; "" = it does */
     char differs[NAME_MAX + 1]; /* a program that has another version here; "" = none */
     atomic_uint n_running;      /* commands of the job */
     atomic_uint running_max;    /* that fit into --job-memory together; 0 = not known */
-    installation software;
     /* setup.c's own: */
     uint64_t nonce;
     uint32_t n_users;
@@ -28,12 +28,14 @@ struct setup {
     struct setup *next;
 };
 
-/* Find the setup of the job, and give the command its environment. False: out of memory. */
+/* Find the setup of the job, and decide whether the command runs in place. False: out of memory. */
 bool setup_take (work *of);
+/* Give the command the variables of its job, of its notes, and its own numbers. False: out of memory. */
+bool setup_list_environment (work *of);
 void setup_release (setup *of);
 /* Return true if this host may run commands of the job. If not, `why` is for people. */
 bool setup_allows (work *of, char why[PX_WHY_SIZE]);
-/* The same for the programs of the commands, once the command has its folder. */
-bool setup_has_programs (work *of, char why[PX_WHY_SIZE]);
+/* Have this host run no further commands of the job. */
+void setup_refuse (work *of, const char *why);
 
 #endif

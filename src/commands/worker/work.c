@@ -1,10 +1,13 @@
 #include "commands/worker/work.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <peerexec/branch.h>
 
+#include "base/print.h"
+#include "commands/protocol/paths.h"
 #include "commands/protocol/template.h"
 #include "commands/worker/setup.h"
 
@@ -94,6 +97,55 @@ char *work_directory (const work *of)
     template_free (&from);
     free (inputs);
     return directory;
+}
+
+/* Return the text with a backslash in front of each byte that has a meaning in a pattern. */
+static char *quote (const char *plain)
+{
+    text quoted = {0};
+    text_add (&quoted, "", 0);
+    for (; *plain; plain++) {
+        text_add (&quoted, "\\", strchr ("*?[\\", *plain) != NULL);
+        text_add (&quoted, plain, 1);
+    }
+    return text_end (&quoted);
+}
+
+static char *fill_pattern (const work *of, const char *pattern, const template_values *values)
+{
+    char why[PX_WHY_SIZE], path[PATH_MAX] = "/", *whole = NULL, *home = quote (of->place.home);
+    template *from = template_text (pattern, of->plan->n_inputs, why);
+    char *filled = from && home ? template_fill_text (from, values) : NULL;
+    if (filled && asprintf (&whole, "%s/%s", *filled == '/' ? "" : home, filled) < 0)
+        whole = NULL;
+    char shortest[PATH_MAX];
+    bool is_filled = whole && path_shorten ("/", whole, shortest) &&
+                     pxi_format (path, sizeof path, "/%s", shortest) < PATH_MAX;
+    template_free (&from);
+    free (filled);
+    free (whole);
+    free (home);
+    return is_filled ? strdup (path) : NULL;
+}
+
+/* Inputs stand for themselves in the patterns, whatever their bytes are. */
+char **work_returns (const work *of)
+{
+    template_values values = {.number = of->request->number, .slot = of->result.slot};
+    char **inputs = of->plan->server ? NULL : work_inputs (of, &values.n_inputs);
+    char **quoted = calloc (values.n_inputs + 1, sizeof *quoted);
+    char **patterns = calloc (text_count (of->place.returns) + 1, sizeof *patterns);
+    bool is_whole = quoted && patterns && (inputs || of->plan->server);
+    for (size_t i = 0; is_whole && i < values.n_inputs; i++)
+        is_whole = (quoted[i] = quote (inputs[i])) != NULL;
+    values.inputs = quoted;
+    for (size_t i = 0; is_whole && of->place.returns[i]; i++)
+        is_whole = (patterns[i] = fill_pattern (of, of->place.returns[i], &values)) != NULL;
+    text_free_all (quoted);
+    free (inputs);
+    if (!is_whole)
+        text_free_all (patterns);
+    return is_whole ? patterns : NULL;
 }
 
 uint64_t work_deadline_ns (const work *of, const command_request *request, uint64_t start_ns)

@@ -8,7 +8,7 @@
 #include "commands/protocol/programs.h"
 #include "commands/protocol/protocol.h"
 #include "commands/protocol/variables.h"
-#include "commands/worker/view.h"
+#include "commands/worker/root/root.h"
 
 #pragma weak px_task_show_failure /* release 0.2.0 lacks it */
 
@@ -20,9 +20,9 @@ typedef struct work {
     px_task *task;
     const command_plan *plan;
     const char **words;  /* of the template */
-    command_place place; /* its folder is the command's own, once that is made */
+    command_place place; /* without a folder, the command needs a virtual root */
     setup *setup;
-    view view; /* that the command has; others close it */
+    vroot *root; /* NULL = the command runs in place */
     const char *notes, *notes_end;
     const command_request *request; /* the first one, for a program that stays */
     size_t size;                    /* of the request with all that follows */
@@ -31,6 +31,10 @@ typedef struct work {
     command_result result;
     bool is_lost; /* this host shuts down: the result does not count */
     text note;    /* of the result */
+    /* attempt.c's own: */
+    uint64_t attempt, beat_ns, n_beats;
+    int64_t submitter_ns;
+    px_err err; /* of the first question without a reply */
 } work;
 
 /* Read the plan and the piece. False: they are none, or there is no memory. work_close () follows in any case. */
@@ -45,9 +49,11 @@ char **work_inputs (const work *of, size_t *n);
 char **work_words (const work *of);
 /* Return the directory of --workdir for this command, which the caller frees. NULL: as for work_words (). */
 char *work_directory (const work *of);
+/* Return the patterns of --return for this command, as absolute paths, for text_free_all (). NULL: as above. */
+char **work_returns (const work *of);
 static inline program_search work_search (const work *of)
 {
-    return (program_search){of->environment, of->place.folder, of->view.root};
+    return (program_search){of->environment, of->place.folder};
 }
 
 /* lead.c: return the latest order of the root. */
@@ -59,6 +65,8 @@ uint64_t work_deadline_ns (const work *of, const command_request *request, uint6
 
 /* run.c: the task. */
 px_err run (px_task *task, const void *input, size_t input_size);
+/* run.c: give the command back, since this host cannot make its virtual root. Without of->root, errno says why. */
+px_err work_refuse_root (work *of);
 /* server.c: have the program of this slot answer all requests, one after the other. The task returns their results. */
 px_err server_answer (work *of);
 

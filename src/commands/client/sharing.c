@@ -1,0 +1,191 @@
+#include "commands/client/sharing.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/cluster.h"
+#include "cli/output.h"
+#include "commands/protocol/paths.h"
+
+enum { ABORTS_MAX = 3 };
+
+/* NULL: what is wrong was said. */
+static template **read_options (const list_option *given, const char *more, size_t n_inputs)
+{
+    char why[PX_WHY_SIZE] = "out of memory";
+    template **all = calloc (given->n + 2, sizeof *all);
+    size_t n = 0, n_wanted = given->n + (more != NULL);
+    while (all && n < n_wanted &&
+           (all[n] = template_text (n < given->n ? given->items[n] : more, n_inputs, why)))
+        n++;
+    if (all && n == n_wanted)
+        return all;
+    output_complain ("files", why);
+    while (n)
+        template_free (&all[--n]);
+    free (all);
+    return NULL;
+}
+
+/* A misspelled name would only show as commands that stay on this host. */
+static bool check_with (const sharing *of, const struct settings *settings)
+{
+    struct stat status;
+    for (size_t i = 0; i < settings->with.n; i++) {
+        const char *name = settings->with.items[i];
+        if (!template_has_places (of->options[0][i]) && lstat (name, &status) != 0) {
+            output_tell ("peer-run: --with %s: %s\n", name, strerror (errno));
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A loader finds some libraries only through its cache. If the user's lists any outside the system, commands get it. */
+static bool has_own_libraries (const char *cache)
+{
+    char *string = NULL;
+    size_t room = 0;
+    bool has_any = false;
+    FILE *file = fopen (cache, "re");
+    while (file && !has_any && getdelim (&string, &room, '\0', file) > 0)
+        has_any = *string == '/' && strstr (string, ".so") && !path_is_of_host (string);
+    if (file)
+        fclose (file);
+    free (string);
+    return has_any;
+}
+
+static bool leave_software (sharing *in, origin *to)
+{
+    size_t n = 0;
+    exports_list_software (in->exports, &in->software);
+    for (size_t i = 0; i < in->software.size; i++)
+        n += !in->software.bytes[i];
+    const char *at = in->software.size ? in->software.bytes : "";
+    to->place.software = in->hosts_paths = text_strings (&at, at + in->software.size, n);
+    return in->hosts_paths && !in->software.failed;
+}
+
+bool sharing_open (sharing *made, const struct settings *settings, const char *workdir,
+                   origin *from)
+{
+    char why[PX_WHY_SIZE];
+    const fleet_plan *plan = &settings->fleet;
+    const char *home = from->place.home,
+               *secrets[3] = {cluster_key (plan->key, plan->cluster, plan->join)};
+    if (!*home)
+        return true;
+    secrets[secrets[0] != NULL] =
+        plan->cluster && strchr (plan->cluster, '/') ? plan->cluster : NULL;
+    if (plan->head.server &&
+        !(made->program = template_new_server (plan->words, plan->head.n_words, why)))
+        return output_complain ("command", why);
+    made->is_ordered = plan->slots == 1 && !made->program;
+    from->place.returns = settings->returns.items;
+    if (!(made->options[0] = read_options (&settings->with, NULL, plan->head.n_inputs)) ||
+        !(made->options[1] = read_options (&settings->returns, workdir, plan->head.n_inputs)) ||
+        !check_with (made, settings))
+        return false;
+    const char *served[] = {"/etc/ld.so.cache", NULL};
+    bool serves = !settings->uses_hosts_software && has_own_libraries (served[0]);
+    made->exports = exports_new (&(exports_plan){home, environ, plan->words, secrets,
+                                                 serves ? served : NULL, settings->spool_path});
+    made->earlier = recall_open (home, plan->words);
+    return (made->exports && made->earlier &&
+            (!settings->uses_hosts_software || leave_software (made, from))) ||
+           output_complain ("files", strerror (ENOMEM));
+}
+
+void sharing_close (sharing *of)
+{
+    for (int i = 0; i < SHARING_OPTIONS; i++) {
+        for (template **at = of->options[i]; at && *at; at++)
+            template_free (at);
+        free (of->options[i]);
+    }
+    template_free (&of->program);
+    recall_close (&of->earlier);
+    exports_free (&of->exports);
+    free (of->software.bytes);
+    free (of->hosts_paths);
+    *of = (sharing){0};
+}
+
+/* NULL: out of memory. */
+static char **fill_all (template *const *all, const template_values *values)
+{
+    size_t n = 0;
+    while (all[n])
+        n++;
+    char **filled = calloc (n + 1, sizeof *filled);
+    for (size_t i = 0; filled && i < n; i++) {
+        if (!(filled[i] = template_fill_text (all[i], values))) {
+            text_free_all (filled);
+            return NULL;
+        }
+    }
+    return filled;
+}
+
+/* The lines of a persistent worker are no words, and name no files. */
+bool sharing_name (const sharing *by, const template *command, const template_values *values,
+                   sharing_names *memory, exports_names *names)
+{
+    template_values used = *values;
+    *memory = (sharing_names){NULL};
+    if (!by->exports)
+        return true;
+    used.n_inputs = by->program ? 0 : used.n_inputs;
+    memory->words = template_fill (by->program ? by->program : command, &used);
+    memory->inputs = calloc (used.n_inputs + 1, sizeof *memory->inputs);
+    if (memory->inputs && used.n_inputs)
+        memcpy (memory->inputs, used.inputs, used.n_inputs * sizeof *memory->inputs);
+    for (int i = 0; i < SHARING_OPTIONS; i++)
+        memory->options[i] = fill_all (by->options[i], &used);
+    *names = (exports_names){
+        (const char *const *)memory->words, (const char *const *)memory->inputs,
+        (const char *const *)memory->options[0], (const char *const *)memory->options[1]};
+    return memory->words && memory->inputs && memory->options[0] && memory->options[1];
+}
+
+void sharing_names_free (sharing_names *of)
+{
+    free (of->words);
+    free (of->inputs);
+    for (int i = 0; i < SHARING_OPTIONS; i++)
+        text_free_all (of->options[i]);
+}
+
+void sharing_note_commit (sharing *in)
+{
+    in->n_remote++;
+    in->n_aborts = sharing_stays_local (in) ? in->n_aborts : 0;
+}
+
+void sharing_note_abort (sharing *in, const desk_verdict *verdict)
+{
+    if (sharing_stays_local (in))
+        return;
+    in->n_aborts = verdict->cause == in->last.cause ? in->n_aborts + 1 : 1;
+    in->last = *verdict;
+}
+
+bool sharing_stays_local (const sharing *of)
+{
+    return of->n_aborts >= ABORTS_MAX;
+}
+
+void sharing_tell (const sharing *of, const origin *from)
+{
+    if (of->n_local)
+        output_tell ("peer-run: %" PRIu64 " command%s ran locally: %s\n", of->n_local,
+                     of->n_local == 1 ? "" : "s", of->last.why);
+    if (of->n_remote && from->withheld.size)
+        output_tell ("peer-run: remote commands did not get these variables, which look like "
+                     "secrets: %s; --env NAME sends one\n",
+                     from->withheld.bytes);
+}

@@ -1,0 +1,366 @@
+#include "commands/files/desk.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include <peerexec/ask.h>
+
+#include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/list.h"
+#include "base/map.h"
+#include "base/number.h"
+#include "base/print.h"
+#include "commands/files/serve.h"
+#include "commands/protocol/outputs.h"
+#include "commands/protocol/questions.h"
+
+#define MS UINT64_C (1000000)
+/* The desk's clock advances by at most this in a tick, so a stopped process (Ctrl-Z) takes no worker for lost. */
+#define TICK_MAX_NS (200 * MS)
+#define SILENT_NS (5 * QUESTION_ALIVE_NS) /* after which an attempt counts as lost, */
+#define OWN_SILENT_NS                                                                              \
+    (60 * QUESTION_ALIVE_NS) /* or one of this process's slots, which is more likely slow */
+#define TURN_NS (300 * MS)   /* for the command whose turn it is to start somewhere */
+
+enum { THREADS = 4, TICKETS_MAX = 1 << 20, LISTS = 4, WAITS = -1 /* in place of a reply_kind */ };
+
+typedef struct ticket {
+    pxi_list in_desk;
+    desk_ticket told;
+    text strings; /* of told.names */
+    size_t n_strings[LISTS];
+    exports *policy; /* made at its first use */
+    uint32_t n_users;
+    bool is_done;
+    uint64_t claimant; /* the attempt that runs in place; 0 = none */
+    pid_t pid;         /* of the claimant */
+    uint64_t
+        lost_ns; /* by the desk's clock: when the claimant, or else all attempts, count as lost */
+} ticket;
+
+struct desk {
+    desk_plan plan;
+    pthread_t threads[THREADS];
+    int n_threads;
+    pthread_mutex_t committing;
+    pthread_mutex_t lock; /* protects what follows, and the tickets */
+    pxi_map by_serial;
+    pxi_list tickets;
+    text waiting; /* an array of questions */
+    uint64_t now_ns, ticked_ns;
+    uint64_t turn, turn_ns;
+    bool is_closing;
+};
+
+/* ---- tickets ---------------------------------------------------------------------------------- */
+
+bool desk_add (desk *to, const desk_ticket *added)
+{
+    const exports_names *names = &added->names;
+    const char *const *const lists[LISTS] = {names->words, names->inputs, names->with,
+                                             names->returns};
+    ticket *made = malloc (sizeof *made);
+    if (!made)
+        return false;
+    *made = (ticket){.told = *added, .n_users = 1};
+    for (int i = 0; i < LISTS; i++) {
+        while (lists[i] && lists[i][made->n_strings[i]])
+            text_push (&made->strings, lists[i][made->n_strings[i]++]);
+    }
+    pthread_mutex_lock (&to->lock);
+    bool is_added =
+        !made->strings.failed && pxi_map_put_pointer (&to->by_serial, added->serial, made);
+    if (is_added)
+        pxi_list_add_last (&to->tickets, &made->in_desk);
+    pthread_mutex_unlock (&to->lock);
+    if (!is_added) {
+        free (made->strings.bytes);
+        free (made);
+    }
+    return is_added;
+}
+
+static void release (desk *in, ticket *of)
+{
+    pthread_mutex_lock (&in->lock);
+    bool is_last = of && !--of->n_users;
+    pthread_mutex_unlock (&in->lock);
+    if (!is_last)
+        return;
+    exports_free (&of->policy);
+    free (of->strings.bytes);
+    free (of);
+}
+
+/* The lock is held. */
+static ticket *acquire (desk *in, uint64_t serial)
+{
+    ticket *found = pxi_map_pointer (&in->by_serial, serial);
+    if (found)
+        found->n_users++;
+    return found;
+}
+
+void desk_remove (desk *from, uint64_t serial)
+{
+    pthread_mutex_lock (&from->lock);
+    ticket *removed = pxi_map_remove_pointer (&from->by_serial, serial);
+    if (removed)
+        pxi_list_remove (&removed->in_desk);
+    pthread_mutex_unlock (&from->lock);
+    release (from, removed);
+}
+
+/* Commands that run in place need no policy. NULL: out of memory. */
+static const exports *policy_of (desk *in, ticket *of)
+{
+    const char *at = of->strings.size ? of->strings.bytes : "", *end = at + of->strings.size;
+    const char **lists[LISTS];
+    pthread_mutex_lock (&in->lock);
+    exports *policy = of->policy;
+    pthread_mutex_unlock (&in->lock);
+    if (policy)
+        return policy;
+    bool is_whole = true;
+    for (int i = 0; i < LISTS; i++)
+        is_whole &= (lists[i] = text_strings (&at, end, of->n_strings[i])) != NULL;
+    exports *made =
+        is_whole ? exports_for_command (of->told.job,
+                                        &(exports_names){lists[0], lists[1], lists[2], lists[3]})
+                 : NULL;
+    for (int i = 0; i < LISTS; i++)
+        free (lists[i]);
+    pthread_mutex_lock (&in->lock);
+    policy = of->policy = of->policy ? of->policy : made;
+    pthread_mutex_unlock (&in->lock);
+    if (policy != made)
+        exports_free (&made);
+    return policy;
+}
+
+/* ---- deciding, with the lock held ------------------------------------------------------------- */
+
+/* Only a process of this host can have a claim. */
+static bool is_claimed (const desk *in, const ticket *of)
+{
+    return of->claimant && !of->is_done && in->now_ns < of->lost_ns &&
+           (kill (of->pid, 0) == 0 || errno != ESRCH);
+}
+
+/* A command waits in its slot for its turn as long as the earlier one makes progress without that slot. */
+static int wait_for_turn (const desk *in)
+{
+    const ticket *first = NULL;
+    PXI_LIST_EACH_OF (ticket, at, in_desk, &in->tickets)
+        first = at->told.number == in->turn ? at : first;
+    if (first && (first->is_done || in->now_ns < first->lost_ns))
+        return WAITS;
+    return in->turn && !(first && first->told.is_local) && in->now_ns - in->turn_ns < TURN_NS
+               ? WAITS
+               : REPLY_BACK;
+}
+
+static int decide_claim (const desk *in, const ticket *of)
+{
+    uint32_t n_claims = 0;
+    if (in->plan.is_ordered)
+        return of->told.number == in->turn ? REPLY_GO : wait_for_turn (in);
+    if (!in->plan.claims_max)
+        return REPLY_GO;
+    PXI_LIST_EACH_OF (ticket, at, in_desk, &in->tickets)
+        n_claims += is_claimed (in, at);
+    return n_claims < in->plan.claims_max ? REPLY_GO : WAITS;
+}
+
+/* Return a reply_kind, or WAITS. */
+static int decide (desk *in, ticket *of, const question_head *head, const char *peer)
+{
+    if (!of || of->is_done || in->is_closing || head->kind > QUESTION_FINISH)
+        return REPLY_DONE;
+    bool is_claimant = of->claimant == head->attempt, is_twin = !is_claimant && is_claimed (in, of);
+    if (is_twin)
+        return head->kind == QUESTION_LOOK || head->kind == QUESTION_ALIVE ? REPLY_GO : WAITS;
+    int reply = head->kind == QUESTION_CLAIM && !is_claimant ? decide_claim (in, of) : REPLY_GO;
+    if (reply != REPLY_GO)
+        return reply;
+    if (!is_claimant) {
+        of->claimant = head->kind == QUESTION_CLAIM ? head->attempt : 0;
+        of->pid = (pid_t)(head->pid & INT32_MAX);
+    }
+    bool is_own = in->plan.own_peer && !strcmp (peer, in->plan.own_peer);
+    of->lost_ns = in->now_ns + (is_own ? OWN_SILENT_NS : SILENT_NS);
+    of->is_done = head->kind == QUESTION_FINISH;
+    return REPLY_GO;
+}
+
+/* ---- answering -------------------------------------------------------------------------------- */
+
+/* Return the reply to a question that was granted, and add its records. */
+static reply_kind carry_out (desk *in, ticket *of, question_kind kind, const char *bytes,
+                             size_t size, text *to)
+{
+    commit_fault fault;
+    if (kind == QUESTION_FINISH)
+        return in->plan.finish && in->plan.finish (in->plan.context, of->told.serial, bytes, size)
+                   ? REPLY_GO
+                   : REPLY_CONFLICT;
+    if (kind == QUESTION_CLAIM || (kind == QUESTION_ALIVE && !size))
+        return REPLY_GO;
+    const exports *policy = policy_of (in, of);
+    to->failed |= !policy;
+    if (policy && kind == QUESTION_BEGIN)
+        serve_start (policy, of->told.earlier, to);
+    if (policy && kind != QUESTION_ALIVE)
+        serve_requests (policy, bytes, size, to);
+    if (!policy || kind != QUESTION_ALIVE ||
+        commit_validate (&(commit_plan){policy, bytes, size, in->plan.is_ordered}, &fault) !=
+            COMMIT_CONFLICT)
+        return REPLY_GO;
+    record_add (to, &(record){RECORD_ABORT, ABORT_CHANGED,
+                              .path = record_path_is_valid (fault.path) ? fault.path : "/"});
+    return REPLY_CONFLICT;
+}
+
+/* Without memory for the records, the worker takes the files for changed, and the command runs again. */
+static void answer (desk *in, px_question *asked)
+{
+    question_head head = {0};
+    reply_head reply = {REPLY_DONE, 0};
+    text bytes = {0};
+    memcpy (&head, asked->bytes, pxi_min (asked->size, sizeof head));
+    pthread_mutex_lock (&in->lock);
+    ticket *of = asked->size >= sizeof head && head.attempt ? acquire (in, head.serial) : NULL;
+    int kind = decide (in, of, &head, asked->peer_name);
+    if (kind == WAITS)
+        text_add (&in->waiting, (const char *)&asked, sizeof asked);
+    bool waits = kind == WAITS && !in->waiting.failed;
+    pthread_mutex_unlock (&in->lock);
+    text_add (&bytes, (const char *)&reply, sizeof reply);
+    reply.kind = kind == REPLY_GO ? carry_out (in, of, (question_kind)head.kind,
+                                               (const char *)asked->bytes + sizeof head,
+                                               asked->size - sizeof head, &bytes)
+                 : kind == WAITS  ? REPLY_BACK
+                                  : (reply_kind)kind;
+    reply.now_ns = (int64_t)pxi_clock_unix_ns ();
+    if (!bytes.failed)
+        memcpy (bytes.bytes, &reply, sizeof reply);
+    if (!waits)
+        px_question_answer (&asked, bytes.failed ? (void *)&reply : bytes.bytes,
+                            bytes.failed ? sizeof reply : bytes.size);
+    free (bytes.bytes);
+    release (in, of);
+}
+
+static void *answer_all (void *context)
+{
+    desk *own = context;
+    for (px_question *asked; px_peer_question (own->plan.peer, PX_FOREVER, &asked) == PX_OK;)
+        answer (own, asked);
+    return NULL;
+}
+
+void desk_tick (desk *of, uint64_t turn)
+{
+    uint64_t now_ns = pxi_clock_ns ();
+    pthread_mutex_lock (&of->lock);
+    of->now_ns += pxi_min (now_ns - of->ticked_ns, TICK_MAX_NS);
+    of->ticked_ns = now_ns;
+    of->turn_ns = turn == of->turn ? of->turn_ns : of->now_ns;
+    of->turn = turn;
+    text waiting = of->waiting;
+    of->waiting = (text){0};
+    pthread_mutex_unlock (&of->lock);
+    for (size_t i = 0; i < waiting.size / sizeof (px_question *); i++)
+        answer (of, ((px_question **)(void *)waiting.bytes)[i]);
+    free (waiting.bytes);
+}
+
+/* ---- commits ---------------------------------------------------------------------------------- */
+
+static void commit (desk *by, ticket *of, const void *log, size_t size, desk_verdict *found)
+{
+    commit_fault fault;
+    text why = {0};
+    const exports *policy = policy_of (by, of);
+    if (!policy)
+        return;
+    if (of->told.earlier)
+        recall_learn (of->told.earlier, policy, log, size);
+    pthread_mutex_lock (&by->committing);
+    found->answer = commit_run (&(commit_plan){policy, log, size, by->plan.is_ordered}, &fault);
+    pthread_mutex_unlock (&by->committing);
+    if (found->answer != COMMIT_DONE) {
+        found->cause = fault.cause;
+        commit_explain (policy, &fault, true, &why);
+    }
+    pxi_format (found->why, sizeof found->why, "%s", why.size ? why.bytes : "");
+    free (why.bytes);
+}
+
+void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
+                  px_job *job, desk_verdict *found)
+{
+    px_file large = {.size = size};
+    pthread_mutex_lock (&by->lock);
+    ticket *of = acquire (by, serial);
+    pthread_mutex_unlock (&by->lock);
+    errno = EINVAL;
+    if (is_large && size == sizeof large)
+        memcpy (&large, files, size);
+    int fd = is_large ? outputs_take (job, &large) : -1;
+    void *mapped = fd >= 0 ? mmap (NULL, large.size, PROT_READ, MAP_PRIVATE, fd, 0) : MAP_FAILED;
+    *found = (desk_verdict){.answer = COMMIT_FAILED};
+    pxi_format (found->why, sizeof found->why, "its files cannot be received: %s",
+                strerror (is_large ? errno : ENOMEM));
+    if (of && (!is_large || mapped != MAP_FAILED))
+        commit (by, of, is_large ? mapped : files, large.size, found);
+    if (mapped != MAP_FAILED)
+        munmap (mapped, large.size);
+    pxi_descriptor_close (fd);
+    release (by, of);
+}
+
+/* ---- the desk --------------------------------------------------------------------------------- */
+
+desk *desk_open (const desk_plan *plan)
+{
+    desk *made = malloc (sizeof *made);
+    if (!made)
+        return NULL;
+    *made = (desk){.plan = *plan,
+                   .committing = PTHREAD_MUTEX_INITIALIZER,
+                   .lock = PTHREAD_MUTEX_INITIALIZER,
+                   .ticked_ns = pxi_clock_ns ()};
+    pxi_map_init (&made->by_serial, TICKETS_MAX, 1);
+    pxi_list_init (&made->tickets);
+    int error = 0;
+    while (made->n_threads < THREADS &&
+           !(error = pthread_create (&made->threads[made->n_threads], NULL, answer_all, made)))
+        made->n_threads++;
+    if (!made->n_threads)
+        desk_close (&made);
+    errno = error;
+    return made;
+}
+
+void desk_close (desk **of)
+{
+    desk *closed = *of;
+    if (!closed)
+        return;
+    px_peer_questions_end (closed->plan.peer);
+    while (closed->n_threads)
+        pthread_join (closed->threads[--closed->n_threads], NULL);
+    closed->is_closing = true;
+    desk_tick (closed, 0);
+    PXI_LIST_EACH_OF_SAFE (ticket, at, in_desk, &closed->tickets)
+        desk_remove (closed, at->told.serial);
+    pxi_map_fini (&closed->by_serial);
+    free (closed);
+    *of = NULL;
+}

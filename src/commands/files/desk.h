@@ -1,0 +1,57 @@
+/* The submitter's side of protocol/questions.h. Threads of the desk answer the questions of attempts: they serve files,
+ * grant claims, and decide which result of a command counts. Any thread may call these functions.
+ *
+ * The desk knows each start of a command, or each piece for a persistent worker, by a ticket with its serial number. */
+#ifndef PXI_COMMANDS_FILES_DESK_H
+#define PXI_COMMANDS_FILES_DESK_H
+
+#include <peerexec/job.h>
+
+#include "commands/files/commit.h"
+#include "commands/files/recall.h"
+
+typedef struct desk desk;
+
+typedef struct desk_plan {
+    px_peer *peer; /* whose jobs have the desk as their question_context */
+    /* Take the results that count, as a worker sent them. False: their log was not committed. NULL = results come as those
+     * of subtasks. */
+    bool (*finish) (void *context, uint64_t serial, const void *results, size_t size);
+    void *context;
+    const char *own_peer; /* that has the slots of this process; NULL = none */
+    uint32_t claims_max;  /* commands that run in place at once; 0 = any number */
+    bool is_ordered; /* a command starts in place only in its turn, and listings are validated */
+} desk_plan;
+
+typedef struct desk_ticket {
+    uint64_t serial, number;
+    const exports *job; /* both outlive the ticket and the questions that are being answered */
+    recall *earlier;
+    exports_names names; /* they are copied */
+    bool is_local;       /* only this host may run it */
+} desk_ticket;
+
+/* What became of a log. */
+typedef struct desk_verdict {
+    commit_answer answer;
+    abort_cause cause;
+    char why[400]; /* for the user, with the cure; "" if it is done */
+} desk_verdict;
+
+/* NULL: errno says why. */
+desk *desk_open (const desk_plan *plan);
+/* Stop answering. Call this before the peer is closed. */
+void desk_close (desk **of);
+
+/* False: out of memory. */
+bool desk_add (desk *to, const desk_ticket *added);
+/* Further questions about this ticket get REPLY_DONE. */
+void desk_remove (desk *from, uint64_t serial);
+/* Answer the questions that no longer have to wait. Call this several times a second, and when the turn has changed.
+ * `turn` is the number of the first command that is not committed; 0 = none may start. */
+void desk_tick (desk *of, uint64_t turn);
+/* Commit the log in the files of a result: its bytes, or with `is_large` a px_file that was delivered to `job`. */
+void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
+                  px_job *job, desk_verdict *found);
+
+#endif

@@ -1,0 +1,41 @@
+/* What an attempt of a command asks the submitter through px_task_ask (). files/desk.h answers.
+ *
+ * The library may run a command twice at once, and keeps the first result. But a run in place cannot be undone. So the
+ * submitter decides which attempt counts: an attempt in place first claims its command, and every attempt hands in its
+ * result as a question. Its task returns only after the submitter has a result, and then only a receipt. */
+#ifndef PXI_COMMANDS_PROTOCOL_QUESTIONS_H
+#define PXI_COMMANDS_PROTOCOL_QUESTIONS_H
+
+#include <stdint.h>
+
+typedef enum question_kind {
+    QUESTION_CLAIM,  /* may this attempt start in place? */
+    QUESTION_BEGIN,  /* may it start in a virtual root? Requests follow, and the reply has facts */
+    QUESTION_LOOK,   /* requests follow, and the reply has facts */
+    QUESTION_ALIVE,  /* a heartbeat; the read set so far may follow */
+    QUESTION_FINISH, /* the results follow */
+} question_kind;
+
+typedef struct question_head {
+    uint32_t kind, pid; /* of the process that runs the task */
+    uint64_t serial;    /* of the first request of the piece */
+    uint64_t attempt;   /* random, not 0 */
+} question_head;
+
+/* While another attempt has the claim, or earlier commands come first, the reply waits. */
+typedef enum reply_kind {
+    REPLY_GO,   /* to a FINISH: the result was taken, and a persistent worker's log was committed */
+    REPLY_BACK, /* return the command unstarted, since an earlier one may need this slot */
+    REPLY_DONE, /* another attempt has finished, or nobody wants the command any more */
+    REPLY_CONFLICT, /* the read set no longer holds. To a heartbeat, a RECORD_ABORT follows */
+} reply_kind;
+
+/* Records follow. */
+typedef struct reply_head {
+    uint64_t kind;
+    int64_t now_ns; /* Unix time of the submitter */
+} reply_head;
+
+#define QUESTION_ALIVE_NS UINT64_C (1000000000) /* between two heartbeats */
+
+#endif

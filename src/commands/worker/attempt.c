@@ -1,0 +1,142 @@
+#include "commands/worker/attempt.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <peerexec/ask.h>
+
+#include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/print.h"
+#include "base/prng.h"
+#include "commands/worker/setup.h"
+
+#pragma weak px_task_ask /* releases up to 0.3.0 lack it */
+
+enum { BEATS_PER_VALIDATION = 4 };
+
+/* `records` may be NULL. A submitter that is lost wants nothing any more. */
+static reply_kind ask (work *of, question_kind kind, const void *bytes, size_t size,
+                       record_reader *records)
+{
+    text question = {0};
+    const void *answer;
+    size_t answer_size = 0;
+    reply_head reply = {REPLY_DONE, 0};
+    if (!of->attempt)
+        of->attempt = pxi_mix64 (pxi_clock_unix_ns () ^ px_task_peer_id (of->task)) | 1;
+    const question_head head = {kind, (uint32_t)getpid (), of->request->serial, of->attempt};
+    text_add (&question, (const char *)&head, sizeof head);
+    text_add (&question, size ? bytes : "", size);
+    px_err err = question.failed
+                     ? PX_ENOMEM
+                     : px_task_ask (of->task, question.bytes, question.size, &answer, &answer_size);
+    free (question.bytes);
+    of->err = of->err ? of->err : err;
+    bool has_reply = err == PX_OK && answer_size >= sizeof reply;
+    if (has_reply)
+        memcpy (&reply, answer, sizeof reply);
+    if (records)
+        *records =
+            has_reply ? records_of ((const char *)answer + sizeof reply, answer_size - sizeof reply)
+                      : records_of ("", 0);
+    of->submitter_ns = reply.now_ns;
+    return (reply_kind)reply.kind;
+}
+
+bool attempt_can_have_root (const work *of, char why[PX_WHY_SIZE])
+{
+    if (px_task_ask || of->plan->is_detached)
+        return vroot_is_installed (why);
+    pxi_format (why, PX_WHY_SIZE, COMMAND_LACKS_ROOT "upgrade peerd to 0.4.0");
+    return false;
+}
+
+reply_kind attempt_claim (work *of)
+{
+    return of->plan->has_desk ? ask (of, QUESTION_CLAIM, NULL, 0, NULL) : REPLY_GO;
+}
+
+static bool look (void *context, const text *requests, record_reader *reply)
+{
+    return ask (context, QUESTION_LOOK, requests->bytes, requests->size, reply) == REPLY_GO &&
+           reply->at != reply->end;
+}
+
+reply_kind attempt_open_root (work *of)
+{
+    text requests = {0};
+    record_reader facts;
+    const vroot_plan plan = {&of->place, look, of, of->plan->server != COMMAND_ENDS,
+                             of->plan->once};
+    if (of->root) {
+        vroot_continue (of->root, &plan);
+        return REPLY_GO;
+    }
+    vroot_add_requests (&of->place, &requests);
+    reply_kind reply = ask (of, QUESTION_BEGIN, requests.bytes, requests.size, &facts);
+    free (requests.bytes);
+    if (reply == REPLY_GO && (of->root = vroot_new (&plan)))
+        vroot_learn (of->root, facts, of->submitter_ns);
+    return reply;
+}
+
+/* Now and then the submitter validates the read set, so that a command that is bound to conflict stops early. */
+static void beat (work *of)
+{
+    text reads = {0};
+    record_reader cause;
+    record changed = {.path = "/"};
+    if (of->root && !(++of->n_beats % BEATS_PER_VALIDATION))
+        vroot_add_reads (of->root, &reads);
+    if (ask (of, QUESTION_ALIVE, reads.bytes, reads.size, &cause) == REPLY_CONFLICT && of->root) {
+        record_next (&cause, &changed);
+        vroot_abort (of->root, ABORT_CHANGED, changed.path);
+    }
+    free (reads.bytes);
+}
+
+int attempt_poll (work *of, struct pollfd *fds, nfds_t n, int timeout_ms)
+{
+    uint64_t now_ns = pxi_clock_ns ();
+    of->beat_ns = of->beat_ns ? of->beat_ns : now_ns;
+    if (of->plan->has_desk && px_task_ask && !of->err &&
+        now_ns - of->beat_ns >= QUESTION_ALIVE_NS) {
+        beat (of);
+        of->beat_ns = pxi_clock_ns ();
+    }
+    return vroot_poll (of->root, fds, n, timeout_ms);
+}
+
+/* The file is on the disk, since it has all that the command wrote. */
+int attempt_write_log (work *of)
+{
+    char path[PATH_MAX];
+    const char *within = getenv ("TMPDIR");
+    char **returns = *of->place.returns ? work_returns (of) : NULL;
+    pxi_format (path, sizeof path, "%s/log-XXXXXX", within && *within ? within : "/tmp");
+    int fd = returns || !*of->place.returns ? mkostemp (path, O_CLOEXEC) : -1;
+    if (fd >= 0 && (unlink (path) != 0 || !vroot_write_log (of->root, returns, fd)))
+        fd = pxi_descriptor_close (fd);
+    text_free_all (returns);
+    return fd;
+}
+
+px_err attempt_leave (work *of)
+{
+    command_result receipt = of->result;
+    receipt.output_size = receipt.error_size = receipt.files_size = receipt.note_size = 0;
+    receipt.flags = RESULT_IS_RECEIPT;
+    return of->err ? of->err : px_task_return (of->task, &receipt, sizeof receipt);
+}
+
+px_err attempt_finish (work *of, const void *results, size_t size, reply_kind *reply)
+{
+    bool asks = of->plan->has_desk && !of->plan->is_call && px_task_ask;
+    reply_kind found = asks ? ask (of, QUESTION_FINISH, results, size, NULL) : REPLY_GO;
+    if (reply)
+        *reply = found;
+    return asks ? attempt_leave (of) : PX_OK;
+}

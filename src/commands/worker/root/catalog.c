@@ -1,0 +1,145 @@
+/* Facts about the submitter's paths. All are fetched after the transaction has begun, and one that the command has used
+ * never changes. So the command sees one state of each path, and the submitter can check that it still holds. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/print.h"
+#include "commands/worker/root/state.h"
+
+/* After so many round trips for names in one directory, its other names are requested, too. */
+enum { MISSES_SMALL = 1, MISSES_LARGE = 8 };
+
+static bool keep_bytes (fact *in, const record *told)
+{
+    free (in->bytes);
+    in->bytes = malloc (told->size + 1);
+    if (!in->bytes)
+        return false;
+    memcpy (in->bytes, told->bytes, told->size);
+    in->bytes[told->size] = '\0';
+    return true;
+}
+
+/* False: out of memory. */
+static bool learn (vroot *in, const record *told)
+{
+    fact *known = table_get (&in->facts, told->path, sizeof *known);
+    if (!known)
+        return false;
+    if (told->kind == RECORD_DISK)
+        memcpy (&in->disk, told->bytes, sizeof in->disk);
+    if (told->kind == RECORD_SERVED && mount_host_part (in, told->path) >= HOST_BELOW)
+        text_push (&in->served, told->path);
+    if (told->kind == RECORD_LISTING && !known->listing.bytes)
+        text_add (&known->listing, told->bytes, told->size);
+    if (told->kind == RECORD_FILE && !known->is_used) {
+        if (!file_state_holds (&known->state, &told->state)) {
+            free (known->bytes);
+            known->bytes = NULL;
+        }
+        known->is_known = true;
+        known->state = told->state;
+        known->flags = told->flags;
+    }
+    bool has_bytes = told->kind == RECORD_FILE
+                         ? S_ISLNK (told->state.mode)
+                         : told->kind == RECORD_CONTENT && told->size == known->state.size;
+    return (!has_bytes || known->is_used || keep_bytes (known, told)) && !known->listing.failed &&
+           !in->served.failed;
+}
+
+void catalog_learn (vroot *in, record_reader facts)
+{
+    for (record told; record_next (&facts, &told);) {
+        errno = ENOMEM;
+        if (!learn (in, &told))
+            root_fail (in);
+    }
+}
+
+static void fetch (vroot *in, record_kind kind, uint32_t flags, const char *path)
+{
+    text request = {0};
+    record_reader reply;
+    record_add (&request, &(record){.kind = kind, .flags = flags, .path = path});
+    if (root_ask (in, &request, &reply))
+        catalog_learn (in, reply);
+    free (request.bytes);
+}
+
+/* Return true if the listing of a directory is known, and lacks this name. */
+static bool is_unlisted (fact *directory, const char *leaf)
+{
+    const text *all = &directory->listing;
+    for (size_t at = directory->listed.n ? all->size : 0; at < all->size;
+         at += strlen (all->bytes + at + 1) + 2) {
+        if (!table_get (&directory->listed, all->bytes + at + 1, 1)) {
+            table_clear (&directory->listed);
+            return false;
+        }
+    }
+    return all->bytes && !table_find (&directory->listed, leaf);
+}
+
+/* Without a submitter to ask, a name is taken for missing. The validation shows whether it was. */
+fact *catalog_find (vroot *in, const char *directory, const char *leaf, const node *assumed)
+{
+    char path[PATH_MAX + NAME_MAX + 2];
+    pxi_format (path, sizeof path, "%s/%s", directory[1] ? directory : "", leaf);
+    fact *above = table_get (&in->facts, directory, sizeof *above);
+    fact *found = above ? table_get (&in->facts, path, sizeof *found) : NULL;
+    if (!found) {
+        root_fail (in);
+        return NULL;
+    }
+    bool is_missing = !found->is_known && is_unlisted (above, leaf);
+    if (strlen (path) >= PATH_MAX) {
+        vroot_abort (in, ABORT_UNSUPPORTED, directory);
+    } else if (!found->is_known && assumed && !is_missing) {
+        found->state = assumed->state;
+        found->flags = assumed->flags;
+    } else if (!found->is_known && !in->plan.ask && above->listing.bytes && !is_missing) {
+        vroot_abort (in, ABORT_NOT_IN_SNAPSHOT, path);
+    } else if (!found->is_known && (is_missing || !in->plan.ask)) {
+        /* the commit checks the policy for such a name */
+        found->flags = FILE_WRITES | (above->flags & FILE_IS_CACHE);
+    } else if (!found->is_known) {
+        uint32_t n = above->n_misses++;
+        fetch (in, RECORD_WANT_FILE,
+               n == MISSES_SMALL   ? WANT_SIBLINGS
+               : n == MISSES_LARGE ? WANT_ALL_SIBLINGS
+                                   : 0,
+               path);
+        if (!found->is_known)
+            vroot_abort (in, ABORT_NOT_EXPORTED, path);
+    }
+    found->is_known = found->is_used = true;
+    return in->is_aborted ? NULL : found;
+}
+
+fact *catalog_list (vroot *in, const node *directory)
+{
+    fact *found = table_get (&in->facts, directory->origin, sizeof *found);
+    if (!found) {
+        root_fail (in);
+        return NULL;
+    }
+    if (!found->listing.bytes && in->plan.ask)
+        fetch (in, RECORD_WANT_LISTING, 0, directory->origin);
+    if (!found->listing.bytes)
+        vroot_abort (in, in->plan.ask ? ABORT_NOT_EXPORTED : ABORT_NOT_IN_SNAPSHOT,
+                     directory->origin);
+    found->is_listed = true;
+    return in->is_aborted ? NULL : found;
+}
+
+void catalog_clear (vroot *in)
+{
+    TABLE_EACH (fact, at, &in->facts) {
+        free (at->bytes);
+        free (at->listing.bytes);
+        table_clear (&at->listed);
+    }
+    table_clear (&in->facts);
+}

@@ -1,0 +1,557 @@
+/* Requests of the kernel, through the low-level interface of libfuse3. The library is loaded at its first use, since
+ * this module is shipped to hosts that may lack it.
+ *
+ * A fresh mount has nothing in the kernel's caches, so each name that the command uses is looked up here. Whatever would
+ * hide that is off: READDIRPLUS, cached listings, and the kernel's own checks of permissions and locks. */
+#define FUSE_USE_VERSION 31
+
+#include <dlfcn.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+
+#include <fuse_lowlevel.h>
+
+#include "base/descriptor.h"
+#include "base/print.h"
+#include "base/prng.h"
+#include "commands/protocol/protocol.h"
+#include "commands/worker/root/state.h"
+
+#define LONG_S 1e9
+enum { REQUEST_BYTES = (1 << 20) + 4096, BLOCK_SHOWN = 1 << 16, UNKNOWN_INODE = -1 };
+
+/* ---- the library ------------------------------------------------------------------------------ */
+
+#define FUNCTIONS(X)                                                                               \
+    X (add_direntry)                                                                               \
+    X (lowlevel_notify_inval_inode) X (opt_free_args) X (reply_attr) X (reply_buf)                 \
+        X (reply_create) X (reply_entry) X (reply_err) X (reply_lock) X (reply_none)               \
+            X (reply_open) X (reply_readlink) X (reply_statfs) X (reply_write) X (reply_xattr)     \
+                X (req_userdata) X (session_destroy) X (session_mount) X (session_process_buf)
+
+static struct {
+#define DECLARE(function) __typeof__ (fuse_##function) *function;
+    FUNCTIONS (DECLARE)
+    struct fuse_session *(*session_new) (struct fuse_args *, const struct fuse_lowlevel_ops *,
+                                         size_t, void *);
+    bool is_loaded;
+} fuse;
+
+static void load (void)
+{
+    void *library = dlopen ("libfuse3.so.3", RTLD_NOW | RTLD_LOCAL);
+    library = library ? library : dlopen ("libfuse3.so.4", RTLD_NOW | RTLD_LOCAL);
+    fuse.is_loaded = library != NULL;
+#define FIND(function)                                                                             \
+    fuse.is_loaded =                                                                               \
+        fuse.is_loaded && (*(void **)&fuse.function = dlsym (library, "fuse_" #function));
+    FUNCTIONS (FIND)
+    FIND (session_new)
+}
+
+bool vroot_is_installed (char why[PX_WHY_SIZE])
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once (&once, load);
+    if (!fuse.is_loaded)
+        pxi_format (why, PX_WHY_SIZE, COMMAND_LACKS_ROOT "install libfuse3");
+    return fuse.is_loaded;
+}
+
+/* ---- nodes ------------------------------------------------------------------------------------ */
+
+static vroot *root_of (fuse_req_t request)
+{
+    return fuse.req_userdata (request);
+}
+
+static node *node_of (fuse_req_t request, fuse_ino_t number)
+{
+    return number == FUSE_ROOT_ID ? root_of (request)->top : (node *)(uintptr_t)number;
+}
+
+static struct timespec time_of (int64_t ns)
+{
+    const int64_t second = 1000000000, seconds = ns / second - (ns % second < 0);
+    return (struct timespec){seconds, ns - seconds * second};
+}
+
+/* All files seem to be on one device, so only those of one device can keep their inode numbers. */
+static struct stat status_of (const vroot *in, const node *of)
+{
+    const file_state *state = &of->state;
+    return (struct stat){.st_ino = !state->inode ? of->number | UINT64_C (1) << 62
+                                   : state->device == in->device
+                                       ? state->inode
+                                       : pxi_mix64 (pxi_mix64 (state->device) ^ state->inode) >> 2 |
+                                             UINT64_C (1) << 61,
+                         .st_mode = state->mode,
+                         .st_nlink = state->n_links,
+                         .st_uid = (uid_t)in->plan.place->from.host.user,
+                         .st_gid = (gid_t)in->plan.place->from.group,
+                         .st_size = (off_t)state->size,
+                         .st_blksize = BLOCK_SHOWN,
+                         .st_blocks =
+                             S_ISLNK (state->mode) ? 0 : (blkcnt_t)(state->size + 4095) / 4096 * 8,
+                         .st_atim = time_of (state->mtime_ns),
+                         .st_mtim = time_of (state->mtime_ns),
+                         .st_ctim = time_of (state->ctime_ns)};
+}
+
+static struct fuse_entry_param entry_of (const vroot *in, node *of, bool is_final)
+{
+    struct fuse_entry_param entry = {
+        .ino = (uintptr_t)of, .attr_timeout = LONG_S, .entry_timeout = is_final ? LONG_S : 0};
+    if (of) {
+        entry.attr = status_of (in, of);
+        of->n_kernel++;
+    }
+    return entry;
+}
+
+static void reply_entry (fuse_req_t request, int error, node *of, bool is_final)
+{
+    if (error) {
+        fuse.reply_err (request, error);
+        return;
+    }
+    const struct fuse_entry_param entry = entry_of (root_of (request), of, is_final);
+    fuse.reply_entry (request, &entry);
+}
+
+static void on_init (void *context, struct fuse_conn_info *connection)
+{
+    connection->want =
+        connection->capable & (FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS |
+                               FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_ASYNC_READ | FUSE_CAP_IOCTL_DIR);
+}
+
+static void on_lookup (fuse_req_t request, fuse_ino_t parent, const char *leaf)
+{
+    node *found = NULL;
+    bool is_final = false;
+    int error = tree_lookup (root_of (request), node_of (request, parent), leaf, &found, &is_final);
+    reply_entry (request, error, found, is_final);
+}
+
+static void on_forget (fuse_req_t request, fuse_ino_t number, uint64_t n)
+{
+    if (number != FUSE_ROOT_ID)
+        tree_forget (node_of (request, number), n);
+    fuse.reply_none (request);
+}
+
+/* A program that appends may look at the size, to write a header line first. */
+static void on_getattr (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
+{
+    const node *of = node_of (request, number);
+    fact *before = of->overwritten ? of->overwritten : of->fact;
+    if (before && of->has_change && of->only_appends && of->dirty == NOWHERE &&
+        !root_of (request)->plan.is_once)
+        before->saw |= SAW_EMPTINESS;
+    const struct stat status = status_of (root_of (request), of);
+    fuse.reply_attr (request, &status, LONG_S);
+}
+
+static void on_setattr (fuse_req_t request, fuse_ino_t number, struct stat *wanted, int which,
+                        struct fuse_file_info *file)
+{
+    vroot *in = root_of (request);
+    node *of = node_of (request, number);
+    int error = of->is_retired ? ESTALE : 0;
+    const int64_t mtime_ns = file_state_of (wanted).mtime_ns;
+    if (!error && (which & (FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)) && !of->is_new)
+        error = root_abort_at (in, ABORT_OWNER, of, NULL);
+    if (!error && (which & FUSE_SET_ATTR_MODE))
+        error = tree_set_mode (in, of, wanted->st_mode);
+    if (!error && (which & FUSE_SET_ATTR_SIZE))
+        error = !file && !(of->flags & FILE_MAY_WRITE)
+                    ? EACCES
+                    : content_resize (in, of, (uint64_t)wanted->st_size);
+    else if (!error && (which & FUSE_SET_ATTR_MTIME))
+        error = tree_set_time (in, of, which & FUSE_SET_ATTR_MTIME_NOW ? NULL : &mtime_ns);
+    const struct stat status = status_of (in, of);
+    if (error)
+        fuse.reply_err (request, error);
+    else
+        fuse.reply_attr (request, &status, LONG_S);
+}
+
+static void on_access (fuse_req_t request, fuse_ino_t number, int mask)
+{
+    uint32_t rights = (mask & R_OK ? FILE_MAY_READ : 0) | (mask & W_OK ? FILE_MAY_WRITE : 0) |
+                      (mask & X_OK ? FILE_MAY_EXECUTE : 0);
+    fuse.reply_err (request, rights & ~node_of (request, number)->flags ? EACCES : 0);
+}
+
+static void on_readlink (fuse_req_t request, fuse_ino_t number)
+{
+    const char *target = node_of (request, number)->target;
+    fuse.reply_readlink (request, target ? target : "");
+}
+
+static void on_statfs (fuse_req_t request, fuse_ino_t number)
+{
+    const disk_state *disk = &root_of (request)->disk;
+    fuse.reply_statfs (request, &(struct statvfs){.f_bsize = disk->block_size,
+                                                  .f_frsize = disk->block_size,
+                                                  .f_blocks = disk->n_blocks,
+                                                  .f_bfree = disk->n_free,
+                                                  .f_bavail = disk->n_available,
+                                                  .f_files = disk->n_files,
+                                                  .f_ffree = disk->n_free_files,
+                                                  .f_namemax = NAME_MAX});
+}
+
+/* ---- names ------------------------------------------------------------------------------------ */
+
+static void make (fuse_req_t request, fuse_ino_t parent, const char *leaf, mode_t mode,
+                  const char *target)
+{
+    node *made = NULL;
+    vroot *in = root_of (request);
+    int error = S_ISCHR (mode) || S_ISBLK (mode)
+                    ? root_abort_at (in, ABORT_SPECIAL, node_of (request, parent), leaf)
+                    : tree_make (in, node_of (request, parent), leaf, mode, target, O_EXCL, &made);
+    reply_entry (request, error, made, !in->plan.is_persistent);
+}
+
+static void on_mknod (fuse_req_t request, fuse_ino_t parent, const char *leaf, mode_t mode,
+                      dev_t device)
+{
+    make (request, parent, leaf, mode, NULL);
+}
+
+static void on_mkdir (fuse_req_t request, fuse_ino_t parent, const char *leaf, mode_t mode)
+{
+    make (request, parent, leaf, S_IFDIR | (mode & 07777), NULL);
+}
+
+static void on_symlink (fuse_req_t request, const char *target, fuse_ino_t parent, const char *leaf)
+{
+    make (request, parent, leaf, S_IFLNK | 0777, target);
+}
+
+static void on_link (fuse_req_t request, fuse_ino_t number, fuse_ino_t parent, const char *leaf)
+{
+    vroot *in = root_of (request);
+    node *old = node_of (request, number);
+    int error = old->is_retired ? ESTALE : tree_link (in, old, node_of (request, parent), leaf);
+    reply_entry (request, error, old, !in->plan.is_persistent);
+}
+
+static void on_remove (fuse_req_t request, fuse_ino_t parent, const char *leaf)
+{
+    fuse.reply_err (request, tree_remove (root_of (request), node_of (request, parent), leaf));
+}
+
+static void on_rename (fuse_req_t request, fuse_ino_t parent, const char *leaf,
+                       fuse_ino_t new_parent, const char *new_leaf, unsigned flags)
+{
+    vroot *in = root_of (request);
+    node *from = node_of (request, parent);
+    fuse.reply_err (request, flags & ~(unsigned)RENAME_NOREPLACE
+                                 ? root_abort_at (in, ABORT_UNSUPPORTED, from, leaf)
+                                 : tree_rename (in, from, leaf, node_of (request, new_parent),
+                                                new_leaf, !flags));
+}
+
+/* ---- directories ------------------------------------------------------------------------------ */
+
+static void on_opendir (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
+{
+    bool may_read = node_of (request, number)->flags & FILE_MAY_READ;
+    file->fh = may_read ? (uintptr_t)calloc (1, sizeof (text)) : 0;
+    if (file->fh)
+        fuse.reply_open (request, file);
+    else
+        fuse.reply_err (request, may_read ? root_fail (root_of (request)) : EACCES);
+}
+
+/* The handle is the listing, and an offset is a position in it. */
+static void on_readdir (fuse_req_t request, fuse_ino_t number, size_t size, off_t offset,
+                        struct fuse_file_info *file)
+{
+    vroot *in = root_of (request);
+    text *all = (text *)(uintptr_t)file->fh;
+    char *reply = malloc (size);
+    size_t filled = 0;
+    int error = reply ? 0 : root_fail (in);
+    if (!error && !offset) {
+        all->size = 0;
+        text_add (all, "\4.\0\4..", sizeof "\4.\0\4..");
+        error = tree_list (in, node_of (request, number), all);
+    }
+    for (size_t at = (size_t)offset, n; !error && at + 1 < all->size; filled += n) {
+        const char *listed = all->bytes + at;
+        const struct stat status = {.st_ino = (uint32_t)UNKNOWN_INODE,
+                                    .st_mode = (mode_t)*listed << 12};
+        at += strlen (listed + 1) + 2;
+        n = fuse.add_direntry (request, reply + filled, size - filled, listed + 1, &status,
+                               (off_t)at);
+        if (n > size - filled)
+            break;
+    }
+    if (error)
+        fuse.reply_err (request, error);
+    else
+        fuse.reply_buf (request, reply, filled);
+    free (reply);
+}
+
+static void on_releasedir (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
+{
+    text *all = (text *)(uintptr_t)file->fh;
+    free (all->bytes);
+    free (all);
+    fuse.reply_err (request, 0);
+}
+
+/* ---- files ------------------------------------------------------------------------------------ */
+
+static void on_create (fuse_req_t request, fuse_ino_t parent, const char *leaf, mode_t mode,
+                       struct fuse_file_info *file)
+{
+    node *made;
+    vroot *in = root_of (request);
+    node *directory = node_of (request, parent);
+    int error = mode & (S_ISUID | S_ISGID)
+                    ? root_abort_at (in, ABORT_UNSUPPORTED, directory, leaf)
+                    : tree_make (in, directory, leaf, mode, NULL, file->flags, &made);
+    if (error) {
+        fuse.reply_err (request, error);
+        return;
+    }
+    struct fuse_entry_param entry =
+        entry_of (in, made, !in->plan.is_persistent && !made->only_appends);
+    entry.attr_timeout = made->only_appends ? 0 : LONG_S;
+    made->n_open++;
+    file->keep_cache = true;
+    fuse.reply_create (request, &entry, file);
+}
+
+static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
+{
+    vroot *in = root_of (request);
+    node *of = node_of (request, number);
+    int error = content_open (in, of, file->flags);
+    if (error) {
+        fuse.reply_err (request, error);
+        return;
+    }
+    if (file->flags & O_APPEND) /* so that a look at the size comes to on_getattr () */
+        fuse.lowlevel_notify_inval_inode (in->session, number, -1, 0);
+    if ((file->flags & O_APPEND) && (file->flags & O_ACCMODE) == O_RDWR)
+        tree_observe (of, 0);
+    of->n_open++;
+    file->keep_cache = true;
+    fuse.reply_open (request, file);
+}
+
+static void on_read (fuse_req_t request, fuse_ino_t number, size_t size, off_t offset,
+                     struct fuse_file_info *file)
+{
+    char *bytes = malloc (size + 1);
+    int error = bytes ? content_read (root_of (request), node_of (request, number), bytes, &size,
+                                      (uint64_t)offset)
+                      : root_fail (root_of (request));
+    if (error)
+        fuse.reply_err (request, error);
+    else
+        fuse.reply_buf (request, bytes, size);
+    free (bytes);
+}
+
+static void on_write (fuse_req_t request, fuse_ino_t number, const char *bytes, size_t size,
+                      off_t offset, struct fuse_file_info *file)
+{
+    int error = content_write (root_of (request), node_of (request, number), bytes, size,
+                               (uint64_t)offset, file->flags & O_APPEND);
+    if (error)
+        fuse.reply_err (request, error);
+    else
+        fuse.reply_write (request, size);
+}
+
+static void on_fallocate (fuse_req_t request, fuse_ino_t number, int mode, off_t offset, off_t size,
+                          struct fuse_file_info *file)
+{
+    vroot *in = root_of (request);
+    node *of = node_of (request, number);
+    uint64_t end = (uint64_t)offset + (uint64_t)size;
+    fuse.reply_err (request, mode & ~FALLOC_FL_KEEP_SIZE     ? EOPNOTSUPP
+                             : !mode && end > of->state.size ? content_resize (in, of, end)
+                                                             : 0);
+}
+
+static void on_flush (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
+{
+    locks_release (root_of (request), node_of (request, number), file->lock_owner);
+    fuse.reply_err (request, 0);
+}
+
+static void on_release (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
+{
+    vroot *in = root_of (request);
+    node *of = node_of (request, number);
+    if (!--of->n_open)
+        locks_release (in, of, LOCKS_ANY_OWNER);
+    else if (file->flock_release)
+        locks_release (in, of, file->lock_owner);
+    if (!of->n_open && !of->state.n_links)
+        content_drop (in, of);
+    fuse.reply_err (request, 0);
+}
+
+static void on_getlk (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file,
+                      struct flock *range)
+{
+    int error = locks_call (root_of (request), node_of (request, number), file->lock_owner, false,
+                            LOCK_TEST, range);
+    if (error)
+        fuse.reply_err (request, error);
+    else
+        fuse.reply_lock (request, range);
+}
+
+static void on_setlk (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file,
+                      struct flock *range, int waits)
+{
+    fuse.reply_err (request,
+                    locks_call (root_of (request), node_of (request, number), file->lock_owner,
+                                false, waits ? LOCK_WAIT : LOCK_TRY, range));
+}
+
+static void on_flock (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file, int how)
+{
+    struct flock range = {.l_type = how & LOCK_UN ? F_UNLCK : how & LOCK_EX ? F_WRLCK : F_RDLCK};
+    fuse.reply_err (request,
+                    locks_call (root_of (request), node_of (request, number), file->lock_owner,
+                                true, how & LOCK_NB ? LOCK_TRY : LOCK_WAIT, &range));
+}
+
+static void on_ioctl (fuse_req_t request, fuse_ino_t number, int command, void *argument,
+                      struct fuse_file_info *file, unsigned flags, const void *bytes, size_t size,
+                      size_t room)
+{
+    fuse.reply_err (request, ENOTTY);
+}
+
+/* ---- extended attributes ---------------------------------------------------------------------- */
+
+/* Return 0 if the file has no such attribute, as nearly all have none. The kernel itself asks for security.capability. */
+static int check_xattrs (fuse_req_t request, fuse_ino_t number, const char *key)
+{
+    node *of = node_of (request, number);
+    return (of->flags & FILE_HAS_XATTRS) && strncmp (key, "security.", strlen ("security."))
+               ? root_abort_at (root_of (request), ABORT_UNSUPPORTED, of, NULL)
+               : 0;
+}
+
+static void on_getxattr (fuse_req_t request, fuse_ino_t number, const char *key, size_t size)
+{
+    fuse.reply_err (request, check_xattrs (request, number, key) ? EIO : ENODATA);
+}
+
+static void on_removexattr (fuse_req_t request, fuse_ino_t number, const char *key)
+{
+    on_getxattr (request, number, key, 0);
+}
+
+static void on_listxattr (fuse_req_t request, fuse_ino_t number, size_t size)
+{
+    if (check_xattrs (request, number, ""))
+        fuse.reply_err (request, EIO);
+    else if (size)
+        fuse.reply_buf (request, NULL, 0);
+    else
+        fuse.reply_xattr (request, 0);
+}
+
+/* `cp -p` and `sed -i` first try to set a plain mode as an ACL of three entries, and then call chmod (). */
+static void on_setxattr (fuse_req_t request, fuse_ino_t number, const char *key, const char *value,
+                         size_t size, int flags)
+{
+    enum { PLAIN_ACL_SIZE = 4 + 3 * 8 };
+    fuse.reply_err (request, !strcmp (key, "system.posix_acl_access") && size <= PLAIN_ACL_SIZE
+                                 ? EOPNOTSUPP
+                                 : root_abort_at (root_of (request), ABORT_UNSUPPORTED,
+                                                  node_of (request, number), NULL));
+}
+
+/* ---- the session ------------------------------------------------------------------------------ */
+
+/* For calls that are missing here, such as fsync (), lseek () and copy_file_range (), the kernel has an exact fallback. */
+static const struct fuse_lowlevel_ops OPERATIONS = {.init = on_init,
+                                                    .lookup = on_lookup,
+                                                    .forget = on_forget,
+                                                    .getattr = on_getattr,
+                                                    .setattr = on_setattr,
+                                                    .readlink = on_readlink,
+                                                    .mknod = on_mknod,
+                                                    .mkdir = on_mkdir,
+                                                    .unlink = on_remove,
+                                                    .rmdir = on_remove,
+                                                    .symlink = on_symlink,
+                                                    .rename = on_rename,
+                                                    .link = on_link,
+                                                    .open = on_open,
+                                                    .read = on_read,
+                                                    .write = on_write,
+                                                    .flush = on_flush,
+                                                    .release = on_release,
+                                                    .opendir = on_opendir,
+                                                    .readdir = on_readdir,
+                                                    .releasedir = on_releasedir,
+                                                    .statfs = on_statfs,
+                                                    .setxattr = on_setxattr,
+                                                    .getxattr = on_getxattr,
+                                                    .listxattr = on_listxattr,
+                                                    .removexattr = on_removexattr,
+                                                    .access = on_access,
+                                                    .create = on_create,
+                                                    .getlk = on_getlk,
+                                                    .setlk = on_setlk,
+                                                    .ioctl = on_ioctl,
+                                                    .flock = on_flock,
+                                                    .fallocate = on_fallocate};
+
+bool fuse_begin (vroot *in)
+{
+    char program[] = "peerexec", path[32];
+    struct fuse_args arguments = FUSE_ARGS_INIT (1, (char *[]){program});
+    pxi_format (path, sizeof path, "/dev/fd/%d", in->fuse);
+    in->buffer = malloc (REQUEST_BYTES);
+    in->session =
+        in->buffer ? fuse.session_new (&arguments, &OPERATIONS, sizeof OPERATIONS, in) : NULL;
+    fuse.opt_free_args (&arguments);
+    if (in->session && fcntl (in->fuse, F_SETFL, O_NONBLOCK) == 0 &&
+        fuse.session_mount (in->session, path) == 0)
+        return true;
+    in->fuse = pxi_descriptor_close (in->fuse);
+    return false;
+}
+
+void fuse_serve (vroot *in)
+{
+    ssize_t size = read (in->fuse, in->buffer, REQUEST_BYTES);
+    if (size > 0)
+        fuse.session_process_buf (in->session,
+                                  &(struct fuse_buf){.size = (size_t)size, .mem = in->buffer});
+    else if (errno != EAGAIN && errno != EINTR && errno != ENOENT)
+        fuse_end (in); /* the last process has left the mount */
+}
+
+void fuse_end (vroot *in)
+{
+    if (in->session)
+        fuse.session_destroy (in->session); /* which closes the descriptor */
+    free (in->buffer);
+    in->session = NULL;
+    in->buffer = NULL;
+    in->fuse = -1;
+}

@@ -1,0 +1,252 @@
+/* The log of a transaction: its read set, its changes in their order, and last the times of what it wrote.
+ *
+ * A file or directory that the command made and removed again is left out, unless something that stays went through it.
+ * A file gets its final content at its first change. */
+#include <errno.h>
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/number.h"
+#include "commands/worker/root/state.h"
+
+enum { FLUSH_BYTES = 1 << 18 };
+
+/* ---- the read set ----------------------------------------------------------------------------- */
+
+/* A persistent worker may read an open file from the kernel's cache. Loaded code stays as it was. */
+static bool is_held (const node *of)
+{
+    return of->n_open && of->origin && !of->fact && !of->is_code && !of->has_scratch &&
+           S_ISREG (of->state.mode) && of->state.n_links && of->base.inode &&
+           !(of->flags & FILE_IS_CACHE);
+}
+
+void vroot_add_reads (vroot *of, text *to)
+{
+    TABLE_EACH (fact, at, &of->facts) {
+        const char *path = table_key (at);
+        uint32_t saw =
+            at->saw & (at->n_lookups ? SAW_CONTENT | SAW_LOCKED | SAW_FLOCKED : SAW_EMPTINESS);
+        if (at->n_lookups || saw)
+            record_add (to, &(record){RECORD_SAW, saw, 0, at->state, path, NULL, 0});
+        if (at->is_listed)
+            record_add (to,
+                        &(record){RECORD_SAW_LISTING, at->saw & SAW_STRICT,
+                                  listing_sum (at->listing.bytes, at->listing.size), .path = path});
+    }
+    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+        if (is_held (at))
+            record_add (to, &(record){RECORD_SAW, 0, 0, at->base, at->origin, NULL, 0});
+    }
+}
+
+bool vroot_is_idle (const vroot *of)
+{
+    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+        if (is_held (at))
+            return false;
+    }
+    return !of->is_aborted && !of->facts.n && !of->changes.size;
+}
+
+/* ---- writing ---------------------------------------------------------------------------------- */
+
+typedef struct writer {
+    vroot *root;
+    text pending;
+    int fd;
+    bool has_failed; /* errno says why */
+} writer;
+
+static void flush (writer *by)
+{
+    errno = by->pending.failed ? ENOMEM : errno;
+    by->has_failed = by->has_failed || by->pending.failed ||
+                     !pxi_file_write (by->fd, by->pending.bytes, by->pending.size);
+    by->pending.size = 0;
+}
+
+static void add (writer *by, const record *added)
+{
+    record_add (&by->pending, added);
+    if (by->pending.size >= FLUSH_BYTES)
+        flush (by);
+}
+
+/* Holes are left out. */
+static void add_data (writer *by, node *file, uint64_t from)
+{
+    int fd = file->has_scratch && from < file->state.size ? content_scratch (by->root, file) : -1;
+    off_t at = (off_t)from, end;
+    by->has_failed |= by->root->is_aborted;
+    while (fd >= 0 && !by->has_failed && (at = lseek (fd, at, SEEK_DATA)) >= 0 &&
+           (end = lseek (fd, at, SEEK_HOLE)) > at) {
+        record_add_head (&by->pending, &(record){RECORD_DATA, .offset = (uint64_t)at, .path = "/",
+                                                 .size = (uint64_t)(end - at)});
+        flush (by);
+        by->has_failed = by->has_failed || !pxi_file_copy (fd, at, end - at, by->fd);
+        at = end;
+    }
+    pxi_descriptor_close (fd);
+}
+
+static void add_write (writer *by, const change *step)
+{
+    node *file = step->node;
+    bool is_cut = file->cut != NOWHERE;
+    if (!file->is_new && !is_cut && file->dirty == NOWHERE)
+        return;
+    uint32_t flags = step->flags | (is_cut               ? WRITE_TRUNCATES
+                                    : file->only_appends ? WRITE_APPENDS
+                                                         : 0);
+    add (by, &(record){RECORD_WRITE,
+                       flags,
+                       is_cut ? file->cut : 0,
+                       {.mode = step->mode, .size = file->state.size},
+                       step->path,
+                       NULL,
+                       0});
+    add_data (by, file, file->dirty);
+}
+
+static bool is_kept (const node *of)
+{
+    return !of->is_new || of->state.n_links || of->is_needed;
+}
+
+/* A directory is made before all that goes through it, so one pass from the end finds all that are needed, unless it was
+ * moved later. */
+static void find_needed (vroot *in)
+{
+    change *all = (void *)in->changes.bytes;
+    for (bool has_more = true; has_more;) {
+        has_more = false;
+        for (size_t i = in->changes.size / sizeof *all; i--;) {
+            for (int k = 0; k < 2 && is_kept (all[i].node); k++) {
+                node *parent = all[i].parents[k];
+                has_more |= parent && !is_kept (parent);
+                if (parent)
+                    parent->is_needed = true;
+            }
+        }
+    }
+}
+
+static void add_change (writer *by, const change *step)
+{
+    const char *bytes = step->kind == RECORD_SYMLINK ? step->node->target : step->old_path;
+    if (!is_kept (step->node)) {
+        if (step->replaced && is_kept (step->replaced))
+            add (by, &(record){RECORD_REMOVE,
+                               S_ISDIR (step->replaced->state.mode) ? REMOVE_DIRECTORY : 0,
+                               .path = step->path});
+    } else if (step->kind == RECORD_WRITE) {
+        add_write (by, step);
+    } else if (step->kind != RECORD_SET || step->flags) {
+        add (by, &(record){step->kind,
+                           step->flags,
+                           0,
+                           {.mode = step->mode},
+                           step->path,
+                           bytes,
+                           bytes ? strlen (bytes) + 1 : 0});
+    }
+}
+
+static void add_time (writer *by, node *of, const char *path)
+{
+    if (of->sets && !(of->sets == SET_WRITTEN && of->only_appends && of->dirty != NOWHERE))
+        add (by,
+             &(record){RECORD_SET, of->sets, 0, {.mtime_ns = of->state.mtime_ns}, path, NULL, 0});
+}
+
+/* ---- --return --------------------------------------------------------------------------------- */
+
+static void add_directories (writer *by, node *directory)
+{
+    char path[PATH_MAX];
+    if (!directory->is_new || directory->is_needed || !tree_path (by->root, directory, NULL, path))
+        return;
+    directory->is_needed = true;
+    add_directories (by, directory->parent);
+    add (by, &(record){RECORD_MKDIR,
+                       MKDIR_IF_MISSING,
+                       0,
+                       {.mode = directory->state.mode | S_IRWXU},
+                       path,
+                       NULL,
+                       0});
+}
+
+static bool is_returned (char *const *patterns, const char *path)
+{
+    while (*patterns && fnmatch (*patterns, path, FNM_PATHNAME | FNM_LEADING_DIR) != 0)
+        patterns++;
+    return *patterns != NULL;
+}
+
+/* A file that was moved here is written whole. */
+static void add_returned (writer *by, node *of, const char *path)
+{
+    bool is_moved = of->origin && strcmp (of->origin, path);
+    if (S_ISDIR (of->state.mode)) {
+        add_directories (by, of);
+    } else if (is_moved && of->kept && !of->target) {
+        root_abort_at (by->root, ABORT_UNSUPPORTED, of, NULL);
+    } else if (of->is_new || is_moved || of->has_change) {
+        add_directories (by, of->parent);
+        if (of->target)
+            add (by, &(record){RECORD_REMOVE, REMOVE_IF_PRESENT, .path = path});
+        add_change (by, &(change){of->target ? RECORD_SYMLINK : RECORD_WRITE,
+                                  of->target ? 0 : WRITE_CREATES, of->state.mode, of,
+                                  .path = (char *)(uintptr_t)path});
+    }
+}
+
+/* ---- all -------------------------------------------------------------------------------------- */
+
+static void add_all (writer *by, char *const *returns)
+{
+    char path[PATH_MAX];
+    vroot *in = by->root;
+    vroot_add_reads (in, &by->pending);
+    if (!returns) {
+        find_needed (in);
+        EACH_CHANGE (at, in)
+            add_change (by, at);
+    }
+    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
+        mode_t mode = at->state.mode;
+        bool is_special = at->is_new && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode);
+        if ((!returns && !at->sets && !is_special) || !tree_path (in, at, NULL, path) ||
+            (returns && !is_returned (returns, path)))
+            continue;
+        if (is_special)
+            vroot_abort (in, ABORT_SPECIAL, path);
+        if (returns)
+            add_returned (by, at, path);
+        add_time (by, at, path);
+    }
+    flush (by);
+}
+
+/* The read set of an aborted command still shows what the next one should prefetch. */
+bool vroot_write_log (vroot *of, char *const *returns, int fd)
+{
+    writer by = {.root = of, .fd = fd};
+    if (!of->is_aborted)
+        add_all (&by, returns);
+    if (by.has_failed)
+        root_fail (of);
+    if (of->is_aborted) {
+        by.has_failed = ftruncate (fd, 0) != 0 || lseek (fd, 0, SEEK_SET) != 0;
+        add (&by, &(record){RECORD_ABORT, of->cause, .path = of->path});
+        vroot_add_reads (of, &by.pending);
+        flush (&by);
+    }
+    free (by.pending.bytes);
+    return !by.has_failed;
+}

@@ -1,0 +1,186 @@
+#include <errno.h>
+#include <ftw.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/utsname.h>
+
+#include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/print.h"
+#include "commands/worker/root/state.h"
+
+enum { POLLED_MAX = 3, DEPTH_MAX = 4 };
+
+/* ---- aborts ----------------------------------------------------------------------------------- */
+
+void vroot_abort (vroot *of, abort_cause cause, const char *path)
+{
+    if (!of->is_aborted) {
+        of->cause = cause;
+        pxi_format (of->path, sizeof of->path, "%s", record_path_is_valid (path) ? path : "/");
+    }
+    of->is_aborted = true;
+    if (of->pid)
+        kill (-of->pid, SIGKILL);
+}
+
+bool vroot_is_aborted (const vroot *of)
+{
+    return of && of->is_aborted;
+}
+
+const char *vroot_fault (const vroot *of)
+{
+    return of ? of->fault : "";
+}
+
+int root_abort_at (vroot *in, abort_cause cause, const node *at, const char *leaf)
+{
+    char path[PATH_MAX];
+    vroot_abort (in, cause, tree_path (in, (node *)(uintptr_t)at, leaf, path) ? path : "/");
+    return EIO;
+}
+
+int root_fail (vroot *in)
+{
+    if (!in->is_aborted && (errno == ENOSPC || errno == EDQUOT))
+        pxi_format (in->fault, sizeof in->fault, "its disk is full");
+    else if (!in->is_aborted)
+        pxi_format (in->fault, sizeof in->fault, "it cannot store files: %s", strerror (errno));
+    vroot_abort (in, ABORT_UNSUPPORTED, "/");
+    return EIO;
+}
+
+int64_t root_now_ns (const vroot *in)
+{
+    return (int64_t)pxi_clock_unix_ns () + in->skew_ns;
+}
+
+bool root_ask (vroot *in, const text *requests, record_reader *reply)
+{
+    errno = ENOMEM;
+    if (requests->failed)
+        root_fail (in);
+    else if (!in->is_aborted && !in->plan.ask (in->plan.context, requests, reply))
+        vroot_abort (in, ABORT_CHANGED, "/");
+    return !in->is_aborted;
+}
+
+/* ---- waiting ---------------------------------------------------------------------------------- */
+
+int vroot_poll (vroot *of, struct pollfd *fds, nfds_t n, int timeout_ms)
+{
+    struct pollfd all[POLLED_MAX + 2];
+    uint64_t now_ns = pxi_clock_ns (), until_ns = now_ns + (uint64_t)timeout_ms * 1000000;
+    if (!of)
+        return poll (fds, n, timeout_ms);
+    for (nfds_t i = 0; i < n; i++)
+        all[i] = fds[i];
+    int n_ready = 0;
+    do {
+        if (of->is_aborted) /* killed processes wait for answers while they close their files */
+            fuse_end (of);
+        all[n] = (struct pollfd){.fd = of->fuse, .events = POLLIN};
+        all[n + 1] = (struct pollfd){.fd = of->listener, .events = POLLIN};
+        if (poll (all, n + 2, (int)((until_ns - now_ns + 999999) / 1000000)) < 0)
+            return -1;
+        if (all[n + 1].revents & POLLIN)
+            vroot_abort (of, ABORT_OWNER, "/");
+        if (all[n + 1].revents) /* or its last process has ended */
+            of->listener = pxi_descriptor_close (of->listener);
+        if (all[n].revents)
+            fuse_serve (of);
+        for (nfds_t i = 0; i < n; i++)
+            n_ready += (fds[i].revents = all[i].revents) != 0;
+    } while (!n_ready && (now_ns = pxi_clock_ns ()) < until_ns);
+    return n_ready;
+}
+
+/* From Linux 5.8 on, the listener of the seccomp filter reports when its last process has ended. That includes
+ * processes which have left the group. */
+bool vroot_has_processes (vroot *of)
+{
+    struct utsname system;
+    if (!of || of->is_aborted || !of->pid)
+        return false;
+    struct pollfd users = {.fd = of->listener};
+    if (kill (-of->pid, 0) == 0 ||
+        (of->listener >= 0 && uname (&system) == 0 && strverscmp (system.release, "5.8") >= 0 &&
+         !poll (&users, 1, 0)))
+        return true;
+    of->pid = 0; /* the number is free for other processes */
+    return false;
+}
+
+/* ---- beginning and end ------------------------------------------------------------------------ */
+
+void root_forget_processes (vroot *in)
+{
+    fuse_end (in);
+    in->listener = pxi_descriptor_close (in->listener);
+    in->pid = 0;
+    locks_release (in, NULL, LOCKS_ANY_OWNER);
+    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
+        at->n_kernel = at->n_open = 0;
+}
+
+vroot *vroot_new (const vroot_plan *plan)
+{
+    const char *within = getenv ("TMPDIR");
+    vroot *made = calloc (1, sizeof *made);
+    if (!made)
+        return NULL;
+    *made = (vroot){.plan = *plan, .fuse = -1, .listener = -1};
+    pxi_list_init (&made->nodes);
+    pxi_list_init (&made->retired);
+    pxi_format (made->scratch, sizeof made->scratch, "%s/root-XXXXXX",
+                within && *within == '/' ? within : "/tmp");
+    if (!mkdtemp (made->scratch))
+        made->scratch[0] = '\0';
+    if (made->scratch[0] && tree_open (made))
+        return made;
+    int error = errno;
+    vroot_free (&made);
+    errno = error;
+    return NULL;
+}
+
+void vroot_continue (vroot *of, const vroot_plan *plan)
+{
+    of->plan = *plan;
+}
+
+void vroot_learn (vroot *of, record_reader facts, int64_t now_ns)
+{
+    if (now_ns)
+        of->skew_ns = now_ns - (int64_t)pxi_clock_unix_ns ();
+    catalog_learn (of, facts);
+    const fact *start = table_find (&of->facts, of->plan.place->home);
+    of->device = start ? start->state.device : 0;
+    if (of->plan.ask)
+        blocks_prefetch (of);
+}
+
+static int remove_one (const char *path, const struct stat *status, int kind, struct FTW *where)
+{
+    remove (path);
+    return 0;
+}
+
+void vroot_free (vroot **of)
+{
+    vroot *freed = *of;
+    *of = NULL;
+    if (!freed)
+        return;
+    root_forget_processes (freed);
+    tree_close (freed);
+    catalog_clear (freed);
+    if (freed->scratch[0] && rmdir (freed->scratch) != 0)
+        nftw (freed->scratch, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS);
+    free (freed->served.bytes);
+    free (freed->locks.bytes);
+    free (freed);
+}

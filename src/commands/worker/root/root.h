@@ -1,0 +1,68 @@
+/* A virtual root: the root directory of one remote command, or of one persistent worker. It is a FUSE file system in
+ * namespaces of its own that shows the submitter's files at their real paths, beside the host's /usr, /etc and the like.
+ * Nothing is written to the submitter: reads and changes go into a log, which the submitter validates and replays.
+ *
+ * The thread of the task serves the file system while it waits in vroot_poll (). Whatever cannot be presented aborts
+ * the command: its processes are killed before they see an error, and the log has only the cause. */
+#ifndef PXI_COMMANDS_WORKER_ROOT_ROOT_H
+#define PXI_COMMANDS_WORKER_ROOT_ROOT_H
+
+#include <poll.h>
+#include <sys/types.h>
+
+#include "commands/protocol/place.h"
+#include "commands/protocol/records.h"
+
+typedef struct vroot vroot;
+
+/* The origin of facts. The reply is valid until the next call. Return false if the submitter is lost. */
+typedef bool vroot_ask_fn (void *context, const text *requests, record_reader *reply);
+
+typedef struct vroot_plan {
+    const command_place *place; /* valid during each call, like `context` */
+    vroot_ask_fn *ask;          /* NULL = there is only a snapshot */
+    void *context;
+    bool is_persistent; /* several transactions follow each other */
+    bool is_once;       /* the command cannot run again, so only real conflicts may count */
+} vroot_plan;
+
+/* Return true if this host has libfuse3. Otherwise write what it lacks, with the cure. */
+bool vroot_is_installed (char why[PX_WHY_SIZE]);
+/* Add the requests that every virtual root needs at its start. */
+void vroot_add_requests (const command_place *place, text *to);
+
+/* NULL: errno says why. */
+vroot *vroot_new (const vroot_plan *plan);
+void vroot_free (vroot **of);
+/* Give a persistent root the plan of its next transaction. */
+void vroot_continue (vroot *of, const vroot_plan *plan);
+/* Take the first facts, and fetch the hot files among them. `now_ns` is the submitter's Unix time; 0 = not known. */
+void vroot_learn (vroot *of, record_reader facts, int64_t now_ns);
+
+/* Fork a process in a process group of its own. The child gets 0 inside the root, with these standard streams (-1 =
+ * /dev/null) and all signals blocked, and earlier processes lose the root; it executes a program, or calls vroot_exit (). The parent then gets its pid, and
+ * *error is 0 or what the child gave to vroot_exit (). -1: this host cannot make the root, and vroot_fault () says why. */
+pid_t vroot_fork (vroot *of, const int streams[3], int *error);
+_Noreturn void vroot_exit (int error);
+/* Wait as poll () does for at most three descriptors, and serve the file system meanwhile. `of` may be NULL. */
+int vroot_poll (vroot *of, struct pollfd *fds, nfds_t n, int timeout_ms);
+/* Return true if processes are left in the root, after the first one was reaped. */
+bool vroot_has_processes (vroot *of);
+
+/* Kill the command. Only the first cause counts. */
+void vroot_abort (vroot *of, abort_cause cause, const char *path);
+bool vroot_is_aborted (const vroot *of);
+/* Return what is wrong with this host, such as a full disk, as a phrase about it; "" = nothing. */
+const char *vroot_fault (const vroot *of);
+
+/* Add the read set so far. */
+void vroot_add_reads (vroot *of, text *to);
+/* Write the log to a file. With `returns`, a list of patterns of absolute paths, the only changes are the files that
+ * match. False: errno says why. */
+bool vroot_write_log (vroot *of, char *const *returns, int fd);
+/* Return true if the log would be empty. */
+bool vroot_is_idle (const vroot *of);
+/* The log of a persistent root was committed: begin the next transaction. */
+void vroot_rebase (vroot *of);
+
+#endif

@@ -1,0 +1,207 @@
+/* The data of a virtual root, for the files of this directory.
+ *
+ *     catalog.c   facts: what the submitter said about its paths, and which of them the command relied on
+ *     blocks.c    the content of the submitter's files, in this host's cache
+ *     tree.c      nodes and names: the file system as the command has changed it
+ *     content.c   reading and writing regular files
+ *     locks.c     file locks among the processes of the command
+ *     fuse.c      requests of the kernel
+ *     log.c       the read set and the changes, as records
+ *     mount.c     namespaces and mounts
+ *     root.c      the life of a root
+ *
+ * Functions that serve the kernel return 0 or an errno. After an abort, no process of the command sees the errno. */
+#ifndef PXI_COMMANDS_WORKER_ROOT_STATE_H
+#define PXI_COMMANDS_WORKER_ROOT_STATE_H
+
+#include <fcntl.h>
+#include <limits.h>
+
+#include "base/list.h"
+#include "commands/protocol/table.h"
+#include "commands/worker/root/root.h"
+
+#define NOWHERE UINT64_MAX /* as an offset */
+
+/* One path of the submitter, which is its key in the catalog. It lasts for one transaction. */
+typedef struct fact {
+    bool is_known, is_used;
+    file_state state;
+    uint32_t flags;    /* FILE_ */
+    char *bytes;       /* the target of a link, or the content of a file; NULL = not known */
+    text listing;      /* bytes NULL = not known */
+    table listed;      /* the names of the listing; made at its first use */
+    uint32_t n_misses; /* names in this directory that took a round trip */
+    /* The kernel looks a name up once for each system call, until it may cache it. An open () that truncates or appends
+     * takes its own lookup back. So 0 means that the command does not depend on what was there. */
+    uint32_t n_lookups;
+    uint32_t saw; /* SAW_ */
+    bool is_listed;
+} fact;
+
+typedef struct node node;
+
+/* An entry of a directory. */
+typedef struct name {
+    node *node;      /* NULL = missing */
+    fact *fact;      /* on which the entry still depends; NULL = none */
+    bool is_changed; /* the command made or removed it */
+    bool is_stale;   /* it is left from an earlier transaction */
+} name;
+
+/* An inode. Its address is its number for the kernel. */
+struct node {
+    pxi_list in_root;
+    uint64_t number;   /* names its file in the scratch directory */
+    uint64_t n_kernel; /* references of the kernel */
+    uint32_t n_open;
+    file_state state; /* as the command sees it; n_links 0 = removed */
+    uint32_t flags;   /* FILE_ */
+    node *parent;     /* with `leaf`, one of its names; NULL = none is known */
+    char *leaf;
+    char *origin;           /* its path on the submitter; NULL = new */
+    file_state base;        /* its state there */
+    fact *fact;             /* of `origin`; NULL = new, or of an earlier transaction */
+    fact *tentative;        /* whose last lookup an open () may take back */
+    fact *overwritten;      /* a name that this file replaced without looking */
+    char *target;           /* of a symbolic link */
+    table names;            /* of a directory */
+    uint32_t sets;          /* SET_MTIME or SET_WRITTEN, for the end of the log */
+    bool is_new, is_needed; /* in this transaction; see log.c */
+    bool is_retired;        /* no name leads to it, and it is freed when the kernel forgets it */
+    bool is_of_host, is_code;
+    /* A regular file has its first `kept` bytes from the submitter, and the rest in its scratch file. */
+    uint64_t kept;
+    uint64_t cut,
+        dirty; /* lowest size that it was truncated to, and lowest offset written; or NOWHERE */
+    bool has_scratch, has_change, only_appends;
+    uint64_t fetched, n_ahead; /* the end of the last blocks that were fetched, and their number */
+    bool skips_digests;        /* the cache had none of those blocks under another name */
+};
+
+/* A step of the log. */
+typedef struct change {
+    record_kind kind;
+    uint32_t flags, mode;
+    node *node, *replaced, *parents[2];
+    char *path, *old_path;
+} change;
+
+struct vroot {
+    vroot_plan plan;
+    char scratch[PATH_MAX];
+    int64_t skew_ns; /* the submitter's clock minus this host's */
+    disk_state disk;
+    text served; /* paths of RECORD_SERVED, each with a NUL byte */
+    table facts, inodes;
+    pxi_list nodes, retired;
+    node *top;
+    uint64_t n_nodes, device; /* of the start directory */
+    text changes, locks;      /* arrays of `change`, and of what locks.c keeps */
+    struct fuse_session *session;
+    void *buffer;       /* for a request of the kernel */
+    int fuse, listener; /* descriptors; -1 = none */
+    pid_t pid;          /* of the process group; 0 = none */
+    bool is_aborted;
+    abort_cause cause;
+    char path[PATH_MAX]; /* of the abort */
+    char fault[PX_WHY_SIZE];
+};
+
+#define EACH_CHANGE(at, in)                                                                        \
+    for (change *at = (void *)(in)->changes.bytes;                                                 \
+         at && (char *)at < (in)->changes.bytes + (in)->changes.size; at++)
+
+/* ---- root.c ----------------------------------------------------------------------------------- */
+
+/* Abort at a node, or at a name in it if `leaf` is not NULL. Return EIO. */
+int root_abort_at (vroot *in, abort_cause cause, const node *at, const char *leaf);
+/* Abort because of errno on this host. Return EIO. */
+int root_fail (vroot *in);
+/* Drop the mount, and all that its processes had open. The files stay. */
+void root_forget_processes (vroot *in);
+int64_t root_now_ns (const vroot *in);
+/* Ask the submitter. False: the command was aborted. */
+bool root_ask (vroot *in, const text *requests, record_reader *reply);
+
+/* ---- catalog.c -------------------------------------------------------------------------------- */
+
+void catalog_learn (vroot *in, record_reader facts);
+/* Return the fact of a name in a directory of the submitter. Unless it is known, it has the state and flags of
+ * `assumed`, or is fetched if that is NULL. NULL: the command was aborted. */
+fact *catalog_find (vroot *in, const char *directory, const char *leaf, const node *assumed);
+/* Return the fact of a directory with its listing, which joins the read set. NULL: the command was aborted. */
+fact *catalog_list (vroot *in, const node *directory);
+void catalog_clear (vroot *in);
+
+/* ---- blocks.c --------------------------------------------------------------------------------- */
+
+/* Read bytes of a file as the submitter has it. */
+int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset);
+void blocks_prefetch (vroot *in);
+
+/* ---- tree.c ----------------------------------------------------------------------------------- */
+
+bool tree_open (vroot *in);
+void tree_close (vroot *in);
+/* Write the path of a node, or of a name in it. False: it has none, or the path is too long. */
+bool tree_path (const vroot *in, node *of, const char *leaf, char path[PATH_MAX]);
+/* Find a name. `is_final` says whether the kernel may cache the answer. */
+int tree_lookup (vroot *in, node *parent, const char *leaf, node **found, bool *is_final);
+/* Create a file of any type. `flags` are those of open (), or O_EXCL. */
+int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const char *target,
+               int flags, node **made);
+int tree_link (vroot *in, node *old, node *parent, const char *leaf);
+int tree_remove (vroot *in, node *parent, const char *leaf);
+int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, const char *new_leaf,
+                 bool replaces);
+int tree_set_mode (vroot *in, node *of, mode_t mode);
+/* `mtime_ns` NULL = now. */
+int tree_set_time (vroot *in, node *of, const int64_t *mtime_ns);
+/* Add the names of a directory as in RECORD_LISTING. */
+int tree_list (vroot *in, node *directory, text *to);
+/* Note that the command depends on what the submitter has in place of this node. */
+void tree_observe (node *of, uint32_t saw);
+/* Add a change of a node at one of its names to the log. */
+int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags);
+void tree_forget (node *of, uint64_t n);
+
+/* ---- content.c -------------------------------------------------------------------------------- */
+
+/* Return the descriptor of a node's scratch file, or -1 after an abort. */
+int content_scratch (vroot *in, node *of);
+void content_drop (vroot *in, node *of);
+int content_open (vroot *in, node *file, int flags);
+/* Read up to *size bytes, and set *size to their number. */
+int content_read (vroot *in, node *file, char *to, size_t *size, uint64_t offset);
+int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64_t offset,
+                   bool appends);
+int content_resize (vroot *in, node *file, uint64_t size);
+
+/* ---- locks.c ---------------------------------------------------------------------------------- */
+
+typedef enum lock_call { LOCK_TEST, LOCK_TRY, LOCK_WAIT } lock_call;
+
+/* As fcntl (), or with `is_whole` as flock (). */
+int locks_call (vroot *in, node *file, uint64_t owner, bool is_whole, lock_call call,
+                struct flock *range);
+#define LOCKS_ANY_OWNER UINT64_MAX
+/* Release the locks of an owner; `file` NULL = all locks. */
+void locks_release (vroot *in, const node *file, uint64_t owner);
+
+/* ---- fuse.c ----------------------------------------------------------------------------------- */
+
+/* Begin to serve in->fuse. False: out of memory. */
+bool fuse_begin (vroot *in);
+/* Answer one request, if one waits. */
+void fuse_serve (vroot *in);
+void fuse_end (vroot *in);
+
+/* ---- mount.c ---------------------------------------------------------------------------------- */
+
+typedef enum host_part { HOST_NONE, HOST_ABOVE, HOST_BELOW, HOST_ITSELF } host_part;
+
+/* Return whether this path shows the host's own file, or lies above or below such a path. */
+host_part mount_host_part (const vroot *in, const char *path);
+
+#endif

@@ -1,0 +1,574 @@
+/* The file system as the command sees it: the submitter's names, fetched at their first lookup, under the command's own
+ * changes. Permissions are those of the submitting user, and give the errors that a local run would get. What the export
+ * policy forbids aborts the command. */
+#include <dirent.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/print.h"
+#include "commands/worker/root/state.h"
+
+enum {
+    FILE_MAY = FILE_MAY_READ | FILE_MAY_WRITE | FILE_MAY_EXECUTE,
+    FILE_OF_COMMAND = FILE_READS | FILE_WRITES | FILE_TAKES_NEW | FILE_IS_OWNED,
+};
+
+/* ---- nodes ------------------------------------------------------------------------------------ */
+
+/* NULL: the command was aborted. */
+static node *node_new (vroot *in, const file_state *state, uint32_t flags, const char *origin,
+                       const char *target)
+{
+    node *made = malloc (sizeof *made);
+    if (made) {
+        *made = (node){.number = ++in->n_nodes,
+                       .state = *state,
+                       .base = *state,
+                       .flags = flags,
+                       .origin = origin ? strdup (origin) : NULL,
+                       .target = target ? strdup (target) : NULL,
+                       .kept = state->size,
+                       .cut = NOWHERE,
+                       .dirty = NOWHERE,
+                       .only_appends = true};
+        pxi_list_add_last (&in->nodes, &made->in_root);
+    }
+    if (made && !origin == !made->origin && !target == !made->target)
+        return made;
+    root_fail (in);
+    return NULL;
+}
+
+static void node_free (node *of)
+{
+    pxi_list_remove (&of->in_root);
+    table_clear (&of->names);
+    free (of->leaf);
+    free (of->origin);
+    free (of->target);
+    free (of);
+}
+
+static void place_node (node *placed, node *parent, const char *leaf)
+{
+    char *copy = parent ? strdup (leaf) : NULL;
+    free (placed->leaf);
+    placed->leaf = copy;
+    placed->parent = copy ? parent : NULL;
+}
+
+/* A file with several links may have lost the name by which it was known. */
+static bool find_place (const vroot *in, node *lost)
+{
+    PXI_LIST_EACH_OF (node, directory, in_root, &in->nodes) {
+        TABLE_EACH (name, at, &directory->names) {
+            if (at->node == lost)
+                place_node (lost, directory, table_key (at));
+        }
+    }
+    return lost->parent != NULL;
+}
+
+bool tree_path (const vroot *in, node *of, const char *leaf, char path[PATH_MAX])
+{
+    if (of == in->top)
+        return pxi_format (path, PATH_MAX, "/%s", leaf ? leaf : "") < PATH_MAX;
+    if (!of->state.n_links || (!of->parent && !find_place (in, of)) ||
+        !tree_path (in, of->parent, of->leaf, path))
+        return false;
+    size_t size = strlen (path);
+    if (leaf && size + 1 + strlen (leaf) >= PATH_MAX)
+        return false;
+    if (leaf)
+        strcpy (stpcpy (path + size, "/"), leaf);
+    return true;
+}
+
+static uint32_t rights_of (const vroot *in, mode_t mode)
+{
+    bool is_root = !in->plan.place->from.host.user;
+    bool executes = is_root ? S_ISDIR (mode) || (mode & 0111) : mode & S_IXUSR;
+    return (is_root || (mode & S_IRUSR) ? FILE_MAY_READ : 0) |
+           (is_root || (mode & S_IWUSR) ? FILE_MAY_WRITE : 0) | (executes ? FILE_MAY_EXECUTE : 0);
+}
+
+void tree_observe (node *of, uint32_t saw)
+{
+    fact *const all[] = {of->fact, of->overwritten};
+    for (int i = 0; i < 2; i++) {
+        if (all[i] && !all[i]->n_lookups)
+            all[i]->n_lookups = 1;
+        if (all[i])
+            all[i]->saw |= saw;
+    }
+    of->tentative = NULL;
+}
+
+/* ---- lookups ---------------------------------------------------------------------------------- */
+
+/* Make a mount point, or a directory above one that the submitter lacks. Below it are the submitter's names. */
+static node *host_node (vroot *in, const char *path, bool is_above)
+{
+    char target[PATH_MAX] = "";
+    struct stat status = {.st_mode = S_IFDIR | 0755, .st_nlink = 2};
+    if (!is_above && (lstat (path, &status) != 0 ||
+                      (S_ISLNK (status.st_mode) && readlink (path, target, sizeof target - 1) < 1)))
+        return NULL;
+    file_state state = file_state_of (&status);
+    state.inode = 0;
+    node *made =
+        node_new (in, &state, FILE_MAY_READ | FILE_MAY_EXECUTE, path, *target ? target : NULL);
+    if (made)
+        made->is_of_host = true;
+    return made;
+}
+
+/* Names with the same inode share a node. */
+static node *node_of_fact (vroot *in, fact *known)
+{
+    char key[48];
+    const file_state *state = &known->state;
+    pxi_format (key, sizeof key, "%llx %llx", (unsigned long long)state->device,
+                (unsigned long long)state->inode);
+    node **shared = S_ISREG (state->mode) && state->n_links > 1
+                        ? table_get (&in->inodes, key, sizeof *shared)
+                        : NULL;
+    if (shared && *shared && file_state_holds (&(*shared)->base, state))
+        return *shared;
+    node *made = node_new (in, state, known->flags, table_key (known),
+                           S_ISLNK (state->mode) ? known->bytes : NULL);
+    if (made)
+        made->fact = known;
+    if (made && !made->state.n_links)
+        made->state.n_links = 1; /* some file systems count none */
+    if (shared)
+        *shared = made;
+    return made;
+}
+
+/* Return true if a node of an earlier transaction is still what the submitter has. The state of a file that the command
+ * wrote and keeps open is not known, except for its size. */
+static bool is_current (vroot *in, node *old, fact *known)
+{
+    if (S_ISDIR (old->state.mode))
+        return S_ISDIR (known->state.mode);
+    if (!old->has_scratch)
+        return file_state_holds (&old->base, &known->state);
+    if (!S_ISREG (known->state.mode) || known->state.size != old->state.size)
+        vroot_abort (in, ABORT_CHANGED, table_key (known));
+    old->base = known->state;
+    return true;
+}
+
+static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
+{
+    char path[PATH_MAX + NAME_MAX + 2];
+    node *old = entry->node;
+    pxi_format (path, sizeof path, "%s/%s", parent == in->top ? "" : parent->origin, leaf);
+    host_part part = mount_host_part (in, path);
+    *entry = (name){.node = old && old->is_of_host ? old : NULL};
+    if (entry->node)
+        return;
+    fact *known = part == HOST_ITSELF
+                      ? NULL
+                      : catalog_find (in, parent->origin, leaf,
+                                      old && S_ISDIR (old->state.mode) ? old : NULL);
+    mode_t mode = known ? known->state.mode : 0;
+    if (part == HOST_ITSELF || (part == HOST_ABOVE && known && !mode)) {
+        entry->node = host_node (in, path, part == HOST_ABOVE);
+    } else if (known && (known->flags & FILE_IS_HIDDEN)) {
+        vroot_abort (in, ABORT_NOT_EXPORTED, path);
+    } else if (mode && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode)) {
+        vroot_abort (in, ABORT_SPECIAL, path);
+    } else if (known) {
+        entry->fact = known;
+        entry->node = !mode                                ? NULL
+                      : old && is_current (in, old, known) ? old
+                                                           : node_of_fact (in, known);
+    }
+    if (entry->node && entry->node == old)
+        old->fact = known;
+    if (entry->node && !entry->node->parent)
+        place_node (entry->node, parent, leaf);
+}
+
+/* NULL: the command was aborted. */
+static name *find_name (vroot *in, node *parent, const char *leaf)
+{
+    name *found = table_find (&parent->names, leaf);
+    if (found && !found->is_stale)
+        return found;
+    if (!found && !(found = table_get (&parent->names, leaf, sizeof *found)))
+        root_fail (in);
+    else if (parent->origin && parent->state.n_links)
+        resolve (in, parent, leaf, found);
+    return in->is_aborted ? NULL : found;
+}
+
+int tree_lookup (vroot *in, node *parent, const char *leaf, node **found, bool *is_final)
+{
+    if (!(parent->flags & FILE_MAY_EXECUTE))
+        return EACCES;
+    if (strlen (leaf) > NAME_MAX)
+        return ENAMETOOLONG;
+    name *entry = find_name (in, parent, leaf);
+    if (!entry)
+        return EIO;
+    *found = entry->node;
+    uint32_t n = entry->fact ? ++entry->fact->n_lookups : 0;
+    bool is_regular = !*found || S_ISREG ((*found)->state.mode);
+    /* The kernel detaches the mounts of an entry that it cannot confirm, so those of the host stay valid. */
+    *is_final =
+        (*found && (*found)->is_of_host) || (!in->plan.is_persistent && (!is_regular || n != 1));
+    if (*found)
+        (*found)->tentative = *is_final ? NULL : entry->fact;
+    return 0;
+}
+
+int tree_list (vroot *in, node *directory, text *to)
+{
+    const fact *known = directory->origin ? catalog_list (in, directory) : NULL;
+    if (in->is_aborted)
+        return EIO;
+    for (size_t at = 0, size; known && at < known->listing.size; at += size) {
+        const char *listed = known->listing.bytes + at;
+        const name *own = table_find (&directory->names, listed + 1);
+        size = strlen (listed + 1) + 2;
+        if (!own || !own->is_changed)
+            text_add (to, listed, size);
+    }
+    TABLE_EACH (name, at, &directory->names) {
+        if (!at->is_changed || !at->node)
+            continue;
+        text_add (to, &(char){(char)IFTODT (at->node->state.mode)}, 1);
+        text_push (to, table_key (at));
+    }
+    errno = ENOMEM;
+    return to->failed ? root_fail (in) : 0;
+}
+
+/* ---- changes ---------------------------------------------------------------------------------- */
+
+static int add_change (vroot *in, change *added, const char *path, const char *old_path)
+{
+    added->path = strdup (path);
+    added->old_path = old_path ? strdup (old_path) : NULL;
+    if (added->path && !old_path == !added->old_path)
+        text_add (&in->changes, (const char *)added, sizeof *added);
+    if (added->path && !old_path == !added->old_path && !in->changes.failed)
+        return 0;
+    free (added->path);
+    free (added->old_path);
+    errno = ENOMEM;
+    return root_fail (in);
+}
+
+static bool is_writable (uint32_t flags)
+{
+    return flags & (FILE_WRITES | FILE_IS_CACHE);
+}
+
+int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags)
+{
+    char path[PATH_MAX];
+    if (!of->state.n_links)
+        return 0;
+    if (!tree_path (in, of, NULL, path))
+        return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
+    return add_change (in, &(change){kind, flags, of->state.mode, of, .parents = {of->parent}},
+                       path, NULL);
+}
+
+/* Find an entry that is about to change, and its path. */
+static int open_name (vroot *in, node *parent, const char *leaf, name **entry, char path[PATH_MAX])
+{
+    if (!parent->state.n_links)
+        return ENOENT;
+    if (!(*entry = find_name (in, parent, leaf)))
+        return EIO;
+    if (!tree_path (in, parent, leaf, path))
+        return root_abort_at (in, ABORT_UNSUPPORTED, parent, NULL);
+    if (!parent->is_of_host && (~parent->flags & (FILE_MAY_WRITE | FILE_MAY_EXECUTE)))
+        return EACCES;
+    const name *at = *entry;
+    bool is_allowed = at->fact   ? is_writable (at->fact->flags)
+                      : at->node ? is_writable (at->node->flags)
+                                 : !parent->is_of_host;
+    return is_allowed ? 0 : root_abort_at (in, ABORT_NOT_WRITABLE, parent, leaf);
+}
+
+static void set_name (vroot *in, node *parent, name *entry, node *now)
+{
+    node *old = entry->node;
+    if (old && old->parent == parent && !strcmp (old->leaf, table_key (entry)))
+        place_node (old, NULL, NULL);
+    if (now && (!now->parent || S_ISDIR (now->state.mode)))
+        place_node (now, parent, table_key (entry));
+    *entry = (name){.node = now, .is_changed = true};
+    parent->state.mtime_ns = parent->state.ctime_ns = root_now_ns (in);
+    parent->sets = 0;
+}
+
+static void drop_link (vroot *in, node *of)
+{
+    tree_observe (of, 0);
+    of->state.n_links = S_ISDIR (of->state.mode) ? 0 : of->state.n_links - 1;
+    of->state.ctime_ns = root_now_ns (in);
+    if (!of->state.n_links && !of->n_open)
+        content_drop (in, of);
+}
+
+static record_kind kind_of (mode_t mode)
+{
+    return S_ISDIR (mode) ? RECORD_MKDIR : S_ISLNK (mode) ? RECORD_SYMLINK : RECORD_WRITE;
+}
+
+/* `mkdir -p` looks like a lock, so two commands that make one directory conflict. If that would fail a command, they
+ * share it. */
+int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const char *target,
+               int flags, node **made)
+{
+    char path[PATH_MAX];
+    name *entry;
+    int error = open_name (in, parent, leaf, &entry, path);
+    if (error || entry->node)
+        return error ? error : EEXIST;
+    int64_t now_ns = root_now_ns (in);
+    const file_state state = {mode | (S_ISDIR (mode) ? parent->state.mode & S_ISGID : 0),
+                              S_ISDIR (mode) ? 2 : 1,
+                              parent->state.device,
+                              .size = target           ? strlen (target)
+                                      : S_ISDIR (mode) ? 4096
+                                                       : 0,
+                              now_ns,
+                              now_ns};
+    uint32_t cached = (entry->fact ? entry->fact->flags : parent->flags) & FILE_IS_CACHE;
+    if (!(*made =
+              node_new (in, &state, FILE_OF_COMMAND | rights_of (in, mode) | cached, NULL, target)))
+        return EIO;
+    fact *missing = entry->fact;
+    bool is_blind = !(flags & O_EXCL) && (flags & (O_TRUNC | O_APPEND));
+    bool is_shared = S_ISDIR (mode) && in->plan.is_once;
+    if (missing && missing->n_lookups &&
+        (is_shared || (is_blind && (missing->n_lookups == 1 || in->plan.is_persistent))))
+        missing->n_lookups = is_shared ? 0 : missing->n_lookups - 1;
+    set_name (in, parent, entry, *made);
+    (*made)->is_new = (*made)->has_change = true;
+    (*made)->overwritten = missing;
+    (*made)->only_appends = (flags & (O_APPEND | O_TRUNC | O_EXCL)) == O_APPEND;
+    (*made)->cut = (*made)->only_appends ? NOWHERE : 0;
+    (*made)->sets = S_ISREG (mode) ? SET_WRITTEN : 0;
+    entry->fact = (*made)->only_appends ? missing : NULL;
+    return tree_change (in, *made, kind_of (mode),
+                        is_shared         ? MKDIR_IF_MISSING
+                        : !S_ISREG (mode) ? 0
+                        : flags & O_EXCL  ? WRITE_CREATES | WRITE_EXCLUSIVE
+                                          : WRITE_CREATES);
+}
+
+int tree_link (vroot *in, node *old, node *parent, const char *leaf)
+{
+    char path[PATH_MAX], old_path[PATH_MAX];
+    name *entry;
+    int error = open_name (in, parent, leaf, &entry, path);
+    if (error || entry->node)
+        return error ? error : EEXIST;
+    if (old->state.device != parent->state.device)
+        return EXDEV;
+    if (!is_writable (old->flags) || !(old->flags & (FILE_IS_OWNED | FILE_MAY_WRITE)) ||
+        !tree_path (in, old, NULL, old_path))
+        return root_abort_at (in, ABORT_NOT_WRITABLE, old, NULL);
+    tree_observe (old, 0);
+    set_name (in, parent, entry, old);
+    old->state.n_links++;
+    old->state.ctime_ns = root_now_ns (in);
+    return add_change (in, &(change){RECORD_LINK, .node = old, .parents = {parent, old->parent}},
+                       path, old_path);
+}
+
+/* Return 0 if a node can be removed. */
+static int check_empty (vroot *in, node *removed)
+{
+    text names = {0};
+    if (!S_ISDIR (removed->state.mode))
+        return 0;
+    int error = tree_list (in, removed, &names);
+    fact *listed = removed->origin ? table_find (&in->facts, removed->origin) : NULL;
+    if (listed)
+        listed->saw |= SAW_STRICT;
+    free (names.bytes);
+    return error ? error : names.size ? ENOTEMPTY : 0;
+}
+
+int tree_remove (vroot *in, node *parent, const char *leaf)
+{
+    char path[PATH_MAX];
+    name *entry;
+    int error = open_name (in, parent, leaf, &entry, path);
+    node *removed = error ? NULL : entry->node;
+    if (!removed || (error = check_empty (in, removed)))
+        return error ? error : ENOENT;
+    set_name (in, parent, entry, NULL);
+    drop_link (in, removed);
+    uint32_t flags = S_ISDIR (removed->state.mode) ? REMOVE_DIRECTORY : 0;
+    return add_change (in, &(change){RECORD_REMOVE, flags, .node = removed, .parents = {parent}},
+                       path, NULL);
+}
+
+/* To replace a file by rename () is a blind write, like an open () that truncates. */
+int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, const char *new_leaf,
+                 bool replaces)
+{
+    char path[PATH_MAX], old_path[PATH_MAX];
+    name *from, *to;
+    if (parent->state.device != new_parent->state.device)
+        return EXDEV;
+    int error = open_name (in, parent, leaf, &from, old_path);
+    error = error ? error : open_name (in, new_parent, new_leaf, &to, path);
+    if (error || !from->node)
+        return error ? error : ENOENT;
+    node *moved = from->node, *replaced = to->node;
+    bool is_directory = S_ISDIR (moved->state.mode);
+    if (is_directory && parent != new_parent && !(moved->flags & FILE_MAY_WRITE))
+        return EACCES;
+    if (replaced == moved || (replaced && (error = check_empty (in, replaced))))
+        return error;
+    fact *blind =
+        replaces && !is_directory && to->fact && to->fact->n_lookups == 1 ? to->fact : NULL;
+    tree_observe (moved, 0);
+    if (replaced)
+        drop_link (in, replaced);
+    if (blind && !(replaced && replaced->has_change))
+        blind->n_lookups = 0;
+    moved->overwritten = blind;
+    moved->state.ctime_ns = root_now_ns (in);
+    set_name (in, parent, from, NULL);
+    set_name (in, new_parent, to, moved);
+    return add_change (
+        in, &(change){RECORD_RENAME, 0, 0, moved, replaced, {parent, new_parent}, NULL, NULL}, path,
+        old_path);
+}
+
+static int open_attributes (vroot *in, node *of, uint32_t rights)
+{
+    if (!is_writable (of->flags))
+        return root_abort_at (in, ABORT_NOT_WRITABLE, of, NULL);
+    if (!(of->flags & rights))
+        return rights == FILE_IS_OWNED ? EPERM : EACCES;
+    of->state.ctime_ns = root_now_ns (in);
+    return 0;
+}
+
+int tree_set_mode (vroot *in, node *of, mode_t mode)
+{
+    if (S_ISREG (of->state.mode) && (mode & (S_ISUID | S_ISGID)))
+        return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
+    int error = open_attributes (in, of, FILE_IS_OWNED);
+    if (error)
+        return error;
+    of->state.mode = (of->state.mode & S_IFMT) | (mode & 07777);
+    of->flags = (of->flags & ~(uint32_t)FILE_MAY) | rights_of (in, of->state.mode);
+    return tree_change (in, of, RECORD_SET, SET_MODE);
+}
+
+int tree_set_time (vroot *in, node *of, const int64_t *mtime_ns)
+{
+    int error = open_attributes (in, of, mtime_ns ? FILE_IS_OWNED : FILE_IS_OWNED | FILE_MAY_WRITE);
+    if (error)
+        return error;
+    if (!(of->flags & FILE_IS_OWNED)) /* the replay could not set the time */
+        return root_abort_at (in, ABORT_OWNER, of, NULL);
+    of->state.mtime_ns = mtime_ns ? *mtime_ns : of->state.ctime_ns;
+    of->sets = mtime_ns ? SET_MTIME : SET_WRITTEN;
+    return tree_change (in, of, RECORD_SET, 0);
+}
+
+/* ---- transactions ----------------------------------------------------------------------------- */
+
+bool tree_open (vroot *in)
+{
+    in->top = host_node (in, "/", true);
+    return in->top != NULL;
+}
+
+static void clear_changes (vroot *in)
+{
+    EACH_CHANGE (at, in) {
+        free (at->path);
+        free (at->old_path);
+    }
+    free (in->changes.bytes);
+    in->changes = (text){0};
+    table_clear (&in->inodes);
+}
+
+void tree_close (vroot *in)
+{
+    clear_changes (in);
+    PXI_LIST_EACH_OF_SAFE (node, at, in_root, &in->nodes)
+        node_free (at);
+    PXI_LIST_EACH_OF_SAFE (node, at, in_root, &in->retired)
+        node_free (at);
+}
+
+void tree_forget (node *of, uint64_t n)
+{
+    of->n_kernel -= n;
+    if (!of->n_kernel && of->is_retired)
+        node_free (of);
+}
+
+/* Directories stay, since processes may be in them, and so do mount points and open files. */
+static bool stays (const node *of)
+{
+    return S_ISDIR (of->state.mode) || of->is_of_host || of->n_open;
+}
+
+static void rebase_node (vroot *in, node *of)
+{
+    char path[PATH_MAX];
+    table old = of->names;
+    of->names = (table){0};
+    TABLE_EACH (name, at, &old) {
+        name *kept = at->node && stays (at->node)
+                         ? table_get (&of->names, table_key (at), sizeof *kept)
+                         : NULL;
+        if (kept)
+            *kept = (name){.node = at->node, .is_stale = true};
+    }
+    table_clear (&old);
+    if (in->changes.size && tree_path (in, of, NULL, path)) {
+        free (of->origin);
+        if (!(of->origin = strdup (path)))
+            root_fail (in);
+    }
+    of->fact = of->tentative = of->overwritten = NULL;
+    of->is_new = of->is_needed = of->has_change = false;
+    of->only_appends = true;
+    of->cut = of->dirty = NOWHERE;
+    of->sets = 0;
+}
+
+void vroot_rebase (vroot *of)
+{
+    if (!of->facts.n && !of->changes.size)
+        return;
+    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+        if (stays (at))
+            rebase_node (of, at);
+    }
+    PXI_LIST_EACH_OF_SAFE (node, at, in_root, &of->nodes) {
+        if (stays (at))
+            continue;
+        content_drop (of, at);
+        pxi_list_remove (&at->in_root);
+        pxi_list_add_last (&of->retired, &at->in_root);
+        at->fact = at->tentative = at->overwritten = NULL;
+        at->is_retired = true;
+        tree_forget (at, 0);
+    }
+    clear_changes (of);
+    catalog_clear (of);
+}
