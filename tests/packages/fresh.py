@@ -99,6 +99,20 @@ def upgrades(machine):
     yield right(result) and result.stdout, 'the job has gone on', says(result)
 
 
+def has_a_profile(machine):
+    """The profile is enabled when a package brings AppArmor 4, and not before."""
+    profile = machine.root / 'etc/apparmor.d/peerexec'
+    yield not profile.is_symlink(), 'without AppArmor 4, there is no profile'
+    tree = machine.root / 'root/abi'
+    for path, text in (('etc/apparmor.d/abi/4.0', ''),
+                       ('DEBIAN/control', 'Package: abi\nVersion: 4\nArchitecture: all\nDescription: stand-in\n')):
+        (tree / path).parent.mkdir(parents=True)
+        (tree / path).write_text(text)
+    (tree / 'DEBIAN/conffiles').write_text('/etc/apparmor.d/abi/4.0\n')
+    done = machine.run('sh', '-c', 'dpkg-deb -b abi && dpkg -i abi.deb && grep userns /etc/apparmor.d/peer*')
+    yield right(done), 'with AppArmor 4, the executor may create user namespaces', says(done)
+
+
 def ours(machine, *kinds):
     found = machine.run('find', '/', '-xdev', *OURS, *kinds).stdout.splitlines()
     return [path for path in found if not path.startswith(REMEMBERED)]
@@ -130,7 +144,8 @@ def main():
         for package in packages:
             shutil.copy(package, root / 'root/packages')
         with Machine(root) as machine:
-            tap.run(serves(machine), makes_a_cluster(machine), upgrades(machine), leaves(machine))
+            tap.run(serves(machine), makes_a_cluster(machine), upgrades(machine), has_a_profile(machine),
+                    leaves(machine))
         tap.run(readme.follow(SOURCE, root, folder / 'packages', is_whole))
     finally:
         shutil.rmtree(folder)

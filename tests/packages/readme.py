@@ -4,7 +4,7 @@ import re
 import shutil
 import time
 
-from harness import run, wait_for
+from harness import has_virtual_root, run, wait_for
 from machine import Machine
 
 NEEDS = ['gcc', 'libc6-dev', 'pkg-config', 'sudo', 'openssh-client', 'openssh-server']
@@ -33,7 +33,7 @@ def type_line(machine, folder, line):
     if not line.endswith('&'):
         return machine.run('sh', '-c', f'cd {folder} && {line}', user='alice', timeout_s=LINE_S)
     log = machine.root / 'home/alice/peerd.log'
-    done = machine.run('sh', '-c', f'exec >peerd.log 2>&1; cd {folder}; {line}', user='alice')
+    done = machine.run('sh', '-c', f'exec >peerd.log 2>&1; cd {folder}; {line} echo $! >~/peerd.pid', user='alice')
     wait_for(lambda: ' at tcp://' in log.read_text())
     done.stderr = log.read_text()
     return done
@@ -59,6 +59,24 @@ def type_all(text, hosts, is_whole):
     yield (hosts['host-a'].root / FOLDER / 'one.log.gz').exists(), 'the logs are compressed'
 
 
+def in_the_service(a, b):
+    """A remote command in the hardened service sees the submitter's files, and may do what a local one may."""
+    if not has_virtual_root():
+        yield True, 'a command in the service # SKIP no virtual root here'
+        return
+    pid = (b.root / 'home/alice/peerd.pid').read_text().strip()
+    b.run('sh', '-c', f'kill {pid}; tail -f --pid={pid} /dev/null')
+    b.run('install', '-g', 'peerexec', '-m', '640', '/home/alice/.config/peerexec/cluster.conf', '/etc/peerexec')
+    b.run('systemctl', 'restart', 'peerd')
+    wait_for(lambda: 'host-b' in a.run('peer-top', '--once', user='alice').stdout)
+    type_line(a, '.', 'mkdir -m 2775 work && echo unnamed > work/input')
+    script = 'cp input output && mkdir shared && chmod g+w shared && unshare -Urpf --mount-proc true && stat -fc %T .'
+    done = type_line(a, 'work', f"peer-run --not-here -n 0 -- '{script}; cat /proc/self/cgroup' ::: x")
+    yield done.stdout.startswith('fuse') and 'peerd.service' in done.stdout, 'a command in the service', done
+    done = type_line(a, 'work', 'cat output; stat -c %a shared')
+    yield done.stdout == 'unnamed\n2775\n', 'its changes are committed', done
+
+
 def other_builds(text, machine):
     for line in (re.search('^    (meson setup .*)$', text, re.M)[1], 'sh tools/quickstart.sh'):
         done = type_line(machine, f'/{FOLDER}', line)
@@ -81,5 +99,6 @@ def follow(source, root, packages, is_whole):
     with Machine(root) as a, Machine(second) as b:
         a.join(b)
         yield from type_all(text, {'host-a': a, 'host-b': b}, is_whole)
+        yield from in_the_service(a, b)
         if is_whole:
             yield from other_builds(text, a)
