@@ -123,7 +123,7 @@ def layers_include_downwards(project):
 
 def layers_of_programs_include_downwards(project):
     for path in project.layer_files('cli') + project.layer_files('commands'):
-        layer = str(path.parent.relative_to(project.source / 'src'))
+        layer = '/'.join(path.parent.relative_to(project.source / 'src').parts[:2])
         allowed = tuple(f'{name}/' for name in PROGRAMS_MAY_INCLUDE.get(layer, []))
         for number, kind, name in includes(path):
             if kind == '"' and not name.startswith(allowed):
