@@ -40,6 +40,9 @@ cluster_slow_disk = shared_module('slow_disk', 'programs/slow_disk.c', name_pref
 test('cluster-commands-manual', python, protocol: 'tap', suite: 'cluster', timeout: 120,
   args: [files('commands/manual.py'), meson.project_build_root(), files('../../docs/commands.md')],
   depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-commands-manual-files', python, protocol: 'tap', suite: 'cluster', timeout: 120,
+  args: [files('commands/manual.py'), meson.project_build_root(), files('../../docs/files.md'), 'between_hosts'],
+  depends: [peerd, peer_run, px_command, px_exec])
 
 # ---- large files ----
 cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)

@@ -1,21 +1,25 @@
-"""Every example of docs/commands.md does what the page says. An example is an indented block: commands behind a prompt,
-each with what it prints.
+"""Every example of a page of the manual does what the page says. An example is an indented block: commands after
+a prompt, each with its output.
 
-    commands_manual.py BUILD_DIRECTORY PAGE      writes TAP"""
+    commands_manual.py BUILD_DIRECTORY PAGE [between_hosts]      writes TAP
+
+With between_hosts, the examples run in a cluster with one remote host. That is skipped without a virtual root."""
 
 import os
 import pathlib
 import re
+import shutil
 import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
-from harness import Tap  # noqa: E402
+from harness import Lan, Masked, Peerd, Tap  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PAGE = pathlib.Path(sys.argv[2]).resolve()
 PROMPT = re.compile(r'\$ (.*)')
+CLUSTER = '.config/peerexec/cluster.conf'
 UNKNOWN = 'no such option'
 # Files that the page takes for granted, in the folder in which each example runs.
 FILES = {
@@ -25,9 +29,11 @@ FILES = {
     'sim': '#!/bin/sh\necho "seed $2: $(awk "BEGIN {print 0.5 ^ $2}")"\n',
     'head.csv': 'level\n',
     'convert': '#!/bin/sh\ncat head.csv "$1" > "${1%.log}.csv"\n',
+    'lookup': '#!/bin/sh\ngrep "$1" ~/tables/legs\n',
+    '../tables/legs': 'bird 2\ncat 4\n',
     'one.jpg': 'picture',
     'two.jpg': 'picture',
-    'bin/magick': '#!/bin/sh\nexec cp "$1" "$2"\n',
+    '../bin/magick': '#!/bin/sh\nexec cp "$1" "$2"\n',
 }
 
 
@@ -69,18 +75,28 @@ def environment(home):
     return {**kept, 'HOME': str(home), 'PATH': f'{home}/bin:{BUILD}/tools:{os.environ["PATH"]}', 'LC_ALL': 'C'}
 
 
-def run(folder, command):
-    done = harness.run('sh', '-c', f'exec 2>&1\n{command}', cwd=folder, env=environment(folder))
-    return done.stdout
-
-
-def alone():
+def examples(homes, host=None, cluster=None):
+    """Run each example as a new user, in a directory below the home directory."""
     for line, lines in blocks():
-        with tempfile.TemporaryDirectory() as directory:
-            fill(pathlib.Path(directory))
-            for command, wanted in steps(lines):
-                printed = run(pathlib.Path(directory), command)
-                yield printed == wanted, f'line {line}: {command}', f'wanted:\n{wanted}\nprinted:\n{printed}'
+        home = homes / str(line)
+        fill(home / 'work')
+        if cluster:
+            (home / CLUSTER).parent.mkdir(parents=True)
+            shutil.copy(cluster, home / CLUSTER)
+        for command, wanted in steps(lines):
+            printed = harness.run('sh', '-c', f'exec 2>&1\n{command}', host=host, cwd=home / 'work',
+                                  env=environment(home)).stdout
+            yield printed == wanted, f'line {line}: {command}', f'wanted:\n{wanted}\nprinted:\n{printed}'
+
+
+def between_hosts(scratch):
+    """The remote host sees none of the user's files."""
+    homes, remote = scratch / 'homes', scratch / 'remote'
+    homes.mkdir()
+    with Lan() as lan:
+        here, there = lan.host(), Masked(lan.host(), homes)
+        with Peerd(BUILD, scratch, 'peer', '--new-cluster', modules=(), **harness.user_at(there, remote)):
+            yield from examples(homes, here, remote / CLUSTER)
 
 
 def options():
@@ -94,8 +110,13 @@ def options():
 
 
 def main():
+    if 'between_hosts' in sys.argv:
+        harness.enter_own_network()
+        harness.need_virtual_root()
     tap = Tap()
-    tap.run(alone(), options())
+    with tempfile.TemporaryDirectory() as directory:
+        scratch = pathlib.Path(directory)
+        tap.run(*[between_hosts(scratch)] if 'between_hosts' in sys.argv else [examples(scratch), options()])
     return tap.end()
 
 
