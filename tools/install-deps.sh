@@ -10,8 +10,8 @@
 # packages_installed is then the list of packages that were missing.
 
 packages_build="gcc libc6-dev meson ninja-build pkg-config python3 binutils
-    libzmq3-dev libczmq-dev libprotobuf-c-dev protobuf-c-compiler nettle-dev libsodium-dev libfuse3-dev libgnutls28-dev libjansson-dev libpng-dev
-    libmicrohttpd-dev opencl-c-headers"
+    libzmq3-dev libczmq-dev libprotobuf-c-dev protobuf-c-compiler nettle-dev libsodium-dev libfuse3-dev
+    libgnutls28-dev libjansson-dev libpng-dev libmicrohttpd-dev opencl-c-headers"
 
 packages_package="build-essential debhelper dpkg-dev"
 

@@ -14,8 +14,8 @@ typedef struct desk desk;
 
 typedef struct desk_plan {
     px_peer *peer; /* whose jobs have the desk as their question_context */
-    /* Take the results that count, as a worker sent them. False: their log was not committed. NULL = results come as those
-     * of subtasks. */
+    /* Take the results that count, as a worker sent them. False: their log was not committed. NULL = results come as
+     * those of subtasks. */
     bool (*finish) (void *context, uint64_t serial, const void *results, size_t size);
     void *context;
     const char *own_peer; /* that has the slots of this process; NULL = none */
@@ -31,7 +31,7 @@ typedef struct desk_ticket {
     bool is_local;       /* only this host may run it */
 } desk_ticket;
 
-/* What became of a log. */
+/* The outcome of a commit. */
 typedef struct desk_verdict {
     commit_answer answer;
     abort_cause cause;

@@ -24,7 +24,8 @@ bool program_can_start (const program_search *in, const char *name, bool with_li
 
 /* Add the paths of the libraries that a program would load here, each with a NUL byte. */
 void program_list_libraries (const char *path, text *to);
-/* Write the real path of a program; "" = there is none. Return true if it is part of the system, of which each host has its own. */
+/* Write the real path of a program; "" = there is none. Return true if it is part of the system, of which each host has
+ * its own. */
 bool program_is_of_host (const program_search *in, const char *name, char real[PATH_MAX]);
 
 enum { PROGRAM_LINE_SIZE = 256 };

@@ -1,8 +1,8 @@
 /* This host's cache of the submitters' files, in blocks. All processes of a user share it, without locks.
  *
  * A block is a file that is named by its digest. Each process checks it at its first use, and again after a change, so
- * damage only costs a fetch. A symbolic link, named by the submitter and the state of the file, leads to each block: with
- * it an unchanged file costs no round trip. Without it, the submitter is first asked for the digest, so the same
+ * damage only costs a fetch. A symbolic link, named by the submitter and the state of the file, leads to each block:
+ * with it an unchanged file costs no round trip. Without it, the submitter is first asked for the digest, so the same
  * content is not sent twice. */
 #include <dirent.h>
 #include <errno.h>
@@ -103,7 +103,8 @@ static int by_use (const void *one, const void *other)
     return (left > right) - (left < right);
 }
 
-/* Remove the least recently used entries, until those that are left fit the limit, or with `halves` half of the room. */
+/* Remove the least recently used entries, until those that are left fit the limit, or with `halves` half of the
+ * room. */
 static void sweep (int directory, bool halves)
 {
     text all = {0};

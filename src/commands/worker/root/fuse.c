@@ -1,8 +1,8 @@
 /* Requests of the kernel, through the low-level interface of libfuse3. The library is loaded at its first use, since
  * this module is shipped to hosts that may lack it.
  *
- * A fresh mount has nothing in the kernel's caches, so each name that the command uses is looked up here. Whatever would
- * hide that is off: READDIRPLUS, cached listings, and the kernel's own checks of permissions and locks. */
+ * A fresh mount has nothing in the kernel's caches, so each name that the command uses is looked up here. Whatever
+ * would hide that is off: READDIRPLUS, cached listings, and the kernel's own checks of permissions and locks. */
 #define FUSE_USE_VERSION 31
 
 #include <dlfcn.h>
@@ -443,7 +443,8 @@ static void on_ioctl (fuse_req_t request, fuse_ino_t number, int command, void *
 
 /* ---- extended attributes ---------------------------------------------------------------------- */
 
-/* Return 0 if the file has no such attribute, as nearly all have none. The kernel itself asks for security.capability. */
+/* Return 0 if the file has no such attribute, as nearly all have none. The kernel itself asks for
+ * security.capability. */
 static int check_xattrs (fuse_req_t request, fuse_ino_t number, const char *key)
 {
     node *of = node_of (request, number);
@@ -485,7 +486,8 @@ static void on_setxattr (fuse_req_t request, fuse_ino_t number, const char *key,
 
 /* ---- the session ------------------------------------------------------------------------------ */
 
-/* For calls that are missing here, such as fsync (), lseek () and copy_file_range (), the kernel has an exact fallback. */
+/* For calls that are missing here, such as fsync (), lseek () and copy_file_range (), the kernel has an exact
+ * fallback. */
 static const struct fuse_lowlevel_ops OPERATIONS = {.init = on_init,
                                                     .lookup = on_lookup,
                                                     .forget = on_forget,

@@ -1,6 +1,7 @@
 /* A virtual root: the root directory of one remote command, or of one persistent worker. It is a FUSE file system in
- * namespaces of its own that shows the submitter's files at their real paths, beside the host's /usr, /etc and the like.
- * Nothing is written to the submitter: reads and changes go into a log, which the submitter validates and replays.
+ * namespaces of its own that shows the submitter's files at their real paths, beside the host's /usr, /etc and the
+ * like. Nothing is written to the submitter: reads and changes go into a log, which the submitter validates and
+ * replays.
  *
  * The thread of the task serves the file system while it waits in vroot_poll (). Whatever cannot be presented aborts
  * the command: its processes are killed before they see an error, and the log has only the cause. */
@@ -40,8 +41,9 @@ void vroot_continue (vroot *of, const vroot_plan *plan);
 void vroot_learn (vroot *of, record_reader facts, int64_t now_ns);
 
 /* Fork a process in a process group of its own. The child gets 0 inside the root, with these standard streams (-1 =
- * /dev/null) and all signals blocked, and earlier processes lose the root; it executes a program, or calls vroot_exit (). The parent then gets its pid, and
- * *error is 0 or what the child gave to vroot_exit (). -1: this host cannot make the root, and vroot_fault () says why. */
+ * /dev/null) and all signals blocked, and earlier processes lose the root; it executes a program, or calls
+ * vroot_exit (). The parent then gets its pid, and *error is 0 or what the child gave to vroot_exit (). -1: this host
+ * cannot make the root, and vroot_fault () says why. */
 pid_t vroot_fork (vroot *of, const int streams[3], int *error);
 _Noreturn void vroot_exit (int error);
 /* Wait as poll () does for at most three descriptors, and serve the file system meanwhile. `of` may be NULL. */
