@@ -1,6 +1,7 @@
 /* The bytes of regular files. A file keeps a prefix on the submitter for as long as the command does not write into it,
  * so an append fetches nothing. */
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -36,12 +37,13 @@ void content_drop (vroot *in, node *of)
     of->has_scratch = false;
 }
 
-/* The step of the log comes at the open (), when the file is sure to be writable. It gets the final content. */
+/* The step of the log comes at the open (), when the file is sure to be writable. It gets the final content. It never
+ * creates a file that is gone by then: the command might not have, or with another mode. */
 static int begin_change (vroot *in, node *file)
 {
     bool had_change = file->has_change;
     file->has_change = true;
-    return had_change ? 0 : tree_change (in, file, RECORD_WRITE, WRITE_CREATES);
+    return had_change ? 0 : tree_change (in, file, RECORD_WRITE, 0);
 }
 
 static int touch (vroot *in, node *file)
@@ -63,6 +65,11 @@ static void detach (node *file, fact *replaced)
         entry->fact = NULL;
 }
 
+static bool is_library (const char *leaf)
+{
+    return leaf && (!fnmatch ("*.so", leaf, 0) || !fnmatch ("*.so.[0-9]*", leaf, 0));
+}
+
 int content_open (vroot *in, node *file, int flags)
 {
     bool writes = (flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC);
@@ -78,11 +85,12 @@ int content_open (vroot *in, node *file, int flags)
         return EACCES;
     if (!(file->flags & FILE_READS))
         return root_abort_at (in, ABORT_NOT_EXPORTED, file, NULL);
-    if (writes && (flags & (O_TRUNC | O_APPEND)) && looked && looked->n_lookups)
+    if (writes && (flags & (O_TRUNC | O_APPEND)) && (file->flags & FILE_WRITES) && looked &&
+        looked->n_lookups)
         looked->n_lookups--;
     if ((flags & O_TRUNC) && looked)
         detach (file, looked);
-    file->is_code |= (flags & OPEN_FOR_EXEC) || (file->leaf && strstr (file->leaf, ".so"));
+    file->is_code |= (flags & OPEN_FOR_EXEC) || is_library (file->leaf);
     return flags & O_TRUNC ? content_resize (in, file, 0) : writes ? begin_change (in, file) : 0;
 }
 

@@ -93,11 +93,18 @@ static void add_data (writer *by, node *file, uint64_t from)
     pxi_descriptor_close (fd);
 }
 
+/* Return true if the command opened a file to overwrite it or to append, and its state is not in the read set. */
+static bool is_blind (const node *file)
+{
+    const fact *before = file->is_new ? file->overwritten : file->fact;
+    return before && !before->n_lookups;
+}
+
 static void add_write (writer *by, const change *step)
 {
     node *file = step->node;
     bool is_cut = file->cut != NOWHERE;
-    if (!file->is_new && !is_cut && file->dirty == NOWHERE)
+    if (!file->is_new && !is_cut && file->dirty == NOWHERE && !is_blind (file))
         return;
     uint32_t flags = step->flags | (is_cut               ? WRITE_TRUNCATES
                                     : file->only_appends ? WRITE_APPENDS
@@ -135,6 +142,21 @@ static void find_needed (vroot *in)
     }
 }
 
+static void add_time (writer *by, const node *of, const char *path)
+{
+    if (of->sets && !(of->sets == SET_WRITTEN && of->only_appends && of->dirty != NOWHERE))
+        add (by,
+             &(record){RECORD_SET, of->sets, 0, {.mtime_ns = of->state.mtime_ns}, path, NULL, 0});
+}
+
+/* Return true if a directory above a node cannot be searched in the end. Its time cannot wait until then. */
+static bool is_locked_away (const node *of)
+{
+    while (of->parent && (of->parent->flags & FILE_MAY_EXECUTE))
+        of = of->parent;
+    return of->parent != NULL;
+}
+
 static void add_change (writer *by, const change *step)
 {
     const char *bytes = step->kind == RECORD_SYMLINK ? step->node->target : step->old_path;
@@ -153,14 +175,9 @@ static void add_change (writer *by, const change *step)
                            step->path,
                            bytes,
                            bytes ? strlen (bytes) + 1 : 0});
+    } else if (is_locked_away (step->node)) {
+        add_time (by, step->node, step->path);
     }
-}
-
-static void add_time (writer *by, node *of, const char *path)
-{
-    if (of->sets && !(of->sets == SET_WRITTEN && of->only_appends && of->dirty != NOWHERE))
-        add (by,
-             &(record){RECORD_SET, of->sets, 0, {.mtime_ns = of->state.mtime_ns}, path, NULL, 0});
 }
 
 /* ---- --return --------------------------------------------------------------------------------- */
@@ -228,7 +245,8 @@ static void add_all (writer *by, char *const *returns)
             vroot_abort (in, ABORT_SPECIAL, path);
         if (returns)
             add_returned (by, at, path);
-        add_time (by, at, path);
+        if (returns || !is_locked_away (at))
+            add_time (by, at, path);
     }
     flush (by);
 }

@@ -435,8 +435,9 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
         return EACCES;
     if (replaced == moved || (replaced && (error = check_empty (in, replaced))))
         return error;
-    fact *blind =
-        replaces && !is_directory && to->fact && to->fact->n_lookups == 1 ? to->fact : NULL;
+    /* The kernel caches a symbolic link after one lookup, so it may have been followed since. */
+    bool is_file = !is_directory && !(replaced && replaced->target);
+    fact *blind = replaces && is_file && to->fact && to->fact->n_lookups == 1 ? to->fact : NULL;
     tree_observe (moved, 0);
     if (replaced)
         drop_link (in, replaced);
