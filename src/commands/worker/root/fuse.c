@@ -28,10 +28,20 @@ enum { REQUEST_BYTES = (1 << 20) + 4096, BLOCK_SHOWN = 1 << 16, UNKNOWN_INODE = 
 
 #define FUNCTIONS(X)                                                                               \
     X (add_direntry)                                                                               \
-    X (lowlevel_notify_inval_inode) X (opt_free_args) X (reply_attr) X (reply_buf)                 \
-        X (reply_create) X (reply_entry) X (reply_err) X (reply_lock) X (reply_none)               \
-            X (reply_open) X (reply_readlink) X (reply_statfs) X (reply_write) X (reply_xattr)     \
-                X (req_userdata) X (session_destroy) X (session_mount) X (session_process_buf)
+    X (lowlevel_notify_inval_inode)                                                                \
+    X (opt_free_args)                                                                              \
+    X (reply_attr)                                                                                 \
+    X (reply_buf)                                                                                  \
+    X (reply_create)                                                                               \
+    X (reply_entry)                                                                                \
+    X (reply_err)                                                                                  \
+    X (reply_lock)                                                                                 \
+    X (reply_none)                                                                                 \
+    X (reply_open)                                                                                 \
+    X (reply_readlink)                                                                             \
+    X (reply_statfs)                                                                               \
+    X (reply_write) X (reply_xattr) X (req_userdata) X (session_destroy) X (session_mount)         \
+        X (session_process_buf)
 
 static struct {
 #define DECLARE(function) __typeof__ (fuse_##function) *function;
