@@ -398,7 +398,8 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
     bool has_cure = cause == ABORT_NOT_WRITABLE
                         ? !(verdict & (ALLOWS_WRITE | IS_IN_GIT))
                         : cause == ABORT_NOT_EXPORTED || cause == ABORT_NOT_IN_SNAPSHOT;
-    if (!with_cure || !has_cure || (verdict & IS_NEVER) || (rules_at (command, path) & RULE_WITH))
+    if (!with_cure || command->job->is_compiler || !has_cure || (verdict & IS_NEVER) ||
+        (rules_at (command, path) & RULE_WITH))
         return;
     /* The next command probably uses another file of the same directory. */
     path_parent (path, parent);

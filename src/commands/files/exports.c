@@ -1,5 +1,6 @@
 #include "commands/files/exports.h"
 
+#include <glob.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
@@ -232,6 +233,16 @@ bool rules_is_too_wide (const exports *of, const char *path)
            (lstat (path, &status) == 0 && S_ISDIR (status.st_mode) && (status.st_mode & S_ISVTX));
 }
 
+bool rules_is_below_served (const exports *of, const char *path)
+{
+    char at[PATH_MAX];
+    for (path_parent (path, at); exports_is_system (at); path_parent (at, at)) {
+        if (rules_at (of, at) & RULE_SERVED)
+            return true;
+    }
+    return false;
+}
+
 const char *rules_variable (const exports *of, const char *name)
 {
     char *const *all = of->job->environment.all;
@@ -302,16 +313,23 @@ static mode_t mode_of (const char *directory, const char *name)
 }
 
 /* A submodule, whose .git is a file, belongs to the repository around it. */
-static void add_project (exports *job)
+void rules_find_project (const exports *of, const char *directory, char project[PATH_MAX])
 {
-    char at[PATH_MAX], project[PATH_MAX] = "";
-    for (strcpy (at, job->directory); !rules_is_too_wide (job, at); path_parent (at, at)) {
+    char at[PATH_MAX];
+    *project = '\0';
+    for (strcpy (at, directory); !rules_is_too_wide (of, at); path_parent (at, at)) {
         mode_t mode = mode_of (at, ".git") | mode_of (at, ".hg") | mode_of (at, ".jj");
         if (mode || !*project)
             strcpy (project, at);
         if (S_ISDIR (mode))
             break;
     }
+}
+
+static void add_project (exports *job)
+{
+    char project[PATH_MAX];
+    rules_find_project (job, job->directory, project);
     if (*project)
         job->project = add_place (job, project, RULE_PROJECT | RULE_PINNED | RULE_SERVED);
     else
@@ -364,13 +382,34 @@ exports *exports_new (const exports_plan *plan)
     return finish (job);
 }
 
+/* At each start, clang looks through /opt for ROCm and for the gcc of Red Hat. */
+exports *exports_new_for_compiler (const exports_plan *plan)
+{
+    exports *job = exports_new (plan);
+    glob_t found;
+    if (!job)
+        return NULL;
+    job->is_compiler = true;
+    if (!rules_is_too_wide (job, "/opt"))
+        free (add_place (job, "/opt", RULE_LISTS));
+    if (glob ("/opt/{rh,rocm*}", GLOB_BRACE, NULL, &found) == 0) {
+        for (size_t i = 0; i < found.gl_pathc; i++)
+            free (add_place (job, found.gl_pathv[i], RULE_SOFTWARE));
+        globfree (&found);
+    }
+    return finish (job);
+}
+
 exports *exports_for_command (const exports *job, const exports_names *names)
 {
     exports *command = calloc (1, sizeof *command);
     if (!command)
         return NULL;
     command->job = job->job;
-    mentions_add_paths (command, names->inputs, NAMED_BY_INPUT);
+    if (command->job->is_compiler)
+        mentions_add_served (command, names->inputs);
+    else
+        mentions_add_paths (command, names->inputs, NAMED_BY_INPUT);
     mentions_add_paths (command, names->with, NAMED_BY_WITH);
     mentions_add_paths (command, names->returns, NAMED_BY_RETURN);
     mentions_add_words (command, names->words);

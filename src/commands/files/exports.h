@@ -30,11 +30,17 @@ typedef struct exports_names {
 
 /* Make the policy of a job: its project, its software and temporary files. The plan is copied. NULL: out of memory. */
 exports *exports_new (const exports_plan *plan);
+/* The same for the compilers of peer-cc, which has no --with. Their inputs are read-only, and hide what a host has at
+ * the same paths, even if they are missing. An input that is a directory includes the repository around it. */
+exports *exports_new_for_compiler (const exports_plan *plan);
 /* Make the policy of one command of a job, which must outlive it. NULL: out of memory. */
 exports *exports_for_command (const exports *job, const exports_names *names);
 void exports_free (exports **of);
 
 /* Add the directories of the user's software outside the project and the system, each with a NUL byte. */
 void exports_list_software (const exports *job, text *to);
+/* Return true if a log has a symbolic link that leads to a data file which each host has for itself. Add the paths that
+ * have to be inputs of a compiler to prevent that, as far as they may be, each with a NUL byte. */
+bool exports_list_unserved (const exports *command, const void *log, size_t size, text *to);
 
 #endif

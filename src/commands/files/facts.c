@@ -295,10 +295,14 @@ static void add_served (facts *of, const exports *by)
         const char *path = table_key (rules);
         bool may_be_hosts = exports_is_system (path) || path_is_within (path, "/run") ||
                             (path_is_within (path, "/var") && !path_is_within (path, "/var/tmp"));
-        const fact *found =
-            (*rules & RULE_SERVED) && may_be_hosts ? facts_add_file (of, path, 0) : NULL;
-        if (found && (found->state.mode || (found->flags & FILE_IS_HIDDEN)))
-            record_add (of->to, &(record){RECORD_SERVED, .state = found->state, .path = path});
+        if (!(*rules & RULE_SERVED) || !may_be_hosts || rules_is_below_served (of->command, path))
+            continue;
+        const fact *found = facts_add_file (of, path, 0);
+        if (by->job->is_compiler ||
+            (found && (found->state.mode || (found->flags & FILE_IS_HIDDEN))))
+            record_add (of->to,
+                        &(record){RECORD_SERVED, .state = found ? found->state : (file_state){0},
+                                  .path = path});
     }
 }
 

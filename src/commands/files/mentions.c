@@ -7,6 +7,7 @@
 
 #include "base/print.h"
 #include "commands/files/rules.h"
+#include "commands/protocol/paths.h"
 #include "commands/protocol/programs.h"
 
 enum { SHELLS_MAX = 3 /* inside each other */, MATCHES_MAX = 4096 /* of one glob */ };
@@ -122,6 +123,79 @@ void mentions_add_paths (exports *to, const char *const *paths, uint32_t by)
         if (by != NAMED_BY_INPUT && strpbrk (*paths, "*?["))
             add_matches (to, *paths, by);
     }
+}
+
+/* ---- inputs of compilers ---------------------------------------------------------------------- */
+
+/* Return true if each host has its own version of this step of a way. Links such as /lib are the same everywhere. */
+static bool is_of_host (const way *on)
+{
+    return exports_is_system (on->path) && !path_is_of_kernel (on->path) &&
+           strchr (on->path + 1, '/');
+}
+
+static void add_served (exports *to, const char *spelled)
+{
+    char project[PATH_MAX];
+    way on;
+    for (way_begin (&on, to, spelled); way_next (&on, to);) {
+        if (S_ISLNK (on.state.mode) && is_of_host (&on))
+            rules_add (to, on.path, RULE_SOFTWARE | RULE_SERVED);
+    }
+    if (on.is_lost || rules_is_too_wide (to, on.path))
+        return;
+    rules_add (to, on.path, RULE_SOFTWARE | RULE_SERVED);
+    if (!S_ISDIR (on.state.mode) || exports_is_system (on.path) ||
+        (to->job->project && path_is_within (on.path, to->job->project)))
+        return;
+    rules_find_project (to, on.path, project);
+    if (*project)
+        rules_add (to, project, RULE_SOFTWARE);
+}
+
+void mentions_add_served (exports *to, const char *const *paths)
+{
+    for (; paths && *paths; paths++)
+        add_served (to, *paths);
+}
+
+/* The link was seen in a directory of the submitter, so what lies below that is no file of the host either. A file in
+ * /etc is only exported if the user names it. */
+static bool list_unserved (const exports *command, const char *link, text *to)
+{
+    char directory[PATH_MAX];
+    bool has_any = false;
+    size_t before = to->size;
+    way on;
+    path_parent (link, directory);
+    way_begin (&on, command, link);
+    for (on.follows_new_links = true; way_next (&on, command);) {
+        bool is_link = S_ISLNK (on.state.mode);
+        if ((*on.rest && !is_link) || !is_of_host (&on) ||
+            (exports_is_system (directory) && path_is_within (on.path, directory)) ||
+            (rules_at (command, on.path) & RULE_SERVED) || rules_is_below_served (command, on.path))
+            continue;
+        has_any = true;
+        if (!is_link && path_is_within (on.path, "/etc"))
+            to->size = before;
+        else
+            text_push (to, on.path);
+    }
+    bool is_program = S_ISREG (on.state.mode) && (on.state.mode & 0111);
+    if (on.is_lost || is_program || !exports_is_system (on.path))
+        to->size = before;
+    return has_any && !is_program;
+}
+
+bool exports_list_unserved (const exports *command, const void *log, size_t size, text *to)
+{
+    bool has_any = false;
+    record seen;
+    for (record_reader from = records_of (log, size); record_next (&from, &seen);) {
+        if (seen.kind == RECORD_SAW && S_ISLNK (seen.state.mode))
+            has_any |= list_unserved (command, seen.path, to);
+    }
+    return has_any;
 }
 
 /* ---- words ------------------------------------------------------------------------------------ */

@@ -38,6 +38,7 @@ struct exports {
     variables environment;
     text secrets; /* file_state of each file that is never exported under any name */
     uid_t user;
+    bool is_compiler;
     /* A worker may have planted the links and files that are newer, so those never widen the policy. */
     int64_t start_ns;
 };
@@ -63,6 +64,10 @@ void rules_add (exports *to, const char *path, uint32_t rules);
 bool rules_is_secret (const exports *of, const file_state *state);
 /* Return true for a directory that only --with exports: /, $HOME, its ancestors, and sticky directories. */
 bool rules_is_too_wide (const exports *of, const char *path);
+/* Write the repository around a canonical directory, or else the directory. "" = that is too wide. */
+void rules_find_project (const exports *of, const char *directory, char project[PATH_MAX]);
+/* Return true if a canonical path lies below a directory of the system that is served. */
+bool rules_is_below_served (const exports *of, const char *path);
 /* Return the value of one of the user's variables; NULL = it is not set. */
 const char *rules_variable (const exports *of, const char *name);
 
@@ -91,6 +96,8 @@ bool way_resolve (way *made, const exports *of, const char *spelled);
 void mentions_add_words (exports *to, const char *const *words);
 /* `by` is one of NAMED_BY_. */
 void mentions_add_paths (exports *to, const char *const *paths, uint32_t by);
+/* Add the inputs of a compiler: see exports_new_for_compiler (). */
+void mentions_add_served (exports *to, const char *const *paths);
 
 /* prefixes.c: add rules for the software that the user's environment names, or that one program needs. */
 void prefixes_add_environment (exports *job);
