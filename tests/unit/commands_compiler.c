@@ -1,9 +1,10 @@
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "commands/cc/compiler.h"
-#include "commands/cc/includes.h"
 
 enum { WORDS_MAX = 16, LINE_SIZE = 200 };
 
@@ -21,21 +22,30 @@ static void read_line (compilation *to, const char *given, char line[LINE_SIZE])
     char *rest = strcpy (line, given);
     for (size_t n = 0; rest; n++)
         words[n] = strsep (&rest, " ");
-    compiler_read (to, words);
+    compiler_read (to, words, "/");
 }
 
-Test (compiler, knows_what_a_compilation_reads_and_writes)
+Test (compiler, knows_the_paths_that_a_compilation_names)
 {
     static const struct {
-        const char *line, *language, *object, *dependencies, *folders, *included;
+        const char *line, *language, *named, *inputs, *target;
     } cases[] = {
-        {"cc -c src/a.c", "c", "a.o", "", "", ""},
-        {"/opt/c++/cc -MD -c a.b/c.cpp -o x.y/z", "c++", "x.y/z", "x.y/z.d", "", ""},
-        {"g++ -MMD -MFdeps -c a.c -oa.obj", "c++", "a.obj", "deps", "", ""},
-        {"cc -x c -c -I one -Itwo -isystem three -include h a.txt", "c", "a.o", "", "one two three",
-         "h"},
-        {"cc -c -DA=<a.h> -D B=\"b.h\" -DKEY=\"/key\" -Wp,-MD,.d a.c", "c", "a.o", ".d", "",
-         "a.h b.h"},
+        {"cc -c src/a.c", "c", "cc src/a.c", "src/a.c src/.", ""},
+        {"c++/cc -MD -c /c.cpp -o x.y/z", "c++", "c++/cc /c.cpp x.y/z", "/c.cpp /.", ""},
+        {"g++ -MMD -MFdeps -MT b.S -c a.c -oa.obj", "c++", "g++ deps a.c a.obj", "a.c .", ""},
+        {"cc -x c -c -I one -I.. -isystem/y -include i/h a.txt", "c", "cc a.txt",
+         "one .. /y i/h i/. a.txt .", ""},
+        {"cc -c -DA=</x/a.h> -D B=\"../b.h\" -DKEY=\"/key\" -DP=/usr a.c", "c", "cc a.c",
+         "/x/a.h ../b.h a.c .", ""},
+        {"cc -c -Wp,-MMD,/o/.d,-MT,a.o,-I/i -Wa,-mx,-I,/j a.S", "assembler-with-cpp",
+         "cc /o/.d a.S", "/i /j a.S .", ""},
+        {"cc -c -fplugin=/p -ffile-prefix-map=/a=/b -L /usr/lib -Wl,-R=/l a.c", "c", "cc /p a.c",
+         "/p a.c .", ""},
+        {"cc -c -m32 -mllvm -x --sysroot /s -target t a.c", "c", "cc a.c", "/s a.c .",
+         "-m32 --sysroot /s -target t"},
+        {"cc -c -Xclang -include-pch -Xclang p --include a.h a.cc", "c++", "cc a.h a.cc",
+         "p a.h . a.cc .", ""},
+        {"c++ -c a.h", "c++", "c++ a.h", "a.h .", ""},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char line[LINE_SIZE];
@@ -43,32 +53,36 @@ Test (compiler, knows_what_a_compilation_reads_and_writes)
         read_line (&read, cases[i].line, line);
         cr_assert_null (read.obstacle, "%s", cases[i].line);
         cr_expect_str_eq (read.language, cases[i].language);
-        cr_expect_str_eq (read.object, cases[i].object);
-        cr_expect_str_eq (read.dependencies, cases[i].dependencies);
-        cr_expect_str_eq (joined (&read.folders), cases[i].folders);
-        cr_expect_str_eq (joined (&read.included), cases[i].included);
+        cr_expect_str_eq (joined (&read.named), cases[i].named);
+        cr_expect_str_eq (joined (&read.inputs), cases[i].inputs);
+        cr_expect_str_eq (joined (&read.target), cases[i].target);
         compiler_free (&read);
     }
 }
 
-Test (compiler, keeps_here_what_it_does_not_know)
+Test (compiler, reads_response_files)
 {
-    static const char *const lines[] = {"cc -c",
-                                        "cc -c a.s",
-                                        "cc -c a.c b.c",
-                                        "cc -c a.c @more",
-                                        "cc -c a.c -o",
-                                        "cc -c a.c -I-",
-                                        "cc -c a.c --coverage",
-                                        "cc -c a.c -gsplit-dwarf",
-                                        "cc -c a.c -fprofile-use",
-                                        "cc -c a.c -Wa,-al=list",
-                                        "cc -c a.c -x c++",
-                                        "cc -c a.c -include-pch a",
-                                        "cc -c -x c-header a.h",
-                                        "cc -c a.c --sysroot=/x",
-                                        "cc -c a.c -fnew=some/file",
-                                        "cc -c a.c "};
+    char path[] = "/tmp/responses-XXXXXX", given[LINE_SIZE], line[LINE_SIZE];
+    compilation read;
+    int fd = mkstemp (path);
+    snprintf (given, sizeof given, "cc -c @%s", path + 1);
+    dprintf (fd, "-DA='#\"' -march=native\n\t-o \"a b\"\\ c.o a.c");
+    read_line (&read, given, line);
+    cr_expect (!read.obstacle && read.is_native);
+    cr_expect_str_eq (joined (&read.named), "cc a b c.o a.c");
+    compiler_free (&read);
+    dprintf (fd, " @%s @%s", path, path);
+    read_line (&read, given, line);
+    cr_expect_not_null (read.obstacle, "a file that names itself");
+    compiler_free (&read);
+    close (fd);
+    unlink (path);
+}
+
+Test (compiler, stays_local_without_one_language_or_with_a_descriptor)
+{
+    static const char *const lines[] = {"cc -c", "cc -c a.adb", "cc -c a.c b.cpp",
+                                        "cc -c a.c @no-such-file", "cc -c a.c -include /dev/fd/63"};
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         char line[LINE_SIZE];
         compilation read;
@@ -76,6 +90,8 @@ Test (compiler, keeps_here_what_it_does_not_know)
         cr_expect_not_null (read.obstacle, "%s", lines[i]);
         compiler_free (&read);
     }
+    cr_expect (!compiler_compiles ((const char *[]){"cc", "-xc", "-c", "/dev/stdin", NULL}));
+    cr_expect (compiler_compiles ((const char *[]){"cc", "-c", "fs/proc/self.c", NULL}));
 }
 
 Test (compiler, is_known_by_its_name)
@@ -83,23 +99,4 @@ Test (compiler, is_known_by_its_name)
     cr_expect (compiler_is_named ("cc") && compiler_is_named ("/usr/bin/x86_64-linux-gnu-g++-12"));
     cr_expect (!compiler_is_named ("./cc.sh") && !compiler_is_named ("far-cc") &&
                !compiler_is_named ("clang-tidy"));
-}
-
-Test (includes, are_found_whatever_the_conditions_are)
-{
-    static const char *const cases[][2] = {
-        {"#if 0\n # include <a.h>\r\n#endif\n#include_next\"b\"", "<a.h \"b"},
-        {"/* c */ #/* d */include \\\n <a>", "<a"},
-        {"#define A <x/a>\n#define B \"b.hpp\"\n#define KEY \"/id.pub\"\n#include A",
-         "<x/a \"b.hpp"},
-        {"#if __has_include_next ( <a>) || MY_HAS_INCLUDE(\"b\")", "<a \"b"},
-        {"#include <a\n#include \"\"\n#include \"b", ""},
-        {"#/*", ""},
-    };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        text names = {0};
-        cr_expect (includes_find (cases[i][0], strlen (cases[i][0]), &names));
-        cr_expect_str_eq (joined (&names), cases[i][1]);
-        free (names.bytes);
-    }
 }

@@ -38,8 +38,9 @@ static const option_table TABLE = {
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES};
 
-/* The peer only submits. A call is never repeated for being slow: the dispatcher decides that. */
-static px_peer *open_peer (const struct settings *settings, char *why)
+/* The peer only submits. A call is never repeated for being slow: the dispatcher decides that.
+ * `secrets` gets the files that hold the key. */
+static px_peer *open_peer (const struct settings *settings, const char *secrets[2], char *why)
 {
     char module[PATH_MAX], name[PX_NAME_SIZE_MAX + 1], fault[PX_WHY_SIZE];
     const char *modules[] = {module, NULL};
@@ -51,6 +52,10 @@ static px_peer *open_peer (const struct settings *settings, char *why)
     options.join = settings->join.n ? settings->join.items : NULL;
     options.key = cluster_key (settings->key, settings->cluster, options.join);
     options.cluster = cluster_choose (settings->cluster, options.join || options.key);
+    if (options.key)
+        *secrets++ = options.key;
+    if (options.cluster && strchr (options.cluster, '/'))
+        *secrets = options.cluster;
     options.listen = pxi_joining_listen (options.key, options.join);
     options.modules = modules;
     options.slots = options.guest = 1;
@@ -70,6 +75,7 @@ int main (int argc, char **argv)
     static struct settings settings;
     static hosts all;
     char why[PX_WHY_SIZE] = "";
+    const char *secrets[3] = {NULL};
     struct rlimit files;
     int first;
     options_end end = options_parse (&TABLE, argc, argv, false, &settings, &first);
@@ -82,7 +88,7 @@ int main (int argc, char **argv)
         setrlimit (RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     all.wanted = settings.need;
     all.slots_given = (uint32_t)settings.slots;
-    all.peer = open_peer (&settings, why);
+    all.peer = open_peer (&settings, secrets, why);
     if (!all.peer || chdir ("/") != 0) {
         dispatcher_refuse (PXI_CHILD_FD_FIRST, all.peer ? strerror (errno) : why);
         return 1;
@@ -90,6 +96,6 @@ int main (int argc, char **argv)
     bool is_alone = cluster_is_none (settings.cluster, settings.join.n || settings.key);
     if (!is_alone && px_peer_wait (all.peer, 1, px_deadline_ns (FIRST_NS)) == PX_OK)
         local_settle (all.peer);
-    dispatcher_run (PXI_CHILD_FD_FIRST, &all, is_alone);
+    dispatcher_run (PXI_CHILD_FD_FIRST, &all, secrets, is_alone);
     return 0;
 }

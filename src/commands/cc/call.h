@@ -16,11 +16,6 @@
 #define CALL_INSIDE                                                                                \
     "PEEREXEC_CALL" /* is set for a call's command, whose own calls need no further slot */
 
-/* Variables that change where a compiler looks, or what it writes. With one of them, it stays here. */
-#define CALL_STAYING_VARIABLES                                                                     \
-    "CPATH", "C_INCLUDE_PATH", "CPLUS_INCLUDE_PATH", "COMPILER_PATH", "GCC_EXEC_PREFIX",           \
-        "DEPENDENCIES_OUTPUT", "SUNPRO_DEPENDENCIES"
-
 /* The options of peer-cc, which the dispatcher has, too. */
 #define CALL_ENTRIES(join_at, key_at, cluster_at, need_at, slots_at)                               \
     {LIST ("join", join_at, "ADDRESS", "address of any peer of the cluster (repeatable)")},        \
@@ -35,13 +30,12 @@
 
 typedef enum call_kind {
     /* From the client. */
-    CALL_COMPILE, /* with a request: the files that the compiler reads travel */
+    CALL_COMPILE, /* with a request: other hosts run it in a virtual root */
     CALL_SHARED,  /* with a request: hosts share the directory */
     CALL_ENDED,   /* the command has ended here, with `status` */
     /* From the dispatcher. */
     CALL_HERE,   /* run it */
-    CALL_RACE,   /* run it, though a result may still come */
-    CALL_RESULT, /* with a command_result of another host, which has succeeded */
+    CALL_RESULT, /* it has succeeded elsewhere: with a command_result and its outputs */
     CALL_SAY,    /* `line` is for people */
     CALL_FAILED, /* the same, and nothing is to run */
 } call_kind;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -16,7 +17,6 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "commands/cc/compiler.h"
-#include "commands/protocol/records.h"
 #include "commands/protocol/programs.h"
 #include "commands/protocol/protocol.h"
 #include "cli/executor.h"
@@ -60,9 +60,9 @@ static socklen_t name_socket (const text *arguments, const place_host *host,
     pxi_digest digest;
     const char *home = getenv ("HOME"), *settings = getenv ("XDG_CONFIG_HOME");
     stat (arguments->bytes, &program);
-    pxi_format (rest, sizeof rest, "%llu %llu %llu %lld %s %s", (unsigned long long)host->user,
+    pxi_format (rest, sizeof rest, "%llu %llu %llu %lld.%ld %s %s", (unsigned long long)host->user,
                 (unsigned long long)host->mounts, (unsigned long long)program.st_ino,
-                (long long)file_state_of (&program).ctime_ns, home ? home : "",
+                (long long)program.st_ctim.tv_sec, program.st_ctim.tv_nsec, home ? home : "",
                 settings ? settings : "");
     pxi_digest_parts (
         (const pxi_digest_part[]){{arguments->bytes, arguments->size}, {rest, strlen (rest)}}, 2,
@@ -140,7 +140,6 @@ typedef struct call {
     const call_plan *plan;
     int dispatcher;
     pxi_child child;
-    int outputs[2]; /* of the child in a race; -1 = it prints to ours */
 } call;
 
 static volatile pid_t group; /* of the child */
@@ -155,7 +154,7 @@ static void pass_on (int number)
 }
 
 /* The child has a process group of its own, so that all of it can be ended. Return 0 or an errno. */
-static int start_here (call *of, bool races)
+static int start_here (call *of)
 {
     static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
     const struct sigaction passing = {.sa_handler = pass_on, .sa_flags = (int)SA_RESETHAND};
@@ -167,15 +166,10 @@ static int start_here (call *of, bool races)
         if (sigaction (numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
             sigaction (numbers[i], &passing, NULL);
     }
-    for (int i = 0; races && i < 2; i++) {
-        if ((of->outputs[i] = pxi_child_fd (pxi_descriptor_memory ("output"))) < 0)
-            return errno;
-    }
     if (!program_find (&(program_search){environ, ""}, words[0], path) ||
         setenv (CALL_INSIDE, "1", 1) != 0)
         return errno;
-    pxi_child_plan plan = {
-        .program = path, .arguments = words, .outputs = races ? of->outputs : NULL};
+    pxi_child_plan plan = {.program = path, .arguments = words};
     int error = pxi_child_start (&of->child, &plan);
     size_t n = text_count (words);
     const char **for_shell = error == ENOEXEC ? calloc (n + 2, sizeof *for_shell) : NULL;
@@ -191,22 +185,6 @@ static int start_here (call *of, bool races)
     return error;
 }
 
-/* A compiler removes its files when it is told to end. */
-static void end_here (call *of)
-{
-    pxi_child_death death;
-    if (!of->child.pid)
-        return;
-    kill (-of->child.pid, SIGTERM);
-    while (!pxi_child_has_died (&of->child))
-        poll (&(struct pollfd){.fd = of->child.fd, .events = POLLIN}, 1, -1);
-    kill (-of->child.pid, SIGKILL);
-    group = 0;
-    pxi_child_reap (&of->child, &death);
-    pxi_child_close (&of->child);
-    of->child = PXI_CHILD_NONE;
-}
-
 static int tell_unstarted (const call *of, int error)
 {
     output_tell ("%s: %s\n", of->plan->words[0], strerror (error));
@@ -216,28 +194,19 @@ static int tell_unstarted (const call *of, int error)
 static int take_end (call *of, const pxi_child_death *death)
 {
     int status = command_status (death->signal ? 0 : death->code, death->signal);
-    bool is_printed = true;
     group = 0;
     pxi_child_close (&of->child);
     call_send (of->dispatcher, &(call_packet){CALL_ENDED, .status = (uint32_t)status}, NULL, 0);
-    for (int i = 0; i < 2 && of->outputs[i] >= 0; i++) {
-        char bytes[4096];
-        off_t at = 0;
-        for (ssize_t n;
-             is_printed && (n = pxi_file_read_at (of->outputs[i], bytes, sizeof bytes, at)) > 0;
-             at += n)
-            is_printed = pxi_file_write (STDOUT_FILENO + i, bytes, (size_t)n);
-    }
-    return is_printed || output_complain ("output", strerror (errno)) ? status : -1;
+    return status;
 }
 
 /* ---- elsewhere -------------------------------------------------------------------------------- */
 
-static int take_result (call *of, const text *file)
+/* The dispatcher has written the files. */
+static int take_result (const text *file)
 {
     const command_result *result = (const void *)file->bytes;
     const char *output = (const char *)(result + 1), *errors = output + result->output_size;
-    end_here (of);
     return (pxi_file_write (STDOUT_FILENO, output, result->output_size) &&
             pxi_file_write (STDERR_FILENO, errors, result->error_size)) ||
                    output_complain ("output", strerror (errno))
@@ -258,11 +227,11 @@ static int hear (call *of)
         of->dispatcher = pxi_descriptor_close (of->dispatcher);
         status = of->child.pid ? GOES_ON : IS_LOST;
     } else if (packet.kind == CALL_RESULT) {
-        status = take_result (of, &file);
+        status = take_result (&file);
     } else if (packet.kind == CALL_SAY || packet.kind == CALL_FAILED) {
         say (packet.line);
         status = packet.kind == CALL_FAILED ? -1 : GOES_ON;
-    } else if ((error = start_here (of, packet.kind == CALL_RACE))) {
+    } else if ((error = start_here (of))) {
         status = tell_unstarted (of, error);
     }
     free (file.bytes);
@@ -305,7 +274,7 @@ static int ask (call *of, const text *arguments, const text *request)
 int call_run (const call_plan *plan)
 {
     char program[PATH_MAX], line[PX_WHY_SIZE];
-    call own = {plan, -1, PXI_CHILD_NONE, {-1, -1}};
+    call own = {plan, -1, PXI_CHILD_NONE};
     text arguments = {0}, request = {0};
     bool stays = plan->kind == CALL_HERE || getenv (CALL_INSIDE);
     int status = IS_LOST;
@@ -323,7 +292,7 @@ int call_run (const call_plan *plan)
     if (status == IS_LOST && !stays)
         say (line);
     if (status == IS_LOST) {
-        int error = start_here (&own, false);
+        int error = start_here (&own);
         status = error ? tell_unstarted (&own, error) : wait_for_end (&own);
     }
     pxi_descriptor_close (own.dispatcher);
@@ -334,11 +303,10 @@ int call_run (const call_plan *plan)
 
 int call_compile (const char *const *words, const call_cluster *cluster)
 {
-    /* Other hosts get these as they are here. */
-    static const char *const names[] = {CALL_STAYING_VARIABLES, "GCC_COLORS", "GCC_URLS",
-                                        "SOURCE_DATE_EPOCH"};
+    /* Compilers write the directory into objects as $PWD spells it. */
+    static const char *const names[] = {"PWD"};
     static origin from;
-    const origin_plan place = {.names = names, .n_names = sizeof names / sizeof *names};
+    const origin_plan place = {.names = names, .n_names = 1};
     const call_plan plan = {compiler_compiles (words) ? CALL_COMPILE : CALL_HERE, words, &from,
                             *cluster};
     int status = origin_open (&from, &place) ? call_run (&plan) : -1;

@@ -1,72 +1,42 @@
 #include "commands/cc/compiler.h"
 
+#include <ctype.h>
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
-#include "base/names.h"
+#include "base/descriptor.h"
+#include "base/file.h"
 #include "base/print.h"
 
-/* Options that may leave, as patterns. */
-static const char *const KNOWN[] = {"-c",        "-O*",        "-g*",        "-W*",
-                                    "-w",        "-f*",        "-m*",        "-std=*",
-                                    "-stdlib=*", "-ansi",      "-pedantic*", "-pipe",
-                                    "-pthread",  "-nostdinc*", "-MP",        "-p",
-                                    "-pg",       "-undef",     "--param=*",  "-Qunused-arguments",
-                                    "-l*",       "-L*",        "-shared",    "-static",
-                                    "-pie",      "-no-pie",    "-rdynamic",  NULL};
-/* Those of them that read or write other files, or depend on the moment. */
-static const char *const STAYING[] = {"-gsplit-dwarf*",
-                                      "-gen-*",
-                                      "-Wa,*",
-                                      "-Wp,*",
-                                      "-mllvm*",
-                                      "-module*",
-                                      "-f*profile*",
-                                      "-f*coverage*",
-                                      "-fbranch-probabilities",
-                                      "-f*plugin*",
-                                      "-fdump-*",
-                                      "-fstack-usage",
-                                      "-fcallgraph-info*",
-                                      "-fsave-*",
-                                      "-fopt-info*",
-                                      "-f*module*",
-                                      "-fpch-*",
-                                      "-fsyntax-only",
-                                      "-fpreprocessed",
-                                      "-ftime-*",
-                                      "-fcompare-debug*",
-                                      "-f*list=*",
-                                      "-f*file=*",
-                                      "-fdiagnostics-format=*",
-                                      "-fcrash-*",
-                                      "-f*=*/*",
-                                      NULL};
-/* Those of these that may leave all the same. */
-static const char *const HARMLESS[] = {"-f*-prefix-map=*", "-Wa,--noexecstack",
-                                       "-Wp,-[DU]*_FORTIFY_SOURCE*", "-Wp,-D_GLIBCXX_*", NULL};
+enum { RESPONSE_FILES_MAX = 64, RESPONSE_BYTES_MAX = 16 << 20 };
 
-static bool fits (const char *const *patterns, const char *word)
+static bool matches (const char *word, const char *pattern)
 {
-    while (*patterns && fnmatch (*patterns, word, 0) != 0)
-        patterns++;
-    return *patterns != NULL;
+    return fnmatch (pattern, word, FNM_EXTMATCH) == 0;
 }
 
 bool compiler_is_named (const char *program)
 {
-    static const char names[] = "?(*-linux-*-)@(cc|c++|gcc|g++|clang|clang++)?(-+([0-9.]))";
     const char *slash = strrchr (program, '/');
-    return fnmatch (names, slash ? slash + 1 : program, FNM_EXTMATCH) == 0;
+    return matches (slash ? slash + 1 : program,
+                    "?(*-linux-*-)@(cc|c++|gcc|g++|clang|clang++)?(-+([0-9.]))");
+}
+
+/* A remote compiler would find the descriptors of its own process under these names. */
+static bool names_descriptor (const char *word)
+{
+    return !strcmp (word, "-") || strstr (word, "/dev/std") || strstr (word, "/dev/fd/") ||
+           strstr (word, "/proc/self/");
 }
 
 bool compiler_compiles (const char *const *words)
 {
-    static const char *const others[] = {"-E", "-M", "-MM", "-", NULL};
     bool compiles = false;
     while (*++words) {
-        if (pxi_names_find (others, *words) >= 0)
+        if (matches (*words, "-@(E|M|MM)") || names_descriptor (*words))
             return false;
         compiles = compiles || !strcmp (*words, "-c");
     }
@@ -75,134 +45,235 @@ bool compiler_compiles (const char *const *words)
 
 bool compiler_is_native (const char *word)
 {
-    return fnmatch ("-m*=native", word, 0) == 0;
+    return matches (word, "-m*=native*");
 }
 
-/* ---- options with values ---------------------------------------------------------------------- */
+/* ---- options ---------------------------------------------------------------------------------- */
 
-typedef enum value_kind {
-    FOLDER,
-    INCLUDED,
-    DEFINED,
-    OBJECT,
-    DEPENDENCIES,
-    LANGUAGE,
-    OTHER
-} value_kind;
+enum { IS_READ = 1, IS_WRITTEN = 2, IS_MACRO = 4, IS_LANGUAGE = 8, IS_TARGET = 16, IS_HEADER = 32 };
 
+/* Options whose value is the rest of the word, or the next word. A name comes before its prefixes. */
 static const struct valued {
     const char *name;
-    value_kind kind;
-} VALUED[] = {{"-I", FOLDER},
-              {"-isystem", FOLDER},
-              {"-iquote", FOLDER},
-              {"-idirafter", FOLDER},
-              {"-include", INCLUDED},
-              {"-imacros", INCLUDED},
-              {"-D", DEFINED},
-              {"-U", OTHER},
-              {"-o", OBJECT},
-              {"-MF", DEPENDENCIES},
-              {"-Wp,-MD,", DEPENDENCIES},
-              {"-Wp,-MMD,", DEPENDENCIES},
-              {"-MT", OTHER},
-              {"-MQ", OTHER},
-              {"-x", LANGUAGE},
-              {"--param", OTHER}};
+    unsigned kind;
+} VALUED[] = {{"-I", IS_READ},
+              {"-isystem", IS_READ},
+              {"-iquote", IS_READ},
+              {"-idirafter", IS_READ},
+              {"-include-pch", IS_READ},
+              {"-include", IS_READ | IS_HEADER},
+              {"-imacros", IS_READ | IS_HEADER},
+              {"-iprefix", IS_READ},
+              {"-isysroot", IS_READ | IS_TARGET},
+              {"--sysroot=", IS_READ | IS_TARGET},
+              {"--sysroot", IS_READ | IS_TARGET},
+              {"-B", IS_READ | IS_TARGET},
+              {"-target", IS_TARGET},
+              {"-o", IS_WRITTEN},
+              {"-MF", IS_WRITTEN},
+              {"-D", IS_MACRO},
+              {"-x", IS_LANGUAGE},
+              {"-MT", 0},
+              {"-MQ", 0},
+              {"-L", 0},
+              {"-Wl,", 0},
+              {"-mllvm", 0}};
 
-static void take_defined (compilation *to, const char *definition)
+static const char TARGET[] =
+    "-@(m*|nostd*|stdlib=*|?(-)specs=*|-target=*|-gcc-*=*|-config=*|f?(no-)integrated-as)";
+
+/* Headers are no sources if there are others, as in `--include a.h a.c`. */
+static const struct language {
+    const char *endings, *name;
+} LANGUAGES[] = {{"*.@(c|i)", "c"},
+                 {"*.@(cc|cp|cxx|cpp|c++|C|CPP|ii|cppm)", "c++"},
+                 {"*.@(s|S|sx)", "assembler-with-cpp"},
+                 {"*.m", "objective-c"},
+                 {"*.@(mm|M)", "objective-c++"},
+                 {"*.@([fF]?(90|95|03|08)|for|FOR)", "f95-cpp-input"},
+                 {"*.h", "c-header"},
+                 {"*.@(hh|hpp|hxx|H)", "c++-header"}};
+
+typedef struct reader {
+    compilation *to;
+    const char *directory;
+    bool is_plus;                 /* the driver takes C for C++ */
+    const struct valued *pending; /* whose value is the next word */
+    bool is_passed;               /* the next word is for a pass, and not for the driver */
+    char given[32];               /* by the last -x; "" = none */
+    int n_files;
+} reader;
+
+/* A file may include those beside it. */
+static void take_directory (reader *by, const char *path)
 {
-    const char *value = strchr (definition, '=');
-    size_t size = value ? strlen (++value) : 0;
-    if (size > 2 && (*value == '<' || (*value == '"' && fnmatch ("*.[hi]*\"", value, 0) == 0))) {
-        text_add (&to->included, value + 1, size - 2);
-        text_push (&to->included, "");
-    }
+    const char *slash = strrchr (path, '/');
+    text_add (&by->to->inputs, path, slash ? (size_t)(slash - path) + 1 : 0);
+    text_push (&by->to->inputs, ".");
 }
 
-/* Return how many words the option has; 0 = it is none of these. */
-static size_t take_valued (compilation *to, const char *const *words)
+static void take_source (reader *by, const char *path)
 {
-    const struct valued *option = VALUED, *end = VALUED + sizeof VALUED / sizeof *VALUED;
-    while (option < end && strncmp (*words, option->name, strlen (option->name)))
-        option++;
-    const char *joined = option < end ? *words + strlen (option->name) : "",
-               *value = *joined ? joined : words[1];
-    /* -I- and -include-pch are other options, and = stands for the root of a cross compiler */
-    if (option == end || !value || (option->kind != OTHER && strchr ("-=", *value)) ||
-        (option->kind == LANGUAGE && to->source))
-        return 0;
-    if (option->kind == FOLDER || option->kind == INCLUDED)
-        text_push (option->kind == FOLDER ? &to->folders : &to->included, value);
-    else if (option->kind == DEFINED)
-        take_defined (to, value);
-    else if (option->kind == OBJECT || option->kind == DEPENDENCIES)
-        pxi_format (option->kind == OBJECT ? to->object : to->dependencies, PATH_MAX, "%s", value);
-    else if (option->kind == LANGUAGE)
-        to->language = value;
-    return *joined ? 1 : 2;
-}
-
-/* ---- all words -------------------------------------------------------------------------------- */
-
-static void take_word (compilation *to, const char *word, bool *lists)
-{
-    if (!strcmp (word, "-MD") || !strcmp (word, "-MMD"))
-        *lists = true;
-    else if (*word != '-' && *word != '@' && !to->source)
-        to->source = word;
-    else if (!fits (HARMLESS, word) && (!fits (KNOWN, word) || fits (STAYING, word)))
-        to->obstacle = to->obstacle ? to->obstacle : word;
-    else if (word[1] == 'm' || !strncmp (word, "-nostd", 6) || !strncmp (word, "-stdlib", 7))
-        text_push (&to->target, word);
-}
-
-/* A driver whose name has ++ in it takes C for C++. */
-static const char *language_of (const char *compiler, const char *source)
-{
-    static const char *const plus[] = {".cc", ".cpp", ".cxx", ".c++", ".cp", ".C", ".CPP", NULL};
-    const char *ending = strrchr (source, '.'), *name = strrchr (compiler, '/');
-    if (ending && !strcmp (ending, ".c"))
-        return strstr (name ? name : compiler, "++") ? "c++" : "c";
-    return ending && pxi_names_find (plus, ending) >= 0 ? "c++" : "";
-}
-
-static void replace_ending (char to[PATH_MAX], const char *path, const char *ending)
-{
-    const char *dot = strrchr (path, '.');
-    size_t size = dot && !strchr (dot, '/') ? (size_t)(dot - path) : strlen (path);
-    pxi_format (to, PATH_MAX, "%.*s%s", (int)size, path, ending);
-}
-
-void compiler_read (compilation *read, const char *const *words)
-{
-    bool lists = false;
-    *read = (compilation){.source = NULL};
-    for (const char *const *at = words + 1; *at;) {
-        size_t n = take_valued (read, at);
-        if (!n)
-            take_word (read, *at, &lists);
-        at += n ? n : 1;
-    }
-    if (read->obstacle || !read->source) {
-        read->obstacle = read->obstacle ? read->obstacle : "no source";
+    compilation *to = by->to;
+    const char *language = by->given;
+    for (size_t i = 0; !*language && i < sizeof LANGUAGES / sizeof *LANGUAGES; i++)
+        language = matches (path, LANGUAGES[i].endings) ? LANGUAGES[i].name : "";
+    if (by->is_plus && !*by->given && matches (language, "c?(-header)"))
+        language = language[1] ? "c++-header" : "c++";
+    if (*language)
+        take_directory (by, path);
+    if (!*language || (*to->language && strstr (language, "-header")))
         return;
+    if (!*to->language || strstr (to->language, "-header")) {
+        pxi_format (to->source, sizeof to->source, "%s", path);
+        pxi_format (to->language, sizeof to->language, "%s", language);
+    } else if (strcmp (to->language, language)) {
+        to->obstacle = "its sources are in several languages";
     }
-    const char *name = strrchr (read->source, '/');
-    read->language = read->language ? read->language : language_of (words[0], read->source);
-    if (strcmp (read->language, "c") && strcmp (read->language, "c++"))
-        read->obstacle = "only sources in C and C++ travel";
-    if (!read->object[0])
-        replace_ending (read->object, name ? name + 1 : read->source, ".o");
-    if (lists && !read->dependencies[0])
-        replace_ending (read->dependencies, read->object, ".d");
-    if (read->folders.failed || read->included.failed || read->target.failed)
+}
+
+/* Most paths in macros are for the compiled program, so only a header is exported. */
+static void take_value (reader *by, unsigned kind, const char *value)
+{
+    if (kind & IS_READ)
+        text_push (&by->to->inputs, value);
+    if (kind & IS_WRITTEN)
+        text_push (&by->to->named, value);
+    if (kind & IS_HEADER)
+        take_directory (by, value);
+    if ((kind & IS_MACRO) && matches (value, "*=[\"<]*/*.@(h|hh|hpp|hxx|inc|def)[\">]")) {
+        value = strchr (value, '=') + 2;
+        text_add (&by->to->inputs, value, strlen (value) - 1);
+        text_push (&by->to->inputs, "");
+    }
+    if (kind & IS_LANGUAGE)
+        pxi_format (by->given, sizeof by->given, "%s", strcmp (value, "none") ? value : "");
+}
+
+/* Return true if the option has to be given when the compiler is asked about itself. */
+static bool take_option (reader *by, const char *word)
+{
+    for (size_t i = 0; i < sizeof VALUED / sizeof *VALUED; i++) {
+        size_t size = strlen (VALUED[i].name);
+        if (strncmp (word, VALUED[i].name, size))
+            continue;
+        if (word[size])
+            take_value (by, VALUED[i].kind, word + size);
+        else
+            by->pending = &VALUED[i];
+        return VALUED[i].kind & IS_TARGET;
+    }
+    const char *value = strchr (word, '=');
+    if (value && strchr (value, '/') && !strchr (value + 1, '='))
+        take_value (by, IS_READ | IS_WRITTEN, value + 1);
+    return matches (word, TARGET);
+}
+
+/* ---- words ------------------------------------------------------------------------------------ */
+
+static void take_word (reader *by, const char *word, bool is_passed);
+
+/* Blanks separate the words of a response file, except in quotes or after a backslash. */
+static void take_responses (reader *by, char *at, bool is_passed)
+{
+    while (*at) {
+        char *word = at, *end = at, quote = '\0';
+        for (; *at && (quote || !isspace ((unsigned char)*at)); at++) {
+            if (*at == '\\' && at[1])
+                *end++ = *++at;
+            else if (quote ? *at == quote : *at == '"' || *at == '\'')
+                quote = quote ? '\0' : *at;
+            else
+                *end++ = *at;
+        }
+        at += *at != '\0';
+        *end = '\0';
+        if (*word)
+            take_word (by, word, is_passed);
+    }
+}
+
+static void take_response_file (reader *by, const char *name, bool is_passed)
+{
+    char path[2 * PATH_MAX], *bytes = NULL;
+    struct stat status;
+    pxi_format (path, sizeof path, "%s/%s", *name == '/' ? "" : by->directory, name);
+    text_push (&by->to->inputs, name);
+    bool is_file = by->n_files++ < RESPONSE_FILES_MAX && stat (path, &status) == 0 &&
+                   S_ISREG (status.st_mode) && status.st_size <= RESPONSE_BYTES_MAX;
+    int fd = is_file ? open (path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
+    if (fd >= 0 && (bytes = calloc (1, (size_t)status.st_size + 1)) &&
+        pxi_file_read (fd, bytes, (size_t)status.st_size) >= 0)
+        take_responses (by, bytes, is_passed);
+    else
+        by->to->obstacle = "its response file cannot be read";
+    pxi_descriptor_close (fd);
+    free (bytes);
+}
+
+static void take_list (reader *by, const char *list)
+{
+    char *copy = strdup (list);
+    by->to->inputs.failed |= !copy;
+    for (char *rest = copy, *part; (part = strsep (&rest, ","));)
+        take_word (by, part, true);
+    free (copy);
+    by->pending = NULL;
+}
+
+static void take_word (reader *by, const char *word, bool is_passed)
+{
+    const struct valued *pending = by->pending;
+    bool is_target = false;
+    is_passed |= by->is_passed;
+    by->is_passed = matches (word, "-X@(clang|preprocessor|assembler)");
+    if (by->is_passed || !*word)
+        return;
+    if (names_descriptor (word))
+        by->to->obstacle = "it uses standard input, or another descriptor";
+    if (*word == '@') {
+        take_response_file (by, word + 1, is_passed);
+    } else if (pending) {
+        by->pending = NULL;
+        take_value (by, pending->kind, word);
+        is_target = pending->kind & IS_TARGET;
+    } else if (matches (word, "-W[pa],*")) {
+        take_list (by, word + strlen ("-Wp,"));
+    } else if (is_passed && matches (word, "-M?(M)D")) { /* only the preprocessor's takes a file */
+        take_option (by, "-MF");
+    } else if (*word == '-') {
+        is_target = take_option (by, word);
+    } else {
+        take_value (by, IS_READ | IS_WRITTEN, word);
+        if (!is_passed)
+            take_source (by, word);
+    }
+    if (is_target && !is_passed) {
+        text_push (&by->to->target, word);
+        by->to->is_native |= compiler_is_native (word);
+    }
+}
+
+void compiler_read (compilation *read, const char *const *words, const char *directory)
+{
+    const char *name = strrchr (words[0], '/');
+    *read = (compilation){.obstacle = NULL};
+    reader by = {read, directory, .is_plus = strstr (name ? name : words[0], "++") != NULL};
+    text_push (&read->named, words[0]);
+    while (*++words)
+        take_word (&by, *words, false);
+    char *header = strstr (read->language, "-header");
+    if (header)
+        *header = '\0';
+    if (!*read->language && !read->obstacle)
+        read->obstacle = "the language of its source is unknown";
+    if (read->inputs.failed || read->named.failed || read->target.failed)
         read->obstacle = "out of memory";
 }
 
 void compiler_free (compilation *of)
 {
-    free (of->folders.bytes);
-    free (of->included.bytes);
+    free (of->inputs.bytes);
+    free (of->named.bytes);
     free (of->target.bytes);
 }

@@ -1,5 +1,5 @@
-/* The command line of gcc or clang. A compilation may leave this host only if all its options are known to read nothing
- * but the source and its headers, and to write nothing but the object and the list of dependencies. */
+/* The command line of gcc or clang. It decides what is exported to a remote compiler, and which compiler passes are
+ * compared. The virtual root observes what the compiler really uses, so an unknown option needs no entry here. */
 #ifndef PXI_COMMANDS_CC_COMPILER_H
 #define PXI_COMMANDS_CC_COMPILER_H
 
@@ -10,20 +10,22 @@
 
 /* Texts have strings, each with a NUL byte. */
 typedef struct compilation {
-    const char *source, *language;
-    char object[PATH_MAX], dependencies[PATH_MAX]; /* "" = none are written */
-    text folders;                                  /* of -I and the like */
-    text included;        /* by -include and -imacros, or perhaps by a macro of -D */
-    text target;          /* options that change the compiler's own folders or options */
-    const char *obstacle; /* the word, or the reason, for which it stays here; NULL = none */
+    char source[PATH_MAX]; /* the first one, for messages */
+    char language[32];     /* as for -x; that of a source if it is a header */
+    text inputs;    /* paths that it may read: sources, headers, their directories, plugins */
+    text named;     /* the compiler, and paths that it may also write */
+    text target;    /* options that change the compiler's own programs, directories or options */
+    bool is_native; /* -march=native or the like is among them */
+    const char *obstacle; /* why it must run locally; NULL = it need not */
 } compilation;
 
 /* Return true if a program has the name of gcc or clang. */
 bool compiler_is_named (const char *program);
-/* Return true if the command makes objects. All others run at once: linkers, and questions to the compiler. */
+/* Return true if the command makes objects from files. All others run at once: linkers, questions to the compiler, and
+ * readers of standard input or of other descriptors. */
 bool compiler_compiles (const char *const *words);
-/* The compilation has pointers to the words. */
-void compiler_read (compilation *read, const char *const *words);
+/* Read a command that starts in `directory`, with its response files. */
+void compiler_read (compilation *read, const char *const *words, const char *directory);
 void compiler_free (compilation *of);
 /* Return true for -march=native and the like. */
 bool compiler_is_native (const char *word);

@@ -10,9 +10,11 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/list.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/cc/request.h"
 #include "commands/protocol/causes.h"
+#include "commands/protocol/outputs.h"
 #include "core/limits.h"
 #include "wire/text.h"
 
@@ -20,7 +22,13 @@
 #define LOOK_NS (100 * PXI_MS)   /* between two looks at the hosts */
 #define IDLE_NS (50 * PXI_MS) /* a slot waits so long for the next call, before it takes one back */
 #define ALONE_NS PXI_SECOND   /* until people hear that no other host is there */
-enum { CLIENTS_MAX = 4096 /* further ones wait at the socket */, POLL_MS = 10, MEAN_WEIGHT = 8 };
+#define LATE_NS PXI_SECOND /* beyond twice the longest call here, until a compiler is taken back */
+enum {
+    CLIENTS_MAX = 4096, /* further ones wait at the socket */
+    POLL_MS = 10,
+    STARTS_MAX = 3,               /* of one call on other hosts */
+    TOLD_OBSTACLE = ABORT_CAUSES, /* among the causes that were reported */
+};
 
 typedef struct client {
     pxi_list in_all;
@@ -32,6 +40,8 @@ typedef struct client {
     uint64_t here_ns; /* when it got a slot of this host; 0 = it has none */
     px_job *job;      /* NULL = none */
     uint64_t away_ns; /* when the job began; 0 = its result is not wanted */
+    request sent;
+    uint32_t n_starts;
     char failed_at[PX_NAME_SIZE_MAX + 1], failure[LIMITS_WHY_SIZE];
 } client;
 
@@ -40,11 +50,11 @@ typedef struct dispatcher {
     request_maker maker;
     pxi_list clients;
     size_t n_clients;
-    uint64_t mean_ns;  /* time of a call here */
-    uint64_t full_ns;  /* when all slots of this host were last taken */
-    uint64_t alone_ns; /* from when on a call that waits is news; 0 = never */
-    bool has_told_stay;
-    text lines; /* for people, each with a NUL byte, until a client is there */
+    uint64_t longest_ns; /* time of a call here */
+    uint64_t full_ns;    /* when all slots of this host were last taken */
+    uint64_t alone_ns;   /* from when on a call that waits is news; 0 = never */
+    uint32_t told;       /* a bit for each cause for which a call has stayed here */
+    text lines;          /* for people, each with a NUL byte, until a client is there */
 } dispatcher;
 
 #define EACH_CLIENT(at, in) PXI_LIST_EACH_OF_SAFE (client, at, in_all, &(in)->clients)
@@ -76,10 +86,20 @@ static void answer (const client *to, call_kind kind, const void *bytes, size_t 
         shutdown (to->fd, SHUT_RDWR);
 }
 
-static void run_here (client *call, call_kind kind)
+static void run_here (client *call)
 {
     call->here_ns = px_now_ns ();
-    answer (call, kind, NULL, 0);
+    answer (call, CALL_HERE, NULL, 0);
+}
+
+static void tell_stay (dispatcher *by, const client *call, unsigned cause, const char *why)
+{
+    if (by->told >> cause & 1)
+        return;
+    by->told |= 1U << cause;
+    text_put (&by->lines, call->sent.subject);
+    text_put (&by->lines, " stays on this host: ");
+    text_push (&by->lines, why);
 }
 
 static void leave_out (dispatcher *by, const char *host, const char *why)
@@ -91,30 +111,38 @@ static void leave_out (dispatcher *by, const char *host, const char *why)
 
 /* ---- other hosts ------------------------------------------------------------------------------ */
 
-static void cancel (client *call)
+/* From here on, no result of another host counts. */
+static void give_up (dispatcher *by, client *call)
+{
+    request_end (&by->maker, &call->sent);
+    call->away_ns = 0;
+}
+
+static void cancel (dispatcher *by, client *call)
 {
     if (call->away_ns)
         px_job_cancel (call->job);
-    call->away_ns = 0;
+    give_up (by, call);
 }
 
 static void send_away (dispatcher *by, client *call)
 {
-    char why[PX_WHY_SIZE];
-    text input = {0};
+    char why[PX_WHY_SIZE] = "";
+    const text *input = &call->sent.bytes;
     px_job_options options = PX_JOB_OPTIONS_INIT;
     options.need = by->hosts->need;
     options.why = why;
+    options.question_context = by->maker.desk;
     call->stays = true; /* it leaves once */
-    if (request_make (&by->maker, &call->asked, &call->request, &input, why) &&
-        px_job_submit (by->hosts->peer, COMMAND_CALL_TASK, input.bytes, input.size, &options,
-                       &call->job) == PX_OK) {
+    call->n_starts++;
+    const char *obstacle = request_make (&by->maker, &call->asked, &call->request, &call->sent);
+    if (!obstacle && px_job_submit (by->hosts->peer, COMMAND_CALL_TASK, input->bytes, input->size,
+                                    &options, &call->job) == PX_OK)
         call->away_ns = px_now_ns ();
-    } else if (*why && !by->has_told_stay) {
-        text_push (&by->lines, why);
-        by->has_told_stay = true;
-    }
-    free (input.bytes);
+    else if (obstacle || *why)
+        tell_stay (by, call, TOLD_OBSTACLE, obstacle ? obstacle : why);
+    if (!call->away_ns)
+        give_up (by, call);
 }
 
 static void take_bystanders (dispatcher *by, px_job *job)
@@ -131,12 +159,46 @@ static void take_bystanders (dispatcher *by, px_job *job)
 /* Return the result of a job, if it is whole. */
 static const command_result *result_of (const px_outcome *outcome)
 {
-    const command_result *result =
-        outcome->code == PX_OK && outcome->bytes_size >= sizeof *result ? outcome->bytes : NULL;
-    return result && command_result_size (result) == outcome->bytes_size && !result->err &&
-                   !(result->flags & (RESULT_LARGE_OUTPUT | RESULT_LARGE_ERRORS))
-               ? result
+    command_result head;
+    const char *at = outcome->bytes;
+    return outcome->code == PX_OK && at && outputs_next (at, at + outcome->bytes_size, &head) &&
+                   !head.err &&
+                   !(head.flags & (RESULT_LARGE_OUTPUT | RESULT_LARGE_ERRORS | RESULT_LARGE_FILES |
+                                   RESULT_IS_RECEIPT))
+               ? outcome->bytes
                : NULL;
+}
+
+/* Return true if the files of a result are on this host now. The log of an abort changes nothing. */
+static bool commit (dispatcher *by, const client *call, const void *log, size_t size)
+{
+    desk_verdict verdict;
+    desk_commit (by->maker.desk, call->sent.serial, log, size, false, NULL, &verdict);
+    if (verdict.answer == COMMIT_ABORT)
+        tell_stay (by, call, pxi_min (verdict.cause, ABORT_CAUSES), verdict.why);
+    return verdict.answer == COMMIT_DONE;
+}
+
+static void take_result (dispatcher *by, client *call, const command_result *result)
+{
+    char host[sizeof call->failed_at];
+    size_t size = sizeof *result + result->output_size + result->error_size;
+    const char *log = (const char *)result + size;
+    bool has_log = call->sent.serial != 0, is_aborted = result->flags & RESULT_IS_ABORTED;
+    pxi_format (host, sizeof host, "%.*s", PX_NAME_SIZE_MAX, result->peer);
+    if (has_log && request_has_escaped (&by->maker, &call->sent, log, result->files_size)) {
+        call->stays = call->n_starts >= STARTS_MAX;
+        if (call->stays)
+            tell_stay (by, call, TOLD_OBSTACLE, "its headers are links to files of the system");
+    } else if (result->fault ||
+               (!is_aborted && command_status (result->exit_code, result->signal))) {
+        strcpy (call->failed_at, host);
+        causes_last_words (result, call->failure);
+    } else if ((!has_log || commit (by, call, log, result->files_size)) && !is_aborted) {
+        hosts_count (by->hosts, host, true);
+        answer (call, CALL_RESULT, result, size);
+        call->is_over = true;
+    }
 }
 
 static void take_job (dispatcher *by, client *call, const px_outcome *outcome)
@@ -144,17 +206,8 @@ static void take_job (dispatcher *by, client *call, const px_outcome *outcome)
     const command_result *result = call->away_ns ? result_of (outcome) : NULL;
     take_bystanders (by, call->job);
     if (result)
-        pxi_format (call->failed_at, sizeof call->failed_at, "%.*s", PX_NAME_SIZE_MAX,
-                    result->peer);
-    if (result && !command_status (result->exit_code, result->signal) && !result->fault) {
-        hosts_count (by->hosts, call->failed_at, true);
-        answer (call, CALL_RESULT, result, outcome->bytes_size);
-        call->is_over = true;
-        *call->failed_at = '\0';
-    } else if (result) {
-        causes_last_words (result, call->failure);
-    }
-    call->away_ns = 0;
+        take_result (by, call, result);
+    give_up (by, call);
     px_job_free (&call->job);
 }
 
@@ -163,9 +216,7 @@ static void take_job (dispatcher *by, client *call, const px_outcome *outcome)
 static void take_end (dispatcher *by, client *call, uint32_t status)
 {
     char why[PX_WHY_SIZE];
-    uint64_t took_ns = px_now_ns () - call->here_ns;
-    by->mean_ns =
-        by->mean_ns ? by->mean_ns + took_ns / MEAN_WEIGHT - by->mean_ns / MEAN_WEIGHT : took_ns;
+    by->longest_ns = pxi_max (by->longest_ns, px_now_ns () - call->here_ns);
     pxi_format (why, sizeof why, "commands fail there, and not here: %s", call->failure);
     if (!status && call->failed_at[0] && hosts_count (by->hosts, call->failed_at, false))
         leave_out (by, call->failed_at, why);
@@ -184,7 +235,7 @@ static void hear (dispatcher *by, client *call)
     if (is_there && call->here_ns && packet.kind == CALL_ENDED)
         take_end (by, call, packet.status);
     free (file.bytes);
-    cancel (call);
+    cancel (by, call);
     call->fd = pxi_descriptor_close (call->fd);
     call->is_over = true;
     call->here_ns = 0;
@@ -219,22 +270,21 @@ static bool waits (const client *call)
     return call->request.size && !call->is_over && !call->here_ns && !call->away_ns;
 }
 
-/* Two commands in a shared directory would write the same files, so only compilers race. */
+/* A command in a shared directory may have written files, so only a compiler is taken back once it has started. Its
+ * work is lost then, and some sources take much longer than others: so it has to be very late. */
 static bool take_back (dispatcher *by, client *call)
 {
     px_job_progress progress = {.size = sizeof progress};
     uint64_t age_ns = px_now_ns () - call->away_ns;
-    if (!call->away_ns || call->here_ns || age_ns < IDLE_NS ||
-        px_job_progress_read (call->job, &progress) != PX_OK)
+    if (!call->away_ns || age_ns < IDLE_NS ||
+        px_job_progress_read (call->job, &progress) != PX_OK || progress.subtasks_done)
         return false;
-    if (call->asked.kind == CALL_COMPILE &&
-        (!progress.attempts_away || age_ns > by->mean_ns + by->mean_ns / 2)) {
-        run_here (call, CALL_RACE);
-    } else if (!progress.attempts_away && !progress.subtasks_done) {
-        cancel (call);
-        run_here (call, CALL_HERE);
-    }
-    return call->here_ns != 0;
+    if (progress.attempts_away &&
+        (call->asked.kind != CALL_COMPILE || age_ns < 2 * by->longest_ns + LATE_NS))
+        return false;
+    cancel (by, call);
+    run_here (call);
+    return true;
 }
 
 static void tell_alone (dispatcher *by)
@@ -256,7 +306,7 @@ static void decide (dispatcher *by)
     for (int all = 0; all < 2; all++) {
         EACH_CLIENT (at, by) {
             if (waits (at) && (at->stays || all) && n_here < slots) {
-                run_here (at, CALL_HERE);
+                run_here (at);
                 n_here++;
             }
         }
@@ -308,23 +358,31 @@ static void wait_for_news (dispatcher *by, int listener)
         accept_one (by, listener);
 }
 
-void dispatcher_run (int listener, hosts *with, bool is_alone)
+void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_alone)
 {
-    dispatcher own = {.hosts = with, .alone_ns = is_alone ? 0 : px_deadline_ns (ALONE_NS)};
+    const desk_plan plan = {.peer = with->peer};
+    dispatcher own = {.hosts = with,
+                      .maker = {.desk = desk_open (&plan), .secrets = secrets},
+                      .alone_ns = is_alone ? 0 : px_deadline_ns (ALONE_NS)};
     pxi_list_init (&own.clients);
-    for (uint64_t end_ns = px_deadline_ns (END_NS), look_ns = 0; px_now_ns () < end_ns;) {
+    if (!own.maker.desk)
+        dispatcher_refuse (listener, strerror (errno));
+    for (uint64_t end_ns = px_deadline_ns (END_NS), look_ns = 0;
+         own.maker.desk && px_now_ns () < end_ns;) {
         wait_for_news (&own, listener);
         if (own.n_clients && px_now_ns () >= look_ns) {
             hosts_look (with);
             look_ns = px_deadline_ns (LOOK_NS);
         }
+        desk_tick (own.maker.desk, 0);
         decide (&own);
         tell (&own);
         end_ns = own.n_clients ? px_deadline_ns (END_NS) : end_ns;
     }
     close (listener);
+    desk_close (&own.maker.desk);
+    request_maker_free (&own.maker);
     px_peer_close (&with->peer, 0);
-    toolchain_free_all (&own.maker.toolchains);
     free (own.lines.bytes);
 }
 

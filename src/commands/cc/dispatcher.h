@@ -1,16 +1,17 @@
 /* Where each call runs (call.h). Calls wait in the order of their arrival. A slot of this host comes first. No more
  * calls leave than other hosts have slots, so the rest can still go wherever a slot becomes free.
  *
- * Only a success counts from another host: any other end has the command run here. If a slot here is idle, it takes
- * back a call that no host has started, or races a compiler that is late. So a slow cluster delays no build for
- * long. */
+ * Only a success counts from another host, once its files are committed: after a failure, a conflict or an abort, the
+ * command runs here. If a slot here is idle, it takes back a call that no host has started, or a compiler that is late.
+ * So a slow cluster delays no build for long. */
 #ifndef PXI_COMMANDS_CC_DISPATCHER_H
 #define PXI_COMMANDS_CC_DISPATCHER_H
 
 #include "commands/cc/hosts.h"
 
-/* Serve the clients of a listening socket, until none has come for a while. The peer of the hosts is closed then. */
-void dispatcher_run (int listener, hosts *with, bool is_alone);
+/* Serve the clients of a listening socket, until none has come for a while. The peer of the hosts is closed then.
+ * `secrets` are as in exports_plan. */
+void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_alone);
 /* Tell all clients that wait there why nothing can run. */
 void dispatcher_refuse (int listener, const char *why);
 

@@ -1,5 +1,6 @@
 #include "commands/cc/toolchain.h"
 
+#include <fnmatch.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,8 +9,6 @@
 #include "base/child.h"
 #include "base/descriptor.h"
 #include "base/file.h"
-#include "commands/protocol/records.h"
-#include "commands/protocol/variables.h"
 
 enum { WORDS_MAX = 256, ANSWER_MS = 10000, SAID_MAX = 1 << 16 };
 
@@ -58,18 +57,17 @@ static void read_command (toolchain *to, char *line)
         to->programs[n] = line;
 }
 
-/* Commands and folders are the lines that begin with a blank. */
+/* Commands and folders are the lines that begin with a blank. Plain assembly has no folders. */
 static bool read_said (toolchain *to)
 {
     static const char missing[] = "ignoring nonexistent directory \"";
-    bool lists = false, has_listed = false;
+    bool lists = false;
     for (char *rest = to->said.bytes, *line; (line = strsep (&rest, "\n"));) {
         if (!strncmp (line, missing, strlen (missing))) {
             text_add (&to->folders, line + strlen (missing),
                       strcspn (line + strlen (missing), "\""));
             text_push (&to->folders, "");
         } else if (*line != ' ') {
-            has_listed |= !strcmp (line, "End of search list.");
             lists = strstr (line, "search starts here:") != NULL;
         } else if (lists) {
             text_push (&to->folders, line + 1);
@@ -77,7 +75,7 @@ static bool read_said (toolchain *to)
             read_command (to, line + 1);
         }
     }
-    return has_listed && to->programs[1] && !to->folders.failed;
+    return to->programs[1] && !to->folders.failed;
 }
 
 const toolchain *toolchain_find (toolchain **known, const program_search *in, const char *compiler,
@@ -93,7 +91,14 @@ const toolchain *toolchain_find (toolchain **known, const program_search *in, co
     text_push (&key, of->language);
     const file_state state = file_state_of (&status);
     text_add (&key, (const char *)&state, sizeof state);
-    text_add (&key, of->target.size ? of->target.bytes : "", of->target.size);
+    for (char *const *variable = in->environment; *variable; variable++)
+        text_push (&key, *variable);
+    for (size_t at = 0; at < of->target.size; at += strlen (of->target.bytes + at) + 1) {
+        const char *word = of->target.bytes + at;
+        text_push (&key, word);
+        /* Other options may have relative paths. */
+        text_push (&key, fnmatch ("-@(m|nostd|stdlib)*", word, FNM_EXTMATCH) ? in->folder : "");
+    }
     toolchain *found = key.failed ? NULL : *known;
     while (found && (found->key.size != key.size || memcmp (found->key.bytes, key.bytes, key.size)))
         found = found->next;
@@ -103,6 +108,7 @@ const toolchain *toolchain_find (toolchain **known, const program_search *in, co
         ask (in, path, compiler, of, &found->said);
         if (!read_said (found))
             found->programs[0] = NULL;
+        found->earlier = recall_open (in->folder, (const char *[]){compiler, of->language, NULL});
     } else {
         free (key.bytes);
     }
@@ -113,6 +119,7 @@ void toolchain_free_all (toolchain **known)
 {
     for (toolchain *freed; (freed = *known);) {
         *known = freed->next;
+        recall_close (&freed->earlier);
         free (freed->folders.bytes);
         free (freed->key.bytes);
         free (freed->said.bytes);

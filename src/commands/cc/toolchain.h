@@ -4,6 +4,7 @@
 #define PXI_COMMANDS_CC_TOOLCHAIN_H
 
 #include "commands/cc/compiler.h"
+#include "commands/files/recall.h"
 #include "commands/protocol/programs.h"
 
 enum { TOOLCHAIN_PROGRAMS_MAX = 4 };
@@ -12,6 +13,7 @@ typedef struct toolchain {
     const char *programs[TOOLCHAIN_PROGRAMS_MAX + 1]; /* as the driver, cc1 and as; NULL last */
     text folders;       /* each with a NUL byte, also those that are missing here */
     const char *native; /* options of cc1 that stand for this processor; NULL = none are known */
+    recall *earlier;    /* the files that it has read on other hosts; NULL = unknown */
     /* toolchain.c's own: */
     text key, said;
     struct toolchain *next;

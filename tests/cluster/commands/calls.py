@@ -1,6 +1,6 @@
 """make -j on all hosts: peer-cc, and peer-run with one command in a shared directory.
 
-    commands_calls.py BUILD_DIRECTORY      writes TAP; skipped where namespaces are not permitted"""
+    commands_calls.py BUILD_DIRECTORY      writes TAP; skipped without namespaces or FUSE"""
 
 import contextlib
 import os
@@ -30,13 +30,44 @@ SOURCES = {
     'src/bad.c': 'int main (void) { return x; }\n',
     'src/pasted.c': '#define TEXT(x) #x\n#include TEXT(asked.h)\nint pasted;\n',
     'src/binary.c': '__asm__ (".incbin \\"src/own.h\\"");\n',
+    'src/plain.S': '#include "own.h"\n.long OWN\n',
+    'src/settings.c': '#if __has_include(SETTINGS)\n#include SETTINGS\n#else\n#define LIMIT 1\n#endif\n'
+                      'int limit = LIMIT;\n',
+    'src/board.def': '#define LIMIT 500\n',
+    'src/words': '-g -march=native "-DSETTINGS=\\"board.def\\""\nsrc/settings.c',
+    'src/run.c': 'int main (int n, char **words) { return n > 1 ? **words : 0; }\n',
+    'src/common.h': '#include <stdio.h>\n#define LIMIT 3\n',
+    '../.hidden/packaged.h': '#define LIMIT 4\n',
+    '../checkout/.git/HEAD': '',
+    '../checkout/lib/outside.c': '#include "../top.h"\nint limit = LIMIT;\n',
+    '../checkout/top.h': '#define LIMIT 5\n',
+    '../private/limit.h': '#define LIMIT 6\n',
+    '../objects/.keep': '',
 }
 MAIN = '-Iinc', '-c', 'src/main.c', '-o', 'out/main.o'
+# The system of each host has its own versions of these.
+SYSTEM = 'mkdir /usr/local/share/lib && cd /usr/local/share && echo "#define LIMIT {}" | tee lib/own.h > linked.h'
+
+
+def with_settings(name, *options):
+    return 'gcc', f'-DSETTINGS={name}', *options, '-c', 'src/settings.c'
+
+
 SAME = [('gcc', '-g', '-O2', '-Wall', '-MD', '-MP', *MAIN),
         ('gcc', '-g3', '-DBRACES={}', '-MMD', '-MF', 'out/deps', '-MT', 'a b', '-ffile-prefix-map=/tmp=/x', *MAIN),
         ('gcc', '-g', '-include', 'src/own.h', '-Wp,-MD,out/.main.d', '-isystem', 'inc', '-c', 'src/main.c'),
         ('g++', '-g', '-O1', '-c', 'src/plus.cpp'),
-        *([('gcc', '-g', '-O2', '-march=native', *MAIN)] if os.uname().machine == 'x86_64' else []),
+        ('gcc', '-Wp,-MMD,../objects/.main.d,-MT,main.o', *MAIN[:-1], '../objects/main.o'),
+        ('gcc', '-g', '-gsplit-dwarf', '-fstack-usage', *MAIN),
+        *[('gcc', '-c', f'src/{name}') for name in ('pasted.c', 'binary.c', 'plain.S')],
+        ('gcc', '-g', '-c', '../checkout/lib/outside.c'),
+        with_settings('"board.def"'),
+        with_settings('<packaged.h>', '-isystem../.hidden'),
+        with_settings('<own.h>', '-I/usr/local/share/lib'),
+        with_settings('<only.h>', '-I/usr/local/share/only'),
+        with_settings('<system.h>', '-Iinc'),
+        *([('gcc', '-g', '-O2', '-march=native', *MAIN), ('gcc', '-c', '@src/words')]
+          if os.uname().machine == 'x86_64' else []),
         *([('clang', '-g', '-Wall', '-MD', *MAIN)] if shutil.which('clang') else [])]
 
 
@@ -47,6 +78,7 @@ class Site:
         self.scratch, self.key, self.work = scratch, scratch / 'key', scratch / 'home/a project'
         self.here, self.there, self.peer = lan.host(), lan.host(), None
         self.user = harness.user_at(self.here, scratch / 'home')
+        harness.run('sh', '-c', f'mount -t tmpfs none /usr/local/share && {SYSTEM.format(7)}', check=True)
         self.user['env'].update(PATH='/usr/bin:/bin')
         harness.run(BUILD / 'tools/peerd', '--new-key', self.key)
         for name, text in SOURCES.items():
@@ -55,11 +87,13 @@ class Site:
         for name in 'inc', 'out':
             (self.work / name).mkdir()
         (self.work / 'inc/linked').symlink_to(self.work / 'elsewhere')
+        (self.work / 'inc/system.h').symlink_to('/usr/local/share/linked.h')
 
     @contextlib.contextmanager
     def worker(self, name, *options, script=':', enter=(), shares=False):
-        own = 'mount -t tmpfs none /usr/local/include && : > /usr/local/include/absent.h'
-        host = Masked(self.there, *([] if shares else [self.scratch / 'home']), script=f'{own} && {script}')
+        own = f': > /usr/local/include/absent.h && {SYSTEM.format(8)} && mkdir only && cp linked.h only/only.h'
+        hidden = '/usr/local/include', '/usr/local/share', *([] if shares else [self.scratch / 'home'])
+        host = Masked(self.there, *hidden, script=f'{own} && {script}')
         host.enter += enter
         with Peerd(BUILD, self.scratch, name, '--key', self.key, '--listen', f'tcp://{host.address}:*', *options,
                    host=host, modules=(), cwd='/', env={**harness.without_programs(self.scratch), 'FAR': name,
@@ -88,14 +122,30 @@ class Site:
     def end(self, process):
         """Return exit code, outputs, and the files that were made, which are removed."""
         outputs = process.communicate(timeout=harness.TIMEOUT_S)
-        made = {path.name: path.read_bytes() for path in [*self.work.glob('out/*'), *self.work.glob('*.o')]}
-        for path in [*self.work.glob('out/*'), *self.work.glob('*.o')]:
+        paths = [*self.work.glob('out/*'), *self.work.glob('*.o'), *self.work.parent.glob('objects/*main*')]
+        made = {path.name: path.read_bytes() for path in paths}
+        for path in paths:
             path.unlink()
         return process.returncode, *outputs, made
 
     def compare(self, *words):
         here, there = self.end(self.start(*words)), self.end(self.call(*words))
         return here == there, f'{str(here)[:600]}\n{str(there)[:600]}'
+
+
+def prepared(site):
+    """Compilations that use the files of earlier ones, or variables."""
+    made = site.end(site.call('gcc', '-c', 'src/common.h'))
+    (site.work / 'src/common.h').write_text('#error not precompiled\n')
+    used = site.compare(*with_settings('<none.h>', '-include', 'src/common.h', '-w'))
+    yield (not made[0] and used[0] and used[1].startswith('(0'), (made, used)), 'a precompiled header'
+    train = 'gcc -O2 -fprofile-generate -c src/run.c && gcc -fprofile-generate run.o && ./a.out && rm run.o'
+    harness.run('sh', '-c', train, cwd=site.work, check=True)
+    yield site.compare('gcc', '-O2', '-fprofile-use', '-Werror=missing-profile', '-c', 'src/run.c'), 'profile data'
+    site.user['env'].update(CPATH='../private:/usr/local/share/lib', DEPENDENCIES_OUTPUT='out/deps')
+    for name in '<limit.h>', '<own.h>':
+        yield site.compare(*with_settings(name)), f'{name} by CPATH'
+    del site.user['env']['CPATH'], site.user['env']['DEPENDENCIES_OUTPUT']
 
 
 def elsewhere(site):
@@ -106,6 +156,7 @@ def elsewhere(site):
         yield site.compare(*SAME[0]), 'after a header has changed'
         (site.work / 'src/stdio.h').write_text('int printf (const char *, ...);\n')
         yield site.compare('gcc', '-Isrc', *SAME[0][1:]), 'or hides another one'
+        yield from prepared(site)
         for words in '--version', '-E -Iinc src/main.c', '-Iinc src/main.c -o out/a':
             yield site.compare('gcc', *words.split()), f'needs no slot: gcc {words}'
 
@@ -127,15 +178,17 @@ def in_front(site):
 
 def here(site):
     """Calls that cannot leave, or fail elsewhere, end only when the slot is free."""
-    for words, says in ((('-c', 'src/bad.c'), ''), (('-c', 'src/pasted.c'), ''),
-                        (('-fstack-usage', *MAIN), 'peer-cc: out/main.o stays on this host: -fstack-usage\n'),
-                        (('-c', 'src/binary.c'), 'peer-cc: binary.o stays on this host: its assembler reads '
-                                                 'further files\n')):
+    (site.work / 'src/private.c').write_text('#include "../../private/limit.h"\n')
+    for words, says in ((('-c', 'src/bad.c'), ''),
+                        (('-c', 'src/private.c'), 'peer-cc: src/private.c stays on this host: it uses '
+                                                  '~/private/limit.h, which is not exported\n'),
+                        (('-c', 'src/run.c', 'src/plus.cpp'), 'peer-cc: src/run.c stays on this host: its sources are '
+                                                              'in several languages\n')):
         wanted = site.end(site.start('gcc', *words))
         with site.worker('far'), site.busy() as free:
             process = site.call('gcc', *words)
             wait_until_asked(process)
-            behind = site.call('gcc', '-c', 'src/plus.cpp', '-o', 'behind')  # it leaves after the first call
+            behind = site.call('gcc', '-c', 'src/run.c', '-o', 'behind')  # it leaves after the first call
             said = behind.communicate(timeout=harness.TIMEOUT_S)[1]
             has_waited = process.poll() is None
             said += free()
@@ -216,7 +269,7 @@ def all_cases(site):
     yield from here(site)
     assembler = pathlib.Path(shutil.which('as', path='/usr/bin')).resolve()
     yield unfit(site, 'other', 'this version of as', script=f'mount --bind /bin/true {assembler}'), 'another as'
-    yield unfit(site, 'closed', 'a mount namespace', '--confine'), 'a host without namespaces'
+    yield unfit(site, 'closed', 'a virtual root: allow user namespaces', '--confine'), 'a host without one'
     yield from frozen(site)
     yield from shared(site)
     yield from wrong(site)
@@ -224,6 +277,9 @@ def all_cases(site):
 
 def main():
     harness.enter_own_network()
+    harness.need_virtual_root()
+    if 'CALLS_OWN_MOUNTS' not in os.environ:
+        os.execvpe('unshare', ['unshare', '-m', sys.executable, *sys.argv], {**os.environ, 'CALLS_OWN_MOUNTS': '1'})
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory, Lan() as lan:
         tap.run((good, what, detail) for (good, detail), what in all_cases(Site(pathlib.Path(directory), lan)))
