@@ -2,9 +2,10 @@
  * commands. --attach makes a run of it again, in which commands end at once if the cluster has kept their results. So
  * the same rules hold for files, outputs and failures, and what has no result runs then.
  *
- *     memo       blocks: memo_head, options, words, directory, names of --header, the files of all commands,
- *                then for each command: memo_command, inputs, standard input, its files
- *     files      two blocks: their manifest_items without paths, and their paths
+ *     memo       blocks: memo_head, options, words, directory, names of --header,
+ *                then for each command: memo_command, inputs, standard input
+ *
+ * Version 1 has a manifest of two blocks after the names, and another after each command (commands/files/version1.h).
  *
  * A list in the cache has the commands whose files are in place: a second --attach must not add them again. */
 #include <errno.h>
@@ -21,7 +22,7 @@
 #include "base/flush.h"
 #include "base/prng.h"
 #include "commands/protocol/detached.h"
-#include "commands/protocol/paths.h"
+#include "commands/files/version1.h"
 #include "commands/client/state.h"
 #include "cli/output.h"
 #include "store/cache.h"
@@ -31,7 +32,7 @@ typedef struct memo_head {
 } memo_head;
 
 typedef struct memo_command {
-    uint64_t number, key;
+    uint64_t number, unused;
 } memo_command;
 
 /* ---- --detach --------------------------------------------------------------------------------- */
@@ -46,19 +47,12 @@ static void add_strings (text *to, char *const *strings, size_t n)
     free (all.bytes);
 }
 
-static void add_files (text *to)
-{
-    block_add (to, NULL, 0);
-    block_add (to, NULL, 0);
-}
-
 static void add_command (text *to, const struct command *added)
 {
     const inputs *with = &added->item.inputs;
     block_add (to, &(memo_command){added->item.number, 0}, sizeof (memo_command));
     add_strings (to, with->items, with->n);
     block_add (to, with->block, with->block_size);
-    add_files (to);
 }
 
 bool detach_all (struct run *in, char **options, int n_options)
@@ -75,15 +69,24 @@ bool detach_all (struct run *in, char **options, int n_options)
     add_strings (&memo, in->shape.words, in->settings.fleet.head.n_words);
     add_strings (&memo, &directory, 1);
     add_strings (&memo, in->shape.names->items, in->shape.names->n);
-    add_files (&memo);
+
     while (!in->failed && memo.size + fleet_collected (in->fleet) <= DETACHED_SIZE_MAX &&
            run_next_item (in, &next.item) == QUEUE_ITEM) {
         loop_send (in, &next);
         add_command (&memo, &next);
         ends_forget (&next);
     }
+    const text *common = in->copies.common ? snapshot_records (in->copies.common) : NULL;
+    in->origin.place.files = common ? common->bytes : NULL;
+    in->origin.place.files_size = common ? common->size : 0;
     bool is_left =
         !in->failed && fleet_detach (in->fleet, &in->limits, &memo, in->origin.has_private);
+    if (is_left && common)
+        output_tell ("peer-run: the job has a snapshot of %sthe files that its commands name; %s\n",
+                     snapshot_has_project (in->copies.common) ? "the project and " : "",
+                     in->settings.fleet.head.must_copy
+                         ? "in copy mode they get no others"
+                         : "a command that needs more runs at --attach");
     free (memo.bytes);
     return is_left;
 }
@@ -91,7 +94,8 @@ bool detach_all (struct run *in, char **options, int n_options)
 /* ---- reading ---------------------------------------------------------------------------------- */
 
 typedef struct kept_command {
-    queue_item item;    /* its inputs are the queue's, once that is filled */
+    queue_item item; /* its inputs are the queue's, once that is filled */
+    version1_manifest files;
     const char *result; /* in the job's result; NULL = none */
     uint64_t result_size;
     bool was_attached,
@@ -101,6 +105,8 @@ typedef struct kept_command {
 struct kept {
     memo_head head;
     inputs options, words, directory, names;
+    bool is_version1;
+    version1_manifest shared;
     kept_command *commands; /* by number */
     size_t n;
     int list;                /* in the cache; -1 = there is none */
@@ -134,10 +140,10 @@ static bool read_strings (reader *from, inputs *to)
     return to->items && to->n == n;
 }
 
-static bool read_files (reader *from)
+static bool read_files (reader *from, const struct kept *in, version1_manifest *to)
 {
-    uint64_t size;
-    return block_next (&from->at, from->end, &size) && block_next (&from->at, from->end, &size);
+    return !in->is_version1 || ((to->items = block_next (&from->at, from->end, &to->items_size)) &&
+                                (to->paths = block_next (&from->at, from->end, &to->paths_size)));
 }
 
 static bool read_command (reader *from, struct kept *to)
@@ -157,7 +163,7 @@ static bool read_command (reader *from, struct kept *to)
     const char *block = read_strings (from, with) ? block_next (&from->at, from->end, &size) : NULL;
     if (block && size && (with->block = malloc (size)))
         memcpy (with->block, block, with->block_size = size);
-    return block && with->block_size == size && read_files (from);
+    return block && with->block_size == size && read_files (from, to, &read->files);
 }
 
 static bool read_result (reader *from, struct kept *to)
@@ -173,7 +179,7 @@ static bool read_result (reader *from, struct kept *to)
     to->commands[index].result = result;
     to->commands[index].result_size = size;
     return head.output_size <= size && head.error_size <= size && head.files_size <= size &&
-           command_result_size (&head) == size;
+           command_result_size (&head) == size && !(head.flags & RESULT_LARGE_FILES);
 }
 
 static bool read_all (reader from, struct kept *to)
@@ -184,7 +190,7 @@ static bool read_all (reader from, struct kept *to)
     bool is_whole = bytes && read_struct (&memo, &to->head, sizeof to->head) &&
                     read_strings (&memo, &to->options) && read_strings (&memo, &to->words) &&
                     read_strings (&memo, &to->directory) && to->directory.n == 1 && to->options.n &&
-                    read_strings (&memo, &to->names) && read_files (&memo);
+                    read_strings (&memo, &to->names) && read_files (&memo, to, &to->shared);
     while (is_whole && memo.at < memo.end)
         is_whole = read_command (&memo, to);
     while (is_whole && from.at < from.end)
@@ -230,14 +236,15 @@ struct kept *kept_open (const void *result, size_t size)
 {
     const char *bytes = result;
     size_t magic = strlen (DETACHED_MAGIC);
-    if (memcmp (bytes, DETACHED_MAGIC, magic)) {
+    bool is_version1 = !memcmp (bytes, DETACHED_MAGIC_1, magic);
+    if (!is_version1 && memcmp (bytes, DETACHED_MAGIC, magic)) {
         output_complain ("--attach",
                          "a later release has submitted these commands: attach with that one");
         return NULL;
     }
     struct kept *made = calloc (1, sizeof *made);
     if (made)
-        made->list = -1;
+        *made = (struct kept){.is_version1 = is_version1, .list = -1};
     if (!made || !read_all ((reader){bytes + magic, bytes + size}, made)) {
         output_complain ("--attach", "the result of these commands is damaged, or memory ran out");
         kept_close (&made);
@@ -314,6 +321,19 @@ bool kept_take (struct kept *of, struct command *command, fleet_end *ended)
     return true;
 }
 
+bool kept_convert (const struct kept *of, const struct command *command, const fleet_end *ended,
+                   text *log, text *named)
+{
+    const version1_command old = {".",
+                                  find (of, command->item.number)->files,
+                                  of->shared,
+                                  ended->files,
+                                  ended->result->files_size,
+                                  ended->result->start_ns};
+    log->failed = of->is_version1 && !version1_convert (&old, log, named);
+    return of->is_version1;
+}
+
 /* A command that has failed here, too, is told again as the cluster has kept it. */
 void kept_settle (struct kept *of, const struct command *command, bool has_failed)
 {
@@ -321,7 +341,8 @@ void kept_settle (struct kept *of, const struct command *command, bool has_faile
     command_result kept = {0};
     if (found->result)
         memcpy (&kept, found->result, sizeof kept);
-    if (has_failed && !command->is_kept && !kept.exit_code && !kept.signal)
+    if (has_failed && !command->is_kept &&
+        ((!kept.exit_code && !kept.signal) || kept.flags & RESULT_IS_ABORTED))
         return; /* it runs again at the next --attach */
     uint64_t noted = 2 * command->item.number + (!command->is_kept && !has_failed);
     if (of->list < 0 || command->was_attached || of->is_list_incomplete)

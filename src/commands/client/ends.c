@@ -100,8 +100,8 @@ static void start_in (struct command *command, int lane, const fleet_end *ended)
     command->was_kept = command->is_kept;
 }
 
-/* After a conflict, a command runs once more on any host, and then on this one; after an abort, on this one at once. Return
- * false if it cannot. */
+/* After a conflict, a command runs once more on any host, and then on this one; after an abort, on this one at once.
+ * Return false if it cannot. */
 static bool run_again (struct run *in, struct command *command, fleet_end *ended)
 {
     bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;
@@ -141,9 +141,10 @@ static bool take_files (struct run *in, struct command *command, fleet_end *ende
     const command_result *result = ended->result;
     if (!result || result->err != PX_OK || command->was_attached)
         return true;
+    copies_commit (in, command, ended);
     fleet_commit (in->fleet, ended);
     commit_answer answer = ended->verdict.answer;
-    if (answer == COMMIT_DONE && (result->flags & RESULT_HAD_ROOT))
+    if (answer == COMMIT_DONE && (result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED)))
         sharing_note_commit (&in->sharing);
     if (answer == COMMIT_DONE)
         return true;
@@ -323,7 +324,7 @@ static void take_back (struct run *in, const struct command *command, fleet_end 
     char why[LIMITS_WHY_SIZE];
     const char *host = name_of_host (in, command, unstarted->result);
     snprintf (why, sizeof why, "%.*s", (int)unstarted->result->error_size, unstarted->errors);
-    if (*why) {
+    if (!copies_notice (in, unstarted) && *why) {
         report_limit (in->report, host, why);
         snprintf (in->limit, sizeof in->limit, "%.*s: %s", PX_NAME_SIZE_MAX,
                   strcmp (host, ":") ? host : "this host", why);
@@ -359,6 +360,8 @@ void ends_forget (struct command *command)
         free (command->held.memory);
     forget_before (command);
     inputs_free (&command->item.inputs);
+    snapshot_free (&command->snapshot);
+    free (command->extra.bytes);
     free (command->live.bytes[0].bytes);
     free (command->live.bytes[1].bytes);
     *command = (struct command){0};
@@ -409,6 +412,8 @@ void ends_take (struct run *in, struct command *command, fleet_end *ended)
         return;
     }
     bool has_run = result && result->err == PX_OK;
+    if (has_run)
+        copies_notice (in, ended);
     bool was_trial = leave_lane (
         in, command,
         has_run && !in->cancel_ns ? command_status (result->exit_code, result->signal) : -1);
@@ -470,8 +475,8 @@ void ends_take_next (struct run *in, const fleet_end *ended)
         ends_take (in, command, &next);
 }
 
-/* Return true if an end was taken. After --halt or an interrupt, a serial loop would not have started the later commands. One
- * that was given back starts again when the turn has moved on. */
+/* Return true if an end was taken. After --halt or an interrupt, a serial loop would not have started the later
+ * commands. One that was given back starts again when the turn has moved on. */
 static bool take_due (struct run *in)
 {
     uint64_t before = in->turn;

@@ -129,6 +129,24 @@ static void name_submitter (const fleet_plan *plan, char name[PX_NAME_SIZE_MAX +
                 size ? "-" : "", size, program);
 }
 
+/* Peers that the user has started for this run, or names by addresses of loopback, may stand in for other hosts. */
+static bool has_stand_ins (const fleet_plan *plan)
+{
+    bool stand_in = plan->n_local || plan->join;
+    for (const char *const *address = plan->join; address && *address; address++) {
+        const char *host = strstr (*address, "://") ? strstr (*address, "://") + 3 : *address;
+        stand_in = stand_in && (!strncmp (host, "127.", 4) || !strncmp (host, "localhost", 9) ||
+                                !strncmp (host, "[::1]", 5) || !strncmp (*address, "ipc:", 4));
+    }
+    return stand_in;
+}
+
+/* Without other hosts in copy mode, released command lines with these options could not run. */
+static bool may_copy (const fleet_plan *plan)
+{
+    return plan->head.must_copy || plan->not_here || plan->need || plan->head.is_detached;
+}
+
 /* Open the peer that submits the job. The need of the job names this peer, which keeps the commands away from it. */
 static bool open_submitter (fleet *of, const fleet_plan *plan, const char *module)
 {
@@ -148,6 +166,9 @@ static bool open_submitter (fleet *of, const fleet_plan *plan, const char *modul
     const command_plan *head = &plan->head;
     options.speculation = !fleet_is_alone (plan) && head->cpus < 2 && !head->memory &&
                           !head->limits.memory && !head->limits.load && !head->limits.load_percent;
+    /* A released peer cannot hand in its result as a question, so it could overtake a run in place. */
+    if (may_copy (plan) && *plan->place->home && (!plan->not_here || has_stand_ins (plan)))
+        options.speculation = 0;
     options.busy_file = "/"; /* always there: commands of others would keep the root waiting */
     of->submitter = open_peer (&options, plan, module);
     return of->submitter != NULL;
@@ -184,19 +205,12 @@ static bool knows_other_host (fleet *of)
     return n > 0;
 }
 
-/* The slots of this process are those of this host, so its peerd runs no commands, unless only that may match --need. Peers
- * that the user has started for this run, or names by addresses of loopback, stand in for other hosts as long as there are
- * none. */
+/* The slots of this process are those of this host, so its peerd runs no commands, unless only that may match --need. 
+ * Stand-ins count as long as there are no other hosts. */
 static bool spares_host (fleet *of, const fleet_plan *plan)
 {
-    bool stand_in = plan->n_local || plan->join;
-    for (const char *const *address = plan->join; address && *address; address++) {
-        const char *host = strstr (*address, "://") ? strstr (*address, "://") + 3 : *address;
-        stand_in = stand_in && (!strncmp (host, "127.", 4) || !strncmp (host, "localhost", 9) ||
-                                !strncmp (host, "[::1]", 5) || !strncmp (*address, "ipc:", 4));
-    }
     return (plan->not_here || (of->local_peer && !plan->need)) &&
-           (!stand_in || knows_other_host (of));
+           (!has_stand_ins (plan) || knows_other_host (of));
 }
 
 static bool open_peers (fleet *of, const fleet_plan *plan)
@@ -231,6 +245,7 @@ static void make_input (fleet *of)
     command_plan head = plan->head;
     head.spares_host = spares_host (of, plan);
     head.has_desk = of->desk != NULL;
+    head.may_copy = may_copy (plan);
     head.has_fallback = of->local_peer && !head.once;
     snprintf (head.own_peer, sizeof head.own_peer, "%s",
               of->local_peer ? px_peer_name (of->local_peer) : "");
@@ -343,16 +358,18 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
     of->waiting_for = to;
     if (!of->n_waiting)
         add_head (piece, begun->notes);
+    const text *files = begun->files, *common = of->n_waiting ? NULL : begun->common;
     size_t at = piece->size + sizeof (command_request);
     uint64_t serial = server ? to->n_sent * COMMAND_BATCH_MAX + of->n_waiting : to->n_sent;
     command_request request = {.serial = (uint64_t)begun->lane << COMMAND_LANE_SHIFT | serial,
                                .number = begun->number,
                                .timeout_ns = begun->timeout_ns,
                                .block_size = begun->inputs->block_size,
-                               .files_size = begun->files_size};
+                               .files_size =
+                                   (files ? files->size : 0) + (common ? common->size : 0)};
     const desk_ticket ticket = {request.serial,   begun->number,
                                 of->plan.exports, of->plan.earlier,
-                                begun->names,     begun->lane && begun->lane == of->local_lane};
+                                begun->names,     fleet_is_local_lane (of, begun->lane)};
     if (of->desk && !of->n_waiting && !desk_add (of->desk, &ticket))
         fail ("inputs");
     text_add (piece, (const char *)&request, sizeof request);
@@ -361,7 +378,10 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
         request.block_size = piece->size - at;
         memcpy (piece->bytes + at - sizeof request, &request, sizeof request);
     }
-    text_add (piece, begun->files ? begun->files : "", begun->files_size);
+    if (files && files->size)
+        text_add (piece, files->bytes, files->size);
+    if (common && common->size)
+        text_add (piece, common->bytes, common->size);
     if (++of->n_waiting >= of->batch)
         send_waiting (of);
     return request.serial;
@@ -387,6 +407,8 @@ size_t fleet_collected (const fleet *of)
 bool fleet_detach (fleet *of, const control_limits *limits, const text *memo, bool is_private)
 {
     char why[PX_WHY_SIZE] = "";
+    of->input.size = 0;
+    make_input (of); /* the place has the common snapshot by now */
     text input = {.failed = memo->failed || of->collected.failed || of->input.failed};
     const detached_head head = {*limits, of->lanes[0].n_sent};
     px_job_options options = PX_JOB_OPTIONS_INIT;
@@ -576,6 +598,11 @@ int fleet_lane (fleet *of, const char *need)
     bool is_over = of->lanes[i].is_over;
     pthread_mutex_unlock (&of->lock);
     return is_over ? 0 : i;
+}
+
+bool fleet_is_local_lane (const fleet *of, int index)
+{
+    return index && index == of->local_lane;
 }
 
 void fleet_wake (void *context)

@@ -45,11 +45,10 @@ typedef struct fleet_plan {
 typedef struct fleet_command {
     uint64_t number;
     const inputs *inputs;
-    uint64_t timeout_ns; /* it may run so long; 0 = as long as it needs */
-    const char *files;   /* that it takes along: commands/protocol/records.h */
-    size_t files_size;
-    text *notes; /* commands/protocol/protocol.h; NULL = none */
-    int lane;    /* 0 = any host */
+    uint64_t timeout_ns;        /* it may run so long; 0 = as long as it needs */
+    const text *files, *common; /* its own snapshot, and that of all commands; NULL = none */
+    text *notes;                /* commands/protocol/protocol.h; NULL = none */
+    int lane;                   /* 0 = any host */
     exports_names names;
 } fleet_command;
 
@@ -72,8 +71,8 @@ typedef struct fleet_end {
 fleet_end fleet_end_of (command_result *memory);
 
 #define FLEET_TOO_LARGE                                                                            \
-    "the commands of --detach and their files may have 63 MiB in all; with --shared DIR no files " \
-    "travel"
+    "the commands and their files exceed the 63 MiB of a detached job; --shared DIR sends no "     \
+    "files"
 
 /* Return true if no other host takes part, since the user has named none and has no cluster file. */
 bool fleet_is_alone (const fleet_plan *plan);
@@ -93,6 +92,8 @@ bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char
 bool fleet_lacks_key (fleet *of);
 /* Return the lane for hosts that also fit this need; NULL = for the slots of this host. 0 = no host fits. */
 int fleet_lane (fleet *of, const char *need);
+/* Return true for the lane of the slots of this host. */
+bool fleet_is_local_lane (const fleet *of, int lane);
 /* Give an order to all commands that were handed out. */
 void fleet_order (fleet *of, const command_order *order);
 /* With head.is_detached, fleet_begin () only collects commands. Leave them to other peers, and print the id of their

@@ -61,6 +61,15 @@ static void add_notes (struct run *in, const inputs *with, text *to)
     variables_free (&named);
 }
 
+/* A command whose files cannot be sent never starts, and the run ends. */
+static void give_up (struct run *in, const struct command *unsent)
+{
+    if (in->settings.fleet.head.is_detached)
+        return;
+    control_return (in->control, unsent->item.number);
+    control_halt_now (in->control);
+}
+
 void loop_send (struct run *in, struct command *sent)
 {
     text notes = {0};
@@ -78,8 +87,18 @@ void loop_send (struct run *in, struct command *sent)
     add_notes (in, command.inputs, &notes);
     command.notes = &notes;
     command.lane = sent->lane;
-    sent->serial = fleet_begin (in->fleet, &command);
-    sent->is_away = sent->has_started = true;
+    if (copies_attach (in, sent, &command)) {
+        sent->serial = fleet_begin (in->fleet, &command);
+        sent->is_away = sent->has_started = true;
+    } else {
+        in->failed = true;
+        give_up (in, sent);
+    }
+    if (sent->snapshot) { /* its offers stay */
+        text *records = snapshot_records (sent->snapshot);
+        free (records->bytes);
+        *records = (text){0};
+    }
     sharing_names_free (&names);
     free (notes.bytes);
 }
@@ -93,8 +112,12 @@ static void begin (struct run *in, struct command *begun, bool is_new)
     control_begin (in->control, begun->item.number, begun->begun_ns);
     report_begin (in->report, &values);
     begun->is_kept = is_new && in->kept && kept_take (in->kept, begun, &kept);
+    begun->is_held = begun->is_early = begun->is_kept && in->sharing.is_ordered;
+    if (begun->is_held)
+        begun->held = kept;
     if (begun->is_kept) {
-        ends_take (in, begun, &kept);
+        if (!begun->is_held)
+            ends_take (in, begun, &kept);
         return;
     }
     if (in->settings.verbose && !begun->is_announced) {

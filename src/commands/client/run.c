@@ -453,6 +453,7 @@ static int clean (struct run *in, int code)
     bool is_free = queue_free (&in->queue);
     EACH_COMMAND (at, in)
     ends_forget (at);
+    copies_close (&in->copies);
     fleet_close (&in->fleet);
     sharing_close (&in->sharing);
     origin_close (&in->origin);

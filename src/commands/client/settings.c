@@ -105,6 +105,9 @@ static const option_entry ENTRIES[] = {
     {TEXT ("shared", AT (shared), "DIR",
            "DIR is a shared file system that contains the current directory: run commands in "
            "place, and copy no files")},
+    {FLAG ("copy", AT (fleet.head.must_copy),
+           "run remote commands in a private directory with copies of the files that they name, "
+           "instead of a virtual root")},
     {LIST ("with", AT (with), "FILE",
            "also let remote commands read and write FILE, a file or directory; replacement strings "
            "such as {} work (repeatable)")},

@@ -1,5 +1,5 @@
-/* The user's files as one run shares them with remote hosts: the export policy, the paths that each command names, and what
- * the user hears of commands that had to run locally. */
+/* The user's files as one run shares them with remote hosts: the export policy, the paths that each command names, and
+ * what the user hears of commands that had to run locally. */
 #ifndef PXI_COMMANDS_CLIENT_SHARING_H
 #define PXI_COMMANDS_CLIENT_SHARING_H
 

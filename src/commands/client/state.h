@@ -7,6 +7,7 @@
 #include <signal.h>
 
 #include "commands/input/columns.h"
+#include "commands/client/copies.h"
 #include "commands/client/printer.h"
 #include "commands/client/queue.h"
 #include "commands/client/report.h"
@@ -43,6 +44,8 @@ struct command {
     fleet_end held;
     fleet_end before; /* the end that a start in a lane is to replace; memory NULL = none */
     bool was_kept;
+    snapshot *snapshot; /* of its last start; NULL = none */
+    text extra;         /* further paths for its next one */
     live live;
 };
 
@@ -67,6 +70,7 @@ struct run {
     control *control;
     origin origin;
     sharing sharing;
+    copies copies;
     fleet *fleet; /* NULL = no command has needed it yet */
     verdicts verdicts;
     struct kept *kept;        /* of --attach; NULL = none */
@@ -157,8 +161,11 @@ char **kept_options (const struct kept *of, int *n);
 void kept_shape (struct kept *of, shape *to);
 /* Add all its commands to the queue. False: out of memory. */
 bool kept_queue (struct kept *of, queue *to);
-/* Return true if the cluster has kept an end of this command, which then has the files that it had. */
+/* Return true if the cluster has kept an end of this command. */
 bool kept_take (struct kept *of, struct command *command, fleet_end *ended);
+/* Return true if such an end has version 1, and convert its files as version1_convert () does. `log` may fail. */
+bool kept_convert (const struct kept *of, const struct command *command, const fleet_end *ended,
+                   text *log, text *named);
 /* Note that the files of a command are in place, so that a further --attach does not add them again. */
 void kept_settle (struct kept *of, const struct command *command, bool has_failed);
 

@@ -9,6 +9,7 @@
 #ifndef PXI_COMMANDS_PROTOCOL_DETACHED_H
 #define PXI_COMMANDS_PROTOCOL_DETACHED_H
 
+#include <assert.h>
 #include <string.h>
 
 #include "commands/protocol/control.h"
@@ -16,7 +17,10 @@
 #include "commands/protocol/shell.h"
 
 #define DETACHED_NAME "peerexec commands "
-#define DETACHED_MAGIC DETACHED_NAME "1    \n" /* 24 bytes */
+#define DETACHED_MAGIC DETACHED_NAME "2    \n"   /* 24 bytes */
+#define DETACHED_MAGIC_1 DETACHED_NAME "1    \n" /* see commands/files/version1.h */
+
+static_assert (sizeof (command_result) == 120, "both versions store this struct as it is");
 
 /* bytes of the input, and of the result: peers with the default limits take them */
 enum { DETACHED_SIZE_MAX = 63 << 20 };

@@ -69,6 +69,8 @@ typedef struct command_plan {
         is_call; /* commands/cc/call.h: the words are no template, and all comes back in the result */
     bool has_desk;     /* the submitter answers the questions of commands/protocol/questions.h */
     bool has_fallback; /* a command that aborts can run on the submitter */
+    bool may_copy;  /* a host without a virtual root works in copy mode (commands/worker/copy.h) */
+    bool must_copy; /* --copy: every remote host does */
     char own_peer[PX_NAME_SIZE_MAX + 1]; /* with the slots of peer-run; "" = none */
 } command_plan;
 
@@ -120,7 +122,7 @@ typedef struct command_head {
 } command_head;
 
 /* A request to run a command. The command's inputs follow, each with a NUL byte. Last
- * come the files that it takes along, if any (commands/protocol/records.h).
+ * come its snapshots, if any (commands/files/snapshot.h).
  *
  * For a program that stays, the line or packet follows, of block_size bytes, and then perhaps further requests. Their
  * results are one piece, too. The serial numbers of piece n begin with n * COMMAND_BATCH_MAX. */
@@ -139,6 +141,9 @@ enum {
     RESULT_IS_RECEIPT = 8,   /* nothing follows: the submitter got the result as a question */
     RESULT_HAD_ROOT = 16,    /* the command ran in a virtual root, */
     RESULT_IS_ABORTED = 32,  /* which killed it */
+    RESULT_WAS_COPIED = 64,  /* the command ran in copy mode */
+    RESULT_WANTS_COPIES =
+        128, /* it has not started, since it lacks snapshots. Standard error has the cure */
 };
 
 /* The part of a host in the end of a command, as far as it knows. The result's note says more. */

@@ -80,6 +80,8 @@ enum {
     FILE_IS_CACHE =
         1 << 9, /* in __pycache__ or --spool: not validated, and changes may be dropped */
     FILE_IS_HOT = 1 << 10, /* earlier commands read its content: prefetch it */
+    FILE_IS_NAMED =
+        1 << 11, /* in a snapshot: copy mode redirects words that begin with this path */
 };
 
 enum {

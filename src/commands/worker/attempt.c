@@ -65,12 +65,26 @@ static bool look (void *context, const text *requests, record_reader *reply)
            reply->at != reply->end;
 }
 
+static void learn_snapshots (work *of, vroot_plan plan)
+{
+    size_t size = of->request->files_size;
+    plan.ask = NULL;
+    if (!(of->root = vroot_new (&plan)))
+        return;
+    vroot_learn (of->root, records_of (of->place.files, of->place.files_size), 0);
+    vroot_learn (of->root, records_of ((const char *)of->request + of->size - size, size), 0);
+}
+
 reply_kind attempt_open_root (work *of)
 {
     text requests = {0};
     record_reader facts;
     const vroot_plan plan = {&of->place, look, of, of->plan->server != COMMAND_ENDS,
                              of->plan->once};
+    if (of->plan->is_detached) {
+        learn_snapshots (of, plan);
+        return REPLY_GO;
+    }
     if (of->root) {
         vroot_continue (of->root, &plan);
         return REPLY_GO;
@@ -118,7 +132,8 @@ int attempt_write_log (work *of)
     char **returns = *of->place.returns ? work_returns (of) : NULL;
     pxi_format (path, sizeof path, "%s/log-XXXXXX", within && *within ? within : "/tmp");
     int fd = returns || !*of->place.returns ? mkostemp (path, O_CLOEXEC) : -1;
-    if (fd >= 0 && (unlink (path) != 0 || !vroot_write_log (of->root, returns, fd)))
+    if (fd >= 0 && (unlink (path) != 0 || !(of->copy ? copy_collect (of->copy, returns, fd)
+                                                     : vroot_write_log (of->root, returns, fd))))
         fd = pxi_descriptor_close (fd);
     text_free_all (returns);
     return fd;

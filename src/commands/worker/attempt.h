@@ -10,12 +10,12 @@
 bool attempt_can_have_root (const work *of, char why[PX_WHY_SIZE]);
 /* Wait until the command may start in place. */
 reply_kind attempt_claim (work *of);
-/* Give the attempt a virtual root: of->root if that is left from an earlier piece, or else a new one. REPLY_GO without a
- * root: errno says why there is none. */
+/* Give the attempt a virtual root: of->root if that is left from an earlier piece, or else a new one. REPLY_GO without
+ * a root: errno says why there is none. */
 reply_kind attempt_open_root (work *of);
 /* Wait as poll () does, serve the virtual root meanwhile, and send heartbeats. */
 int attempt_poll (work *of, struct pollfd *fds, nfds_t n, int timeout_ms);
-/* Return a file with the log of the virtual root. -1: errno says why there is none. */
+/* Return a file with the log of the virtual root, or of the copy. -1: errno says why there is none. */
 int attempt_write_log (work *of);
 /* Hand in the results that the task has made. The task then returns a receipt in their place. `reply` may be NULL. */
 px_err attempt_finish (work *of, const void *results, size_t size, reply_kind *reply);

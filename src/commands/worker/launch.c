@@ -1,6 +1,6 @@
 /* posix_spawn () can give a child neither its own umask nor its own limits, so the child sets them. In place, it is a
- * child of vfork (), which shares this thread's memory. In a virtual root, it is forked, since this thread has to serve its
- * files. Only the child sees those files, so it searches PATH itself. It makes nothing but system calls. */
+ * child of vfork (), which shares this thread's memory. In a virtual root, it is forked, since this thread has to serve
+ * its files. Only the child sees those files, so it searches PATH itself. It makes nothing but system calls. */
 #include "commands/worker/launch.h"
 
 #include <errno.h>
@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/print.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/setup.h"
 
@@ -29,6 +30,7 @@ typedef struct launch {
     const int *streams;
     char **environment;
     char *workdir;                      /* NULL = none */
+    const char *folder;                 /* "" = that of the executor */
     char pwd[sizeof "PWD=" + PATH_MAX]; /* in the environment, if there is a workdir */
     volatile int error;                 /* of the child */
 } launch;
@@ -78,8 +80,7 @@ static bool tell_workdir (launch *plan)
 static bool prepare (launch *plan)
 {
     const setup *from = plan->of->setup;
-    const char *folder = plan->of->root ? plan->of->place.home : plan->of->place.folder;
-    if (*folder && chdir (folder) != 0)
+    if (*plan->folder && chdir (plan->folder) != 0)
         return false;
     umask ((mode_t)plan->of->place.from.umask);
     if (plan->workdir && !enter_workdir (plan))
@@ -153,10 +154,12 @@ static pid_t start_in_place (launch *plan)
     sigset_t all, before;
     sigfillset (&all);
     pthread_sigmask (SIG_SETMASK, &all, &before);
+    pthread_rwlock_rdlock (&copy_starts);
     pid_t pid = vfork ();
     if (pid == 0)
         become_in_place (plan);
     plan->error = pid < 0 ? errno : plan->error;
+    pthread_rwlock_unlock (&copy_starts);
     pthread_sigmask (SIG_SETMASK, &before, NULL);
     return pid;
 }
@@ -218,12 +221,20 @@ static char **replace_pwd (char *const *environment, char *pwd)
     return all;
 }
 
-int launch_start (pxi_child *child, work *of, char *const *words, const int streams[3])
+static int start_in (pxi_child *child, work *of, const char *folder, char *const *words,
+                     const int streams[3])
 {
-    launch plan = {.of = of, .streams = streams, .environment = of->environment, .pwd = "PWD="};
+    launch plan = {.of = of,
+                   .folder = folder,
+                   .streams = streams,
+                   .environment = of->environment,
+                   .pwd = "PWD="};
     int error = ENOMEM;
     if (*of->place.workdir) {
-        plan.workdir = work_directory (of);
+        char *given = work_directory (of);
+        plan.workdir = given && of->copy ? copy_redirect (of->copy, given) : given;
+        if (plan.workdir != given)
+            free (given);
         plan.environment = plan.workdir ? replace_pwd (of->environment, plan.pwd) : NULL;
     }
     if (plan.environment)
@@ -232,6 +243,60 @@ int launch_start (pxi_child *child, work *of, char *const *words, const int stre
         free (plan.environment);
     free (plan.workdir);
     return error;
+}
+
+/* Return true if a word has $NAME or ${NAME}, or ~/ for HOME. */
+static bool mentions (char *const *words, const char *variable)
+{
+    size_t size = strcspn (variable, "=");
+    for (; *words; words++) {
+        for (const char *at = *words; (at = strchr (at, '$'));) {
+            at += 1 + (at[1] == '{');
+            if (strspn (at, SHELL_NAME) == size && !strncmp (at, variable, size))
+                return true;
+        }
+        if (variable_is (variable, "HOME") && strstr (*words, "~/"))
+            return true;
+    }
+    return false;
+}
+
+/* In copy mode, the paths in the words, and in the variables that those mention, lead into the private directory. */
+static int start_copied (pxi_child *child, work *of, char *const *words, const int streams[3])
+{
+    char path[2 * PATH_MAX], **own = of->environment;
+    const char *root = copy_root (of->copy);
+    const variables *users = &of->setup->rooted;
+    size_t n = text_count ((const char *const *)words);
+    char **redirected = calloc (n + 1, sizeof *redirected);
+    variables all = {.failed = !redirected};
+    for (size_t i = 0; !all.failed && i < n; i++)
+        all.failed = !(redirected[i] = copy_redirect (of->copy, words[i]));
+    for (char **variable = own; *variable; variable++)
+        variables_put (&all, *variable);
+    for (size_t i = 0; i < users->n; i++) {
+        const char *variable = users->all[i], *value = strchr (variable, '=');
+        if (!value++ || !(variable_is (variable, SPOOL_VARIABLE) ||
+                          (copy_has (of->copy, value) && mentions (words, variable))))
+            continue;
+        pxi_format (path, sizeof path, "%.*s%s%s", (int)(value - variable), variable, root, value);
+        variables_put (&all, path);
+    }
+    pxi_format (path, sizeof path, "%s%s", root, of->place.home);
+    variables_set (&all, "PWD", path);
+    of->environment = all.all;
+    int error = all.failed ? ENOMEM : start_in (child, of, path, redirected, streams);
+    of->environment = own;
+    variables_free (&all);
+    text_free_all (redirected);
+    return error;
+}
+
+int launch_start (pxi_child *child, work *of, char *const *words, const int streams[3])
+{
+    return of->copy
+               ? start_copied (child, of, words, streams)
+               : start_in (child, of, of->root ? of->place.home : of->place.folder, words, streams);
 }
 
 /* A shell dies of SIGTERM at once, and the programs that it has started need their time. So the whole group is waited

@@ -266,6 +266,8 @@ static bool take_result (root *in, entry *of, const command_result *result)
     keep (in, of, result);
     if (result->fault == FAULT_CROWDED)
         return true;
+    if (result->flags & RESULT_IS_ABORTED && !result->fault)
+        return false; /* no other host has more files */
     if (!status && !result->fault) {
         where->has_succeeded = true;
         count_success (in, result->run_ns);
@@ -304,7 +306,8 @@ static uint64_t start_doubtful (root *in, px_err *err)
     uint64_t n = 0;
     for (uint64_t i = 0; i < in->n_entries && in->n_successes; i++) {
         host *where = in->entries[i].result ? host_of (in, in->entries[i].result->peer) : NULL;
-        if (where && !where->has_succeeded && in->entries[i].result->exit_code >= 0)
+        if (where && !where->has_succeeded && in->entries[i].result->exit_code >= 0 &&
+            (in->entries[i].result->fault || !(in->entries[i].result->flags & RESULT_IS_ABORTED)))
             where->is_barred = true;
     }
     for (uint64_t i = 0; i < in->n_entries && *err == PX_OK; i++) {

@@ -281,6 +281,14 @@ static void show_failure (const work *of, char *const *words)
     px_task_show_failure (of->task, message);
 }
 
+static px_err ask_for_copies (work *of, const char *why)
+{
+    bool has_cure = !strncmp (why, COMMAND_LACKS_ROOT, strlen (COMMAND_LACKS_ROOT));
+    of->note.size = 0;
+    of->result.flags = RESULT_WANTS_COPIES;
+    return return_unstarted (of, has_cure ? why + strlen (COMMAND_LACKS_ROOT) : "");
+}
+
 px_err work_refuse_root (work *of)
 {
     char why[PX_WHY_SIZE];
@@ -288,27 +296,42 @@ px_err work_refuse_root (work *of)
         pxi_format (why, sizeof why, "%s", vroot_fault (of->root));
     else
         pxi_format (why, sizeof why, "it cannot store files: %s", strerror (errno));
-    setup_refuse (of, why);
-    return refuse (of, why);
+    return setup_refuse (of, why) ? refuse (of, why) : ask_for_copies (of, why);
 }
 
 /* An aborted command was killed by this host, which is no failure of its own. */
 static px_err finish (work *of, char *const *words, const int streams[3])
 {
-    int log = of->root ? attempt_write_log (of) : -1;
-    if (of->root && log < 0 && !*vroot_fault (of->root))
+    for (int i = 1; i < 3 && of->copy && !of->plan->streams; i++)
+        copy_restore_paths (of->copy, streams[i]);
+    int log = of->root || of->copy ? attempt_write_log (of) : -1;
+    if ((of->root || of->copy) && log < 0 && !*vroot_fault (of->root))
         return px_task_fail (of->task, "the files of a command cannot be read: %s",
                              strerror (errno));
     show_failure (of, words);
     blame_host (of, streams[2]);
-    of->result.flags = of->root ? RESULT_HAD_ROOT : 0;
-    if (vroot_is_aborted (of->root)) {
+    of->result.flags = of->root ? RESULT_HAD_ROOT : of->copy ? RESULT_WAS_COPIED : 0;
+    if (vroot_is_aborted (of->root) || copy_is_stale (of->copy)) {
         of->result.flags |= RESULT_IS_ABORTED;
         of->result.exit_code = EXIT_ABORTED;
         of->result.signal = 0;
     }
     px_err err = return_all (of, streams + 1, log);
     pxi_descriptor_close (log);
+    return err;
+}
+
+/* Only a detached job has the common snapshot in its place. Otherwise that follows the command's own. */
+static px_err run_copied (work *of, char *const *words, const int streams[3])
+{
+    px_err err = work_unpack (of, of->request, (const char *)of->request + of->size);
+    if (err == PX_OK)
+        err = copy_unpack (of->copy, of->task, of->place.files, of->place.files_size);
+    if (err == PX_OK)
+        run_program (of, words, streams);
+    if ((err == PX_OK && !of->is_lost) || copy_is_stale (of->copy))
+        err = finish (of, words, streams);
+    copy_free (&of->copy);
     return err;
 }
 
@@ -322,6 +345,8 @@ static px_err run_one (work *of)
             px_task_fail (of->task, "want a command_plan and a command_request with their strings");
     else if (!open_streams (of, streams))
         err = px_task_fail (of->task, "no file for input and output: %s", strerror (errno));
+    else if (of->is_copied)
+        err = run_copied (of, words, streams);
     else if (!*of->place.folder && attempt_open_root (of) != REPLY_GO)
         err = attempt_leave (of);
     else if ((!*of->place.folder && !of->root) || !run_program (of, words, streams))
@@ -386,6 +411,8 @@ static px_err run_in_turn (work *of, reservation *reserved)
     char why[PX_WHY_SIZE];
     if (!setup_allows (of, why))
         return refuse (of, why);
+    if (of->is_copied && !of->request->files_size && !of->plan->is_detached)
+        return ask_for_copies (of, why);
     reply_kind claimed = *of->place.folder ? attempt_claim (of) : REPLY_GO;
     if (claimed != REPLY_GO)
         return claimed == REPLY_BACK ? return_unstarted (of, "") : attempt_leave (of);

@@ -3,15 +3,15 @@
  * Ports of Erlang have the same with {packet, 4}.
  *
  * A program that has answered a task and then ends is replaced for the next one. What it prints before it has begun to
- * read a task is no answer to it. If it does so, ends without an answer, or answers twice, the task has failed.
- * If the task is cancelled, or its time is up, the program is ended, since it would answer later. What it prints on
- * standard error belongs to the task during which it appears.
+ * read a task is no answer to it. If it does so, ends without an answer, or answers twice, the task has failed. If the
+ * task is cancelled, or its time is up, the program is ended, since it would answer later. What it prints on standard
+ * error belongs to the task during which it appears.
  *
  * A slot runs one task at a time, so its program has one message at a time, and what it prints next is the answer. The
  * thread of the task waits meanwhile, and looks at whether the task is cancelled or its time is up.
  *
- * In a virtual root, the requests of one piece are one transaction. If it is not committed, the program is killed, since its
- * memory may hold what it read.
+ * In a virtual root, the requests of one piece are one transaction. If it is not committed, the program is killed,
+ * since its memory may hold what it read.
  *
  * Programs end with their job: the executor then ends all processes that its tasks have started (libexec/reaper.c). */
 #include <errno.h>
@@ -63,7 +63,8 @@ typedef struct program {
 typedef struct place {
     program *program; /* NULL = none */
     vroot *root;      /* of its programs; NULL = none */
-    uint64_t nonce;   /* of the run that the root belongs to */
+    copy_tree *copy;  /* their directory in copy mode; NULL = none */
+    uint64_t nonce;   /* of the run that either belongs to */
     int errors; /* a file in memory, the standard error of this slot's programs; 0 = not open yet */
     off_t n_told; /* bytes of it that belong to earlier tasks */
     char *answer; /* as far as it has come */
@@ -546,6 +547,8 @@ static void discard (work *from, place *in)
         end (&(exchange){.work = from, .place = in}, true, &death);
     vroot_free (&in->root);
     from->root = NULL;
+    copy_free (&in->copy);
+    from->copy = NULL;
 }
 
 /* Add the log to the last result, which begins at `last`. */
@@ -607,7 +610,7 @@ static px_err answer_all (work *from, place *in)
                        .is_packet = from->plan->server == COMMAND_PACKETS};
         result.serial = request.serial;
         result.err = is_unfit ? PX_EAGAIN : PX_OK;
-        result.flags = in->root ? RESULT_HAD_ROOT : 0;
+        result.flags = in->root ? RESULT_HAD_ROOT : in->copy ? RESULT_WAS_COPIED : 0;
         last = results.size;
         if (is_unfit)
             add_result (&results, in, &result, 0);
@@ -629,6 +632,25 @@ static px_err answer_all (work *from, place *in)
     return err;
 }
 
+/* In copy mode, a program keeps the files that it got first, and no files are copied back. */
+static px_err answer_copied (work *from, place *in)
+{
+    const char *at = (const char *)from->request, *end = at + from->size;
+    px_err err = PX_OK;
+    from->copy = in->copy;
+    for (command_request request; err == PX_OK && read_request (&at, end, &request);) {
+        at += request.block_size + request.files_size;
+        err = work_unpack (from, &request, at);
+    }
+    if (err == PX_OK && !in->copy)
+        err = copy_unpack (from->copy, from->task, from->place.files, from->place.files_size);
+    in->copy = from->copy;
+    in->nonce = from->plan->nonce;
+    if (err != PX_OK)
+        discard (from, in);
+    return err == PX_OK ? answer_all (from, in) : err;
+}
+
 px_err server_answer (work *from)
 {
     px_task *task = from->task;
@@ -638,8 +660,11 @@ px_err server_answer (work *from)
     if (!open_place (in))
         return px_task_fail (task, "no file for standard error: %s", strerror (errno));
     from->root = in->root;
-    if (in->root && in->nonce != from->plan->nonce) /* this process had another job before */
+    /* This process had another job before, or has gone over to copy mode. */
+    if ((in->root || in->copy) && (in->nonce != from->plan->nonce || (in->root && from->is_copied)))
         discard (from, in);
+    if (from->is_copied)
+        return answer_copied (from, in);
     if (*from->place.folder)
         return answer_all (from, in);
     if (attempt_open_root (from) != REPLY_GO)

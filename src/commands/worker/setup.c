@@ -1,7 +1,7 @@
-/* On the host of peer-run, a command has all variables of peer-run, read from /proc, so they never pass the network. A peer
- * of another user can't read them, and other people's tasks could read them there: it leaves the commands to the slots of
- * peer-run. In a virtual root, a command has the variables that were sent, and those that describe its host. Outside one,
- * on another host, the variables that were sent go on top of those of the peer. */
+/* On the host of peer-run, a command has all variables of peer-run, read from /proc, so they never pass the network. A
+ * peer of another user can't read them, and other people's tasks could read them there: it leaves the commands to the
+ * slots of peer-run. In a virtual root, a command has the variables that were sent, and those that describe its host.
+ * Outside one, on another host, the variables that were sent go on top of those of the peer. */
 #include "commands/worker/setup.h"
 
 #include <errno.h>
@@ -125,7 +125,8 @@ static void make_environment (setup *made, const work *of)
 
 bool setup_list_environment (work *of)
 {
-    const variables *common = *of->place.folder ? &of->setup->environment : &of->setup->rooted;
+    const variables *common =
+        *of->place.folder || of->is_copied ? &of->setup->environment : &of->setup->rooted;
     size_t n = 0, n_own = 2;
     for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_VARIABLE, 0}, note));)
         n_own++;
@@ -279,25 +280,40 @@ static void look_for_programs (work *of)
 bool setup_allows (work *of, char why[PX_WHY_SIZE])
 {
     const char *own = px_task_peer_name (of->task);
-    if (*of->place.folder ? !*of->place.home && !place_is_here (&of->place, why)
-                          : !attempt_can_have_root (of, why))
+    char no_root[PX_WHY_SIZE] = "";
+    bool is_remote = !*of->place.folder;
+    if (!is_remote && !*of->place.home && !place_is_here (&of->place, why))
         return false;
+    if (is_remote && !of->plan->must_copy && !attempt_can_have_root (of, no_root) &&
+        !of->plan->may_copy) {
+        memcpy (why, no_root, PX_WHY_SIZE);
+        return false;
+    }
     pthread_mutex_lock (&lock);
     if (!of->setup->has_looked && !of->setup->is_own)
         look_for_programs (of);
     of->setup->has_looked = true;
     memcpy (why, of->setup->refusal, PX_WHY_SIZE);
+    if (!*no_root)
+        memcpy (no_root, of->setup->no_root, PX_WHY_SIZE);
     pthread_mutex_unlock (&lock);
     for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_BARRED, 0}, note));) {
         if (!strcmp (note, own))
             snprintf (why, PX_WHY_SIZE, "commands have failed there, and not elsewhere");
     }
-    return !*why;
+    if (*why)
+        return false;
+    of->is_copied = is_remote && (of->plan->must_copy || *no_root);
+    memcpy (why, no_root, PX_WHY_SIZE);
+    return true;
 }
 
-void setup_refuse (work *of, const char *why)
+bool setup_refuse (work *of, const char *why)
 {
+    bool copies =
+        of->plan->may_copy && !strncmp (why, COMMAND_LACKS_ROOT, strlen (COMMAND_LACKS_ROOT));
     pthread_mutex_lock (&lock);
-    pxi_format (of->setup->refusal, sizeof of->setup->refusal, "%s", why);
+    pxi_format (copies ? of->setup->no_root : of->setup->refusal, PX_WHY_SIZE, "%s", why);
     pthread_mutex_unlock (&lock);
+    return !copies;
 }

@@ -19,8 +19,10 @@ struct setup {
     sigset_t ignored;           /* signals that commands would inherit as ignored */
     char refusal[PX_WHY_SIZE];  /* why this host runs no commands; "" = it does */
     char differs[NAME_MAX + 1]; /* a program that has another version here; "" = none */
-    atomic_uint n_running;      /* commands of the job */
-    atomic_uint running_max;    /* that fit into --job-memory together; 0 = not known */
+    char no_root
+        [PX_WHY_SIZE]; /* why a virtual root has failed, if copy mode takes its place; "" = none has */
+    atomic_uint n_running;   /* commands of the job */
+    atomic_uint running_max; /* that fit into --job-memory together; 0 = not known */
     /* setup.c's own: */
     uint64_t nonce;
     uint32_t n_users;
@@ -33,9 +35,10 @@ bool setup_take (work *of);
 /* Give the command the variables of its job, of its notes, and its own numbers. False: out of memory. */
 bool setup_list_environment (work *of);
 void setup_release (setup *of);
-/* Return true if this host may run commands of the job. If not, `why` is for people. */
+/* Return true if this host may run commands of the job, and decide on copy mode. `why` says why it may not, or else why
+ * it has no virtual root. */
 bool setup_allows (work *of, char why[PX_WHY_SIZE]);
-/* Have this host run no further commands of the job. */
-void setup_refuse (work *of, const char *why);
+/* Have this host run no further commands of the job. Return false if it goes on in copy mode instead. */
+bool setup_refuse (work *of, const char *why);
 
 #endif

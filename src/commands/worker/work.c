@@ -1,5 +1,6 @@
 #include "commands/worker/work.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -146,6 +147,13 @@ char **work_returns (const work *of)
     if (!is_whole)
         text_free_all (patterns);
     return is_whole ? patterns : NULL;
+}
+
+px_err work_unpack (work *of, const command_request *request, const char *end)
+{
+    if (!of->copy && !(of->copy = copy_new (of->plan->server != COMMAND_ENDS)))
+        return px_task_cannot (of->task, "it cannot store files: %s", strerror (errno));
+    return copy_unpack (of->copy, of->task, end - request->files_size, request->files_size);
 }
 
 uint64_t work_deadline_ns (const work *of, const command_request *request, uint64_t start_ns)

@@ -8,6 +8,7 @@
 #include "commands/protocol/programs.h"
 #include "commands/protocol/protocol.h"
 #include "commands/protocol/variables.h"
+#include "commands/worker/copy.h"
 #include "commands/worker/root/root.h"
 
 #pragma weak px_task_show_failure /* release 0.2.0 lacks it */
@@ -20,9 +21,11 @@ typedef struct work {
     px_task *task;
     const command_plan *plan;
     const char **words;  /* of the template */
-    command_place place; /* without a folder, the command needs a virtual root */
+    command_place place; /* without a folder, the command needs a virtual root or a copy */
     setup *setup;
-    vroot *root; /* NULL = the command runs in place */
+    vroot *root;     /* NULL = the command runs in place, or in copy mode */
+    bool is_copied;  /* it runs in copy mode, */
+    copy_tree *copy; /* in this directory; NULL = not yet */
     const char *notes, *notes_end;
     const command_request *request; /* the first one, for a program that stays */
     size_t size;                    /* of the request with all that follows */
@@ -51,6 +54,9 @@ char **work_words (const work *of);
 char *work_directory (const work *of);
 /* Return the patterns of --return for this command, as absolute paths, for text_free_all (). NULL: as above. */
 char **work_returns (const work *of);
+/* Unpack the snapshots of a request, whose bytes end at `end`, into of->copy, which is made if it is missing. Return
+ * what copy_unpack () does. */
+px_err work_unpack (work *of, const command_request *request, const char *end);
 static inline program_search work_search (const work *of)
 {
     return (program_search){of->environment, of->place.folder};

@@ -1,0 +1,174 @@
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include "base/descriptor.h"
+#include "base/print.h"
+#include "cli/output.h"
+#include "commands/client/state.h"
+#include "commands/protocol/outputs.h"
+
+/* ---- sending ---------------------------------------------------------------------------------- */
+
+/* Replacement strings stay in the words, so paths that have any are not found. */
+static bool open_common (struct run *in, px_peer *peer, char why[PX_WHY_SIZE])
+{
+    const fleet_plan *plan = &in->settings.fleet;
+    const char *const script[] = {"/bin/sh", "-c", plan->words[0], NULL};
+    bool is_script = plan->head.n_words == 1 && shell_is_needed (script[2], strlen (script[2]));
+    const exports_names names = {is_script ? script : plan->words, NULL, in->settings.with.items,
+                                 NULL};
+    copies *to = &in->copies;
+    if (!to->common_policy)
+        to->common_policy = exports_for_command (in->sharing.exports, &names);
+    if (to->common_policy)
+        to->common = snapshot_new (
+            &(snapshot_plan){to->common_policy, names.words, peer, .earlier = in->sharing.earlier},
+            why);
+    return to->common != NULL;
+}
+
+/* With --spool, a packet begins with names, each with a NUL byte. An empty one is the last. */
+static void list_spooled (const char *spool, const inputs *packet, text *to)
+{
+    const char *at = packet->block + COMMAND_PACKET_HEAD, *end = packet->block + packet->block_size;
+    for (; at < end && *at && memchr (at, 0, (size_t)(end - at)) && !strchr (at, '/');
+         at += strlen (at) + 1) {
+        text_put (to, spool);
+        text_put (to, "/");
+        text_push (to, at);
+    }
+}
+
+bool copies_attach (struct run *in, struct command *sent, fleet_command *to)
+{
+    char why[PX_WHY_SIZE] = "out of memory";
+    const fleet_plan *plan = &in->settings.fleet;
+    const exports *job = in->sharing.exports;
+    bool is_detached = plan->head.is_detached, is_server = plan->head.server;
+    px_peer *peer = is_detached ? NULL : fleet_peer (in->fleet);
+    snapshot_free (&sent->snapshot);
+    if (!job || !(plan->head.must_copy || is_detached || in->copies.is_wanted) ||
+        fleet_is_local_lane (in->fleet, sent->lane))
+        return true;
+    if (!in->copies.common && !open_common (in, peer, why))
+        return output_complain ("files", why);
+    to->common = is_detached ? NULL : snapshot_records (in->copies.common);
+    if (*in->settings.spool_path && !sent->extra.size)
+        list_spooled (in->settings.spool_path, to->inputs, &sent->extra);
+    if (is_server && !sent->extra.size)
+        return true;
+    exports *own = is_server ? NULL : exports_for_command (job, &to->names);
+    if (own || is_server)
+        sent->snapshot = snapshot_new (&(snapshot_plan){own ? own : job, to->names.words, peer,
+                                                        in->copies.common, .extra = &sent->extra},
+                                       why);
+    exports_free (&own);
+    to->files = sent->snapshot ? snapshot_records (sent->snapshot) : NULL;
+    return sent->snapshot || output_complain ("files", why);
+}
+
+bool copies_notice (struct run *in, const fleet_end *ended)
+{
+    const command_result *result = ended->result;
+    const fleet_plan *plan = &in->settings.fleet;
+    bool asks = result->flags & RESULT_WANTS_COPIES;
+    if ((!asks && !(result->flags & RESULT_WAS_COPIED)) || in->copies.is_wanted ||
+        plan->head.must_copy)
+        return asks;
+    in->copies.is_wanted = true;
+    int size = asks && result->error_size < PX_WHY_SIZE ? (int)result->error_size : 0;
+    report_hide (in->report);
+    output_tell (
+        "peer-run: warning: %s has no virtual root%s%.*s%s, and works in copy mode: commands "
+        "get only the files that their words, inputs and --with name%s\n",
+        result->peer, size ? " (" : "", size, ended->errors, size ? ")" : "",
+        plan->head.server ? ", and no files are copied back" : "");
+    return asks;
+}
+
+/* ---- committing ------------------------------------------------------------------------------- */
+
+/* Version 1 could write all files that a command got, which `named` adds to those of --with. */
+static exports *policy_of (const struct run *in, exports_names names, text *named)
+{
+    size_t n = 0;
+    for (const char *const *path = names.with; *path; path++)
+        text_push (named, *path);
+    for (size_t i = 0; i < named->size; i++)
+        n += !named->bytes[i];
+    const char *at = named->size ? named->bytes : "",
+               **with = named->failed ? NULL : text_strings (&at, at + named->size, n);
+    names.with = with;
+    exports *made = with ? exports_for_command (in->sharing.exports, &names) : NULL;
+    free (with);
+    return made;
+}
+
+static void commit (struct run *in, struct command *command, const fleet_end *ended,
+                    commit_plan plan, desk_verdict *found)
+{
+    sharing_names memory;
+    exports_names names = {0};
+    commit_fault fault;
+    text converted = {0}, named = {0}, relaxed = {0}, why = {0};
+    const template_values values = run_values (in, &command->item, 1);
+    bool is_old = command->is_kept && kept_convert (in->kept, command, ended, &converted, &named);
+    if (is_old)
+        plan = (commit_plan){.log = converted.bytes, .size = converted.size};
+    exports *policy =
+        sharing_name (&in->sharing, in->template, &values, &memory, &names) && !converted.failed
+            ? policy_of (in, names, &named)
+            : NULL;
+    plan.command = policy;
+    if (policy && ended->result->flags & RESULT_HAD_ROOT)
+        recall_learn (in->sharing.earlier, policy, plan.log, plan.size);
+    if (policy && !is_old && snapshot_relax (policy, names.words, plan.log, plan.size, &relaxed))
+        plan = (commit_plan){policy, relaxed.bytes, relaxed.size, plan.is_ordered};
+    if (policy && (found->answer = commit_run (&plan, &fault)) != COMMIT_DONE) {
+        found->cause = fault.cause;
+        commit_explain (policy, &fault, true, &why);
+        pxi_format (found->why, sizeof found->why, "%s", why.size ? why.bytes : "");
+    }
+    if (found->answer == COMMIT_CONFLICT)
+        text_push (&command->extra, fault.path);
+    exports_free (&policy);
+    sharing_names_free (&memory);
+    free (converted.bytes);
+    free (named.bytes);
+    free (relaxed.bytes);
+    free (why.bytes);
+}
+
+void copies_commit (struct run *in, struct command *command, fleet_end *ended)
+{
+    const command_result *result = ended->result;
+    bool is_large = result->flags & RESULT_LARGE_FILES;
+    px_file large = {.size = result->files_size};
+    if (ended->is_decided || !large.size || !in->sharing.exports ||
+        !(command->is_kept || result->flags & RESULT_WAS_COPIED))
+        return;
+    if (is_large)
+        memcpy (&large, ended->files, sizeof large);
+    int fd = is_large ? outputs_take (ended->job, &large) : -1;
+    void *mapped = fd >= 0 ? mmap (NULL, large.size, PROT_READ, MAP_PRIVATE, fd, 0) : MAP_FAILED;
+    ended->is_decided = true;
+    ended->verdict = (desk_verdict){.answer = COMMIT_FAILED};
+    pxi_format (ended->verdict.why, sizeof ended->verdict.why, "its files cannot be read: %s",
+                is_large ? strerror (errno) : "they are damaged, or memory ran out");
+    if (!is_large || mapped != MAP_FAILED)
+        commit (in, command, ended,
+                (commit_plan){NULL, is_large ? mapped : ended->files, large.size,
+                              in->sharing.is_ordered},
+                &ended->verdict);
+    if (mapped != MAP_FAILED)
+        munmap (mapped, large.size);
+    pxi_descriptor_close (fd);
+}
+
+void copies_close (copies *of)
+{
+    snapshot_free (&of->common);
+    exports_free (&of->common_policy);
+}

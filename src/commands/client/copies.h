@@ -1,0 +1,26 @@
+/* The submitter's side of commands that run on snapshots (commands/files/snapshot.h): in copy mode, or detached. */
+#ifndef PXI_COMMANDS_CLIENT_COPIES_H
+#define PXI_COMMANDS_CLIENT_COPIES_H
+
+#include "commands/client/fleet.h"
+#include "commands/files/snapshot.h"
+
+struct run;
+struct command;
+
+typedef struct copies {
+    snapshot *common;       /* NULL = none was needed yet */
+    exports *common_policy; /* of what all commands name */
+    bool is_wanted;         /* a host has asked for copy mode, and the user was warned */
+} copies;
+
+/* Give a command its snapshots if it needs any. False: a file cannot be sent, which was said. */
+bool copies_attach (struct run *in, struct command *sent, fleet_command *to);
+/* Take note of a result that asks for copy mode, or was made in it. Return true if it only asks. */
+bool copies_notice (struct run *in, const fleet_end *ended);
+/* Commit the log of a command that ran on snapshots. After a conflict, its next snapshot has that path. */
+void copies_commit (struct run *in, struct command *command, fleet_end *ended);
+/* Call this after the snapshots of all commands are freed, and before the fleet is closed. */
+void copies_close (copies *of);
+
+#endif

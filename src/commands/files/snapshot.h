@@ -1,0 +1,37 @@
+/* Snapshots: the files of commands that cannot ask for them, in copy mode and with --detach. A job has a common
+ * snapshot, and each command its own one with what the common one lacks. One thread at a time. */
+#ifndef PXI_COMMANDS_FILES_SNAPSHOT_H
+#define PXI_COMMANDS_FILES_SNAPSHOT_H
+
+#include <peerexec/peer.h>
+
+#include "commands/files/exports.h"
+#include "commands/files/recall.h"
+
+typedef struct snapshot snapshot;
+
+typedef struct snapshot_plan {
+    const exports *command;   /* for the common snapshot: of what all commands name */
+    const char *const *words; /* as in exports_names */
+    px_peer *peer;            /* that offers large files; NULL = the job is detached */
+    /* NULL = make the common snapshot. It must outlive the others. With --detach, they add listings to it. */
+    snapshot *common;
+    recall *earlier;   /* what a detached job takes besides; may be NULL */
+    const text *extra; /* further paths, each with a NUL byte; may be NULL */
+} snapshot_plan;
+
+/* NULL: `why` says which file cannot be sent. */
+snapshot *snapshot_new (const snapshot_plan *plan, char why[PX_WHY_SIZE]);
+/* Withdraw its offers, before their peer is closed. */
+void snapshot_free (snapshot **of);
+/* Return the records. The caller may empty the text once it has sent them. */
+text *snapshot_records (snapshot *of);
+/* Return true if the common snapshot of a detached job has the whole project. */
+bool snapshot_has_project (const snapshot *of);
+
+/* Commands that ran on snapshots did not see each other. Where their words show that this makes no difference, as for
+ * `>> FILE` and `mkdir -p`, write a log that does not conflict to `relaxed`. False: use the log as it is. */
+bool snapshot_relax (const exports *command, const char *const *words, const void *log, size_t size,
+                     text *relaxed);
+
+#endif

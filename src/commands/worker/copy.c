@@ -1,0 +1,510 @@
+#include "commands/worker/copy.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <fts.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <peerexec/file.h>
+
+#include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/flush.h"
+#include "base/print.h"
+#include "cli/scratch.h"
+#include "commands/protocol/table.h"
+
+#define SPOOLED_NS UINT64_C (10000000000) /* a spooled file stays so long after a task named it */
+
+enum { WITNESSES_MAX = 1024, FULL_SIZE = 2 * PATH_MAX };
+
+typedef struct item {
+    file_state sent; /* on the submitter; mode 0 = it was not unpacked */
+    file_state put;  /* of the copy, before the command */
+    file_state now;  /* after the command */
+    const char *content;
+    /* A private mapping of the first page, with one byte changed. Truncation discards such a page, so it tells
+     * appending from rewriting. */
+    volatile char *witness;
+    uint64_t spooled_ns; /* when a task last named it; 0 = it is no spooled file */
+    uint64_t names;      /* of a directory: listing_sum () of what was unpacked into it */
+    bool is_settled;     /* no older snapshot has a say */
+    bool is_named, was_read, is_wanted;
+} item;
+
+typedef struct mapping {
+    void *bytes;
+    size_t size;
+} mapping;
+
+struct copy_tree {
+    scratch root;
+    table items;          /* by the submitter's path, parents first */
+    text mappings;        /* of fetched files, and witnesses */
+    char stale[PATH_MAX]; /* an offered file that has changed; "" = none */
+
+    bool is_persistent;
+    int64_t start_ns; /* by the clock of the file system */
+    bool has_atime;   /* reading a file shows in its access time */
+};
+
+pthread_rwlock_t copy_starts = PTHREAD_RWLOCK_INITIALIZER;
+
+copy_tree *copy_new (bool is_persistent)
+{
+    struct stat status;
+    struct statvfs disk;
+    char pattern[PATH_MAX];
+    const char *within = getenv ("TMPDIR");
+    copy_tree *made = calloc (1, sizeof *made);
+    pxi_format (pattern, sizeof pattern, "%s/command-XXXXXX", within && *within ? within : "/tmp");
+    if (!made || !mkdtemp (pattern) || !realpath (pattern, made->root.path) ||
+        stat (pattern, &status) != 0) {
+        free (made);
+        return NULL;
+    }
+    made->is_persistent = is_persistent;
+    made->start_ns = file_state_of (&status).ctime_ns;
+    made->has_atime = statvfs (pattern, &disk) == 0 && !(disk.f_flag & ST_NOATIME);
+    return made;
+}
+
+void copy_free (copy_tree **of)
+{
+    if (!*of)
+        return;
+    const mapping *all = (const void *)(*of)->mappings.bytes;
+    for (size_t i = 0; i < (*of)->mappings.size / sizeof *all; i++)
+        munmap (all[i].bytes, all[i].size);
+    scratch_remove (&(*of)->root);
+    table_clear (&(*of)->items);
+    free ((*of)->mappings.bytes);
+    free (*of);
+    *of = NULL;
+}
+
+const char *copy_root (const copy_tree *of)
+{
+    return of->root.path;
+}
+
+bool copy_is_stale (const copy_tree *of)
+{
+    return of && *of->stale;
+}
+
+bool copy_has (const copy_tree *in, const char *path)
+{
+    char plain[PATH_MAX];
+    size_t size = strlen (path);
+    pxi_format (plain, sizeof plain, "%.*s", (int)size - (size && path[size - 1] == '/'), path);
+    const item *found = table_find (&in->items, plain);
+    return found && (found->put.mode || found->is_named);
+}
+
+static char *full_path (const copy_tree *in, const char *path, char full[FULL_SIZE])
+{
+    pxi_format (full, FULL_SIZE, "%s%s", in->root.path, path);
+    return full;
+}
+
+/* NULL: the path is in /, or its directory is not known. */
+static item *parent_of (const copy_tree *in, const char *path)
+{
+    char parent[PATH_MAX];
+    pxi_format (parent, sizeof parent, "%.*s", (int)(strrchr (path, '/') - path), path);
+    return table_find (&in->items, parent);
+}
+
+/* ---- unpacking -------------------------------------------------------------------------------- */
+
+static void *map (copy_tree *in, int fd, size_t size, int protection)
+{
+    const mapping made = {mmap (NULL, size, protection, MAP_PRIVATE, fd, 0), size};
+    if (made.bytes == MAP_FAILED)
+        return NULL;
+    text_add (&in->mappings, (const char *)&made, sizeof made);
+    return made.bytes;
+}
+
+/* The access time is set to 0, so that even a `relatime` mount records the first read. */
+static bool put_file (copy_tree *in, item *to, const char *full, const record *content, int source)
+{
+    const int64_t second = 1000000000, ns = (to->sent.mtime_ns % second + second) % second;
+    const struct timespec times[] = {{0}, {(to->sent.mtime_ns - ns) / second, ns}};
+    bool is_program = to->sent.mode & 0111;
+    if (is_program)
+        pthread_rwlock_wrlock (&copy_starts);
+    int fd = open (full, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    bool is_put = fd >= 0 && (source >= 0 ? pxi_file_copy (source, 0, PXI_FILE_REST, fd)
+                                          : pxi_file_write (fd, content->bytes, content->size));
+    /* A mapping keeps the file open for writing, which a program must not be. */
+    if (is_put && content->size && !is_program && !in->is_persistent &&
+        in->items.n <= WITNESSES_MAX && (to->witness = map (in, fd, 1, PROT_READ | PROT_WRITE)))
+        *to->witness ^= 1;
+    is_put = pxi_file_close (fd, is_put && fchmod (fd, to->sent.mode & 0777) == 0 &&
+                                     futimens (fd, times) == 0);
+    if (is_program)
+        pthread_rwlock_unlock (&copy_starts);
+    to->content = content->bytes;
+    return is_put;
+}
+
+/* An absolute target is looked up in the private directory if the command names the link. */
+static bool put_link (const copy_tree *in, const record *link, const char *full)
+{
+    char target[FULL_SIZE];
+    bool is_inside = link->size && *(const char *)link->bytes == '/' && link->flags & FILE_IS_NAMED;
+    pxi_format (target, sizeof target, "%s%.*s", is_inside ? in->root.path : "", (int)link->size,
+                (const char *)link->bytes);
+    return symlink (target, full) == 0;
+}
+
+/* Return true if a name is still to be unpacked. Its directory must be one, so no link is followed. */
+static bool is_vacant (const copy_tree *in, const char *path)
+{
+    const item *parent = parent_of (in, path), *known = table_find (&in->items, path);
+    return path[1] && !(known && known->is_settled) &&
+           (parent ? S_ISDIR (parent->put.mode) : !strchr (path + 1, '/'));
+}
+
+/* Unpack a RECORD_FILE. A regular file without content is left out. */
+static bool put (copy_tree *in, const record *file, const record *content, int source)
+{
+    struct stat status;
+    char full[FULL_SIZE], name[NAME_MAX + 2];
+    mode_t mode = file->state.mode;
+    item *made = table_get (&in->items, file->path, sizeof *made),
+         *parent = parent_of (in, file->path);
+    if (!made)
+        return false;
+    made->is_named |= (file->flags & FILE_IS_NAMED) != 0;
+    made->is_settled = content || (!S_ISREG (mode) && !(file->flags & FILE_IS_HIDDEN));
+    if (!S_ISDIR (mode) && !S_ISLNK (mode) && !content) {
+        made->is_settled &= !mode; /* not a socket or FIFO */
+        return true;
+    }
+    made->sent = file->state;
+    full_path (in, file->path, full);
+    bool is_put = content ? put_file (in, made, full, content, source)
+                  : S_ISLNK (mode)
+                      ? put_link (in, file, full)
+                      : mkdir (full, 0700) == 0 && chmod (full, (mode & 0777) | 0700) == 0;
+    if (!is_put || lstat (full, &status) != 0)
+        return false;
+    made->put = file_state_of (&status);
+    pxi_format (name, sizeof name, "%s", strrchr (file->path, '/'));
+    if (parent)
+        parent->names += listing_sum (name, strlen (name) + 1);
+    return true;
+}
+
+/* Replace a RECORD_OFFERED by the content that it stands for, and open that. */
+static px_err fetch (copy_tree *in, px_task *task, record *offered, int *fd)
+{
+    px_file file;
+    memcpy (&file, offered->bytes, sizeof file);
+    px_err err = px_task_fetch (task, &file, fd, NULL);
+    if (err == PX_ESTALE)
+        strcpy (in->stale, offered->path);
+    if (err != PX_OK)
+        return err;
+    offered->size = file.size;
+    if (in->is_persistent && offered->path[1])
+        return PX_OK; /* no log needs the old content */
+    offered->bytes = file.size ? map (in, *fd, file.size, PROT_READ) : "";
+    return offered->bytes ? PX_OK
+                          : px_task_cannot (task, "cannot map a file: %s", strerror (errno));
+}
+
+/* A persistent worker keeps a spooled file as long as tasks name it, and it is the same. */
+static void renew_spooled (copy_tree *in, const record *file)
+{
+    char full[FULL_SIZE];
+    uint64_t now_ns = pxi_clock_ns ();
+    item *named = table_get (&in->items, file->path, sizeof *named);
+    if (named)
+        named->spooled_ns = now_ns;
+    TABLE_EACH (item, at, &in->items) {
+        bool is_old = at == named ? !file_state_holds (&at->sent, &file->state)
+                                  : at->spooled_ns && now_ns - at->spooled_ns > SPOOLED_NS;
+        if (is_old && at->is_settled)
+            at->is_settled = unlink (full_path (in, table_key (at), full)) != 0 && errno != ENOENT;
+    }
+}
+
+px_err copy_unpack (copy_tree *into, px_task *task, const void *snapshot, size_t size)
+{
+    record_reader from = records_of (snapshot, size);
+    px_err err = PX_OK;
+    for (record file, content; err == PX_OK && record_next (&from, &file);) {
+        int fd = -1;
+        record_reader ahead = from;
+        if (into->is_persistent && file.kind == RECORD_FILE && S_ISREG (file.state.mode) &&
+            file.flags & FILE_IS_CACHE && !strstr (file.path, "/__pycache__/"))
+            renew_spooled (into, &file);
+        item *known = table_find (&into->items, file.path);
+        if (file.kind == RECORD_OFFERED && !file.path[1]) { /* a pack of further records */
+            err = fetch (into, task, &file, &fd);
+            size_t n_mapped = into->mappings.size;
+            err = err == PX_OK ? copy_unpack (into, task, file.bytes, file.size) : err;
+            if (into->is_persistent && err == PX_OK &&
+                file.size) /* each piece has the pack again */
+                into->mappings.size =
+                    n_mapped -
+                    (munmap ((void *)(uintptr_t)file.bytes, file.size) ? 0 : sizeof (mapping));
+        } else if (file.kind == RECORD_FILE && known && known->is_settled) {
+            known->is_named |= (file.flags & FILE_IS_NAMED) != 0;
+        } else if (file.kind == RECORD_FILE && is_vacant (into, file.path)) {
+            bool has_content = S_ISREG (file.state.mode) && record_next (&ahead, &content) &&
+                               (content.kind == RECORD_CONTENT || content.kind == RECORD_OFFERED) &&
+                               !strcmp (content.path, file.path);
+            if (has_content && content.kind == RECORD_OFFERED)
+                err = fetch (into, task, &content, &fd);
+            if (err == PX_OK && !put (into, &file, has_content ? &content : NULL, fd))
+                err = px_task_cannot (task, "cannot copy %s: %s", file.path, strerror (errno));
+        }
+        pxi_descriptor_close (fd);
+    }
+    return err == PX_OK && from.at != from.end ? px_task_fail (task, "malformed snapshot") : err;
+}
+
+/* ---- absolute paths --------------------------------------------------------------------------- */
+
+#define DELIMITERS " \t\n'\"=<>|;&()`,:@"
+
+/* Return true if a text begins with a named path, or with a path below one. */
+static bool begins_with_named (const copy_tree *in, const char *at)
+{
+    char path[PATH_MAX];
+    for (size_t size = 1; size < sizeof path && at[size - 1]; size++) {
+        if (!strchr ("/" DELIMITERS, at[size]))
+            continue;
+        memcpy (path, at, size);
+        path[size] = '\0';
+        const item *found = table_find (&in->items, path);
+        if (found && found->is_named)
+            return true;
+    }
+    return false;
+}
+
+char *copy_redirect (const copy_tree *in, const char *word)
+{
+    text made = {0};
+    text_add (&made, "", 0);
+    for (const char *at = word; *at; at++) {
+        if (*at == '/' && (at == word || strchr (DELIMITERS, at[-1])) && begins_with_named (in, at))
+            text_put (&made, in->root.path);
+        text_add (&made, at, 1);
+    }
+    return text_end (&made);
+}
+
+void copy_restore_paths (const copy_tree *in, int fd)
+{
+    struct stat status;
+    if (fstat (fd, &status) != 0 || !status.st_size)
+        return;
+    size_t size = (size_t)status.st_size, root_size = strlen (in->root.path);
+    char *bytes = mmap (NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    if (bytes == MAP_FAILED)
+        return;
+    char *end = bytes + size,
+         *to = memchr (bytes, 0, size) ? NULL : memmem (bytes, size, in->root.path, root_size);
+    for (char *at = to, *next; at && at < end; at = next) {
+        at += root_size;
+        next = memmem (at, (size_t)(end - at), in->root.path, root_size);
+        next = next ? next : end;
+        to = (char *)memmove (to, at, (size_t)(next - at)) + (next - at);
+    }
+    off_t left = to ? to - bytes : status.st_size;
+    munmap (bytes, size);
+    if (left < status.st_size && ftruncate (fd, left) != 0)
+        errno = 0; /* a file in memory can always shrink */
+}
+
+/* ---- the log ---------------------------------------------------------------------------------- */
+
+/* Find the state of every name after the command. Sockets and FIFOs end with the command. */
+static bool look_at_all (copy_tree *in, char *const *returns)
+{
+    FTS *all = fts_open ((char *[]){in->root.path, NULL}, FTS_NOCHDIR | FTS_PHYSICAL, NULL);
+    bool is_read = all != NULL;
+    for (const FTSENT *found; is_read && (found = fts_read (all));) {
+        const char *path = found->fts_path + strlen (in->root.path);
+        int kind = found->fts_info;
+        errno = found->fts_errno ? found->fts_errno : ENOMEM;
+        is_read = kind != FTS_DNR && kind != FTS_ERR && kind != FTS_NS;
+        if (!*path || (kind != FTS_D && kind != FTS_F && kind != FTS_SL))
+            continue;
+        item *of = table_get (&in->items, path, sizeof *of);
+        if (!(is_read = of != NULL))
+            break;
+        of->now = file_state_of (found->fts_statp);
+        of->was_read = kind == FTS_F && found->fts_statp->st_atime;
+        mode_t needed = kind == FTS_D ? 0700 : kind == FTS_F ? 0400 : 0;
+        if (~of->now.mode & needed)
+            chmod (found->fts_path, (of->now.mode & 0777) | needed);
+        bool is_wanted = !returns;
+        for (char *const *pattern = returns; !is_wanted && *pattern; pattern++)
+            is_wanted = !fnmatch (*pattern, path, FNM_PATHNAME | FNM_LEADING_DIR);
+        for (; is_wanted && of && !of->is_wanted; of = parent_of (in, table_key (of)))
+            of->is_wanted = true;
+    }
+    if (all)
+        fts_close (all);
+    return is_read;
+}
+
+typedef enum change { UNCHANGED, ATTRIBUTES, APPENDED, OVERWRITTEN, CHANGED, REPLACED } change;
+
+/* REPLACED also stands for a name that is new or gone. `fd` is the file after the command. */
+static change change_of (const item *of, int fd)
+{
+    size_t size = of->put.size;
+    if ((of->put.mode ^ of->now.mode) & S_IFMT)
+        return REPLACED;
+    if (file_state_holds (&of->put, &of->now))
+        return UNCHANGED;
+    if (S_ISDIR (of->now.mode))
+        return ATTRIBUTES;
+    if (S_ISLNK (of->now.mode) || of->put.inode != of->now.inode)
+        return REPLACED;
+    if (!size || !of->now.size)
+        return of->now.size ? CHANGED : size ? OVERWRITTEN : ATTRIBUTES;
+    char first = 0, *bytes = of->now.size < size ? MAP_FAILED
+                                                 : mmap (NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
+    bool is_prefix = bytes != MAP_FAILED && !memcmp (bytes, of->content, size);
+    if (bytes != MAP_FAILED)
+        munmap (bytes, size);
+    bool was_truncated = of->witness && pread (fd, &first, 1, 0) == 1 && *of->witness == first;
+    if (was_truncated && *of->witness == (char)(*of->content ^ 1))
+        return CHANGED; /* the witness cannot tell */
+    if (was_truncated || !is_prefix)
+        return was_truncated ? OVERWRITTEN : CHANGED;
+    return of->now.size == size                           ? ATTRIBUTES
+           : of->witness || of->content[size - 1] == '\n' ? APPENDED
+                                                          : CHANGED;
+}
+
+static bool flush (text *records, int log)
+{
+    errno = ENOMEM;
+    bool is_written = !records->failed && pxi_file_write (log, records->bytes, records->size);
+    records->size = 0;
+    return is_written;
+}
+
+/* Add what a change relies on. Appending to a file or overwriting it does not rely on its content. */
+static void add_reads (const copy_tree *in, const item *of, change how, text *to)
+{
+    const char *path = table_key (of);
+    bool is_blind = how == APPENDED || (in->has_atime && how <= OVERWRITTEN) ||
+                    (how == UNCHANGED && !S_ISREG (of->put.mode));
+    bool was_missed = of->is_settled && !of->sent.mode; /* a word names it */
+    if (of->was_read || was_missed || !is_blind)
+        record_add (to, &(record){RECORD_SAW, .path = path, .state = of->sent,
+                                  .flags = S_ISREG (of->sent.mode) ? SAW_CONTENT : 0});
+    if (how == REPLACED && S_ISDIR (of->put.mode))
+        record_add (to, &(record){RECORD_SAW_LISTING, SAW_STRICT, of->names, .path = path});
+}
+
+static bool add_change (const copy_tree *in, const item *of, change how, int fd, text *to, int log)
+{
+    char full[FULL_SIZE], target[FULL_SIZE] = "";
+    record made = {RECORD_MKDIR, .path = table_key (of), .state = of->now};
+    uint64_t known = how == APPENDED ? of->put.size : 0;
+    if (S_ISLNK (of->now.mode)) {
+        if (readlink (full_path (in, made.path, full), target, PATH_MAX - 1) <= 0)
+            return false;
+        size_t root_size = strlen (in->root.path);
+        bool is_inside = !strncmp (target, in->root.path, root_size) && target[root_size] == '/';
+        made.kind = RECORD_SYMLINK;
+        made.bytes = target + (is_inside ? root_size : 0);
+        made.size = strlen (made.bytes) + 1;
+    }
+    if (!S_ISREG (of->now.mode) || how == ATTRIBUTES) {
+        made.state.mode |= 0700; /* a directory gets its own mode when it is filled */
+        if (how == REPLACED)
+            record_add (to, &made);
+        return true;
+    }
+    made.state.mode |= 0200;
+    if (how != REPLACED && !(of->put.mode & 0200))
+        record_add (to, &(record){RECORD_SET, SET_MODE, .path = made.path, .state = made.state});
+    made.kind = RECORD_WRITE;
+    made.flags = WRITE_CREATES | (how == APPENDED ? WRITE_APPENDS : WRITE_TRUNCATES);
+    record_add (to, &made);
+    record_add_head (to, &(record){RECORD_DATA, .path = "/", .size = of->now.size - known});
+    return flush (to, log) && pxi_file_copy (fd, (off_t)known, (off_t)(of->now.size - known), log);
+}
+
+static void add_attributes (const copy_tree *in, const item *of, change how, text *to)
+{
+    const file_state *now = &of->now;
+    mode_t owner = S_ISDIR (now->mode) ? 0700 : how == ATTRIBUTES ? 0 : 0200;
+    bool is_written = now->mtime_ns >= in->start_ns && now->mtime_ns <= now->ctime_ns;
+    uint32_t flags =
+        ~now->mode & owner || (how != REPLACED && now->mode != of->put.mode) ? SET_MODE : 0;
+    if (S_ISREG (now->mode) && (how != ATTRIBUTES || now->mtime_ns != of->put.mtime_ns))
+        flags |= is_written ? SET_WRITTEN : SET_MTIME;
+    if (flags && !S_ISLNK (now->mode))
+        record_add (to, &(record){RECORD_SET, flags, .path = table_key (of), .state = *now});
+}
+
+/* The parts of a log. The last two are written in reverse, so that a directory follows its files. */
+typedef enum part { READS, CHANGES, REMOVALS, SETTINGS } part;
+
+static bool add_part (const copy_tree *in, const item *of, part which, text *to, int log)
+{
+    char full[FULL_SIZE];
+    int fd = -1;
+    if (S_ISREG (of->now.mode) && !file_state_holds (&of->put, &of->now) &&
+        (fd = open (full_path (in, table_key (of), full), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)) < 0)
+        return false;
+    change how = of->is_wanted ? change_of (of, fd) : UNCHANGED;
+    bool is_added = true;
+    if (which == READS && (of->is_settled || how != UNCHANGED))
+        add_reads (in, of, how, to);
+    else if (which == REMOVALS && how == REPLACED && of->put.mode)
+        record_add (to, &(record){RECORD_REMOVE, S_ISDIR (of->put.mode) ? REMOVE_DIRECTORY : 0,
+                                  .path = table_key (of)});
+    else if (which == CHANGES && how != UNCHANGED && of->now.mode)
+        is_added = add_change (in, of, how, fd, to, log);
+    else if (which == SETTINGS && how != UNCHANGED && of->now.mode)
+        add_attributes (in, of, how, to);
+    pxi_descriptor_close (fd);
+    return is_added;
+}
+
+bool copy_collect (copy_tree *from, char *const *returns, int log)
+{
+    static const part parts[] = {READS, REMOVALS, CHANGES, SETTINGS};
+    text records = {0};
+    if (*from->stale)
+        record_add (&records, &(record){RECORD_ABORT, ABORT_CHANGED, .path = from->stale});
+    bool is_done = *from->stale || look_at_all (from, returns);
+    item **all = calloc (from->items.n + 1, sizeof (item *));
+    size_t n = 0;
+    for (item *at = NULL; all && !*from->stale && (at = table_next (&from->items, at));) {
+        at->is_wanted |= !returns;
+        all[n++] = at;
+    }
+    for (const part *which = parts; which < parts + 4; which++) {
+        for (size_t i = 0; is_done && i < n; i++)
+            is_done =
+                add_part (from, all[*which >= REMOVALS ? n - 1 - i : i], *which, &records, log);
+    }
+    is_done = is_done && all && flush (&records, log);
+    free (records.bytes);
+    free (all);
+    return is_done;
+}
