@@ -203,9 +203,33 @@ static void add_program (exports *to, const char *word, int depth)
         add_needs (to, on.path, depth);
 }
 
+/* A shell reads the script that activates an environment. Python lists the directory of its script, and imports the
+ * modules in it. */
+static void add_script_directory (exports *job, const char *word)
+{
+    char directory[PATH_MAX];
+    way end;
+    if (!find (job, word, &end) || !S_ISREG (end.state.mode))
+        return;
+    path_parent (end.path, directory);
+    if (fnmatch ("*/bin/activate", end.path, 0) == 0)
+        add_prefix_around (job, directory, 0);
+    char *head = read_file (job, end.path, &(size_t){HEAD_SIZE});
+    if (head)
+        head[strcspn (head, "\n")] = '\0';
+    bool is_python =
+        fnmatch ("*.py", word, 0) == 0 || (head && fnmatch ("#!*python*", head, 0) == 0);
+    free (head);
+    if (is_python && !(rules_judge (job, end.path, end.state.mode) & IS_BARRED) &&
+        !add_software (job, directory))
+        rules_add (job, directory, RULE_LISTS);
+}
+
 void prefixes_add_program (exports *to, const char *word)
 {
     add_program (to, word, 0);
+    if (to == to->job)
+        add_script_directory (to, word);
 }
 
 /* ---- the environment -------------------------------------------------------------------------- */
