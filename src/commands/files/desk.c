@@ -39,8 +39,8 @@ typedef struct ticket {
     bool is_done;
     uint64_t claimant; /* the attempt that runs in place; 0 = none */
     pid_t pid;         /* of the claimant */
-    uint64_t
-        lost_ns; /* by the desk's clock: when the claimant, or else all attempts, count as lost */
+    uint64_t lost_ns;  /* by the desk's clock: when the claimant counts as lost */
+    uint64_t quiet_ns; /* when a heartbeat is overdue */
 } ticket;
 
 struct desk {
@@ -158,7 +158,7 @@ static int wait_for_turn (const desk *in)
     const ticket *first = NULL;
     PXI_LIST_EACH_OF (ticket, at, in_desk, &in->tickets)
         first = at->told.number == in->turn ? at : first;
-    if (first && (first->is_done || in->now_ns < first->lost_ns))
+    if (first && (first->is_done || in->now_ns < first->quiet_ns))
         return WAITS;
     return in->turn && !(first && first->told.is_local) && in->now_ns - in->turn_ns < TURN_NS
                ? WAITS
@@ -194,6 +194,7 @@ static int decide (desk *in, ticket *of, const question_head *head, const char *
     }
     bool is_own = in->plan.own_peer && !strcmp (peer, in->plan.own_peer);
     of->lost_ns = in->now_ns + (is_own ? OWN_SILENT_NS : SILENT_NS);
+    of->quiet_ns = in->now_ns + QUESTION_ALIVE_NS + TURN_NS;
     of->is_done = head->kind == QUESTION_FINISH;
     return REPLY_GO;
 }
