@@ -305,7 +305,7 @@ static int fetch_block (vroot *in, int directory, node *file, uint64_t offset)
             want (&next, file->origin, base, at, file->skips_digests ? 0 : WANT_DIGEST);
     }
     fetch_all (in, directory, &next);
-    file->skips_digests = !next.n_hits && file->n_ahead > 1;
+    file->skips_digests = !next.n_hits;
     int fd = open_linked (in, directory, base, offset);
     if (fd <
         0) /* a sweep of another process may have taken it at once: then the command runs again */
