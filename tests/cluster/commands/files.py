@@ -1,7 +1,7 @@
 """Files and surroundings of commands, by peer-run -- COMMAND ::: INPUTS, between hosts: each command finds what it
 would find here, and what it writes is here when it has ended.
 
-    commands_files.py BUILD_DIRECTORY      writes TAP; skipped where network namespaces are not permitted"""
+    files.py BUILD_DIRECTORY      writes TAP; skipped without network namespaces or FUSE"""
 
 import contextlib
 import json
@@ -122,7 +122,7 @@ def nobody(scratch, lan, stack):
         'if no host has the directory, that is said'
 
 
-# ---- files that travel --------------------------------------------------------------------------------
+# ---- the virtual root --------------------------------------------------------------------------------
 
 NAMES = (b'two  words', b"it's", b'new\nline', b'\xff\xfe.log', b'a$b', b'*', b'[x]?.log', b'a\\', b'empty', b'-n')
 PROGRAM = b'#!/bin/sh\nread -r word < "$1"\nprintf "%s %s\\n" "$0" "$word"; cat ../beside/table'
@@ -141,7 +141,7 @@ COMMANDS = (
     ((), ('wc', '-c', 'common', './{}')),
     ((), ('mkdir -m 700 own-{#}; : > own-{#}/file; chmod 400 own-{#}/file; : {}',)),
     (('--with', '../beside/table'), ('./sim ./{} > out/of-{#}',)),
-    (('--with', 'tree'), ('sh', '-c', 'cp tree/link/leaf out/leaf-$1; test -h tree/link', '', '{#}')),
+    ((), ('sh', '-c', 'cp tree/link/leaf out/leaf-$1; test -h tree/link', '', '{#}')),
     ((), ('cp', '--', '{}', '../beside/{#}')),
     ((), ('rm', '--', '{}')),
 )
@@ -197,42 +197,32 @@ def as_here(hosts, scratch):
 def named(hosts, scratch):
     start = fill(scratch / 'named')
     table = scratch / 'named/beside/table'
-    done = hosts.run(start, '--', 'cat', '{}', ':::', table)
-    yield (done.stdout == b'table\n' and not done.stderr, done), 'an input can be an absolute path'
-    done = hosts.run(start, '--', 'sort', f'--files0-from={start / "list"}', ':::', '-r')
+    done = hosts.run(start, '--', 'echo {}; cat {}', ':::', table)
+    yield (done.stdout == b'%s\ntable\n' % bytes(table) and not done.stderr, done), 'an absolute path stays as it is'
     (start / 'list').write_bytes(b'common\0')
-    done = hosts.run(start, '--with', 'common', '--', f'wc -c --files0-from={start / "list"}; :', ':::', 'x')
-    yield (done.stdout == b'256000 common\n', done), 'and so can a part of a word'
-    done = hosts.run(start, '--', 'find tree -name leaf; ls {}', ':::', 'tree')
-    yield (done.stdout == b'tree/branch/leaf\nbranch\nlink\n', done), 'an input can be a folder'
-    done = hosts.run(start, '--', 'ls tree; : {}', ':::', 'x')
-    yield (b'--with tree' in done.stderr, done), 'a folder that only a word names is empty, and that is said'
-    done = hosts.run(start, '--', 'find ./{}', ':::', '')
-    yield (done.stdout == b'./\n' and b'find . empty: --with . takes' in done.stderr, done), 'the current one, too'
-    done = hosts.run(start, '--', 'case {} in a) ;; *) ls com*; ls;; esac', ':::', 'x')
-    yield (done.stdout == b'common\ncommon\n', done), \
-        'files that fit a pattern are there, but not for that of a case'
-    (start / 'test').mkdir()
-    (start / 'test/file').touch()
-    done = hosts.run(start, '--', 'A=1 test {} && if test {}; then ls; fi', ':::', 'x')
-    yield (not done.stdout and not done.stderr, done), 'the name of a program is not that of a folder'
-    done = hosts.run(start, '--with', '.', '--', 'ls tree; wc -c < common; : {}', ':::', 'x')
-    yield (done.stdout == b'branch\nlink\n256000\n' and not done.stderr, done), '--with . takes all'
-    done = hosts.run(start, '--with', '{}.conf', '--', 'cat {}.conf', ':::', 'none')
-    yield (done.returncode == 255 and b'none.conf' in done.stderr, done), 'a missing file is named'
+    done = hosts.run(start, '--', f'wc -c --files0-from={start / "list"}; :', ':::', 'x')
+    yield (done.stdout == b'256000 common\n', done), 'a file that only another file names is there'
+    done = hosts.run(start, '--', 'pwd; ls tree; find . -name leaf; : {}', ':::', 'x')
+    yield (done.stdout == b'%s\nbranch\nlink\n./tree/branch/leaf\n' % bytes(start) and not done.stderr, done), \
+        'so is the whole start directory, at its real path'
+    done = hosts.run(start, '--with', 'none.conf', '--', 'true', ':::', 'x')
+    yield (done.returncode == 255 and b'none.conf' in done.stderr, done), 'a missing file of --with is named'
 
 
 def served(hosts, scratch):
-    """Programs that stay have the files that all commands have."""
+    """Persistent workers."""
     start = fill(scratch / 'served')
-    (start / 'server').write_text('#!/bin/sh\nwhile read -r line; do echo "$line $(cat tree/branch/leaf)"; done')
+    (start / 'server').write_text('#!/bin/sh\nexec 3>> log\nwhile read -r line; do\n'
+                                  'echo "$line" >&3; cat tree/link/leaf > "out/$line"; echo "$line"; done')
     (start / 'server').chmod(0o755)
-    done = hosts.run(start, '--server', '-k', '--with', 'tree', '--', './server', ':::', 'a', 'common')
-    yield (not done.stderr and done.stdout == b'a leaf\ncommon leaf\n', done), '--server: programs find files, too'
-    (start / 'server').write_text('#!/bin/sh\nwhile read -r line; do echo "$line" >> written; echo "$line"; done')
-    done = hosts.run(start, '--server', '-k', '--', './server', ':::', 'a', 'b')
-    yield (done.stdout == b'a\nb\n' and b'has written written, which is lost' in done.stderr, done), \
-        'a line says that what they write is lost'
+    (start / 'log').write_text('old\n')
+    inputs = [str(number) for number in range(100)]
+    done = hosts.run(start, '--server', '-k', '--', './server', ':::', *inputs)
+    yield (done.stdout.decode().split() == inputs and not done.stderr, done), '--server: programs see the files, too'
+    written = {path.name: path.read_text() for path in (start / 'out').iterdir()}
+    yield (written == dict.fromkeys(inputs, 'leaf'), done), 'what they write is committed'
+    yield (sorted((start / 'log').read_text().split()) == sorted(['old', *inputs]), done), \
+        'also through a descriptor that stays open'
 
 
 def returned(hosts, scratch):
@@ -274,12 +264,8 @@ LOOPS = {
     'close': 'chmod -R go-rwx "folder-$1"',
     'tidy': 'rm -r "folder-$1"; echo "$1" > "of-$1"; false',
 }
-# Loops whose commands have all to run here, and options with which others help.
-HERE = (('add', ()), ('count', ('--with', 'table')), ('edit', ('--with', 'table')), ('first', ()), ('head', ()),
-        ('anew', ()), ('relink', ('--with', 'link')), ('rewrite', ('--with', 'twin')),
-        ('replace', ('--with', 'table')))
-HELPED = (('add', ('--with', 'table')), ('own', ()), ('into', ()),
-          ('close', ('--with', 'folder-{}')), ('tidy', ('--with', 'folder-{}')))
+# Loops whose commands do not depend on each other.
+INDEPENDENT = 'add', 'copy', 'own', 'into', 'close', 'tidy'
 N_LOOP = 6
 
 
@@ -307,52 +293,24 @@ def look_at_words(folder):
 
 
 def as_loop(hosts, scratch):
-    """Run commands in a copy of the directory in which a loop runs them, three times."""
+    """Run the commands in a copy of the directory in which a loop runs them."""
     inputs = [str(number) for number in range(N_LOOP)]
-    for number, (name, options) in enumerate((*HERE, *HELPED)):
-        folders, log = [scratch / f'loop-{number}-{where}' for where in ('here', 'there')], scratch / 'log'
+    for name in LOOPS:
+        ways = [('--not-here', '-j', '1'), ('-j', '1'), *([('--not-here',)] if name in INDEPENDENT else [])]
+        folders = [scratch / f'loop-{name}-{number}' for number in range(len(ways) + 1)]
         for folder in folders:
             begin_loop(folder, '7\n')
-        for _ in range(1 if name == 'tidy' else 3):
-            for word in inputs:
-                harness.run(folders[0] / name, word, cwd=folders[0])
-            done = hosts.run_all(folders[1], '--joblog', log, *options, '--', f'./{name}', ':::', *inputs)
-        wrong = differences(*map(look_at_words, folders))
-        yield (not wrong, (wrong, done)), f'the same files as after a loop: {name} {" ".join(options)}'
-        is_told = b'ran here' in done.stderr and done.stderr.count(b'\n') == 1
-        yield ((is_told if (name, options) in HERE else not done.stderr), done), \
-            'commands that need the files of this host run here, and one line says so; others run anywhere'
-
-
-def overwritten(hosts, scratch):
-    start = scratch / 'overwritten'
-    begin_loop(start, '7\n')
-    done = hosts.run(start, '--with', 'table', '--', './copy', ':::', '1', '2')
-    yield ((start / 'table').read_text() == '7\n8\n', done), 'a longer file with the same beginning is no addition'
-
-
-def kept_back(hosts, scratch):
-    """Files that take no place here."""
-    start, private = scratch / 'kept', 'private\n'
-    begin_loop(start, '7\n')
-    done = hosts.run(start, '--', './add', ':::', '1')
-    aside = start / 'peer-run.returned/1/table'
-    yield (done.returncode == 1 and b'table' in done.stderr and aside.read_text() == '1\n', done), \
-        'if commands may not run here, what comes back is put aside'
-    yield ((start / 'table').read_text() == '7\n', done), 'and the file that is here stays'
-    done = hosts.run_all(start, '--need', 'name=w0', '--', './add', ':::', '2')
-    yield (done.returncode == 1 and (start / 'peer-run.returned/1.2/table').read_text() == '2\n', done), \
-        'so it is if this host does not fit --need'
-    command = ('--', 'mkdir -p results; r=results; [ ! -e $r/1 ] || cat $r/1; echo {} > $r/1', ':::', '1')
-    done = [hosts.run_all(start, *command) for _ in range(2)]
-    yield ([one.stdout for one in done] == [b'', b'1\n'], done), 'a file that a command has brought travels with it'
-    (start / 'results/1').write_text(private)
-    done = hosts.run(start, *command)
-    yield (done.stdout == b'' and (start / 'results/1').read_text() == private, done), 'but not if it has changed since'
+        for word in inputs:
+            harness.run(folders[-1] / name, word, cwd=folders[-1])
+        for options, folder in zip(ways, folders):
+            done = hosts.run_all(folder, *options, '--', f'./{name}', ':::', *inputs)
+            wrong = differences(*map(look if '-j' in options else look_at_words, (folders[-1], folder)))
+            yield (not wrong and done.returncode == N_LOOP * (name == 'tidy'), (wrong, done)), \
+                f'the same files as after a loop: {name} {" ".join(options)}'
 
 
 def large(hosts, scratch):
-    """Files that travel by themselves: one for all commands, and one of each."""
+    """Files of several blocks: one for all commands, and one of each."""
     here, there = fill(scratch / 'large-here'), fill(scratch / 'large-there')
     program = pathlib.Path(sys.executable).resolve().read_bytes()[:1000] + bytes(5 << 20)
     for start in (here, there):
@@ -363,9 +321,10 @@ def large(hosts, scratch):
     command = 'cat table {} > out/{}; printf x >> {}; cmp -n 1000 table out/{}; ls -l table | cut -c 1-10'
     alone = harness.run(RUN, '--cluster', 'none', '-k', '--', command, ':::', 'a', 'b', 'c', cwd=here, text=False)
     done = hosts.run(there, '-k', '--', command, ':::', 'a', 'b', 'c')
-    yield (done.stdout == alone.stdout and not done.stderr and not done.returncode, (done, alone)), 'large files travel'
+    yield (done.stdout == alone.stdout and not done.stderr and not done.returncode, (done, alone)), \
+        'large files are read'
     wrong = [name for name, _, _ in differences(look(scratch / 'large-here'), look(scratch / 'large-there'))]
-    yield (not wrong, wrong), 'and come back'
+    yield (not wrong, wrong), 'and written'
     for name in ('twin1', 'twin2'):
         (there / name).write_bytes(program)
     done = hosts.run(there, '--not-here', '--', 'test twin1 -ef twin2 || echo {}', ':::', 'two')
@@ -373,16 +332,10 @@ def large(hosts, scratch):
     before = (there / 'a').read_bytes()
     inputs = [f'line {number}' for number in range(6)]
     command = 'f=a; sleep 0.1; echo "$1" >> $f'
-    done = hosts.run_all(there, '--with', 'a', '--', 'sh', '-c', command, '', ':::', *inputs)
+    done = hosts.run_all(there, '--', 'sh', '-c', command, '', ':::', *inputs)
     after = (there / 'a').read_bytes()
     lines = sorted(after[len(before):].decode().splitlines())
     yield (after.startswith(before) and lines == inputs and not done.stderr, (lines, done)), 'all hosts can add to one'
-    (there / 'full').write_bytes(bytes((1 << 20) - 1))
-    (there / 'writer').write_text('#!/bin/sh\necho "$1" > out/written; echo "$1" > ../beside/written')
-    (there / 'writer').chmod(0o755)
-    done = hosts.run(there, '--with', 'full', '--', './writer', ':::', 'x')
-    written = [(there / name).exists() for name in ('out/written', '../beside/written')]
-    yield (all(written) and not done.stderr, (written, done)), 'a script finds its folders, whatever travels besides'
     command = 'printf changed | dd of=table conv=notrunc status=none; head -c 7 table'
     done = hosts.run_all(there, '--', command + '; : {}', ':::', *'abcdef')
     yield (done.stdout == b'changed' * 6 and (there / 'table').read_bytes() == b'changed' + program[7:], done), \
@@ -430,13 +383,14 @@ def numbers(first):
 
 def main():
     harness.enter_own_network()
+    harness.need_virtual_root()
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as stack, Lan() as lan:
         scratch = pathlib.Path(directory)
         hosts = Hosts(scratch, lan, stack)
         for name in ('w0', 'w1'):
             hosts.add(name, lan.host())
-        for part in (as_here, as_loop, overwritten, kept_back, named, served, returned, large, compiled, replaced):
+        for part in (as_here, as_loop, named, served, returned, large, compiled, replaced):
             tap.run((good, what, detail) for (good, detail), what in part(hosts, scratch))
         tap.run((good, what, detail) for (good, detail), what in shared(hosts, scratch))
         tap.run((good, what, detail) for (good, detail), what in not_shared(hosts, scratch, lan))

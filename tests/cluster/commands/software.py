@@ -1,10 +1,11 @@
 """The user's own software on hosts that lack it: programs in ~/bin, virtual environments, conda, /opt.
 
-    commands_software.py BUILD_DIRECTORY      writes TAP; skipped where namespaces are not permitted"""
+    software.py BUILD_DIRECTORY      writes TAP; skipped without namespaces or FUSE"""
 
 import contextlib
 import os
 import pathlib
+import random
 import shutil
 import sys
 import tempfile
@@ -59,7 +60,7 @@ class Site:
         with Peerd(BUILD, self.scratch, name, '--key', self.key, '--listen', f'tcp://{host.address}:*', *options,
                    host=host, slots=2, modules=(), cwd='/',
                    env={**harness.ENVIRONMENT, 'XDG_CACHE_HOME': str(self.scratch / f'{name}.cache')}) as self.peer:
-            yield self.scratch / f'{name}.cache/peerexec/software'
+            yield self.scratch / f'{name}.cache/peerexec/blocks'
 
     def run(self, *words, **variables):
         return harness.run(BUILD / 'tools/peer-run', '--key', self.key, '--join', self.peer.address, '-k', *words,
@@ -80,15 +81,17 @@ def fill(site):
     install(pathlib.Path('/opt/solver'), '-Wl,-rpath,$ORIGIN/../lib')
     (home / 'bin/solver').symlink_to('/opt/solver/bin/twice')
     write(pathlib.Path('/opt/large/data'), 'x' * (1 << 20))
-    write(pathlib.Path('/opt/large/bin/scale'), '#!/bin/sh\necho $(($1 * 2))\n')
-    os.utime('/opt/large/bin/scale', (1000, 1000))
     write(home / 'conda/bin/scaled', '#!/bin/sh\necho $(($1 * $(cat "$CONDA_PREFIX/share/factor")))\n')
-    for name, text in ('share/factor', '2'), ('conda-meta/history', ''), ('pkgs/large', 'x' * (2 << 20)):
+    for name, text in ('share/factor', '2'), ('conda-meta/history', ''):
         write(home / 'conda' / name, text, 0o644)
     harness.run('/usr/bin/python3', '-m', 'venv', '--without-pip', venv)
     write(next(venv.glob('lib/*/site-packages')) / 'own.py', 'def twice(text): return 2 * int(text)\n', 0o644)
     write(site.work / 'main.py', '#!/usr/bin/env python3\nimport sys, own\nprint(own.twice(sys.argv[1]))\n')
     write(site.work / 'server.py', SERVER, 0o644)
+    write(home / 'tools/main.py', (site.work / 'main.py').read_text(), 0o644)
+    write(home / 'tools/own.py', 'def twice(text): return 2 * int(text)\n', 0o644)
+    write(home / 'model/src/editable.py', 'FACTOR = 2\n', 0o644)
+    write(next(venv.glob('lib/*/site-packages')) / 'model.pth', f'{home}/model/src\n', 0o644)
 
 
 def kinds(site):
@@ -105,26 +108,44 @@ def kinds(site):
     yield site.doubles('.venv/bin/python', 'main.py'), 'its Python by a relative path'
     yield site.doubles('./main.py', **active), 'by #! and PATH'
     yield site.doubles('. .venv/bin/activate; python main.py {}'), 'by its script activate'
-    yield site.doubles('scaled', options=['--software', '1M'], **conda), 'conda, without its downloads'
+    yield site.doubles('scaled', options=['--software', '1M'], **conda), 'conda'
+    yield site.doubles('python3', '../tools/main.py'), 'a script outside the project, with a module beside it'
+    yield site.doubles('python', '-c', 'import editable, sys; print(editable.FACTOR * int(sys.argv[1]))', **active), \
+        'an editable installation'
+    yield site.doubles('cd ../loaded/lib && LD_LIBRARY_PATH=. ../bin/twice {}', options=['--with', '../loaded']), \
+        'a library in the current directory'
 
 
-def kept(site, cache):
-    def folders():
-        return {path: path.lstat().st_ctime_ns for path in cache.glob('*/unit')}
+def cached(site, cache):
+    def blocks():
+        return {path: path.stat().st_mtime_ns for path in cache.iterdir() if not path.is_symlink()}
 
-    before = folders()
-    yield site.doubles('solver'), 'again'
-    yield (before and folders() == before, before), 'the host gets a unit once'
-    old = cache / f'{"0" * 32}-{5 << 30}'  # the name says that it has 5 GiB
-    write(old / 'unit/file', '')
-    os.utime(old, (1, 1))
+    data = pathlib.Path('/opt/large/data')
+    data.write_bytes(random.Random(1).randbytes(3 << 20))
+    command = f'cksum < {data}; :'
+    wanted = harness.run('sh', '-c', command).stdout
+
+    def reads():
+        done = site.run('--not-here', '--', command, ':::', 1)
+        return (done.stdout, done.stderr) == (wanted, ''), done
+
+    yield reads(), 'a file of several blocks'
+    before = blocks()
+    os.utime(data)
+    yield reads(), 'again, after touch'
+    yield (len(before) > 3 and blocks() == before, before), 'the host keeps blocks by their content'
+    for number, path in enumerate(before):
+        if number % 2:
+            path.unlink()
+        else:
+            path.write_bytes(bytes(path.stat().st_size))
+    yield reads(), 'and notices those that are lost or damaged'
     install(pathlib.Path('/opt/solver'), factor=3)
-    yield site.doubles('solver', factor=3), 'and anew when it has changed'
-    yield (not old.exists() and before.keys() <= folders().keys(), folders()), 'the oldest unit of a full cache goes'
+    yield site.doubles('solver', factor=3), 'software that has changed is fetched anew'
     write(pathlib.Path('/opt/solver/bin/note'), '#!/bin/sh\necho $1 >> /opt/solver/log\n')
-    done = site.run('-j', 1, '--', '/opt/solver/bin/note {} && sleep 0.1', ':::', *range(12))
+    done = site.run('-j', 2, '--', '/opt/solver/bin/note {} && sleep 0.1', ':::', *range(12))
     lines = sorted(map(int, pathlib.Path('/opt/solver/log').read_text().split()))
-    yield (not done.returncode and lines == [*range(12)], (lines, done)), 'what writes into its unit runs here'
+    yield (not done.returncode and lines == [*range(12)], (lines, done)), 'a command that writes into it runs locally'
     install(pathlib.Path('/opt/solver'))
 
 
@@ -137,46 +158,32 @@ def same_size_and_time(site):
     for name, factor in ('five', 5), ('seven', 7), ('five', 9):
         put(site.home / 'bin' / name, factor)
         yield site.doubles(name, factor=factor), f'scripts of one size and time are told apart: {name}, {factor}'
-    memos = site.home / '.cache/peerexec/digests'
-    large, known = pathlib.Path('/opt/large/bin/scale'), set(memos.glob('*'))
-    harness.wait_for(lambda: site.doubles(large) and set(memos.glob('*')) - known)
-    put(large, 4)
-    yield site.doubles(large, factor=4), 'so is a change in a large unit whose digest is in the cache'
-
-
-def stays(site, *options, says):
-    command = '/opt/solver/bin/twice {}; sleep 0.2'
-    done = site.run('-j', 1, *options, '--', command, ':::', 1, 2, 3, 4)
-    return (done.returncode, done.stdout) == (0, '2\n4\n6\n8\n') and f'not used: it lacks {says}' in done.stderr, done
 
 
 def all_cases(site):
     with site.worker('root') as cache:
         yield from kinds(site)
-        yield from kept(site, cache)
+        yield from cached(site, cache)
         yield from same_size_and_time(site)
-        yield stays(site, '--software', '1k', says='your /opt/solver: its 1 MiB are more than --software allows'), \
-            'above the limit, commands stay here'
         done = site.run('--not-here', '--software', 'host', '--', 'double', ':::', 1)
-        yield (done.returncode == 255 and 'lacks double' in done.stderr, done), '--software host: nothing travels'
+        yield (done.returncode == 1 and 'double' in done.stderr, done), '--software host: a host has only its own'
     # Root of a user namespace without a right of its own is as an ordinary user.
     with site.worker('plain', enter=['unshare', '--user', '--map-user=1000', '--map-group=1000']):
         yield site.doubles('solver'), 'a peerd that is not root'
         yield site.doubles('.venv/bin/python', 'main.py'), 'the same for a virtual environment'
-    with site.worker('closed', '--confine') as cache:
-        yield stays(site, says='your /opt/solver: no mount namespace for it'), 'a host without namespaces'
-        yield (not cache.exists(), cache), 'gets no unit'
     with site.worker('lustre', enter=[str(BUILD / 'tests/cluster/deny'), 'enosys', 'flock', '--']):
-        yield stays(site, says='your /opt/solver: its cache has no file locks'), 'a host without flock () is left out'
+        yield site.doubles('solver'), 'a host without flock ()'
     shutil.copytree('/opt/solver', site.scratch / 'copy', symlinks=True)
-    with site.worker('own', '--confine', script=f'cp -a {site.scratch}/copy /opt/solver'):
-        yield site.doubles('/opt/solver/bin/twice', options=['--software', '1k']), 'a host uses its own equal copy'
-    with site.worker('other', script=f'cp -r {site.scratch}/copy /opt/solver && : > /opt/solver/lib/libtwice.so.1.0'):
-        yield site.doubles('/opt/solver/bin/twice'), 'but no other one'
+    install(site.scratch / 'copy', factor=7)
+    with site.worker('other', script=f'cp -a {site.scratch}/copy /opt/solver'):
+        yield site.doubles('/opt/solver/bin/twice'), "a host's own version at the same path is not used"
+        yield site.doubles('/opt/solver/bin/twice', options=['--software', 'host'], factor=7), \
+            'except with --software host'
 
 
 def main():
     harness.enter_own_network()
+    harness.need_virtual_root()
     if 'PX_TEST_DISKS' not in os.environ:
         os.environ['PX_TEST_DISKS'] = '1'
         os.execvp('unshare', ['unshare', '-m', sys.executable, *sys.argv])
