@@ -149,14 +149,6 @@ static void add_time (writer *by, const node *of, const char *path)
              &(record){RECORD_SET, of->sets, 0, {.mtime_ns = of->state.mtime_ns}, path, NULL, 0});
 }
 
-/* Return true if a directory above a node cannot be searched in the end. Its time cannot wait until then. */
-static bool is_locked_away (const node *of)
-{
-    while (of->parent && (of->parent->flags & FILE_MAY_EXECUTE))
-        of = of->parent;
-    return of->parent != NULL;
-}
-
 static void add_change (writer *by, const change *step)
 {
     const char *bytes = step->kind == RECORD_SYMLINK ? step->node->target : step->old_path;
@@ -175,8 +167,6 @@ static void add_change (writer *by, const change *step)
                            step->path,
                            bytes,
                            bytes ? strlen (bytes) + 1 : 0});
-    } else if (is_locked_away (step->node)) {
-        add_time (by, step->node, step->path);
     }
 }
 
@@ -245,8 +235,7 @@ static void add_all (writer *by, char *const *returns)
             vroot_abort (in, ABORT_SPECIAL, path);
         if (returns)
             add_returned (by, at, path);
-        if (returns || !is_locked_away (at))
-            add_time (by, at, path);
+        add_time (by, at, path);
     }
     flush (by);
 }

@@ -462,9 +462,11 @@ static int open_attributes (vroot *in, node *of, uint32_t rights)
     return 0;
 }
 
+/* A directory cannot lose its search permission for names that the kernel has cached. */
 int tree_set_mode (vroot *in, node *of, mode_t mode)
 {
-    if (S_ISREG (of->state.mode) && (mode & (S_ISUID | S_ISGID)))
+    bool locks_out = of->names.n && !(rights_of (in, S_IFDIR | mode) & FILE_MAY_EXECUTE);
+    if (locks_out || (S_ISREG (of->state.mode) && (mode & (S_ISUID | S_ISGID))))
         return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
     int error = open_attributes (in, of, FILE_IS_OWNED);
     if (error)
