@@ -133,6 +133,18 @@ static void tell_uncommitted (struct run *in, const struct command *failed, cons
     tell_failure (in, failed, ended->result->slot, why, strlen (why));
 }
 
+static void commit_files (struct run *in, struct command *command, fleet_end *ended)
+{
+    copies_commit (in, command, ended);
+    fleet_commit (in->fleet, ended);
+}
+
+/* Return true if the host or its memory limit has failed the command. Other faults are only suspicions. */
+static bool is_hosts_fault (const command_result *of)
+{
+    return of->fault == FAULT_SURE || of->fault == FAULT_HUNGRY || of->fault == FAULT_CROWDED;
+}
+
 /* Commit the files of a command, also if it has failed or was interrupted: in place they would be there, too. Return
  * false if it runs again instead. */
 static bool take_files (struct run *in, struct command *command, fleet_end *ended,
@@ -141,17 +153,16 @@ static bool take_files (struct run *in, struct command *command, fleet_end *ende
     const command_result *result = ended->result;
     if (!result || result->err != PX_OK || command->was_attached)
         return true;
-    copies_commit (in, command, ended);
-    fleet_commit (in->fleet, ended);
+    commit_files (in, command, ended);
     commit_answer answer = ended->verdict.answer;
     if (answer == COMMIT_DONE && (result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED)))
         sharing_note_commit (&in->sharing);
     if (answer == COMMIT_DONE)
         return true;
-    if (answer != COMMIT_FAILED && !in->cancel_ns && !result->fault &&
+    if (answer != COMMIT_FAILED && !in->cancel_ns && !is_hosts_fault (result) &&
         run_again (in, command, ended))
         return false;
-    if (!result->fault)
+    if (!is_hosts_fault (result))
         tell_uncommitted (in, command, ended);
     in->failed |= answer == COMMIT_FAILED;
     *death = (control_death){.exit_code = EXIT_OTHER, .is_last = true};
@@ -281,14 +292,17 @@ static bool is_aborted (const fleet_end *ended)
     return (ended->result->flags & RESULT_IS_ABORTED) || ended->verdict.answer != COMMIT_DONE;
 }
 
-/* Return true if the end of a command on another host does not count, or not yet. */
+/* Return true if the end of a command on another host does not count, or not yet. A failure says nothing about the
+ * host if the files that the command read have changed since. One of the --retries leaves its files, as it would in place. */
 static bool doubt (struct run *in, struct command *command, fleet_end *ended)
 {
     char why[LIMITS_WHY_SIZE];
     const command_result *result = ended->result;
     if (result->fault == FAULT_HUNGRY || result->fault == FAULT_CROWDED)
         return move_hungry (in, command, ended);
-    if (result->is_like_here || result->was_ended || (is_aborted (ended) && !result->fault))
+    if (result->is_like_here || result->was_ended)
+        return false;
+    if (is_aborted (ended) && !is_hosts_fault (result))
         return false;
     verdict_host *host = verdicts_host (&in->verdicts, result->peer);
     if (host && !result->fault && *ended->note)
@@ -300,6 +314,11 @@ static bool doubt (struct run *in, struct command *command, fleet_end *ended)
                            .may_move = may_start_again (in, command, result)};
     int lane = lane_for_trial (in, command, result, judged.fault);
     judged.may_try = lane != 0;
+    if (lane && !judged.fault && in->settings.has_tries) {
+        commit_files (in, command, ended);
+        if (is_aborted (ended))
+            return false;
+    }
     verdict found = verdicts_judge (&in->verdicts, &judged, px_now_ns ());
     if (found == VERDICT_WAIT) {
         command->held = *ended;
