@@ -18,6 +18,7 @@ typedef struct node {
     uint32_t mode, flags;    /* flags: FILE_ */
     bool is_new, is_seen;    /* the log makes it; the read set has its whole state */
     const struct node *disk; /* the nearest directory that exists before the commit */
+    uint32_t n_links;        /* before the commit */
 } node;
 
 /* A name in a directory of the model. */
@@ -89,7 +90,7 @@ static node *add_node (check *by, const char *path, const fact *now)
 {
     node *made = table_get (&by->nodes, path, sizeof *made);
     if (made)
-        *made = (node){now->state.mode, now->flags, .disk = made};
+        *made = (node){now->state.mode, now->flags, .disk = made, .n_links = now->state.n_links};
     return made;
 }
 
@@ -245,6 +246,9 @@ static commit_answer check_write (check *by, const record *change, slot *at)
         return refuse (by, ABORT_UNSUPPORTED, change->path);
     if (!file->mode && (change->flags & (WRITE_CREATES | WRITE_EXCLUSIVE)))
         return create (by, at, S_IFREG);
+    if ((change->flags & WRITE_IS_BLIND) && !file->is_new && !file->is_seen &&
+        (file->mode != change->state.mode || (file->n_links > 1) != (change->state.n_links > 1)))
+        return refuse (by, ABORT_CHANGED, change->path);
     bool is_writable = file->is_new || file->is_seen || (file->flags & FILE_MAY_WRITE);
     return S_ISREG (file->mode) && is_writable && !(change->flags & WRITE_EXCLUSIVE)
                ? COMMIT_DONE

@@ -104,6 +104,8 @@ enum {
     WRITE_EXCLUSIVE = 2, /* it must be missing */
     WRITE_APPENDS = 4,   /* data goes to its present end, whatever the offset is */
     WRITE_TRUNCATES = 8, /* it is first cut to `offset` bytes, and in the end has state.size */
+    WRITE_IS_BLIND =
+        16, /* it is not in the read set. If it exists, it must have state.mode and state.n_links */
 };
 
 enum { MKDIR_IF_MISSING = 1 };

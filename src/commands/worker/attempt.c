@@ -147,10 +147,11 @@ px_err attempt_leave (work *of)
     return of->err ? of->err : px_task_return (of->task, &receipt, sizeof receipt);
 }
 
-px_err attempt_finish (work *of, const void *results, size_t size, reply_kind *reply)
+px_err attempt_finish (work *of, const void *results, size_t size, reply_kind *reply,
+                       record_reader *written)
 {
     bool asks = of->plan->has_desk && !of->plan->is_call && px_task_ask;
-    reply_kind found = asks ? ask (of, QUESTION_FINISH, results, size, NULL) : REPLY_GO;
+    reply_kind found = asks ? ask (of, QUESTION_FINISH, results, size, written) : REPLY_GO;
     if (reply)
         *reply = found;
     return asks ? attempt_leave (of) : PX_OK;

@@ -18,7 +18,8 @@ int attempt_poll (work *of, struct pollfd *fds, nfds_t n, int timeout_ms);
 /* Return a file with the log of the virtual root, or of the copy. -1: errno says why there is none. */
 int attempt_write_log (work *of);
 /* Hand in the results that the task has made. The task then returns a receipt in their place. `reply` may be NULL. */
-px_err attempt_finish (work *of, const void *results, size_t size, reply_kind *reply);
+px_err attempt_finish (work *of, const void *results, size_t size, reply_kind *reply,
+                       record_reader *written);
 /* Have the task return a receipt only, since the submitter has a result. */
 px_err attempt_leave (work *of);
 

@@ -209,7 +209,7 @@ static px_err return_all (work *of, const int fds[2], int log)
     if (of->note.size)
         memcpy (to + size + result->files_size, of->note.bytes, of->note.size);
     return outputs_read (&printed, to)
-               ? attempt_finish (of, bytes, command_result_size (result), NULL)
+               ? attempt_finish (of, bytes, command_result_size (result), NULL, NULL)
                : px_task_fail (of->task, "the output cannot be read: %s", strerror (errno));
 }
 
@@ -232,7 +232,7 @@ static px_err return_unstarted (work *of, const char *why)
     memcpy ((char *)bytes + sizeof *result, why, result->error_size);
     if (of->note.size)
         memcpy ((char *)bytes + sizeof *result + result->error_size, of->note.bytes, of->note.size);
-    return attempt_finish (of, bytes, command_result_size (result), NULL);
+    return attempt_finish (of, bytes, command_result_size (result), NULL, NULL);
 }
 
 /* This host runs no command of the job. The peer of a detached root takes its own subtasks whatever they say, so it

@@ -576,6 +576,7 @@ static px_err add_log (work *from, text *results, size_t last)
 static px_err finish (work *from, place *in, text *results, size_t last)
 {
     reply_kind reply = REPLY_DONE;
+    record_reader written = {0};
     bool has_log = in->root && !vroot_is_idle (in->root) && results->size;
     px_err err = has_log ? add_log (from, results, last) : PX_OK;
     if (err == PX_OK && (err = results->failed ? PX_ENOMEM
@@ -584,12 +585,30 @@ static px_err finish (work *from, place *in, text *results, size_t last)
         err = px_task_fail (from->task, "the answer has %zu bytes: %s", results->size,
                             px_err_text (err));
     if (err == PX_OK)
-        err = attempt_finish (from, results->bytes, results->size, &reply);
+        err = attempt_finish (from, results->bytes, results->size, &reply, &written);
     if (has_log && reply == REPLY_GO && !vroot_is_aborted (in->root))
-        vroot_rebase (in->root);
+        vroot_rebase (in->root, written);
     else if (has_log)
         discard (from, in);
     return err;
+}
+
+/* The requests before the one at `last` have lost their changes by its abort, through no fault of their own. Give them back as
+ * not started, and return where that one is now. */
+static size_t give_back (text *results, size_t last)
+{
+    size_t kept = 0;
+    for (size_t at = 0; at < last; kept += sizeof (command_result)) {
+        command_result result;
+        memcpy (&result, results->bytes + at, sizeof result);
+        at += command_result_size (&result);
+        result.err = PX_EAGAIN;
+        result.output_size = result.error_size = 0;
+        memcpy (results->bytes + kept, &result, sizeof result);
+    }
+    memmove (results->bytes + kept, results->bytes + last, results->size - last);
+    results->size -= last - kept;
+    return kept;
 }
 
 static px_err answer_all (work *from, place *in)
@@ -616,6 +635,8 @@ static px_err answer_all (work *from, place *in)
             add_result (&results, in, &result, 0);
         else
             answer (&of, &result, &results);
+        if (!is_unfit && vroot_is_aborted (in->root) && !results.failed)
+            last = give_back (&results, last);
         lacks_root = of.lacks_root;
         from->is_lost = of.start_ns && !vroot_is_aborted (in->root) &&
                         blame_shutdown (from, &result, of.start_ns);

@@ -90,6 +90,7 @@ int content_open (vroot *in, node *file, int flags)
         looked->n_lookups--;
     if ((flags & O_TRUNC) && looked)
         detach (file, looked);
+    file->is_read |= (flags & (O_ACCMODE | O_APPEND)) != (O_WRONLY | O_APPEND);
     file->is_code |= (flags & OPEN_FOR_EXEC) || is_library (file->leaf);
     return flags & O_TRUNC ? content_resize (in, file, 0) : writes ? begin_change (in, file) : 0;
 }

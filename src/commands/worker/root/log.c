@@ -16,14 +16,6 @@ enum { FLUSH_BYTES = 1 << 18 };
 
 /* ---- the read set ----------------------------------------------------------------------------- */
 
-/* A persistent worker may read an open file from the kernel's cache. Loaded code stays as it was. */
-static bool is_held (const node *of)
-{
-    return of->n_open && of->origin && !of->fact && !of->is_code && !of->has_scratch &&
-           S_ISREG (of->state.mode) && of->state.n_links && of->base.inode &&
-           !(of->flags & FILE_IS_CACHE);
-}
-
 void vroot_add_reads (vroot *of, text *to)
 {
     TABLE_EACH (fact, at, &of->facts) {
@@ -38,7 +30,7 @@ void vroot_add_reads (vroot *of, text *to)
                                   listing_sum (at->listing.bytes, at->listing.size), .path = path});
     }
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (is_held (at))
+        if (tree_is_held (at))
             record_add (to, &(record){RECORD_SAW, 0, 0, at->base, at->origin, NULL, 0});
     }
 }
@@ -46,7 +38,7 @@ void vroot_add_reads (vroot *of, text *to)
 bool vroot_is_idle (const vroot *of)
 {
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (is_held (at))
+        if (tree_is_held (at))
             return false;
     }
     return !of->is_aborted && !of->facts.n && !of->changes.size;
@@ -110,9 +102,11 @@ static void add_write (writer *by, const change *step)
                                     : file->only_appends ? WRITE_APPENDS
                                                          : 0);
     add (by, &(record){RECORD_WRITE,
-                       flags,
+                       flags | (is_blind (file) ? WRITE_IS_BLIND : 0),
                        is_cut ? file->cut : 0,
-                       {.mode = step->mode, .size = file->state.size},
+                       {.mode = is_blind (file) && !file->is_new ? file->base.mode : step->mode,
+                        .n_links = file->base.n_links,
+                        .size = file->state.size},
                        step->path,
                        NULL,
                        0});

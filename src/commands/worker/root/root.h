@@ -64,7 +64,8 @@ void vroot_add_reads (vroot *of, text *to);
 bool vroot_write_log (vroot *of, char *const *returns, int fd);
 /* Return true if the log would be empty. */
 bool vroot_is_idle (const vroot *of);
-/* The log of a persistent root was committed: begin the next transaction. */
-void vroot_rebase (vroot *of);
+/* The log of a persistent root was committed: begin the next transaction. `written` has facts about the files that the
+ * commit wrote. */
+void vroot_rebase (vroot *of, record_reader written);
 
 #endif

@@ -70,6 +70,7 @@ struct node {
     bool is_new, is_needed; /* in this transaction; see log.c */
     bool is_retired;        /* no name leads to it, and it is freed when the kernel forgets it */
     bool is_of_host, is_code;
+    bool is_read; /* it was opened for more than appending */
     /* A regular file has its first `kept` bytes from the submitter, and the rest in its scratch file. */
     uint64_t kept;
     uint64_t cut,
@@ -164,6 +165,8 @@ int tree_list (vroot *in, node *directory, text *to);
 void tree_observe (node *of, uint32_t saw);
 /* Add a change of a node at one of its names to the log. */
 int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags);
+/* Return true if a file stays open from an earlier transaction, and is in the read set of this one without a lookup. */
+bool tree_is_held (const node *of);
 void tree_forget (node *of, uint64_t n);
 
 /* ---- content.c -------------------------------------------------------------------------------- */

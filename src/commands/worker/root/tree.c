@@ -148,18 +148,16 @@ static node *node_of_fact (vroot *in, fact *known)
     return made;
 }
 
-/* Return true if a node of an earlier transaction is still what the submitter has. The state of a file that the command
- * wrote and keeps open is not known, except for its size. */
-static bool is_current (vroot *in, node *old, fact *known)
+/* Return true if a node of an earlier transaction is still what the submitter has. A second node for a file that the command
+ * writes would not show those writes. */
+static bool is_current (vroot *in, const node *old, const fact *known)
 {
     if (S_ISDIR (old->state.mode))
         return S_ISDIR (known->state.mode);
-    if (!old->has_scratch)
-        return file_state_holds (&old->base, &known->state);
-    if (!S_ISREG (known->state.mode) || known->state.size != old->state.size)
+    bool holds = file_state_holds (&old->base, &known->state);
+    if (!holds && (old->has_scratch || !old->is_read))
         vroot_abort (in, ABORT_CHANGED, table_key (known));
-    old->base = known->state;
-    return true;
+    return holds;
 }
 
 static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
@@ -357,6 +355,7 @@ int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const cha
     set_name (in, parent, entry, *made);
     (*made)->is_new = (*made)->has_change = true;
     (*made)->overwritten = missing;
+    (*made)->is_read = (flags & (O_ACCMODE | O_APPEND)) != (O_WRONLY | O_APPEND);
     (*made)->only_appends = (flags & (O_APPEND | O_TRUNC | O_EXCL)) == O_APPEND;
     (*made)->cut = (*made)->only_appends ? NOWHERE : 0;
     (*made)->sets = S_ISREG (mode) ? SET_WRITTEN : 0;
@@ -529,8 +528,27 @@ static bool stays (const node *of)
     return S_ISDIR (of->state.mode) || of->is_of_host || of->n_open;
 }
 
-static void rebase_node (vroot *in, node *of)
+/* A persistent worker may read an open file from the kernel's cache. Loaded code stays as it was. */
+bool tree_is_held (const node *of)
 {
+    return of->n_open && of->is_read && of->origin && !of->fact && !of->is_code &&
+           S_ISREG (of->state.mode) && of->state.n_links && of->base.inode &&
+           !(of->flags & FILE_IS_CACHE);
+}
+
+/* Return true if the commit has left the file with the content that the command sees. A blind append may have landed behind
+ * those of others. */
+static bool is_exact (const node *of)
+{
+    const fact *before = of->is_new ? of->overwritten : of->fact;
+    return of->has_change &&
+           (!of->cut || (before ? before->n_lookups : of->is_new || tree_is_held (of)));
+}
+
+/* A file that stays open keeps its old base unless it is exact, and then conflicts when the command depends on it. */
+static void rebase_node (vroot *in, node *of, record_reader written)
+{
+    bool takes_state = is_exact (of);
     char path[PATH_MAX];
     table old = of->names;
     of->names = (table){0};
@@ -547,6 +565,10 @@ static void rebase_node (vroot *in, node *of)
         if (!(of->origin = strdup (path)))
             root_fail (in);
     }
+    for (record told; takes_state && of->origin && record_next (&written, &told);) {
+        if (!strcmp (told.path, of->origin))
+            of->base = told.state;
+    }
     of->fact = of->tentative = of->overwritten = NULL;
     of->is_new = of->is_needed = of->has_change = false;
     of->only_appends = true;
@@ -554,13 +576,13 @@ static void rebase_node (vroot *in, node *of)
     of->sets = 0;
 }
 
-void vroot_rebase (vroot *of)
+void vroot_rebase (vroot *of, record_reader written)
 {
     if (!of->facts.n && !of->changes.size)
         return;
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
         if (stays (at))
-            rebase_node (of, at);
+            rebase_node (of, at, written);
     }
     PXI_LIST_EACH_OF_SAFE (node, at, in_root, &of->nodes) {
         if (stays (at))
