@@ -33,7 +33,6 @@ ip link add eth0 type veth peer name nobody
 ip address add 10.0.0.5/24 dev eth0
 ip link set eth0 up
 ip link set nobody up
-mknod -m 666 "$1/dev/fuse" c 10 229 2>/dev/null || true
 cd "$1"
 mount --move . /  # a process in a plain chroot cannot create user namespaces
 exec chroot . env -i container=test PATH="$2" /lib/systemd/systemd

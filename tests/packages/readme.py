@@ -67,6 +67,8 @@ def in_the_service(a, b):
     pid = (b.root / 'home/alice/peerd.pid').read_text().strip()
     b.run('sh', '-c', f'kill {pid}; tail -f --pid={pid} /dev/null')
     b.run('install', '-g', 'peerexec', '-m', '640', '/home/alice/.config/peerexec/cluster.conf', '/etc/peerexec')
+    # Without udev, /dev/fuse may be private. The machine shares that node with this host, so it gets one of its own.
+    b.run('sh', '-c', 'mknod -m 666 /root/fuse c 10 229 && mount --bind /root/fuse /dev/fuse', check=True)
     b.run('systemctl', 'restart', 'peerd')
     wait_for(lambda: 'host-b' in a.run('peer-top', '--once', user='alice').stdout)
     type_line(a, '.', 'mkdir -m 2775 work && echo unnamed > work/input')
