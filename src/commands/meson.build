@@ -1,8 +1,9 @@
 # Commands with many inputs: protocol < input < files < cc < worker, client. They are no part of the library.
 commands_inc = [src_inc, inc]
-sodium_dep = dependency('libsodium')
+sodium_dep = dependency('libsodium', version: '>=1.0.18')
 # Only its headers: px_command.so loads libfuse3 itself, so that it also runs on hosts without it.
-fuse_dep = dependency('fuse3').partial_dependency(compile_args: true)
+# 3.3.0 accepts a file system that is already mounted (/dev/fd/N).
+fuse_dep = dependency('fuse3', version: '>=3.3.0').partial_dependency(compile_args: true)
 commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'protocol/outputs.c', 'protocol/paths.c',
   'protocol/place.c', 'protocol/plus.c', 'protocol/programs.c', 'protocol/records.c', 'protocol/shell.c', 'protocol/table.c',
   'protocol/template.c', 'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
