@@ -40,8 +40,8 @@ enum { REQUEST_BYTES = (1 << 20) + 4096, BLOCK_SHOWN = 1 << 16, UNKNOWN_INODE = 
     X (reply_open)                                                                                 \
     X (reply_readlink)                                                                             \
     X (reply_statfs)                                                                               \
-    X (reply_write) X (reply_xattr) X (req_userdata) X (session_destroy) X (session_mount)         \
-        X (session_process_buf)
+    X (reply_write)                                                                                \
+    X (reply_xattr) X (req_userdata) X (session_destroy) X (session_mount) X (session_process_buf)
 
 static struct {
 #define DECLARE(function) __typeof__ (fuse_##function) *function;
