@@ -11,9 +11,12 @@ import concurrent.futures
 import contextlib
 import functools
 import html
+import importlib.machinery
+import importlib.util
 import io
 import itertools
 import json
+import linecache
 import mmap
 import os
 import pickle
@@ -187,6 +190,47 @@ def load_shared(name: str) -> Any:
     return loads(worker.map_file(name, mmap.ACCESS_READ))
 
 
+class SentLoader(importlib.machinery.SourceFileLoader):
+    """Loads a module from the source that was sent with the script. It keeps its path, which need not be exported."""
+
+    def path_stats(self, path: str) -> NoReturn:
+        raise OSError('a sent module has no bytecode file')
+
+    def get_data(self, path: str) -> bytes:
+        assert worker
+        if path != self.path:
+            return super().get_data(path)
+        source = worker.script.files[path]
+        lines = io.StringIO(importlib.util.decode_source(source)).readlines()
+        linecache.cache[path] = len(source), None, lines, path  # so tracebacks do not look at the file
+        return source
+
+
+class SentFinder(importlib.machinery.FileFinder):
+    """Finds the user's modules in a virtual root. It lists no directory, since only exported ones allow that."""
+
+    def __init__(self, path: str) -> None:
+        if is_installed(path) or not os.path.isdir(path):
+            raise ImportError('not a directory of the user', path=path)
+        super().__init__(os.path.abspath(path))
+
+    def find_spec(self, fullname: str, target: object = None) -> Optional[importlib.machinery.ModuleSpec]:
+        assert worker
+        base = os.path.join(self.path, fullname.rpartition('.')[2])
+        is_folder = base not in worker.script.files and os.path.isdir(base)
+        suffixes = [*importlib.machinery.EXTENSION_SUFFIXES, '.py', '.pyc']
+        for path in (stem + suffix for stem in [f'{base}/__init__'] * is_folder + [base] for suffix in suffixes):
+            if path.endswith('.py') and path in worker.script.files:
+                return importlib.util.spec_from_file_location(fullname, path, loader=SentLoader(fullname, path))
+            if os.path.isfile(path):
+                return importlib.util.spec_from_file_location(fullname, path)
+        if not is_folder:
+            return None
+        namespace = importlib.machinery.ModuleSpec(fullname, None)
+        namespace.submodule_search_locations = [base]
+        return namespace
+
+
 class Worker:
     def __init__(self, spool: str) -> None:
         global worker
@@ -203,22 +247,29 @@ class Worker:
     def is_elsewhere(self) -> bool:
         return self.spool != self.script.spool
 
+    def has_virtual_root(self) -> bool:
+        """There, peer-run names the submitter's own spool directory, in another spelling."""
+        return self.is_elsewhere() and os.path.normpath(self.spool) == self.script.spool
+
     @staticmethod
     def leave(why: str) -> NoReturn:
         print(why, file=sys.stderr, flush=True)
         os._exit(EXIT_UNFIT)
 
     def unpack(self) -> None:
-        """Another host gets the user's modules below a folder that stands for /."""
-        self.root = tempfile.mkdtemp() if self.is_elsewhere() else ''
+        """Another host without a virtual root gets the user's modules below a folder that stands for /."""
+        self.root = tempfile.mkdtemp() if self.is_elsewhere() and not self.has_virtual_root() else ''
         for path, source in self.script.files.items() if self.root else ():
             os.makedirs(os.path.dirname(self.root + path), exist_ok=True)
             with open(self.root + path, 'wb') as file:
                 file.write(source)
         own = [self.root + folder for folder in self.script.path if self.root]
-        hosts = [folder for folder in sys.path if is_installed(folder)] if self.root else []
+        hosts = [folder for folder in sys.path if is_installed(folder)] if self.is_elsewhere() else []
         fits = self.script.version == sys.version_info[:2]
-        sys.path[:] = dict.fromkeys([*own, *(self.script.path if fits else []), *hosts])
+        users = [folder for folder in self.script.path if fits or not (self.root or is_installed(folder))]
+        sys.path[:] = dict.fromkeys([*own, *users, *hosts])
+        if self.has_virtual_root() and SentFinder not in sys.path_hooks:
+            sys.path_hooks.insert(0, SentFinder)
         sys.path_importer_cache.clear()
 
     def load(self, name: str) -> None:
@@ -234,6 +285,10 @@ class Worker:
         main = types.ModuleType('__mp_main__')
         if self.script.main_name:
             vars(main).update(runpy.run_module(self.script.main_name, run_name='__mp_main__', alter_sys=True))
+        elif self.has_virtual_root() and (path := self.script.main_path) in self.script.files:
+            main.__file__, sys.modules['__mp_main__'] = path, main
+            loader = SentLoader('__mp_main__', path)
+            exec(loader.source_to_code(loader.get_data(path), path), vars(main))
         elif self.script.main_path:
             vars(main).update(runpy.run_path(self.root + self.script.main_path, run_name='__mp_main__'))
         sys.modules['__main__'] = sys.modules['__mp_main__'] = main

@@ -89,9 +89,11 @@ static void put_sent (variables *to, const work *of, bool has_locations)
 }
 
 /* A variable that the command's text names, and that only this host has, is meant to be the host's. Without its
- * optional locks, git only reads a repository, which is all that is exported. */
+ * optional locks, git only reads a repository, which is all that is exported. The Python executor,
+ * also that of release 0.3.0, knows a remote host by another path of --spool. */
 static void make_rooted (variables *to, const work *of)
 {
+    char spool[PATH_MAX + 2];
     for (char **variable = environ; *variable; variable++) {
         if (variable_describes_host (*variable))
             variables_put (to, *variable);
@@ -101,6 +103,9 @@ static void make_rooted (variables *to, const work *of)
     variables_set (to, "GIT_OPTIONAL_LOCKS", "0");
     put_zone (to, &of->place);
     put_sent (to, of, true);
+    pxi_format (spool, sizeof spool, "%s/.", of->place.spool);
+    if (*of->place.spool)
+        variables_set (to, SPOOL_VARIABLE, spool);
 }
 
 static void make_environment (setup *made, const work *of)

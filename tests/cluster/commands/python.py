@@ -302,10 +302,31 @@ from peerexecutor import PeerExecutor
 factor = int(sys.argv[1])
 def scale(x):
     import later
-    return x * factor + later.OFFSET, os.environ.get('FAR')
+    return x * factor + later.OFFSET, os.readlink('/proc/self/ns/net') != os.environ['NEAR']
+if __name__ == '__main__':
+    os.environ['NEAR'] = os.readlink('/proc/self/ns/net')
+    {OPEN}
+    print(*executor.map(scale, [2]))
+    print('return x * factor' in str(executor.submit(scale, None).exception().__cause__))''',
+    'project/data': 'read',
+    'project/plugin.py': 'SUFFIX = "!"',
+    'project/files.py': f'''import importlib, os, pathlib, sys
+sys.path[:0] = [os.path.expanduser('~/private'), os.path.expanduser('~')]
+from peerexecutor import PeerExecutor
+import spaced.part
+def copy(name):
+    data = pathlib.Path(__file__).with_name('data').read_text()
+    pathlib.Path(name).write_text(data + importlib.import_module('plug' + 'in').SUFFIX + spaced.part.SUFFIX)
 if __name__ == '__main__':
     {OPEN}
-    print(*executor.map(scale, [2]))''',
+    executor.submit(copy, 'copied').result()
+    print(pathlib.Path('copied').read_text())''',
+    'private/spaced/part.py': 'SUFFIX = "?"',
+    'needs.py': f'''import cloudpickle, os
+from peerexecutor import PeerExecutor
+if __name__ == '__main__':
+    {OPEN}
+    executor.submit(abs, 1).result()''',
     'later.py': 'OFFSET = 100',
     'pack/__init__.py': '',
     'pack/part.py': 'def add(x): return x + 1',
@@ -318,7 +339,7 @@ if __name__ == '__main__':
     print(*executor.map(twice, [1]), *executor.map(len, [executor.share('abc')]))''',
     'unguarded.py': f'import os\nfrom peerexecutor import PeerExecutor\n{OPEN}\nexecutor.submit(abs, 1).result()',
 }
-SESSION = f'''import dataclasses, importlib, os, pathlib, pickle, later
+SESSION = f'''import dataclasses, importlib, os, pathlib, pickle, zlib, later
 from peerexecutor import PeerExecutor
 {OPEN}
 def f(x): return x + 1
@@ -331,10 +352,12 @@ _ = pathlib.Path('later.py').write_text('OFFSET = 2000'); _ = importlib.reload(l
 print(*executor.map(f, [1, 2]))
 Point = dataclasses.make_dataclass('Point', ['x'], namespace={{'__module__': '__main__'}})
 print(executor.submit(lambda p: Point(p.x + 1), Point(1)).result() == Point(2))
-shared = executor.share(pickle.PickleBuffer(bytes(8 << 20)))
+data = os.urandom(8 << 20)
+shared = executor.share(pickle.PickleBuffer(data))
 sent = lambda: int(open('/proc/self/net/dev').read().split('eth0:')[1].split()[8])
 before = sent()
-print(*set(executor.map(len, [shared] * 20)), (sent() - before) >> 23, executor.submit(len, bytes(2 << 20)).result())
+sums = set(executor.map(zlib.crc32, [shared] * 20))
+print(sums == {{zlib.crc32(data)}}, (sent() - before) >> 23, executor.submit(len, bytes(2 << 20)).result())
 print(executor.page)
 executor.shutdown()
 '''
@@ -348,31 +371,38 @@ def without_files(build, scratch):
         (home / name).write_text(text)
     for folder in home, home / 'pack':
         shutil.copy(ROOT / 'tools/python/peerexecutor.py', folder)
-    other = scratch / 'other'  # a Python that says that it is another one
-    other.mkdir()
-    (other / 'sitecustomize.py').write_text('import sys; sys.version_info = (3, 99, 0)')
+    other = scratch / 'other.py'  # makes a Python say that it is another one
+    other.write_text('import sys; sys.version_info = (3, 99, 0)')
+    custom = harness.run(DEBIANS, '-c', 'import sitecustomize; print(sitecustomize.__file__)').stdout.strip()
     with Lan() as lan:
         user, far = harness.user_at(lan.host(), home), Masked(lan.host(), home)
 
-        def start(name, *words, **variables):
-            return Peerd(build, scratch, name, '--key', key, '--listen', f'tcp://{far.address}:*', *words, host=far,
-                         slots=2, modules=(), cwd='/', env={**harness.without_programs(scratch), **variables})
+        def start(name, *words, host=far):
+            return Peerd(build, scratch, name, '--key', key, '--listen', f'tcp://{far.address}:*', *words, host=host,
+                         slots=2, modules=(), cwd='/', env=harness.without_programs(scratch))
 
-        def python(*words, **more):
+        def python(*words, cwd=home, **more):
             user['env'].update(OPTIONS=f'--not-here --key {key} --join {peer.address}', PATH=f'{build}/tools:/usr/bin')
-            return harness.run(DEBIANS, *words, cwd=home, **user, **more)
+            return harness.run(DEBIANS, *words, cwd=cwd, **user, **more)
 
-        with start('far', '--http', '0.0.0.0:8080', FAR='far') as peer:
+        with start('far', '--http', '0.0.0.0:8080') as peer:
             done = python('tool', 3)
-            yield done.stdout == "(106, 'far')\n", 'a script with arguments, without .py, that imports later', done
+            yield done.stdout == '(106, True)\nTrue\n', 'a script with arguments, without .py, that imports later', done
+            if harness.has_virtual_root():
+                done = python('files.py', cwd=home / 'project')
+                yield done.stdout == 'read!?\n', 'calls use the files of the project, and modules outside it', done
             done = python('-m', 'pack.start')
             yield done.stdout == '3 3\n', 'a package with relative imports', done
             done = python('unguarded.py')
             yield done.returncode == 1 and "behind if __name__" in done.stderr, 'a script without the guard', done
             done = python('-iq', input=SESSION, stdin=None)
-            wanted = ['2 3', '101 102', '2001 2002', 'True', f'{8 << 20} 1 {2 << 20}', f'http://{far.address}:8080/']
+            wanted = ['2 3', '101 102', '2001 2002', 'True', f'True 1 {2 << 20}', f'http://{far.address}:8080/']
             yield done.stdout.splitlines() == wanted, 'a session: functions and modules change, data goes once', done
-        with start('newer', PYTHONPATH=str(other)) as peer:
+        with start('bare', host=Masked(far, '/usr/lib/python3/dist-packages')) as peer:
+            done = python('needs.py')
+            yield "bare was not used: its Python says: No module named 'cloudpickle'" in done.stderr, \
+                'a host without a system package does not help', done
+        with start('newer', host=Masked(far, script=f'mount --bind {other} {custom}')) as peer:
             done = python('-c', f'import os\nfrom peerexecutor import *\n{OPEN}\nwith executor: '
                                 'print(*executor.map(abs, [-1])); executor.submit(lambda: 1).result()')
             yield done.stdout == '1\n' and 'newer was excluded: it has Python 3.99, and lambdas' in done.stderr, \
