@@ -3,16 +3,26 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/number.h"
 #include "commands/files/rules.h"
 
 #define SECOND_NS INT64_C (1000000000)
 
+#ifndef MADV_PAGEOUT /* before glibc 2.31; kernels before 5.4 refuse it */
+#define MADV_PAGEOUT 21
+#endif
+
+enum { RESIDENT_MAX = 4 << 20 /* bytes of the log that stay in memory after they are written */ };
+
 typedef struct replay {
     const exports *command;
+    uintptr_t resident; /* where those bytes begin */
     cursor at;
     uint64_t shift_ns; /* of the times of writes */
 } replay;
@@ -70,6 +80,25 @@ static int open_file (replay *by, const record *change, char step, file_state *s
     return fd;
 }
 
+/* A large log is a mapped file. Its pages are given up as they are written, so its size costs no memory. */
+static bool write_piece (replay *by, int fd, const record *piece, bool appends)
+{
+    for (size_t at = 0, n; at < piece->size; at += n) {
+        const char *bytes = (const char *)piece->bytes + at;
+        n = pxi_min (piece->size - at, RESIDENT_MAX);
+        if (!(appends ? pxi_file_write (fd, bytes, n)
+                      : pxi_file_write_at (fd, bytes, n, (off_t)(piece->offset + at))))
+            return false;
+        uintptr_t end = (uintptr_t)bytes + n;
+        if (end < by->resident + RESIDENT_MAX)
+            continue;
+        uintptr_t begin = by->resident - by->resident % (uintptr_t)getpagesize ();
+        madvise ((void *)begin, end - begin, MADV_PAGEOUT);
+        by->resident = end;
+    }
+    return true;
+}
+
 /* `data` stands at the file's RECORD_DATA. */
 static bool write_file (replay *by, const record *change, char step, record_reader data)
 {
@@ -88,8 +117,7 @@ static bool write_file (replay *by, const record *change, char step, record_read
         if (piece.kind != RECORD_DATA)
             continue;
         end += piece.size;
-        is_done = appends ? pxi_file_write (fd, piece.bytes, piece.size)
-                          : pxi_file_write_at (fd, piece.bytes, piece.size, (off_t)piece.offset);
+        is_done = write_piece (by, fd, &piece, appends);
     }
     is_done = is_done && (!truncates || ftruncate (fd, (off_t)change->state.size) == 0);
     if (is_done)
@@ -179,7 +207,8 @@ static uint64_t find_shift (const commit_plan *plan)
 
 bool replay_log (const commit_plan *plan, const char *steps, commit_fault *fault)
 {
-    replay by = {.command = plan->command, .shift_ns = find_shift (plan)};
+    replay by = {
+        .command = plan->command, .resident = (uintptr_t)plan->log, .shift_ns = find_shift (plan)};
     record_reader from = records_of (plan->log, plan->size);
     record change;
     bool is_done = true;
