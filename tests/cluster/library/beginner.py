@@ -44,9 +44,9 @@ def counted_once(hosts, n):
     hosts.run('host', 2 * n, 100, '--px-want', 2)  # both have the program from now on
     done = hosts.run('host', 2 * n, 700)
     yield sorted(done.stdout.split()) == halves and not done.stderr, 'each host runs as much as it has processors', done
-    line = 'peer-run', '--', ': {}; sleep 1; ip -o -4 address show eth0 | tr -s " " | cut -d " " -f 4', ':::'
-    harness.run(BUILD / 'tools/peer-run', '--not-here', '--', 'true', ':::', 1, **hosts.a)
-    done = harness.run(BUILD / 'tools' / line[0], *line[1:], *range(2 * n), **hosts.a)
+    together = f'touch {{}}; until [ $(ls | wc -l) = {2 * n} ]; do sleep 0.02; done; ip -o -4 address show eth0'
+    done = harness.run(BUILD / 'tools/peer-run', '--shared', '.', '--', together, ':::', *range(2 * n),
+                       cwd=tempfile.mkdtemp(dir=hosts.scratch), **hosts.a)
     yield done.stdout.count(hosts.a['host'].address + '/') == n and not done.stderr, 'so it is with commands', done
     done = hosts.run('host', 1 + 2 * n, 700, '--px-slots', 1)
     yield sorted(done.stdout.split()) == ['a'] + halves, 'slots that are set by number count by themselves', done
