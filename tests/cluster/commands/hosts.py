@@ -77,16 +77,16 @@ def compare(scratch, number, wanted, *options, hosts=(None, None, None), key=())
 
 
 def interrupted(scratch):
-    """Commands of other peers end with peer-run, and hear of it, as its user would expect of Ctrl-C."""
-    begun, ended = scratch / 'begun', scratch / 'ended'
-    command = f'trap "echo > {ended}; exit" TERM; sleep 60 & echo > {begun}; wait; : {{}}'
-    with workers(BUILD, scratch, (None,)) as peers:
-        process = harness.start(RUN, '--not-here', '--join', peers[0].address, '--', command, ':::', 'x')
-        harness.wait_for(begun.exists)
+    """Commands of other peers end with peer-run, and hear of it, as its user would expect of Ctrl-C. The files that
+    they write until then are committed."""
+    command = 'trap "echo > ended; exit" TERM; sleep 60 & echo begun; wait; : {}'
+    with workers(BUILD, scratch, (None,)) as peers, \
+            harness.start(RUN, '--not-here', '--line-buffer', '--join', peers[0].address, '--', command, ':::', 'x',
+                          cwd=scratch, stdout=subprocess.PIPE) as process:
+        process.stdout.readline()
         process.send_signal(signal.SIGINT)
         code = process.wait(timeout=harness.TIMEOUT_S)
-        harness.wait_for(ended.exists)
-    return code == -signal.SIGINT, code
+    return code == -signal.SIGINT and (scratch / 'ended').exists(), code
 
 
 def on_one_host(scratch, wanted):

@@ -21,13 +21,15 @@ def marks(folder):
 
 
 def host_is_lost(scratch, hosts=(None, None), key=(), here=None):
-    """All slots are busy when a host is killed. Only then the commands go on."""
+    """All slots are busy when a host is killed. Only then the commands go on. With --shared, a lost command leaves its
+    mark, too."""
     go, log, errors = scratch / 'go', scratch / 'log', scratch / 'errors'
     command = f'echo started >> {scratch}/mark-{{}}; until [ -e {go} ]; do sleep 0.02; done; echo {{}}'
     with workers(BUILD, scratch, hosts, *key, slots=SLOTS) as peers, errors.open('w') as to:
         process = harness.start(BUILD / 'tools/peer-run', '--once', '--retries', '3', '--not-here', *key,
-                                '--joblog', log, '--join', peers[0].address, '--', command, ':::', *range(N_COMMANDS),
-                                host=here, stdout=(scratch / 'output').open('w'), stderr=to)
+                                '--shared', '.', '--joblog', log, '--join', peers[0].address, '--', command, ':::',
+                                *range(N_COMMANDS), cwd=scratch, host=here,
+                                stdout=(scratch / 'output').open('w'), stderr=to)
         started = ['started\n'] * SLOTS * len(peers)
         wait_for(lambda: list(marks(scratch).values()) == started or process.poll() is not None)
         peers[1].kill()

@@ -53,8 +53,8 @@ def between_hosts(scratch):
         with harness.workers(BUILD, scratch, [far, near], *key) as peers:
             joins = [word for peer in peers for word in ('--join', peer.address)]
             script = 'mkdir "$0" 2>/dev/null && kill -9 $PPID; echo done'
-            done = run(RUN, *key, *joins, '--not-here', '--', 'sh', '-c', script, '{}', ':::', scratch / 'killed',
-                       host=near, cwd='/')
+            done = run(RUN, *key, *joins, '--not-here', '--shared', '.', '--', 'sh', '-c', script, '{}', ':::',
+                       'killed', host=near, cwd=scratch)
             yield (done.returncode, done.stdout) == (0, 'done\n') and (scratch / 'killed').exists(), \
                 'a refused retry is placed again', done
 
