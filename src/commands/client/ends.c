@@ -302,6 +302,9 @@ static bool doubt (struct run *in, struct command *command, fleet_end *ended)
         return move_hungry (in, command, ended);
     if (result->is_like_here || result->was_ended)
         return false;
+    if ((result->exit_code || result->signal) && (result->flags & RESULT_HAD_ROOT) &&
+        !command->is_kept)
+        fleet_validate (in->fleet, ended);
     if (is_aborted (ended) && !is_hosts_fault (result))
         return false;
     verdict_host *host = verdicts_host (&in->verdicts, result->peer);

@@ -531,6 +531,15 @@ void fleet_commit (fleet *of, fleet_end *ended)
     ended->is_decided = true;
 }
 
+void fleet_validate (fleet *of, fleet_end *ended)
+{
+    const command_result *result = ended->result;
+    if (!ended->is_decided && result->files_size && of && of->desk)
+        desk_validate (of->desk, ended->serial, ended->files, result->files_size,
+                       result->flags & RESULT_LARGE_FILES, ended->job, &ended->verdict);
+    ended->is_decided |= ended->verdict.answer != COMMIT_DONE;
+}
+
 void fleet_forget (fleet *of, uint64_t serial)
 {
     if (of && of->desk && !of->plan.head.server)
@@ -662,7 +671,8 @@ static bool begin (fleet *made)
                                made,
                                made->local_peer ? px_peer_name (made->local_peer) : NULL,
                                made->local_peer ? plan->slots : 0,
-                               plan->is_ordered};
+                               plan->is_ordered,
+                               plan->head.server != COMMAND_ENDS};
     if (plan->exports && !plan->head.is_detached && !(made->desk = desk_open (&answers)))
         return output_complain ("threads", strerror (errno));
     make_input (made);

@@ -109,6 +109,8 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun);
 void fleet_batch (fleet *of, uint32_t n);
 /* Commit the files of an end, unless that is decided. */
 void fleet_commit (fleet *of, fleet_end *ended);
+/* Decide an end whose files could not be committed now. Any other stays undecided. */
+void fleet_validate (fleet *of, fleet_end *ended);
 /* Forget a start whose end was taken. */
 void fleet_forget (fleet *of, uint64_t serial);
 /* Say which command's turn it is, as desk_tick () wants it. */

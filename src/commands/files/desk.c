@@ -15,6 +15,7 @@
 #include "base/map.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "commands/files/facts.h"
 #include "commands/files/serve.h"
 #include "commands/protocol/outputs.h"
 #include "commands/protocol/questions.h"
@@ -35,6 +36,8 @@ typedef struct ticket {
     text strings; /* of told.names */
     size_t n_strings[LISTS];
     exports *policy; /* made at its first use */
+    int log;         /* a large one that was taken from its job; -1 = none */
+    text written;    /* facts for the reply to a persistent worker */
     uint32_t n_users;
     bool is_done;
     uint64_t claimant; /* the attempt that runs in place; 0 = none */
@@ -67,7 +70,7 @@ bool desk_add (desk *to, const desk_ticket *added)
     ticket *made = malloc (sizeof *made);
     if (!made)
         return false;
-    *made = (ticket){.told = *added, .n_users = 1};
+    *made = (ticket){.told = *added, .log = -1, .n_users = 1};
     for (int i = 0; i < LISTS; i++) {
         while (lists[i] && lists[i][made->n_strings[i]])
             text_push (&made->strings, lists[i][made->n_strings[i]++]);
@@ -93,6 +96,8 @@ static void release (desk *in, ticket *of)
     if (!is_last)
         return;
     exports_free (&of->policy);
+    pxi_descriptor_close (of->log);
+    free (of->written.bytes);
     free (of->strings.bytes);
     free (of);
 }
@@ -206,10 +211,13 @@ static reply_kind carry_out (desk *in, ticket *of, question_kind kind, const cha
                              size_t size, text *to)
 {
     commit_fault fault;
-    if (kind == QUESTION_FINISH)
-        return in->plan.finish && in->plan.finish (in->plan.context, of->told.serial, bytes, size)
-                   ? REPLY_GO
-                   : REPLY_CONFLICT;
+    if (kind == QUESTION_FINISH) {
+        if (!in->plan.finish || !in->plan.finish (in->plan.context, of->told.serial, bytes, size))
+            return REPLY_CONFLICT;
+        if (of->written.size && !of->written.failed)
+            text_add (to, of->written.bytes, of->written.size);
+        return REPLY_GO;
+    }
     if (kind == QUESTION_CLAIM || (kind == QUESTION_ALIVE && !size))
         return REPLY_GO;
     const exports *policy = policy_of (in, of);
@@ -283,7 +291,19 @@ void desk_tick (desk *of, uint64_t turn)
 
 /* ---- commits ---------------------------------------------------------------------------------- */
 
-static void commit (desk *by, ticket *of, const void *log, size_t size, desk_verdict *found)
+static void add_written (const exports *policy, const void *log, size_t size, text *to)
+{
+    facts of = {.command = policy, .to = to};
+    record change;
+    for (record_reader from = records_of (log, size); record_next (&from, &change);) {
+        if (change.kind == RECORD_WRITE)
+            facts_add_entry (&of, change.path, 0);
+    }
+    facts_close (&of);
+}
+
+static void commit (desk *by, ticket *of, const void *log, size_t size, bool replays,
+                    desk_verdict *found)
 {
     commit_fault fault;
     text why = {0};
@@ -293,7 +313,10 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, desk_ver
     if (of->told.earlier)
         recall_learn (of->told.earlier, policy, log, size);
     pthread_mutex_lock (&by->committing);
-    found->answer = commit_run (&(commit_plan){policy, log, size, by->plan.is_ordered}, &fault);
+    found->answer = (replays ? commit_run : commit_validate) (
+        &(commit_plan){policy, log, size, by->plan.is_ordered}, &fault);
+    if (found->answer == COMMIT_DONE && by->plan.is_persistent)
+        add_written (policy, log, size, &of->written);
     pthread_mutex_unlock (&by->committing);
     if (found->answer != COMMIT_DONE) {
         found->cause = fault.cause;
@@ -303,8 +326,8 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, desk_ver
     free (why.bytes);
 }
 
-void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
-                  px_job *job, desk_verdict *found)
+static void take_log (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
+                      px_job *job, bool replays, desk_verdict *found)
 {
     px_file large = {.size = size};
     pthread_mutex_lock (&by->lock);
@@ -313,17 +336,30 @@ void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, boo
     errno = EINVAL;
     if (is_large && size == sizeof large)
         memcpy (&large, files, size);
-    int fd = is_large ? outputs_take (job, &large) : -1;
+    if (of && is_large && of->log < 0)
+        of->log = outputs_take (job, &large);
+    int fd = of ? of->log : -1;
     void *mapped = fd >= 0 ? mmap (NULL, large.size, PROT_READ, MAP_PRIVATE, fd, 0) : MAP_FAILED;
     *found = (desk_verdict){.answer = COMMIT_FAILED};
     pxi_format (found->why, sizeof found->why, "its files cannot be received: %s",
                 strerror (is_large ? errno : ENOMEM));
     if (of && (!is_large || mapped != MAP_FAILED))
-        commit (by, of, is_large ? mapped : files, large.size, found);
+        commit (by, of, is_large ? mapped : files, large.size, replays, found);
     if (mapped != MAP_FAILED)
         munmap (mapped, large.size);
-    pxi_descriptor_close (fd);
     release (by, of);
+}
+
+void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
+                  px_job *job, desk_verdict *found)
+{
+    take_log (by, serial, files, size, is_large, job, true, found);
+}
+
+void desk_validate (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
+                    px_job *job, desk_verdict *found)
+{
+    take_log (by, serial, files, size, is_large, job, false, found);
 }
 
 /* ---- the desk --------------------------------------------------------------------------------- */

@@ -21,6 +21,8 @@ typedef struct desk_plan {
     const char *own_peer; /* that has the slots of this process; NULL = none */
     uint32_t claims_max;  /* commands that run in place at once; 0 = any number */
     bool is_ordered; /* a command starts in place only in its turn, and listings are validated */
+    bool
+        is_persistent; /* `finish` commits, and the worker gets the new state of the files that it wrote */
 } desk_plan;
 
 typedef struct desk_ticket {
@@ -53,5 +55,8 @@ void desk_tick (desk *of, uint64_t turn);
 /* Commit the log in the files of a result: its bytes, or with `is_large` a px_file that was delivered to `job`. */
 void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
                   px_job *job, desk_verdict *found);
+/* The same without changing anything. The log can be committed later. */
+void desk_validate (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
+                    px_job *job, desk_verdict *found);
 
 #endif
