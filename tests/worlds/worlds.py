@@ -2,6 +2,8 @@
 
     draw(rng)              the world, as JSON has it: a dictionary whose list 'steps' can be shortened
     play(world, scratch)   play it with files in this new folder, and return what was wrong, or nothing
+    pinned                 optional: worlds by their names, which are played before seed 1
+    sum_up()               optional: yield checks about all worlds together
 
 main() of a generator takes:
 
@@ -9,6 +11,7 @@ main() of a generator takes:
     --seconds N            how long worlds of further seeds begin (90)
     --seed N               the first seed (1)
     --world FILE           play the world of this file, and no other
+    --brief                neither repeat nor shorten a world that was wrong
 
     worlds.py BUILD        all generators, with new seeds, for an hour
 
@@ -98,12 +101,13 @@ def explain(play, world, build, wrong, kept):
            f'{sys.executable} {sys.argv[0]} {build} --world {path}'
 
 
-def main(draw, play):
+def main(draw, play, pinned=None, sum_up=tuple):
     parser = argparse.ArgumentParser()
     parser.add_argument('build', type=pathlib.Path)
     parser.add_argument('--seconds', type=float, default=90)
     parser.add_argument('--seed', type=int, default=1)
     parser.add_argument('--world', type=pathlib.Path)
+    parser.add_argument('--brief', action='store_true')
     options = parser.parse_args()
     tap = Tap()
     if options.world:
@@ -111,12 +115,17 @@ def main(draw, play):
         tap.check(not wrong, f'{options.world}', wrong)
         return tap.end()
     until, seed = time.monotonic() + options.seconds, options.seed
+    for name, world in pinned.items() if pinned and seed == 1 else ():
+        wrong = play_once(play, world)
+        tap.check(not wrong, name, wrong)
     while time.monotonic() < until:
         world = draw(random.Random(seed))
         kept = options.build / 'meson-logs' / f'world-{pathlib.Path(sys.argv[0]).stem}-{seed}'
         wrong = play_once(play, world, kept)
-        tap.check(not wrong, f'seed {seed}', wrong and explain(play, world, options.build, wrong, kept))
+        tap.check(not wrong, f'seed {seed}',
+                  explain(play, world, options.build, wrong, kept) if wrong and not options.brief else wrong)
         seed += 1
+    tap.run(sum_up())
     return tap.end()
 
 
