@@ -24,9 +24,10 @@ typedef struct question_head {
 
 /* While another attempt has the claim, or earlier commands come first, the reply waits. */
 typedef enum reply_kind {
-    REPLY_GO,   /* to a FINISH: the result was taken, and a persistent worker's log was committed */
-    REPLY_BACK, /* return the command unstarted, since an earlier one may need this slot */
-    REPLY_DONE, /* another attempt has finished, or nobody wants the command any more */
+    REPLY_GO, /* to a FINISH: the result was taken, and a persistent worker's log was committed. Facts
+                   about the files that it wrote follow */
+    REPLY_BACK,     /* return the command unstarted, since an earlier one may need this slot */
+    REPLY_DONE,     /* another attempt has finished, or nobody wants the command any more */
     REPLY_CONFLICT, /* the read set no longer holds. To a heartbeat, a RECORD_ABORT follows */
 } reply_kind;
 
