@@ -145,6 +145,7 @@ static void add_time (writer *by, const node *of, const char *path)
 
 static void add_change (writer *by, const change *step)
 {
+    char path[PATH_MAX];
     const char *bytes = step->kind == RECORD_SYMLINK ? step->node->target : step->old_path;
     if (!is_kept (step->node)) {
         if (step->replaced && is_kept (step->replaced))
@@ -161,6 +162,9 @@ static void add_change (writer *by, const change *step)
                            step->path,
                            bytes,
                            bytes ? strlen (bytes) + 1 : 0});
+    } else if (step->node->state.n_links && !tree_path (by->root, step->node, NULL, path)) {
+        add_time (by, step->node,
+                  step->path); /* in the end, it only has links that are not known here */
     }
 }
 
