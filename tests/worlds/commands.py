@@ -36,7 +36,8 @@ COUNTS: collections.Counter = collections.Counter()
 # Why peer-run may keep a command from other hosts, and what the step must have for that.
 REASONS = {'it locks ': 'flock|lockf', r'it (uses|changes) \S*(beside|home/tmp|~/tmp)': 'beside|TMPDIR',
            'which is a socket, FIFO': 'mkfifo', 'that only works locally': 'chmod (0|[46]..) ',
-           'which changed while it ran': '', 'lost with peer': "'how'"}
+           'which changed while it ran': '', 'changes the owner': 'tar x',
+           'lost with peer': "'how'"}
 
 Command = collections.namedtuple('Command', 'words input')  # for the loop
 Outcome = collections.namedtuple('Outcome', 'code signal output errors')

@@ -48,6 +48,10 @@ def count(fd):
     return number
 
 
+def set_mode(file, mode):
+    os.chmod(file, mode | (0o700 if os.stat(file).st_mode >> 12 == 4 else 0))
+
+
 def show(status):
     """A time is shown if a program has chosen it."""
     is_file = status.st_mode >> 12 == 8

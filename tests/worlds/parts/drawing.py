@@ -31,7 +31,7 @@ DEEDS = (
     'cp -p @B @A', 'mv @B @A', 'mv -T @B @A', 'mv -n @A @B', 'rm -f @A', 'rm -d @A', 'ln -s all @A', 'ln -sfn deep @A',
     'ln -sfn "$PWD/all" @A', 'readlink @A', 'ln @B @A', 'ln -f @B @A', 'mkdir @A', 'rmdir @A',
     'mkdir -p @A/m/n && echo @W > @A/m/n/o', 'mv -T d moved; mv -T moved/deep d', 'mv -T moved d',
-    'test @A -ef . || chmod @M @A', 'test @A -ef . || chmod u+rwx @A', 'umask 027; echo @W > @A', 'touch @A',
+    'test -d @A || chmod @M @A', 'test @A -ef . || chmod 750 @A', 'umask 027; echo @W > @A', 'touch @A',
     'touch -d @1000000000 @A', 'touch -h -d @1000000001.5 @A', 'truncate -s @N @A', 'sed -i 1s/^/x/ @A',
     'mkdir -p dated-{#}/x && touch -d @1000000000 dated-{#}', "sed -i '$d' @A", 'sort -o @A @A', 'gzip -nf @A',
     'gzip -nc < @A > @B', 'printf x | dd of=@A conv=notrunc status=none', 'printf x | dd of=@A seek=9k status=none',
@@ -44,7 +44,9 @@ DEEDS = (
     '(echo @W > one-{#} & echo @W > other-{#} & wait)',
     '(mkfifo pipe-{#}; echo @W > pipe-{#} & cat pipe-{#}; wait; rm pipe-{#})',
     'echo @W', 'echo @W >&2', 'head -c @N /dev/zero', 'seq @N | head -c @N >&2', 'printf %s @W | wc -m', 'exit 3',
-    'kill -9 $$', 'false', 'sleep 0.02', 'no-such-program @A')
+    'kill -9 $$', 'false', 'sleep 0.02', 'no-such-program @A',
+    # Only this directory loses permissions. If a call is also of the wrong type, FUSE reports that error first.
+    'mkdir -p strict; chmod @M strict', 'echo @W >> strict/x; cat strict/x', 'rm -f strict/x; mkdir strict/y')
 LISTS = ('find -H @A 2>&1 | LC_ALL=C sort', 'find -H @A -type f -printf "%m %s %n %f\\n" 2>&1 | LC_ALL=C sort',
          'cat d/* | cksum', 'wc -c o*/[a-c]*', 'ls -d *.txt', 'rm -f d/*.txt', 'rm -rf @A 2>&-', 'ls -A d',
          'cp -a d copy-{#} 2>&-', 'mkdir -p tar-{#} && tar c --sort=name d | tar xC tar-{#}')
@@ -52,7 +54,7 @@ SHARES = ('echo {#} >> ../shared/log', 'echo {#} >> "$HOME/start/shared/log"', '
           'mkdir -p ../shared/out/deep && echo @W > ../shared/out/deep/{#}',
           "flock ../shared/lock sh -c 'n=$(cat ../shared/a); echo x$n > ../shared/a; echo x$n > ../shared/b'",
           'flock -s ../shared/lock cmp ../shared/a ../shared/b')
-LINGERS = '( (sleep 0.05; echo @W > late-{#}) & )'  # in place, it would race with the next command
+LINGERS = '( (sleep 0.05; echo late > late-{#}) & )'  # in place, it would race with the next command
 WRITES = 'echo @W > @A', 'echo @W >> @A', 'cat @B > @A', 'mkdir -p d/new && echo @W > d/new/b.txt', 'cat @A'
 SHORT = 'echo {}', 'echo {#} {}', 'echo {} >&2', 'echo {} > own-{#}', 'echo {} >> log', 'test {#} != 65'
 READERS = 'cat', 'cat >> @A', 'cat > own-{#}', 'tee @A', 'wc -c', 'sort | head -n 3', 'read -r line; cat', 'true'
@@ -63,15 +65,15 @@ FLAGS = ('O_RDONLY', 'O_RDONLY|O_NOFOLLOW', 'O_RDWR', 'O_RDWR', 'O_RDWR|O_CREAT'
          'O_WRONLY|O_CREAT|O_APPEND', 'O_WRONLY|O_CREAT|O_EXCL')
 CALLS = ('use(@H,@P,@F)', 'use(@H,@P,@F)', 'use(@H,@P,@F,0o@M)', 'close(@H)', 'write(H[@H],text(@N,@D))',
          'write(H[@H],text(9,@D))', 'pwrite(H[@H],text(@N,@D),@N)', 'read(H[@H],@N,@N)', 'read(H[@H],99,0)',
-         'ftruncate(H[@H],@N)', 'fchmod(H[@H],0o@M|0o500)', 'fsync(H[@H])', 'show_open(H[@H])', 'mapped(H[@H])',
+         'ftruncate(H[@H],@N)', 'set_mode(H[@H],0o@M)', 'fsync(H[@H])', 'show_open(H[@H])', 'mapped(H[@H])',
          'mapped(H[@H],@D)', 'posix_fallocate(H[@H],0,@N+1)', 'utime(H[@H],(9,@D))', 'flock(H[@H],LOCK_SH|LOCK_NB)',
          'lockf(H[@H],LOCK_SH)', 'rename(A,B)', 'rename(B,A)', 'link(A,B)', 'symlink("all",@P)', 'unlink(@P)',
-         'mkdir(@P)', 'rmdir(@P)', 'chmod(@P,0o@M|0o500)', 'utime(@P,(9,@D))', 'utime(@P)', 'truncate(@P,@N)',
+         'mkdir(@P)', 'rmdir(@P)', 'set_mode(@P,0o@M)', 'utime(@P,(9,@D))', 'utime(@P)', 'truncate(@P,@N)',
          'show(lstat(@P))', 'show(stat(@P))', 'access(@P,W_OK)', 'readlink(@P)')
 LOCKS = 'flock(H[@H],LOCK_EX|LOCK_NB)', 'lockf(H[@H],LOCK_EX,9,@N)'
 APPENDS = 'write(keep("shared/log",O_WRONLY|O_APPEND),b"{#}\\n")', 'read(keep("shared/fixed",O_RDONLY),@N,@N)'
 KEEPS = (*APPENDS, 'read(keep("shared/log",O_RDONLY),999,0)', 'count(keep("shared/count",O_RDWR))',
-         'read(keep("shared/count",O_RDONLY),9,0)', 'use(0,"shared/count",O_RDWR);count(H[0])',
+         'read(keep("shared/count",O_RDONLY),9,0)', 'use(0,"shared/count",O_RDWR);count(H[0]);close(0)',
          'show(stat("shared/log"))', 'truncate("shared/log",@D)', 'pwrite(keep("shared/a",O_WRONLY),text(3,@D),@D)')
 
 # Persistent workers that break the protocol: what they print before, for each line, and how many lines they answer.
@@ -128,6 +130,7 @@ class Drawer:
         for deed in (*first, *rng.choices(deeds or self.deeds, k=rng.choice((1, 2, 2, 3, 5)))):
             a, b = self.word(has_inputs), self.word(has_inputs)
             deed = f"act '{self.calls()}' @A @B" if deed == 'act' else deed
+            deed = f'({deed})' if deed.startswith('t=') else deed  # so that || cannot skip the assignment alone
             parts.append(expand(rng, deed, A=lambda a=a: a, B=lambda b=b: b, W=lambda: rng.choice(words)))
         return rng.choice(('; ', '; ', '\n', '\n', ' && ', ' || ')).join(parts)
 
