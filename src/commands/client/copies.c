@@ -114,9 +114,10 @@ static void commit (struct run *in, struct command *command, const fleet_end *en
     commit_fault fault;
     text converted = {0}, named = {0}, relaxed = {0}, why = {0};
     const template_values values = run_values (in, &command->item, 1);
-    bool is_old = command->is_kept && kept_convert (in->kept, command, ended, &converted, &named);
-    if (is_old)
-        plan = (commit_plan){.log = converted.bytes, .size = converted.size};
+    bool is_converted =
+        command->is_kept && kept_convert (in->kept, command, ended, &converted, &named);
+    if (is_converted)
+        plan = (commit_plan){NULL, converted.bytes, converted.size, plan.is_ordered};
     exports *policy =
         sharing_name (&in->sharing, in->template, &values, &memory, &names) && !converted.failed
             ? policy_of (in, names, &named)
@@ -124,7 +125,7 @@ static void commit (struct run *in, struct command *command, const fleet_end *en
     plan.command = policy;
     if (policy && ended->result->flags & RESULT_HAD_ROOT)
         recall_learn (in->sharing.earlier, policy, plan.log, plan.size);
-    if (policy && !is_old && snapshot_relax (policy, names.words, plan.log, plan.size, &relaxed))
+    if (policy && snapshot_relax (policy, names.words, plan.log, plan.size, &relaxed))
         plan = (commit_plan){policy, relaxed.bytes, relaxed.size, plan.is_ordered};
     if (policy && (found->answer = commit_run (&plan, &fault)) != COMMIT_DONE) {
         found->cause = fault.cause;
@@ -139,6 +140,18 @@ static void commit (struct run *in, struct command *command, const fleet_end *en
     free (named.bytes);
     free (relaxed.bytes);
     free (why.bytes);
+}
+
+/* After a conflict, the log does not tell whether the snapshot had the path. */
+static void tell_again (struct run *in, const struct command *command, const desk_verdict *found)
+{
+    const char *why = found->why, *changed = strstr (why, ", which changed while");
+    in->copies.has_told = true;
+    report_hide (in->report);
+    output_tell ("peer-run: detached command %llu runs again, and others may: %.*s%s\n",
+                 (unsigned long long)command->item.number,
+                 (int)(changed ? (size_t)(changed - why) : strlen (why)), why,
+                 changed ? ", which has changed or was not in the snapshot" : "");
 }
 
 void copies_commit (struct run *in, struct command *command, fleet_end *ended)
@@ -162,6 +175,10 @@ void copies_commit (struct run *in, struct command *command, fleet_end *ended)
                 (commit_plan){NULL, is_large ? mapped : ended->files, large.size,
                               in->sharing.is_ordered},
                 &ended->verdict);
+    commit_answer answer = ended->verdict.answer;
+    if (command->is_kept && !in->copies.has_told &&
+        (answer == COMMIT_CONFLICT || answer == COMMIT_ABORT))
+        tell_again (in, command, &ended->verdict);
     if (mapped != MAP_FAILED)
         munmap (mapped, large.size);
     pxi_descriptor_close (fd);

@@ -105,6 +105,7 @@ typedef struct kept_command {
 struct kept {
     memo_head head;
     inputs options, words, directory, names;
+    char moved_to[PATH_MAX]; /* the directory that stands for that of the job; "" = itself */
     bool is_version1;
     version1_manifest shared;
     kept_command *commands; /* by number */
@@ -251,9 +252,12 @@ struct kept *kept_open (const void *result, size_t size)
         return NULL;
     }
     open_list (made);
-    if (chdir (made->directory.items[0]) != 0)
-        output_tell ("peer-run: %s: %s: files come to the current directory\n",
-                     made->directory.items[0], strerror (errno));
+    if (chdir (made->directory.items[0]) == 0)
+        return made;
+    output_tell ("peer-run: %s: %s: files come to the current directory\n",
+                 made->directory.items[0], strerror (errno));
+    if (!getcwd (made->moved_to, sizeof made->moved_to) || *made->directory.items[0] != '/')
+        *made->moved_to = '\0';
     return made;
 }
 
@@ -330,8 +334,12 @@ bool kept_convert (const struct kept *of, const struct command *command, const f
                                   ended->files,
                                   ended->result->files_size,
                                   ended->result->start_ns};
-    log->failed = of->is_version1 && !version1_convert (&old, log, named);
-    return of->is_version1;
+    if (of->is_version1)
+        log->failed = !version1_convert (&old, log, named);
+    else if (*of->moved_to)
+        snapshot_move_log (of->directory.items[0], of->moved_to,
+                           records_of (old.archive, old.archive_size), log);
+    return of->is_version1 || *of->moved_to;
 }
 
 /* A command that has failed here, too, is told again as the cluster has kept it. */

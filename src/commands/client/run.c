@@ -356,6 +356,7 @@ static origin_plan origin_of (const struct run *in, bool is_alone)
                          .words = settings->fleet.words,
                          .n_words = settings->fleet.head.n_words,
                          .cpus = settings->fleet.head.cpus,
+                         .uses_hosts_software = settings->uses_hosts_software,
                          .is_detached = settings->fleet.head.is_detached};
 }
 

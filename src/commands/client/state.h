@@ -163,7 +163,8 @@ void kept_shape (struct kept *of, shape *to);
 bool kept_queue (struct kept *of, queue *to);
 /* Return true if the cluster has kept an end of this command. */
 bool kept_take (struct kept *of, struct command *command, fleet_end *ended);
-/* Return true if such an end has version 1, and convert its files as version1_convert () does. `log` may fail. */
+/* Return true if the files of such an end have to be converted, and write their log, which may fail: they have version 1,
+ * as for version1_convert (), or the directory of the job is gone. */
 bool kept_convert (const struct kept *of, const struct command *command, const fleet_end *ended,
                    text *log, text *named);
 /* Note that the files of a command are in place, so that a further --attach does not add them again. */

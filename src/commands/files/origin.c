@@ -223,7 +223,8 @@ static const char *find_shell (void)
 }
 
 /* A virtual root shows the user's own programs. Of those, a host needs only the interpreter. */
-static void add_program (origin *to, size_t *n, const char *name, int depth)
+static void add_program (origin *to, const origin_plan *plan, size_t *n, const char *name,
+                         int depth)
 {
     char lack[LIMITS_WHY_SIZE], version[PROGRAM_VERSION_SIZE] = "", path[PATH_MAX], real[PATH_MAX];
     const program_search here = {environ, ""};
@@ -233,9 +234,11 @@ static void add_program (origin *to, size_t *n, const char *name, int depth)
         program_version (&here, name, version);
         name = to->mark[0] || (program_find (&here, name, path) && path_is_of_host (path)) ? name
                                                                                            : real;
-    } else if (!to->mark[0] || *name == '/') {
+    } else if (to->mark[0] ? *name == '/'
+                           : !plan->uses_hosts_software || strchr (name, '/') ||
+                                 !strncmp (real, to->home, strlen (to->home))) {
         if (depth < INTERPRETERS_MAX && program_interpreter (real, path))
-            add_program (to, n, path, depth + 1);
+            add_program (to, plan, n, path, depth + 1);
         return;
     }
     to->programs[*n] = strdup (name);
@@ -258,12 +261,12 @@ static bool take_programs (origin *to, const origin_plan *plan)
     if (!to->programs || !to->versions)
         return output_complain ("command", strerror (ENOMEM));
     if (script)
-        add_program (to, &n, plan->words[0], 0);
+        add_program (to, plan, &n, plan->words[0], 0);
     else if (*to->place.shell && program_needs_bash (command, environ))
-        add_program (to, &n, to->place.shell, 0);
+        add_program (to, plan, &n, to->place.shell, 0);
     for (size_t at = 0; at < end && split_next (command, &at, &word, &where);) {
         if (program_is_word (command, &word, &where, &follows))
-            add_program (to, &n, word.bytes, 0);
+            add_program (to, plan, &n, word.bytes, 0);
     }
     free (word.bytes);
     return true;

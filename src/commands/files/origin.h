@@ -20,6 +20,7 @@ typedef struct origin_plan {
     size_t n_words;
     uint64_t cpus; /* --cpus */
     bool is_detached;
+    bool uses_hosts_software; /* --software host */
 } origin_plan;
 
 enum { ORIGIN_LOCALES_MAX = 5 };

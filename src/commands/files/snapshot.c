@@ -173,10 +173,15 @@ static void take_searched (snapshot *to)
 {
     static const char *const mounted[] = {"/var/cache", "/var/lib",     "/var/run",
                                           "/var/tmp",   "/run/systemd", NULL};
+    static const char *const probed[] = {".cache", ".config", ".local/lib", ".local/share", NULL};
     const exports *job = to->plan.command->job;
     char list[PATH_MAX], path[2 * PATH_MAX];
     for (const char *const *at = mounted; *at; at++)
         facts_add_path (&to->facts, *at);
+    for (const char *const *at = probed; *at; at++) {
+        pxi_format (path, sizeof path, "%s/%s", job->home, *at);
+        facts_add_path (&to->facts, path);
+    }
     TABLE_EACH (const uint32_t, rules, &job->rules) {
         const char *at = table_key (rules);
         const fact *found =
@@ -513,4 +518,29 @@ bool snapshot_relax (const exports *command, const char *const *words, const voi
     table_clear (&appended);
     table_clear (&shared);
     return changes && !relaxed->failed;
+}
+
+static const char *move_path (const char *old, const char *now, const char *path,
+                              char moved[2 * PATH_MAX])
+{
+    if (!path_is_within (path, old))
+        return path;
+    pxi_format (moved, 2 * PATH_MAX, "%s%s", now, path + strlen (old));
+    return moved;
+}
+
+void snapshot_move_log (const char *old, const char *now, record_reader log, text *to)
+{
+    char path[2 * PATH_MAX], source[2 * PATH_MAX];
+    for (record read; record_next (&log, &read);) {
+        if (read.kind == RECORD_SAW && path_is_within (old, read.path))
+            continue;
+        read.path = move_path (old, now, read.path, path);
+        if (read.kind == RECORD_LINK || read.kind == RECORD_RENAME) {
+            read.bytes = move_path (old, now, read.bytes, source);
+            read.size = strlen (read.bytes) + 1;
+        }
+        record_add (to, &read);
+    }
+    to->failed |= log.at != log.end;
 }

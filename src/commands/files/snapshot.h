@@ -33,5 +33,7 @@ bool snapshot_has_project (const snapshot *of);
  * `>> FILE` and `mkdir -p`, write a log that does not conflict to `relaxed`. False: use the log as it is. */
 bool snapshot_relax (const exports *command, const char *const *words, const void *log, size_t size,
                      text *relaxed);
+/* Write a log whose paths in the directory `old` are in `now` instead. The old one no longer has to exist. */
+void snapshot_move_log (const char *old, const char *now, record_reader log, text *to);
 
 #endif

@@ -36,6 +36,7 @@ typedef struct item {
     uint64_t spooled_ns; /* when a task last named it; 0 = it is no spooled file */
     uint64_t names;      /* of a directory: listing_sum () of what was unpacked into it */
     bool is_settled;     /* no older snapshot has a say */
+    bool is_missed;      /* it was missing, and another command may create it */
     bool is_named, was_read, is_wanted;
 } item;
 
@@ -188,6 +189,7 @@ static bool put (copy_tree *in, const record *file, const record *content, int s
     made->is_named |= (file->flags & FILE_IS_NAMED) != 0;
     made->is_settled = content || (!S_ISREG (mode) && !(file->flags & FILE_IS_HIDDEN));
     if (!S_ISDIR (mode) && !S_ISLNK (mode) && !content) {
+        made->is_missed = !mode && file->flags & FILE_WRITES;
         made->is_settled &= !mode; /* not a socket or FIFO */
         return true;
     }
@@ -409,8 +411,8 @@ static void add_reads (const copy_tree *in, const item *of, change how, text *to
     const char *path = table_key (of);
     bool is_blind = how == APPENDED || (in->has_atime && how <= OVERWRITTEN) ||
                     (how == UNCHANGED && !S_ISREG (of->put.mode));
-    bool was_missed = of->is_settled && !of->sent.mode; /* a word names it */
-    if (of->was_read || was_missed || !is_blind)
+
+    if (of->was_read || of->is_missed || !is_blind)
         record_add (to, &(record){RECORD_SAW, .path = path, .state = of->sent,
                                   .flags = S_ISREG (of->sent.mode) ? SAW_CONTENT : 0});
     if (how == REPLACED && S_ISDIR (of->put.mode))

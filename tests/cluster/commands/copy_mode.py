@@ -151,7 +151,8 @@ def detached(scene):
         job = scene.detach(peer, '--', 'cat {} > {}.out', ':::', 'setting', 'script')
         (scene.start / 'setting').write_text('new\n')
         done = scene.run(peer, '--attach', job.stdout.strip())
-        yield (done.returncode, scene.read('setting.out'), scene.read('script.out')) == (0, 'new\n', 'cat setting\n'), \
+        yield (done.returncode, scene.read('setting.out'), scene.read('script.out')) == \
+            (0, 'new\n', 'cat setting\n') and 'it uses setting, which has changed' in done.stderr, \
             f'{peer}: a command whose input has changed runs again', done
     scene.enter('truncate -s 70M large; echo "wc -c < large" > script')
     job = scene.detach('far', '--', 'sh script; : {}', ':::', 1)

@@ -21,21 +21,24 @@ from harness import Lan, Masked, Peerd, Tap  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RUN = BUILD / 'tools/peer-run'
+COMMON = pathlib.Path('/usr/src')
 INPUTS = [str(number) for number in range(8)]
 ALL = ''.join(f'{number}\n' for number in INPUTS)
 
 
 class Scene:
-    """A host for peer-run, and hosts with a peer each, of which it joins one. All see `common`; only this one sees
-    `own`. Commands know by $FAR that they are on another host."""
+    """A host for peer-run, and hosts with a peer each, of which it joins one. Only this one sees `own`. All see
+    `common`, a system directory, so that commands can signal each other outside their transactions. Commands know by
+    $FAR that they are on another host. Without FUSE, they run in copy mode."""
 
     def __init__(self, scratch, lan, stack):
         self.scratch, self.lan, self.stack, self.here = scratch, lan, stack, lan.host()
-        self.key, self.log, self.start, self.own, self.common = (
-            scratch / name for name in ('key', 'log', 'start', 'own', 'common'))
-        for folder in (self.start, self.own, self.common):
+        self.key, self.log, self.start, self.own = (scratch / name for name in ('key', 'log', 'start', 'own'))
+        self.common, self.mode = COMMON, [] if harness.has_virtual_root() else ['--copy']
+        for folder in (self.start, self.own):
             folder.mkdir()
         harness.run(BUILD / 'tools/peerd', '--new-key', self.key)
+        self.environment = harness.without_programs(scratch)
         self.far = self.add('far', Masked(lan.host(), self.own, self.start))
 
     def add(self, name, host, *options, slots=2):
@@ -46,8 +49,8 @@ class Scene:
 
     def begin(self, *arguments, peer=None, env=None, **more):
         path = {'PATH': f'{self.own}:{self.common}:{os.environ["PATH"]}'}
-        return harness.start(RUN, '--key', self.key, '--join', (peer or self.far).address, *arguments, host=self.here,
-                             cwd=self.start, env={**harness.ENVIRONMENT, **path, **(env or {})},
+        return harness.start(RUN, '--key', self.key, '--join', (peer or self.far).address, *self.mode, *arguments,
+                             host=self.here, cwd=self.start, env={**self.environment, **path, **(env or {})},
                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, **more)
 
     def run(self, *arguments, **more):
@@ -63,9 +66,10 @@ class Scene:
         """Run a command for INPUTS. This host waits until the other one has started one. Return all starts, too."""
         starts = self.common / 'starts'
         starts.write_text('')
-        write_program(self.common / 'meet', f'#!/bin/sh\necho ${{FAR:-here}} >> {starts}\n'
+        write_program(self.common / 'meet', f'#!/bin/sh\necho ${{1:-here}} >> {starts}\n'
                                             f'until grep -qv here {starts}; do sleep 0.01; done\n')
-        done = self.run('-j', 1, '-k', '--joblog', self.log, *options, '--', f'meet; {command}', ':::', *INPUTS, **more)
+        done = self.run('-j', 1, '-k', '--joblog', self.log, *options, '--', f'meet $FAR; {command}', ':::', *INPUTS,
+                        **more)
         return done, collections.Counter(starts.read_text().split())
 
     def logged(self, column):
@@ -138,7 +142,8 @@ def surroundings(scene):
                             ('ulimit -Ss; : {}', '3072'), ('echo "$NAMED"; : {}', 'two  words'), ('peek; : {}', '[]'),
                             ('twice {}', '\u00fc\u00fc two  words'), ('[[ {} ]] && echo {1..3}', '1 2 3')):
         done = scene.there('--', command, ':::', '\u00fc', env=mine, preexec_fn=lower)
-        yield (done.stdout, done.stderr) == (f'{wanted}\n', ''), f'elsewhere: {command}', done
+        yield done.stdout == f'{wanted}\n' and done.stderr.count('\n') == done.stderr.count('secrets: SECRET;') == 1, \
+            f'elsewhere: {command}', done
     # With two slots, a command that is sent again after a late answer may overlap its first attempt, and gets slot 2.
     single = scene.add('single', scene.lan.host(), slots=1)
     done = scene.there('--', 'echo $PARALLEL_SEQ $PARALLEL_JOBSLOT; : {}', ':::', 'x', peer=single)
@@ -212,27 +217,33 @@ def detached(scene):
     yield done.returncode == 0 and len(done.stdout.split()) == 1, '--detach prints an id while commands wait', done
     go.touch()
     for time in ('first', 'second'):
-        attached = scene.run('--attach', done.stdout.strip())
+        attached = harness.run(RUN, '--key', scene.key, '--join', scene.far.address, '--attach', done.stdout.strip(),
+                               host=scene.here, env=scene.environment)
         made = sorted(path.read_text() for path in scene.start.glob('made-*'))
         table = sorted((scene.start / 'table').read_text().split())
         yield (attached.returncode, attached.stdout, ''.join(made), table) == (1, ALL, ALL, [*INPUTS, 'old']), \
             f'the {time} --attach: outputs, exit code, and each file once', (attached, made, table)
 
 
-def stored_result(scene):
-    """A task returns the sample of version 1: two commands have printed $WHEN, written it, and added to a table."""
-    folder, peer = scene.scratch / 'later', scene.add('keeper', scene.lan.host())
+def stored_results(scene):
+    for version in (1, 2):
+        yield from stored_result(scene, version)
+
+
+def stored_result(scene, version):
+    """A task returns the sample of a version: two commands have printed $WHEN, written it, and added to a table."""
+    folder, peer = scene.scratch / f'later-{version}', scene.add(f'keeper-{version}', scene.lan.host())
     folder.mkdir()
     (folder / 'table').write_text('old\n')
     where = {'host': scene.here, 'cwd': folder, 'env': harness.without_programs(scene.scratch)}
     cluster = (RUN, '--key', scene.key, '--join', peer.address)
-    with (pathlib.Path(__file__).parents[2] / 'compat/stored/detached-1').open() as sample:
+    with (pathlib.Path(__file__).parents[2] / f'compat/stored/detached-{version}').open() as sample:
         job = harness.run(*cluster, '--detach', BUILD / 'tests/cluster/work.so', 'echo', '-', stdin=sample, **where)
     done = harness.run(*cluster, '--attach', job.stdout.strip(), **where)
     files = {path.name: path.read_text() for path in folder.iterdir()}
     yield (done.returncode, done.stdout) == (0, 'a\tthen\nb\tthen\n') and \
         files == {'table': 'old\na\nb\n', 'a.txt': 'then\n', 'b.txt': 'then\n'}, \
-        'a stored result is read', (done, files)
+        f'a stored result of version {version} is read', (done, files)
 
 
 def without_a_key(scene):
@@ -281,13 +292,24 @@ def pipelines(scene):
         poor.end()
 
 
+def enter_own_mounts():
+    if 'OWN_MOUNTS' in os.environ:
+        return
+    if not COMMON.is_dir():
+        harness.skip(f'no {COMMON} to mount a directory on')
+    os.environ['OWN_MOUNTS'] = '1'
+    os.execvp('unshare', ['unshare', '-m', 'sh', '-c', f'mount -t tmpfs none {COMMON} && exec "$@"', 'sh',
+                          sys.executable, *sys.argv])
+
+
 def main():
     harness.enter_own_network()
+    enter_own_mounts()
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as stack, Lan() as lan:
         scene = Scene(pathlib.Path(directory), lan, stack)
         parts = (hosts_that_cannot, other_failures, versions, surroundings, absolute_paths, ends, needs,
-                 lines_as_they_come, detached, stored_result, without_a_key)
+                 lines_as_they_come, detached, stored_results, without_a_key)
         tap.run(*(part(scene) for part in ([pipelines] if 'pipelines' in sys.argv else parts)))
     return tap.end()
 
