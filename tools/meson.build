@@ -41,9 +41,6 @@ tree = static_library('pxtree', 'common/tree.c', include_directories: [src_inc, 
 tree_dep = declare_dependency(link_with: tree, include_directories: include_directories('.'))
 
 # ---- commands: programs with many inputs ----
-px_command_src += files('../src/commands/worker/copy.c')
-commands_run_src += files('../src/commands/client/copies.c', '../src/commands/files/snapshot.c',
-  '../src/commands/files/version1.c')
 px_command = shared_module('px_command', px_command_src, '../src/cli/scratch.c', name_prefix: '',
   include_directories: commands_inc, link_with: commands_shared, dependencies: [store_dep, thread_dep, nettle_dep, fuse_dep, dl_dep],
   gnu_symbol_visibility: 'hidden', install: true, install_dir: libexecdir)

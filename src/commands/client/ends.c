@@ -439,6 +439,8 @@ void ends_take (struct run *in, struct command *command, fleet_end *ended)
     bool was_trial = leave_lane (
         in, command,
         has_run && !in->cancel_ns ? command_status (result->exit_code, result->signal) : -1);
+    if (command->before.result && !command->was_kept)
+        fleet_forget (in->fleet, command->before.serial);
     forget_before (command);
     command->is_announced = command->has_moved = false;
     if (!has_run || in->cancel_ns || !doubt (in, command, ended))
@@ -466,6 +468,10 @@ static void take_refused (struct run *in, int lane)
         at->is_away = false;
         at->before = (fleet_end){0};
         at->is_kept = at->was_kept;
+        if (!at->is_kept) {
+            fleet_forget (in->fleet, at->serial);
+            at->serial = before.serial;
+        }
         control_revive (in->control, at->item.number);
         ends_take (in, at, &before);
     }

@@ -83,7 +83,8 @@ void loop_send (struct run *in, struct command *sent)
     if (!sent->lane && sharing_stays_local (&in->sharing))
         sent->was_sent_home = (sent->lane = fleet_lane (in->fleet, NULL)) != 0;
     /* If no host fits the lane, the end before is committed after all. */
-    if (sent->has_started && !(sent->before.result && sent->before.serial == sent->serial))
+    if (sent->has_started &&
+        !(sent->before.result && !sent->was_kept && sent->before.serial == sent->serial))
         fleet_forget (in->fleet, sent->serial);
     add_notes (in, command.inputs, &notes);
     command.notes = &notes;
