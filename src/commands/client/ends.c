@@ -292,8 +292,9 @@ static bool is_aborted (const fleet_end *ended)
     return (ended->result->flags & RESULT_IS_ABORTED) || ended->verdict.answer != COMMIT_DONE;
 }
 
-/* Return true if the end of a command on another host does not count, or not yet. A failure says nothing about the
- * host if the files that the command read have changed since. One of the --retries leaves its files, as it would in place. */
+/* Return true if the end of a command on another host does not count, or not yet. A failure says nothing about the host
+ * if the files that the command read have changed since. One of the --retries leaves its files, as it would in place.
+ * */
 static bool doubt (struct run *in, struct command *command, fleet_end *ended)
 {
     char why[LIMITS_WHY_SIZE];

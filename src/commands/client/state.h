@@ -163,7 +163,7 @@ void kept_shape (struct kept *of, shape *to);
 bool kept_queue (struct kept *of, queue *to);
 /* Return true if the cluster has kept an end of this command. */
 bool kept_take (struct kept *of, struct command *command, fleet_end *ended);
-/* Return true if the files of such an end have to be converted, and write their log, which may fail: they have version 1,
+/* Return true if the files of such an end need converting, and write their log, which may fail: they have version 1,
  * as for version1_convert (), or the directory of the job is gone. */
 bool kept_convert (const struct kept *of, const struct command *command, const fleet_end *ended,
                    text *log, text *named);

@@ -593,8 +593,8 @@ static px_err finish (work *from, place *in, text *results, size_t last)
     return err;
 }
 
-/* The requests before the one at `last` have lost their changes by its abort, through no fault of their own. Give them back as
- * not started, and return where that one is now. */
+/* The requests before the one at `last` have lost their changes by its abort, through no fault of their own. Give them
+ * back as not started, and return where that one is now. */
 static size_t give_back (text *results, size_t last)
 {
     size_t kept = 0;

@@ -155,9 +155,12 @@ def detached(scene):
             (0, 'new\n', 'cat setting\n') and 'it uses setting, which has changed' in done.stderr, \
             f'{peer}: a command whose input has changed runs again', done
     scene.enter('truncate -s 70M large; echo "wc -c < large" > script')
-    job = scene.detach('far', '--', 'sh script; : {}', ':::', 1)
-    done = scene.run('far', '--attach', job.stdout.strip())
-    yield (done.returncode, done.stdout) == (0, f'{70 << 20}\n'), 'a command that needs more runs at --attach', done
+    if harness.has_virtual_root():
+        job = scene.detach('far', '--', 'sh script; : {}', ':::', 1)
+        done = scene.run('far', '--attach', job.stdout.strip())
+        yield (done.returncode, done.stdout) == (0, f'{70 << 20}\n'), 'a command that needs more runs at --attach', done
+    else:
+        yield True, 'a command that needs more runs at --attach # SKIP no virtual root here'
     done = scene.run('far', '--detach', '--', 'wc', ':::', 'large')
     yield done.returncode == 255 and '63 MiB' in done.stderr, 'an input that is too large is refused', done
 
