@@ -158,13 +158,26 @@ void recall_learn (recall *by, const exports *command, const void *log, size_t s
     table_clear (&written);
 }
 
+static int by_path (const void *one, const void *other)
+{
+    return strcmp (table_key (*(void *const *)one), table_key (*(void *const *)other));
+}
+
+/* In sorted order, the reply and the validation of its facts open each directory about once. */
 void recall_list (recall *of, text *to)
 {
+    size_t n = 0;
     pthread_mutex_lock (&of->lock);
+    const recalled **all = calloc (of->paths.n + 1, sizeof *all);
     TABLE_EACH (const recalled, item, &of->paths) {
-        if (of->n_logs == 1 || is_recent (of, item->before_last))
-            record_add (to, &(record){item->flags & SAW_STRICT ? RECORD_SAW_LISTING : RECORD_SAW,
-                                      item->flags & SAW_CONTENT, .path = table_key (item)});
+        if (all && (of->n_logs == 1 || is_recent (of, item->before_last)))
+            all[n++] = item;
     }
+    if (n)
+        qsort (all, n, sizeof *all, by_path);
+    for (size_t i = 0; i < n; i++)
+        record_add (to, &(record){all[i]->flags & SAW_STRICT ? RECORD_SAW_LISTING : RECORD_SAW,
+                                  all[i]->flags & SAW_CONTENT, .path = table_key (all[i])});
     pthread_mutex_unlock (&of->lock);
+    free (all);
 }
