@@ -138,6 +138,9 @@ static void on_init (void *context, struct fuse_conn_info *connection)
     connection->want =
         connection->capable & (FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS |
                                FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_ASYNC_READ | FUSE_CAP_IOCTL_DIR);
+#ifdef FUSE_CAP_CACHE_SYMLINKS /* the target of a node never changes */
+    connection->want |= connection->capable & FUSE_CAP_CACHE_SYMLINKS;
+#endif
 }
 
 static void on_lookup (fuse_req_t request, fuse_ino_t parent, const char *leaf)
@@ -359,6 +362,10 @@ static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_inf
         tree_observe (of, 0);
     of->n_open++;
     file->keep_cache = true;
+#if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 11)
+    /* A flush only releases locks, and those of a file that nobody may change never conflict. */
+    file->noflush = !(of->flags & (FILE_WRITES | FILE_IS_CACHE));
+#endif
     fuse.reply_open (request, file);
 }
 

@@ -216,10 +216,11 @@ int tree_lookup (vroot *in, node *parent, const char *leaf, node **found, bool *
         return EIO;
     *found = entry->node;
     uint32_t n = entry->fact ? ++entry->fact->n_lookups : 0;
-    bool is_regular = !*found || S_ISREG ((*found)->state.mode);
+    /* Only the first lookup of a file that may be written can be taken back. */
+    bool is_tentative = n == 1 && (entry->fact->flags & (FILE_WRITES | FILE_IS_CACHE)) &&
+                        (!*found || S_ISREG ((*found)->state.mode));
     /* The kernel detaches the mounts of an entry that it cannot confirm, so those of the host stay valid. */
-    *is_final =
-        (*found && (*found)->is_of_host) || (!in->plan.is_persistent && (!is_regular || n != 1));
+    *is_final = (*found && (*found)->is_of_host) || (!in->plan.is_persistent && !is_tentative);
     if (*found)
         (*found)->tentative = *is_final ? NULL : entry->fact;
     return 0;
