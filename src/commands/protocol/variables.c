@@ -20,7 +20,8 @@ bool variable_is (const char *variable, const char *other)
 static bool matches (const char *variable, const char *pattern)
 {
     char name[NAME_MAX + 1];
-    snprintf (name, sizeof name, "%.*s", (int)strcspn (variable, "="), variable);
+    size_t size = strcspn (variable, "=");
+    *(char *)mempcpy (name, variable, size < NAME_MAX ? size : NAME_MAX) = '\0';
     return fnmatch (pattern, name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
 }
 
@@ -53,8 +54,15 @@ bool variable_is_secret (const char *variable)
         if (host && memchr (at, ':', (size_t)(host - at)))
             return true;
     }
-    return matches (variable, "@(*@(SECRET|PASSWORD|PASSWD|PASSPHRASE|CREDENTIAL)*|*@(TOKEN|KEY)?(_"
-                              "*)|?(*_)@(PASS|PAT|AUTH)|*_PWD)");
+    /* One extended pattern is much slower, which each call of peer-cc would pay for all its variables. */
+    static const char *const names[] = {
+        "*SECRET*", "*PASSWORD*", "*PASSWD*", "*PASSPHRASE*", "*CREDENTIAL*", "*TOKEN", "*TOKEN_*",
+        "*KEY",     "*KEY_*",     "PASS",     "*_PASS",       "PAT",          "*_PAT",  "AUTH",
+        "*_AUTH",   "*_PWD",      NULL};
+    const char *const *name = names;
+    while (*name && !matches (variable, *name))
+        name++;
+    return *name != NULL;
 }
 
 /* Return true if there was none of this name. */
