@@ -31,6 +31,7 @@ enum {
     EXIT_OTHER = 255,
     OTHERS_MAX = 1024,
     LANES_MAX = 16,
+    PIECES_AHEAD = 2,       /* for each slot, beyond which a piece waits for more requests */
     COPIES = 2,             /* of a detached job */
     OUTPUT_MAX = 1 << 30,   /* bytes, of one command */
     SERVER_REST_MS = 10000, /* programs stay so long without a task */
@@ -49,7 +50,7 @@ typedef struct lane {
     fleet *in;
     px_job *job;
     char need[PXI_NEED_SIZE]; /* beyond that of the plan */
-    uint64_t n_sent;          /* pieces */
+    uint64_t n_sent, n_ended; /* pieces; the latter only of persistent workers */
     pthread_t hearer;
     bool hears;
     bool is_over; /* protected by the fleet's lock */
@@ -67,6 +68,7 @@ struct fleet {
     text waiting;      /* requests that leave together, */
     lane *waiting_for; /* in this lane */
     uint32_t n_waiting, batch;
+    uint32_t n_slots;     /* when fleet_slots () last looked */
     text collected;       /* pieces of a detached job */
     watch_t watch;        /* of its submission */
     bool is_over;         /* the first job has ended, and all that it has told was returned */
@@ -623,13 +625,20 @@ void fleet_wake (void *context)
     pthread_mutex_unlock (&of->lock);
 }
 
+/* Each piece holds its slot for a round trip. As in Nagle's algorithm, a small one may grow while all slots have work. */
+static bool may_grow (const fleet *of)
+{
+    const lane *to = of->waiting_for;
+    return to->n_sent > to->n_ended + PIECES_AHEAD * (uint64_t)of->n_slots;
+}
+
 bool fleet_wait (fleet *of, uint64_t until_ns, fleet_end *end)
 {
     bool in_time = true;
     for (int i = 0; i < of->n_lanes && of->plan.output; i++)
         px_job_wait (of->lanes[i].job, 0, &(px_outcome){0});
     pthread_mutex_lock (&of->lock);
-    if (!of->first && of->n_waiting) {
+    if (!of->first && of->n_waiting && !may_grow (of)) {
         pthread_mutex_unlock (&of->lock);
         send_waiting (of);
         pthread_mutex_lock (&of->lock);
@@ -644,6 +653,11 @@ bool fleet_wait (fleet *of, uint64_t until_ns, fleet_end *end)
     if (!of->first)
         of->last = NULL;
     pthread_mutex_unlock (&of->lock);
+    if (!in_time && of->n_waiting)
+        send_waiting (of);
+    uint64_t i_lane = heard ? heard->end.serial >> COMMAND_LANE_SHIFT : LANES_MAX;
+    if (i_lane < LANES_MAX && heard->end.result && !(heard->end.serial % COMMAND_BATCH_MAX))
+        of->lanes[i_lane].n_ended++;
     if (is_over && !of->is_over)
         tell_why (of);
     of->is_over = is_over;
@@ -746,7 +760,7 @@ uint32_t fleet_slots (fleet *of)
     uint64_t slots = 0;
     for (size_t i = 0; i < n; i++)
         slots += may_run (of, &others[i]) ? others[i].slots : 0;
-    return slots < UINT32_MAX ? (uint32_t)slots : UINT32_MAX;
+    return of->n_slots = slots < UINT32_MAX ? (uint32_t)slots : UINT32_MAX;
 }
 
 void fleet_settle (fleet *of)

@@ -105,7 +105,8 @@ size_t fleet_collected (const fleet *of);
 bool fleet_runs (const fleet *of);
 /* Run a command. Return its serial number, which no other start of a command has. */
 uint64_t fleet_begin (fleet *of, const fleet_command *begun);
-/* Send up to `n` lines or packets to programs that stay together. They leave at the latest when fleet_wait () waits. */
+/* Send up to `n` lines or packets to programs that stay together. They leave at the latest when fleet_wait () waits,
+ * or, if all slots have work, when it has waited in vain. */
 void fleet_batch (fleet *of, uint32_t n);
 /* Commit the files of an end, unless that is decided. */
 void fleet_commit (fleet *of, fleet_end *ended);
