@@ -64,6 +64,7 @@ SAME = [('gcc', '-g', '-O2', '-Wall', '-MD', '-MP', *MAIN),
         with_settings('"board.def"'),
         with_settings('<packaged.h>', '-isystem../.hidden'),
         with_settings('<own.h>', '-I/usr/local/share/lib'),
+        with_settings('<own.h>', '-I/usr/local/share/mine'),
         with_settings('<only.h>', '-I/usr/local/share/only'),
         with_settings('<system.h>', '-Iinc'),
         *([('gcc', '-g', '-O2', '-march=native', *MAIN), ('gcc', '-c', '@src/words')]
@@ -78,7 +79,8 @@ class Site:
         self.scratch, self.key, self.work = scratch, scratch / 'key', scratch / 'home/a project'
         self.here, self.there, self.peer = lan.host(), lan.host(), None
         self.user = harness.user_at(self.here, scratch / 'home')
-        harness.run('sh', '-c', f'mount -t tmpfs none /usr/local/share && {SYSTEM.format(7)}', check=True)
+        harness.run('sh', '-c', f'mount -t tmpfs none /usr/local/share && {SYSTEM.format(7)} && cp -r lib mine',
+                    check=True)
         self.user['env'].update(PATH='/usr/bin:/bin')
         harness.run(BUILD / 'tools/peerd', '--new-key', self.key)
         for name, text in SOURCES.items():
