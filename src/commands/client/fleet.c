@@ -625,7 +625,8 @@ void fleet_wake (void *context)
     pthread_mutex_unlock (&of->lock);
 }
 
-/* Each piece holds its slot for a round trip. As in Nagle's algorithm, a small one may grow while all slots have work. */
+/* Each piece holds its slot for a round trip. As in Nagle's algorithm, a small one may grow while all slots have
+ * work. */
 static bool may_grow (const fleet *of)
 {
     const lane *to = of->waiting_for;

@@ -118,8 +118,8 @@ static bool is_kept (const node *of)
     return !of->is_new || of->state.n_links || of->is_needed;
 }
 
-/* A directory is made before all that goes through it, so one pass from the end finds all that are needed, unless it was
- * moved later. */
+/* A directory is made before all that goes through it, so one pass from the end finds all that are needed, unless it
+ * was moved later. */
 static void find_needed (vroot *in)
 {
     change *all = (void *)in->changes.bytes;

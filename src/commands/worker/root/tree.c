@@ -1,6 +1,6 @@
 /* The file system as the command sees it: the submitter's names, fetched at their first lookup, under the command's own
- * changes. Permissions are those of the submitting user, and give the errors that a local run would get. What the export
- * policy forbids aborts the command. */
+ * changes. Permissions are those of the submitting user, and give the errors that a local run would get. What the
+ * export policy forbids aborts the command. */
 #include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -148,8 +148,8 @@ static node *node_of_fact (vroot *in, fact *known)
     return made;
 }
 
-/* Return true if a node of an earlier transaction is still what the submitter has. A second node for a file that the command
- * writes would not show those writes. */
+/* Return true if a node of an earlier transaction is still what the submitter has. A second node for a file that the
+ * command writes would not show those writes. */
 static bool is_current (vroot *in, const node *old, const fact *known)
 {
     if (S_ISDIR (old->state.mode))
@@ -537,8 +537,8 @@ bool tree_is_held (const node *of)
            !(of->flags & FILE_IS_CACHE);
 }
 
-/* Return true if the commit has left the file with the content that the command sees. A blind append may have landed behind
- * those of others. */
+/* Return true if the commit has left the file with the content that the command sees. A blind append may have landed
+ * behind those of others. */
 static bool is_exact (const node *of)
 {
     const fact *before = of->is_new ? of->overwritten : of->fact;
