@@ -238,6 +238,11 @@ def has_virtual_root():
     return bool(shutil.which('unshare')) and run('unshare', '-Urm', 'sh', '-c', script).returncode == 0
 
 
+def remote_options():
+    """Return the options with which peer-run uses remote hosts, also where they cannot make a virtual root."""
+    return [] if has_virtual_root() else ['--copy']
+
+
 def need_virtual_root():
     if not has_virtual_root():
         skip('no virtual root here: it needs user namespaces and /dev/fuse')

@@ -130,7 +130,8 @@ def between_hosts(scratch, wanted):
     harness.run(BUILD / 'tools/peerd', '--new-key', key)
     with Lan() as lan:
         hosts = [lan.host(), lan.host(), lan.host()]
-        yield compare(scratch, 1, wanted, '-k', hosts=hosts, key=('--key', key)), 'three hosts, of which two fail'
+        yield compare(scratch, 1, wanted, '-k', *harness.remote_options(), hosts=hosts, key=('--key', key)), \
+            'three hosts, of which two fail'
         yield large_inputs(scratch, hosts[0], hosts[1], '--key', key), 'inputs of 32 MiB, and none is done here'
 
 

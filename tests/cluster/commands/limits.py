@@ -36,10 +36,10 @@ def one_is_full(scratch):
 
 
 def full_host(scratch):
-    log, summary, lines = scratch / 'log', scratch / 'summary', ''.join(f'{number}\n' for number in range(10000))
+    log, summary, lines = scratch / 'log', scratch / 'summary', ''.join(f'{number}\n' for number in range(2000))
     with one_is_full(scratch) as command:
         done = harness.run(*command, '--json', summary, '--joblog', log, '--', 'sleep 0.1; echo {}', ':::', *range(12))
-        served = harness.run(*command, '--server', '--', 'cat', input=lines, stdin=None)
+        served = harness.run(*command, '--joblog', f'+{log}', '--server', '--', 'cat', input=lines, stdin=None)
         with subprocess.Popen([*map(str, command), '--memfree', '9999G', '--', 'echo', ':::', 'a'],
                               stderr=subprocess.PIPE, text=True) as waits:
             told = waits.stderr.readline()
@@ -47,7 +47,7 @@ def full_host(scratch):
     hosts = {line.split('\t')[1] for line in log.read_text().splitlines()[1:]}
     yield done.stdout.split() == list(map(str, range(12))) and done.returncode == 0 and not done.stderr, \
         '--memfree: all commands run', done
-    yield hosts == {'w0'}, 'and none on the host that is full', hosts
+    yield hosts == {'w0'}, 'and none on the host that is full, nor any request of a persistent worker', hosts
     found = json.loads(summary.read_text())['bystanders']
     yield [(peer['peer'], peer['cause'], peer['why']) for peer in found] == \
         [('w1', 'limit', 'under --memfree: 2M are free')], 'which --json names', found

@@ -281,7 +281,8 @@ def between_hosts(build, scratch):
         hosts = [lan.host(), lan.host(), lan.host()]
         with harness.workers(build, scratch, hosts, '--key', key) as peers:
             process = harness.start(sys.executable, __file__, build, 'client', build / 'tools/peer-run', '--key', key,
-                                    '-j', '1', '--join', peers[0].address, host=hosts[0], stdout=subprocess.PIPE)
+                                    '-j', '1', '--join', peers[0].address, *harness.remote_options(), host=hosts[0],
+                                    stdout=subprocess.PIPE)
             watchdog = threading.Timer(harness.TIMEOUT_S, process.kill)
             watchdog.start()
             lines = []
