@@ -42,7 +42,7 @@ units = {
   'base': {'sources': ['base_activity.c', 'base_bytes.c', 'base_cgroup.c', 'base_child.c', 'base_descendants.c', 'base_file.c', 'base_heap.c',
       'base_map.c', 'base_prng.c', 'base_small.c', 'base_steps.c', 'base_text.c'], 'needs': [base_dep]},
   'module': {'sources': ['module.c', 'module_bundle.c', 'module_limits.c', 'module_told.c'], 'needs': [module_dep],
-    'define': {'TEST_MODULES': test_modules_dir, 'TEST_SOURCE': stories / 'module.c'}, 'depends': test_modules},
+    'define': {'TEST_MODULES': test_modules_dir, 'TEST_SOURCE': stories / 'module.c'}, 'depends': test_modules, 'env': stored},
   'core': {'sources': ['core.c', 'core_adapt.c', 'core_bring.c', 'core_chunk.c', 'core_cost.c', 'core_cut.c', 'core_data.c', 'core_device.c',
       'core_fit.c', 'core_heirs.c', 'core_held.c', 'core_job.c', 'core_need.c', 'core_reach.c', 'core_once.c', 'core_requests.c',
       'core_moves.c', 'core_sizes.c', 'core_users.c'], 'needs': [core_dep], 'timeout': 120},

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -116,6 +117,24 @@ Test (bundle, has_its_files_on_each_host)
     write_file ("bundle.begun/data", "some");
     cr_expect (pxi_files_remove (bundle_path) && access ("bundle.files", F_OK) != 0);
     cr_expect_neq (access ("bundle.begun", F_OK), 0);
+    TEST_NO_LEAKS ();
+}
+
+/* The files in the samples are short texts, since unpacking does not load them. */
+Test (bundle, of_each_stored_version_is_read)
+{
+    const char *const names[] = {"table", "px-preload-0.so"};
+    for (int version = 1; version <= 2; version++) {
+        char sample[PATH_MAX], text[20];
+        snprintf (sample, sizeof sample, "%s/bundle-%d", getenv ("TESTS_STORED"), version);
+        snprintf (text, sizeof text, "version %d", version);
+        cr_assert_eq (symlink (sample, bundle_path), 0);
+        pxi_files *files = unpack ();
+        expect_text (files->program, "program");
+        expect_text (pxi_files_find (files, names[version - 1]), text);
+        pxi_files_free (&files);
+        cr_assert (pxi_files_remove (bundle_path) && unlink (bundle_path) == 0);
+    }
     TEST_NO_LEAKS ();
 }
 
