@@ -3,7 +3,9 @@
  * library is put before the one that the loader would find (LD_PRELOAD). px_exec takes that out of its environment.
  *
  * Libraries that came with a program are found before others of their name (LD_LIBRARY_PATH). px_exec and px_program.so
- * take that out of the environment, too.
+ * take that out of the environment, too. If tasks have restricted rights, px_exec must start without that path,
+ * or a shipped libc.so.6 would run with the peer's rights. It then gets the directory by --libraries, and sets the
+ * variable after it has dropped its rights. Released executors refuse that option, so it is passed only where needed.
  *
  * OpenMP, and with it BLAS, would start a thread for each processor in every task (OMP_NUM_THREADS). */
 #include "agent/program.h"
@@ -153,7 +155,7 @@ static int start (const pxi_program *program, const char *library, const char *f
 
 /* ---- its arguments --------------------------------------------------------------------------- */
 
-enum { WORDS_MAX = 21, NUMBERS_MAX = 4, WITHIN_SIZE = PXI_KEPT_NAME_SIZE + PXI_BUNDLED_NAME_SIZE };
+enum { WORDS_MAX = 23, NUMBERS_MAX = 4, WITHIN_SIZE = PXI_KEPT_NAME_SIZE + PXI_BUNDLED_NAME_SIZE };
 
 typedef struct arguments {
     const char *words[WORDS_MAX + 1]; /* ends with a NULL */
@@ -199,6 +201,22 @@ static void lend_files (const pxi_files *files, int *fds, uint32_t *n_fds,
     fds[(*n_fds)++] = files->fd;
 }
 
+/* A file that cannot be opened now may be a library, too. */
+static bool has_libraries (const pxi_files *files)
+{
+    for (uint32_t i = 0; i < files->n; i++) {
+        pxi_elf file;
+        errno = 0;
+        if (pxi_elf_open (files->paths[i], &file)) {
+            pxi_elf_close (&file);
+            return true;
+        }
+        if (errno)
+            return true;
+    }
+    return false;
+}
+
 /* Return whether executors check that the module's file is unchanged. The owner of a host may build a module again
  * where it lies. Programs of other peers lie in the cache, where nobody writes, and to read large files takes long. */
 static bool needs_check (const pxi_module *module)
@@ -239,6 +257,11 @@ int pxi_program_start (const pxi_program *program, const pxi_module *module, con
     add_limit (&all, "--task-ms", program->limits.task_ms);
     add_limit (&all, "--task-files", program->limits.task_files);
     add_rights (&all, &program->rights);
+    bool drops_rights = program->rights.user || program->rights.is_confined;
+    if (module->files && drops_rights && has_libraries (module->files)) {
+        add (&all, "--libraries");
+        add (&all, names[1]);
+    }
     const char *path = pxi_kept_lend (&program->executor, lent, &n_fds, names[2]);
     pxi_child_plan plan = {.program = path,
                            .arguments = all.words,
@@ -246,7 +269,7 @@ int pxi_program_start (const pxi_program *program, const pxi_module *module, con
                            .n_fds = n_fds,
                            .outputs = outputs,
                            .is_helper = true};
-    return start (program, library, module->files ? names[1] : NULL, &plan, child);
+    return start (program, library, module->files && !drops_rights ? names[1] : NULL, &plan, child);
 }
 
 /* ---- trials ---------------------------------------------------------------------------------- */

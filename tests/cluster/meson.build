@@ -150,7 +150,8 @@ scripts = {
   # what a host allows
   'allowed': [['daemon/allowed.py'], 300, [cluster_programs, cluster_work, peerd, peer_run, peer_top, px_command, px_exec]],
   'rights': [['daemon/rights.py'], 300,
-    [cluster_deny, cluster_programs, cluster_reach, cluster_work, example_apps['queens'], peerd, peer_run, px_exec]],
+    [cluster_deny, cluster_programs, cluster_reach, cluster_work, example_apps['queens'], peerd, peer_run, px_exec,
+     px_program, peerexec_shared]],
   # what surrounds a peer by accident
   'service': [['daemon/service.py'], 300, [peerd, peer_run, peer_top, px_exec, example_modules['uts']]],
   'surroundings': [['daemon/surroundings.py'], 300,

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -26,9 +27,11 @@
 
 typedef struct settings {
     const char *module;
-    const char *program; /* that has the module inside; NULL = none */
-    const char *inside;  /* px_program.so; NULL = it lies beside px_exec */
-    int has_files;       /* that came with the program or module, in the folder of its file */
+    const char *program;   /* that has the module inside; NULL = none */
+    const char *inside;    /* px_program.so; NULL = it lies beside px_exec */
+    int has_files;         /* that came with the program or module, in the folder of its file */
+    const char *libraries; /* for LD_LIBRARY_PATH once the rights are dropped; NULL = none */
+    const char *restarted; /* set by restart (): the job's temporary directory, or "" */
     uint64_t key;
     int marks;
     pxi_limits limits;
@@ -37,7 +40,20 @@ typedef struct settings {
     int is_trial; /* the arguments that follow are files: see try_rights () */
 } settings;
 
-enum { MODULE, PROGRAM, INSIDE, USER, KEY, MEMORY, PROCESSES, TIME, FILES, VALUES };
+enum {
+    MODULE,
+    PROGRAM,
+    INSIDE,
+    LIBRARIES,
+    RESTARTED,
+    USER,
+    KEY,
+    MEMORY,
+    PROCESSES,
+    TIME,
+    FILES,
+    VALUES
+};
 
 static uint64_t number_of (const char *text, int base)
 {
@@ -54,6 +70,8 @@ static bool read_settings (int argc, char **argv, settings *to)
                                    {"module", required_argument, NULL, MODULE},
                                    {"program", required_argument, NULL, PROGRAM},
                                    {"inside", required_argument, NULL, INSIDE},
+                                   {"libraries", required_argument, NULL, LIBRARIES},
+                                   {"restarted", required_argument, NULL, RESTARTED},
                                    {"task-user", required_argument, NULL, USER},
                                    {"key", required_argument, NULL, KEY},
                                    {"job-memory", required_argument, NULL, MEMORY},
@@ -70,6 +88,8 @@ static bool read_settings (int argc, char **argv, settings *to)
     to->module = values[MODULE];
     to->program = values[PROGRAM];
     to->inside = values[INSIDE];
+    to->libraries = values[LIBRARIES];
+    to->restarted = values[RESTARTED];
     to->user = values[USER];
     to->key = number_of (values[KEY], 16);
     to->limits.job_memory_mib = number_of (values[MEMORY], 10);
@@ -149,11 +169,13 @@ static void open_outputs (void)
     }
 }
 
-/* Our own files are no affair of what tasks start. A program still needs them when it begins. */
-static void close_to_tasks (const settings *from)
+/* Our own files are no affair of what tasks start. A process that executes a file still needs them. */
+static void close_to_tasks (bool executes)
 {
+    if (!executes)
+        close (PX_EXECUTOR_FD_PAGE);
     for (int fd = PX_EXECUTOR_FD_PAGE; fd < PX_EXECUTOR_FD_PIPE + PXI_PROGRAM_FDS_MAX; fd++)
-        fcntl (fd, F_SETFD, from->program ? 0 : FD_CLOEXEC);
+        fcntl (fd, F_SETFD, executes ? 0 : FD_CLOEXEC);
 }
 
 /* The page is there before the process divides, since both halves write to it. */
@@ -162,9 +184,7 @@ static px_executor_page *divide (const settings *from, beginning *program, scrat
 {
     user tasks;
     px_executor_page *page = page_map (page_size);
-    if (!from->program)
-        close (PX_EXECUTOR_FD_PAGE);
-    close_to_tasks (from);
+    close_to_tasks (from->program || from->libraries);
     if (!user_find (&tasks, from->user))
         return NULL;
     if (from->marks && tasks.name)
@@ -206,6 +226,69 @@ static void preload_shipped (const char *module)
     }
 }
 
+static _Noreturn void fail (const char *what)
+{
+    fprintf (stderr, "px_exec: %s: %s\n", what, strerror (errno));
+    _exit (1);
+}
+
+/* Only for a process that has dropped its rights. library_forget () takes the directory out again. */
+static void prefer_shipped (const char *directory)
+{
+    const char *others = getenv ("LD_LIBRARY_PATH");
+    bool more = others && *others;
+    char *all;
+    if (asprintf (&all, "%s%s%s", directory, more ? ":" : "", more ? others : "") < 0 ||
+        setenv ("LD_LIBRARY_PATH", all, 1) != 0)
+        fail ("cannot set LD_LIBRARY_PATH");
+    free (all);
+}
+
+/* The dynamic linker reads LD_LIBRARY_PATH only at startup, so the inner process executes px_exec again. */
+static _Noreturn void restart (int argc, char **argv, scratch *folder)
+{
+    char **words = calloc ((size_t)argc + 3, sizeof *words);
+    if (words) {
+        memcpy (words, argv, (size_t)argc * sizeof *words);
+        words[argc] = (char *)"--restarted";
+        words[argc + 1] = folder->path;
+        execv ("/proc/self/exe", words);
+    }
+    fail ("cannot restart with the libraries of the job");
+}
+
+static _Noreturn void serve_module (const settings *from, px_executor_page *page, size_t page_size,
+                                    const scratch *folder)
+{
+    /* A peer that goes on after an upgrade has us load its own library by a descriptor of its own. */
+    library_forget ("LD_PRELOAD");
+    library_forget ("LD_LIBRARY_PATH");
+    if (from->has_files)
+        preload_shipped (from->module);
+    serve (&(serve_plan){.path = from->module,
+                         .files = from->has_files ? from->module : NULL,
+                         .key = from->key,
+                         .task_ms = from->limits.task_ms,
+                         .marks = from->marks != 0,
+                         .page = page,
+                         .page_size = page_size,
+                         .folder = folder});
+}
+
+/* Continue after restart (). The reaper, the rights and the limits are in place. */
+static _Noreturn void resume (const settings *from)
+{
+    scratch folder;
+    size_t page_size;
+    px_executor_page *page = page_map (&page_size);
+    if (!page)
+        fail ("cannot map the memory that it shares with its peer");
+    close_to_tasks (false);
+    prctl (PR_SET_NAME, "px_exec"); /* instead of "exe" */
+    snprintf (folder.path, sizeof folder.path, "%s", from->restarted);
+    serve_module (from, page, page_size, &folder);
+}
+
 int main (int argc, char **argv)
 {
     settings given = {0};
@@ -217,6 +300,8 @@ int main (int argc, char **argv)
     }
     if (given.is_trial)
         return try_rights (&given, argv + optind);
+    if (given.restarted && given.module)
+        resume (&given);
     limit (RLIMIT_CORE, 0);
     files_restore_limit ();
     size_t page_size;
@@ -227,19 +312,11 @@ int main (int argc, char **argv)
         setenv ("TMPDIR", folder.path, 1);
     if (given.limits.task_files)
         limit (RLIMIT_NOFILE, given.limits.task_files);
+    if (given.libraries)
+        prefer_shipped (given.libraries);
     if (given.program)
         become (&given, &program, &folder);
-    /* A peer that goes on after an upgrade has us load its own library by a descriptor of its own. */
-    library_forget ("LD_PRELOAD");
-    library_forget ("LD_LIBRARY_PATH");
-    if (given.has_files)
-        preload_shipped (given.module);
-    serve (&(serve_plan){.path = given.module,
-                         .files = given.has_files ? given.module : NULL,
-                         .key = given.key,
-                         .task_ms = given.limits.task_ms,
-                         .marks = given.marks != 0,
-                         .page = page,
-                         .page_size = page_size,
-                         .folder = &folder});
+    if (given.libraries)
+        restart (argc, argv, &folder);
+    serve_module (&given, page, page_size, &folder);
 }

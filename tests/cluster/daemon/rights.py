@@ -170,6 +170,52 @@ def limits(scratch):
         yield peer.says('ended by memory limit'), 'a limit of memory is kept', peer.log.read_text()
 
 
+# ---- shipped libraries ------------------------------------------------------------------------------------
+
+WITNESS = r'''
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+int helps (void) { return 2; }
+__attribute__ ((constructor)) static void record (void)
+{
+    if (getenv ("WITNESS"))
+        dprintf (open (getenv ("WITNESS"), O_WRONLY | O_APPEND), "%d %d\n", (int)geteuid (),
+                 prctl (PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0));
+}
+'''
+
+
+def shipped_libraries(scratch):
+    """A shipped library has the name of one that px_exec loads at startup, and records the rights that it runs with.
+    The peer preloads that name, since a stand-in for libc.so.6 would have to be a whole C library."""
+    source = pathlib.Path(__file__).resolve().parents[3]
+    host, job_files, record = scratch / 'host', scratch / 'job', scratch / 'record'
+    cc = ['cc', '-fPIC', f'-I{source}/include']
+    for folder, text in (host, 'int helps (void) { return 1; }'), (job_files, WITNESS):
+        folder.mkdir()
+        (folder / 'helps.c').write_text(text)
+        harness.run(*cc, '-shared', 'helps.c', '-o', 'libhelps.so', cwd=folder).check_returncode()
+    env = dict(harness.ENVIRONMENT, CACHE_DIRECTORY=str(scratch / 'cache'))
+    preloads = dict(env, LD_PRELOAD='libhelps.so', LD_LIBRARY_PATH=str(host), WITNESS=str(record),
+                    ASAN_OPTIONS=env.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0')
+    uid = pwd.getpwnam(USER).pw_uid if may_change_users() else os.geteuid()
+    with peer_with(scratch, 'ships', *rights(), env=preloads) as peer:
+        for name, kind in ('carries', '-DPROGRAM'), ('carries.so', '-shared'):
+            record.write_text('')
+            record.chmod(0o666)
+            harness.run(*cc, kind, '-DPIECE_MS=0', source / 'tests/cluster/programs/carries.c', '-o', name, '-L.',
+                        '-lhelps', f'-L{BUILD}/src', '-lpeerexec', f'-Wl,-rpath,{job_files}:{BUILD}/src',
+                        cwd=job_files).check_returncode()
+            done = harness.run(BUILD / 'tools/peer-run', '--quiet', '--key', peer.key, '--join', peer.address,
+                               '--need', 'name=ships', job_files / name, 'carries.all', 1, env=env)
+            yield done.stdout.startswith('ships 2 '), f'{name}: tasks use the shipped library', done
+            seen = set(record.read_text().splitlines())
+            yield seen == {f'{uid} 1'}, 'which is loaded only after the rights are dropped', seen
+
+
 # ---- what cannot be had -----------------------------------------------------------------------------------
 
 class Container:
@@ -240,7 +286,8 @@ def main():
         scratch = pathlib.Path(name)
         scratch.chmod(0o711)  # tasks of the other user have their folders in here
         tap.run(attempts(scratch), surroundings_of_tasks(scratch), own_peers(scratch), endings(scratch),
-                limits(scratch), refusals(scratch), containers(scratch), uncounted(scratch))
+                limits(scratch), shipped_libraries(scratch), refusals(scratch), containers(scratch),
+                uncounted(scratch))
     return tap.end()
 
 
