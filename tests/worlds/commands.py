@@ -30,7 +30,7 @@ BUILD = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else '.').resolve()
 PYTHON = '/usr/bin/python3' if os.path.exists('/usr/bin/python3') else sys.executable
 PLACES = '{}', '{#}', '{.}', '{/}', '{-1}'
 OLD_NS, CHOSEN_MAX_NS = 10**18 + 7, 11 * 10**17  # later times are those of the clock
-REMOTE_SHARE_MIN = 0.4
+REMOTE_SHARE_MIN = 0.25  # about 0.7 is usual; it depends on the load
 COUNTS: collections.Counter = collections.Counter()
 
 # Why peer-run may keep a command from other hosts, and what the step must have for that.

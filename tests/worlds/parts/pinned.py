@@ -38,6 +38,7 @@ PINNED = {
     'a command that names a missing program runs again after a conflict': world(
         serial('echo x > new', 'no-such-program; cat new')),
     'the time of a file stays with its other link': world(serial('ln a twin'), serial('touch -d @1000000000 a; rm a')),
+    'fallocate () changes the time of a file that is large enough': world(serial('fallocate -l 1 a')),
     'a name with .so in it is no loaded code': world(
         serial('echo 0 > list.sorted'),
         worker('use(0,"list.sorted",O_RDWR);count(H[0])', 'read(keep("list.sorted",O_RDONLY),9,0)')),

@@ -400,9 +400,9 @@ static void on_fallocate (fuse_req_t request, fuse_ino_t number, int mode, off_t
     vroot *in = root_of (request);
     node *of = node_of (request, number);
     uint64_t end = (uint64_t)offset + (uint64_t)size;
-    fuse.reply_err (request, mode & ~FALLOC_FL_KEEP_SIZE     ? EOPNOTSUPP
-                             : !mode && end > of->state.size ? content_resize (in, of, end)
-                                                             : 0);
+    end = mode || end < of->state.size ? of->state.size : end; /* the time changes in any case */
+    fuse.reply_err (request,
+                    mode & ~FALLOC_FL_KEEP_SIZE ? EOPNOTSUPP : content_resize (in, of, end));
 }
 
 static void on_flush (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
