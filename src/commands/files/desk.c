@@ -313,8 +313,8 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     if (of->told.earlier)
         recall_learn (of->told.earlier, policy, log, size);
     pthread_mutex_lock (&by->committing);
-    found->answer = (replays ? commit_run : commit_validate) (
-        &(commit_plan){policy, log, size, by->plan.is_ordered}, &fault);
+    const commit_plan plan = {policy, log, size, by->plan.is_ordered};
+    found->answer = replays ? commit_run (&plan, &fault) : commit_validate (&plan, &fault);
     if (found->answer == COMMIT_DONE && by->plan.is_persistent)
         add_written (policy, log, size, &of->written);
     pthread_mutex_unlock (&by->committing);
