@@ -2,6 +2,7 @@
  * so an append fetches nothing. */
 #include <errno.h>
 #include <fnmatch.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,10 +13,13 @@
 #include "commands/worker/root/state.h"
 
 enum { OPEN_FOR_EXEC = 040 /* the kernel's __FMODE_EXEC */ };
+enum { FILES_PER_DIRECTORY = 512 /* some file systems search a directory from its start */ };
 
 static void name_scratch (const vroot *in, const node *of, char path[PATH_MAX])
 {
-    pxi_format (path, PATH_MAX, "%s/%llx", in->scratch, (unsigned long long)of->number);
+    pxi_format (path, PATH_MAX, "%s/%llx/%llx", in->scratch,
+                (unsigned long long)of->number / FILES_PER_DIRECTORY,
+                (unsigned long long)of->number);
 }
 
 int content_scratch (vroot *in, node *of)
@@ -23,6 +27,8 @@ int content_scratch (vroot *in, node *of)
     char path[PATH_MAX];
     name_scratch (in, of, path);
     int fd = open (path, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (fd < 0 && errno == ENOENT && mkdir (dirname (strdupa (path)), S_IRWXU) == 0)
+        fd = open (path, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
     if (fd < 0)
         root_fail (in);
     return fd;
