@@ -336,6 +336,19 @@ static void add_project (exports *job)
         rules_add (job, job->directory, RULE_LISTS | RULE_TAKES_NEW);
 }
 
+/* At each start, clang looks through /opt for ROCm and for the gcc of Red Hat. */
+static void add_toolchains (exports *job)
+{
+    glob_t found;
+    if (!rules_is_too_wide (job, "/opt"))
+        free (add_place (job, "/opt", RULE_LISTS));
+    if (glob ("/opt/{rh,rocm*}", GLOB_BRACE, NULL, &found) == 0) {
+        for (size_t i = 0; i < found.gl_pathc; i++)
+            free (add_place (job, found.gl_pathv[i], RULE_SOFTWARE));
+        globfree (&found);
+    }
+}
+
 static void add_places (exports *job, const exports_plan *plan)
 {
     const char *temporary = rules_variable (job, "TMPDIR");
@@ -375,6 +388,7 @@ exports *exports_new (const exports_plan *plan)
     if (!job->failed) {
         add_project (job);
         add_places (job, plan);
+        add_toolchains (job);
         prefixes_add_environment (job);
         mentions_add_words (job, plan->words);
     }
@@ -382,22 +396,12 @@ exports *exports_new (const exports_plan *plan)
     return finish (job);
 }
 
-/* At each start, clang looks through /opt for ROCm and for the gcc of Red Hat. */
 exports *exports_new_for_compiler (const exports_plan *plan)
 {
     exports *job = exports_new (plan);
-    glob_t found;
-    if (!job)
-        return NULL;
-    job->is_compiler = true;
-    if (!rules_is_too_wide (job, "/opt"))
-        free (add_place (job, "/opt", RULE_LISTS));
-    if (glob ("/opt/{rh,rocm*}", GLOB_BRACE, NULL, &found) == 0) {
-        for (size_t i = 0; i < found.gl_pathc; i++)
-            free (add_place (job, found.gl_pathv[i], RULE_SOFTWARE));
-        globfree (&found);
-    }
-    return finish (job);
+    if (job)
+        job->is_compiler = true;
+    return job;
 }
 
 exports *exports_for_command (const exports *job, const exports_names *names)

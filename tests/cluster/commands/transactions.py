@@ -190,6 +190,9 @@ PROGRAMS = {
                  r"\end{document}' > main.tex",
                  'SOURCE_DATE_EPOCH=1 FORCE_SOURCE_DATE=1 pdflatex -interaction=batchmode main; rm main.log'),
     'python3': (':', 'python3 -c "import multiprocessing as m; print(m.Pool(2).map(abs, [-1, -2]))"'),
+    'java': ("echo 'class A { public static void main (String[] a) { System.out.println (1); } }' > A.java",
+             'java A.java'),
+    'clang': ("echo 'int one (void) { return 1; }' > one.c", 'clang -c one.c'),
     'split': ('seq 50000 > all', 'ulimit -n 1024; mkdir parts; split -l 1 -a 4 all parts/')}
 
 

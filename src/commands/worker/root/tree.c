@@ -167,6 +167,9 @@ static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
     pxi_format (path, sizeof path, "%s/%s", parent == in->top ? "" : parent->origin, leaf);
     host_part part = mount_host_part (in, path);
     *entry = (name){.node = old && old->is_of_host ? old : NULL};
+    /* A JVM keeps its counters in this directory of its host, and does without them if a file has the name. */
+    if (!strncmp (path, "/tmp/hsperfdata_", strlen ("/tmp/hsperfdata_")))
+        entry->node = node_new (in, &(file_state){S_IFREG, 1, .size = 0}, 0, NULL, NULL);
     if (entry->node)
         return;
     fact *known = part == HOST_ITSELF
