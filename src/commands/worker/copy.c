@@ -77,13 +77,19 @@ copy_tree *copy_new (bool is_persistent)
     return made;
 }
 
+static void unmap_all (copy_tree *in)
+{
+    const mapping *all = (const void *)in->mappings.bytes;
+    for (size_t i = 0; i < in->mappings.size / sizeof *all; i++)
+        munmap (all[i].bytes, all[i].size);
+    in->mappings.size = 0;
+}
+
 void copy_free (copy_tree **of)
 {
     if (!*of)
         return;
-    const mapping *all = (const void *)(*of)->mappings.bytes;
-    for (size_t i = 0; i < (*of)->mappings.size / sizeof *all; i++)
-        munmap (all[i].bytes, all[i].size);
+    unmap_all (*of);
     scratch_remove (&(*of)->root);
     table_clear (&(*of)->items);
     free ((*of)->mappings.bytes);
@@ -255,13 +261,9 @@ px_err copy_unpack (copy_tree *into, px_task *task, const void *snapshot, size_t
         item *known = table_find (&into->items, file.path);
         if (file.kind == RECORD_OFFERED && !file.path[1]) { /* a pack of further records */
             err = fetch (into, task, &file, &fd);
-            size_t n_mapped = into->mappings.size;
             err = err == PX_OK ? copy_unpack (into, task, file.bytes, file.size) : err;
-            if (into->is_persistent && err == PX_OK &&
-                file.size) /* each piece has the pack again */
-                into->mappings.size =
-                    n_mapped -
-                    (munmap ((void *)(uintptr_t)file.bytes, file.size) ? 0 : sizeof (mapping));
+            if (into->is_persistent) /* each piece has the pack again */
+                unmap_all (into);
         } else if (file.kind == RECORD_FILE && known && known->is_settled) {
             known->is_named |= (file.flags & FILE_IS_NAMED) != 0;
         } else if (file.kind == RECORD_FILE && is_vacant (into, file.path)) {
