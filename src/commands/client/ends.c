@@ -410,7 +410,8 @@ static void count (struct run *in, struct command *command, fleet_end *ended)
         free (ended->memory);
     if (kind == CONTROL_REPEATS)
         return;
-    fleet_forget (in->fleet, command->serial);
+    if (command->has_started) /* a kept end has no serial number of this run */
+        fleet_forget (in->fleet, command->serial);
     ends_forget (command);
     ends_print (in);
 }

@@ -148,7 +148,7 @@ def detached(scene):
             done = scene.run(peer, '--attach', job.stdout.strip())
             yield (done.stdout, scene.read('out/5'), sorted(scene.read('table').split())) == \
                 (f'{peer}\n' * len(INPUTS), 'old\n', INPUTS), f'{peer}: the {time} --attach has each result once', done
-        job = scene.detach(peer, '--', 'cat {} > {}.out', ':::', 'setting', 'script')
+        job = scene.detach(peer, '--', 'sleep 0.3; cat {} > {}.out', ':::', 'setting', 'script')
         (scene.start / 'setting').write_text('new\n')
         done = scene.run(peer, '--attach', job.stdout.strip())
         yield (done.returncode, scene.read('setting.out'), scene.read('script.out')) == \
