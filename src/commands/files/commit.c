@@ -334,8 +334,8 @@ static commit_answer commit (const commit_plan *plan, commit_fault *fault, bool 
     facts_close (&by.facts);
     table_clear (&by.nodes);
     table_clear (&by.slots);
-    if (!answer && replays && by.steps.size && !replay_log (plan, by.steps.bytes, fault))
-        answer = COMMIT_FAILED;
+    if (!answer && replays && by.steps.size)
+        answer = replay_log (plan, by.steps.bytes, fault);
     const int *locks = (const void *)by.locks.bytes;
     for (size_t i = 0; i < by.locks.size / sizeof *locks; i++)
         close (locks[i]);

@@ -205,23 +205,27 @@ static uint64_t find_shift (const commit_plan *plan)
     return (uint64_t)(now.tv_sec * SECOND_NS + now.tv_nsec) - (uint64_t)latest;
 }
 
-bool replay_log (const commit_plan *plan, const char *steps, commit_fault *fault)
+commit_answer replay_log (const commit_plan *plan, const char *steps, commit_fault *fault)
 {
     replay by = {
         .command = plan->command, .resident = (uintptr_t)plan->log, .shift_ns = find_shift (plan)};
     record_reader from = records_of (plan->log, plan->size);
     record change;
     bool is_done = true;
+    size_t n_tried = 0;
     while (is_done && record_next (&from, &change)) {
         char step =
             change.kind < RECORD_WRITE || change.kind == RECORD_DATA ? STEP_SKIPS : *steps++;
+        n_tried += !(step & STEP_SKIPS);
         is_done =
             (step & STEP_SKIPS) || make_change (&by, &change, step, from) || (step & STEP_MAY_FAIL);
     }
+    bool is_conflict = !is_done && n_tried == 1 && errno == EEXIST;
     if (!is_done) {
-        fault->error = errno;
+        fault->cause = ABORT_CHANGED;
+        fault->error = is_conflict ? 0 : errno;
         strcpy (fault->path, change.path);
     }
     cursor_close (&by.at);
-    return is_done;
+    return is_done ? COMMIT_DONE : is_conflict ? COMMIT_CONFLICT : COMMIT_FAILED;
 }

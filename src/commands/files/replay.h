@@ -11,7 +11,8 @@ enum {
     STEP_ONLY_NEW = 4, /* the policy allows the name only as a new one */
 };
 
-/* `steps` has a byte of STEP_ flags for each change other than RECORD_DATA. False: `fault` has the path and errno. */
-bool replay_log (const commit_plan *plan, const char *steps, commit_fault *fault);
+/* `steps` has a byte of STEP_ flags for each change other than RECORD_DATA. If a local process has just
+ * taken the name of the first change, that is still a conflict. */
+commit_answer replay_log (const commit_plan *plan, const char *steps, commit_fault *fault);
 
 #endif

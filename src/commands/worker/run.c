@@ -133,14 +133,21 @@ static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t s
 }
 
 /* Processes that outlive the command lose their files with the virtual root. In place they would go on. */
-static void wait_for_others (work *of)
+static void wait_for_others (work *of, int errors)
 {
     uint64_t until_ns = pxi_clock_ns () + LINGER_NS;
     while (vroot_has_processes (of->root) && !px_task_cancelled (of->task) &&
            pxi_clock_ns () < until_ns)
         attempt_poll (of, NULL, 0, 1);
-    if (of->plan->has_fallback && !of->result.was_ended && vroot_has_processes (of->root))
+    if (of->result.was_ended || !vroot_has_processes (of->root))
+        return;
+    if (of->plan->has_fallback)
         vroot_abort (of->root, ABORT_BACKGROUND, "/");
+    else
+        dprintf (
+            errors,
+            "peer-run: a background process is still running on %s; its later writes are lost\n",
+            of->result.peer);
 }
 
 /* Return false if this host cannot make the virtual root. */
@@ -166,7 +173,7 @@ static bool run_program (work *of, char *const *words, const int streams[3])
             wait_for (of, &child, of->plan->streams ? streams + 1 : NULL, start_ns, &death);
         result->exit_code = !in_time ? -1 : death.signal ? 0 : death.code;
         blame_memory (of, pid, mark);
-        wait_for_others (of);
+        wait_for_others (of, streams[2]);
     }
     result->signal = death.signal;
     result->run_ns = pxi_clock_ns () - start_ns;

@@ -93,6 +93,8 @@ def aborts(site):
         done = site.remote(f'./run-{name}')
         yield (done.returncode, done.stdout) == (1, '') and word in done.stderr and '--not-here' in done.stderr and \
             not (site.work / 'begun').exists(), f'an abort commits nothing, and names its cure: {name}', done
+    done = site.remote('sleep 600 &')
+    yield done.returncode == 0 and 'later writes are lost' in done.stderr, 'a lingering process is reported', done
     done = site.remote('./run-hidden', '--with', site.home / '.toolrc')
     yield done.stdout == 'setting\nsurvived\n', '--with exports a hidden file', done
     done = site.remote('./run-ssh', '--with', site.home / '.ssh')
