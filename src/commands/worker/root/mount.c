@@ -283,11 +283,11 @@ static void enter (vroot *in, const int streams[3], int socket)
 
 static void explain (vroot *in, const report *failed)
 {
-    const char *cure =
-        failed->step == STEP_DEVICE
-            ? "allow /dev/fuse (Docker: --device /dev/fuse)"
-            : "allow user namespaces (Docker: --security-opt seccomp=unconfined; Ubuntu: AppArmor "
-              "profile; no peerd --confine)";
+    const char *cure = failed->step == STEP_DEVICE
+                           ? "allow /dev/fuse (Docker: --device /dev/fuse)"
+                           : "allow user namespaces (Docker: --security-opt seccomp=unconfined and "
+                             "apparmor=unconfined; Ubuntu: AppArmor "
+                             "profile; no peerd --confine)";
     if (failed->step == STEP_BIND)
         pxi_format (in->fault, sizeof in->fault,
                     COMMAND_LACKS_ROOT "cannot mount its directories: %s",
