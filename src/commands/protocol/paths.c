@@ -1,6 +1,5 @@
 #include "commands/protocol/paths.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -78,50 +77,6 @@ bool path_shorten (const char *home, const char *path, char shortest[PATH_MAX])
     return true;
 }
 
-bool path_is_short (const char *path)
-{
-    const char *at = path;
-    if (!strcmp (path, "."))
-        return true;
-    while (!strncmp (at, "../", 3))
-        at += 3;
-    if (!strcmp (at, ".."))
-        return true;
-    for (;; at++) {
-        size_t size = strcspn (at, "/");
-        if (!size || is_name (at, size, ".") || is_name (at, size, ".."))
-            return false;
-        at += size;
-        if (!*at)
-            return strlen (path) < PATH_MAX;
-    }
-}
-
-size_t path_rises (const char *path)
-{
-    size_t n = 0;
-    for (; !strncmp (path, "../", 3); path += 3)
-        n++;
-    return n + !strcmp (path, "..");
-}
-
-bool path_is_above (const char *path)
-{
-    size_t n = path_rises (path);
-    return !strcmp (path, ".") || (n && strlen (path) == 3 * n - 1);
-}
-
-const char *path_last (const char *path, size_t n)
-{
-    const char *at = path + strlen (path);
-    for (; n && at > path; n--) {
-        while (at > path && at[-1] != '/')
-            at--;
-        at -= at > path;
-    }
-    return at + (*at == '/');
-}
-
 static bool is_below (const char *path, const char *const *folders)
 {
     for (; *folders; folders++) {
@@ -143,15 +98,4 @@ bool path_is_of_host (const char *path)
     static const char *const folders[] = {"/bin",    "/lib",  "/lib32", "/lib64",
                                           "/libx32", "/sbin", "/usr",   NULL};
     return path_is_of_kernel (path) || is_below (path, folders);
-}
-
-bool path_is_empty (const char *folder)
-{
-    size_t n = 0;
-    DIR *all = opendir (folder);
-    while (all && n <= 2 && readdir (all))
-        n++;
-    if (all)
-        closedir (all);
-    return all && n <= 2; /* . and .. */
 }
