@@ -52,7 +52,7 @@ OWN_NAME = 'peerexecutor.py'
 START = f'''import os, sys
 sys.path.insert(0, os.environ["PEEREXEC_SPOOL"])
 import {OWN_NAME[:-3]}
-{OWN_NAME[:-3]}.Worker(sys.path.pop(0)).serve()'''
+{OWN_NAME[:-3]}.Worker(spool=sys.path.pop(0)).serve()'''
 
 
 # ---- pickles ----------------------------------------------------------------------------------------------

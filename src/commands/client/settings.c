@@ -445,6 +445,10 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
         puts ("peer-run has no citation notice.");
         return OPTIONS_SHOWN;
     }
+    /* The Python executor of release 0.3.0, which starts workers with this text, needs a private directory. */
+    if (read->spool && !read->shared &&
+        strstr (argv[argc - 1], "peerexecutor.Worker(sys.path.pop(0))"))
+        read->fleet.head.must_copy = true;
     read->repeats_unasked = read->take != TAKE_DEFAULT && read->take > 1 &&
                             read->lines == TAKE_DEFAULT && !read->fills && !read->splits &&
                             !read->pipe;
