@@ -89,8 +89,8 @@ static void put_sent (variables *to, const work *of, bool has_locations)
 }
 
 /* A variable that the command's text names, and that only this host has, is meant to be the host's. Without its
- * optional locks, git only reads a repository, which is all that is exported. The Python executor,
- * also that of release 0.3.0, knows a remote host by another path of --spool. */
+ * optional locks, git only reads a repository, which is all that is exported. The Python executor
+ * recognizes a virtual root by the spelling of --spool. */
 static void make_rooted (variables *to, const work *of)
 {
     char spool[PATH_MAX + 2];
@@ -282,12 +282,22 @@ static void look_for_programs (work *of)
     }
 }
 
+/* The marker file of --shared goes with peer-run, which a detached job outlives. Its own host also knows the inode. */
+static bool has_directory (const work *of, char why[PX_WHY_SIZE])
+{
+    command_place unmarked = of->place;
+    unmarked.mark = "";
+    return place_is_here (&of->place, why) ||
+           (place_host_is (&of->setup->host, &of->place.from.host) &&
+            place_is_here (&unmarked, why));
+}
+
 bool setup_allows (work *of, char why[PX_WHY_SIZE])
 {
     const char *own = px_task_peer_name (of->task);
     char no_root[PX_WHY_SIZE] = "";
     bool is_remote = !*of->place.folder;
-    if (!is_remote && !*of->place.home && !place_is_here (&of->place, why))
+    if (!is_remote && !*of->place.home && !has_directory (of, why))
         return false;
     if (is_remote && !of->plan->must_copy && !attempt_can_have_root (of, no_root) &&
         !of->plan->may_copy) {

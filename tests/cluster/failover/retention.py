@@ -42,8 +42,9 @@ class Cluster(contextlib.ExitStack):
         return run(BUILD / 'tools' / name, '--join', self.peers[0].address, *arguments, env=self.environment,
                    cwd=self.directory)
 
-    def detach(self, size, before=''):
-        return self.tool('peer-run', '--detach', '--', before + 'yes | head -c {}', ':::', size).stdout.strip()
+    def detach(self, size, before='', *options):
+        command = before + 'yes | head -c {}'
+        return self.tool('peer-run', '--detach', *options, '--', command, ':::', size).stdout.strip()
 
     def finish(self, size):
         """Return the id of a finished job whose result has about `size` bytes."""
@@ -121,7 +122,7 @@ def no_file():
     with Cluster() as cluster:
         cluster.start('--journal', cluster.journal)
         go = cluster.directory / 'go'
-        job = cluster.detach(2 * MIB, f'until [ -e {go} ]; do sleep 0.05; done; ')
+        job = cluster.detach(2 * MIB, f'until [ -e {go} ]; do sleep 0.05; done; ', '--shared', '.')
         number = int(job[:26].translate(str.maketrans('jkmnpqrstvwxyz', 'ijklmnopqrstuv')), 32)
         (cluster.journal / f'outcome-{number >> 64:016x}-{number % 2 ** 64:016x}').mkdir()
         go.touch()
