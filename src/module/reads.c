@@ -33,6 +33,7 @@ typedef struct symbol {
     uint32_t name;          /* in the table of names */
     uint8_t access, others; /* by tasks, and by other code */
     bool is_function, is_waiting, is_done;
+    bool is_whole; /* a function that is entered only at its beginning, unlike a cold part */
 } symbol;
 
 typedef struct search {
@@ -64,7 +65,14 @@ static int by_address (const void *a, const void *b)
     return left->size < right->size ? 1 : left->size > right->size ? -1 : 0;
 }
 
-static bool take_symbols (search *in, const ElfW (Sym) * table, size_t n)
+/* Compilers name the parts that they split off a function with a suffix, as `work.cold`. */
+static bool is_whole (const ElfW (Sym) * entry, const char *names, size_t names_size)
+{
+    return entry->st_name < names_size && !strchr (names + entry->st_name, '.');
+}
+
+static bool take_symbols (search *in, const ElfW (Sym) * table, size_t n, const char *names,
+                          size_t names_size)
 {
     in->symbols = calloc (n + 1, sizeof *in->symbols);
     in->waiting = calloc (n + 1, sizeof *in->waiting);
@@ -75,7 +83,8 @@ static bool take_symbols (search *in, const ElfW (Sym) * table, size_t n)
             in->symbols[in->n++] = (symbol){.at = in->base + table[i].st_value,
                                             .size = table[i].st_size,
                                             .name = table[i].st_name,
-                                            .is_function = type == STT_FUNC};
+                                            .is_function = type == STT_FUNC,
+                                            .is_whole = is_whole (&table[i], names, names_size)};
     }
     if (!in->symbols || !in->waiting)
         return false;
@@ -350,7 +359,8 @@ static bool is_returned (const uint8_t *at, const uint8_t *end)
     return at < end && *at == 0xc3;
 }
 
-/* Calls and jumps to other functions. A jump may lead into the cold part of one. */
+/* Calls and jumps to other functions. Only a cold part is entered in its middle: bytes that look like such a jump into
+ * `main` would make its assignments count as those of tasks. */
 static void follow_jump (search *in, const uint8_t *at)
 {
     bool is_condition = at[0] == 0x0f && (at[1] & 0xf0) == 0x80;
@@ -359,7 +369,7 @@ static void follow_jump (search *in, const uint8_t *at)
     const uint8_t *behind = at + 5 + is_condition;
     uintptr_t to = (uintptr_t)behind + (uintptr_t)number_at (behind - 4);
     symbol *found = find (in, to);
-    if (found && found->is_function && (to == found->at || at[0] != 0xe8))
+    if (found && found->is_function && (to == found->at || (at[0] != 0xe8 && !found->is_whole)))
         await (in, found);
 }
 
@@ -620,7 +630,7 @@ static bool read_symbols (search *in, pxi_reads *reads, size_t *names_size)
     /* If the dynamic linker was called with the program's path, this is the linker's file. */
     bool found = in->base + file.header.e_entry == getauxval (AT_ENTRY) &&
                  pxi_elf_read_symbols (&file, &table, &n, &reads->names, names_size) &&
-                 take_symbols (in, table, n);
+                 take_symbols (in, table, n, reads->names, *names_size);
     pxi_elf_close (&file);
     free (table);
     return found;

@@ -69,9 +69,16 @@ FAR long *lent (void)
     return given;
 }
 
+static void set_all (int n, char **arguments);
+
 static long work (long n)
 {
     static int n_calls;
+    /* `movabs`, whose constant looks like a jump into the middle of the function that sets the variables */
+    __asm__ volatile(".byte 0x48, 0xb8, 0xe9; .long %c0 + 1 - (. + 4); .byte 0, 0, 0"
+                     :
+                     : "i"(set_all)
+                     : "rax");
     if (memo[n % 10] == 0)
         memo[n % 10] = n + 1;
     counter++;
