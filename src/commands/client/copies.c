@@ -111,7 +111,7 @@ static void commit (struct run *in, struct command *command, const fleet_end *en
 {
     sharing_names memory;
     exports_names names = {0};
-    commit_fault fault;
+    commit_fault fault = {0};
     text converted = {0}, named = {0}, relaxed = {0}, why = {0};
     const template_values values = run_values (in, &command->item, 1);
     bool is_converted =

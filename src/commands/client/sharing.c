@@ -21,8 +21,10 @@ static template **read_options (const list_option *given, const char *more, size
     while (all && n < n_wanted &&
            (all[n] = template_text (n < given->n ? given->items[n] : more, n_inputs, why)))
         n++;
-    if (all && n == n_wanted)
+    if (all && n == n_wanted) {
+        /* cppcheck-suppress CastIntegerToAddressAtReturn ; it takes `template` for the C++ keyword */
         return all;
+    }
     output_complain ("files", why);
     while (n)
         template_free (&all[--n]);

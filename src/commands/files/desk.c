@@ -210,7 +210,7 @@ static int decide (desk *in, ticket *of, const question_head *head, const char *
 static reply_kind carry_out (desk *in, ticket *of, question_kind kind, const char *bytes,
                              size_t size, text *to)
 {
-    commit_fault fault;
+    commit_fault fault = {0};
     if (kind == QUESTION_FINISH) {
         if (!in->plan.finish || !in->plan.finish (in->plan.context, of->told.serial, bytes, size))
             return REPLY_CONFLICT;
@@ -305,7 +305,7 @@ static void add_written (const exports *policy, const void *log, size_t size, te
 static void commit (desk *by, ticket *of, const void *log, size_t size, bool replays,
                     desk_verdict *found)
 {
-    commit_fault fault;
+    commit_fault fault = {0};
     text why = {0};
     const exports *policy = policy_of (by, of);
     if (!policy)

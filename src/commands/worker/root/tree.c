@@ -244,7 +244,8 @@ int tree_list (vroot *in, node *directory, text *to)
     TABLE_EACH (name, at, &directory->names) {
         if (!at->is_changed || !at->node)
             continue;
-        text_add (to, &(char){(char)IFTODT (at->node->state.mode)}, 1);
+        char type = (char)IFTODT (at->node->state.mode);
+        text_add (to, &type, 1);
         text_push (to, table_key (at));
     }
     errno = ENOMEM;
