@@ -4,6 +4,7 @@
 
 import concurrent.futures
 import contextlib
+import json
 import pathlib
 import shutil
 import sys
@@ -52,6 +53,10 @@ class Cluster(contextlib.ExitStack):
         wait_for(lambda: any(line.startswith(job[:26]) and 'done' in line.split()
                              for line in self.tool('peer-jobs', '--all').stdout.splitlines()))
         return job
+
+    def has_heir(self, job):
+        listed = json.loads(self.tool('peer-jobs', '--json').stdout)['jobs']
+        return any(job.startswith(each['id'][:26]) and each['heirs'] for each in listed)
 
     def has(self, job, size):
         return self.tool('peer-run', '--attach', job).stdout == 'y\n' * (size // 2)
@@ -135,8 +140,14 @@ def no_file():
 def other_quota():
     with Cluster() as cluster:
         first = cluster.start('--keep-outcomes-mib', 1)
-        second = cluster.start('--join', first.address, name='second')
-        jobs = [cluster.finish(size) for size in (3 * MIB, 2 * MIB, MIB)]
+        second = cluster.start('--join', first.address, '--journal', cluster.journal, name='second')
+        jobs = []
+        for size in 3 * MIB, 2 * MIB, MIB:  # a job that ends before it has a standby peer leaves only one copy
+            go = cluster.directory / f'go{size}'
+            jobs.append(cluster.detach(size, f'until [ -e {go} ]; do sleep 0.05; done; ', '--shared', '.'))
+            wait_for(lambda: cluster.has_heir(jobs[-1]))
+            go.touch()
+            wait_for(lambda: len(cluster.files()) == len(jobs))
         yield first.says('is evicted') and cluster.has(jobs[0], 3 * MIB) and cluster.has(jobs[1], 2 * MIB), \
             f'results that one peer has evicted are fetched from {second.name}', cluster.log()
 
