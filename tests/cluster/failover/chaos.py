@@ -12,6 +12,7 @@ itself, and where the logs are.
 Time passes here on purpose (that is what chaos is made of), but no check depends on when a thing happens."""
 
 import argparse
+import ctypes
 import heapq
 import os
 import pathlib
@@ -414,6 +415,14 @@ def listeners(hosts):
     return [line[1] for line in lines if line[3] == '0A']
 
 
+def own_shared_memory():
+    """Give this process and its children an empty /dev/shm: tests that run at the same time use the host's."""
+    new_mount_namespace = 0x20000
+    if ctypes.CDLL(None, use_errno=True).unshare(new_mount_namespace) != 0:
+        raise OSError(ctypes.get_errno(), 'unshare')
+    harness.run('sh', '-c', 'mount --make-rprivate / && mount -t tmpfs none /dev/shm').check_returncode()
+
+
 def shared(temporary):
     """Files that processes could leave behind."""
     places = [pathlib.Path('/dev/shm'), pathlib.Path('/dev/mqueue'), temporary]
@@ -463,6 +472,7 @@ def main():
     temporary = logs / 'temporary'
     temporary.mkdir()
     harness.ENVIRONMENT['TMPDIR'] = str(temporary)
+    own_shared_memory()
     before = shared(temporary)
     with Lan() as lan:
         chaos = Chaos(pathlib.Path(options.build).resolve(), logs, lan, random.Random(options.seed), options.log_level)
