@@ -347,6 +347,9 @@ class Worker:
                 sys.stdout.flush()
                 write_packet(answers, ANSWER.pack(number), result.parts, result.size)
                 answers.flush()
+            # The input ends just before this process is killed. An atexit handler would race with that, and could
+            # remove files that other calls still use, as that of Dask's shuffle does.
+            os._exit(0)
 
 
 def run_chunk(function: Callable[..., T], chunk: list[tuple[Any, ...]]) -> list[T]:
