@@ -127,9 +127,10 @@ fact *catalog_list (vroot *in, const node *directory)
     }
     if (!found->listing.bytes && in->plan.ask)
         fetch (in, RECORD_WANT_LISTING, 0, directory->origin);
+    /* An exported directory has no listing if it was removed after the lookup. */
+    abort_cause cause = directory->flags & FILE_READS ? ABORT_CHANGED : ABORT_NOT_EXPORTED;
     if (!found->listing.bytes)
-        vroot_abort (in, in->plan.ask ? ABORT_NOT_EXPORTED : ABORT_NOT_IN_SNAPSHOT,
-                     directory->origin);
+        vroot_abort (in, in->plan.ask ? cause : ABORT_NOT_IN_SNAPSHOT, directory->origin);
     found->is_listed = true;
     return in->is_aborted ? NULL : found;
 }
