@@ -42,6 +42,7 @@ typedef struct ticket {
     bool is_done;
     uint64_t claimant; /* the attempt that runs in place; 0 = none */
     pid_t pid;         /* of the claimant */
+    bool is_own;       /* the claimant is a slot of this process, so its pid is unique */
     uint64_t lost_ns;  /* by the desk's clock: when the claimant counts as lost */
     uint64_t quiet_ns; /* when a heartbeat is overdue */
 } ticket;
@@ -187,6 +188,10 @@ static int decide (desk *in, ticket *of, const question_head *head, const char *
 {
     if (!of || of->is_done || in->is_closing || head->kind > QUESTION_FINISH)
         return REPLY_DONE;
+    bool is_own = in->plan.own_peer && !strcmp (peer, in->plan.own_peer);
+    if (head->kind == QUESTION_CLAIM && of->claimant && of->claimant < head->attempt && is_own &&
+        of->is_own && (uint32_t)of->pid == head->pid)
+        of->claimant = head->attempt;
     bool is_claimant = of->claimant == head->attempt, is_twin = !is_claimant && is_claimed (in, of);
     if (is_twin)
         return head->kind == QUESTION_LOOK || head->kind == QUESTION_ALIVE ? REPLY_GO : WAITS;
@@ -196,8 +201,8 @@ static int decide (desk *in, ticket *of, const question_head *head, const char *
     if (!is_claimant) {
         of->claimant = head->kind == QUESTION_CLAIM ? head->attempt : 0;
         of->pid = (pid_t)(head->pid & INT32_MAX);
+        of->is_own = is_own;
     }
-    bool is_own = in->plan.own_peer && !strcmp (peer, in->plan.own_peer);
     of->lost_ns = in->now_ns + (is_own ? OWN_SILENT_NS : SILENT_NS);
     of->quiet_ns = in->now_ns + QUESTION_ALIVE_NS + TURN_NS;
     of->is_done = head->kind == QUESTION_FINISH;

@@ -2,7 +2,10 @@
  *
  * The library may run a command twice at once, and keeps the first result. But a run in place cannot be undone. So the
  * submitter decides which attempt counts: an attempt in place first claims its command, and every attempt hands in its
- * result as a question. Its task returns only after the submitter has a result, and then only a receipt. */
+ * result as a question. Its task returns only after the submitter has a result, and then only a receipt.
+ *
+ * A cancelled attempt cannot give its claim back. So a process claims a command for one attempt at a time, and a later
+ * claim of that process takes over from the earlier one. */
 #ifndef PXI_COMMANDS_PROTOCOL_QUESTIONS_H
 #define PXI_COMMANDS_PROTOCOL_QUESTIONS_H
 
@@ -19,7 +22,7 @@ typedef enum question_kind {
 typedef struct question_head {
     uint32_t kind, pid; /* of the process that runs the task */
     uint64_t serial;    /* of the first request of the piece */
-    uint64_t attempt;   /* random, not 0 */
+    uint64_t attempt;   /* not 0: the monotonic time of its claim, or else random */
 } question_head;
 
 /* While another attempt has the claim, or earlier commands come first, the reply waits. */

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,7 +16,11 @@
 
 #pragma weak px_task_ask /* releases up to 0.3.0 lack it */
 
-enum { BEATS_PER_VALIDATION = 4 };
+enum { BEATS_PER_VALIDATION = 4, LOOK_CLAIMS_NS = 2000000 };
+
+/* The attempts of this process that have asked for a claim, and have not ended. */
+static pxi_list claims = {&claims, &claims};
+static pthread_mutex_t claims_lock = PTHREAD_MUTEX_INITIALIZER;
 
 /* `records` may be NULL. A submitter that is lost wants nothing any more. */
 static reply_kind ask (work *of, question_kind kind, const void *bytes, size_t size,
@@ -54,9 +59,40 @@ bool attempt_can_have_root (const work *of, char why[PX_WHY_SIZE])
     return false;
 }
 
+/* False: another attempt of this process is at the same command. */
+static bool enter_claims (work *of)
+{
+    pthread_mutex_lock (&claims_lock);
+    bool is_free = !PXI_LIST_FIND (work, other, in_claims, &claims,
+                                   other->plan->nonce == of->plan->nonce &&
+                                       other->request->serial == of->request->serial);
+    if (is_free)
+        pxi_list_add_last (&claims, &of->in_claims);
+    pthread_mutex_unlock (&claims_lock);
+    return is_free;
+}
+
 reply_kind attempt_claim (work *of)
 {
-    return of->plan->has_desk ? ask (of, QUESTION_CLAIM, NULL, 0, NULL) : REPLY_GO;
+    if (!of->plan->has_desk)
+        return REPLY_GO;
+    while (!enter_claims (of)) {
+        if (px_task_cancelled (of->task)) {
+            of->err = PX_ECANCELLED;
+            return REPLY_DONE;
+        }
+        nanosleep (&(struct timespec){.tv_nsec = LOOK_CLAIMS_NS}, NULL);
+    }
+    of->attempt = pxi_clock_ns ();
+    return ask (of, QUESTION_CLAIM, NULL, 0, NULL);
+}
+
+void attempt_end (work *of)
+{
+    pthread_mutex_lock (&claims_lock);
+    if (of->in_claims.next)
+        pxi_list_remove (&of->in_claims);
+    pthread_mutex_unlock (&claims_lock);
 }
 
 static bool look (void *context, const text *requests, record_reader *reply)

@@ -10,6 +10,8 @@
 bool attempt_can_have_root (const work *of, char why[PX_WHY_SIZE]);
 /* Wait until the command may start in place. */
 reply_kind attempt_claim (work *of);
+/* Let the next attempt of this process claim the command. Call it when the task ends. */
+void attempt_end (work *of);
 /* Give the attempt a virtual root: of->root if that is left from an earlier piece, or else a new one. REPLY_GO without
  * a root: errno says why there is none. */
 reply_kind attempt_open_root (work *of);

@@ -454,6 +454,7 @@ px_err run (px_task *task, const void *input, size_t input_size)
     }
     reserve_end (&reserved);
     atomic_store (&slots_used[slot - 1], false);
+    attempt_end (&of);
     work_close (&of);
     return err;
 }

@@ -4,6 +4,7 @@
 
 #include <peerexec/task.h>
 
+#include "base/list.h"
 #include "commands/protocol/place.h"
 #include "commands/protocol/programs.h"
 #include "commands/protocol/protocol.h"
@@ -36,6 +37,7 @@ typedef struct work {
     text note;    /* of the result */
     /* attempt.c's own: */
     uint64_t attempt, beat_ns, n_beats;
+    pxi_list in_claims; /* zero unless it has asked for the claim */
     int64_t submitter_ns;
     px_err err; /* of the first question without a reply */
 } work;
