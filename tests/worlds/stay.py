@@ -98,7 +98,6 @@ class Member:
         joins = [word for other in there for word in ('--join', other.address)]
         tcp_only = ['--tcp-only'] if wanted['tcp-only'] and site.has_key else []
         environment = {'XDG_CACHE_HOME': str(site.scratch / f'{self.name}.cache'),
-                       'PX_TEST_MARKS': str(site.scratch / 'marks'),
                        'MALLOC_TRIM_THRESHOLD_': str(128 << 10)}  # else malloc keeps up to 64 MiB that are free
         self.peer = Peerd(BUILD, site.scratch, self.name, '--listen', self.address, *site.with_key(self.key), *joins,
                           '--config', site.scratch / f'{self.name}.conf', '--devices', 'none', *tcp_only,
@@ -535,10 +534,12 @@ def rest(site, member, seconds):
 
 
 def long(site, member, number):
-    """Somebody's command that lasts while other things happen. It writes a mark where peers keep theirs."""
-    command = 'echo {} >> "$PX_TEST_MARKS"; sleep 10.5'
+    """Somebody's command that lasts while other things happen. It writes a mark at each start, outside any
+    transaction."""
+    command = f'echo {{}} >> {site.scratch}/marks; sleep 10.5'
     process = start(BUILD / 'tools/peer-run', *site.joins(), *site.with_key(), '--not-here', '--need',
-                    f'peer={member.name}', '--', command, ':::', number, cwd=site.home, stderr=subprocess.PIPE)
+                    f'peer={member.name}', '--shared', site.scratch, '--', command, ':::', number, cwd=site.home,
+                    stderr=subprocess.PIPE)
     site.long[number] = process, member, member.peer
 
 
