@@ -60,7 +60,7 @@ if [ "$stages" = quick ]; then install_missing build test; else install_missing 
 }
 [ -z "$packages_installed" ] || [ ! -d "$out/gcc" ] || touch "$out/gcc/meson-private/coredata.dat" # look for them
 last=$out/${is_beside}last.log
-mkdir -p "$out/tmp"
+mkdir -p "$out/tmp" && chmod +t "$out/tmp" # like /tmp: so peer-run does not take this repository for a test's project
 export TMPDIR="$out/tmp" LC_ALL=C
 # Tests start python3 thousands of times: directly, not through the script of a version manager.
 python=$(python3 -c 'import os, sys; print(os.path.dirname(os.path.realpath(sys.executable)))') || exit 2
