@@ -48,7 +48,10 @@ readme_embed = executable('readme_embed', 'readme_embed.c', dependencies: peerex
 readme_self = executable('readme_self', 'readme_self.c', dependencies: peerexec_dep)
 
 # Python
-install_data('../tools/python/README.md', '../tools/python/peerexecutor.py', install_dir: examplesdir / 'python')
+install_data('../tools/python/README.md', install_dir: examplesdir / 'python')
+custom_target('peerexecutor.py', output: 'peerexecutor.py', depfile: 'peerexecutor.d',
+  command: [find_program('python3'), '-I', files('../tools/python/peerexecutor/bundle.py'), '@OUTPUT@', '@DEPFILE@'],
+  install: true, install_dir: examplesdir / 'python', install_mode: 'rw-r--r--')
 
 install_data(example_sources, 'buckets.h', 'collatz.cpp', 'readme_embed.c', 'readme_self.c', preserve_path: true,
   install_dir: examplesdir)

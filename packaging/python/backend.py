@@ -1,4 +1,4 @@
-"""Make a wheel of tools/python/peerexecutor.py (PEP 517).
+"""Make a wheel of tools/python/peerexecutor (PEP 517).
 
 A new virtual environment has no tool that makes wheels, and hosts of a cluster often have no index to get one from."""
 
@@ -16,7 +16,7 @@ def build_wheel(wheel_directory: str, config_settings: object = None, metadata_d
     version = re.findall(r"(?m)^  version: '(.*)',", (ROOT / 'meson.build').read_text(encoding='utf-8'))[0]
     name = f'peerexecutor-{version}'
     files = {
-        'peerexecutor/__init__.py': (MODULE / 'peerexecutor.py').read_bytes(),
+        **{f'peerexecutor/{path.name}': path.read_bytes() for path in sorted(MODULE.glob('peerexecutor/*.py'))},
         'peerexecutor/py.typed': b'',
         f'{name}.dist-info/LICENSE': (ROOT / 'LICENSE').read_bytes(),
         f'{name}.dist-info/WHEEL': b'Wheel-Version: 1.0\nGenerator: peerexec\nRoot-Is-Purelib: true\n'

@@ -34,7 +34,8 @@ def sessions():
 
 
 def executor_of(source):
-    return next(path for name in ('tools', 'examples') if (path := source / name / 'python/peerexecutor.py').exists())
+    """A release has a single file, and today's source a package."""
+    return next(path for name in ('tools', 'examples') for path in (source / name / 'python').glob('peerexecutor*'))
 
 
 def replay(what, build, executor, in_cluster=False, only=''):
@@ -47,7 +48,7 @@ def replay(what, build, executor, in_cluster=False, only=''):
                                               modules=(), slots=2, env=environment))
         for number, steps in enumerate(sessions()):
             folder = shutil.copytree(HERE / 'released/user', home / str(number))
-            shutil.copy(executor, folder)
+            (shutil.copytree if executor.is_dir() else shutil.copy)(executor, folder / executor.name)
             for command, wanted in (step for step in steps if only in step[0]):
                 done = harness.run('sh', '-c', command, cwd=folder, env=environment)
                 yield done.stdout == wanted, f'{what}: {command.replace("#", "")}', f'wanted {wanted!r}\n{done}'

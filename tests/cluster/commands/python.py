@@ -25,7 +25,7 @@ import harness  # noqa: E402
 from harness import Lan, Masked, Peerd, Tap  # noqa: E402
 
 sys.path.append(str(pathlib.Path(__file__).parents[3] / 'tools/python'))
-from peerexecutor import PeerExecutor  # noqa: E402
+from peerexecutor import PeerExecutor, bundle  # noqa: E402
 
 N = 400
 ROOT = pathlib.Path(__file__).resolve().parents[3]
@@ -234,7 +234,7 @@ def scripts(build, scratch):
     """Scripts behave as they do with ProcessPoolExecutor."""
     folder = scratch / 'scripts'
     folder.mkdir()
-    shutil.copy(ROOT / 'tools/python/peerexecutor.py', folder)
+    bundle.write(folder / 'peerexecutor.py')
     for what, line, wanted in ENDINGS:
         (folder / 'script.py').write_text(PRELUDE + line)
         done = harness.run(sys.executable, 'script.py', build / 'tools/peer-run', cwd=folder, start_new_session=True)
@@ -256,7 +256,7 @@ def package(build, scratch):
 def read_me(build, scratch):
     """The example of the page, as its reader tries it."""
     examples = pathlib.Path(__file__).parents[3] / 'tools/python'
-    shutil.copy(examples / 'peerexecutor.py', scratch)
+    shutil.copytree(examples / 'peerexecutor', scratch / 'peerexecutor')
     script = scratch / 'script.py'
     script.write_text(re.search('```python\n(.*?)```', (examples / 'README.md').read_text(), re.S)[1])
     user = harness.user_at(None, scratch / 'home')
@@ -371,7 +371,7 @@ def without_files(build, scratch):
         (home / name).parent.mkdir(parents=True, exist_ok=True)
         (home / name).write_text(text)
     for folder in home, home / 'pack':
-        shutil.copy(ROOT / 'tools/python/peerexecutor.py', folder)
+        bundle.write(folder / 'peerexecutor.py')
     other = scratch / 'other.py'  # makes a Python say that it is another one
     other.write_text('import sys; sys.version_info = (3, 99, 0)')
     custom = harness.run(DEBIANS, '-c', 'import sitecustomize; print(sitecustomize.__file__)').stdout.strip()

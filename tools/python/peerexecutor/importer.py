@@ -1,0 +1,51 @@
+"""Imports the user's modules in a worker, from the sources that were sent."""
+
+import importlib.machinery
+import importlib.util
+import io
+import linecache
+import os
+from typing import NoReturn, Optional
+
+from .sources import is_installed
+
+sent: dict[str, bytes] = {}  # by absolute path
+
+
+class SentLoader(importlib.machinery.SourceFileLoader):
+    """Loads a module from the source that was sent with the script. It keeps its path, which need not be exported."""
+
+    def path_stats(self, path: str) -> NoReturn:
+        raise OSError('a sent module has no bytecode file')
+
+    def get_data(self, path: str) -> bytes:
+        if path != self.path:
+            return super().get_data(path)
+        source = sent[path]
+        lines = io.StringIO(importlib.util.decode_source(source)).readlines()
+        linecache.cache[path] = len(source), None, lines, path  # so tracebacks do not look at the file
+        return source
+
+
+class SentFinder(importlib.machinery.FileFinder):
+    """Finds the user's modules in a virtual root. It lists no directory, since only exported ones allow that."""
+
+    def __init__(self, path: str) -> None:
+        if is_installed(path) or not os.path.isdir(path):
+            raise ImportError('not a directory of the user', path=path)
+        super().__init__(os.path.abspath(path))
+
+    def find_spec(self, fullname: str, target: object = None) -> Optional[importlib.machinery.ModuleSpec]:
+        base = os.path.join(self.path, fullname.rpartition('.')[2])
+        is_folder = base not in sent and os.path.isdir(base)
+        suffixes = [*importlib.machinery.EXTENSION_SUFFIXES, '.py', '.pyc']
+        for path in (stem + suffix for stem in [f'{base}/__init__'] * is_folder + [base] for suffix in suffixes):
+            if path.endswith('.py') and path in sent:
+                return importlib.util.spec_from_file_location(fullname, path, loader=SentLoader(fullname, path))
+            if os.path.isfile(path):
+                return importlib.util.spec_from_file_location(fullname, path)
+        if not is_folder:
+            return None
+        namespace = importlib.machinery.ModuleSpec(fullname, None)
+        namespace.submodule_search_locations = [base]
+        return namespace
