@@ -7,7 +7,11 @@ import re
 import shutil
 import socket
 import subprocess
-from typing import Optional
+import time
+from typing import Any, Optional, Union
+
+FRESH_S = 10  # for which a count of slots is reused
+counted: dict[tuple[str, ...], tuple[float, int]] = {}  # by program and options: when, and the slots of other peers
 
 
 def is_own_address(host: str) -> bool:
@@ -16,14 +20,66 @@ def is_own_address(host: str) -> bool:
     return False
 
 
-def find_page(program: str, options: list[str]) -> Optional[str]:
-    named = [word for pair in zip(options, options[1:]) for word in pair
-             if pair[0] in ('--join', '--key', '--cluster')]
+def cluster_options(cluster: Union[str, 'os.PathLike[str]', None]) -> list[str]:
+    return [] if cluster is None else ['--cluster', cluster if isinstance(cluster, str) else os.path.abspath(cluster)]
+
+
+def values_of(options: list[str], *names: str) -> list[str]:
+    """Return the values of an option of peer-run, spelled as in --jobs 4, --jobs=4 or -j4."""
+    prefixes = [name + '=' * name.startswith('--') for name in names]
+    values = []
+    for word, following in zip(options, [*options[1:], '']):
+        values += [following] if word in names else [word[len(start):] for start in prefixes if word.startswith(start)]
+    return values
+
+
+def ask_peers(program: str, options: list[str]) -> list[dict[str, Any]]:
+    named = [word for name in ('--join', '--key', '--cluster') for value in values_of(options, name)
+             for word in (name, value)]
     top = os.path.join(os.path.dirname(shutil.which(program) or ''), 'peer-top')
     done = subprocess.run([top, '--once', '--json', *named], capture_output=True, check=False)
-    for peer in json.loads(done.stdout) if done.returncode == 0 else []:
+    return json.loads(done.stdout) if done.returncode == 0 else []
+
+
+def host_of(peer: dict[str, Any]) -> str:
+    return peer['address'].partition('://')[2].rpartition(':')[0]
+
+
+def count_local_slots(options: list[str]) -> int:
+    n_cpus = len(os.sched_getaffinity(0))
+    jobs = ['', *values_of(options, '-j', '-P', '--jobs', '--max-procs')][-1]
+    if '--not-here' in options:
+        return 0
+    if re.fullmatch(r'\d+%', jobs):
+        return max(int(jobs[:-1]) * n_cpus // 100, 1)
+    if re.fullmatch(r'[+-]\d+', jobs):
+        return max(n_cpus + int(jobs), 1)
+    return int(jobs) if jobs.isdecimal() else n_cpus
+
+
+def count_other_slots(program: str, options: list[str]) -> int:
+    """The peerd of this host runs no calls, unless it was joined as a stand-in for other hosts."""
+    peers = [peer for peer in ask_peers(program, options) if not peer.get('guest') and not peer.get('draining')]
+    remote = [peer for peer in peers if not is_own_address(host_of(peer))]
+    return sum(peer.get('slots', 0) for peer in (remote if remote or not values_of(options, '--join') else peers))
+
+
+def count_slots(program: str, options: list[str]) -> int:
+    """Return how many calls can run at once. Hosts that --need excludes count too: a surplus of calls only waits."""
+    key = program, *options
+    when, n_others = counted.get(key, (None, 0))
+    if when is None or time.monotonic() > when + FRESH_S:
+        with contextlib.suppress(FileNotFoundError):  # of peer-top
+            n_others = count_other_slots(program, options) or n_others  # a late answer does not shrink the cluster
+        counted[key] = time.monotonic(), n_others
+    n_started = sum(int(value) for value in values_of(options, '--local')[-1:] if value.isdecimal())
+    return max(count_local_slots(options) + n_started + n_others, 1)
+
+
+def find_page(program: str, options: list[str]) -> Optional[str]:
+    for peer in ask_peers(program, options):
         host, _, port = peer.get('facts', {}).get('px-page', '').rpartition(':')
-        own = peer['address'].partition('://')[2].rpartition(':')[0]
+        own = host_of(peer)
         if host and (not re.match(r'127\.|localhost|\[::1\]', host) or is_own_address(own)):
             return f'http://{own if host in ("0.0.0.0", "[::]") else host}:{port}/'
     return None

@@ -14,10 +14,10 @@ import sys
 import threading
 import weakref
 from concurrent.futures import Future
-from typing import Any, Callable, Iterable, Iterator, Optional, TypeVar, Union
+from typing import Any, Callable, Iterable, Iterator, Mapping, Optional, TypeVar, Union
 
 from . import bundle, worker
-from .cluster import find_page
+from .cluster import cluster_options, count_slots, find_page
 from .pickles import Pickled, dumps
 from .sources import Script, Sources, find_main
 from .spool import LARGE, SPOOLED_MAX, Result, Shared, make_spool, remove
@@ -65,6 +65,14 @@ with contextlib.suppress(AttributeError, RuntimeError):  # the hook of concurren
 os.register_at_fork(after_in_child=after_fork)
 
 
+def worker_environment(more: Mapping[str, str]) -> dict[str, str]:
+    """All workers get one hash seed, as forked ones have: Dask, for example, partitions keys by their hash ()."""
+    variables = {**os.environ, **more}
+    if variables.get('PYTHONHASHSEED', '') in ('', 'random'):
+        variables['PYTHONHASHSEED'] = str(int.from_bytes(os.urandom(3), 'big') + 1)
+    return variables
+
+
 def cut_chunks(calls: Iterator[tuple[Any, ...]], size: int) -> Iterator[list[tuple[Any, ...]]]:
     if size < 1:
         raise ValueError('chunksize must be >= 1.')
@@ -79,20 +87,22 @@ class PeerExecutor(concurrent.futures.Executor):
     cluster        a cluster file, by its name or its path. None = the usual one
     progress       show a bar on standard error
     result_mib     the largest result. Above 64, other hosts need `peerd --result-mib`
-    python         runs the functions. None = the one that runs this process"""
+    python         runs the functions. None = the one that runs this process
+    environment    variables to set for the workers, in addition to those of this process
+    import_main    False = workers do not run the script, so it needs no guard; its functions need cloudpickle"""
 
     def __init__(self, *options: Union[str, int], max_workers: Optional[int] = None,
                  initializer: Optional[Callable[..., object]] = None, initargs: Iterable[Any] = (),
                  cluster: Union[str, 'os.PathLike[str]', None] = None, progress: bool = False, result_mib: int = 64,
-                 program: str = 'peer-run', python: Optional[str] = None) -> None:
+                 program: str = 'peer-run', python: Optional[str] = None,
+                 environment: Optional[Mapping[str, str]] = None, import_main: bool = True) -> None:
         if worker.current and worker.current.is_loading:
             raise RuntimeError("each worker runs the script again: put PeerExecutor behind if __name__ == '__main__':")
         if options and isinstance(options[0], int):
             max_workers, options = options[0], options[1:]
         if max_workers is not None and max_workers < 1:
             raise ValueError('max_workers must be greater than 0')
-        if cluster is not None:
-            options = '--cluster', cluster if isinstance(cluster, str) else os.path.abspath(cluster), *options
+        options = *cluster_options(cluster), *options
         if not (found := shutil.which(program)):
             raise FileNotFoundError(f'{program} is not in PATH: install peerexec, or name it with program=...')
         self.options, self.program = list(map(str, options)), program
@@ -100,7 +110,7 @@ class PeerExecutor(concurrent.futures.Executor):
         self.spool = make_spool(any(option.startswith('--shared') for option in self.options))
         remove_spool = weakref.finalize(self, remove, self.spool, os.getpid())  # if this constructor fails
         bundle.write(os.path.join(self.spool, OWN_NAME))
-        self.numbers, self.main, self.sources = itertools.count(), find_main(), Sources()
+        self.numbers, self.main, self.sources = itertools.count(), find_main() if import_main else ('', ''), Sources()
         self.initializer = [self.share((initializer, tuple(initargs)))] if initializer else []
         self.script: list[Shared[Any]] = []
         self.last_function: Any = None
@@ -115,7 +125,7 @@ class PeerExecutor(concurrent.futures.Executor):
         command = [os.path.abspath(found), *['--bar'] * progress, *limit, *self.options,
                    '--server', '--packets', '--spool', self.spool]
         self.start_runner = functools.partial(Runner, command, [python or sys.executable, '-c', START],
-                                              os.getcwd(), self.end)
+                                              os.getcwd(), worker_environment(environment or {}), self.end)
         self.runner = self.start_runner()
         self.sender = threading.Thread(target=self.send, daemon=True)
         remove_spool.detach()
@@ -257,6 +267,11 @@ class PeerExecutor(concurrent.futures.Executor):
         """The address of a page that shows the cluster; None = no peerd in reach has --http."""
         return find_page(self.program, self.options)
 
+    @property
+    def _max_workers(self) -> int:
+        """Dask reads this attribute of the standard executors, and keeps that many calls in flight."""
+        return self.max_workers or count_slots(self.program, self.options)
+
     def _repr_html_(self) -> str:
         page = html.escape(self.page or '')
         return f'PeerExecutor: <a href="{page}">{page}</a>' if page else 'PeerExecutor'
@@ -282,6 +297,12 @@ class PeerExecutor(concurrent.futures.Executor):
         self.calls.put(None)
         if wait and not self.is_own_thread():
             self.sender.join()
+
+    def terminate_workers(self) -> None:
+        """Shut down, cancel the calls that wait, and stop those that run on any host."""
+        self.shutdown(wait=False, cancel_futures=True)
+        if self.n_open:
+            self.runner.process.terminate()
 
     def end(self, call: Call, has_run: bool = True) -> 'Future[Any]':
         """Count a call out, and give up its files."""

@@ -1,11 +1,13 @@
 """Pickles whose large buffers are not copied."""
 
+import contextlib
+import importlib
 import io
 import pickle
 import struct
 import threading
 import types
-from typing import Any, Callable, NamedTuple, Union
+from typing import Any, Callable, NamedTuple, Optional, Union
 
 Part = Union[bytes, memoryview]
 ALIGNMENT = 64
@@ -47,13 +49,19 @@ def dump(value: Any, pickler: Callable[..., pickle.Pickler], by_value: bool) -> 
     return Pickled(parts, size, by_value, shared, awaited)
 
 
+def find_cloudpickle() -> Optional[types.ModuleType]:
+    """Some versions of joblib bring a copy of their own instead of depending on it."""
+    for name in 'cloudpickle', 'joblib.externals.cloudpickle':
+        with contextlib.suppress(ImportError):
+            return importlib.import_module(name)
+    return None
+
+
 def dumps(value: Any, of_session: bool = False) -> Pickled:
     try:
         return dump(value, SessionPickler if of_session else pickle.Pickler, False)
     except (pickle.PicklingError, AttributeError) as error:
-        try:
-            import cloudpickle  # type: ignore
-        except ImportError:
+        if not (cloudpickle := find_cloudpickle()):
             raise pickle.PicklingError(f'{error}: lambdas, closures and functions of a session need cloudpickle, '
                                        'which this Python lacks (pip install cloudpickle)') from None
     return dump(value, cloudpickle.CloudPickler, True)

@@ -59,11 +59,12 @@ class Call(NamedTuple):
 class Runner:
     """One `peer-run` process. Every call given to send () is completed, whenever and however the process exits."""
 
-    def __init__(self, command: list[str], program: list[str], cwd: str,
+    def __init__(self, command: list[str], program: list[str], cwd: str, environment: dict[str, str],
                  end: Callable[[Call], 'Future[Any]']) -> None:
         ends, log = os.pipe()
         self.process = subprocess.Popen([*command, '--joblog', f'/dev/fd/{log}', '--', *program], stdin=subprocess.PIPE,
-                                        stdout=subprocess.PIPE, pass_fds=[log], cwd=cwd, bufsize=1 << 16)
+                                        stdout=subprocess.PIPE, pass_fds=[log], cwd=cwd, env=environment,
+                                        bufsize=1 << 16)
         os.close(log)
         assert self.process.stdin and self.process.stdout
         self.input, self.output, self.end = self.process.stdin, self.process.stdout, end
