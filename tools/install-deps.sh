@@ -20,10 +20,11 @@ packages_test="ccache libcriterion-dev iproute2 g++ make python3-cloudpickle pyt
 
 # clang with its sanitizers and fuzzer; linters; checks of man pages, completion and the binary interface; plots; two
 # OpenCL implementations and their loader; a rival for peer-bench; a browser for the dashboard; a fresh Debian for the
-# packages; another linker, and an editor of ELF files; programs that run in a virtual root.
+# packages; another linker, and an editor of ELF files; programs that run in a virtual root; libraries that use the
+# Python executor.
 packages_check="clang libclang-rt-14-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
     abigail-tools gnuplot-nox pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
-    mmdebstrap openssh-client nftables lld patchelf git sqlite3 samtools"
+    mmdebstrap openssh-client nftables lld patchelf git sqlite3 samtools python3-joblib python3-dask"
 
 install_missing ()
 {

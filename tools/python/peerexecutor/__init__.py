@@ -2,8 +2,23 @@
 
 As with a ProcessPoolExecutor, what only this process should do stands behind `if __name__ == '__main__':`."""
 
+from typing import TYPE_CHECKING
+
+from . import joblib_hook
 from .executor import PeerExecutor
 from .spool import Shared
 from .transport import RemoteTraceback
 
 __all__ = ['PeerExecutor', 'RemoteTraceback', 'Shared']
+
+# Pool is loaded on demand, so that workers start sooner. `import *` omits it, since it could hide multiprocessing's.
+if TYPE_CHECKING:
+    from .pool import Pool as Pool  # noqa: F401
+else:
+    def __getattr__(name: str) -> object:
+        if name != 'Pool':
+            raise AttributeError(f'module {__name__!r} has no attribute {name!r}')
+        from . import pool
+        return pool.Pool
+
+joblib_hook.install()

@@ -1,0 +1,137 @@
+"""The joblib backend 'peerexec'. It serves joblib 1.2, which polls results, and later ones, which use callbacks."""
+
+import os
+import sys
+import threading
+import weakref
+from typing import Any, Iterable, Optional
+
+from joblib import register_parallel_backend  # type: ignore
+from joblib._parallel_backends import (AutoBatchingMixin, FallbackToBackend, ParallelBackendBase,  # type: ignore
+                                       SequentialBackend)
+
+from . import worker
+from .cluster import cluster_options, count_slots
+from .outcomes import AsyncResult, Callback
+from .pool import Pool
+
+lock = threading.RLock()  # protects `idle`, and the pool of each backend
+idle: list[tuple[object, Pool]] = []  # the last pool and its key; the next Parallel reuses its workers
+
+
+def after_fork() -> None:
+    global lock
+    lock = threading.RLock()
+    idle.clear()
+
+
+os.register_at_fork(after_in_child=after_fork)
+
+
+class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
+    """Further keywords of parallel_config () are those of Pool, as in parallel_config('peerexec', cluster='lab')."""
+
+    default_n_jobs = -1
+    supports_timeout = supports_retrieve_callback = supports_inner_max_num_threads = True
+
+    def __init__(self, nesting_level: Optional[int] = None, inner_max_num_threads: Optional[int] = None,
+                 options: Iterable[object] = (), **keywords: Any) -> None:
+        super().__init__(nesting_level=nesting_level, inner_max_num_threads=inner_max_num_threads)
+        if isinstance(options, str):
+            raise TypeError(f'options must be a list of words, such as {options.split()}')
+        self.keywords: dict[str, Any] = {**keywords, 'options': list(map(str, options))}
+        self.settings: dict[str, Any] = {}  # of the pool that the current Parallel needs
+        self.pool: Optional[Pool] = None
+        self.key: object = None  # equal for pools that can replace each other
+        self.identity = object()
+        self.share_above: Optional[int] = None  # bytes of an array; None = never
+        self.shared: dict[int, tuple[object, object]] = {}  # by the id of an array: a weak reference, and its Shared
+
+    def effective_n_jobs(self, n_jobs: Optional[int]) -> int:
+        if n_jobs == 0:
+            raise ValueError('n_jobs == 0 in Parallel has no meaning')
+        if worker.current:  # the other slots are busy with the outer loop
+            return 1
+        if n_jobs is not None and n_jobs > 0:
+            return n_jobs
+        n_slots = count_slots(self.keywords.get('program', 'peer-run'),
+                              [*cluster_options(self.keywords.get('cluster')), *self.keywords['options']])
+        if n_jobs in (None, -1):
+            return max(n_slots, 2)  # with 1, joblib would run the calls in this process, even under --not-here
+        return max(n_slots + 1 + (n_jobs or 0), 1)
+
+    def thread_limits(self) -> dict[str, str]:
+        """A slot stands for one CPU, so BLAS and OpenMP get one thread unless the user has chosen a number."""
+        chosen = self.inner_max_num_threads
+        return {name: str(chosen or os.environ.get(name, 1)) for name in self.MAX_NUM_THREADS_VARS}
+
+    def configure(self, n_jobs: Optional[int] = 1, parallel: object = None, max_nbytes: Optional[int] = None,
+                  mmap_mode: Optional[str] = 'r', **_: object) -> int:
+        n = self.effective_n_jobs(n_jobs)
+        if n == 1:
+            raise FallbackToBackend(SequentialBackend(nesting_level=self.nesting_level))
+        self.terminate()
+        self.parallel, self.share_above = parallel, max_nbytes if mmap_mode == 'r' else None
+        environment = {**self.thread_limits(), **self.keywords.get('environment', {})}
+        self.settings = {**self.keywords, 'processes': None if n_jobs in (None, -1) else n, 'environment': environment,
+                         'import_main': False}
+        self.open_pool()
+        return n
+
+    def open_pool(self) -> Pool:
+        """Workers keep the directory and the environment that they started with, so a change needs new ones."""
+        with lock:
+            if not self.pool:
+                owner = self.identity if self.settings.get('initargs') else None  # these may not be comparable
+                self.key = {**self.settings, 'initargs': owner}, os.getcwd(), dict(os.environ)
+                key, pool = idle.pop() if idle else (None, None)
+                fits = key == self.key
+                self.pool = pool if pool and fits and not pool.dispatcher.is_closed else Pool(**self.settings)
+            return self.pool
+
+    def share(self, pool: Pool, value: Any) -> Any:
+        """Send a large array once, and let workers map it read-only, as joblib's own process backends do."""
+        if self.share_above is None or type(value) is not getattr(sys.modules.get('numpy'), 'ndarray', None) or \
+                value.nbytes <= self.share_above or value.dtype.hasobject or not value.flags.forc:
+            return value
+        key, shared = id(value), self.shared
+        if key not in shared:
+            try:
+                shared[key] = weakref.ref(value, lambda _: shared.pop(key, None)), pool.executor.share(value)
+            except OSError:  # joblib expects no exception here; the call will report a full disk
+                return value
+        return shared[key][1]
+
+    def submit(self, func: Any, callback: Callback = None) -> AsyncResult[list[Any]]:
+        pool = self.open_pool()
+        func.items = [(function, tuple(self.share(pool, value) for value in arguments),
+                       {name: self.share(pool, value) for name, value in keywords.items()})
+                      for function, arguments, keywords in func.items]
+        return pool.apply_async(func, callback=callback, error_callback=callback)
+
+    apply_async = submit  # its name before joblib 1.5
+
+    def retrieve_result_callback(self, out: Any) -> list[Any]:
+        if isinstance(out, BaseException):
+            raise out
+        return out
+
+    def stop_call(self) -> None:
+        self.shared = {}  # the script may change the arrays before the next call
+
+    def terminate(self) -> None:
+        """Keep the pool for the next Parallel. The one that it replaces is closed with its last reference."""
+        with lock:
+            if self.pool:
+                idle[:] = [(self.key, self.pool)]
+            self.pool, self.shared = None, {}
+        self.reset_batch_stats()
+
+    def abort_everything(self, ensure_ready: bool = True) -> None:
+        with lock:
+            pool, self.pool, self.shared = self.pool, None, {}
+        if pool:
+            pool.terminate()
+
+
+register_parallel_backend('peerexec', PeerBackend)
