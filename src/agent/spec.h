@@ -33,6 +33,7 @@ enum {
 };
 
 #define PXI_SPEC_REST "px:rest"
+#define PXI_SPEC_REST_ALWAYS (1 << 30)    /* as its number: for as long as the submitter answers */
 #define PXI_SPEC_PROCESSES "px:processes" /* each slot is a process of its own */
 #define PXI_SPEC_PRINTS_ONCE "px:prints"  /* text comes only from attempts whose result is used */
 #define PXI_SPEC_PRIVATE "px:private"     /* a point of jobs whose input no journal may have */

@@ -58,7 +58,7 @@ struct pxi_agent {
 
     pxi_map jobs, executors, runs, branches;
     pxi_list all_jobs, all_executors, all_processes;
-    uint32_t n_jobs, n_roots, n_resting;
+    uint32_t n_jobs, n_roots, n_resting, n_lasting;
     uint32_t n_printing; /* jobs that have a pxi_printing */
     uint64_t last_executor, last_job;
     /* of the variables that another peer's job has set in this process; 0 = none has */

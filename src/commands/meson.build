@@ -20,6 +20,7 @@ commands_dep = declare_dependency(link_with: [commands, commands_shared, base_li
   include_directories: src_inc)
 commands_run_src = files('files/desk.c', 'files/snapshot.c', 'files/version1.c', 'client/copies.c',
   'client/detach.c', 'client/ends.c', 'client/fleet.c', 'client/helpers.c',
+  'client/driver.c',
   'client/live.c', 'client/loop.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
   'client/settings.c', 'client/sharing.c')
 commands_dispatch_src = files('cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c', 'cc/request.c', 'cc/toolchain.c',

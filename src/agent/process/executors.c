@@ -23,7 +23,7 @@
 #include "base/error.h"
 #include "module/values.h"
 
-enum { RESTING_MAX = 4 };
+enum { RESTING_MAX = 4, LASTING_MAX = 64 /* that rest for as long as their submitters answer */ };
 #define REST_NS (50 * PXI_MS) /* a master that sends one subtask after the other comes back */
 #define REST_MAX_NS (60 * PXI_SECOND)
 #define LOOK_NS (200 * PXI_MS) /* between two looks at whether the job goes on */
@@ -242,9 +242,19 @@ pxi_agent_executor *pxi_executors_new (pxi_agent *agent, pxi_agent_job *job, cha
 
 /* ---- resting --------------------------------------------------------------------------------- */
 
+static bool is_lasting (const pxi_agent_executor *executor)
+{
+    return executor->rest_ns == PXI_SPEC_REST_ALWAYS * PXI_MS;
+}
+
+static uint32_t *count_of (const pxi_agent_executor *executor)
+{
+    return is_lasting (executor) ? &executor->agent->n_lasting : &executor->agent->n_resting;
+}
+
 static void rest_ends (pxi_agent_executor *executor)
 {
-    executor->agent->n_resting -= executor->resting;
+    *count_of (executor) -= executor->resting;
     executor->resting = false;
     pxi_agent_alarm_off (executor->agent, &executor->rest);
 }
@@ -263,9 +273,9 @@ static bool may_rest (const pxi_agent_executor *executor)
 {
     const pxi_agent *agent = executor->agent;
     return executor->job_id.origin != agent->id && !agent->draining && !agent->ending &&
-           agent->n_resting < RESTING_MAX && pxi_list_is_empty (&executor->runs) &&
-           pxi_list_is_empty (&executor->takes) && pxi_list_is_empty (&executor->branches) &&
-           pxi_list_is_empty (&executor->asks);
+           *count_of (executor) < (is_lasting (executor) ? LASTING_MAX : RESTING_MAX) &&
+           pxi_list_is_empty (&executor->runs) && pxi_list_is_empty (&executor->takes) &&
+           pxi_list_is_empty (&executor->branches) && pxi_list_is_empty (&executor->asks);
 }
 
 static void set_alarm (pxi_agent_executor *executor)
@@ -277,16 +287,16 @@ static void set_alarm (pxi_agent_executor *executor)
 
 void pxi_executors_rest (pxi_agent_executor *executor)
 {
-    pxi_agent *agent = executor->agent;
     if (!may_rest (executor)) {
         pxi_executors_close (executor);
         return;
     }
     pxi_executors_leave (executor);
     executor->resting = true;
-    agent->n_resting++;
+    ++*count_of (executor);
     uint64_t rest_ns = executor->rest_ns < REST_MAX_NS ? executor->rest_ns : REST_MAX_NS;
-    executor->rest_until_ns = pxi_clock_ns () + (rest_ns ? rest_ns : REST_NS);
+    executor->rest_until_ns =
+        is_lasting (executor) ? UINT64_MAX : pxi_clock_ns () + (rest_ns ? rest_ns : REST_NS);
     set_alarm (executor);
 }
 

@@ -31,10 +31,9 @@ enum {
     EXIT_OTHER = 255,
     OTHERS_MAX = 1024,
     LANES_MAX = 16,
-    PIECES_AHEAD = 2,       /* for each slot, beyond which a piece waits for more requests */
-    COPIES = 2,             /* of a detached job */
-    OUTPUT_MAX = 1 << 30,   /* bytes, of one command */
-    SERVER_REST_MS = 10000, /* programs stay so long without a task */
+    PIECES_AHEAD = 2,     /* for each slot, beyond which a piece waits for more requests */
+    COPIES = 2,           /* of a detached job */
+    OUTPUT_MAX = 1 << 30, /* bytes, of one command */
 };
 #define FIRST_NS UINT64_C (3000000000) /* for another peer to be heard of; */
 #define OWN_NS UINT64_C (10000000000)  /* for those that this process has started */
@@ -247,7 +246,8 @@ static void make_input (fleet *of)
     command_plan head = plan->head;
     head.spares_host = spares_host (of, plan);
     head.has_desk = of->desk != NULL;
-    head.may_copy = may_copy (plan);
+    /* With --spool, the packets name the files that a task needs. */
+    head.may_copy = may_copy (plan) || (plan->place->spool && *plan->place->spool);
     head.has_fallback = of->local_peer && !head.once;
     snprintf (head.own_peer, sizeof head.own_peer, "%s",
               of->local_peer ? px_peer_name (of->local_peer) : "");
@@ -264,7 +264,7 @@ static px_err submit (lane *to, px_job_options *options, const text *input, char
 {
     char need[2 * PXI_NEED_SIZE + PX_NAME_SIZE_MAX + 16];
     const fleet_plan *plan = &to->in->plan;
-    px_point_number numbers[2] = {{PXI_SPEC_REST, SERVER_REST_MS}};
+    px_point_number numbers[2] = {{PXI_SPEC_REST, PXI_SPEC_REST_ALWAYS}};
     size_t n = plan->head.server != COMMAND_ENDS;
     if (options->n_numbers)
         numbers[n++] = options->numbers[0];
@@ -397,6 +397,13 @@ void fleet_batch (fleet *of, uint32_t n)
 void fleet_order (fleet *of, const command_order *order)
 {
     const command_head head = {.is_order = 1, .order = *order};
+    for (int i = 0; i < of->n_lanes; i++)
+        tell (&of->lanes[i], &head, sizeof head);
+}
+
+void fleet_kill (fleet *of, uint32_t number)
+{
+    const command_head head = {.is_order = COMMAND_KILLS, .killed = number};
     for (int i = 0; i < of->n_lanes; i++)
         tell (&of->lanes[i], &head, sizeof head);
 }
@@ -633,11 +640,15 @@ static bool may_grow (const fleet *of)
     return to->n_sent > to->n_ended + PIECES_AHEAD * (uint64_t)of->n_slots;
 }
 
+void fleet_hear_output (fleet *of)
+{
+    for (int i = 0; i < of->n_lanes && of->plan.output; i++)
+        px_job_wait (of->lanes[i].job, 0, &(px_outcome){0});
+}
+
 bool fleet_wait (fleet *of, uint64_t until_ns, fleet_end *end)
 {
     bool in_time = true;
-    for (int i = 0; i < of->n_lanes && of->plan.output; i++)
-        px_job_wait (of->lanes[i].job, 0, &(px_outcome){0});
     pthread_mutex_lock (&of->lock);
     if (!of->first && of->n_waiting && !may_grow (of)) {
         pthread_mutex_unlock (&of->lock);
@@ -762,6 +773,16 @@ uint32_t fleet_slots (fleet *of)
     for (size_t i = 0; i < n; i++)
         slots += may_run (of, &others[i]) ? others[i].slots : 0;
     return of->n_slots = slots < UINT32_MAX ? (uint32_t)slots : UINT32_MAX;
+}
+
+uint32_t fleet_hosts (fleet *of)
+{
+    size_t n;
+    const px_peer_other *others = others_of (of, &n);
+    uint32_t hosts = 0;
+    for (size_t i = 0; i < n; i++)
+        hosts += may_run (of, &others[i]);
+    return hosts;
 }
 
 void fleet_settle (fleet *of)

@@ -34,7 +34,7 @@ typedef struct fleet_plan {
     /* Called when the peers of this process are there, to change the plan. False: something is wrong, and was said. */
     bool (*prepare) (void *context, px_peer *submitter, struct fleet_plan *plan);
     void *context;
-    px_output_fn *output; /* gets what tasks print, within fleet_wait (); NULL = nobody does */
+    px_output_fn *output; /* gets what tasks print, in fleet_hear_output (); NULL = nobody */
     void *output_context;
     const exports *exports; /* of the job; NULL = no files are served, and no command is claimed */
     recall *earlier;
@@ -85,6 +85,8 @@ px_peer *fleet_peer (const fleet *of);
 uint32_t fleet_slots (fleet *of);
 /* Wait until no further hosts are heard of. */
 void fleet_settle (fleet *of);
+/* Return the number of peers whose slots fleet_slots () counts. */
+uint32_t fleet_hosts (fleet *of);
 /* Return true if a peer may run commands, and `is_out` does not say otherwise. */
 bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char *peer),
                       const void *context);
@@ -94,8 +96,12 @@ bool fleet_lacks_key (fleet *of);
 int fleet_lane (fleet *of, const char *need);
 /* Return true for the lane of the slots of this host. */
 bool fleet_is_local_lane (const fleet *of, int lane);
+/* Pass what tasks have printed to the plan's `output`, on this thread. */
+void fleet_hear_output (fleet *of);
 /* Give an order to all commands that were handed out. */
 void fleet_order (fleet *of, const command_order *order);
+/* Kill the persistent worker that runs the command with this number, now or before the next such call. */
+void fleet_kill (fleet *of, uint32_t number);
 /* With head.is_detached, fleet_begin () only collects commands. Leave them to other peers, and print the id of their
  * job. `is_private`: no journal may have them. False: what is wrong was said. */
 bool fleet_detach (fleet *of, const control_limits *limits, const text *memo, bool is_private);

@@ -204,6 +204,7 @@ static void look_for_hosts (struct run *in)
     control_allow (in->control,
                    may_wait ? window_size (&in->window, slots, RUNNING_MAX) + count_waiting (in)
                             : slots);
+    driver_look (in, slots);
     in->look_ns = px_deadline_ns (LOOK_NS);
 }
 
@@ -255,12 +256,18 @@ static void wait_for_end (struct run *in, uint64_t until_ns)
     uint64_t look_ns = is_live ? px_deadline_ns (LIVE_NS) : in->look_ns;
     until_ns = until_ns && until_ns < look_ns ? until_ns : look_ns;
     fleet_turn (in->fleet, control_halts (in->control) ? 0 : in->turn);
+    /* Persistent workers may answer many thousand tasks a second. */
+    bool prints = is_live && px_now_ns () >= in->live_ns;
+    if (prints)
+        fleet_hear_output (in->fleet);
     if (fleet_wait (in->fleet, until_ns, &ended))
         ends_take_next (in, &ended);
     else if (is_over (in))
         ends_take_all (in);
-    if (is_live)
+    if (prints) {
         live_print (in);
+        in->live_ns = in->settings.fleet.head.server ? px_deadline_ns (LIVE_NS) : 0;
+    }
 }
 
 /* ---- the loop --------------------------------------------------------------------------------- */

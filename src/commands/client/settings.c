@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -102,6 +103,9 @@ static const option_entry ENTRIES[] = {
     {TEXT ("spool", AT (spool), "DIR",
            "with --packets: each message starts with the names of the files in DIR that its task "
            "needs")},
+    {NUMBER ("control", AT (control), "FD", 3, INT_MAX,
+             "with --persistent: report the number of slots on this socket, and read requests to "
+             "kill tasks")},
     {TEXT ("shared", AT (shared), "DIR",
            "DIR is a shared file system that contains the current directory: run commands in "
            "place, and copy no files")},
@@ -414,6 +418,10 @@ static bool is_right (struct settings *settings, control_limits *limits)
                                 "does not go with -0, -n, --tag or --results: it is not text");
     if (settings->spool && (!settings->from.packets || settings->fleet.head.is_detached))
         return output_complain ("--spool", "want --server and --packets, and no --detach");
+    if (settings->control && (!settings->from.lines || settings->fleet.head.is_detached))
+        return output_complain ("--control", "needs --persistent, and does not work with --detach");
+    if (settings->control && isfdtype ((int)settings->control, S_IFSOCK) != 1)
+        return output_complain ("--control", "this descriptor is not an open socket");
     if (settings->spool && !realpath (settings->spool, settings->spool_path))
         return output_complain (settings->spool, strerror (errno));
     if (settings->fleet.n_local && settings->join.n)

@@ -78,7 +78,11 @@ struct run {
     struct command *commands; /* RUNNING_MAX */
     uint32_t n_used;          /* of them, ever: the others are free */
     uint64_t loop_ns;         /* when the loop began */
-    uint64_t look_ns;         /* when to count hosts again */
+    struct {
+        char told[48]; /* the last line to --control */
+    } driver;
+    uint64_t live_ns; /* when to print lines of --line-buffer again */
+    uint64_t look_ns; /* when to count hosts again */
     /* when a command ran lately, or none waited; UINT64_MAX = it was said that some wait */
     uint64_t started_ns;
     uint64_t limited_ns; /* when a host was last over a limit, which `limit` explains */
@@ -145,6 +149,8 @@ bool helpers_report (struct run *in, int exit_code);
 void live_hear (void *context, const px_output *printed);
 /* Print the lines whose turn it is. */
 void live_print (struct run *in);
+/* driver.c: exchange lines with the socket of --control, if there is one. */
+void driver_look (struct run *in, uint32_t slots);
 /* Take what was printed already out of the last end of a command. Return true if that is anything. */
 bool live_trim (const struct command *command, fleet_end *ended);
 

@@ -18,6 +18,7 @@
 #define COMMAND_CALL_TASK "command.call"
 #define COMMAND_SUBMITTER "peer-run-"   /* begins the names of peers that only submit */
 #define SPOOL_VARIABLE "PEEREXEC_SPOOL" /* names the directory of --spool */
+#define PEER_VARIABLE "PEEREXEC_PEER"   /* tells a persistent worker the name of its peer */
 #define COMMAND_MODULE "px_command.so"
 
 /* Begins each reason of a host that lacks something, as px_job_bystanders_print () expects it. */
@@ -116,10 +117,15 @@ enum {
 
 /* The beginning of a piece for the root. Notes follow, each with a NUL byte behind it, and then a request. */
 typedef struct command_head {
-    uint32_t is_order;   /* 1 = nothing follows */
+    uint32_t is_order;   /* 1 or COMMAND_KILLS: nothing follows */
     uint32_t notes_size; /* a multiple of 8: empty notes fill it */
-    command_order order;
+    union {
+        command_order order;
+        uint32_t killed; /* number of a command */
+    };
 } command_head;
+
+enum { COMMAND_KILLS = 2 };
 
 /* A request to run a command. The command's inputs follow, each with a NUL byte. Last
  * come its snapshots, if any (commands/files/snapshot.h).

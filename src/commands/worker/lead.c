@@ -29,6 +29,18 @@ command_order work_order (px_task *task)
     return (command_order){(uint32_t)(bits >> STOP_SHIFT) & 3, (uint32_t)bits};
 }
 
+/* The command to kill is a value of the same kind. */
+static void announce_kill (px_task *task, int64_t *n_kills, uint32_t number)
+{
+    (void)px_best (task, "kill", -(++*n_kills << STOP_SHIFT | number));
+}
+
+bool work_is_killed (px_task *task, uint64_t number)
+{
+    int64_t bound = px_best (task, "kill", (int64_t)0);
+    return bound && (uint32_t)(1 - bound) == number;
+}
+
 static px_err open_branch (px_task *task, const command_plan *plan, size_t size,
                            px_reaction_fn *react, px_branch *branch)
 {
@@ -88,12 +100,14 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
     px_branch commands;
     const void *piece;
     size_t size;
-    int64_t n_orders = 0;
+    int64_t n_orders = 0, n_kills = 0;
     px_err err = open_branch (task, input, input_size, tell_end, &commands);
     while (err == PX_OK && (err = px_task_hear (task, &piece, &size)) == PX_OK) {
         command_head head = {0};
         memcpy (&head, piece, size < sizeof head ? size : sizeof head);
-        if (head.is_order)
+        if (head.is_order == COMMAND_KILLS)
+            announce_kill (task, &n_kills, head.killed);
+        else if (head.is_order)
             announce (task, &n_orders, &head.order);
         else
             err = px_branch_add (commands, run, piece, size);

@@ -86,18 +86,17 @@ static bool open_streams (const work *of, int streams[3])
     return !request->block_size || pxi_file_write_at (streams[0], block, request->block_size, 0);
 }
 
-/* Print the whole lines that an output has gained, for peer-run. */
-static void stream (const work *of, int fd, int which, uint64_t *at)
+void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *at)
 {
     unsigned char bytes[STREAM_SIZE];
     char line[2 * STREAM_SIZE + 80];
-    for (ssize_t n; (n = pxi_file_read_at (fd, bytes, sizeof bytes, (off_t)*at)) > 0;) {
+    for (ssize_t n; (n = pxi_file_read_at (fd, bytes, sizeof bytes, (off_t)(base + *at))) > 0;) {
         const unsigned char *last = memrchr (bytes, '\n', (size_t)n);
         if (!last && n < STREAM_SIZE)
             return;
         n = last ? last - bytes + 1 : n;
-        char *to = line + sprintf (line, COMMAND_STREAM "%" PRIu64 " %d %" PRIu64 " ",
-                                   of->request->serial, which, *at);
+        char *to =
+            line + sprintf (line, COMMAND_STREAM "%" PRIu64 " %d %" PRIu64 " ", serial, which, *at);
         for (ssize_t i = 0; i < n; i++) {
             *to++ = "0123456789abcdef"[bytes[i] >> 4];
             *to++ = "0123456789abcdef"[bytes[i] & 15];
@@ -126,7 +125,7 @@ static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t s
         left_ms = (until_ns - now_ns) / 1000000 + 1;
         left_ms = left_ms < LOOK_MS ? left_ms : LOOK_MS;
         for (int i = 0; outputs && i < 2; i++)
-            stream (of, outputs[i], i, &streamed[i]);
+            work_stream (of->request->serial, outputs[i], i, 0, &streamed[i]);
     }
     pxi_child_close (child);
     return true;

@@ -97,6 +97,7 @@ typedef struct exchange {
     bool is_begun; /* the program has read some of the message, or will print nothing */
     bool is_deaf;  /* it has closed its standard input */
     uint64_t start_ns;
+    uint64_t n_streamed; /* bytes of standard error, with --line-buffer */
 } exchange;
 
 /* ---- beginning and end of programs ------------------------------------------------------------ */
@@ -328,7 +329,7 @@ static bool is_early (exchange *of)
 }
 
 /* Wait until the program reads, prints or ends. True: the task is cancelled, or its time is up. */
-static bool wait_for_more (const exchange *of, bool *has_died, end_kind *how)
+static bool wait_for_more (exchange *of, bool *has_died, end_kind *how)
 {
     const program *with = of->place->program;
     bool sends = of->sent < of->size && !of->is_deaf;
@@ -341,7 +342,11 @@ static bool wait_for_more (const exchange *of, bool *has_died, end_kind *how)
     int n = attempt_poll (of->work, polled, 3, left_ms < LOOK_MS ? (int)left_ms : LOOK_MS);
     *has_died = n > 0 && polled[1].revents && pxi_child_has_died (&with->child);
     *how = left_ms ? END_CANCELLED : END_LATE;
+    if (n <= 0 && of->work->plan->streams)
+        work_stream (of->request->serial, of->place->errors, 1, (uint64_t)of->place->n_told,
+                     &of->n_streamed);
     return !left_ms || (n <= 0 && (px_task_cancelled (of->task) ||
+                                   work_is_killed (of->task, of->request->number) ||
                                    work_order (of->task).stop == COMMAND_END_ALL));
 }
 

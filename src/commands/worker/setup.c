@@ -142,8 +142,9 @@ bool setup_list_environment (work *of)
               (unsigned long long)of->request->number);
     snprintf (of->number[1], sizeof of->number[1], "PARALLEL_JOBSLOT=%u", of->result.slot);
     all[n++] = of->number[1];
-    if (!of->plan->server)
-        all[n++] = of->number[0];
+    if (of->plan->server)
+        snprintf (of->number[0], sizeof of->number[0], PEER_VARIABLE "=%s", of->result.peer);
+    all[n++] = of->number[0];
     for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_VARIABLE, 0}, note));) {
         if (!variable_is (note, "PARALLEL_SEQ") && !variable_is (note, "PARALLEL_JOBSLOT"))
             all[n++] = (char *)(uintptr_t)note;

@@ -30,7 +30,7 @@ typedef struct work {
     const command_request *request; /* the first one, for a program that stays */
     size_t size;                    /* of the request with all that follows */
     char **environment;             /* of the command; the strings are not its own */
-    char number[2][48];             /* PARALLEL_SEQ and PARALLEL_JOBSLOT */
+    char number[2][48];             /* PARALLEL_SEQ or PEER_VARIABLE, and PARALLEL_JOBSLOT */
     command_result result;
     bool is_lost; /* this host shuts down: the result does not count */
     text note;    /* of the result */
@@ -64,6 +64,8 @@ static inline program_search work_search (const work *of)
 
 /* lead.c: return the latest order of the root. */
 command_order work_order (px_task *task);
+/* lead.c: return true if the root has last asked to kill the command with this number. */
+bool work_is_killed (px_task *task, uint64_t number);
 /* lead.c: return true if this process runs the root of a detached job. */
 bool work_has_root (void);
 /* Return when the time of a command is up that has started at `start_ns`; UINT64_MAX = never. */
@@ -71,6 +73,9 @@ uint64_t work_deadline_ns (const work *of, const command_request *request, uint6
 
 /* run.c: the task. */
 px_err run (px_task *task, const void *input, size_t input_size);
+/* run.c: print the whole lines that an output has gained, for peer-run. The output begins at `base` in the file, and
+ * `*at` bytes of it are printed. */
+void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *at);
 /* run.c: give the command back, since this host cannot make its virtual root. Without of->root, errno says why. */
 px_err work_refuse_root (work *of);
 /* server.c: have the program of this slot answer all requests, one after the other. The task returns their results. */
