@@ -200,6 +200,17 @@ def stop(kill):
 def interrupt():
     os.killpg(0, signal.SIGINT)
     time.sleep(600)
+def go_on():
+    executor.submit(abs, -1).result()
+    executor.runner.process.send_signal(signal.SIGSTOP)  # so that it has not exited at the next call
+    stopped = executor.runner.process
+    time.sleep(0.01)
+    try:
+        interrupt()
+    except KeyboardInterrupt:
+        future = executor.submit(abs, -2)
+    stopped.send_signal(signal.SIGCONT)
+    print(future.result())
 
 if __name__ == '__main__':
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -223,6 +234,7 @@ ENDINGS = [
     ('a forked pool does not block the exit',
      'import multiprocessing; pool = multiprocessing.get_context("fork").Pool(1); save_all(folder)', '8'),
     ('Ctrl-C fails pending calls, and the next call works', 'stop(interrupt)', 'True 2'),
+    ('also if it comes at once', 'go_on()', '2'),
     ('and so does the death of peer-run', 'stop(executor.runner.process.kill)', 'True 2'),
     ('calls fail, however late, if peer-run refused its options',
      'other = PeerExecutor("--no-such-option", program=sys.argv[1]); '
@@ -328,6 +340,50 @@ from peerexecutor import PeerExecutor
 if __name__ == '__main__':
     {OPEN}
     executor.submit(abs, 1).result()''',
+    'remote.py': f'''import logging, os, queue, sys, time
+from peerexecutor import PeerExecutor
+def is_remote():
+    return os.readlink('/proc/self/ns/net') != os.environ['NEAR']
+def load(name):
+    time.sleep(0.05)
+    print(end='remote\\n' * is_remote(), flush=True)
+    return __import__(name) and is_remote()
+def offset():
+    import later
+    time.sleep(0.05)
+    return is_remote() and later.OFFSET
+def forever():
+    logging.warning('begun')
+    time.sleep(600)
+class Sink:
+    text = ''
+    def write(self, text):
+        self.text += text
+        sys.__stderr__.write(text)
+    def flush(self):
+        pass
+if __name__ == '__main__':
+    os.environ['NEAR'] = os.readlink('/proc/self/ns/net')
+    {OPEN}
+    if sys.argv[1] == 'copies':
+        while not (found := max(future.result() for future in [executor.submit(offset) for _ in range(6)])):
+            pass
+        print(found > 0)
+    elif sys.argv[1] == 'imports':
+        sys.stderr, errors, results = Sink(), set(), []
+        while 'remote' not in sys.stderr.text:
+            errors |= {{type(future.exception()) for future in [executor.submit(load, 'nowhere') for _ in range(6)]}}
+        print(*(error.__name__ for error in errors), *['barred'] * ('no more' in sys.stderr.text))
+        while 'no more' not in sys.stderr.text:
+            results += executor.map(load, ['cloudpickle'] * 6)
+        print(not any(results))
+    else:
+        import logging.handlers
+        logging.root.addHandler(logging.handlers.QueueHandler(records := queue.Queue()))
+        future = executor.submit(forever)
+        print(records.get().getMessage())
+        print(future.cancel(force=True), executor.submit(abs, -1).result())
+    executor.shutdown()''',
     'later.py': 'OFFSET = 100',
     'pack/__init__.py': '',
     'pack/part.py': 'def add(x): return x + 1',
@@ -382,8 +438,9 @@ def without_files(build, scratch):
             return Peerd(build, scratch, name, '--key', key, '--listen', f'tcp://{far.address}:*', *words, host=host,
                          slots=2, modules=(), cwd='/', env=harness.without_programs(scratch))
 
-        def python(*words, cwd=home, **more):
-            user['env'].update(OPTIONS=f'--not-here --key {key} --join {peer.address}', PATH=f'{build}/tools:/usr/bin')
+        def python(*words, cwd=home, here=False, **more):
+            user['env'].update(OPTIONS=f'{"-j 1" if here else "--not-here"} --key {key} --join {peer.address}',
+                               PATH=f'{build}/tools:/usr/bin')
             return harness.run(DEBIANS, *words, cwd=cwd, **user, **more)
 
         with start('far', '--http', '0.0.0.0:8080') as peer:
@@ -405,9 +462,19 @@ def without_files(build, scratch):
                 'a host without a system package does not help', done
         with start('newer', host=Masked(far, script=f'mount --bind {other} {custom}')) as peer:
             done = python('-c', f'import os\nfrom peerexecutor import *\n{OPEN}\nwith executor: '
-                                'print(*executor.map(abs, [-1])); executor.submit(lambda: 1).result()')
-            yield done.stdout == '1\n' and 'newer was excluded: it has Python 3.99, and lambdas' in done.stderr, \
-                'a host with another Python helps until a lambda comes', done
+                                'print(*executor.map(abs, [-1]))')
+            yield done.stdout == '' and 'newer was not used: it has Python 3.99, and the script' in done.stderr, \
+                'a host with another Python is not used', done
+        with start('bare2', host=Masked(far, '/usr/lib/python3/dist-packages')) as peer:
+            done = python('remote.py', 'imports', here=True)
+            yield done.stdout == 'ModuleNotFoundError\nTrue\n' and done.stderr.count('bare2 gets no more') == 1, \
+                'a call that cannot import on its host runs here; if it fails here too, the host stays in use', done
+            done = python('remote.py', 'cancels')
+            yield done.stdout == 'begun\nTrue 1\n', 'a remote call logs while it runs, and can be cancelled', done
+        with start('plain', host=Masked(far, script='[ ! -e /dev/fuse ] || mount --bind /dev/null /dev/fuse')) as peer:
+            done = python('remote.py', 'copies', here=True)
+            yield done.stdout == 'True\n' and done.stderr.count('plain has no virtual root') == 1, \
+                'a host without a virtual root gets the modules, with one warning', done
 
 
 def main():

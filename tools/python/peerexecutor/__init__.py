@@ -5,9 +5,9 @@ As with a ProcessPoolExecutor, what only this process should do stands behind `i
 from typing import TYPE_CHECKING
 
 from . import joblib_hook
+from .dispatcher import RemoteTraceback
 from .executor import PeerExecutor
 from .spool import Shared
-from .transport import RemoteTraceback
 
 __all__ = ['PeerExecutor', 'RemoteTraceback', 'Shared']
 

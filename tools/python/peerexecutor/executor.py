@@ -1,6 +1,7 @@
-"""PeerExecutor: the futures, and the queue of calls that wait."""
+"""PeerExecutor: the interface, and the script that its calls carry."""
 
 import atexit
+import collections
 import concurrent.futures
 import contextlib
 import functools
@@ -10,34 +11,48 @@ import os
 import pickle
 import queue
 import shutil
+import subprocess
 import sys
 import threading
+import time
 import weakref
 from concurrent.futures import Future
-from typing import Any, Callable, Iterable, Iterator, Mapping, Optional, TypeVar, Union
+from typing import Any, Callable, Generator, Iterable, Iterator, Mapping, Optional, TypeVar, Union
 
-from . import bundle, worker
-from .cluster import cluster_options, count_slots, find_page
-from .pickles import Pickled, dumps
-from .sources import Script, Sources, find_main
-from .spool import LARGE, SPOOLED_MAX, Result, Shared, make_spool, remove
+from . import bundle, logs, worker
+from .cluster import cluster_options, count_slots, find_page, values_of
+from .dispatcher import Dispatcher
+from .hosts import Hosts
+from .pickles import Main, Pickled, dumps
+from .sources import AUTHKEY, Script, Sources, find_guarded, find_main
+from .spool import LARGE, Result, Shared, make_spool, remove
 from .transport import OWN_NAME, START, Call, Runner
+from .window import Window, kind_of
 from .worker import MIB, run_chunk
 
 T = TypeVar('T')
+FEW_MODULES = 32  # of the user: up to so many are checked for a reload even within a series of calls
 
 
 class Results(Iterator[T]):
     """An iterator that knows its length, so a progress bar does."""
 
-    def __init__(self, results: Iterator[T], n: int) -> None:
+    def __init__(self, results: Generator[T, None, None], n: Optional[int]) -> None:
         self.results, self.n = results, n
 
     def __next__(self) -> T:
         return next(self.results)
 
     def __len__(self) -> int:
+        if self.n is None:
+            raise TypeError('a map with buffersize has no length')
         return self.n
+
+    def __bool__(self) -> bool:
+        return self.n != 0
+
+    def close(self) -> None:
+        self.results.close()
 
 
 executors: set['PeerExecutor'] = set()  # those whose calls have not all ended
@@ -54,15 +69,10 @@ def after_main_thread() -> None:
         shut_down_all()
 
 
-def after_fork() -> None:
-    while executors:
-        executors.pop().runner.disown()
-
-
 atexit.register(shut_down_all)
 with contextlib.suppress(AttributeError, RuntimeError):  # the hook of concurrent.futures; refused once Python exits
     threading._register_atexit(after_main_thread)  # type: ignore[attr-defined]
-os.register_at_fork(after_in_child=after_fork)
+os.register_at_fork(after_in_child=executors.clear)
 
 
 def worker_environment(more: Mapping[str, str]) -> dict[str, str]:
@@ -71,6 +81,16 @@ def worker_environment(more: Mapping[str, str]) -> dict[str, str]:
     if variables.get('PYTHONHASHSEED', '') in ('', 'random'):
         variables['PYTHONHASHSEED'] = str(int.from_bytes(os.urandom(3), 'big') + 1)
     return variables
+
+
+def find_version(python: Optional[str]) -> tuple[int, ...]:
+    """Return the minor version of this program; empty = this host cannot run it."""
+    if not python:
+        return sys.version_info[:2]
+    with contextlib.suppress(OSError, ValueError):
+        return tuple(map(int, subprocess.run([python, '-c', 'import sys; print(*sys.version_info[:2])'], check=False,
+                                             stdin=subprocess.DEVNULL, capture_output=True).stdout.split()))
+    return ()
 
 
 def cut_chunks(calls: Iterator[tuple[Any, ...]], size: int) -> Iterator[list[tuple[Any, ...]]]:
@@ -89,19 +109,28 @@ class PeerExecutor(concurrent.futures.Executor):
     result_mib     the largest result. Above 64, other hosts need `peerd --result-mib`
     python         runs the functions. None = the one that runs this process
     environment    variables to set for the workers, in addition to those of this process
-    import_main    False = workers do not run the script, so it needs no guard; its functions need cloudpickle"""
+    import_main    False = workers do not run the script, so it needs no guard; its functions need cloudpickle
+    max_tasks_per_child  calls after which a worker is replaced. None = workers live as long as the executor
+    mp_context     is accepted and ignored: workers start as with `spawn`"""
 
     def __init__(self, *options: Union[str, int], max_workers: Optional[int] = None,
                  initializer: Optional[Callable[..., object]] = None, initargs: Iterable[Any] = (),
                  cluster: Union[str, 'os.PathLike[str]', None] = None, progress: bool = False, result_mib: int = 64,
                  program: str = 'peer-run', python: Optional[str] = None,
-                 environment: Optional[Mapping[str, str]] = None, import_main: bool = True) -> None:
+                 environment: Optional[Mapping[str, str]] = None, import_main: bool = True,
+                 max_tasks_per_child: Optional[int] = None, mp_context: object = None) -> None:
         if worker.current and worker.current.is_loading:
             raise RuntimeError("each worker runs the script again: put PeerExecutor behind if __name__ == '__main__':")
         if options and isinstance(options[0], int):
             max_workers, options = options[0], options[1:]
         if max_workers is not None and max_workers < 1:
             raise ValueError('max_workers must be greater than 0')
+        if not isinstance(max_tasks_per_child, (int, type(None))):
+            raise TypeError('max_tasks_per_child must be an integer')
+        if max_tasks_per_child is not None and max_tasks_per_child < 1:
+            raise ValueError('max_tasks_per_child must be >= 1')
+        if initializer is not None and not callable(initializer):
+            raise TypeError('initializer must be a callable')
         options = *cluster_options(cluster), *options
         if not (found := shutil.which(program)):
             raise FileNotFoundError(f'{program} is not in PATH: install peerexec, or name it with program=...')
@@ -111,30 +140,43 @@ class PeerExecutor(concurrent.futures.Executor):
         remove_spool = weakref.finalize(self, remove, self.spool, os.getpid())  # if this constructor fails
         bundle.write(os.path.join(self.spool, OWN_NAME))
         self.numbers, self.main, self.sources = itertools.count(), find_main() if import_main else ('', ''), Sources()
+        main_file = os.path.abspath(getattr(sys.modules['__main__'], '__file__', None) or '')
+        self.names = Main(find_guarded(self.sources.files.get(main_file, b'')) if any(self.main) else None)
         self.initializer = [self.share((initializer, tuple(initargs)))] if initializer else []
+        self.calls_max, self.worker_version, self.pid = max_tasks_per_child or 0, find_version(python), os.getpid()
+        self.lock = threading.RLock()  # protects the script
         self.script: list[Shared[Any]] = []
-        self.last_function: Any = None
-        self.lock = threading.Lock()          # protects the script
-        self.changed = threading.Condition()  # protects what follows
-        self.n_spooled = self.n_running = self.n_open = 0  # bytes; calls that peer-run has; calls without an end
-        self.calls: queue.SimpleQueue[Optional[Call]] = queue.SimpleQueue()
-        self.held: set[Future[Any]] = set()  # calls that wait for futures among their arguments
-        self.is_shut = self.is_ending = False  # shutdown () was called; the thread that sends knows it
+        self.state: object = None      # of this process, when the script was made
+        self.last_kind: object = None
         sys.modules['__mp_main__'] = sys.modules['__main__']  # the workers' name for the script, as in multiprocessing
-        limit = ['-j', str(max_workers)] if max_workers and max_workers < len(os.sched_getaffinity(0)) else []
-        command = [os.path.abspath(found), *['--bar'] * progress, *limit, *self.options,
-                   '--server', '--packets', '--spool', self.spool]
-        self.start_runner = functools.partial(Runner, command, [python or sys.executable, '-c', START],
-                                              os.getcwd(), worker_environment(environment or {}), self.end)
-        self.runner = self.start_runner()
-        self.sender = threading.Thread(target=self.send, daemon=True)
+        self.limit = ['-j', str(max_workers)] if max_workers and max_workers < len(os.sched_getaffinity(0)) else []
+        self.found, self.progress, self.cwd = os.path.abspath(found), progress, os.getcwd()
+        flags: list[str] = [] if python else getattr(subprocess, '_args_from_interpreter_flags', list)()  # as -O
+        self.python = [python or sys.executable, *flags, '-c', START]
+        self.more_variables, self.own_variables = dict(environment or {}), dict(os.environ)
+        self.variables, self.workers_cwd = worker_environment(self.more_variables), self.cwd
+        is_bound = '--not-here' in self.options or bool(values_of(self.options, '--need'))
+        self.dispatcher = Dispatcher(self.launch, self.share_as, self.end, Window(max_workers),
+                                     Hosts(not max_tasks_per_child), '--once' not in self.options, not is_bound)
         remove_spool.detach()
         executors.add(self)
-        self.sender.start()
+        self.dispatcher.start()
 
-    def is_own_thread(self) -> bool:
-        """Return whether this is a callback of a future, which must not wait for other calls."""
-        return threading.current_thread() in (self.sender, self.runner.watcher, self.runner.receiver)
+    def launch(self, client: Dispatcher, is_local: bool) -> Runner:
+        options = [*['--bar'] * self.progress, *self.options]
+        if is_local:
+            options = ['--cluster', 'none', *(word for name in ('-j', '--jobs', '--timeout', '--nice', '--workdir')
+                                              for value in values_of(self.options, name) for word in (name, value))]
+        return Runner([self.found, *self.limit, *options, '--server', '--packets', '--spool', self.spool], self.python,
+                      self.cwd, self.variables, client)
+
+    def end(self) -> None:
+        remove(self.spool, self.pid)
+        executors.discard(self)
+
+    @property
+    def runner(self) -> Runner:
+        return self.dispatcher.runner
 
     def share(self, value: T) -> Shared[T]:
         """Return what stands for this value in the arguments of any number of calls. Each host gets the value once, as
@@ -142,7 +184,7 @@ class PeerExecutor(concurrent.futures.Executor):
         return self.share_as(value, '')
 
     def share_as(self, value: T, name: str) -> Shared[T]:
-        pickled = dumps(value, not any(self.main))
+        pickled = dumps(value, self.names)
         if pickled.awaited:
             raise pickle.PicklingError('a shared object cannot contain futures: give them to submit()')
         return self.spool_pickle(pickled, name)
@@ -150,98 +192,84 @@ class PeerExecutor(concurrent.futures.Executor):
     def spool_pickle(self, pickled: Pickled, name: str = '') -> Shared[Any]:
         return Shared(os.path.join(self.spool, name or str(next(self.numbers))), pickled)
 
-    def find_script(self, function: Any) -> list[Shared[Any]]:
-        """Look for new and edited modules, unless this call is one of a series. Return the files of all calls."""
+    def take_environment(self) -> None:
+        """The workers of a ProcessPoolExecutor start with the first call, and inherit what was changed until then."""
+        self.workers_cwd = os.getcwd()
+        if dict(os.environ) != self.own_variables:
+            self.variables = worker_environment(self.more_variables)
+            self.dispatcher.restart()
+
+    def find_script(self, kind: object) -> list[Shared[Any]]:
+        """Look for new and reloaded modules. Return the files of all calls."""
         with self.lock:
-            is_series = function is self.last_function and self.n_open
-            self.last_function = function
-            if not is_series and self.sources.update() or not self.script:
-                script = Script(self.sources.files, [os.path.abspath(folder) for folder in sys.path], sys.argv,
-                                *self.main, self.spool, sys.version_info[:2], self.result_max,
-                                self.initializer[0].name if self.initializer else '')
+            is_series = kind == self.last_kind and self.dispatcher.window.load and len(self.sources.specs) > FEW_MODULES
+            self.last_kind = kind
+            if not self.script:
+                self.take_environment()
+            has_managers = 'multiprocessing.managers' in sys.modules
+            state = sys.path, logs.glance(), has_managers
+            if not is_series and self.sources.update() or state != self.state:
+                self.state = None  # so an interrupt loses no news
+                if has_managers and not os.path.exists(path := os.path.join(self.spool, AUTHKEY)):
+                    with open(path, 'wb') as file:
+                        file.write(sys.modules['multiprocessing'].current_process().authkey)
+                script = Script(self.sources.files, self.sources.loads, [os.path.abspath(path) for path in sys.path],
+                                sys.argv, '' if values_of(self.options, '--workdir', '--wd') else self.workers_cwd,
+                                *self.main, self.spool, sys.version_info[:2], self.worker_version, self.result_max,
+                                self.initializer[0].name if self.initializer else '', self.calls_max,
+                                logs.find_levels(), has_managers)
                 self.script = [self.spool_pickle(dumps(tuple(script))),
                                *(file for own in self.initializer for file in (own, *own.shared))]
+                self.state = list(sys.path), *state[1:]
             return self.script
 
-    def refuse_if_shut(self) -> None:
-        if self.is_shut:
-            raise RuntimeError('cannot schedule new futures after shutdown')
-
-    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> 'Future[T]':
+    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Result[T]:
         """The arguments are taken as they are now. If many large ones wait already, this waits, too. A future of this
-        executor among them stands for its value, as a shared object does: the call begins when it is there."""
-        self.refuse_if_shut()
-        pickled = dumps((fn, args, kwargs), not any(self.main))
+        executor among them stands for its value: the call begins when that is there."""
+        if self not in executors and self.pid != os.getpid():
+            raise RuntimeError('a forked process cannot use the executor of its parent: create a new one')
+        self.dispatcher.refuse_if_shut()
+        pickled, kind = dumps((fn, args, kwargs), self.names), kind_of(fn)
         if any(other.spool != self.spool for other in pickled.awaited):
             raise pickle.PicklingError('a future of another executor cannot be an argument: give its result()')
-        files = [*self.find_script(fn), *dict.fromkeys(pickled.shared)]
+        files = [*self.find_script(kind), *dict.fromkeys(pickled.shared)]
         by_value = pickled.by_value or any(file.by_value for file in files)
         is_large = pickled.size >= LARGE
         if is_large:
-            with self.changed:
-                self.changed.wait_for(lambda: self.n_spooled < SPOOLED_MAX or self.is_own_thread())
+            self.dispatcher.wait_for_spool()
             files.append(self.spool_pickle(pickled))
         future: Result[T] = Result(self.spool, next(self.numbers))
-        with self.changed:
-            self.refuse_if_shut()
-            if self.runner.was_killed() and not self.is_own_thread():  # as by Ctrl-C, which ends all earlier calls
-                self.runner = self.start_runner()
-            call = Call(future, self.runner, files, by_value, b'' if is_large else b''.join(pickled.parts))
-            self.n_spooled += pickled.size * is_large
-            self.n_open += 1
-            if pickled.awaited:
-                self.hold(call, set(pickled.awaited))
-            else:
-                self.calls.put(call)
+        self.dispatcher.add(Call(future, self.runner, files, by_value, b'' if is_large else b''.join(pickled.parts),
+                                 kind), pickled.awaited)
         return future
 
-    def hold(self, call: Call, awaited: set[Result[Any]]) -> None:
-        """The thread that sends goes on with the call, so a long chain of failures is no deep recursion."""
-        left = itertools.count(len(awaited) - 1, -1)
-
-        def count(_: object) -> None:
-            if next(left) == 0:
-                self.calls.put(call._replace(awaited=tuple(awaited)))
-        with self.changed:
-            self.held.add(call.future)
-        for future in awaited:
-            future.add_done_callback(count)
-
-    def add_values(self, call: Call) -> Optional[Call]:
-        """Return the call with the values of its futures. None = one of them has none, so the call has ended alike."""
-        try:
-            for future in call.awaited:
-                future.file = future.file or self.share_as(future.result(), future.name)
-                call.files[1:1] = future.file, *future.file.shared
-            return call._replace(by_value=call.by_value or any(file.by_value for file in call.files))
-        except BaseException as error:
-            if isinstance(error, concurrent.futures.CancelledError):
-                call.future.cancel()
-            if self.end(call, False).set_running_or_notify_cancel():
-                call.future.set_exception(error)
-            return None
-        finally:
-            with self.changed:
-                self.held.discard(call.future)
-
-    def next_call(self) -> Optional[Call]:
-        """None = the executor is shut down, and no call is left. Whatever was written is sent before a wait."""
-        while True:
-            if self.calls.empty():
-                self.runner.flush()
-                if self.is_ending and not self.held:
-                    return None
-            call = self.calls.get()
-            self.is_ending |= not call
-            if call and (call := self.add_values(call) if call.awaited else call):
-                return call
-
     def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: Optional[float] = None,
-            chunksize: int = 1) -> Results[T]:
-        counter = itertools.count()
-        calls = (arguments for arguments, _ in zip(zip(*iterables), counter))
-        results = super().map(functools.partial(run_chunk, fn), cut_chunks(calls, chunksize), timeout=timeout)
-        return Results(itertools.chain.from_iterable(results), next(counter))
+            chunksize: int = 1, buffersize: Optional[int] = None) -> Results[T]:
+        """With `buffersize`, only so many chunks are submitted ahead of the results that were taken, so the iterables
+        may be endless. Without it, the iterator has a length."""
+        if not isinstance(buffersize, (int, type(None))):
+            raise TypeError('buffersize must be an integer or None')
+        if buffersize is not None and buffersize < 1:
+            raise ValueError('buffersize must be None or > 0')
+        deadline = None if timeout is None else time.monotonic() + timeout
+        counter, work = itertools.count(), functools.partial(run_chunk, fn)
+        chunks = cut_chunks((arguments for arguments, _ in zip(zip(*iterables), counter)), chunksize)
+        submitted = (self.submit(work, chunk) for chunk in chunks)
+        futures = collections.deque(itertools.islice(submitted, buffersize))
+
+        def results() -> Generator[T, None, None]:
+            try:
+                while futures:
+                    futures.extend(itertools.islice(submitted, 1))
+                    values = futures[0].result(None if deadline is None else deadline - time.monotonic())
+                    futures.popleft()
+                    values.reverse()
+                    while values:  # no reference to a result stays here
+                        yield values.pop()
+            finally:
+                for future in futures:
+                    future.cancel()
+        return Results(results(), None if buffersize else next(counter))
 
     def imap_unordered(self, fn: Callable[[Any], T], iterable: Iterable[Any], chunksize: int = 1,
                        ahead: int = 4096) -> Iterator[T]:
@@ -249,6 +277,7 @@ class PeerExecutor(concurrent.futures.Executor):
         chunks, work = cut_chunks(zip(iterable), chunksize), functools.partial(run_chunk, fn)
         ended: queue.SimpleQueue[Future[list[T]]] = queue.SimpleQueue()
         waiting: set[Future[list[T]]] = set()
+        future: Future[list[T]]
         try:
             while True:
                 while len(waiting) < ahead and ended.empty() and (chunk := next(chunks, None)):
@@ -283,49 +312,18 @@ class PeerExecutor(concurrent.futures.Executor):
         import asyncio  # which workers need not load
         await asyncio.get_running_loop().run_in_executor(None, self.shutdown)
 
+    def __exit__(self, kind: object, *_: object) -> None:
+        """After Ctrl-C, calls that wait do not keep the script from ending."""
+        self.shutdown(cancel_futures=kind is KeyboardInterrupt)
+
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        with self.changed:
-            self.is_shut = True
-            held = list(self.held) if cancel_futures else []
-        for future in held:
-            future.cancel()
-        with contextlib.suppress(queue.Empty):
-            while cancel_futures and (call := self.calls.get_nowait()):
-                call.future.cancel()
-                call.future.set_running_or_notify_cancel()  # tells those that wait
-                self.end(call, False)
-        self.calls.put(None)
-        if wait and not self.is_own_thread():
-            self.sender.join()
+        if self.pid == os.getpid():
+            self.dispatcher.shutdown(wait, cancel_futures)
 
     def terminate_workers(self) -> None:
         """Shut down, cancel the calls that wait, and stop those that run on any host."""
         self.shutdown(wait=False, cancel_futures=True)
-        if self.n_open:
-            self.runner.process.terminate()
+        if self.pid == os.getpid():
+            self.dispatcher.terminate()
 
-    def end(self, call: Call, has_run: bool = True) -> 'Future[Any]':
-        """Count a call out, and give up its files."""
-        with self.changed:
-            self.n_spooled -= 0 if call.pickle else call.files[-1].size
-            self.n_running -= has_run
-            self.n_open -= 1
-            self.held.discard(call.future)
-            self.changed.notify_all()
-        call.files.clear()
-        return call.future
-
-    def send(self) -> None:
-        while call := self.next_call():
-            with self.changed:
-                self.changed.wait_for(lambda: not self.max_workers or self.n_running < self.max_workers)
-                self.n_running += 1
-            if call.future.set_running_or_notify_cancel():
-                call.runner.send(call)
-            else:
-                self.end(call)
-            if self.max_workers:
-                call.runner.flush()
-        self.runner.close()
-        remove(self.spool, os.getpid())
-        executors.discard(self)
+    kill_workers = terminate_workers

@@ -5,7 +5,8 @@ import importlib.util
 import io
 import linecache
 import os
-from typing import NoReturn, Optional
+import sys
+from typing import Any, NoReturn, Optional
 
 from .sources import is_installed
 
@@ -28,7 +29,7 @@ class SentLoader(importlib.machinery.SourceFileLoader):
 
 
 class SentFinder(importlib.machinery.FileFinder):
-    """Finds the user's modules in a virtual root. It lists no directory, since only exported ones allow that."""
+    """Finds the user's modules. It lists no directory, since in a virtual root only exported ones allow that."""
 
     def __init__(self, path: str) -> None:
         if is_installed(path) or not os.path.isdir(path):
@@ -49,3 +50,16 @@ class SentFinder(importlib.machinery.FileFinder):
         namespace = importlib.machinery.ModuleSpec(fullname, None)
         namespace.submodule_search_locations = [base]
         return namespace
+
+
+class SentFirst:
+    """Gives the sent source to modules that other finders locate, such as those of `pip install -e`."""
+
+    @classmethod
+    def find_spec(cls, name: str, path: Any = None, target: Any = None) -> Optional[importlib.machinery.ModuleSpec]:
+        for finder in sys.meta_path[sys.meta_path.index(cls) + 1:]:
+            if spec := hasattr(finder, 'find_spec') and finder.find_spec(name, path, target):
+                if type(spec.loader) is importlib.machinery.SourceFileLoader and spec.origin in sent:
+                    spec.loader = SentLoader(name, str(spec.origin))
+                return spec
+        return None

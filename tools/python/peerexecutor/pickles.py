@@ -1,10 +1,12 @@
 """Pickles whose large buffers are not copied."""
 
 import contextlib
+import functools
 import importlib
 import io
 import pickle
 import struct
+import sys
 import threading
 import types
 from typing import Any, Callable, NamedTuple, Optional, Union
@@ -22,15 +24,45 @@ class Pickled(NamedTuple):
     awaited: list[Any]  # instances of Result
 
 
-class SessionPickler(pickle.Pickler):
-    """Workers can load no session, so they find nothing of it by its name."""
+class Main:
+    """Knows which functions and classes of __main__ a worker finds by their names."""
 
-    def reducer_override(self, value: Any) -> Any:
-        if isinstance(value, (type, types.FunctionType)) and value.__module__ == '__main__':
-            raise pickle.PicklingError(f'{value.__qualname__} was typed into a session')
-        return NotImplemented
+    def __init__(self, guarded: Optional[frozenset[str]]) -> None:
+        self.guarded = guarded  # names that only the submitter defines; None = all, as in a session
+        self.cloud: Optional[Callable[..., pickle.Pickler]] = None
+
+    def is_in_workers(self, value: Any) -> bool:
+        names = value.__qualname__.split('.')
+        found: Any = sys.modules['__main__']
+        for name in names:
+            found = getattr(found, name, None)
+        return self.guarded is not None and names[0] not in self.guarded and found is value
+
+    def owns(self, value: Any) -> bool:
+        return isinstance(value, (type, types.FunctionType)) and value.__module__ == '__main__'
+
+    @functools.cached_property
+    def pickler(self) -> Callable[..., pickle.Pickler]:
+        def reducer_override(_: object, value: Any) -> Any:
+            if self.owns(value) and not self.is_in_workers(value):
+                raise pickle.PicklingError(f'workers cannot import {value.__qualname__}')
+            return NotImplemented
+        if self.guarded == frozenset():
+            return pickle.Pickler
+        return type('Pickler', (pickle.Pickler,), {'reducer_override': reducer_override})
+
+    def cloud_pickler(self) -> Optional[Callable[..., pickle.Pickler]]:
+        """cloudpickle would send all of __main__ by value, with copies of the submitter's globals."""
+        def reducer_override(pickler: Any, value: Any) -> Any:
+            is_named = self.owns(value) and self.is_in_workers(value)
+            return NotImplemented if is_named else base.reducer_override(pickler, value)
+        if not self.cloud and (cloudpickle := find_cloudpickle()):
+            base = cloudpickle.CloudPickler
+            self.cloud = type('CloudPickler', (base,), {'reducer_override': reducer_override})
+        return self.cloud
 
 
+WHOLE = Main(frozenset())
 pickling = threading.local()  # `shared` and `awaited` get the shared objects and futures that the present pickle names
 
 
@@ -57,14 +89,14 @@ def find_cloudpickle() -> Optional[types.ModuleType]:
     return None
 
 
-def dumps(value: Any, of_session: bool = False) -> Pickled:
+def dumps(value: Any, main: Main = WHOLE) -> Pickled:
     try:
-        return dump(value, SessionPickler if of_session else pickle.Pickler, False)
+        return dump(value, main.pickler, False)
     except (pickle.PicklingError, AttributeError) as error:
-        if not (cloudpickle := find_cloudpickle()):
+        if not (pickler := main.cloud_pickler()):
             raise pickle.PicklingError(f'{error}: lambdas, closures and functions of a session need cloudpickle, '
                                        'which this Python lacks (pip install cloudpickle)') from None
-    return dump(value, cloudpickle.CloudPickler, True)
+    return dump(value, pickler, True)
 
 
 def loads(view: memoryview) -> Any:

@@ -71,7 +71,7 @@ class Dispatcher:
     def submit(self, result: Collector, index: int, function: Callable[..., Any], arguments: Iterable[Any],
                keywords: dict[str, Any]) -> None:
         try:
-            future = self.executor.submit(function, *arguments, **keywords)
+            future: Future[Any] = self.executor.submit(function, *arguments, **keywords)
         except Exception as error:  # such as an argument that cannot be pickled
             future = Future()
             future.set_exception(error)

@@ -1,34 +1,44 @@
 """Collects the script and the user's modules, which are sent to the workers."""
 
+import ast
 import contextlib
 import functools
 import os
 import re
 import sys
 import sysconfig
-from typing import Iterator, NamedTuple, Optional
+import warnings
+from typing import Any, Iterator, NamedTuple
 
 OWN = os.path.dirname(os.path.abspath(__file__)) + '/'  # this package, or the single file
+# Computed now, since sysconfig imports modules, and is_installed () is called within imports.
+STANDARD = os.path.dirname(os.__file__), sysconfig.get_path('platstdlib')
+AUTHKEY = 'authkey'  # no call names this file, so it is not sent along
 
 
 class Script(NamedTuple):
     """All that a worker needs before its first call, as multiprocessing prepares it with `spawn`."""
     files: dict[str, bytes]  # by absolute path
+    loads: dict[str, int]    # by absolute path, in the order of the reloads: how often it was reloaded
     path: list[str]
     argv: list[str]
+    cwd: str
     main_name: str           # as of python -m
     main_path: str
     spool: str
-    version: tuple[int, int]
+    version: tuple[int, ...]         # of the submitter's Python
+    worker_version: tuple[int, ...]  # of the Python that runs the calls here; empty = not known
     result_max: int
     initializer: str         # name of its file
+    calls_max: int           # of a worker; 0 = any number
+    levels: dict[str, int]   # of loggers
+    has_authkey: bool        # the file AUTHKEY has the key of multiprocessing's managers
 
 
 @functools.lru_cache(maxsize=None)
 def is_installed(path: str) -> bool:
-    standard = os.path.dirname(os.__file__), sysconfig.get_path('platstdlib')
     return bool(re.search(r'/(site|dist)-packages(/|$)|/python\d+\.zip$', path)) or \
-        any(f'{path}/'.startswith(f'{folder}/') for folder in standard)
+        any(f'{path}/'.startswith(f'{folder}/') for folder in STANDARD)
 
 
 def find_main() -> tuple[str, str]:
@@ -52,35 +62,69 @@ def find_imported(path: str, source: bytes) -> Iterator[str]:
             yield f'{folder}/{name}' if name.endswith('.py') else f'{folder}/{name}/__init__.py'
 
 
-def stamp(path: str) -> Optional[tuple[int, ...]]:
-    """cp -p and tar keep the mtime of a changed file, but no program can set its ctime."""
-    with contextlib.suppress(OSError):
-        status = os.stat(path)
-        return status.st_ino, status.st_ctime_ns, status.st_mtime_ns, status.st_size
+def find_guarded(source: bytes) -> frozenset[str]:
+    """Return the functions and classes that a script defines under `if __name__ == '__main__':`."""
+    names = set()
+    with contextlib.suppress(SyntaxError, ValueError), warnings.catch_warnings():
+        warnings.simplefilter('ignore')  # Python has shown them
+        for guard in ast.parse(source).body:
+            if not (isinstance(guard, ast.If) and re.search(r'__name__ == | == __name__', ast.unparse(guard.test))):
+                continue
+            for node in (node for statement in guard.body for node in ast.walk(statement)):
+                if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
+                    names.add(node.name)
+                elif isinstance(node, ast.Call) and node.args and isinstance(node.args[0], ast.Constant) and \
+                        re.search(r'(?i)(namedtuple|enum|make_dataclass)$', ast.unparse(node.func)):
+                    names.add(str(node.args[0].value))
+    return frozenset(names)
+
+
+def attribute(module: object, name: str) -> Any:
+    """Unlike getattr (), this does not load a lazy module."""
+    with contextlib.suppress(AttributeError):
+        return object.__getattribute__(module, '__dict__').get(name)
     return None
 
 
 class Sources:
-    """The files of all modules that are not installed."""
+    """The files of all modules that are not installed, as they were when the executor started, or when their module
+    was imported or reloaded after that."""
 
     def __init__(self) -> None:
         self.files: dict[str, bytes] = {}
-        self.stamps: dict[str, Optional[tuple[int, ...]]] = {}
-        self.seen = 0, list(sys.path)
+        self.loads: dict[str, int] = {}
+        self.specs: dict[str, object] = {}  # by module name; a reload makes a new one
+        self.n_modules = 0
+        self.update()
+
+    def read(self, path: str) -> None:
+        """Read a file, and those that it may import later unless they are known."""
+        paths = [path]
+        while paths:
+            file = paths.pop()
+            if os.path.isfile(file) and not f'{file}/'.startswith(OWN):
+                with contextlib.suppress(OSError), open(file, 'rb') as source:
+                    self.files[file] = source.read()
+                    paths += {other for other in find_imported(file, self.files[file]) if other not in self.files}
 
     def update(self) -> bool:
         """Return whether anything is new."""
-        before, (n_modules, path) = dict(self.files), self.seen
-        self.seen = len(sys.modules), list(sys.path)
-        paths = [path for path, old in self.stamps.items() if stamp(path) != old]
-        for module in list(sys.modules.values()) if n_modules != self.seen[0] else ():
-            file = getattr(module, '__dict__', {}).get('__file__')
-            if isinstance(file, str) and not is_installed(file):
-                paths.append(os.path.abspath(file))
-        while paths:
-            now = stamp(file := paths.pop())
-            if now and now != self.stamps.get(file) and os.path.isfile(file) and not f'{file}/'.startswith(OWN):
-                with open(file, 'rb') as source:
-                    self.stamps[file], self.files[file] = now, source.read()
-                paths += find_imported(file, self.files[file])
-        return self.files != before or path != self.seen[1]
+        if len(sys.modules) == self.n_modules and all(
+                name not in sys.modules or attribute(sys.modules.get(name), '__spec__') is spec
+                for name, spec in self.specs.items()):
+            return False
+        self.n_modules, is_new = len(sys.modules), False
+        for name, module in sys.modules.copy().items():
+            file, spec = attribute(module, '__file__'), attribute(module, '__spec__')
+            if not isinstance(file, str) or is_installed(file) or self.specs.get(name, self) is spec or \
+                    f'{os.path.abspath(file)}/'.startswith(OWN):
+                continue
+            file, is_reload = os.path.abspath(file), name in self.specs
+            is_alias = any(spec is other for other in self.specs.values())
+            before, self.specs[name] = self.files.get(file), spec
+            if before is None or not is_alias:
+                self.read(file)
+            if is_reload or before not in (None, self.files.get(file)):
+                self.loads[file] = self.loads.pop(file, 0) + 1
+            is_new = True
+        return is_new

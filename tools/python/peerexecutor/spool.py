@@ -35,16 +35,31 @@ class Shared(Generic[T]):
 
 
 class Result(Future[T]):
-    """A future that can be an argument of other calls, which then get its value as a shared object."""
+    """A future that can be an argument of other calls, which then each get a copy of its value."""
 
     def __init__(self, spool: str, number: int) -> None:
         super().__init__()
         self.spool, self.name = spool, f'{number}'
         self.file: Optional[Shared[T]] = None
+        self.is_stopped = False  # it was cancelled while it was running
+        self.on_stop: Optional[Callable[[], None]] = None
 
     def __reduce__(self) -> tuple[Callable[[str], Any], tuple[str]]:
         pickling.awaited.append(self)
-        return load_shared, (self.name,)
+        return load_copy, (self.name,)
+
+    def cancel(self, force: bool = False) -> bool:
+        """With `force`, a running call is cancelled too: the future at once, and its worker is killed soon after."""
+        with self._condition:  # type: ignore[attr-defined]
+            stops = force and self.running()
+            if stops:
+                self.is_stopped, self._state = True, 'PENDING'  # a Future has no way out of RUNNING but a result
+        is_cancelled = super().cancel()
+        if stops and is_cancelled:
+            self.set_running_or_notify_cancel()  # tells those that wait
+            if self.on_stop:
+                self.on_stop()
+        return is_cancelled
 
 
 def remove(path: str, owner: int) -> None:
@@ -75,3 +90,8 @@ def map_file(name: str, access: int = mmap.ACCESS_READ) -> memoryview:
 @functools.lru_cache(maxsize=16)
 def load_shared(name: str) -> Any:
     return loads(map_file(name))
+
+
+def load_copy(name: str) -> Any:
+    """Pages of arrays are copied only when they are written."""
+    return loads(map_file(name, mmap.ACCESS_COPY))

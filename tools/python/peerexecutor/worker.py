@@ -1,19 +1,25 @@
 """The process that loads the script and runs its calls."""
 
 import contextlib
-import mmap
+import importlib
+import importlib.machinery
+import importlib.util
+import io
 import os
-import runpy
+import pickle
 import sys
 import tempfile
+import time
 import traceback
 import types
 from typing import Any, Callable, NoReturn, Optional, TypeVar
 
-from .importer import SentFinder, SentLoader, sent
+from .hosts import describe, find_suspect
+from .importer import SentFinder, SentFirst, SentLoader, sent
+from .logs import Forwarder
 from .pickles import Pickled, dumps, loads
-from .sources import Script, is_installed
-from .spool import FOLDER, load_shared, map_file
+from .sources import AUTHKEY, Script, attribute, is_installed
+from .spool import FOLDER, load_copy, map_file
 from .transport import ANSWER, CALL, EXIT_UNFIT, LENGTH, read_part, write_packet
 
 T = TypeVar('T')
@@ -28,6 +34,11 @@ class Worker:
         self.spool, self.root, self.script_name = FOLDER, '', ''
         self.is_loading = False
         self.script: Script
+        self.host = os.environ.get('PEEREXEC_PEER', '')
+        self.loads: dict[str, int] = {}  # as in the scripts so far
+        self.path: list[str] = []        # of the last script
+        self.initializer_module, self.ready_at = '', 0.0
+        self.forwarder = Forwarder()
         self.failure: Optional[BaseException] = None  # of the script or the initializer
 
     def is_elsewhere(self) -> bool:
@@ -42,98 +53,165 @@ class Worker:
         print(why, file=sys.stderr, flush=True)
         os._exit(EXIT_UNFIT)
 
+    def check_version(self, wanted: tuple[int, ...], needer: str) -> None:
+        if wanted and wanted != sys.version_info[:2]:
+            self.leave('it has Python {}.{}, and {} {}.{}'.format(*sys.version_info[:2], needer, *wanted))
+
     def unpack(self) -> None:
         """Another host without a virtual root gets the user's modules below a folder that stands for /."""
-        self.root = tempfile.mkdtemp() if self.is_elsewhere() and not self.has_virtual_root() else ''
-        for path, source in self.script.files.items() if self.root else ():
-            os.makedirs(os.path.dirname(self.root + path), exist_ok=True)
-            with open(self.root + path, 'wb') as file:
-                file.write(source)
+        if not self.root and self.is_elsewhere() and not self.has_virtual_root():
+            self.root = tempfile.mkdtemp()
+        for path, source in self.script.files.items():
+            if self.root and sent.get(self.root + path) != source:
+                os.makedirs(os.path.dirname(self.root + path), exist_ok=True)
+                with open(self.root + path, 'wb') as file:
+                    file.write(source)
+            sent[self.root + path] = source
+        importlib.invalidate_caches()
+
+    def follow_path(self) -> None:
+        """Directories that the script, the initializer or a call has added in this process stay."""
         own = [self.root + folder for folder in self.script.path if self.root]
-        hosts = [folder for folder in sys.path if is_installed(folder)] if self.is_elsewhere() else []
         fits = self.script.version == sys.version_info[:2]
         users = [folder for folder in self.script.path if fits or not (self.root or is_installed(folder))]
-        sys.path[:] = dict.fromkeys([*own, *users, *hosts])
-        if self.has_virtual_root() and SentFinder not in sys.path_hooks:
-            sys.path_hooks.insert(0, SentFinder)
-        sys.path_importer_cache.clear()
+        path = list(dict.fromkeys([*own, *users]))
+        if self.path:
+            sys.path[:] = [*(folder for folder in path if folder not in sys.path), *sys.path]
+        else:
+            hosts = [folder for folder in sys.path if is_installed(folder)] if self.is_elsewhere() or not fits else []
+            sys.path[:] = dict.fromkeys([*path, *hosts])
+        self.path = path
 
-    def load(self, name: str) -> None:
-        """Modules of an earlier script are forgotten: they may have been edited."""
-        for known, module in list(sys.modules.items()) if self.script_name else ():
-            if str(getattr(module, '__dict__', {}).get('__file__')).removeprefix(self.root) in self.script.files:
-                del sys.modules[known]
-        load_shared.cache_clear()
-        self.script, self.script_name, self.failure = Script(*loads(map_file(name))), name, None
-        sent.clear()
-        sent.update(self.script.files)
-        self.unpack()
-        sys.argv[:] = self.script.argv
+    def run_main(self) -> None:
         main = types.ModuleType('__mp_main__')
+        code = None
         if self.script.main_name:
-            vars(main).update(runpy.run_module(self.script.main_name, run_name='__mp_main__', alter_sys=True))
-        elif self.has_virtual_root() and (path := self.script.main_path) in self.script.files:
-            main.__file__, sys.modules['__mp_main__'] = path, main
-            loader = SentLoader('__mp_main__', path)
-            exec(loader.source_to_code(loader.get_data(path), path), vars(main))
+            spec: Any = importlib.util.find_spec(self.script.main_name)
+            if not spec:
+                raise ModuleNotFoundError(f'No module named {self.script.main_name!r}')
+            vars(main).update(__spec__=spec, __package__=spec.parent, __file__=spec.origin, __loader__=spec.loader)
+            code = spec.loader.get_code(spec.name)
         elif self.script.main_path:
-            vars(main).update(runpy.run_path(self.root + self.script.main_path, run_name='__mp_main__'))
+            main.__file__ = path = self.root + self.script.main_path
+            loader = importlib.machinery.SourcelessFileLoader if path.endswith('.pyc') else SentLoader
+            code = loader('__mp_main__', path).get_code('__mp_main__')
         sys.modules['__main__'] = sys.modules['__mp_main__'] = main
+        if code:
+            exec(code, vars(main))
+
+    def initialize(self) -> None:
+        if self.script.initializer:
+            initializer, arguments = load_copy(self.script.initializer)
+            self.initializer_module = getattr(getattr(initializer, 'func', initializer), '__module__', '')
+            initializer(*arguments)
+
+    def start(self) -> None:
+        if not self.root:
+            with contextlib.suppress(OSError):
+                os.chdir(self.script.cwd)
+        sys.argv[:] = self.script.argv
+        sys.path_hooks.insert(0, SentFinder)
+        sys.meta_path.insert(0, SentFirst)
+        sys.path_importer_cache.clear()
+        self.is_loading = True
+        try:
+            self.run_main()
+        finally:
+            self.is_loading = False
+        self.initialize()
+
+    def reload(self, paths: list[str]) -> None:
+        """Reload what the submitter has reloaded. The initializer runs again only if its own module is among it."""
+        modules = {attribute(module, '__file__'): module for name, module in sys.modules.copy().items()
+                   if name not in ('__main__', '__mp_main__')}
+        reloaded = [importlib.reload(modules[self.root + path]) for path in paths if self.root + path in modules]
+        if any(module.__name__ == self.initializer_module for module in reloaded):
+            self.initialize()
+
+    def follow(self, name: str) -> None:
+        """Start with the first script. Later ones add modules, or name those that were reloaded."""
+        is_first = not self.script_name
+        self.script, self.script_name = Script(*loads(map_file(name))), name
+        if self.is_elsewhere():
+            self.check_version(self.script.worker_version, 'the script needs')
+        self.unpack()
+        self.follow_path()
+        changed = [path for path in {**self.script.loads, **self.loads} if path in self.script.files and
+                   self.script.loads.get(path, 0) != self.loads.get(path, 0)]
+        self.loads.update({path: self.script.loads.get(path, 0) for path in changed})
+        if self.script.has_authkey and not self.is_elsewhere():
+            importlib.import_module('multiprocessing').current_process().authkey = bytes(map_file(AUTHKEY))
+        if is_first:
+            self.start()
+        elif changed and self.failure:  # the reload may have been the fix
+            self.failure = None
+            self.run_main()
+            self.reload(changed)
+            self.initialize()
+        elif changed:
+            self.reload(changed)
+        self.forwarder.follow(self.script.levels)
 
     def prepare(self, script_name: str, by_value: bool) -> None:
-        is_new = script_name != self.script_name
-        if is_new:
-            self.is_loading = True
+        if script_name != self.script_name:
             try:
-                self.load(script_name)
+                self.follow(script_name)
             except BaseException as error:
                 self.failure = error
-            self.is_loading = False
-        if by_value and self.script.version != sys.version_info[:2]:
-            self.leave('it has Python {}.{}, and lambdas or functions of a session need {}.{}'.format(
-                *sys.version_info[:2], *self.script.version))
-        if is_new and self.script.initializer and not self.failure:
-            try:
-                initializer, arguments = load_shared(self.script.initializer)
-                initializer(*arguments)
-            except BaseException as error:
-                self.failure = error
+            self.ready_at = time.monotonic()
+        if by_value and self.script_name:
+            self.check_version(self.script.version, 'lambdas or functions of a session need')
         if self.failure:
             raise self.failure
 
     def answer(self, names: list[str], by_value: bool, call: Optional[memoryview]) -> Pickled:
-        """Return the value and '', or an exception and its traceback."""
+        """Return the value or exception, the traceback or '', what the host may be blamed for or '', and records."""
         function = None
         try:
             self.prepare(names[1], by_value)
-            function, arguments, keywords = loads(call or map_file(names[-1], mmap.ACCESS_COPY))
-            result = dumps((function(*arguments, **keywords), ''))
+            function, arguments, keywords = loads(call) if call else load_copy(names[-1])
+            result = dumps((function(*arguments, **keywords), '', '', self.forwarder.take()))
             if result.size > self.script.result_max - (1 << 12):  # peer-run adds some
                 raise ValueError(f'the result has {result.size} bytes, and the limit is {self.script.result_max // MIB}'
                                  ' MiB: see PeerExecutor(result_mib=...), and peerd --result-mib on other hosts')
             return result
         except BaseException as error:
-            if isinstance(error, ImportError) and not function and self.is_elsewhere():
+            if not self.script_name or isinstance(error, ImportError) and not function and self.is_elsewhere():
                 self.leave(f'its Python says: {error}')
-            trace = traceback.format_exc()
+            suspect = find_suspect(error, not self.root) if self.is_elsewhere() else None
+            rest = traceback.format_exc(), describe(suspect) if suspect else '', self.forwarder.take()
             with contextlib.suppress(Exception):
-                result = dumps((error, trace))
+                result = dumps((error, *rest))
                 loads(memoryview(b''.join(result.parts)))
                 return result
-            return dumps((RuntimeError(repr(error)), trace))
+            return dumps((RuntimeError(repr(error)), *rest))
 
     def serve(self) -> None:
+        identity = os.urandom(8), int(os.environ.get('PARALLEL_JOBSLOT', 0)), self.host.encode()
+        n_calls, pid = 0, os.getpid()
         with os.fdopen(os.dup(0), 'rb') as calls, os.fdopen(os.dup(1), 'wb') as answers:
             os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
             os.dup2(2, 1)  # what functions print is no answer
+            if isinstance(sys.stdout, io.TextIOWrapper):
+                sys.stdout.reconfigure(line_buffering=True)
             while (head := calls.read(LENGTH.size)) and (packet := read_part(calls, LENGTH.unpack(head)[0])):
                 end = packet.index(b'\0\0')
-                number, by_value, is_spooled = CALL.unpack_from(packet, end + 2)
-                call = None if is_spooled else memoryview(packet[end + 2 + CALL.size:])
+                number, by_value, is_spooled, size = CALL.unpack_from(packet, end + 2)
+                at = end + 2 + CALL.size
+                if size and (why := pickle.loads(packet[at:at + size]).get(self.host)):
+                    self.leave(why)
+                call, begin = None if is_spooled else memoryview(packet[at + size:]), time.monotonic()
                 result = self.answer(packet[:end].decode().split('\0'), by_value, call)
-                sys.stdout.flush()
-                write_packet(answers, ANSWER.pack(number), result.parts, result.size)
+                with contextlib.suppress(Exception):
+                    sys.stdout.flush()
+                if os.getpid() != pid:  # a child that the call has forked
+                    os._exit(0)
+                seconds = time.monotonic() - max(begin, self.ready_at)
+                write_packet(answers, ANSWER.pack(number, seconds, *identity), result.parts, result.size)
                 answers.flush()
+                del packet, call, result
+                if (n_calls := n_calls + 1) == self.script.calls_max:
+                    return
 
 
 def run_chunk(function: Callable[..., T], chunk: list[tuple[Any, ...]]) -> list[T]:
