@@ -4,6 +4,8 @@
 
 The functions below run in other processes, which load this file for them."""
 
+import atexit
+import fcntl
 import functools
 import itertools
 import multiprocessing
@@ -45,6 +47,16 @@ def await_file(path):
 def hang(path):
     path.symlink_to(f'/proc/{os.getpid()}')
     time.sleep(600)
+
+
+def end_input(mark):
+    """End the input of this worker, as peer-run does before it kills one."""
+    atexit.register(mark.touch)
+    for link in list(pathlib.Path('/proc/self/fd').iterdir()):
+        if link.is_fifo() and fcntl.fcntl(int(link.name), fcntl.F_GETFL) & os.O_ACCMODE == os.O_RDONLY:
+            held = os.dup(int(link.name))  # so that peer-run notices nothing yet
+            os.dup2(os.open(os.devnull, os.O_RDONLY), int(link.name))
+    return pathlib.Path(f'/proc/{os.getpid()}/fd/{held}')
 
 
 def broken_input():
@@ -99,6 +111,9 @@ def story(make, folder):
     (folder / 'late').touch()
     pool.join()
     yield 'close and join finish the work', (late.ready(), late.get(), attempt(pool.__enter__))
+    with make(1, begin, [8], 2) as pool:
+        found = pool.map(tell_begun, range(5), 1)
+        yield 'maxtasksperchild', [(len(list(same)), key[1]) for key, same in itertools.groupby(found)]
 
 
 def like_multiprocessing(make, scratch):
@@ -110,6 +125,10 @@ def like_multiprocessing(make, scratch):
 def endings(make, scratch):
     with make() as pool:
         yield attempt(pool.apply, os._exit, [3]) is ChildProcessError, 'a worker that dies fails its call'
+        pipe = pool.apply(end_input, [scratch / 'cleaned'])
+        harness.wait_for(lambda: attempt(os.readlink, pipe) in (FileNotFoundError, PermissionError, ProcessLookupError))
+        yield not (scratch / 'cleaned').exists(), 'a worker that is stopped runs no atexit handlers'
+    with make() as pool:
         called = []
         running = pool.apply_async(hang, [scratch / 'running'], callback=called.append, error_callback=called.append)
         endless = pool.imap(time.sleep, itertools.repeat(600))

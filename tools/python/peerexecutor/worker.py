@@ -212,6 +212,9 @@ class Worker:
                 del packet, call, result
                 if (n_calls := n_calls + 1) == self.script.calls_max:
                     return
+            # The input ends just before this process is killed. An atexit handler would race with that, and could
+            # remove files that other calls still use, as that of Dask's shuffle does.
+            os._exit(0)
 
 
 def run_chunk(function: Callable[..., T], chunk: list[tuple[Any, ...]]) -> list[T]:
