@@ -352,6 +352,11 @@ def offset():
     import later
     time.sleep(0.05)
     return is_remote() and later.OFFSET
+def fill_disk():
+    time.sleep(0.05)
+    if os.environ['PEEREXEC_PEER'] == 'bare2':
+        raise OSError(28, 'No space left on device')
+    return os.environ['PEEREXEC_PEER']
 def forever():
     logging.warning('begun')
     time.sleep(600)
@@ -377,6 +382,13 @@ if __name__ == '__main__':
         while 'no more' not in sys.stderr.text:
             results += executor.map(load, ['cloudpickle'] * 6)
         print(not any(results))
+    elif sys.argv[1] == 'moves':
+        sys.stderr = Sink()
+        while executor.runner.n_hosts < 2:
+            time.sleep(0.01)
+        while 'no more' not in sys.stderr.text:
+            found = {{future.result() for future in [executor.submit(fill_disk) for _ in range(8)]}}
+        print(*found)
     else:
         import logging.handlers
         logging.root.addHandler(logging.handlers.QueueHandler(records := queue.Queue()))
@@ -471,6 +483,9 @@ def without_files(build, scratch):
                 'a call that cannot import on its host runs here; if it fails here too, the host stays in use', done
             done = python('remote.py', 'cancels')
             yield done.stdout == 'begun\nTrue 1\n', 'a remote call logs while it runs, and can be cancelled', done
+            with start('roomy', '--join', peer.address):
+                done = python('remote.py', 'moves')
+            yield done.stdout == 'roomy\n', 'with --not-here, a call moves away from a full disk', done
         with start('plain', host=Masked(far, script='[ ! -e /dev/fuse ] || mount --bind /dev/null /dev/fuse')) as peer:
             done = python('remote.py', 'copies', here=True)
             yield done.stdout == 'True\n' and done.stderr.count('plain has no virtual root') == 1, \
