@@ -114,6 +114,12 @@ CASES = [
     print('ZeroDivisionError' in records.get_nowait().getMessage())
     executor.shutdown()
     print(records.empty())''', 'printed logged 1 True True', None),
+    ('the progress bar is drawn in place on a terminal', '''
+    os.dup2(os.openpty()[1], 2)
+    sys.stderr = Lines()
+    with start(progress=True) as executor:
+        executor.submit(abs, 1).result()
+    print(any('\\r' in text for text in Lines.lines.queue))''', 'True', None),
     ('max_tasks_per_child', '''
     executor = start(1, max_tasks_per_child=2)
     print(*(executor.submit(count).result() for _ in range(5)))''', '0 1 0 1 0', None),

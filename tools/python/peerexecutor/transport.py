@@ -6,6 +6,7 @@ script are two of these files. Large arguments and shared objects are further on
 import codecs
 import concurrent.futures
 import contextlib
+import fcntl
 import itertools
 import os
 import pickle
@@ -14,8 +15,10 @@ import socket
 import struct
 import subprocess
 import sys
+import termios
 import threading
 import time
+import tty
 import weakref
 from typing import IO, Any, Callable, Iterable, NamedTuple, Optional, Protocol
 
@@ -110,18 +113,35 @@ def start_thread(work: Callable[..., None], *arguments: object) -> threading.Thr
     return thread
 
 
+def open_errors(command: list[str]) -> tuple[int, int]:
+    """Return both ends of the standard error of `peer-run`, which draws its progress in place only on a terminal."""
+    if {'--bar', '--eta', '--progress'} & set(command) and os.isatty(2):
+        with contextlib.suppress(OSError, termios.error):
+            ours, theirs = os.openpty()
+            tty.setraw(theirs)
+            fcntl.ioctl(theirs, termios.TIOCSWINSZ, fcntl.ioctl(2, termios.TIOCGWINSZ, bytes(8)))
+            return ours, theirs
+    return os.pipe()
+
+
+def read_errors(source: int) -> bytes:
+    with contextlib.suppress(OSError):  # the end of a terminal
+        return os.read(source, 1 << 16)
+    return b''
+
+
 class Runner:
     """One `peer-run` process. Every call given to send () is completed, whenever and however the process exits."""
 
     def __init__(self, command: list[str], program: list[str], cwd: str, environment: dict[str, str],
                  client: Client) -> None:
-        ends, log = os.pipe()
+        (ends, log), (errors, printed) = os.pipe(), open_errors(command)
         self.control, theirs = socket.socketpair()
         self.sentinel = Sentinel()
-        with theirs, open(log, 'wb'):
+        with theirs, open(log, 'wb'), open(printed, 'wb'):
             self.process = subprocess.Popen(
                 [*command, '--line-buffer', '--control', str(theirs.fileno()), '--joblog', f'/dev/fd/{log}', '--',
-                 *program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                 *program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=printed,
                 pass_fds=[log, theirs.fileno()], cwd=cwd, env=environment, bufsize=1 << 16)
         assert self.process.stdin and self.process.stdout
         self.input, self.output, self.client = self.process.stdin, self.process.stdout, client
@@ -133,7 +153,7 @@ class Runner:
         self.slots = self.n_hosts = 0         # of the cluster; 0 = not known
         self.has_cancelled = False            # calls may be among the running ones
         self.decoder = codecs.getincrementaldecoder('utf-8')('replace')
-        self.watcher, self.listener = start_thread(self.watch, ends), start_thread(self.listen)
+        self.watcher, self.listener = start_thread(self.watch, ends), start_thread(self.listen, errors)
         self.receiver = start_thread(self.receive)
 
     def was_killed(self) -> bool:
@@ -199,19 +219,18 @@ class Runner:
                 if call := self.running.pop(int(number), None):
                     self.client.failed(call, ChildProcessError(why))
 
-    def listen(self) -> None:
+    def listen(self, errors: int) -> None:
         """Pass on the standard error of peer-run, and serve the socket of --control."""
-        assert self.process.stderr
-        errors, poll, rest, turns, kill_at = self.process.stderr.fileno(), select.poll(), b'', itertools.count(), 0.0
+        poll, rest, turns, kill_at = select.poll(), b'', itertools.count(), 0.0
         poll.register(errors, select.POLLIN)
         poll.register(self.control, select.POLLIN)
-        with self.process.stderr, self.control:
+        with open(errors, 'rb'), self.control:
             while True:
                 ready = dict(poll.poll(KILL_S * 1000))
                 if self.control.fileno() in ready and not self.read_size():
                     poll.unregister(self.control)
                 if errors in ready:
-                    if not (chunk := os.read(errors, 1 << 16)):
+                    if not (chunk := read_errors(errors)):
                         return self.show(rest)
                     rest = self.pass_on(rest + chunk)
                 if self.has_cancelled and time.monotonic() >= kill_at:
