@@ -50,7 +50,8 @@ class Dispatcher:
         self.is_shut = self.cancels = False
         self.runners: list[Runner] = []
         self.local: Optional[Runner] = None  # for calls that a remote host may have failed
-        self.runner = self.start_runner()
+        with self.lock:  # its threads may call resized () at once
+            self.runner = self.start_runner()
 
     def start(self) -> None:
         self.sender = start_thread(self.send)
