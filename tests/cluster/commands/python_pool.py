@@ -85,7 +85,7 @@ def with_callbacks(method, *arguments):
 def story(make, folder):
     """Yield what a script observes, by name."""
     folder.mkdir()
-    yield 'bad arguments', [attempt(make, *words) for words in ([0], [1, 'text'], [1, None, (), 0])]
+    yield 'bad arguments', [attempt(make, *words) for words in ([0], [1, 'text'])]
     pool = make(2, begin, [7])
     yield 'initializer', [value for _, value in pool.map(tell_begun, range(6), 1)]
     yield 'apply', (pool.apply(int, ['11'], {'base': 2}), attempt(pool.apply, inverse, [0]))
@@ -123,6 +123,7 @@ def like_multiprocessing(make, scratch):
 
 
 def endings(make, scratch):
+    yield attempt(make, 1, None, (), 0) is ValueError, 'maxtasksperchild=0 is refused'
     with make() as pool:
         yield attempt(pool.apply, os._exit, [3]) is ChildProcessError, 'a worker that dies fails its call'
         pipe = pool.apply(end_input, [scratch / 'cleaned'])
