@@ -48,6 +48,7 @@ class Dispatcher:
         self.waiting: dict[Result[Any], None] = {}  # calls that the sender has not dealt with
         self.calls: queue.SimpleQueue[Optional[Call]] = queue.SimpleQueue()
         self.is_shut = self.cancels = False
+        self.spared: Optional[Result[Any]] = None   # although all others are cancelled
         self.runners: list[Runner] = []
         self.local: Optional[Runner] = None  # for calls that a remote host may have failed
         with self.lock:  # its threads may call resized () at once
@@ -105,11 +106,14 @@ class Dispatcher:
         for future in call.awaited:
             future.add_done_callback(count)
 
-    def shutdown(self, wait: bool, cancel_futures: bool) -> None:
+    def shutdown(self, wait: bool, cancel_futures: bool, spares_first: bool = False) -> None:
+        """`spares_first`: a call that found all slots free counts as begun, even if the sender has not woken yet."""
         with self.lock:
             self.is_shut = True
             self.cancels |= cancel_futures
             futures = list(self.waiting) if cancel_futures else []
+            if futures:
+                self.spared = futures.pop(0) if spares_first and not self.window.load else None
             self.changed.notify_all()
         for future in futures:
             future.cancel()
@@ -161,7 +165,7 @@ class Dispatcher:
         error = self.add_values(call) if call.awaited else None
         if error is None and not call.future.cancelled():
             self.admit(call)
-        if self.cancels:
+        if self.cancels and call.future is not self.spared:
             call.future.cancel()
         self.waiting.pop(call.future, None)
         if not call.future.set_running_or_notify_cancel():

@@ -318,12 +318,12 @@ class PeerExecutor(concurrent.futures.Executor):
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         if self.pid == os.getpid():
-            self.dispatcher.shutdown(wait, cancel_futures)
+            self.dispatcher.shutdown(wait, cancel_futures, spares_first=True)
 
     def terminate_workers(self) -> None:
         """Shut down, cancel the calls that wait, and stop those that run on any host."""
-        self.shutdown(wait=False, cancel_futures=True)
         if self.pid == os.getpid():
+            self.dispatcher.shutdown(wait=False, cancel_futures=True)
             self.dispatcher.terminate()
 
     kill_workers = terminate_workers
