@@ -1,0 +1,329 @@
+"""PeerExecutor: the interface, and the script that its calls carry."""
+
+import atexit
+import collections
+import concurrent.futures
+import contextlib
+import functools
+import html
+import itertools
+import os
+import pickle
+import queue
+import shutil
+import subprocess
+import sys
+import threading
+import time
+import weakref
+from concurrent.futures import Future
+from typing import Any, Callable, Generator, Iterable, Iterator, Mapping, Optional, TypeVar, Union
+
+from . import bundle, logs, worker
+from .cluster import cluster_options, count_slots, find_page, values_of
+from .dispatcher import Dispatcher
+from .hosts import Hosts
+from .pickles import Main, Pickled, dumps
+from .sources import AUTHKEY, Script, Sources, find_guarded, find_main
+from .spool import LARGE, Result, Shared, make_spool, remove
+from .transport import OWN_NAME, START, Call, Runner
+from .window import Window, kind_of
+from .worker import MIB, run_chunk
+
+T = TypeVar('T')
+FEW_MODULES = 32  # of the user: up to so many are checked for a reload even within a series of calls
+
+
+class Results(Iterator[T]):
+    """An iterator that knows its length, so a progress bar does."""
+
+    def __init__(self, results: Generator[T, None, None], n: Optional[int]) -> None:
+        self.results, self.n = results, n
+
+    def __next__(self) -> T:
+        return next(self.results)
+
+    def __len__(self) -> int:
+        if self.n is None:
+            raise TypeError('a map with buffersize has no length')
+        return self.n
+
+    def __bool__(self) -> bool:
+        return self.n != 0
+
+    def close(self) -> None:
+        self.results.close()
+
+
+executors: set['PeerExecutor'] = set()  # those whose calls have not all ended
+
+
+def shut_down_all() -> None:
+    for executor in list(executors):
+        executor.shutdown()
+
+
+def after_main_thread() -> None:
+    """Finish pending calls before any atexit handler removes what they need, unless other threads may submit more."""
+    if all(thread.daemon or thread is threading.current_thread() for thread in threading.enumerate()):
+        shut_down_all()
+
+
+atexit.register(shut_down_all)
+with contextlib.suppress(AttributeError, RuntimeError):  # the hook of concurrent.futures; refused once Python exits
+    threading._register_atexit(after_main_thread)  # type: ignore[attr-defined]
+os.register_at_fork(after_in_child=executors.clear)
+
+
+def worker_environment(more: Mapping[str, str]) -> dict[str, str]:
+    """All workers get one hash seed, as forked ones have: Dask, for example, partitions keys by their hash ()."""
+    variables = {**os.environ, **more}
+    if variables.get('PYTHONHASHSEED', '') in ('', 'random'):
+        variables['PYTHONHASHSEED'] = str(int.from_bytes(os.urandom(3), 'big') + 1)
+    return variables
+
+
+def find_version(python: Optional[str]) -> tuple[int, ...]:
+    """Return the minor version of this program; empty = this host cannot run it."""
+    if not python:
+        return sys.version_info[:2]
+    with contextlib.suppress(OSError, ValueError):
+        return tuple(map(int, subprocess.run([python, '-c', 'import sys; print(*sys.version_info[:2])'], check=False,
+                                             stdin=subprocess.DEVNULL, capture_output=True).stdout.split()))
+    return ()
+
+
+def cut_chunks(calls: Iterator[tuple[Any, ...]], size: int) -> Iterator[list[tuple[Any, ...]]]:
+    if size < 1:
+        raise ValueError('chunksize must be >= 1.')
+    return iter(lambda: list(itertools.islice(calls, size)), [])
+
+
+class PeerExecutor(concurrent.futures.Executor):
+    """Options are those of peer-run, as in PeerExecutor('--join', 'big-host', '--retries', '3').
+
+    max_workers    calls that run at once on all hosts together; also as the first argument. None = all slots
+    initializer    is called with `initargs` in each process, before its first call
+    cluster        a cluster file, by its name or its path. None = the usual one
+    progress       show a bar on standard error
+    result_mib     the largest result. Above 64, other hosts need `peerd --result-mib`
+    python         runs the functions. None = the one that runs this process
+    environment    variables to set for the workers, in addition to those of this process
+    import_main    False = workers do not run the script, so it needs no guard; its functions need cloudpickle
+    max_tasks_per_child  calls after which a worker is replaced. None = workers live as long as the executor
+    mp_context     is accepted and ignored: workers start as with `spawn`"""
+
+    def __init__(self, *options: Union[str, int], max_workers: Optional[int] = None,
+                 initializer: Optional[Callable[..., object]] = None, initargs: Iterable[Any] = (),
+                 cluster: Union[str, 'os.PathLike[str]', None] = None, progress: bool = False, result_mib: int = 64,
+                 program: str = 'peer-run', python: Optional[str] = None,
+                 environment: Optional[Mapping[str, str]] = None, import_main: bool = True,
+                 max_tasks_per_child: Optional[int] = None, mp_context: object = None) -> None:
+        if worker.current and worker.current.is_loading:
+            raise RuntimeError("each worker runs the script again: put PeerExecutor behind if __name__ == '__main__':")
+        if options and isinstance(options[0], int):
+            max_workers, options = options[0], options[1:]
+        if max_workers is not None and max_workers < 1:
+            raise ValueError('max_workers must be greater than 0')
+        if not isinstance(max_tasks_per_child, (int, type(None))):
+            raise TypeError('max_tasks_per_child must be an integer')
+        if max_tasks_per_child is not None and max_tasks_per_child < 1:
+            raise ValueError('max_tasks_per_child must be >= 1')
+        if initializer is not None and not callable(initializer):
+            raise TypeError('initializer must be a callable')
+        options = *cluster_options(cluster), *options
+        if not (found := shutil.which(program)):
+            raise FileNotFoundError(f'{program} is not in PATH: install peerexec, or name it with program=...')
+        self.options, self.program = list(map(str, options)), program
+        self.max_workers, self.result_max = max_workers, result_mib * MIB
+        self.spool = make_spool(any(option.startswith('--shared') for option in self.options))
+        remove_spool = weakref.finalize(self, remove, self.spool, os.getpid())  # if this constructor fails
+        bundle.write(os.path.join(self.spool, OWN_NAME))
+        self.numbers, self.main, self.sources = itertools.count(), find_main() if import_main else ('', ''), Sources()
+        main_file = os.path.abspath(getattr(sys.modules['__main__'], '__file__', None) or '')
+        self.names = Main(find_guarded(self.sources.files.get(main_file, b'')) if any(self.main) else None)
+        self.initializer = [self.share((initializer, tuple(initargs)))] if initializer else []
+        self.calls_max, self.worker_version, self.pid = max_tasks_per_child or 0, find_version(python), os.getpid()
+        self.lock = threading.RLock()  # protects the script
+        self.script: list[Shared[Any]] = []
+        self.state: object = None      # of this process, when the script was made
+        self.last_kind: object = None
+        sys.modules['__mp_main__'] = sys.modules['__main__']  # the workers' name for the script, as in multiprocessing
+        self.limit = ['-j', str(max_workers)] if max_workers and max_workers < len(os.sched_getaffinity(0)) else []
+        self.found, self.progress, self.cwd = os.path.abspath(found), progress, os.getcwd()
+        flags: list[str] = [] if python else getattr(subprocess, '_args_from_interpreter_flags', list)()  # as -O
+        self.python = [python or sys.executable, *flags, '-c', START]
+        self.more_variables, self.own_variables = dict(environment or {}), dict(os.environ)
+        self.variables, self.workers_cwd = worker_environment(self.more_variables), self.cwd
+        is_bound = '--not-here' in self.options or bool(values_of(self.options, '--need'))
+        self.dispatcher = Dispatcher(self.launch, self.share_as, self.end, Window(max_workers),
+                                     Hosts(not max_tasks_per_child), '--once' not in self.options, not is_bound)
+        remove_spool.detach()
+        executors.add(self)
+        self.dispatcher.start()
+
+    def launch(self, client: Dispatcher, is_local: bool) -> Runner:
+        options = [*['--bar'] * self.progress, *self.options]
+        if is_local:
+            options = ['--cluster', 'none', *(word for name in ('-j', '--jobs', '--timeout', '--nice', '--workdir')
+                                              for value in values_of(self.options, name) for word in (name, value))]
+        return Runner([self.found, *self.limit, *options, '--server', '--packets', '--spool', self.spool], self.python,
+                      self.cwd, self.variables, client)
+
+    def end(self) -> None:
+        remove(self.spool, self.pid)
+        executors.discard(self)
+
+    @property
+    def runner(self) -> Runner:
+        return self.dispatcher.runner
+
+    def share(self, value: T) -> Shared[T]:
+        """Return what stands for this value in the arguments of any number of calls. Each host gets the value once, as
+        it is now. Functions get the value itself, and must not change it: its arrays are read-only."""
+        return self.share_as(value, '')
+
+    def share_as(self, value: T, name: str) -> Shared[T]:
+        pickled = dumps(value, self.names)
+        if pickled.awaited:
+            raise pickle.PicklingError('a shared object cannot contain futures: give them to submit()')
+        return self.spool_pickle(pickled, name)
+
+    def spool_pickle(self, pickled: Pickled, name: str = '') -> Shared[Any]:
+        return Shared(os.path.join(self.spool, name or str(next(self.numbers))), pickled)
+
+    def take_environment(self) -> None:
+        """The workers of a ProcessPoolExecutor start with the first call, and inherit what was changed until then."""
+        self.workers_cwd = os.getcwd()
+        if dict(os.environ) != self.own_variables:
+            self.variables = worker_environment(self.more_variables)
+            self.dispatcher.restart()
+
+    def find_script(self, kind: object) -> list[Shared[Any]]:
+        """Look for new and reloaded modules. Return the files of all calls."""
+        with self.lock:
+            is_series = kind == self.last_kind and self.dispatcher.window.load and len(self.sources.specs) > FEW_MODULES
+            self.last_kind = kind
+            if not self.script:
+                self.take_environment()
+            has_managers = 'multiprocessing.managers' in sys.modules
+            state = sys.path, logs.glance(), has_managers
+            if not is_series and self.sources.update() or state != self.state:
+                self.state = None  # so an interrupt loses no news
+                if has_managers and not os.path.exists(path := os.path.join(self.spool, AUTHKEY)):
+                    with open(path, 'wb') as file:
+                        file.write(sys.modules['multiprocessing'].current_process().authkey)
+                script = Script(self.sources.files, self.sources.loads, [os.path.abspath(path) for path in sys.path],
+                                sys.argv, '' if values_of(self.options, '--workdir', '--wd') else self.workers_cwd,
+                                *self.main, self.spool, sys.version_info[:2], self.worker_version, self.result_max,
+                                self.initializer[0].name if self.initializer else '', self.calls_max,
+                                logs.find_levels(), has_managers)
+                self.script = [self.spool_pickle(dumps(tuple(script))),
+                               *(file for own in self.initializer for file in (own, *own.shared))]
+                self.state = list(sys.path), *state[1:]
+            return self.script
+
+    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Result[T]:
+        """The arguments are taken as they are now. If many large ones wait already, this waits, too. A future of this
+        executor among them stands for its value: the call begins when that is there."""
+        if self not in executors and self.pid != os.getpid():
+            raise RuntimeError('a forked process cannot use the executor of its parent: create a new one')
+        self.dispatcher.refuse_if_shut()
+        pickled, kind = dumps((fn, args, kwargs), self.names), kind_of(fn)
+        if any(other.spool != self.spool for other in pickled.awaited):
+            raise pickle.PicklingError('a future of another executor cannot be an argument: give its result()')
+        files = [*self.find_script(kind), *dict.fromkeys(pickled.shared)]
+        by_value = pickled.by_value or any(file.by_value for file in files)
+        is_large = pickled.size >= LARGE
+        if is_large:
+            self.dispatcher.wait_for_spool()
+            files.append(self.spool_pickle(pickled))
+        future: Result[T] = Result(self.spool, next(self.numbers))
+        self.dispatcher.add(Call(future, self.runner, files, by_value, b'' if is_large else b''.join(pickled.parts),
+                                 kind), pickled.awaited)
+        return future
+
+    def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: Optional[float] = None,
+            chunksize: int = 1, buffersize: Optional[int] = None) -> Results[T]:
+        """With `buffersize`, only so many chunks are submitted ahead of the results that were taken, so the iterables
+        may be endless. Without it, the iterator has a length."""
+        if not isinstance(buffersize, (int, type(None))):
+            raise TypeError('buffersize must be an integer or None')
+        if buffersize is not None and buffersize < 1:
+            raise ValueError('buffersize must be None or > 0')
+        deadline = None if timeout is None else time.monotonic() + timeout
+        counter, work = itertools.count(), functools.partial(run_chunk, fn)
+        chunks = cut_chunks((arguments for arguments, _ in zip(zip(*iterables), counter)), chunksize)
+        submitted = (self.submit(work, chunk) for chunk in chunks)
+        futures = collections.deque(itertools.islice(submitted, buffersize))
+
+        def results() -> Generator[T, None, None]:
+            try:
+                while futures:
+                    futures.extend(itertools.islice(submitted, 1))
+                    values = futures[0].result(None if deadline is None else deadline - time.monotonic())
+                    futures.popleft()
+                    values.reverse()
+                    while values:  # no reference to a result stays here
+                        yield values.pop()
+            finally:
+                for future in futures:
+                    future.cancel()
+        return Results(results(), None if buffersize else next(counter))
+
+    def imap_unordered(self, fn: Callable[[Any], T], iterable: Iterable[Any], chunksize: int = 1,
+                       ahead: int = 4096) -> Iterator[T]:
+        """Yield results as they come. The iterable is read only `ahead` chunks ahead, so it may be endless."""
+        chunks, work = cut_chunks(zip(iterable), chunksize), functools.partial(run_chunk, fn)
+        ended: queue.SimpleQueue[Future[list[T]]] = queue.SimpleQueue()
+        waiting: set[Future[list[T]]] = set()
+        future: Future[list[T]]
+        try:
+            while True:
+                while len(waiting) < ahead and ended.empty() and (chunk := next(chunks, None)):
+                    waiting.add(future := self.submit(work, chunk))
+                    future.add_done_callback(ended.put)
+                if not waiting:
+                    return
+                waiting.discard(future := ended.get())
+                yield from future.result()
+        finally:
+            for future in waiting:
+                future.cancel()
+
+    @property
+    def page(self) -> Optional[str]:
+        """The address of a page that shows the cluster; None = no peerd in reach has --http."""
+        return find_page(self.program, self.options)
+
+    @property
+    def _max_workers(self) -> int:
+        """Dask reads this attribute of the standard executors, and keeps that many calls in flight."""
+        return self.max_workers or count_slots(self.program, self.options)
+
+    def _repr_html_(self) -> str:
+        page = html.escape(self.page or '')
+        return f'PeerExecutor: <a href="{page}">{page}</a>' if page else 'PeerExecutor'
+
+    async def __aenter__(self) -> 'PeerExecutor':
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        import asyncio  # which workers need not load
+        await asyncio.get_running_loop().run_in_executor(None, self.shutdown)
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        """After Ctrl-C, calls that wait do not keep the script from ending."""
+        self.shutdown(cancel_futures=kind is KeyboardInterrupt)
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        if self.pid == os.getpid():
+            self.dispatcher.shutdown(wait, cancel_futures, spares_first=True)
+
+    def terminate_workers(self) -> None:
+        """Shut down, cancel the calls that wait, and stop those that run on any host."""
+        if self.pid == os.getpid():
+            self.dispatcher.shutdown(wait=False, cancel_futures=True)
+            self.dispatcher.terminate()
+
+    kill_workers = terminate_workers

@@ -1,0 +1,109 @@
+"""Pickles whose large buffers are not copied."""
+
+import contextlib
+import functools
+import importlib
+import io
+import pickle
+import struct
+import sys
+import threading
+import types
+from typing import Any, Callable, NamedTuple, Optional, Union
+
+Part = Union[bytes, memoryview]
+ALIGNMENT = 64
+
+
+class Pickled(NamedTuple):
+    """The parts are a table of sizes, the pickle, and its buffers, which are not copied."""
+    parts: list[Part]
+    size: int
+    by_value: bool
+    shared: list[Any]   # instances of Shared
+    awaited: list[Any]  # instances of Result
+
+
+class Main:
+    """Knows which functions and classes of __main__ a worker finds by their names."""
+
+    def __init__(self, guarded: Optional[frozenset[str]]) -> None:
+        self.guarded = guarded  # names that only the submitter defines; None = all, as in a session
+        self.cloud: Optional[Callable[..., pickle.Pickler]] = None
+
+    def is_in_workers(self, value: Any) -> bool:
+        names = value.__qualname__.split('.')
+        found: Any = sys.modules['__main__']
+        for name in names:
+            found = getattr(found, name, None)
+        return self.guarded is not None and names[0] not in self.guarded and found is value
+
+    def owns(self, value: Any) -> bool:
+        return isinstance(value, (type, types.FunctionType)) and value.__module__ == '__main__'
+
+    @functools.cached_property
+    def pickler(self) -> Callable[..., pickle.Pickler]:
+        def reducer_override(_: object, value: Any) -> Any:
+            if self.owns(value) and not self.is_in_workers(value):
+                raise pickle.PicklingError(f'workers cannot import {value.__qualname__}')
+            return NotImplemented
+        if self.guarded == frozenset():
+            return pickle.Pickler
+        return type('Pickler', (pickle.Pickler,), {'reducer_override': reducer_override})
+
+    def cloud_pickler(self) -> Optional[Callable[..., pickle.Pickler]]:
+        """cloudpickle would send all of __main__ by value, with copies of the submitter's globals."""
+        def reducer_override(pickler: Any, value: Any) -> Any:
+            is_named = self.owns(value) and self.is_in_workers(value)
+            return NotImplemented if is_named else base.reducer_override(pickler, value)
+        if not self.cloud and (cloudpickle := find_cloudpickle()):
+            base = cloudpickle.CloudPickler
+            self.cloud = type('CloudPickler', (base,), {'reducer_override': reducer_override})
+        return self.cloud
+
+
+WHOLE = Main(frozenset())
+pickling = threading.local()  # `shared` and `awaited` get the shared objects and futures that the present pickle names
+
+
+def dump(value: Any, pickler: Callable[..., pickle.Pickler], by_value: bool) -> Pickled:
+    stream = io.BytesIO()
+    buffers: list[pickle.PickleBuffer] = []
+    shared = pickling.shared = []
+    awaited = pickling.awaited = []
+    pickler(stream, 5, buffer_callback=buffers.append).dump(value)
+    pieces = [stream.getbuffer(), *(buffer.raw() for buffer in buffers)]
+    parts: list[Part] = [struct.pack(f'>{len(pieces) + 1}Q', len(pieces), *map(len, pieces)), pieces[0]]
+    size = len(parts[0]) + len(parts[1])
+    for piece in pieces[1:]:
+        parts += bytes(-size % ALIGNMENT), piece
+        size += -size % ALIGNMENT + len(piece)
+    return Pickled(parts, size, by_value, shared, awaited)
+
+
+def find_cloudpickle() -> Optional[types.ModuleType]:
+    """Some versions of joblib bring a copy of their own instead of depending on it."""
+    for name in 'cloudpickle', 'joblib.externals.cloudpickle':
+        with contextlib.suppress(ImportError):
+            return importlib.import_module(name)
+    return None
+
+
+def dumps(value: Any, main: Main = WHOLE) -> Pickled:
+    try:
+        return dump(value, main.pickler, False)
+    except (pickle.PicklingError, AttributeError) as error:
+        if not (pickler := main.cloud_pickler()):
+            raise pickle.PicklingError(f'{error}: lambdas, closures and functions of a session need cloudpickle, '
+                                       'which this Python lacks (pip install cloudpickle)') from None
+    return dump(value, pickler, True)
+
+
+def loads(view: memoryview) -> Any:
+    first, *sizes = struct.unpack_from(f'>{struct.unpack_from(">Q", view)[0]}Q', view, 8)
+    begin = 8 * (len(sizes) + 2)
+    buffers, at = [], begin + first
+    for size in sizes:
+        at += -at % ALIGNMENT + size
+        buffers.append(view[at - size:at])
+    return pickle.loads(view[begin:begin + first], buffers=buffers)
