@@ -166,7 +166,7 @@ def all_cases(site):
         yield from cached(site, cache)
         yield from same_size_and_time(site)
         done = site.run('--not-here', '--software', 'host', '--', 'double', ':::', 1)
-        yield (done.returncode == 1 and 'double' in done.stderr, done), '--software host: a host has only its own'
+        yield (done.returncode == 255 and 'lacks double' in done.stderr, done), '--software host: only its own'
     # Root of a user namespace without a right of its own is as an ordinary user.
     with site.worker('plain', enter=['unshare', '--user', '--map-user=1000', '--map-group=1000']):
         yield site.doubles('solver'), 'a peerd that is not root'
