@@ -138,7 +138,7 @@ bool sharing_name (const sharing *by, const template *command, const template_va
                    sharing_names *memory, exports_names *names)
 {
     template_values used = *values;
-    *memory = (sharing_names){NULL};
+    *memory = (sharing_names){0};
     if (!by->exports)
         return true;
     used.n_inputs = by->program ? 0 : used.n_inputs;
