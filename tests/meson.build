@@ -1,8 +1,6 @@
 # Tests get an empty libgit2. Another version of it is loaded as well, and does nothing.
 git2 = shared_library('git2', 'git2.c', soversion: '1.5')
 
-system_criterion_dep = criterion_dep
-
 # Test programs are compiled without optimisation: for most of them, optimising takes longer than running. The libraries
 # that they test are optimised. Gold links them in a third of the time. UBSan is for the code under test.
 criterion_dep = declare_dependency(dependencies: criterion_dep, compile_args: ['-O0', '-fno-sanitize=undefined'], link_with: git2,

@@ -16,6 +16,16 @@
 #include "agent/spec.h"
 #include "failing.h"
 #include "leak.h"
+#include "module/libraries.h"
+
+/* Each of the search's many allocations would cost a digest of this program. module.c has them fail. */
+px_err __wrap_pxi_libraries_find (const char *path, bool is_loaded, pxi_libraries *found,
+                                  char *why);
+px_err __wrap_pxi_libraries_find (const char *path, bool is_loaded, pxi_libraries *found, char *why)
+{
+    *found = (pxi_libraries){0};
+    return PX_OK;
+}
 
 PX_MODULE ("small", "1")
 

@@ -60,8 +60,7 @@ test('alloc-net-stories', executable('alloc-net-stories', '../unit/net_stories.c
   protocol: 'tap', args: tap_args, suite: 'alloc')
 
 # ---- agent and api ----
-# The empty libgit2 is a private library: each of the test's many peers would digest the program to ship it.
 test('alloc-agent', executable('alloc-agent', 'agent.c', failing_src,
-    include_directories: test_inc, dependencies: [api_dep, system_criterion_dep],
-    link_args: failing_link_args),
+    include_directories: test_inc, dependencies: [api_dep, criterion_dep],
+    link_args: failing_link_args + ['-Wl,--wrap=pxi_libraries_find']),
   protocol: 'tap', args: tap_args, suite: 'alloc')

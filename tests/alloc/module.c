@@ -9,6 +9,7 @@
 #include "leak.h"
 #include "module/bundle.h"
 #include "module/files.h"
+#include "module/libraries.h"
 #include "module/load.h"
 #include "module/registry.h"
 #include "module/told.h"
@@ -111,4 +112,23 @@ Test (module, each_failing_allocation_is_told_when_files_travel)
     cr_assert_gt (n, 8, "it looked at %zu allocations", n);
     close (fd);
     unlink (path);
+}
+
+/* The only private library of this program is the empty libgit2. */
+Test (libraries, are_found_or_memory_is_out)
+{
+    bool met = true;
+    long before = failing_n_blocks ();
+    for (size_t n = 1; met; n++) {
+        char why[PX_WHY_SIZE] = "";
+        pxi_libraries found = {0};
+        failing_set (n);
+        px_err err = pxi_libraries_find ("/proc/self/exe", true, &found, why);
+        met = failing_was_met ();
+        failing_set (0);
+        cr_assert_eq (err, met ? PX_ENOMEM : PX_OK, "allocation %zu: %s", n, why);
+        cr_assert_eq (found.n, met ? 0 : 1, "allocation %zu", n);
+        pxi_libraries_fini (&found);
+        cr_assert_eq (failing_n_blocks (), before, "allocation %zu", n);
+    }
 }
