@@ -22,9 +22,10 @@ void pxi_wake_kick (pxi_transport *transport, bool on)
     PXI_ASSERT (n == sizeof count);
 }
 
+/* A tick may have closed the socket since epoll reported it. Reading would then fail without end. */
 void pxi_wake_ready (pxi_transport *transport, pxi_source *source)
 {
-    if (!pxi_list_holds (&source->in_ready))
+    if (source->socket && !pxi_list_holds (&source->in_ready))
         pxi_list_add_last (&transport->ready, &source->in_ready);
 }
 
