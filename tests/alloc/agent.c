@@ -14,11 +14,20 @@
 #include "agent/root.h"
 #include "agent/spare.h"
 #include "agent/spec.h"
+#include "base/digest.h"
 #include "failing.h"
 #include "leak.h"
 #include "module/libraries.h"
 
-/* Each of the search's many allocations would cost a digest of this program. module.c has them fail. */
+/* Each peer digests this program, which allocates nothing and would take most of the time. */
+px_err __real_pxi_digest_file (const char *path, pxi_digest *digest);
+px_err __wrap_pxi_digest_file (const char *path, pxi_digest *digest);
+px_err __wrap_pxi_digest_file (const char *path, pxi_digest *digest)
+{
+    return __real_pxi_digest_file ("/proc/self/comm", digest);
+}
+
+/* A program with private libraries is digested in full. module.c has the allocations of this search fail. */
 px_err __wrap_pxi_libraries_find (const char *path, bool is_loaded, pxi_libraries *found,
                                   char *why);
 px_err __wrap_pxi_libraries_find (const char *path, bool is_loaded, pxi_libraries *found, char *why)

@@ -62,5 +62,5 @@ test('alloc-net-stories', executable('alloc-net-stories', '../unit/net_stories.c
 # ---- agent and api ----
 test('alloc-agent', executable('alloc-agent', 'agent.c', failing_src,
     include_directories: test_inc, dependencies: [api_dep, criterion_dep],
-    link_args: failing_link_args + ['-Wl,--wrap=pxi_libraries_find']),
+    link_args: failing_link_args + ['-Wl,--wrap=pxi_libraries_find', '-Wl,--wrap=pxi_digest_file']),
   protocol: 'tap', args: tap_args, suite: 'alloc')
