@@ -30,6 +30,7 @@
  *     branch.h     many subtasks: px_branch_open (), px_for (), px_map (), also with a fold; bytes that all share
  *     spawn.h      px_spawn (), px_sync (): few subtasks, at the cost of a call
  *     data.h       results that stay on the hosts that computed them, for sorts, joins and pipelines
+ *     publish.h    low-level data references, for runtimes of other languages
  *     device.h     loops over arrays, in C and on OpenCL devices
  *     cost.h       what a task can declare about its work
  *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run (); px_main ()
@@ -59,6 +60,7 @@
 #include <peerexec/key.h>
 #include <peerexec/module.h>
 #include <peerexec/peer.h>
+#include <peerexec/publish.h>
 #include <peerexec/service.h>
 #include <peerexec/spawn.h>
 #include <peerexec/talk.h>

@@ -527,6 +527,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_HANDED] = pxi_recipe_handed,
     [PXI_EV_READ] = pxi_read_event,
     [PXI_EV_UNSPILLED] = pxi_known_unspilled,
+    [PXI_EV_PUBLISH] = pxi_hold_publish,
 };
 
 static void tell_view (pxi_core *core)

@@ -80,6 +80,8 @@ bool pxi_core_awaits_part (const pxi_core *core, const pxi_message *program);
 
 /* Return whether the result of this subtask stays. If its bytes come, the driver then makes a receipt of them. */
 bool pxi_core_stays (const pxi_core *core, uint64_t subtask);
+/* Return whether a file can be published under this reference. */
+bool pxi_core_may_publish (const pxi_core *core, const px_data *data);
 /* Return whether a result that stays fits into this peer's memory. */
 bool pxi_core_has_room (const pxi_core *core, uint64_t size_bytes);
 

@@ -109,6 +109,9 @@ typedef enum pxi_event_kind {
     /* job, run, token, data: a task below that run wants these bytes. Answered by PXI_DO_READ. flag: no longer */
     PXI_EV_READ,
     PXI_EV_UNSPILLED, /* blob: a large outcome that no disk has taken, and that stays in memory */
+    /* token (of the publisher), data, blob: serve these bytes, if pxi_core_may_publish (). blob 0: no longer; with data
+     * NULL, none of this publisher's */
+    PXI_EV_PUBLISH,
 } pxi_event_kind;
 
 /* Costs that a task declares for one of its inputs; 0 = none. */

@@ -269,6 +269,12 @@ typedef enum pxi_result {
 
 #define PXI_DATA_MARK UINT64_C (0xf561746164207870) /* of a px_data that names something */
 
+/* The ids of results are odd, those of published files even, and that of px_data_anchor () is 0. */
+static inline bool pxi_data_is_published (const px_data *data)
+{
+    return data->id && !(data->id & 1);
+}
+
 static inline bool pxi_data_is_within_result (const px_data *data)
 {
     return data->offset <= data->result_size && data->size <= data->result_size - data->offset;

@@ -236,6 +236,7 @@ typedef struct pxi_subtask {
     bool sampled;              /* its result will be compared with that of a repeat */
     struct pxi_first *first;   /* NULL = it has no outcome yet */
     struct pxi_recipe *recipe; /* NULL = it neither makes nor names data */
+    bool is_anchored;          /* it names a px_data_anchor () */
     bool is_redone;            /* it computes a lost result again */
 } pxi_subtask;
 

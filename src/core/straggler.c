@@ -8,7 +8,7 @@
  * is not late.
  *
  * A free slot: an idle slot here, or an offer in hand. A reservation is not enough, so a saturated cluster repeats
- * nothing.
+ * nothing. A master that cannot run the job itself asks for a slot when a worker is silent.
  *
  * Budget. At most redo_percent of the attempts in flight are repeated, at least one; and the work at stake is at most
  * a twentieth of the work done, or half of it for the first. If the worker is silent or stuck, or has lost a race
@@ -24,6 +24,8 @@
 #include "core/estimate.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"
+#include "core/pick.h"
+#include "core/place.h"
 #include "core/slots.h"
 #include "core/state.h"
 #include "core/straggler.h"
@@ -309,6 +311,8 @@ static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi
         return false;
     if (silent (subtask) || is_stuck (core, subtask))
         return true;
+    if (subtask->is_anchored)
+        return false;
     uint64_t ran_ns = age_ns (core, only);
     /* Before most of a job is done, its finished subtasks are the short ones, and most others look late beside them. */
     const pxi_job *job = subtask->job;
@@ -434,6 +438,19 @@ static bool hurry (pxi_core *core, const pxi_job *job)
     return true;
 }
 
+/* Ask for a slot for a subtask at a silent worker. Idle peers volunteer only a few times, and to random masters. */
+static void ask_elsewhere (pxi_core *core, pxi_job *job)
+{
+    const pxi_subtask *stuck =
+        PXI_LIST_FIND (const pxi_subtask, subtask, in_job, &job->away.subtasks,
+                       only_of (subtask) && !subtask->spec.once && silent (subtask));
+    if (!stuck || job->place.surplus || job->place.n_seeking || !slots_in_budget (core, job))
+        return;
+    pxi_peer *peer = pxi_pick_peer (core, job, first_of (stuck)->peer->record.id);
+    if (peer)
+        pxi_place_ask (core, job, peer, 1);
+}
+
 void pxi_straggler_idle (pxi_core *core, pxi_job *job)
 {
     uint64_t first_ns;
@@ -452,7 +469,9 @@ void pxi_straggler_timer (pxi_core *core, void *owner)
     pxi_job *job = owner;
     pxi_retry_look (core, job);
     bool idle_here = pxi_slots_idle (core, job);
-    bool hurried = idle_here && hurry (core, job);
+    bool hurried = (idle_here || job->unfit_here) && hurry (core, job);
+    if (hurried && job->unfit_here)
+        ask_elsewhere (core, job);
     pxi_subtask *late = idle_here ? pxi_straggler_pick (core, job, NULL) : NULL;
     if (late)
         redo_here (core, late);

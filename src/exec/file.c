@@ -1,4 +1,4 @@
-/* The task's side of large files: peerexec/file.h. The agent has a file brought, and answers. The task keeps its slot
+/* The task's side of large files: peerexec/file.h and publish.h. The agent has a file brought, and answers. The task keeps its slot
  * meanwhile, as it would if it read the file itself: so a host gets no more files at once than it has slots.
  *
  * Threads: questions are under pool->lock; each lies on the stack of its task. */
@@ -6,10 +6,12 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <peerexec/file.h>
+#include <peerexec/publish.h>
 
 #include "base/clock.h"
 #include "base/descriptor.h"
@@ -180,4 +182,61 @@ px_err px_task_deliver (px_task *task, const char *path, px_file *file)
     keep_in_job (task);
     *file = named;
     return PX_OK;
+}
+
+/* ---- published files -------------------------------------------------------------------------- */
+
+static pxi_note_file note_of (pxi_file_word word, const px_data *data)
+{
+    pxi_note_file note = {.word = word, .file.size = data->size};
+    memcpy (note.file.digest, (const uint64_t[]){data->id, data->sum}, 2 * sizeof (uint64_t));
+    return note;
+}
+
+/* Nothing can recompute the bytes, so a random number serves as their checksum. */
+px_err px_task_publish (px_task *task, int fd, px_data *data)
+{
+    struct stat status;
+    uint64_t random[2];
+    pxi_cmd_file answer;
+    if (!task || !data || fstat (fd, &status) != 0 || !S_ISREG (status.st_mode) || !status.st_size)
+        return PX_EINVAL;
+    const pxi_executor_config *config = &task->fiber->pool->config;
+    if (!config->has_questions)
+        return PX_ESTATE;
+    if (getrandom (random, sizeof random, 0) != sizeof random)
+        return PX_ESYSTEM;
+    const px_data named = {.size = (uint64_t)status.st_size,
+                           .mark = PXI_DATA_MARK,
+                           .id = (random[0] | 2) & ~UINT64_C (1),
+                           .result_size = (uint64_t)status.st_size,
+                           .sum = random[1] | 1,
+                           .holder = config->peer_id};
+    pxi_note_file note = note_of (PXI_FILE_PUBLISH, &named);
+    if ((note.fd = fcntl (fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1)) < 0)
+        return PX_ESYSTEM;
+    pxi_fiber_bind (task->fiber); /* another job could not rely on the reference */
+    px_err err = question (task, note, &answer);
+    pxi_bytes_release (answer.text);
+    if (err == PX_OK)
+        *data = named;
+    else
+        px_task_unpublish (task, &named);
+    return err;
+}
+
+void px_task_unpublish (px_task *task, const px_data *data)
+{
+    pxi_pool *pool = task ? task->fiber->pool : NULL;
+    if (!pool || !data || !pool->config.has_questions)
+        return;
+    pthread_mutex_lock (&pool->lock);
+    pxi_pool_notify (
+        pool, &(pxi_notice){.kind = PXI_NOTE_FILE, .file = note_of (PXI_FILE_UNPUBLISH, data)});
+    pthread_mutex_unlock (&pool->lock);
+}
+
+px_data px_data_anchor (uint64_t peer_id)
+{
+    return (px_data){.mark = PXI_DATA_MARK, .holder = peer_id};
 }

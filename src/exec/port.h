@@ -305,12 +305,15 @@ typedef enum pxi_file_word {
     PXI_FILE_FETCH = 1, /* get it from the peer that offers it */
     PXI_FILE_DELIVER,   /* have the peer of the job's root get it */
     PXI_FILE_FORGET,    /* the task does not wait any longer */
+    /* With pxi_executor_config.has_questions only. The file's digest begins with the id and the checksum of a px_data. */
+    PXI_FILE_PUBLISH,
+    PXI_FILE_UNPUBLISH, /* no answer follows */
 } pxi_file_word;
 
 typedef struct pxi_note_file {
     uint64_t token; /* names the question */
     pxi_file_word word;
-    int fd; /* DELIVER: the file, open for reading; 0 = none */
+    int fd; /* DELIVER, PUBLISH: the file, open for reading; 0 = none */
     px_file file;
 } pxi_note_file;
 
@@ -424,7 +427,7 @@ typedef struct pxi_executor_config {
     bool default_rises; /* nobody has set branch_number: where it is too small it may rise */
     bool devices;       /* this peer has some, or looks for them */
     bool has_data;      /* the agent knows results that stay: those of 0.1.0 and 0.2.0 do not */
-    bool has_questions; /* the agent knows PXI_NOTE_ASK: those up to 0.3.0 do not */
+    bool has_questions; /* the agent knows PXI_NOTE_ASK and PXI_FILE_PUBLISH, since 0.4.0 */
     /* subtasks in one PXI_NOTE_TAKEN, if an agent asks for more; 0 = any number */
     uint32_t taken_max;
     pxi_bests *bests;         /* what tasks have found; NULL = the pool has a table of its own */

@@ -100,3 +100,51 @@ Test (data, of_a_short_subtask_is_followed_by_the_next_one_before_its_slot_is_fr
     cr_expect_eq (count (&rig, PXI_DO_RUN), 0);
     rig_free (&rig);
 }
+
+/* ---- published files -------------------------------------------------------------------------- */
+
+static void publish (struct rig *rig, uint64_t publisher, const px_data *data, uint64_t blob)
+{
+    step (rig, (pxi_event){.kind = PXI_EV_PUBLISH, .token = publisher, .data = data, .blob = blob});
+}
+
+/* Return the blob with which the core answers another peer's read; 0 = it has none. */
+static uint64_t read_from (struct rig *rig, uint64_t reader, const px_data *data)
+{
+    pxi_message question = from (reader, PXI_DATA);
+    question.word = PXI_DATA_READ;
+    question.data = *data;
+    hear (rig, question);
+    cr_assert_not_null (sent (rig, PXI_DATA));
+    return sent (rig, PXI_DATA)->blob;
+}
+
+Test (data, that_is_published_is_served_until_its_publisher_withdraws_it_or_ends)
+{
+    enum { READER = 7, OWN = 3, OTHER = 4 };
+    struct rig rig = rig_configured (pxi_core_config_default ());
+    px_data files[3];
+    pxi_peer_record record = record_of (READER);
+    record.flags |= PXI_PEER_DATA;
+    pxi_message hello = from (READER, PXI_HELLO);
+    hello.records = &record;
+    hello.n_records = 1;
+    hear (&rig, hello);
+    for (uint64_t i = 0; i < 3; i++) {
+        files[i] = (px_data){
+            .size = 9, .result_size = 9, .mark = PXI_DATA_MARK, .id = 2 + 2 * i, .sum = 5};
+        cr_assert (pxi_core_may_publish (rig.core, &files[i]));
+        publish (&rig, i < 2 ? OWN : OTHER, &files[i], 100 + i);
+    }
+    cr_expect_not (pxi_core_may_publish (rig.core, &files[0]));
+    cr_expect_not (pxi_core_may_publish (rig.core, &(px_data){.id = 11})); /* the id of a result */
+    publish (&rig, OTHER, &files[0], 0);
+    cr_expect_eq (read_from (&rig, READER, &files[0]), 100);
+    publish (&rig, OWN, &files[0], 0);
+    cr_expect_eq (count (&rig, PXI_DO_FORGET), 1);
+    cr_expect_eq (read_from (&rig, READER, &files[0]), 0);
+    publish (&rig, OWN, NULL, 0);
+    cr_expect_eq (read_from (&rig, READER, &files[1]), 0);
+    cr_expect_eq (read_from (&rig, READER, &files[2]), 102);
+    rig_free (&rig);
+}

@@ -144,6 +144,35 @@ bool pxi_data_finished (pxi_agent *agent, const pxi_agent_run *run, pxi_outcome 
     return true;
 }
 
+/* ---- published files ------------------------------------------------------------------------- */
+
+static px_err map_published (pxi_agent *agent, const pxi_note_file *note, px_data *data,
+                             uint64_t *blob)
+{
+    if (!pxi_core_may_publish (agent->core, data))
+        return PX_EFULL;
+    pxi_bytes *bytes = note->fd ? pxi_bytes_map (note->fd) : NULL;
+    if (!bytes)
+        return PX_ESYSTEM;
+    data->size = pxi_bytes_size (bytes);
+    *blob = pxi_blobs_put (&agent->blobs, (pxi_blob){.first = bytes});
+    return *blob ? PX_OK : PX_ENOMEM;
+}
+
+void pxi_data_publish (pxi_agent *agent, uint64_t executor, const pxi_note_file *note)
+{
+    uint64_t words[2];
+    memcpy (words, note->file.digest, sizeof words);
+    px_data data = {.id = words[0], .sum = words[1]};
+    pxi_event event = {.kind = PXI_EV_PUBLISH, .token = executor, .data = &data};
+    bool adds = note->word == PXI_FILE_PUBLISH;
+    px_err err = adds ? map_published (agent, note, &data, &event.blob) : PX_OK;
+    if (err == PX_OK)
+        pxi_agent_step (agent, &event);
+    if (adds)
+        pxi_files_answer (agent, executor, note->token, err, 0, NULL);
+}
+
 /* ---- reads ----------------------------------------------------------------------------------- */
 
 pxi_bytes *pxi_data_part (const pxi_agent *agent, uint64_t blob, uint64_t offset, uint64_t size)

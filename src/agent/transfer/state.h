@@ -63,6 +63,11 @@ struct pxi_travel {
 
 void pxi_programs_fini (pxi_programs *programs);
 
+/* ---- data.c ---------------------------------------------------------------------------------- */
+
+/* Serve the file of an executor's note, or stop serving it. */
+void pxi_data_publish (pxi_agent *agent, uint64_t executor, const pxi_note_file *note);
+
 /* ---- files.c, offers.c, deliveries.c --------------------------------------------------------- */
 
 /* Return the key by which parts of a file are asked for. Programs have the first 8 bytes of their digest, so a file has

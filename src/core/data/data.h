@@ -24,7 +24,7 @@ typedef struct pxi_core_data {
     uint32_t n_shunned; /* so far */
     pxi_timer hold_timer, copy_timer;
     uint64_t held_bytes, copy_bytes; /* in memory */
-    uint32_t n_recipes, n_named, n_copies;
+    uint32_t n_recipes, n_named, n_copies, n_published;
     uint32_t n_queued; /* subtasks of all jobs */
     uint32_t n_redone; /* subtasks that compute lost data again: their executors do not know them */
     bool overdraws;    /* a subtask starts here now, with or without room for its attempt */
@@ -68,6 +68,7 @@ void pxi_recipe_close_job (pxi_core *core, const pxi_job *job);
 /* Keep the result of a run for its master, or make `returned` carry its bytes. Takes the event's payloads. */
 void pxi_hold_result (pxi_core *core, const pxi_run *run, const pxi_event *finished,
                       pxi_returned *returned);
+void pxi_hold_publish (pxi_core *core, const pxi_event *event);
 
 /* ---- the reader ---- */
 void pxi_read_event (pxi_core *core, const pxi_event *event);

@@ -7,6 +7,8 @@
  * that it no longer wants, so a lost DROP wastes room only for a round. If the owner does not answer for twice the
  * time of detection, all of its results go. So no peer counts references, and nothing is left for ever.
  *
+ * Published files (peerexec/publish.h) are held like this peer's own results, but have no recipe.
+ *
  * Invariants: held_bytes is the size of the results in memory; an owner has results, and keeps its peer (n_data). */
 #include <stdlib.h>
 
@@ -14,7 +16,10 @@
 #include "core/members/handshake.h"
 #include "core/members/view.h"
 
-enum { LISTED_MAX = 64 }; /* in one HOLD: it fits a datagram */
+enum {
+    LISTED_MAX = 64,         /* in one HOLD: it fits a datagram */
+    PUBLISHED_MAX = 1 << 15, /* each is a memory mapping, of which Linux allows twice as many */
+};
 
 typedef struct pxi_owner {
     pxi_list in_core, held;
@@ -46,6 +51,7 @@ static void free_if_empty (pxi_core *core, pxi_owner *owner)
 static void held_free (pxi_core *core, pxi_held *held)
 {
     core->data->held_bytes -= held->in_memory ? held->bytes.size_bytes : 0;
+    core->data->n_published -= held->publisher != 0;
     core->stats.data_bytes -= held->bytes.size_bytes;
     pxi_core_forget (core, held->bytes.blob);
     pxi_map_remove (&core->data->held, held->id, NULL);
@@ -162,10 +168,10 @@ bool pxi_core_has_room (const pxi_core *core, uint64_t size_bytes)
            PXI_MUTANT (DATA_ROOM_IGNORED);
 }
 
-/* Return false if there is no memory for the entry. An earlier result of the same subtask is replaced. */
-static bool keep (pxi_core *core, pxi_peer *master, pxi_key key, const pxi_stayed *bytes)
+/* Return NULL if there is no memory for the entry. An earlier result with the same id is replaced. */
+static pxi_held *keep_as (pxi_core *core, uint64_t id, pxi_peer *master, pxi_key key,
+                          const pxi_stayed *bytes)
 {
-    uint64_t id = pxi_data_id (master ? &master->record : &core->self, key.subtask);
     pxi_held *held = pxi_map_pointer (&core->data->held, id);
     if (held)
         drop (core, held);
@@ -174,7 +180,7 @@ static bool keep (pxi_core *core, pxi_peer *master, pxi_key key, const pxi_staye
     if (!held) {
         if (owner)
             free_if_empty (core, owner);
-        return false;
+        return NULL;
     }
     bool spills =
         !bytes->is_file && !pxi_core_has_room (core, bytes->size_bytes) && bytes->fits_disk;
@@ -189,7 +195,13 @@ static bool keep (pxi_core *core, pxi_peer *master, pxi_key key, const pxi_staye
     if (spills)
         ACT (core, PXI_DO_SPILL, .blob = bytes->blob);
     pxi_read_trim (core);
-    return true;
+    return held;
+}
+
+static bool keep (pxi_core *core, pxi_peer *master, pxi_key key, const pxi_stayed *bytes)
+{
+    uint64_t id = pxi_data_id (master ? &master->record : &core->self, key.subtask);
+    return keep_as (core, id, master, key, bytes) != NULL;
 }
 
 bool pxi_hold_own (pxi_core *core, pxi_key key, const pxi_stayed *bytes)
@@ -227,4 +239,50 @@ void pxi_hold_result (pxi_core *core, const pxi_run *run, const pxi_event *finis
     returned->blob = finished->whole;
     returned->size_bytes = finished->whole ? (uint32_t)bytes->size_bytes : 0;
     returned->result = finished->whole ? PXI_RESULT_OK : PXI_RESULT_LOST;
+}
+
+/* ---- published files ------------------------------------------------------------------------ */
+
+bool pxi_core_may_publish (const pxi_core *core, const px_data *data)
+{
+    return core->data->n_published < PUBLISHED_MAX && pxi_data_is_published (data) &&
+           !pxi_map_get (&core->data->held, data->id, NULL);
+}
+
+static void unpublish_all (pxi_core *core, uint64_t publisher)
+{
+    pxi_owner *owner = core->data->n_published ? find_owner (core, NULL) : NULL;
+    if (!owner)
+        return;
+    PXI_LIST_EACH_OF_SAFE (pxi_held, held, in_owner, &owner->held) {
+        if (held->publisher == publisher)
+            held_free (core, held);
+    }
+    free_if_empty (core, owner);
+}
+
+/* Without memory for the entry, readers find the file lost. */
+void pxi_hold_publish (pxi_core *core, const pxi_event *event)
+{
+    const px_data *data = event->data;
+    PXI_ASSERT (event->token);
+    if (!data) {
+        unpublish_all (core, event->token);
+        return;
+    }
+    pxi_held *held = pxi_map_pointer (&core->data->held, data->id);
+    if (!event->blob) {
+        if (held && held->publisher == event->token)
+            drop (core, held);
+        return;
+    }
+    PXI_ASSERT (pxi_core_may_publish (core, data));
+    const pxi_stayed bytes = {data->size, data->sum, event->blob, .is_file = true};
+    held = keep_as (core, data->id, NULL, (pxi_key){0}, &bytes);
+    if (!held) {
+        pxi_core_forget (core, event->blob);
+        return;
+    }
+    held->publisher = event->token;
+    core->data->n_published++;
 }

@@ -8,6 +8,8 @@
  *
  * A subtask whose data is lost leaves its queue until that has been computed again, which comes first.
  *
+ * A subtask that is anchored at a peer goes to the front of that queue, and moves only if the peer cannot run it.
+ *
  * Invariants: no queue of a peer is empty; n_queued counts the subtasks in queues. */
 #include "core/adapt.h"
 #include "core/branch.h"
@@ -26,7 +28,8 @@
 
 enum {
     HOLDERS_MAX = 32, /* that are compared for one subtask; with more, none has much */
-    ASKED_EACH = 3,   /* questions and reservations for each subtask, as in core/place.c */
+    PAUSED_QUANTA = 2,
+    ASKED_EACH = 3, /* questions and reservations for each subtask, as in core/place.c */
 };
 #define GUESS_BYTES_PER_S UINT64_C (100000000) /* of a link that has not been measured */
 #define LOOK_NS (50 * PXI_MS)                  /* between two looks for peers that were of no use */
@@ -50,6 +53,12 @@ static uint64_t bytes_at (const pxi_core *core, const pxi_recipe *recipe, uint64
     for (uint32_t i = 0; i < recipe->n_named; i++)
         bytes += holder_of (core, &recipe->named[i]) == peer ? recipe->named[i].size : 0;
     return bytes;
+}
+
+/* Return the peer at which the subtask is anchored; 0 = none. */
+static uint64_t anchor_of (const pxi_recipe *recipe)
+{
+    return recipe->subtask->is_anchored ? pxi_recipe_anchor (recipe)->holder : 0;
 }
 
 /* Return the peer that has most of the bytes, and set near_bytes. 0 = too few bytes to matter. */
@@ -119,11 +128,14 @@ void pxi_near_queue (pxi_core *core, pxi_subtask *subtask)
     pxi_recipe *recipe = subtask->recipe;
     pxi_job *job = subtask->job;
     PXI_ASSERT (!pxi_list_holds (&recipe->in_queue));
-    pxi_queue *queue = must_stay (recipe) ? &job->data->here
-                                          : ensure_queue (core, job, find_nearest (core, recipe));
+    uint64_t anchor = anchor_of (recipe);
+    pxi_queue *queue =
+        must_stay (recipe)
+            ? &job->data->here
+            : ensure_queue (core, job, anchor ? anchor : find_nearest (core, recipe));
     subtask->state = SUBTASK_QUEUED;
     recipe->queue = queue;
-    if (subtask->is_redone || subtask->spec.key.attempt || is_nested (core, subtask))
+    if (anchor || subtask->is_redone || subtask->spec.key.attempt || is_nested (core, subtask))
         pxi_list_add_first (&queue->recipes, &recipe->in_queue);
     else
         pxi_list_add_last (&queue->recipes, &recipe->in_queue);
@@ -190,12 +202,26 @@ static uint64_t move_ns (const pxi_core *core, const pxi_recipe *recipe, const p
     return pxi_cost_move_ns (bytes, rate);
 }
 
-/* Return the time from which the newest subtask of a queue may run at another peer. */
+/* Return whether an anchored subtask can expect a slot at its peer. Only a peer that its owner has paused asks not to
+ * be probed for longer than a few quanta. */
+static bool will_take (const pxi_core *core, const pxi_peer *peer, const pxi_job *job)
+{
+    return peer && !peer->unresponsive && !peer->leaving && pxi_data_is_known_to (peer) &&
+           pxi_pick_is_able (core, peer, job) &&
+           peer->busy_until_ns <= core->now_ns + PAUSED_QUANTA * core->config.quantum_ns;
+}
+
+/* Return the time from which the newest subtask of a queue may run at another peer; UINT64_MAX = never. */
 static uint64_t moves_from_ns (pxi_core *core, const pxi_queue *queue, const pxi_recipe *last,
                                const pxi_peer *peer)
 {
     const pxi_job *job = last->job;
     const pxi_peer *holder = pxi_view_find (core, queue->peer);
+    if (anchor_of (last)) {
+        bool waits =
+            queue->peer == core->self.id ? !job->unfit_here : will_take (core, holder, job);
+        return waits ? UINT64_MAX : 0;
+    }
     bool helps = queue->peer == core->self.id
                      ? !job->unfit_here
                      : holder && !holder->unresponsive && !holder->leaving &&
@@ -226,7 +252,8 @@ static pxi_recipe *choose (pxi_core *core, pxi_job *job, const pxi_peer *peer)
         uint64_t from_ns = moves_from_ns (core, queue, last, peer);
         if (from_ns <= core->now_ns)
             chosen = last;
-        else if (!pxi_timer_is_set (&job->data->timer) || from_ns < job->data->timer.node.deadline)
+        else if (from_ns != UINT64_MAX && (!pxi_timer_is_set (&job->data->timer) ||
+                                           from_ns < job->data->timer.node.deadline))
             pxi_timer_set (core, &job->data->timer, pxi_core_seek, job, from_ns);
     }
     return chosen;

@@ -54,6 +54,15 @@ px_data pxi_recipe_data (const pxi_core *core, const pxi_recipe *recipe)
                      .holder = recipe->holder ? recipe->holder->record.id : core->self.id};
 }
 
+const px_data *pxi_recipe_anchor (const pxi_recipe *recipe)
+{
+    for (uint32_t i = 0; i < recipe->n_named; i++) {
+        if (!recipe->named[i].id)
+            return &recipe->named[i];
+    }
+    return NULL;
+}
+
 bool pxi_core_stays (const pxi_core *core, uint64_t id)
 {
     const pxi_subtask *subtask = pxi_map_pointer (&core->subtasks, id);
@@ -228,6 +237,7 @@ static void begin (pxi_core *core, pxi_recipe *recipe, pxi_subtask *subtask)
 {
     recipe->subtask = subtask;
     subtask->recipe = recipe;
+    subtask->is_anchored = pxi_recipe_anchor (recipe) != NULL;
     subtask->spec.wants |= recipe->n_named ? PXI_PEER_DATA : 0;
     pxi_near_queue (core, subtask);
 }

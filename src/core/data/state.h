@@ -34,6 +34,7 @@ typedef struct pxi_held {
     pxi_key key;
     pxi_stayed bytes;
     bool in_memory;
+    uint64_t publisher; /* 0 = it is the result of a subtask */
     pxi_list in_owner;
     struct pxi_owner *owner;
 } pxi_held;
@@ -58,6 +59,8 @@ bool pxi_recipe_has_result (pxi_core *core, pxi_recipe *recipe);
 void pxi_recipe_missing (pxi_recipe *recipe, uint32_t attempt);
 /* Return the name of the whole result as it is now. */
 px_data pxi_recipe_data (const pxi_core *core, const pxi_recipe *recipe);
+/* Return the px_data_anchor () that the subtask names; NULL = none. */
+const px_data *pxi_recipe_anchor (const pxi_recipe *recipe);
 /* Answer a holder's list of results. */
 void pxi_recipe_listed (pxi_core *core, pxi_peer *holder, const pxi_message *message);
 void pxi_recipe_free_all (pxi_core *core);
