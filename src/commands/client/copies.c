@@ -7,6 +7,7 @@
 #include "base/print.h"
 #include "cli/output.h"
 #include "commands/client/state.h"
+#include "commands/protocol/driven.h"
 #include "commands/protocol/outputs.h"
 
 /* ---- sending ---------------------------------------------------------------------------------- */
@@ -30,9 +31,14 @@ static bool open_common (struct run *in, px_peer *peer, char why[PX_WHY_SIZE])
 }
 
 /* With --spool, a packet begins with names, each with a NUL byte. An empty one is the last. */
-static void list_spooled (const char *spool, const inputs *packet, text *to)
+static void list_spooled (const char *spool, const inputs *packet, bool is_driven, text *to)
 {
+    driven_task head;
     const char *at = packet->block + COMMAND_PACKET_HEAD, *end = packet->block + packet->block_size;
+    if (is_driven) {
+        at = driven_read (packet->block, packet->block_size, &head);
+        at += head.n_values * sizeof (px_data);
+    }
     for (; at < end && *at && memchr (at, 0, (size_t)(end - at)) && !strchr (at, '/');
          at += strlen (at) + 1) {
         text_put (to, spool);
@@ -56,7 +62,7 @@ bool copies_attach (struct run *in, struct command *sent, fleet_command *to)
         return output_complain ("files", why);
     to->common = is_detached ? NULL : snapshot_records (in->copies.common);
     if (*in->settings.spool_path && !sent->extra.size)
-        list_spooled (in->settings.spool_path, to->inputs, &sent->extra);
+        list_spooled (in->settings.spool_path, to->inputs, plan->head.is_driven, &sent->extra);
     if (is_server && !sent->extra.size)
         return true;
     exports *own = is_server ? NULL : exports_for_command (job, &to->names);

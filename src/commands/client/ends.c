@@ -201,7 +201,9 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
     const command_result *result = ended->result;
     report_end (in->report, name_of_host (in, command, result), result ? result->run_ns : 0,
                 death->exit_code || death->signal);
-    if (in->log && !(command->was_attached && in->settings.appends))
+    /* A driver learns from the exit code that the whole run has failed. */
+    bool is_logged = result || !in->settings.fleet.head.is_driven;
+    if (in->log && is_logged && !(command->was_attached && in->settings.appends))
         write_log (in, command, death, result);
     if (in->kept && result)
         kept_settle (in->kept, command, death->exit_code || death->signal);

@@ -166,7 +166,8 @@ static bool open_submitter (fleet *of, const fleet_plan *plan, const char *modul
     /* A host gives back a command for which it has no room. As the result of a repeat, that would end the first run. */
     const command_plan *head = &plan->head;
     options.speculation = !fleet_is_alone (plan) && head->cpus < 2 && !head->memory &&
-                          !head->limits.memory && !head->limits.load && !head->limits.load_percent;
+                          !head->needs_gpu && !head->limits.memory && !head->limits.load &&
+                          !head->limits.load_percent;
     /* A released peer cannot hand in its result as a question, so it could overtake a run in place. */
     if (may_copy (plan) && *plan->place->home && (!plan->not_here || has_stand_ins (plan)))
         options.speculation = 0;
@@ -355,6 +356,9 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
     text *piece = &of->waiting;
     lane *to = &of->lanes[begun->lane];
     command_server server = (command_server)of->plan.head.server;
+    driven_task head = begun->driven;
+    if (head.worker.lane != begun->lane) /* it runs again, in other processes */
+        head.worker = (driven_worker){0};
     if (of->n_waiting && of->waiting_for != to)
         send_waiting (of);
     of->waiting_for = to;
@@ -379,6 +383,8 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
     if (server && !piece->failed) {
         request.block_size = piece->size - at;
         memcpy (piece->bytes + at - sizeof request, &request, sizeof request);
+        if (head.flags)
+            memcpy (piece->bytes + at + COMMAND_PACKET_HEAD, &head, sizeof head);
     }
     if (files && files->size)
         text_add (piece, files->bytes, files->size);
@@ -612,10 +618,15 @@ int fleet_lane (fleet *of, const char *need)
     if (i == of->n_lanes && (i == LANES_MAX || open_lane (of, own, why) != PX_OK))
         return 0;
     of->local_lane = need ? of->local_lane : i;
+    return fleet_has_lane (of, i) ? i : 0;
+}
+
+bool fleet_has_lane (fleet *of, int index)
+{
     pthread_mutex_lock (&of->lock);
-    bool is_over = of->lanes[i].is_over;
+    bool is_open = index < of->n_lanes && !of->lanes[index].is_over;
     pthread_mutex_unlock (&of->lock);
-    return is_over ? 0 : i;
+    return is_open;
 }
 
 bool fleet_is_local_lane (const fleet *of, int index)

@@ -15,6 +15,7 @@
 
 #include "commands/files/desk.h"
 #include "commands/protocol/control.h"
+#include "commands/protocol/driven.h"
 #include "commands/protocol/place.h"
 #include "commands/protocol/protocol.h"
 #include "commands/protocol/shell.h"
@@ -50,6 +51,7 @@ typedef struct fleet_command {
     text *notes;                /* commands/protocol/protocol.h; NULL = none */
     int lane;                   /* 0 = any host */
     exports_names names;
+    driven_task driven; /* the head of its packet; zero unless the plan is driven */
 } fleet_command;
 
 /* The result of a command. */
@@ -94,6 +96,8 @@ bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char
 bool fleet_lacks_key (fleet *of);
 /* Return the lane for hosts that also fit this need; NULL = for the slots of this host. 0 = no host fits. */
 int fleet_lane (fleet *of, const char *need);
+/* Return true if this lane exists and can run commands. */
+bool fleet_has_lane (fleet *of, int lane);
 /* Return true for the lane of the slots of this host. */
 bool fleet_is_local_lane (const fleet *of, int lane);
 /* Pass what tasks have printed to the plan's `output`, on this thread. */

@@ -80,7 +80,12 @@ void loop_send (struct run *in, struct command *sent)
     const template_values values = run_values (in, &sent->item, 1);
     if (!sharing_name (&in->sharing, in->template, &values, &names, &command.names))
         exit (run_complain ("inputs", strerror (ENOMEM)));
-    if (!sent->lane && sharing_stays_local (&in->sharing))
+    if (in->settings.fleet.head.is_driven)
+        driven_read (command.inputs->block, command.inputs->block_size, &command.driven);
+    const driven_worker *worker = &command.driven.worker;
+    if (worker->peer && !sent->lane && fleet_has_lane (in->fleet, worker->lane))
+        sent->lane = worker->lane;
+    else if (!sent->lane && sharing_stays_local (&in->sharing))
         sent->was_sent_home = (sent->lane = fleet_lane (in->fleet, NULL)) != 0;
     /* If no host fits the lane, the end before is committed after all. */
     if (sent->has_started &&
@@ -200,10 +205,12 @@ static void look_for_hosts (struct run *in)
     uint32_t slots = fleet_slots (in->fleet);
     bool may_wait = !settings->halt && !settings->delay;
     bool are_alone = !may_wait || settings->fleet.head.once || settings->load || settings->memory;
-    fleet_batch (in->fleet, are_alone ? 1 : window_batch (&in->window));
-    control_allow (in->control,
-                   may_wait ? window_size (&in->window, slots, RUNNING_MAX) + count_waiting (in)
-                            : slots);
+    bool is_driven = settings->fleet.head.is_driven; /* with batches and a window of its own */
+    fleet_batch (in->fleet, are_alone || is_driven ? 1 : window_batch (&in->window));
+    control_allow (in->control, !may_wait   ? slots
+                                : is_driven ? RUNNING_MAX
+                                            : window_size (&in->window, slots, RUNNING_MAX) +
+                                                  count_waiting (in));
     driver_look (in, slots);
     in->look_ns = px_deadline_ns (LOOK_NS);
 }

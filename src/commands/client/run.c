@@ -371,6 +371,7 @@ static bool prepare (struct run *in)
     plan->head.server = settings->from.packets ? COMMAND_PACKETS
                         : settings->from.lines ? COMMAND_LINES
                                                : COMMAND_ENDS;
+    plan->head.is_driven = settings->control && settings->from.packets;
     if (!in->kept)
         plan->join = settings->join.n ? settings->join.items : NULL;
     if (in->results && !results_begin (in->results))
@@ -398,7 +399,10 @@ static int run_all (struct run *in)
     if (!in->limits.halt.is_percent &&
         !queue_read_ahead (in->queue, shows && !settings->pipe, fleet_wake, in->fleet))
         return run_complain ("inputs", strerror (errno));
+    if (!driver_open (in))
+        return run_complain ("--control", strerror (errno));
     loop_run (in);
+    driver_close (in);
     if (in->log && !joblog_end (in->log))
         run_fail (in, settings->joblog);
     report_hide (in->report);

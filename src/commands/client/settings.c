@@ -72,6 +72,8 @@ static const option_entry ENTRIES[] = {
              "reserve N slots for each command, or all slots of a host that has fewer")},
     {TEXT ("memory", AT (reserved), "SIZE",
            "reserve this much memory for each command, such as 4G")},
+    {FLAG ("gpu", AT (fleet.head.needs_gpu),
+           "reserve one of the host's GPUs for each command, and name it in CUDA_VISIBLE_DEVICES")},
     {FLAG ("not-here", AT (fleet.not_here), "run commands only on remote hosts")},
     {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
     KEY_ENTRY (AT (fleet.key)),
@@ -104,8 +106,7 @@ static const option_entry ENTRIES[] = {
            "with --packets: each message starts with the names of the files in DIR that its task "
            "needs")},
     {NUMBER ("control", AT (control), "FD", 3, INT_MAX,
-             "with --persistent: report the number of slots on this socket, and read requests to "
-             "kill tasks")},
+             "with --persistent: the socket through which the Python executor drives this run")},
     {TEXT ("shared", AT (shared), "DIR",
            "DIR is a shared file system that contains the current directory: run commands in "
            "place, and copy no files")},
@@ -288,7 +289,7 @@ static bool read_host (struct settings *settings)
 static bool read_reserved (struct settings *settings)
 {
     fleet_plan *plan = &settings->fleet;
-    if ((settings->reserved || plan->head.cpus) && settings->from.lines)
+    if (!settings->control && (settings->reserved || plan->head.cpus) && settings->from.lines)
         return output_complain ("--server", "does not go with --cpus or --memory: use -j");
     if (!settings->reserved)
         return true;

@@ -4,7 +4,9 @@
 #ifndef PXI_COMMANDS_CLIENT_STATE_H
 #define PXI_COMMANDS_CLIENT_STATE_H
 
+#include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 
 #include "commands/input/columns.h"
 #include "commands/client/copies.h"
@@ -15,7 +17,7 @@
 #include "commands/client/sharing.h"
 #include "commands/client/verdicts.h"
 
-enum { EXIT_OTHER = 255, RUNNING_MAX = 4096, LOST_MAX = 3 };
+enum { EXIT_OTHER = 255, RUNNING_MAX = 4096, LOST_MAX = 3, DRIVER_THREADS = 4 };
 
 /* Lines that a command has printed so far, with --line-buffer. */
 typedef struct live {
@@ -80,6 +82,11 @@ struct run {
     uint64_t loop_ns;         /* when the loop began */
     struct {
         char told[48]; /* the last line to --control */
+        pthread_t threads[DRIVER_THREADS];
+        uint32_t n_threads;
+        pthread_mutex_t reading; /* of a line */
+        atomic_uint killed;      /* number of the command that is to be killed next; 0 = none */
+        atomic_bool is_over;
     } driver;
     uint64_t live_ns; /* when to print lines of --line-buffer again */
     uint64_t look_ns; /* when to count hosts again */
@@ -149,10 +156,16 @@ bool helpers_report (struct run *in, int exit_code);
 void live_hear (void *context, const px_output *printed);
 /* Print the lines whose turn it is. */
 void live_print (struct run *in);
-/* driver.c: exchange lines with the socket of --control, if there is one. */
-void driver_look (struct run *in, uint32_t slots);
 /* Take what was printed already out of the last end of a command. Return true if that is anything. */
 bool live_trim (const struct command *command, fleet_end *ended);
+
+/* ---- driver.c --------------------------------------------------------------------------------- */
+
+/* Serve the socket of --control, if there is one. The fleet is open. False: errno says why. */
+bool driver_open (struct run *in);
+void driver_close (struct run *in);
+/* Report the number of slots, and pass on a request to kill. */
+void driver_look (struct run *in, uint32_t slots);
 
 /* ---- detach.c --------------------------------------------------------------------------------- */
 

@@ -72,6 +72,8 @@ typedef struct command_plan {
     bool has_fallback; /* a command that aborts can run on the submitter */
     bool may_copy;  /* a host without a virtual root works in copy mode (commands/worker/copy.h) */
     bool must_copy; /* --copy: every remote host does */
+    bool is_driven; /* packets have the heads of commands/protocol/driven.h */
+    bool needs_gpu; /* --gpu */
     char own_peer[PX_NAME_SIZE_MAX + 1]; /* with the slots of peer-run; "" = none */
 } command_plan;
 

@@ -53,14 +53,20 @@ static bool enter_workdir (launch *plan)
            syscall (SYS_getcwd, plan->pwd + strlen ("PWD="), PATH_MAX) > 0;
 }
 
-static bool take_streams (const int streams[3])
+static bool take_streams (const int streams[3], int store)
 {
     int input = streams[0] < 0 ? open ("/dev/null", O_RDONLY) : streams[0];
     if (setpgid (0, 0) != 0 || input < 0 || dup2 (input, STDIN_FILENO) < 0 ||
         dup2 (streams[1], STDOUT_FILENO) < 0 || dup2 (streams[2], STDERR_FILENO) < 0)
         return false;
-    if (close_range (STDERR_FILENO + 1, ~0U, 0) != 0 && streams[0] < 0 && input > STDERR_FILENO)
-        close (input); /* all others of ours close with the start */
+    if (streams[0] < 0 && input > STDERR_FILENO)
+        close (input);
+    if (!driven_pass_store (store))
+        return false;
+    if (store)
+        close (STDERR_FILENO + 1);
+    /* If this fails, all others of ours close with the start. */
+    close_range (store ? DRIVEN_STORE_FD + 1 : STDERR_FILENO + 1, ~0U, 0);
     return true;
 }
 
@@ -145,7 +151,7 @@ static int become (launch *plan)
 
 __attribute__ ((noinline)) static _Noreturn void become_in_place (launch *plan)
 {
-    plan->error = take_streams (plan->streams) ? become (plan) : errno;
+    plan->error = take_streams (plan->streams, plan->of->store) ? become (plan) : errno;
     _exit (EXIT_NOT_STARTED);
 }
 
@@ -168,7 +174,8 @@ static int start (pxi_child *child, launch *plan)
 {
     int error = 0;
     vroot *root = plan->of->root;
-    pid_t pid = root ? vroot_fork (root, plan->streams, &error) : start_in_place (plan);
+    pid_t pid =
+        root ? vroot_fork (root, plan->streams, plan->of->store, &error) : start_in_place (plan);
     if (pid == 0)
         vroot_exit (become (plan));
     error = !root ? plan->error : pid < 0 ? LAUNCH_NO_ROOT : error;

@@ -7,6 +7,7 @@
 #include <peerexec/peerexec.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "commands/protocol/detached.h"
 #include "commands/worker/work.h"
 
@@ -66,6 +67,8 @@ static void count_failure (px_task *task, const px_outcome *outcome)
 
 /* ---- with peer-run ---------------------------------------------------------------------------- */
 
+enum { PLACING_MAX = 64 /* values of a request that decide where it runs */ };
+
 typedef struct failure_piece {
     command_result result;
     char why[4096];
@@ -94,6 +97,19 @@ static px_err tell_end (void *context, uint64_t index, const px_outcome *outcome
     return px_task_tell (context, &piece, command_result_size (&piece.result));
 }
 
+/* The library places the subtask by its values, or by its anchor. */
+static px_err add_driven (px_branch to, const void *piece, size_t size)
+{
+    driven_task head;
+    px_data named[PLACING_MAX + 1];
+    const char *values = work_read_driven (piece, size, &head);
+    size_t n = head.worker.peer ? 0 : pxi_min (head.n_values, PLACING_MAX);
+    memcpy (named, values, n * sizeof *named);
+    if (head.flags & DRIVEN_IS_ANCHORED)
+        named[n++] = px_data_anchor (head.worker.peer);
+    return px_branch_add_data (to, run, piece, size, named, n);
+}
+
 /* Run each command that the root hears of, and tell how it ended. */
 static px_err lead (px_task *task, const void *input, size_t input_size)
 {
@@ -109,6 +125,8 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
             announce_kill (task, &n_kills, head.killed);
         else if (head.is_order)
             announce (task, &n_orders, &head.order);
+        else if (input_size >= sizeof (command_plan) && ((const command_plan *)input)->is_driven)
+            err = add_driven (commands, piece, size);
         else
             err = px_branch_add (commands, run, piece, size);
     }

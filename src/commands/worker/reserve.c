@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <poll.h>
 #include <unistd.h>
 
@@ -14,14 +15,17 @@
 #include "base/cgroup.h"
 #include "base/descriptor.h"
 #include "base/number.h"
+#include "base/print.h"
 #include "base/prng.h"
 #include "commands/worker/setup.h"
 
 #pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
 
-enum { REGION_BITS = 32, LOOK_MS = 10 };
+#define GPU_VARIABLE "CUDA_VISIBLE_DEVICES"
+
+enum { REGION_BITS = 32, LOOK_MS = 10, GPUS_MAX = 64, GPU_NAME_SIZE = 96 };
 enum { NONE_FREE = -1, NO_LOCKS = -2 };
-typedef enum resource { RESOURCE_NUMBERS, RESOURCE_SLOTS, RESOURCE_MEMORY } resource;
+typedef enum resource { RESOURCE_NUMBERS, RESOURCE_SLOTS, RESOURCE_MEMORY, RESOURCE_GPU } resource;
 
 /* Lock the first range of `size` that is free among `capacity`, and return where it begins. */
 static int64_t lock_first (int fd, uint64_t owner, resource kind, uint64_t size, uint64_t capacity)
@@ -63,6 +67,50 @@ static uint64_t memory_mib (void)
     return pxi_min (bytes, pxi_cgroup_memory (&pxi_cgroup_own)) >> 20;
 }
 
+/* List the GPUs as CUDA names them: those of the peer's own CUDA_VISIBLE_DEVICES, or else all. */
+static uint32_t list_gpus (const work *of, char names[GPUS_MAX][GPU_NAME_SIZE])
+{
+    glob_t devices;
+    uint32_t n = 0;
+    const char *at =
+        variables_get (of->setup->environment.all, GPU_VARIABLE, strlen (GPU_VARIABLE));
+    for (size_t size; at && n < GPUS_MAX && *at != '-' && (size = strcspn (at, ","));
+         at += size + !!at[size])
+        pxi_format (names[n++], GPU_NAME_SIZE, "%.*s", (int)size, at);
+    if (at || glob ("/dev/nvidia[0-9]*", GLOB_NOSORT, NULL, &devices) != 0)
+        return n;
+    for (; n < devices.gl_pathc && n < GPUS_MAX; n++)
+        pxi_format (names[n], GPU_NAME_SIZE, "%u", n);
+    globfree (&devices);
+    return n;
+}
+
+uint32_t reserve_count_gpus (const work *of)
+{
+    char names[GPUS_MAX][GPU_NAME_SIZE];
+    return list_gpus (of, names);
+}
+
+/* A persistent worker keeps its GPU, so the GPU's number is its slot. Without locks, the slot chooses the GPU. */
+static bool lock_gpu (int fd, work *of)
+{
+    char names[GPUS_MAX][GPU_NAME_SIZE];
+    uint32_t n = list_gpus (of, names), wanted = work_wanted_slot (of);
+    for (uint32_t i = 0; i < n; i++) {
+        uint64_t owner = of->setup->host.network;
+        for (const char *at = names[i]; *at; at++)
+            owner = pxi_mix64 (owner ^ (unsigned char)*at);
+        int64_t found =
+            wanted && wanted != i + 1 ? NONE_FREE : lock_first (fd, owner, RESOURCE_GPU, 1, 1);
+        if (found == NONE_FREE || (found == NO_LOCKS && of->result.slot != i + 1))
+            continue;
+        pxi_format (of->gpu, sizeof of->gpu, GPU_VARIABLE "=%s", names[i]);
+        of->result.slot = of->plan->server ? i + 1 : of->result.slot;
+        return true;
+    }
+    return false;
+}
+
 /* Keep a slot until the branch is closed. */
 static px_err hold (px_task *task, const void *input, size_t input_size)
 {
@@ -85,10 +133,10 @@ static void hold_slots (reservation *in, px_task *task, uint64_t n)
 
 /* A command that wants more slots than there are takes all. The need of the job keeps it from hosts with too little
  * memory. */
-bool reserve_needs (reservation *in, const work *of)
+bool reserve_needs (reservation *in, work *of)
 {
     const command_plan *plan = of->plan;
-    if (plan->cpus < 2 && !plan->memory)
+    if (plan->cpus < 2 && !plan->memory && !plan->needs_gpu)
         return true;
     uint64_t host = of->setup->host.network;
     uint64_t n_slots = px_task_peer_slots ? px_task_peer_slots (of->task) : pxi_processors ();
@@ -100,7 +148,8 @@ bool reserve_needs (reservation *in, const work *of)
         return false;
     int fd = open ("/dev/null", O_RDWR | O_CLOEXEC);
     bool is_free = (!n || lock_first (fd, host, RESOURCE_SLOTS, n, n_slots) != NONE_FREE) &&
-                   (!mib || lock_first (fd, host, RESOURCE_MEMORY, mib, all_mib) != NONE_FREE);
+                   (!mib || lock_first (fd, host, RESOURCE_MEMORY, mib, all_mib) != NONE_FREE) &&
+                   (!plan->needs_gpu || lock_gpu (fd, of));
     in->needs_fd = fd;
     if (is_free)
         hold_slots (in, of->task, n ? n - 1 : 0);

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/protocol/outputs.h"
 #include "commands/worker/attempt.h"
@@ -26,6 +27,9 @@
 #include "commands/worker/limits.h"
 #include "commands/worker/reserve.h"
 #include "commands/worker/setup.h"
+#include "commands/worker/store.h"
+
+#pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
 
 enum {
     LOOK_MS = 25,       /* between two looks at whether the command is to end */
@@ -47,6 +51,7 @@ PX_MODULE ("command", "1")
 
 /* All commands of a job run under one process of their host. */
 static atomic_bool slots_used[RUN_SLOTS_MAX];
+static atomic_uint slots_wanted[RUN_SLOTS_MAX]; /* tasks that wait for each */
 
 /* Raise the soft limit of open files, if `n` commands at once need more here. */
 static void make_room (uint32_t n)
@@ -58,14 +63,54 @@ static void make_room (uint32_t n)
     setrlimit (RLIMIT_NOFILE, &limit);
 }
 
-/* Return the lowest number that no command of this process has, from 1 on. */
-static uint32_t take_slot (void)
+/* Wait for the slot of one persistent worker, without keeping the peer from other work. 0 = the task is cancelled. */
+static uint32_t take_wanted (px_task *task, uint32_t slot)
 {
-    uint32_t slot = 0;
-    while (slot < RUN_SLOTS_MAX - 1 && atomic_exchange (&slots_used[slot], true))
-        slot++;
+    px_err err = PX_OK;
+    slots_wanted[slot - 1]++;
+    for (uint64_t pause_ns = LOOK_SOON_NS;
+         err == PX_OK && atomic_exchange (&slots_used[slot - 1], true);
+         pause_ns = pxi_min (2 * pause_ns, LOOK_RESERVED_NS))
+        err = px_task_sleep (task, pause_ns);
+    slots_wanted[slot - 1]--;
+    return err == PX_OK ? slot : 0;
+}
+
+/* Return the lowest number that no command of this process has or waits for, from 1 on. A further number would start a
+ * further persistent worker, so a task lets the one that waits go first. 0 = the task is cancelled. */
+static uint32_t take_any (px_task *task)
+{
+    uint32_t slot = 0, n_slots = px_task_peer_slots ? px_task_peer_slots (task) : 1;
+    /* A suspended task cannot be resumed while its worker runs another one, so such workers come last. */
+    for (uint32_t i = 0; i < pxi_min (n_slots, RUN_SLOTS_MAX); i++) {
+        if (!slots_wanted[i] && !server_has_suspended (i + 1) &&
+            !atomic_exchange (&slots_used[i], true)) {
+            make_room (i + 1);
+            return i + 1;
+        }
+    }
+    for (bool is_awaited = false; slot < RUN_SLOTS_MAX - 1;) {
+        if (slot >= n_slots && is_awaited) {
+            if (px_task_sleep (task, LOOK_SOON_NS) != PX_OK)
+                return 0;
+            slot = is_awaited = 0;
+        } else if (slots_wanted[slot]) {
+            is_awaited |= !slots_used[slot++];
+        } else if (atomic_exchange (&slots_used[slot], true)) {
+            slot++;
+        } else {
+            break;
+        }
+    }
     make_room (slot + 1);
     return slot + 1;
+}
+
+/* With --gpu, the reserved GPU chooses the persistent worker. */
+static uint32_t take_slot (const work *of)
+{
+    uint32_t slot = work_wanted_slot (of);
+    return slot && !of->plan->needs_gpu ? take_wanted (of->task, slot) : take_any (of->task);
 }
 
 /* ---- the program ------------------------------------------------------------------------------ */
@@ -393,7 +438,7 @@ static bool wait_for_turn (const work *of, char *why)
 
 /* Wait until this host has room for the command, which then counts as running. Another host may have room sooner, so
  * the wait is short. */
-static bool wait_for_room (const work *of, reservation *reserved, char *why)
+static bool wait_for_room (work *of, reservation *reserved, char *why)
 {
     setup *in = of->setup;
     for (uint64_t until_ns = pxi_clock_ns () + RESERVED_NS; !is_unwanted (of);) {
@@ -401,12 +446,15 @@ static bool wait_for_room (const work *of, reservation *reserved, char *why)
         if ((!most || n <= most) && reserve_needs (reserved, of))
             return true;
         if (--in->n_running == 0)
-            strcpy (why, "commands of other jobs have what --cpus or --memory asks for");
+            strcpy (why, "commands of other jobs have what --cpus, --memory or --gpu asks for");
         else
             *why = '\0';
         if (pxi_clock_ns () >= until_ns)
             return false;
-        nanosleep (&(struct timespec){.tv_nsec = LOOK_RESERVED_NS}, NULL);
+        if (of->plan->needs_gpu) /* other jobs can use the slot meanwhile */
+            px_task_sleep (of->task, LOOK_RESERVED_NS);
+        else
+            nanosleep (&(struct timespec){.tv_nsec = LOOK_RESERVED_NS}, NULL);
     }
     return false;
 }
@@ -417,6 +465,9 @@ static px_err run_in_turn (work *of, reservation *reserved)
     char why[PX_WHY_SIZE];
     if (!setup_allows (of, why))
         return refuse (of, why);
+    if (of->plan->needs_gpu && !reserve_count_gpus (of))
+        return refuse (of, COMMAND_LACKS
+                       "a GPU: there is no /dev/nvidia0, or CUDA_VISIBLE_DEVICES is empty");
     if (of->is_copied && !of->request->files_size && !of->plan->is_detached)
         return ask_for_copies (of, why);
     reply_kind claimed = *of->place.folder ? attempt_claim (of) : REPLY_GO;
@@ -426,12 +477,13 @@ static px_err run_in_turn (work *of, reservation *reserved)
         return return_unstarted (of, "");
     uint32_t number = of->plan->server ? 0 : reserve_number (reserved, of);
     of->result.slot = number ? number : of->result.slot;
-    if (!setup_list_environment (of))
-        return PX_ENOMEM;
+    of->store = store_open (of);
     if (!wait_for_room (of, reserved, why))
         return return_unstarted (of, why);
     bool starts = wait_for_turn (of, why);
-    px_err err = starts ? run_command (of) : return_unstarted (of, why);
+    px_err err = !starts                       ? return_unstarted (of, why)
+                 : setup_list_environment (of) ? run_command (of)
+                                               : PX_ENOMEM;
     if (starts)
         limits_end_turn ();
     of->setup->n_running--;
@@ -442,17 +494,18 @@ px_err run (px_task *task, const void *input, size_t input_size)
 {
     work of;
     reservation reserved = {.fd = -1, .needs_fd = -1};
-    uint32_t slot = take_slot ();
-    px_err err = PX_OK;
-    if (work_open (&of, task, input, input_size)) {
+    uint32_t slot = 0;
+    px_err err = PX_ECANCELLED;
+    if (!work_open (&of, task, input, input_size)) {
+        err = px_task_fail (task, "want a command_plan with a place, and a request");
+    } else if ((slot = take_slot (&of))) {
         of.result = (command_result){.serial = of.request->serial, .slot = slot};
         snprintf (of.result.peer, sizeof of.result.peer, "%s", px_task_peer_name (task));
         err = setup_take (&of) ? run_in_turn (&of, &reserved) : PX_ENOMEM;
-    } else {
-        err = px_task_fail (task, "want a command_plan with a place, and a request");
     }
     reserve_end (&reserved);
-    atomic_store (&slots_used[slot - 1], false);
+    if (slot)
+        atomic_store (&slots_used[slot - 1], false);
     attempt_end (&of);
     work_close (&of);
     return err;

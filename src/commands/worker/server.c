@@ -20,6 +20,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,6 +37,7 @@
 #include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
 #include "commands/worker/launch.h"
+#include "commands/worker/store.h"
 #include "wire/text.h"
 
 enum {
@@ -69,6 +71,7 @@ typedef struct place {
     off_t n_told; /* bytes of it that belong to earlier tasks */
     char *answer; /* as far as it has come */
     size_t size, room;
+    atomic_bool has_suspended; /* its program keeps tasks that will be resumed */
 } place;
 
 /* By slot. All commands of a job run under one process of their host. */
@@ -85,10 +88,18 @@ typedef enum end_kind {
     END_CANCELLED,
 } end_kind;
 
+/* What the answers of a driven piece have left on this host. */
+typedef struct remains {
+    text values;       /* an array of px_data */
+    bool is_suspended; /* the program keeps a task */
+    bool is_dropped;   /* the answer of such a task had no room in the result */
+} remains;
+
 typedef struct exchange {
     work *work;
     px_task *task;
     place *place;
+    remains *left;
     const command_request *request;
     const char *message;
     size_t size, sent;
@@ -97,6 +108,7 @@ typedef struct exchange {
     bool is_begun; /* the program has read some of the message, or will print nothing */
     bool is_deaf;  /* it has closed its standard input */
     uint64_t start_ns;
+    uint64_t timeout_ns; /* as in driven_task */
     uint64_t n_streamed; /* bytes of standard error, with --line-buffer */
 } exchange;
 
@@ -180,6 +192,7 @@ static void end (const exchange *of, bool by_itself, pxi_child_death *death)
 {
     program *ended = of->place->program;
     of->place->program = NULL;
+    of->place->has_suspended = false;
     close_both (ended->pipes);
     pxi_descriptor_close (ended->order);
     bool has_ended = by_itself && ends_soon (of->work, ended);
@@ -337,7 +350,9 @@ static bool wait_for_more (exchange *of, bool *has_died, end_kind *how)
                               {.fd = with->child.fd, .events = POLLIN},
                               {.fd = sends ? with->pipes[INPUT] : -1, .events = POLLOUT}};
     uint64_t now_ns = pxi_clock_ns (),
-             until_ns = work_deadline_ns (of->work, of->request, of->start_ns),
+             until_ns = of->timeout_ns && with->n_answers
+                            ? of->start_ns + of->timeout_ns
+                            : work_deadline_ns (of->work, of->request, of->start_ns),
              left_ms = until_ns > now_ns ? (until_ns - now_ns) / 1000000 + 1 : 0;
     int n = attempt_poll (of->work, polled, 3, left_ms < LOOK_MS ? (int)left_ms : LOOK_MS);
     *has_died = n > 0 && polled[1].revents && pxi_child_has_died (&with->child);
@@ -511,16 +526,61 @@ static bool open_place (place *of)
     return true;
 }
 
+/* Fill in the head of a driven answer, and publish its value. */
+static void complete_answer (const exchange *of, const command_result *result)
+{
+    driven_answer head;
+    char *at = of->place->answer + COMMAND_PACKET_HEAD;
+    if (of->place->size < COMMAND_PACKET_HEAD + sizeof head)
+        return;
+    memcpy (&head, at, sizeof head);
+    head.worker = (driven_worker){px_task_peer_id (of->task),
+                                  (uint16_t)result->slot,
+                                  (uint8_t)(result->serial >> COMMAND_LANE_SHIFT),
+                                  {0}};
+    if (head.value.id) {
+        store_publish (of->work, &head.value);
+        text_add (&of->left->values, (const char *)&head.value, sizeof head.value);
+    }
+    of->place->has_suspended = head.n_suspended != 0;
+    of->left->is_suspended |= head.is_suspended != 0;
+    of->left->is_dropped |= head.is_suspended && result->err != PX_OK;
+    memcpy (at, &head, sizeof head);
+}
+
+/* Fetch or drop the values of a driven message. Return true if that has answered it. */
+static bool take_values (exchange *of, command_result *result, text *to)
+{
+    static const char empty[COMMAND_PACKET_HEAD];
+    driven_task head;
+    const char *values = driven_read (of->message, of->size, &head);
+    if (!(head.flags & DRIVEN_DROPS)) {
+        of->timeout_ns = head.timeout_ns;
+        store_fetch (of->work, values, head.n_values);
+        return false;
+    }
+    store_drop (of->work, values, head.n_values);
+    result->start_ns = pxi_clock_unix_ns ();
+    result->output_size = sizeof empty;
+    text_add (to, (const char *)result, sizeof *result);
+    text_add (to, empty, sizeof empty);
+    return true;
+}
+
 /* Have the program answer one message, and add the result. */
 static void answer (exchange *of, command_result *result, text *to)
 {
     place *in = of->place;
+    if (of->work->plan->is_driven && take_values (of, result, to))
+        return;
     of->start_ns = pxi_clock_ns ();
     result->start_ns = pxi_clock_unix_ns ();
     end_kind how = exchange_message (of, result);
     result->run_ns = pxi_clock_ns () - of->start_ns;
     size_t size = how == END_ANSWERED ? in->size : 0;
     result->err = how == END_TOO_LARGE ? PX_ETOOBIG : check_size (of->task, to, size);
+    if (how == END_ANSWERED && of->work->plan->is_driven)
+        complete_answer (of, result);
     if (how == END_TOO_LARGE)
         say (in, "the answer is too large: %zu bytes have come\n", in->size);
     add_result (to, in, result, result->err == PX_OK ? size : 0);
@@ -578,7 +638,7 @@ static px_err add_log (work *from, text *results, size_t last)
     return err;
 }
 
-static px_err finish (work *from, place *in, text *results, size_t last)
+static px_err finish (work *from, place *in, text *results, size_t last, const remains *left)
 {
     reply_kind reply = REPLY_DONE;
     record_reader written = {0};
@@ -591,10 +651,13 @@ static px_err finish (work *from, place *in, text *results, size_t last)
                             px_err_text (err));
     if (err == PX_OK)
         err = attempt_finish (from, results->bytes, results->size, &reply, &written);
-    if (has_log && reply == REPLY_GO && !vroot_is_aborted (in->root))
-        vroot_rebase (in->root, written);
-    else if (has_log)
+    bool counts = reply == REPLY_GO && !vroot_is_aborted (in->root);
+    if (!counts && !left->values.failed)
+        store_drop (from, left->values.bytes, left->values.size / sizeof (px_data));
+    if (left->is_dropped || (!counts && (has_log || left->is_suspended)))
         discard (from, in);
+    else if (has_log)
+        vroot_rebase (in->root, written);
     return err;
 }
 
@@ -621,6 +684,7 @@ static px_err answer_all (work *from, place *in)
     const char *at = (const char *)from->request, *end = at + from->size;
     command_request request;
     text results = {0};
+    remains left = {0};
     size_t last = 0;
     bool is_unfit = false, lacks_root = false; /* this host, so further tasks go back */
     while (!lacks_root && !from->is_lost && at < end && read_request (&at, end, &request)) {
@@ -628,6 +692,7 @@ static px_err answer_all (work *from, place *in)
         exchange of = {.work = from,
                        .task = from->task,
                        .place = in,
+                       .left = &left,
                        .request = &request,
                        .message = at,
                        .size = request.block_size,
@@ -651,10 +716,11 @@ static px_err answer_all (work *from, place *in)
     bool is_at_fault = lacks_root || (*vroot_fault (in->root) && !from->plan->once);
     px_err err = is_at_fault     ? work_refuse_root (from)
                  : from->is_lost ? PX_OK
-                                 : finish (from, in, &results, last);
+                                 : finish (from, in, &results, last, &left);
     if (is_at_fault)
         discard (from, in);
     free (results.bytes);
+    free (left.values.bytes);
     return err;
 }
 
@@ -675,6 +741,11 @@ static px_err answer_copied (work *from, place *in)
     if (err != PX_OK)
         discard (from, in);
     return err == PX_OK ? answer_all (from, in) : err;
+}
+
+bool server_has_suspended (uint32_t slot)
+{
+    return places[slot - 1].has_suspended;
 }
 
 px_err server_answer (work *from)

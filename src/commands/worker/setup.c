@@ -132,7 +132,8 @@ bool setup_list_environment (work *of)
 {
     const variables *common =
         *of->place.folder || of->is_copied ? &of->setup->environment : &of->setup->rooted;
-    size_t n = 0, n_own = 2;
+    static char has_store[] = DRIVEN_STORE_VARIABLE "=1";
+    size_t n = 0, n_own = 4;
     for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_VARIABLE, 0}, note));)
         n_own++;
     char **all = of->environment = calloc (common->n + n_own + 1, sizeof *all);
@@ -145,6 +146,10 @@ bool setup_list_environment (work *of)
     if (of->plan->server)
         snprintf (of->number[0], sizeof of->number[0], PEER_VARIABLE "=%s", of->result.peer);
     all[n++] = of->number[0];
+    if (*of->gpu)
+        all[n++] = of->gpu;
+    if (of->store)
+        all[n++] = has_store;
     for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_VARIABLE, 0}, note));) {
         if (!variable_is (note, "PARALLEL_SEQ") && !variable_is (note, "PARALLEL_JOBSLOT"))
             all[n++] = (char *)(uintptr_t)note;

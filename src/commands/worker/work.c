@@ -7,10 +7,19 @@
 
 #include <peerexec/branch.h>
 
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/protocol/paths.h"
 #include "commands/protocol/template.h"
 #include "commands/worker/setup.h"
+
+const char *work_read_driven (const void *piece, size_t size, driven_task *head)
+{
+    command_head first = {0};
+    memcpy (&first, piece, pxi_min (size, sizeof first));
+    size_t front = pxi_min (size, sizeof first + first.notes_size + sizeof (command_request));
+    return driven_read ((const char *)piece + front, size - front, head);
+}
 
 bool work_open (work *made, px_task *task, const void *piece, size_t size)
 {
@@ -26,6 +35,8 @@ bool work_open (work *made, px_task *task, const void *piece, size_t size)
     made->notes_end = made->notes + head->notes_size;
     made->request = (const void *)made->notes_end;
     made->size = size - sizeof *head - head->notes_size;
+    if (made->plan->is_driven)
+        work_read_driven (piece, size, &made->driven);
     made->words = text_strings (&at, end, made->plan->n_words);
     return made->words && (!head->notes_size || !made->notes_end[-1]) &&
            place_read (at, (size_t)(end - at), &made->place);

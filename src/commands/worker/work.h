@@ -5,6 +5,7 @@
 #include <peerexec/task.h>
 
 #include "base/list.h"
+#include "commands/protocol/driven.h"
 #include "commands/protocol/place.h"
 #include "commands/protocol/programs.h"
 #include "commands/protocol/protocol.h"
@@ -32,6 +33,9 @@ typedef struct work {
     size_t size;                    /* of the request with all that follows */
     char **environment;             /* of the command; the strings are not its own */
     char number[2][48];             /* PARALLEL_SEQ or PEER_VARIABLE, and PARALLEL_JOBSLOT */
+    char gpu[128];                  /* CUDA_VISIBLE_DEVICES=...; "" = none is reserved */
+    driven_task driven;             /* the head of the request; zero unless the plan is driven */
+    int store;                      /* commands/worker/store.h; 0 = none */
     command_result result;
     bool is_lost; /* this host shuts down: the result does not count */
     text note;    /* of the result */
@@ -44,6 +48,8 @@ typedef struct work {
 
 /* Read the plan and the piece. False: they are none, or there is no memory. work_close () follows in any case. */
 bool work_open (work *made, px_task *task, const void *piece, size_t size);
+/* Read the head of a driven piece's only request, and return where its values begin. */
+const char *work_read_driven (const void *piece, size_t size, driven_task *head);
 void work_close (work *of);
 /* Return the text of the next note of one of these kinds, behind `after`, which is NULL at first. NULL = none. */
 const char *work_note (const work *of, const char *kinds, const char *after);
@@ -59,6 +65,15 @@ char **work_returns (const work *of);
 /* Unpack the snapshots of a request, whose bytes end at `end`, into of->copy, which is made if it is missing. Return
  * what copy_unpack () does. */
 px_err work_unpack (work *of, const command_request *request, const char *end);
+/* Return the slot of the persistent worker that the piece is for, if that is in this process; else 0. */
+static inline uint32_t work_wanted_slot (const work *of)
+{
+    const driven_worker *worker = &of->driven.worker;
+    return worker->peer == px_task_peer_id (of->task) && worker->slot <= RUN_SLOTS_MAX
+               ? worker->slot
+               : 0;
+}
+
 static inline program_search work_search (const work *of)
 {
     return (program_search){of->environment, of->place.folder};
@@ -82,5 +97,7 @@ void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *a
 px_err work_refuse_root (work *of);
 /* server.c: have the program of this slot answer all requests, one after the other. The task returns their results. */
 px_err server_answer (work *of);
+/* server.c: return true if the program of this slot keeps suspended tasks. */
+bool server_has_suspended (uint32_t slot);
 
 #endif

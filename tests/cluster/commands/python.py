@@ -148,8 +148,8 @@ def options(build, scratch):
         yield first.result() == (len(data), 0, False, True), 'a large argument is mapped, as it was', first.result()
         found = set(executor.map(describe, [shared] * 9))
         yield found == {(len(data), 0, True, True)}, 'and so is a shared one, read-only', found
-        failure = failure_of(executor.submit(bytes, 3 << 20))
-        yield re.search(r'31457\d\d bytes.*2 MiB.*result_mib', str(failure)), 'a result over the limit', failure
+        found = [executor.submit(bytes, 3 << 20).result(), *executor.map(bytes, [3 << 20])]
+        yield found == [bytes(3 << 20)] * 2, 'a result over the limit of messages goes through the store'
         yield len(executor.map(square, range(25), chunksize=10)) == 25, 'a progress bar finds the length'
         found = sorted(executor.imap_unordered(square, range(N), chunksize=3, ahead=5))
         yield found == list(map(square, range(N))), 'imap_unordered', found
@@ -195,7 +195,6 @@ def stop(kill):
     except KeyboardInterrupt:
         pass
     print(all(future.exception() for future in pending))
-    executor.runner.receiver.join()
     print(executor.submit(abs, -2).result())
 def interrupt():
     os.killpg(0, signal.SIGINT)
@@ -275,6 +274,10 @@ def read_me(build, scratch):
     user['env']['PATH'] = f'{build}/tools:{user["env"]["PATH"]}'
     done = harness.run(sys.executable, script, **user)
     yield done.stdout.split() == [str(number ** 2) for number in range(1000)], 'the example of README.md works', done
+    for text in re.findall('```python\n(.*?)```', (examples / 'README.md').read_text(), re.S)[1:4]:
+        script.write_text(text)
+        done = harness.run(sys.executable, script, **user)
+        yield done.stdout.split() == re.findall(r'print.*# (\d+)', text) != [], 'and prints what its comment says', done
 
 
 def client(program, *options):

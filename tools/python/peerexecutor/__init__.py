@@ -5,11 +5,13 @@ As with a ProcessPoolExecutor, what only this process should do stands behind `i
 from typing import TYPE_CHECKING
 
 from . import joblib_hook
-from .dispatcher import RemoteTraceback
 from .executor import PeerExecutor
+from .messages import RemoteTraceback
+from .settings import options
 from .spool import Shared
+from .subtasks import current_executor
 
-__all__ = ['PeerExecutor', 'RemoteTraceback', 'Shared']
+__all__ = ['PeerExecutor', 'RemoteTraceback', 'Shared', 'current_executor', 'options']
 
 # Pool is loaded on demand, so that workers start sooner. `import *` omits it, since it could hide multiprocessing's.
 if TYPE_CHECKING:

@@ -1,59 +1,38 @@
 """PeerExecutor: the interface, and the script that its calls carry."""
 
 import atexit
-import collections
-import concurrent.futures
 import contextlib
-import functools
 import html
-import itertools
 import os
 import pickle
-import queue
 import shutil
 import subprocess
 import sys
 import threading
-import time
 import weakref
-from concurrent.futures import Future
-from typing import Any, Callable, Generator, Iterable, Iterator, Mapping, Optional, TypeVar, Union
+from typing import Any, Callable, Iterable, Mapping, Optional, TypeVar, Union
 
 from . import bundle, logs, worker
+from .base import BaseExecutor, is_chunk
+from .calls import Call
 from .cluster import cluster_options, count_slots, find_page, values_of
 from .dispatcher import Dispatcher
+from .futures import Result
 from .hosts import Hosts
-from .pickles import Main, Pickled, dumps
+from .memo import Code
+from .pickles import Main, dumps
+from .scheduler import Rules
+from .settings import Options
 from .sources import AUTHKEY, Script, Sources, find_guarded, find_main
-from .spool import LARGE, Result, Shared, make_spool, remove
-from .transport import OWN_NAME, START, Call, Runner
-from .window import Window, kind_of
-from .worker import MIB, run_chunk
+from .spool import LARGE, Shared, Spool, make_spool, remove
+from .subtasks import current_executor
+from .transport import OWN_NAME, START, Client, Runner
+from .window import kind_of
+from .worker import MIB
 
 T = TypeVar('T')
 FEW_MODULES = 32  # of the user: up to so many are checked for a reload even within a series of calls
-
-
-class Results(Iterator[T]):
-    """An iterator that knows its length, so a progress bar does."""
-
-    def __init__(self, results: Generator[T, None, None], n: Optional[int]) -> None:
-        self.results, self.n = results, n
-
-    def __next__(self) -> T:
-        return next(self.results)
-
-    def __len__(self) -> int:
-        if self.n is None:
-            raise TypeError('a map with buffersize has no length')
-        return self.n
-
-    def __bool__(self) -> bool:
-        return self.n != 0
-
-    def close(self) -> None:
-        self.results.close()
-
+LOCAL_OPTIONS = '-j', '--jobs', '--timeout', '--nice', '--workdir'  # that also hold for calls that are retried locally
 
 executors: set['PeerExecutor'] = set()  # those whose calls have not all ended
 
@@ -93,20 +72,14 @@ def find_version(python: Optional[str]) -> tuple[int, ...]:
     return ()
 
 
-def cut_chunks(calls: Iterator[tuple[Any, ...]], size: int) -> Iterator[list[tuple[Any, ...]]]:
-    if size < 1:
-        raise ValueError('chunksize must be >= 1.')
-    return iter(lambda: list(itertools.islice(calls, size)), [])
-
-
-class PeerExecutor(concurrent.futures.Executor):
+class PeerExecutor(BaseExecutor):
     """Options are those of peer-run, as in PeerExecutor('--join', 'big-host', '--retries', '3').
 
     max_workers    calls that run at once on all hosts together; also as the first argument. None = all slots
     initializer    is called with `initargs` in each process, before its first call
     cluster        a cluster file, by its name or its path. None = the usual one
     progress       show a bar on standard error
-    result_mib     the largest result. Above 64, other hosts need `peerd --result-mib`
+    result_mib     the largest message from a worker. Above 64, other hosts need `peerd --result-mib`
     python         runs the functions. None = the one that runs this process
     environment    variables to set for the workers, in addition to those of this process
     import_main    False = workers do not run the script, so it needs no guard; its functions need cloudpickle
@@ -139,13 +112,14 @@ class PeerExecutor(concurrent.futures.Executor):
         self.spool = make_spool(any(option.startswith('--shared') for option in self.options))
         remove_spool = weakref.finalize(self, remove, self.spool, os.getpid())  # if this constructor fails
         bundle.write(os.path.join(self.spool, OWN_NAME))
-        self.numbers, self.main, self.sources = itertools.count(), find_main() if import_main else ('', ''), Sources()
+        self.files, self.main, self.sources = Spool(self.spool), find_main() if import_main else ('', ''), Sources()
         main_file = os.path.abspath(getattr(sys.modules['__main__'], '__file__', None) or '')
         self.names = Main(find_guarded(self.sources.files.get(main_file, b'')) if any(self.main) else None)
         self.initializer = [self.share((initializer, tuple(initargs)))] if initializer else []
         self.calls_max, self.worker_version, self.pid = max_tasks_per_child or 0, find_version(python), os.getpid()
         self.lock = threading.RLock()  # protects the script
         self.script: list[Shared[Any]] = []
+        self.code: Code
         self.state: object = None      # of this process, when the script was made
         self.last_kind: object = None
         sys.modules['__mp_main__'] = sys.modules['__main__']  # the workers' name for the script, as in multiprocessing
@@ -156,17 +130,22 @@ class PeerExecutor(concurrent.futures.Executor):
         self.more_variables, self.own_variables = dict(environment or {}), dict(os.environ)
         self.variables, self.workers_cwd = worker_environment(self.more_variables), self.cwd
         is_bound = '--not-here' in self.options or bool(values_of(self.options, '--need'))
-        self.dispatcher = Dispatcher(self.launch, self.share_as, self.end, Window(max_workers),
-                                     Hosts(not max_tasks_per_child), '--once' not in self.options, not is_bound)
+        counts = progress or not {'--bar', '--eta', '--progress'}.isdisjoint(self.options)  # peer-run counts requests
+        self.dispatcher = Dispatcher(self.launch, self.end, self.files, Hosts(not max_tasks_per_child),
+                                     Rules(max_workers, '--once' in self.options, is_bound, not counts))
         remove_spool.detach()
         executors.add(self)
         self.dispatcher.start()
 
-    def launch(self, client: Dispatcher, is_local: bool) -> Runner:
-        options = [*['--bar'] * self.progress, *self.options]
+    def launch(self, client: Client, words: tuple[str, ...], is_local: bool) -> Runner:
+        """Start a `peer-run` with these further options: for the cluster, or for this host alone."""
+        options = [*['--bar'] * (self.progress and not words), *self.options]
         if is_local:
-            options = ['--cluster', 'none', *(word for name in ('-j', '--jobs', '--timeout', '--nice', '--workdir')
-                                              for value in values_of(self.options, name) for word in (name, value))]
+            options = ['--cluster', 'none', *(word for name in LOCAL_OPTIONS for value in values_of(options, name)
+                                              for word in (name, value))]
+        options += words
+        if '--need' in words:
+            options += '--need', ' '.join(values_of(options, '--need')[-2:])
         return Runner([self.found, *self.limit, *options, '--server', '--packets', '--spool', self.spool], self.python,
                       self.cwd, self.variables, client)
 
@@ -176,21 +155,19 @@ class PeerExecutor(concurrent.futures.Executor):
 
     @property
     def runner(self) -> Runner:
-        return self.dispatcher.runner
+        return self.dispatcher.lanes.main.runner
 
     def share(self, value: T) -> Shared[T]:
         """Return what stands for this value in the arguments of any number of calls. Each host gets the value once, as
         it is now. Functions get the value itself, and must not change it: its arrays are read-only."""
-        return self.share_as(value, '')
-
-    def share_as(self, value: T, name: str) -> Shared[T]:
         pickled = dumps(value, self.names)
         if pickled.awaited:
             raise pickle.PicklingError('a shared object cannot contain futures: give them to submit()')
-        return self.spool_pickle(pickled, name)
+        return self.files.share(pickled)
 
-    def spool_pickle(self, pickled: Pickled, name: str = '') -> Shared[Any]:
-        return Shared(os.path.join(self.spool, name or str(next(self.numbers))), pickled)
+    def __reduce__(self) -> tuple[Callable[[], BaseExecutor], tuple[()]]:
+        """As an argument, the executor stands for that of the running call."""
+        return current_executor, ()
 
     def take_environment(self) -> None:
         """The workers of a ProcessPoolExecutor start with the first call, and inherit what was changed until then."""
@@ -202,7 +179,7 @@ class PeerExecutor(concurrent.futures.Executor):
     def find_script(self, kind: object) -> list[Shared[Any]]:
         """Look for new and reloaded modules. Return the files of all calls."""
         with self.lock:
-            is_series = kind == self.last_kind and self.dispatcher.window.load and len(self.sources.specs) > FEW_MODULES
+            is_series = kind == self.last_kind and self.dispatcher.is_busy() and len(self.sources.specs) > FEW_MODULES
             self.last_kind = kind
             if not self.script:
                 self.take_environment()
@@ -218,78 +195,32 @@ class PeerExecutor(concurrent.futures.Executor):
                                 *self.main, self.spool, sys.version_info[:2], self.worker_version, self.result_max,
                                 self.initializer[0].name if self.initializer else '', self.calls_max,
                                 logs.find_levels(), has_managers)
-                self.script = [self.spool_pickle(dumps(tuple(script))),
+                self.code = Code((self.main, self.workers_cwd, self.worker_version), dict(self.sources.files),
+                                 (list(sys.argv), self.more_variables))
+                self.script = [self.files.add(dumps(tuple(script))),
                                *(file for own in self.initializer for file in (own, *own.shared))]
                 self.state = list(sys.path), *state[1:]
             return self.script
 
-    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Result[T]:
-        """The arguments are taken as they are now. If many large ones wait already, this waits, too. A future of this
-        executor among them stands for its value: the call begins when that is there."""
+    def submit_call(self, fn: Callable[..., T], args: tuple[Any, ...], kwargs: dict[str, Any],
+                    options: Options) -> Result[T]:
         if self not in executors and self.pid != os.getpid():
             raise RuntimeError('a forked process cannot use the executor of its parent: create a new one')
         self.dispatcher.refuse_if_shut()
         pickled, kind = dumps((fn, args, kwargs), self.names), kind_of(fn)
-        if any(other.spool != self.spool for other in pickled.awaited):
+        if pickled.awaited and any(other.owner is not self.dispatcher for other in pickled.awaited):
             raise pickle.PicklingError('a future of another executor cannot be an argument: give its result()')
-        files = [*self.find_script(kind), *dict.fromkeys(pickled.shared)]
-        by_value = pickled.by_value or any(file.by_value for file in files)
-        is_large = pickled.size >= LARGE
-        if is_large:
+        files = self.find_script(kind)
+        files = [*files, *dict.fromkeys(pickled.shared)] if pickled.shared else files
+        call = Call(self.code, files, pickled.by_value, kind, options, is_chunk(fn))
+        if pickled.awaited:
+            call.arguments = [future.as_input(self.names) for future in pickled.awaited]
+        if pickled.size >= LARGE:
             self.dispatcher.wait_for_spool()
-            files.append(self.spool_pickle(pickled))
-        future: Result[T] = Result(self.spool, next(self.numbers))
-        self.dispatcher.add(Call(future, self.runner, files, by_value, b'' if is_large else b''.join(pickled.parts),
-                                 kind), pickled.awaited)
-        return future
-
-    def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: Optional[float] = None,
-            chunksize: int = 1, buffersize: Optional[int] = None) -> Results[T]:
-        """With `buffersize`, only so many chunks are submitted ahead of the results that were taken, so the iterables
-        may be endless. Without it, the iterator has a length."""
-        if not isinstance(buffersize, (int, type(None))):
-            raise TypeError('buffersize must be an integer or None')
-        if buffersize is not None and buffersize < 1:
-            raise ValueError('buffersize must be None or > 0')
-        deadline = None if timeout is None else time.monotonic() + timeout
-        counter, work = itertools.count(), functools.partial(run_chunk, fn)
-        chunks = cut_chunks((arguments for arguments, _ in zip(zip(*iterables), counter)), chunksize)
-        submitted = (self.submit(work, chunk) for chunk in chunks)
-        futures = collections.deque(itertools.islice(submitted, buffersize))
-
-        def results() -> Generator[T, None, None]:
-            try:
-                while futures:
-                    futures.extend(itertools.islice(submitted, 1))
-                    values = futures[0].result(None if deadline is None else deadline - time.monotonic())
-                    futures.popleft()
-                    values.reverse()
-                    while values:  # no reference to a result stays here
-                        yield values.pop()
-            finally:
-                for future in futures:
-                    future.cancel()
-        return Results(results(), None if buffersize else next(counter))
-
-    def imap_unordered(self, fn: Callable[[Any], T], iterable: Iterable[Any], chunksize: int = 1,
-                       ahead: int = 4096) -> Iterator[T]:
-        """Yield results as they come. The iterable is read only `ahead` chunks ahead, so it may be endless."""
-        chunks, work = cut_chunks(zip(iterable), chunksize), functools.partial(run_chunk, fn)
-        ended: queue.SimpleQueue[Future[list[T]]] = queue.SimpleQueue()
-        waiting: set[Future[list[T]]] = set()
-        future: Future[list[T]]
-        try:
-            while True:
-                while len(waiting) < ahead and ended.empty() and (chunk := next(chunks, None)):
-                    waiting.add(future := self.submit(work, chunk))
-                    future.add_done_callback(ended.put)
-                if not waiting:
-                    return
-                waiting.discard(future := ended.get())
-                yield from future.result()
-        finally:
-            for future in waiting:
-                future.cancel()
+            call.spooled = self.files.add(pickled)
+        else:
+            call.pickle = b''.join(pickled.parts)
+        return self.dispatcher.add(call)
 
     @property
     def page(self) -> Optional[str]:

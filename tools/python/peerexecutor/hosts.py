@@ -28,7 +28,7 @@ def find_suspect(error: Optional[BaseException], sees_files: bool) -> Optional[B
     return None
 
 
-def is_surely_hosts(error: BaseException) -> bool:
+def is_surely_hosts(error: Optional[BaseException]) -> bool:
     """Return whether that is clear without running the call here."""
     if isinstance(error, ModuleNotFoundError):
         return bool(error.name and error.name.isidentifier() and importlib.util.find_spec(error.name))
@@ -44,20 +44,34 @@ class Hosts:
         self.barred: dict[str, str] = {}  # the reason, by name
         self.genuine: set[str] = set()    # exceptions that this host raises too
         self.workers: set[bytes] = set()
-        self.slots: set[tuple[str, int]] = set()
+        self.slots: set[object] = set()
         self.reported: set[str] = set()
         self.reports_restarts = reports_restarts
+        self.has_reported_loss = False
 
-    def meet(self, token: bytes, host: str, slot: int) -> None:
+    def meet(self, token: bytes, host: str, slot: object) -> None:
         """A second worker in a slot has replaced the first."""
         if not self.reports_restarts:
             return
         self.workers.add(token)
-        if (host, slot) in self.slots and host not in self.reported:
+        if slot in self.slots and host not in self.reported:
             self.reported.add(host)
             log.warning('peerexecutor: a worker on %s was restarted after a crash, a conflict or a cancelled call: it '
                         'ran the script and the initializer again, and lost its other state', host)
-        self.slots.add((host, slot))
+        self.slots.add(slot)
+
+    def note_loss(self, host: str) -> None:
+        if not self.has_reported_loss:
+            self.has_reported_loss = True
+            log.warning('peerexecutor: a large result was lost with its worker on %s, and is computed again; further '
+                        'losses are not reported', host)
+
+    def judge(self, host: str, suspicion: str, trace: str) -> None:
+        """A call that failed on that host has run here, with this traceback."""
+        if suspicion.partition(':')[0] in trace:
+            self.genuine.add(suspicion)
+        else:
+            self.bar(host, suspicion)
 
     def bar(self, host: str, why: str) -> None:
         if host not in self.barred:

@@ -3,7 +3,6 @@
 import contextlib
 import functools
 import importlib
-import io
 import pickle
 import struct
 import sys
@@ -21,7 +20,7 @@ class Pickled(NamedTuple):
     size: int
     by_value: bool
     shared: list[Any]   # instances of Shared
-    awaited: list[Any]  # instances of Result
+    awaited: list[Any]  # futures, which the pickle names by their index here
 
 
 class Main:
@@ -63,22 +62,53 @@ class Main:
 
 
 WHOLE = Main(frozenset())
-pickling = threading.local()  # `shared` and `awaited` get the shared objects and futures that the present pickle names
+
+
+class Pickling(threading.local):
+    named: Optional[tuple[list[Any], list[Any]]] = None  # the shared objects and the futures in the present pickle
+    load: Any = None                                     # returns the value of such a future, by its index
+
+
+pickling = Pickling()
+PLAIN = struct.Struct('>QQ')  # the table of a pickle without buffers
+
+
+class Frames(list):
+    """A file for a pickler. It does not copy large strings of bytes, which the pickler writes separately."""
+    write = list.append
 
 
 def dump(value: Any, pickler: Callable[..., pickle.Pickler], by_value: bool) -> Pickled:
-    stream = io.BytesIO()
+    frames = Frames()
     buffers: list[pickle.PickleBuffer] = []
-    shared = pickling.shared = []
-    awaited = pickling.awaited = []
-    pickler(stream, 5, buffer_callback=buffers.append).dump(value)
-    pieces = [stream.getbuffer(), *(buffer.raw() for buffer in buffers)]
-    parts: list[Part] = [struct.pack(f'>{len(pieces) + 1}Q', len(pieces), *map(len, pieces)), pieces[0]]
-    size = len(parts[0]) + len(parts[1])
-    for piece in pieces[1:]:
+    outer = pickling.named
+    shared, awaited = pickling.named = [], []
+    try:
+        pickler(frames, 5, buffer_callback=buffers.append).dump(value)
+    finally:
+        pickling.named = outer
+    if len(frames) == 1 and not buffers:
+        size = len(frames[0])
+        return Pickled([PLAIN.pack(1, size), frames[0]], PLAIN.size + size, by_value, shared, awaited)
+    first, pieces = sum(map(len, frames)), [buffer.raw() for buffer in buffers]
+    parts: list[Part] = [struct.pack(f'>{len(pieces) + 2}Q', len(pieces) + 1, first, *map(len, pieces)), *frames]
+    size = len(parts[0]) + first
+    for piece in pieces:
         parts += bytes(-size % ALIGNMENT), piece
         size += -size % ALIGNMENT + len(piece)
     return Pickled(parts, size, by_value, shared, awaited)
+
+
+def refer_to(future: object) -> tuple[Callable[[int], Any], tuple[int]]:
+    """Return what a future reduces to. The pickle is the same wherever the future's value is."""
+    if not pickling.named:
+        raise pickle.PicklingError('a future can be pickled only as an argument of submit()')
+    pickling.named[1].append(future)
+    return load_input, (len(pickling.named[1]) - 1,)
+
+
+def load_input(index: int) -> Any:
+    return pickling.load(index)
 
 
 def find_cloudpickle() -> Optional[types.ModuleType]:
@@ -100,6 +130,8 @@ def dumps(value: Any, main: Main = WHOLE) -> Pickled:
 
 
 def loads(view: memoryview) -> Any:
+    if PLAIN.unpack_from(view)[0] == 1:
+        return pickle.loads(view[PLAIN.size:])
     first, *sizes = struct.unpack_from(f'>{struct.unpack_from(">Q", view)[0]}Q', view, 8)
     begin = 8 * (len(sizes) + 2)
     buffers, at = [], begin + first

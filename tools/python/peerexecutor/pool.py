@@ -10,9 +10,9 @@ import weakref
 from concurrent.futures import Future
 from typing import Any, Callable, Iterable, Iterator, NoReturn, Optional, TypeVar
 
-from .executor import PeerExecutor, cut_chunks
+from .base import cut_chunks, run_chunk
+from .executor import PeerExecutor
 from .outcomes import AsyncResult, Callback, Collector, IMapIterator, MapResult, Outcome
-from .worker import run_chunk
 
 T = TypeVar('T')
 Task = tuple[Callable[..., Any], Iterable[Any], dict[str, Any]]  # a function, its arguments and its keywords

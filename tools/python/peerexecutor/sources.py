@@ -81,9 +81,10 @@ def find_guarded(source: bytes) -> frozenset[str]:
 
 def attribute(module: object, name: str) -> Any:
     """Unlike getattr (), this does not load a lazy module."""
-    with contextlib.suppress(AttributeError):
+    try:
         return object.__getattribute__(module, '__dict__').get(name)
-    return None
+    except AttributeError:
+        return None
 
 
 class Sources:
@@ -107,11 +108,16 @@ class Sources:
                     self.files[file] = source.read()
                     paths += {other for other in find_imported(file, self.files[file]) if other not in self.files}
 
+    def is_current(self) -> bool:
+        modules = sys.modules
+        for name, spec in self.specs.items():
+            if name in modules and attribute(modules.get(name), '__spec__') is not spec:
+                return False
+        return len(modules) == self.n_modules
+
     def update(self) -> bool:
         """Return whether anything is new."""
-        if len(sys.modules) == self.n_modules and all(
-                name not in sys.modules or attribute(sys.modules.get(name), '__spec__') is spec
-                for name, spec in self.specs.items()):
+        if self.is_current():
             return False
         self.n_modules, is_new = len(sys.modules), False
         for name, module in sys.modules.copy().items():

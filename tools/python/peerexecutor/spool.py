@@ -1,20 +1,20 @@
 """The directory of `peer-run --spool`: files that calls name, and that workers map."""
 
 import contextlib
-import functools
+import itertools
 import mmap
 import os
 import shutil
 import tempfile
 import weakref
-from concurrent.futures import Future
-from typing import Any, Callable, Generic, Optional, TypeVar
+from typing import Any, Callable, Generic, TypeVar
 
 from .pickles import Pickled, loads, pickling
 
 T = TypeVar('T')
 LARGE = 1 << 20          # bytes from which on arguments go by a file
 SPOOLED_MAX = 256 << 20  # bytes of such files; submit () waits while there are more
+LOADED_MAX = 16          # shared objects that a worker keeps
 FOLDER = os.environ.get('PEEREXEC_SPOOL', '')  # in a worker
 
 
@@ -22,44 +22,35 @@ class Shared(Generic[T]):
     """Stands for an object in arguments: see PeerExecutor.share (). Its file goes with the last reference."""
 
     def __init__(self, path: str, pickled: Pickled) -> None:
-        self.name, self.size = os.path.basename(path), pickled.size
+        """Without parts, the caller puts the file in place."""
+        self.path, self.name, self.size = path, os.path.basename(path), pickled.size
         self.by_value, self.shared = pickled.by_value, pickled.shared
         weakref.finalize(self, remove, path, os.getpid()).atexit = False  # calls that finish at exit still need it
-        with open(path, 'wb') as file:
-            for part in pickled.parts:
-                file.write(part)
+        if pickled.parts:
+            with open(path, 'wb') as file:
+                file.writelines(pickled.parts)
 
     def __reduce__(self) -> tuple[Callable[[str], Any], tuple[str]]:
-        pickling.shared += [self, *self.shared]
+        if pickling.named:
+            pickling.named[0].extend([self, *self.shared])
         return load_shared, (self.name,)
 
 
-class Result(Future[T]):
-    """A future that can be an argument of other calls, which then each get a copy of its value."""
+class Spool:
+    """Names the files in the directory. Those of share () are counted separately, so that a script gives them the same
+    names in each run, and memoized calls are found again."""
 
-    def __init__(self, spool: str, number: int) -> None:
-        super().__init__()
-        self.spool, self.name = spool, f'{number}'
-        self.file: Optional[Shared[T]] = None
-        self.is_stopped = False  # it was cancelled while it was running
-        self.on_stop: Optional[Callable[[], None]] = None
+    def __init__(self, path: str) -> None:
+        self.path, self.numbers, self.shared_numbers = path, itertools.count(), itertools.count()
 
-    def __reduce__(self) -> tuple[Callable[[str], Any], tuple[str]]:
-        pickling.awaited.append(self)
-        return load_copy, (self.name,)
+    def add(self, pickled: Pickled) -> Shared[Any]:
+        return Shared(f'{self.path}/{next(self.numbers)}', pickled)
 
-    def cancel(self, force: bool = False) -> bool:
-        """With `force`, a running call is cancelled too: the future at once, and its worker is killed soon after."""
-        with self._condition:  # type: ignore[attr-defined]
-            stops = force and self.running()
-            if stops:
-                self.is_stopped, self._state = True, 'PENDING'  # a Future has no way out of RUNNING but a result
-        is_cancelled = super().cancel()
-        if stops and is_cancelled:
-            self.set_running_or_notify_cancel()  # tells those that wait
-            if self.on_stop:
-                self.on_stop()
-        return is_cancelled
+    def add_bytes(self, data: bytes, by_value: bool = False) -> Shared[Any]:
+        return self.add(Pickled([data], len(data), by_value, [], []))
+
+    def share(self, pickled: Pickled) -> Shared[Any]:
+        return Shared(f'{self.path}/shared-{next(self.shared_numbers)}', pickled)
 
 
 def remove(path: str, owner: int) -> None:
@@ -87,9 +78,25 @@ def map_file(name: str, access: int = mmap.ACCESS_READ) -> memoryview:
         return memoryview(mmap.mmap(file.fileno(), 0, access=access))
 
 
-@functools.lru_cache(maxsize=16)
+class Loaded:
+    """Stands for a shared object that a call has loaded, among the arguments of its subtasks."""
+    known: dict[int, 'Loaded'] = {}  # by the id of the object; the most recently used one last
+
+    def __init__(self, name: str, value: Any) -> None:
+        self.name, self.value = name, value
+
+    def __reduce__(self) -> tuple[Callable[[str], Any], tuple[str]]:
+        return load_shared, (self.name,)
+
+
 def load_shared(name: str) -> Any:
-    return loads(map_file(name))
+    known = Loaded.known
+    loaded = next((one for one in known.values() if one.name == name), None) or Loaded(name, loads(map_file(name)))
+    known.pop(id(loaded.value), None)
+    known[id(loaded.value)] = loaded
+    if len(known) > LOADED_MAX:
+        del known[next(iter(known))]
+    return loaded.value
 
 
 def load_copy(name: str) -> Any:

@@ -1,38 +1,32 @@
-"""Carries calls to the workers and their answers back, through `peer-run --server --packets`.
-
-A call is a packet: the names of the files that it needs in the spool directory, and its pickle. This package and the
-script are two of these files. Large arguments and shared objects are further ones."""
+"""One `peer-run` process: its pipes, which the event loop serves, and the thread that passes on what it prints."""
 
 import codecs
+import collections
 import concurrent.futures
 import contextlib
 import fcntl
 import itertools
 import os
 import pickle
+import re
 import select
 import socket
-import struct
 import subprocess
 import sys
 import termios
-import threading
 import time
 import tty
 import weakref
-from typing import IO, Any, Callable, Iterable, NamedTuple, Optional, Protocol
+from typing import Any, Callable, Optional, Protocol
 
 from . import logs
 from .interrupts import Sentinel
-from .pickles import Part
-from .spool import Result, Shared
+from .loop import Loop, own_thread, start_thread
+from .messages import ANSWER, LENGTH, NO_VALUE, OUTCOME, Answer, AnswerDetails, name_of
 
-LENGTH = struct.Struct('>I')  # of a packet
-# The number; whether it has functions by value; whether it is in the last file; the size of the list of barred hosts.
-CALL = struct.Struct('>Q??I')
-ANSWER = struct.Struct('>Qf8sH32s')  # the number of the call, its seconds, and the worker's token, slot and host
-KILL_S = 0.15                 # between two requests to kill a call, since peer-run takes ten in a second
-EXIT_UNFIT = 69               # tells peer-run that this host cannot help
+KILL_S = 0.15    # between two requests to kill a call, since peer-run takes ten in a second
+FETCHES_MAX = 3  # at once, so that a thread of peer-run is left for such requests
+CHUNK = 1 << 18  # bytes of a pipe
 OWN_NAME = 'peerexecutor.py'
 START = f'''import importlib.util, os, sys
 spec = importlib.util.spec_from_file_location({__package__!r}, os.environ["PEEREXEC_SPOOL"] + "/{OWN_NAME}")
@@ -42,54 +36,22 @@ spec.loader.exec_module(sys.modules[spec.name])
 if top is sys:
     del sys.modules[spec.name.partition(".")[0]]
 sys.modules[spec.name + ".worker"].Worker().serve()'''
-
-
-def write_packet(to: IO[bytes], head: bytes, parts: Iterable[Part], size: int) -> None:
-    to.write(LENGTH.pack(len(head) + size) + head)
-    for part in parts:
-        to.write(part)
-
-
-def read_part(source: Any, size: int) -> Optional[bytearray]:
-    """Arrays in such a part can be written to."""
-    part = bytearray(size)
-    return part if source.readinto(part) == size else None
-
-
-class Call:
-    """Unlike its future, it is needed only until it has ended."""
-    __slots__ = 'future', 'runner', 'files', 'by_value', 'pickle', 'kind', 'awaited', 'weight', 'doubt'
-
-    def __init__(self, future: Result[Any], runner: 'Runner', files: list[Shared[Any]], by_value: bool, pickle: bytes,
-                 kind: object) -> None:
-        self.future, self.by_value, self.kind = future, by_value, kind
-        self.runner = runner  # the current one when the call was submitted
-        self.files = files    # the script first, and the call itself last if it is large
-        self.pickle = pickle  # empty if it is large
-        self.awaited: tuple[Result[Any], ...] = ()    # futures among its arguments
-        self.weight = 0                               # in the window
-        self.doubt: Optional[tuple[str, str]] = None  # a host on which it has failed, and how
-
-
-class Answer(NamedTuple):
-    seconds: float
-    token: bytes  # of the worker process
-    slot: int
-    host: str
-    pickle: bytearray
+NO_DETAILS = AnswerDetails()
+# The number, host, exit code and signal in a line of the job log, unless both are 0.
+FAILURE = re.compile(rb'(?m)^(\d+)\t([^\t]*)\t(?:[^\t]*\t){4}(?!0\t0\t)(-?\d+)\t(\d+)\t')
+Fetched = Callable[[str, str], None]  # gets 'fetched', 'lost' or 'failed', and the reason of a failure
 
 
 class Client(Protocol):
-    """Threads of a runner call these."""
+    """The event loop calls these."""
+    loop: Loop
     records: logs.Receiver
 
-    def answered(self, call: Call, answer: Answer) -> None: ...
-    def failed(self, call: Call, error: BaseException) -> None: ...
-    def resized(self, runner: 'Runner') -> None: ...
+    def answered(self, calls: list[Any], answers: list[Answer]) -> None: ...
+    def failed(self, calls: list[Any], error: BaseException, is_late: bool) -> None: ...
 
 
 runners: 'weakref.WeakSet[Runner]' = weakref.WeakSet()
-own_thread = threading.local()  # `is_own` is set in threads that complete futures
 
 
 def after_fork() -> None:
@@ -104,15 +66,6 @@ def after_fork() -> None:
 os.register_at_fork(after_in_child=after_fork)
 
 
-def start_thread(work: Callable[..., None], *arguments: object) -> threading.Thread:
-    def run() -> None:
-        own_thread.is_own = True
-        work(*arguments)
-    thread = threading.Thread(target=run, daemon=True)
-    thread.start()
-    return thread
-
-
 def open_errors(command: list[str]) -> tuple[int, int]:
     """Return both ends of the standard error of `peer-run`, which draws its progress in place only on a terminal."""
     if {'--bar', '--eta', '--progress'} & set(command) and os.isatty(2):
@@ -124,132 +77,195 @@ def open_errors(command: list[str]) -> tuple[int, int]:
     return os.pipe()
 
 
-def read_errors(source: int) -> bytes:
+def read_some(source: int) -> bytes:
     with contextlib.suppress(OSError):  # the end of a terminal
         return os.read(source, 1 << 16)
     return b''
 
 
 class Runner:
-    """One `peer-run` process. Every call given to send () is completed, whenever and however the process exits."""
+    """Every call given to send () is completed, whenever and however the process exits. Any thread may construct a
+    runner and ask was_killed (); all else happens in the event loop."""
 
     def __init__(self, command: list[str], program: list[str], cwd: str, environment: dict[str, str],
                  client: Client) -> None:
-        (ends, log), (errors, printed) = os.pipe(), open_errors(command)
+        (self.ends, log), (errors, printed) = os.pipe(), open_errors(command)
         self.control, theirs = socket.socketpair()
         self.sentinel = Sentinel()
         with theirs, open(log, 'wb'), open(printed, 'wb'):
             self.process = subprocess.Popen(
                 [*command, '--line-buffer', '--control', str(theirs.fileno()), '--joblog', f'/dev/fd/{log}', '--',
                  *program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=printed,
-                pass_fds=[log, theirs.fileno()], cwd=cwd, env=environment, bufsize=1 << 16)
+                pass_fds=[log, theirs.fileno()], cwd=cwd, env=environment, bufsize=0)
         assert self.process.stdin and self.process.stdout
-        self.input, self.output, self.client = self.process.stdin, self.process.stdout, client
+        self.input, self.output, self.client, self.loop = self.process.stdin, self.process.stdout, client, client.loop
         runners.add(self)
-        self.numbers = itertools.count(1)
-        self.writing = threading.Lock()
-        self.running: dict[int, Call] = {}    # by number; whoever removes a call completes it
+        os.set_blocking(self.input.fileno(), False)
+        for pipe in self.input, self.output:
+            with contextlib.suppress(OSError):
+                fcntl.fcntl(pipe, getattr(fcntl, 'F_SETPIPE_SZ', 1031), CHUNK)
+        self.n_sent, self.n_open = 0, 3  # requests; its output, its job log and its standard error
+        self.unwritten, self.unread, self.unlogged = bytearray(), bytearray(), b''
+        self.running: dict[int, list[Any]] = {}  # calls, by the number of their request
+        self.fetches: dict[str, Fetched] = {}  # by the name of the value
+        self.further: collections.deque[tuple[bytes, Fetched]] = collections.deque()  # fetches that wait
         self.exit_code: Optional[int] = None  # set once all output is read
         self.slots = self.n_hosts = 0         # of the cluster; 0 = not known
+        self.n_values = 0                     # in the stores of its workers
         self.has_cancelled = False            # calls may be among the running ones
         self.decoder = codecs.getincrementaldecoder('utf-8')('replace')
-        self.watcher, self.listener = start_thread(self.watch, ends), start_thread(self.listen, errors)
-        self.receiver = start_thread(self.receive)
+        self.loop.post(self.loop.watch, self.output.fileno(), select.POLLIN, self.receive)
+        self.loop.post(self.loop.watch, self.ends, select.POLLIN, self.read_log)
+        start_thread(self.listen, errors)
 
     def was_killed(self) -> bool:
         return self.exit_code is not None and self.exit_code < 0 or self.sentinel.was_interrupted()
 
-    def send(self, call: Call, barred: dict[str, str]) -> None:
-        names = '\0'.join([OWN_NAME, *(file.name for file in call.files), '\0']).encode()
-        hosts = pickle.dumps(barred) if barred else b''
-        with self.writing:
-            number = next(self.numbers)
-            head = names + CALL.pack(number, call.by_value, not call.pickle, len(hosts)) + hosts
-            self.running[number] = call
-            call.future.on_stop = self.note_cancelled
-            if call.future.is_stopped:
-                self.note_cancelled()
-            try:
-                write_packet(self.input, head, [call.pickle], len(call.pickle))
-            except (OSError, ValueError):  # the process is exiting, and its calls fail
-                pass
-        if self.exit_code is not None:
-            self.fail_all()
+    def is_open(self) -> bool:
+        return self.exit_code is None and not self.input.closed
 
-    def note_cancelled(self) -> None:
-        self.has_cancelled = True
+    # ---- requests ----
+
+    def send(self, calls: list[Any], packet: bytes) -> None:
+        """The packet has the number n_sent + 1. Without calls, its answer is ignored."""
+        self.n_sent += 1
+        if calls:
+            self.running[self.n_sent] = calls
+        if self.exit_code is not None:
+            self.loop.soon(self.fail_all)
+        elif not self.input.closed:
+            if not self.unwritten:
+                self.loop.soon(self.flush)
+            self.unwritten += LENGTH.pack(len(packet))
+            self.unwritten += packet
 
     def flush(self) -> None:
-        with contextlib.suppress(OSError, ValueError):
-            self.input.flush()
+        if self.input.closed:
+            return
+        try:
+            del self.unwritten[:self.input.write(self.unwritten) or 0]
+        except OSError:  # the process is exiting, and its calls fail
+            self.unwritten.clear()
+        self.loop.watch(self.input.fileno(), select.POLLOUT if self.unwritten else 0, self.flush)
 
     def close_input(self) -> None:
-        with contextlib.suppress(OSError):
+        """The process exits after the calls that it has."""
+        if not self.input.closed:
+            self.loop.watch(self.input.fileno(), 0, self.flush)
             self.input.close()
 
-    def close(self) -> None:
-        """Wait for the calls that were sent, and for the process."""
-        self.close_input()
-        self.receiver.join()
+    def fetch(self, reference: bytes, then: Fetched) -> None:
+        """Have a value put into the spool directory."""
+        if not self.is_open():
+            self.loop.soon(then, 'lost', '')
+        elif len(self.fetches) >= FETCHES_MAX:
+            self.further.append((reference, then))
+        else:
+            self.fetches[name_of(reference)] = then
+            with contextlib.suppress(OSError):
+                self.control.sendall(b'fetch %s\n' % reference.hex().encode(), socket.MSG_NOSIGNAL)
+
+    # ---- answers ----
 
     def receive(self) -> None:
-        with self.output as source:
-            while len(head := source.read(LENGTH.size + ANSWER.size)) == LENGTH.size + ANSWER.size and \
-                    (packet := read_part(source, LENGTH.unpack_from(head)[0] - ANSWER.size)):
-                number, seconds, token, slot, host = ANSWER.unpack_from(head, LENGTH.size)
-                if call := self.running.pop(number, None):
-                    self.client.answered(call, Answer(seconds, token, slot, host.rstrip(b'\0').decode(), packet))
-                call = packet = None
-        self.watcher.join()
-        self.listener.join()
-        self.exit_code = self.process.wait()
-        self.sentinel.close()
-        self.fail_all()
-        self.close_input()
+        if not (chunk := self.output.read(CHUNK)):
+            self.loop.watch(self.output.fileno(), 0, self.receive)
+            self.output.close()
+            return self.count_closed()
+        unread, at = self.unread, 0
+        unread += chunk
+        with memoryview(unread) as view:
+            while at + LENGTH.size <= len(view) and \
+                    (end := at + LENGTH.size + LENGTH.unpack_from(view, at)[0]) <= len(view):
+                if end - at >= LENGTH.size + ANSWER.size:
+                    self.take_answer(view, at + LENGTH.size, end)
+                at = end
+        del unread[:at]
 
-    def watch(self, ends: int) -> None:
+    def take_answer(self, view: memoryview, at: int, end: int) -> None:
+        worker, reference, _, _, number, token, name = ANSWER.unpack_from(view, at)
+        at, host, answers = at + ANSWER.size, name.rstrip(b'\0').decode(), []
+        while at < end:
+            status, seconds, told, size = OUTCOME.unpack_from(view, at)
+            at += OUTCOME.size + told + size
+            details = pickle.loads(view[at - size - told:at - size]) if told else NO_DETAILS
+            answers.append(Answer(worker, NO_VALUE if at < end else reference, token, host, status, seconds, details,
+                                  bytes(view[at - size:at])))
+        if calls := self.running.pop(number, None):
+            self.client.answered(calls, answers)
+
+    def read_log(self) -> None:
         """Read the job log: a process that ended has no answer."""
-        with open(ends, encoding='utf-8', errors='replace') as lines:
-            for line in itertools.islice(lines, 1, None):
-                number, host, *_, code, signal, _ = line.split('\t')
-                if (code, signal) == ('0', '0'):
-                    continue
-                why = f'its result may be over peerd --result-mib on {host}; peer-run has said why' if code == '255' \
-                    else f'the process of this call has ended: exit code {code}, signal {signal}'
-                if call := self.running.pop(int(number), None):
-                    self.client.failed(call, ChildProcessError(why))
+        if not (chunk := os.read(self.ends, CHUNK)):
+            self.loop.watch(self.ends, 0, self.read_log)
+            os.close(self.ends)
+            return self.count_closed()
+        lines, _, self.unlogged = (self.unlogged + chunk).rpartition(b'\n')
+        for number, host, code, signal in FAILURE.findall(lines):
+            why = f'this call has failed on {host.decode(errors="replace")}: see the message of peer-run on ' \
+                'standard error' if code == b'255' else \
+                f'the process of this call has ended: exit code {int(code)}, signal {int(signal)}'
+            if calls := self.running.pop(int(number), None):
+                self.client.failed(calls, ChildProcessError(why), code == b'-1')
+
+    def take_line(self, line: str) -> None:
+        word, name, rest = (line.split(' ', 2) + ['', ''])[:3]
+        if word == 'slots':
+            self.slots, self.n_hosts = int(name), int(rest.split()[-1])
+        elif then := self.fetches.pop(name, None):
+            if self.further:
+                self.fetch(*self.further.popleft())
+            then(word, rest)
+
+    def count_closed(self) -> None:
+        self.n_open -= 1
+        if not self.n_open:
+            self.exit_code = self.process.wait()
+            self.sentinel.close()
+            self.close_input()
+            self.fail_all()
+
+    def fail_all(self) -> None:
+        code = self.process.returncode
+        how = f'was stopped by signal {-code}' if code < 0 else f'has ended with exit code {code}'
+        while self.running:
+            self.client.failed(self.running.popitem()[1], concurrent.futures.BrokenExecutor(f'peer-run {how}'), False)
+        for then in *self.fetches.values(), *(then for _, then in self.further):
+            self.loop.soon(then, 'lost', '')
+        self.fetches.clear()
+        self.further.clear()
+
+    # ---- on a thread of its own, since handlers of `logging` and sys.stderr may block ----
 
     def listen(self, errors: int) -> None:
-        """Pass on the standard error of peer-run, and serve the socket of --control."""
-        poll, rest, turns, kill_at = select.poll(), b'', itertools.count(), 0.0
+        """Pass on the standard error of peer-run, and read the socket of --control."""
+        poll, rest, told, turns, kill_at = select.poll(), b'', b'', itertools.count(), 0.0
         poll.register(errors, select.POLLIN)
         poll.register(self.control, select.POLLIN)
         with open(errors, 'rb'), self.control:
             while True:
                 ready = dict(poll.poll(KILL_S * 1000))
-                if self.control.fileno() in ready and not self.read_size():
-                    poll.unregister(self.control)
+                if self.control.fileno() in ready:
+                    if not (chunk := read_some(self.control.fileno())):
+                        poll.unregister(self.control)
+                    *lines, told = (told + chunk).split(b'\n')
+                    for line in lines:
+                        self.loop.post(self.take_line, line.decode(errors='replace'))
                 if errors in ready:
-                    if not (chunk := read_errors(errors)):
-                        return self.show(rest)
+                    if not (chunk := read_some(errors)):
+                        break
                     rest = self.pass_on(rest + chunk)
                 if self.has_cancelled and time.monotonic() >= kill_at:
                     kill_at = time.monotonic() + KILL_S
                     self.kill_one(next(turns))
-
-    def read_size(self) -> bool:
-        """Return False at the end. peer-run sends whole lines."""
-        with contextlib.suppress(OSError, ValueError):
-            *_, slots, _, hosts = self.control.recv(1 << 16).split()
-            self.slots, self.n_hosts = int(slots), int(hosts)
-            self.client.resized(self)
-            return True
-        return False
+        self.show(rest)
+        self.loop.post(self.count_closed)
 
     def kill_one(self, turn: int) -> None:
         """A request holds only until the next, so the oldest cancelled calls take turns until they have ended."""
         self.has_cancelled = False
-        if numbers := [number for number, call in self.running.copy().items() if call.future.is_stopped]:
+        running = self.running.copy().items()
+        if numbers := [number for number, calls in running if any(call.is_killed for call in calls)]:
             self.has_cancelled = True
             with contextlib.suppress(OSError):
                 self.control.send(b'kill %d\n' % numbers[turn % min(len(numbers), self.slots or 1)],
@@ -274,10 +290,3 @@ class Runner:
             if text:
                 sys.stderr.write(self.decoder.decode(text))
                 sys.stderr.flush()
-
-    def fail_all(self) -> None:
-        code = self.process.returncode
-        how = f'was stopped by signal {-code}' if code < 0 else f'has ended with exit code {code}'
-        with contextlib.suppress(KeyError):
-            while True:
-                self.client.failed(self.running.popitem()[1], concurrent.futures.BrokenExecutor(f'peer-run {how}'))

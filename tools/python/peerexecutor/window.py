@@ -1,40 +1,48 @@
 """Decides how many calls `peer-run` has at once. The others wait in the executor, where they can be cancelled."""
 
 import functools
+import math
 import os
-from typing import Any, Optional
+from typing import Any, Callable
 
 SLOT = 512      # the room of one slot; a call takes between 2 and half of it
 AHEAD_S = 0.02  # of work that may wait at a slot, beyond one call
 KINDS_MAX = 1024
+BATCH_S = 0.003    # of work that may be sent to one slot together
+OVERHEAD_S = 1e-5  # of a call in its worker
+SMALL = 4096       # bytes of a call or a result; larger ones are sent singly
 
 
-def kind_of(function: Any) -> object:
-    """Return a key for calls that probably take about as long as each other."""
+def kind_of(function: Any, identify: Callable[[Any], int] = id) -> object:
+    """Return a key for calls that probably take about as long as each other. With `hash`, all workers agree on it."""
     if isinstance(function, functools.partial):
         first = function.args[0] if function.args else None
-        return kind_of(function.func), kind_of(first) if callable(first) else None
+        return kind_of(function.func, identify), kind_of(first, identify) if callable(first) else None
     code = getattr(function, '__code__', None)
-    return id(code) if code else str(getattr(function, '__qualname__', None) or id(type(function)))
+    return identify(code) if code else str(getattr(function, '__qualname__', None) or type(function))
 
 
 class Window:
-    """The executor's lock protects it."""
-
-    def __init__(self, max_workers: Optional[int]) -> None:
-        self.max_workers, self.slots = max_workers, len(os.sched_getaffinity(0))
-        self.load = self.n_calls = 0
+    def __init__(self) -> None:
+        self.slots, self.load = len(os.sched_getaffinity(0)), 0
         self.seconds: dict[object, float] = {}  # by kind: a mean that rises at once and falls slowly
 
     def weigh(self, kind: object) -> int:
         seconds = self.seconds.get(kind, 1)
         return max(int(SLOT / (2 + AHEAD_S / (seconds + 1e-6))), 2)
 
-    def fits(self, weight: int) -> bool:
-        return self.load + weight <= self.slots * SLOT and self.n_calls != self.max_workers
+    def batch(self, kind: object) -> int:
+        """Return how many such calls may go to one slot together."""
+        return min(int(BATCH_S / (self.seconds.get(kind, 1) + OVERHEAD_S)), SLOT // 4)
 
-    def learn(self, kind: object, seconds: float) -> None:
+    def fits(self, weight: int) -> bool:
+        return self.load + weight <= self.slots * SLOT
+
+    def learn(self, kind: object, seconds: float, size: int, is_whole: bool) -> None:
+        """A part of a call with subtasks can show that its kind is slow, but not that it is quick."""
         if len(self.seconds) > KINDS_MAX:
             self.seconds.clear()
-        mean = self.seconds.get(kind, seconds)
-        self.seconds[kind] = mean + (seconds - mean) / (2 if seconds > AHEAD_S else 16)
+        seconds = max(seconds, BATCH_S) if size > SMALL else seconds
+        mean = self.seconds.get(kind, seconds if is_whole else math.inf)
+        if is_whole or seconds > mean:
+            self.seconds[kind] = mean + (seconds - mean) / (2 if seconds > AHEAD_S else 16)

@@ -4,41 +4,40 @@ import contextlib
 import importlib
 import importlib.machinery
 import importlib.util
-import io
 import os
-import pickle
 import sys
 import tempfile
 import time
 import traceback
 import types
-from typing import Any, Callable, NoReturn, Optional, TypeVar
+from typing import Any, NoReturn, Optional
 
+from . import store
 from .hosts import describe, find_suspect
 from .importer import SentFinder, SentFirst, SentLoader, sent
-from .logs import Forwarder
-from .pickles import Pickled, dumps, loads
+from .messages import NO_VALUE, AnswerDetails, Status
+from .pickles import Pickled, dumps, loads, pickling
+from .server import Frame, Reply, Request, Server
 from .sources import AUTHKEY, Script, attribute, is_installed
-from .spool import FOLDER, load_copy, map_file
-from .transport import ANSWER, CALL, EXIT_UNFIT, LENGTH, read_part, write_packet
+from .spool import FOLDER, LARGE, load_copy, map_file
 
-T = TypeVar('T')
 MIB = 1 << 20
+EXIT_UNFIT = 69  # tells peer-run that this host cannot help
+RETURNED = Status.RETURNED
 current: Optional['Worker'] = None
 
 
-class Worker:
+class Worker(Server):
     def __init__(self) -> None:
         global current
         current = self
+        super().__init__()
         self.spool, self.root, self.script_name = FOLDER, '', ''
         self.is_loading = False
         self.script: Script
-        self.host = os.environ.get('PEEREXEC_PEER', '')
         self.loads: dict[str, int] = {}  # as in the scripts so far
         self.path: list[str] = []        # of the last script
-        self.initializer_module, self.ready_at = '', 0.0
-        self.forwarder = Forwarder()
+        self.initializer_module = ''
         self.failure: Optional[BaseException] = None  # of the script or the initializer
 
     def is_elsewhere(self) -> bool:
@@ -132,6 +131,7 @@ class Worker:
         """Start with the first script. Later ones add modules, or name those that were reloaded."""
         is_first = not self.script_name
         self.script, self.script_name = Script(*loads(map_file(name))), name
+        self.calls_max, self.result_max = self.script.calls_max, self.script.result_max
         if self.is_elsewhere():
             self.check_version(self.script.worker_version, 'the script needs')
         self.unpack()
@@ -164,58 +164,41 @@ class Worker:
         if self.failure:
             raise self.failure
 
-    def answer(self, names: list[str], by_value: bool, call: Optional[memoryview]) -> Pickled:
-        """Return the value or exception, the traceback or '', what the host may be blamed for or '', and records."""
+    def pack(self, result: Pickled, stays: bool) -> Reply:
+        is_over = result.size > self.result_max - (1 << 12)  # peer-run adds some
+        if (is_over or stays and result.size >= LARGE) and (reference := store.keep(result)):
+            return Reply(RETURNED, reference=reference)
+        if is_over:
+            raise ValueError(f'the result has {result.size} bytes, this host cannot store it, and the limit for '
+                             f'sending it is {self.result_max // MIB} MiB: see PeerExecutor(result_mib=...), and '
+                             'peerd --result-mib on other hosts')
+        return Reply(RETURNED, None, result, NO_VALUE)
+
+    def pack_error(self, error: BaseException) -> Reply:
+        suspect = find_suspect(error, not self.root) if self.is_elsewhere() else None
+        details = AnswerDetails(trace=traceback.format_exc(), suspicion=describe(suspect) if suspect else '')
+        with contextlib.suppress(Exception):
+            result = dumps(error)
+            loads(memoryview(b''.join(result.parts)))
+            return Reply(Status.RAISED, details, result)
+        return Reply(Status.RAISED, details, dumps(RuntimeError(repr(error))))
+
+    def run(self, frame: Frame, request: Request) -> Reply:
         function = None
         try:
-            self.prepare(names[1], by_value)
-            function, arguments, keywords = loads(call) if call else load_copy(names[-1])
-            result = dumps((function(*arguments, **keywords), '', '', self.forwarder.take()))
-            if result.size > self.script.result_max - (1 << 12):  # peer-run adds some
-                raise ValueError(f'the result has {result.size} bytes, and the limit is {self.script.result_max // MIB}'
-                                 ' MiB: see PeerExecutor(result_mib=...), and peerd --result-mib on other hosts')
-            return result
+            self.prepare(request.names[1], request.by_value)
+            if request.is_timed and not self.has_answered:  # peer-run times no first request, which includes the start
+                return Reply(Status.DEFERRED)
+            frame.names = request.names
+            pickling.load = lambda index: store.load(request.details.inputs[index])
+            function, arguments, keywords = loads(request.call) if request.call else load_copy(request.names[-1])
+            value = function(*arguments, **keywords)
+            if frame.subtasks:
+                frame.subtasks.join()
+            return self.pack(dumps(value), request.stays)
         except BaseException as error:
             if not self.script_name or isinstance(error, ImportError) and not function and self.is_elsewhere():
                 self.leave(f'its Python says: {error}')
-            suspect = find_suspect(error, not self.root) if self.is_elsewhere() else None
-            rest = traceback.format_exc(), describe(suspect) if suspect else '', self.forwarder.take()
-            with contextlib.suppress(Exception):
-                result = dumps((error, *rest))
-                loads(memoryview(b''.join(result.parts)))
-                return result
-            return dumps((RuntimeError(repr(error)), *rest))
-
-    def serve(self) -> None:
-        identity = os.urandom(8), int(os.environ.get('PARALLEL_JOBSLOT', 0)), self.host.encode()
-        n_calls, pid = 0, os.getpid()
-        with os.fdopen(os.dup(0), 'rb') as calls, os.fdopen(os.dup(1), 'wb') as answers:
-            os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-            os.dup2(2, 1)  # what functions print is no answer
-            if isinstance(sys.stdout, io.TextIOWrapper):
-                sys.stdout.reconfigure(line_buffering=True)
-            while (head := calls.read(LENGTH.size)) and (packet := read_part(calls, LENGTH.unpack(head)[0])):
-                end = packet.index(b'\0\0')
-                number, by_value, is_spooled, size = CALL.unpack_from(packet, end + 2)
-                at = end + 2 + CALL.size
-                if size and (why := pickle.loads(packet[at:at + size]).get(self.host)):
-                    self.leave(why)
-                call, begin = None if is_spooled else memoryview(packet[at + size:]), time.monotonic()
-                result = self.answer(packet[:end].decode().split('\0'), by_value, call)
-                with contextlib.suppress(Exception):
-                    sys.stdout.flush()
-                if os.getpid() != pid:  # a child that the call has forked
-                    os._exit(0)
-                seconds = time.monotonic() - max(begin, self.ready_at)
-                write_packet(answers, ANSWER.pack(number, seconds, *identity), result.parts, result.size)
-                answers.flush()
-                del packet, call, result
-                if (n_calls := n_calls + 1) == self.script.calls_max:
-                    return
-            # The input ends just before this process is killed. An atexit handler would race with that, and could
-            # remove files that other calls still use, as that of Dask's shuffle does.
-            os._exit(0)
-
-
-def run_chunk(function: Callable[..., T], chunk: list[tuple[Any, ...]]) -> list[T]:
-    return [function(*arguments) for arguments in chunk]
+            return self.pack_error(error)
+        finally:
+            pickling.load = None

@@ -20,6 +20,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "commands/protocol/driven.h"
 #include "commands/protocol/paths.h"
 #include "commands/protocol/protocol.h"
 #include "commands/worker/root/state.h"
@@ -252,18 +253,19 @@ static void watch_owners (uint32_t user, uint32_t group)
 }
 
 /* Descriptors of other commands are closed first: their readers wait for the last close. */
-static void enter (vroot *in, const int streams[3], int socket)
+static void enter (vroot *in, const int streams[3], int store, int socket)
 {
     char options[128], point[PATH_MAX];
     const place_process *from = &in->plan.place->from;
     int input = streams[0] < 0 ? open ("/dev/null", O_RDONLY) : streams[0];
-    int moved = fcntl (socket, F_DUPFD_CLOEXEC, SOCKET + 1);
+    int moved = fcntl (socket, F_DUPFD_CLOEXEC, DRIVEN_STORE_FD + 1),
+        last = store ? DRIVEN_STORE_FD : SOCKET;
     if (setpgid (0, 0) != 0 || dup2 (input, STDIN_FILENO) < 0 ||
         dup2 (streams[1], STDOUT_FILENO) < 0 || dup2 (streams[2], STDERR_FILENO) < 0 ||
-        dup3 (moved, SOCKET, O_CLOEXEC) < 0)
+        !driven_pass_store (store) || dup3 (moved, SOCKET, O_CLOEXEC) < 0)
         _exit (EXIT_NOT_STARTED);
-    if (close_range (SOCKET + 1, ~0U, 0) != 0) {
-        for (long fd = sysconf (_SC_OPEN_MAX); --fd > SOCKET;)
+    if (close_range ((unsigned)last + 1, ~0U, 0) != 0) {
+        for (long fd = sysconf (_SC_OPEN_MAX); --fd > last;)
             close ((int)fd);
     }
     demand (STEP_NAMESPACE, separate (from));
@@ -318,7 +320,7 @@ static report hear_child (vroot *in, int socket)
     }
 }
 
-pid_t vroot_fork (vroot *of, const int streams[3], int *error)
+pid_t vroot_fork (vroot *of, const int streams[3], int store, int *error)
 {
     sigset_t all, before;
     int ends[2] = {-1, -1};
@@ -334,7 +336,7 @@ pid_t vroot_fork (vroot *of, const int streams[3], int *error)
     pthread_sigmask (SIG_SETMASK, &all, &before);
     pid_t pid = socketpair (AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0 ? fork () : -1;
     if (pid == 0) {
-        enter (of, streams, ends[1]);
+        enter (of, streams, store, ends[1]);
         return 0;
     }
     report last = {STEP_BIND, errno};

@@ -43,8 +43,8 @@ void vroot_learn (vroot *of, record_reader facts, int64_t now_ns);
 /* Fork a process in a process group of its own. The child gets 0 inside the root, with these standard streams (-1 =
  * /dev/null) and all signals blocked, and earlier processes lose the root; it executes a program, or calls
  * vroot_exit (). The parent then gets its pid, and *error is 0 or what the child gave to vroot_exit (). -1: this host
- * cannot make the root, and vroot_fault () says why. */
-pid_t vroot_fork (vroot *of, const int streams[3], int *error);
+ * cannot make the root, and vroot_fault () says why. `store` is as for driven_pass_store (). */
+pid_t vroot_fork (vroot *of, const int streams[3], int store, int *error);
 _Noreturn void vroot_exit (int error);
 /* Wait as poll () does for at most three descriptors, and serve the file system meanwhile. `of` may be NULL. */
 int vroot_poll (vroot *of, struct pollfd *fds, nfds_t n, int timeout_ms);

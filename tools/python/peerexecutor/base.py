@@ -1,0 +1,144 @@
+"""The methods that the executor of a script and that of a running call share."""
+
+import collections
+import concurrent.futures
+import functools
+import itertools
+import queue
+import time
+from concurrent.futures import Future
+from typing import Any, Callable, Generator, Iterable, Iterator, Optional, TypeVar
+
+from .settings import ATTRIBUTE, DEFAULTS, Options, check
+
+T = TypeVar('T')
+
+
+class Results(Iterator[T]):
+    """An iterator that knows its length, so a progress bar does."""
+
+    def __init__(self, results: Generator[T, None, None], n: Optional[int]) -> None:
+        self.results, self.n = results, n
+
+    def __next__(self) -> T:
+        return next(self.results)
+
+    def __len__(self) -> int:
+        if self.n is None:
+            raise TypeError('a map with buffersize has no length')
+        return self.n
+
+    def __bool__(self) -> bool:
+        return self.n != 0
+
+    def close(self) -> None:
+        self.results.close()
+
+
+def cut_chunks(calls: Iterator[tuple[Any, ...]], size: int) -> Iterator[list[tuple[Any, ...]]]:
+    if size < 1:
+        raise ValueError('chunksize must be >= 1.')
+    return iter(lambda: list(itertools.islice(calls, size)), [])
+
+
+def run_chunk(function: Callable[..., T], chunk: list[tuple[Any, ...]]) -> list[T]:
+    return [function(*arguments) for arguments in chunk]
+
+
+def is_chunk(function: Any) -> bool:
+    """Return whether map () has made this call. Its result is always read, so it need not stay on the worker."""
+    return type(function) is functools.partial and function.func is run_chunk
+
+
+def options_of(function: Any, given: dict[str, Any]) -> Options:
+    """The options of the call override those of the function."""
+    while isinstance(function, functools.partial) and not hasattr(function, ATTRIBUTE):
+        function = function.args[0] if function.func is run_chunk else function.func
+    own = getattr(function, ATTRIBUTE, None)
+    if not isinstance(own, dict):
+        return Options(**given) if given else DEFAULTS
+    return Options(**check({**own, **given}))
+
+
+class BaseExecutor(concurrent.futures.Executor):
+    given: dict[str, Any] = {}  # options of all its calls
+
+    def submit_call(self, fn: Callable[..., T], args: tuple[Any, ...], kwargs: dict[str, Any],
+                    options: Options) -> Future[T]:
+        raise NotImplementedError
+
+    def take(self, ended: 'queue.SimpleQueue[T]') -> T:
+        """Wait for an item that a callback of a future adds."""
+        return ended.get()
+
+    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+        """The arguments are taken as they are now. If many large ones wait already, this waits, too. A future of this
+        executor among them stands for its value: the call begins when that is there."""
+        return self.submit_call(fn, args, kwargs, options_of(fn, self.given))
+
+    def with_options(self, **options: Any) -> 'BaseExecutor':
+        """Return a view of this executor whose calls have these options: see peerexecutor.options ()."""
+        return View(self, check({**self.given, **options}))
+
+    def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: Optional[float] = None,
+            chunksize: int = 1, buffersize: Optional[int] = None) -> Results[T]:
+        """With `buffersize`, only so many chunks are submitted ahead of the results that were taken, so the iterables
+        may be endless. Without it, the iterator has a length."""
+        if not isinstance(buffersize, (int, type(None))):
+            raise TypeError('buffersize must be an integer or None')
+        if buffersize is not None and buffersize < 1:
+            raise ValueError('buffersize must be None or > 0')
+        deadline = None if timeout is None else time.monotonic() + timeout
+        counter, work = itertools.count(), functools.partial(run_chunk, fn)
+        chunks = cut_chunks((arguments for arguments, _ in zip(zip(*iterables), counter)), chunksize)
+        submitted = (self.submit(work, chunk) for chunk in chunks)
+        futures = collections.deque(itertools.islice(submitted, buffersize))
+
+        def results() -> Generator[T, None, None]:
+            try:
+                while futures:
+                    if buffersize:
+                        futures.extend(itertools.islice(submitted, 1))
+                    values = futures[0].result(None if deadline is None else deadline - time.monotonic())
+                    futures.popleft()
+                    values.reverse()
+                    while values:  # no reference to a result stays here
+                        yield values.pop()
+            finally:
+                for future in futures:
+                    future.cancel()
+        return Results(results(), None if buffersize else next(counter))
+
+    def imap_unordered(self, fn: Callable[[Any], T], iterable: Iterable[Any], chunksize: int = 1,
+                       ahead: int = 4096) -> Iterator[T]:
+        """Yield results as they come. The iterable is read only `ahead` chunks ahead, so it may be endless."""
+        chunks, work = cut_chunks(zip(iterable), chunksize), functools.partial(run_chunk, fn)
+        ended: queue.SimpleQueue[Future[list[T]]] = queue.SimpleQueue()
+        waiting: set[Future[list[T]]] = set()
+        future: Future[list[T]]
+        try:
+            while True:
+                while len(waiting) < ahead and ended.empty() and (chunk := next(chunks, None)):
+                    waiting.add(future := self.submit(work, chunk))
+                    Future.add_done_callback(future, ended.put)  # a subtask's future refuses other callbacks
+                if not waiting:
+                    return
+                waiting.discard(future := self.take(ended))
+                yield from future.result()
+        finally:
+            for future in waiting:
+                future.cancel()
+
+
+class View(BaseExecutor):
+    """Another executor with options. Shutting the view down has no effect."""
+
+    def __init__(self, executor: BaseExecutor, given: dict[str, Any]) -> None:
+        self.executor, self.given = executor, given
+
+    def submit_call(self, fn: Callable[..., T], args: tuple[Any, ...], kwargs: dict[str, Any],
+                    options: Options) -> Future[T]:
+        return self.executor.submit_call(fn, args, kwargs, options)
+
+    def take(self, ended: 'queue.SimpleQueue[T]') -> T:
+        return self.executor.take(ended)

@@ -1,0 +1,84 @@
+"""A call, from its submission to its outcome, and the request that carries it."""
+
+import pickle
+from typing import TYPE_CHECKING, Any, Optional
+
+from .memo import Code
+from .messages import CALL, IS_ANCHORED, NOBODY, NUMBER, TASK, Input, Resumption
+from .settings import Options
+from .spool import Shared
+from .transport import OWN_NAME
+from .values import Handle, Value
+from .window import SMALL
+
+if TYPE_CHECKING:
+    from .lanes import Lane, Lanes
+    from .trees import Children
+
+
+class Call:
+    """Most attributes keep the defaults of the class."""
+    pickle = b''
+    spooled: Optional[Shared[Any]] = None  # the pickle, if it is large
+    arguments: list[Handle] = []           # values of the futures among its arguments
+    future: Any = None                     # futures.Result; None for a subtask, and when a value is recomputed
+    lanes: 'Lanes'                         # the current ones when the call was submitted
+    lane: Optional['Lane'] = None          # in which it waits or runs
+    is_urgent = False                      # others wait for it, so it overtakes the calls of the script
+    has_begun = is_over = False
+    is_cancelled = is_killed = False       # after it had begun; its worker is to be killed
+    is_alone = False                       # it has been in a batch that failed
+    is_local = False                       # it runs on this host only
+    n_awaited = 0                          # inputs that are not ready
+    n_failures = n_restarts = 0
+    weight = 0                             # in the window
+    seconds = 0.0                          # that the present attempt has run
+    key = ''                               # under which it is memoized
+    doubt: Optional[tuple[str, str]] = None  # a host on which it has failed, and how
+    children: Optional['Children'] = None
+    # While the call is suspended:
+    worker = NOBODY
+    resumption: Optional[Resumption] = None
+    delivered: list[Handle] = []
+
+    def __init__(self, code: Code, files: list[Shared[Any]], by_value: bool, kind: object, options: Options,
+                 is_wanted: bool) -> None:
+        self.code, self.by_value, self.kind, self.options = code, by_value, kind, options
+        self.files = files          # the script first, then shared objects
+        self.is_wanted = is_wanted  # the submitter needs the result, so it does not stay on the worker
+        self.value = Value()
+
+    @property
+    def inputs(self) -> list[Handle]:
+        return self.delivered if self.resumption else self.arguments
+
+    @property
+    def size(self) -> int:
+        return self.spooled.size if self.spooled else len(self.pickle)
+
+    def copy(self) -> 'Call':
+        """Return a new call of the same function, without its arguments."""
+        made = Call(self.code, self.files, self.by_value, self.kind, self.options, False)
+        made.pickle, made.spooled, made.is_urgent = self.pickle, self.spooled, True
+        return made
+
+    def may_share(self) -> bool:
+        """Return whether the call can be in a batch, which has one list of files and one timeout."""
+        if self.is_alone or self.spooled or len(self.pickle) > SMALL or self.options.timeout or self.options.once:
+            return False
+        return not (self.arguments or self.delivered) or \
+            all(handle.value.data is not None and len(handle.value.data) <= SMALL for handle in self.inputs)
+
+    def encode_head(self, number: int, is_anchored: bool, files: list[Shared[Any]], references: list[bytes]) -> bytes:
+        """Return the beginning of a request whose first call this is. `files` and `references` are of the inputs."""
+        files = [*self.files, *files, *([self.spooled] if self.spooled and not self.resumption else [])]
+        timeout = self.options.timeout
+        timeout_ns = int(max(min(timeout - self.seconds, 1e9), 1e-3) * 1e9) if timeout else 0
+        return b''.join([TASK.pack(self.worker, timeout_ns, len(references), IS_ANCHORED * is_anchored), *references,
+                         '\0'.join([OWN_NAME, *[file.name for file in files], '\0']).encode(), NUMBER.pack(number)])
+
+    def encode(self, by_value: bool, barred: dict[str, str], inputs: list[Input]) -> bytes:
+        body = b'' if self.resumption else self.pickle
+        details = pickle.dumps((barred, inputs, self.resumption)) if barred or inputs or self.resumption else b''
+        return CALL.pack(by_value or self.by_value, bool(self.spooled), not self.is_wanted, len(details),
+                         len(body)) + details + body

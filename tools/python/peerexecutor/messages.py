@@ -1,0 +1,122 @@
+"""The packets between the executor and its workers, through `peer-run --server --packets --control`.
+
+Each begins with the head that peer-run reads (src/commands/protocol/driven.h). A request goes on with the names of the
+files that it needs in the spool directory, such as this package and the script. Then both have one entry for each call:
+a head, an optional pickle of details, and the pickle of the call or its result.
+
+Quick calls are sent in batches. A worker may answer only the first calls of a batch; the others are sent again."""
+
+import enum
+import struct
+from typing import Any, NamedTuple, Optional, Union
+
+LENGTH = struct.Struct('>I')
+TASK = struct.Struct('<16sQII')   # driven_task: the worker, the timeout in ns, the number of values, and flags
+IS_ANCHORED, DROPS = 1, 2         # its flags
+NOBODY = bytes(16)                # a driven_worker that stands for any
+REFERENCE = struct.Struct('<Q16xQ32x')  # px_data: the size and the id
+STORE_FD, STORE_VARIABLE = 4, 'PEEREXEC_STORE'
+
+# Whether the call has functions by value; whether it is in the last file; whether a large result may stay on the
+# worker; the sizes of the details and of the pickle.
+CALL = struct.Struct('<???II')
+# driven_answer: the worker, the px_data of the last result, whether any of these calls is suspended, and how many the
+# worker keeps in all. Then the request's number, and the worker's token and host.
+ANSWER = struct.Struct('<16s64sIIQ8s32s')
+OUTCOME = struct.Struct('<BfII')  # the Status, the seconds, and the sizes of the details and of the pickle
+NUMBER = struct.Struct('<Q')      # of a request, in front of its calls
+NO_VALUE = bytes(REFERENCE.size)
+
+ANY, ALL = -1, -2  # in place of the index of an awaited subtask
+
+
+class Status(enum.IntEnum):
+    RETURNED = 0
+    RAISED = 1
+    SUSPENDED = 2  # the call waits to be resumed
+    DEFERRED = 3   # the worker has not acted on the request, which is to be sent again
+    MISSING = 4    # the same, since its host could not fetch some inputs
+    UNKNOWN = 5    # the worker does not have the call that was to be resumed
+
+
+class Stored(NamedTuple):
+    """A pickle in a file."""
+    name: str
+    is_in_store: bool  # of the host; otherwise in the spool directory
+
+
+class Raised(NamedTuple):
+    """An exception."""
+    pickle: bytes
+    trace: str
+
+
+Input = Union[bytes, Stored, Raised]
+
+
+class Resumption(NamedTuple):
+    frame: bytes
+    resident: list[int]   # indices of subtasks that have returned, and whose results stay where they are
+    delivered: list[int]  # of those whose outcomes are the inputs
+
+
+class RequestDetails(NamedTuple):
+    barred: dict[str, str] = {}  # hosts that are to leave, with the reason
+    inputs: list[Input] = []     # values of the futures among the arguments
+    resumption: Optional[Resumption] = None
+
+
+class Subtask(NamedTuple):
+    pickle: bytes
+    by_value: bool
+    kind: object
+    inputs: tuple[int, ...]  # indices of earlier subtasks
+    options: Any
+    is_wanted: bool          # as in Call
+
+
+class Suspension(NamedTuple):
+    frame: bytes  # identifies the call in its worker
+    submitted: list[Subtask]
+    cancelled: list[tuple[int, bool]]  # the index, and whether a running subtask is to be killed
+    released: list[int]  # subtasks whose futures are gone
+    awaited: int         # a subtask whose result is needed, ANY or ALL
+    timeout: Optional[float]
+
+
+class AnswerDetails(NamedTuple):
+    records: list[bytes] = []  # of `logging`
+    trace: str = ''
+    suspicion: str = ''        # an error that the host may be to blame for
+    suspension: Optional[Suspension] = None
+    missing: list[int] = []    # indices of inputs
+
+
+class Answer(NamedTuple):
+    worker: bytes
+    reference: bytes  # of a result that is in the host's store; else NO_VALUE
+    token: bytes      # of the worker process
+    host: str
+    status: int
+    seconds: float
+    details: AnswerDetails
+    pickle: bytes
+
+
+class RemoteTraceback(Exception):
+    """The cause of an exception that a function has raised elsewhere."""
+
+    @property
+    def tb(self) -> str:
+        return str(self)
+
+
+def with_trace(error: BaseException, trace: str) -> BaseException:
+    if trace:
+        BaseException.__setattr__(error, '__cause__', RemoteTraceback(f'\n{trace}'))  # its class may be frozen
+    return error
+
+
+def name_of(reference: bytes) -> str:
+    """Return the name of a value's file in a store."""
+    return f'{REFERENCE.unpack(reference)[1]:016x}'

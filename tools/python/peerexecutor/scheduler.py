@@ -1,0 +1,362 @@
+"""Takes each call from its submission to its outcome. Everything here runs in the event loop.
+
+    begin ()     the call is new
+    advance ()   it waits until its inputs are ready, and then in the queue of its lane
+    send ()      there is room in the lane's window
+    answered ()  it has ended, or is suspended, or has to be sent again
+    finish ()    its value has the outcome"""
+
+import collections
+import concurrent.futures
+import functools
+from typing import Any, Callable, NamedTuple, Optional
+
+from . import logs
+from .calls import Call
+from .futures import load
+from .hosts import Hosts, is_surely_hosts
+from .lanes import Lane
+from .loop import Loop
+from .memo import Memo
+from .messages import NO_VALUE, NOBODY, REFERENCE, Answer, Status
+from .settings import DEFAULTS
+from .spool import Spool
+from .trees import Children
+from .values import ARGUMENT_MAX, INPUTS_MAX, Handle, Value, Values
+from .window import Window
+
+DIVERGED_MAX = 20  # restarts of a call that submits other subtasks each time
+SUSPENDED = int(Status.SUSPENDED)
+NO_INPUTS: tuple[list[Any], list[Any], list[Any]] = [], [], []
+
+
+class Rules(NamedTuple):
+    max_workers: Optional[int]
+    is_once: bool   # no call may run twice
+    is_bound: bool  # calls may not run on this host
+    may_batch: bool
+
+
+class Scheduler:
+    """`recompute` is as for Values."""
+
+    def __init__(self, spool: Spool, hosts: Hosts, rules: Rules, recompute: Callable[[Call], bool]) -> None:
+        self.spool, self.hosts, self.rules = spool, hosts, rules
+        self.loop, self.records, self.memo = Loop(), logs.Receiver(), Memo()
+        self.values = Values(self.loop, spool, hosts, recompute)
+        self.open: set[Call] = set()
+        self.lanes: dict[Lane, None] = {}  # in which calls wait
+        self.n_sent = self.n_suspended = 0
+        self.deeds: list[tuple[Any, ...]] = []  # functions that may run the user's code, with their arguments
+        self.n_unspooled = 0                    # bytes of the script's large calls that have finished
+
+    # ---- towards a worker ----
+
+    def begin(self, call: Call) -> None:
+        self.open.add(call)
+        if self.rules.is_once:
+            call.options = call.options._replace(once=True, retries=0)
+        self.advance(call)
+
+    def count_input(self, call: Call) -> None:
+        call.n_awaited -= 1
+        if not call.n_awaited:
+            self.advance(call)
+
+    def awaits_inputs(self, call: Call) -> bool:
+        is_needed_here = bool(call.options.memoize and not call.key)
+        for handle in call.inputs:
+            if not self.values.prepare(handle.value, is_needed_here):
+                call.n_awaited += 1
+                handle.value.await_(functools.partial(self.count_input, call))
+        return call.n_awaited > 0
+
+    def ends_early(self, call: Call) -> bool:
+        """Finish a call whose input has failed, or whose result is memoized."""
+        for value in (handle.value for handle in call.arguments):
+            if value.has_failed():
+                self.finish(call, value.data, value.trace, value.error)
+                return True
+        if call.options.memoize and not call.key:
+            key = self.memo.find_key(call)
+            if (data := self.memo.read(key)) is not None:
+                self.finish(call, data)
+                return True
+            call.key = key
+        return False
+
+    def advance(self, call: Call) -> None:
+        try:
+            if call.is_over or (call.arguments or call.delivered or call.options.memoize) and (
+                    self.awaits_inputs(call) or not call.resumption and self.ends_early(call)):
+                return
+            if not call.lane:
+                options = call.options._replace(once=False) if self.rules.is_once else call.options
+                call.lane = call.lanes.find(() if options is DEFAULTS else options.words(), call.is_local)
+                call.lane.n_calls += 1
+        except (OSError, concurrent.futures.BrokenExecutor) as error:
+            return self.finish(call, None, error=error)
+        self.lanes[lane := call.lane] = None
+        if call.resumption:
+            lane.resumptions.append(call)
+        elif call.is_urgent:
+            lane.waiting.appendleft(call)
+        else:
+            lane.waiting.append(call)
+
+    def fill(self) -> None:
+        """Send what fits. A resumption needs no room in the window, since it may wait long for its own worker."""
+        for lane in list(self.lanes):
+            lane.window.slots = lane.runner.slots or lane.window.slots
+            if len(lane.resumptions) > 2:
+                lane.resumptions = collections.deque(sorted(lane.resumptions, key=lambda call: call.worker))
+            for calls in lane.resumptions, lane.waiting:
+                while not self.may_grow(calls, lane) and (batch := self.take_batch(calls, lane.window)):
+                    self.send(batch, lane)
+            if not lane.resumptions and not lane.waiting:
+                del self.lanes[lane]
+
+    def may_grow(self, calls: 'collections.deque[Call]', lane: Lane) -> bool:
+        """As in Nagle's algorithm, a small batch waits for further calls or for an answer while all slots have work."""
+        return not self.n_suspended and len(lane.runner.running) >= 2 * lane.window.slots and bool(calls) and \
+            len(calls) < lane.window.batch(calls[0].kind)
+
+    def take_batch(self, calls: 'collections.deque[Call]', window: Window) -> list[Call]:
+        """Take the next calls that fit into the window and into one request."""
+        batch: list[Call] = []
+        kind: object = self
+        weight = n_max = 0
+        while calls and self.n_sent != self.rules.max_workers:
+            call = calls[0]
+            if call.kind != kind:
+                kind, weight = call.kind, 0 if call.resumption else window.weigh(call.kind)
+                n_max = window.batch(kind) if self.rules.may_batch else 1
+            may_share = call.may_share()
+            if weight and not window.fits(weight) or batch and not (
+                    may_share and len(batch) < n_max and call.worker == batch[0].worker and
+                    call.files == batch[0].files):
+                break
+            if self.starts(calls.popleft()):
+                batch.append(call)
+                call.weight = weight
+                window.load += weight
+                self.n_sent += 1
+                if not may_share or n_max < 2:
+                    break
+        return batch
+
+    def starts(self, call: Call) -> bool:
+        """Return False if the call was cancelled, or if one of its inputs was lost, while it waited."""
+        if call.is_over or (call.arguments or call.delivered) and self.awaits_inputs(call):
+            return False
+        has_begun, call.has_begun = call.has_begun, True
+        if not has_begun and (future := call.future):
+            if not future.set_running_or_notify_cancel():
+                self.finish(call, None, error=concurrent.futures.CancelledError())
+                return False
+            call.is_wanted |= future.has_callbacks()
+        call.is_wanted |= bool(call.key) or call.options.once or self.values.is_full()
+        return True
+
+    def send(self, batch: list[Call], lane: Lane) -> None:
+        parts: list[bytes] = []
+        by_value = False
+        for call in batch:
+            try:
+                inputs, files, references = NO_INPUTS if not call.inputs else \
+                    self.values.describe(call.inputs, INPUTS_MAX if call.resumption else ARGUMENT_MAX)
+            except OSError as error:
+                return self.failed(batch, error, False)
+            if not parts:
+                # A speculative attempt that loses has its worker killed, and suspended calls would be lost with it.
+                parts.append(call.encode_head(lane.runner.n_sent + 1, self.n_suspended > 0, files, references))
+                by_value = any(file.by_value for file in (*call.files, *files))
+            parts.append(call.encode(by_value, self.hosts.barred, inputs))
+            lane.runner.has_cancelled |= call.is_killed
+        lane.runner.send(batch, b''.join(parts))
+
+    # ---- back from a worker ----
+
+    def count_out(self, batch: list[Call]) -> Lane:
+        assert batch[0].lane
+        batch[0].lane.window.load -= sum([call.weight for call in batch])
+        self.n_sent -= len(batch)
+        return batch[0].lane
+
+    def answered(self, batch: list[Call], answers: list[Answer]) -> None:
+        lane, first = self.count_out(batch), answers[0]
+        if first.token not in self.hosts.workers:
+            self.hosts.meet(first.token, first.host, (lane.runner.process.pid, first.worker))
+        for call in reversed(batch[len(answers):]):
+            self.defer(call)
+        for call, answer in zip(batch, answers):
+            self.take_answer(call, lane, answer)
+
+    def defer(self, call: Call) -> None:
+        """Send a call again before those that wait."""
+        if call.is_cancelled and not call.resumption:
+            return self.finish(call, None)
+        call.is_urgent = True
+        self.advance(call)
+
+    def take_answer(self, call: Call, lane: Lane, answer: Answer) -> None:
+        status, details = answer.status, answer.details
+        for line in details.records:
+            self.deeds.append((self.records.handle, line))
+        for index, handle in enumerate(call.inputs):
+            if index in details.missing:
+                handle.value.is_relayed = True
+            elif self.values.is_served(handle.value):
+                self.values.add_place(handle.value, lane.runner, answer.worker)
+        if status > SUSPENDED:
+            return self.restart(call) if status == Status.UNKNOWN else self.defer(call)
+        call.seconds += answer.seconds
+        lane.window.learn(call.kind, answer.seconds, len(answer.pickle), not (call.children or details.suspension))
+        if details.suspension:
+            self.suspend(call, answer)
+        else:
+            self.ended(call, lane, answer)
+
+    def suspend(self, call: Call, answer: Answer) -> None:
+        assert answer.details.suspension
+        self.n_suspended += call.worker == NOBODY
+        call.worker, call.resumption, call.delivered = answer.worker, None, []
+        call.children = call.children or Children(call, self)
+        try:
+            call.children.suspend(answer.details.suspension)
+        except OSError as error:  # the spool directory is full
+            self.finish(call, None, error=error)
+
+    def ended(self, call: Call, lane: Lane, answer: Answer) -> None:
+        trace = answer.details.trace
+        if call.doubt:
+            self.hosts.judge(*call.doubt, trace)
+            call.doubt = None
+        if answer.reference == NO_VALUE:
+            if not trace or not (self.moves(call, lane, answer) or self.retries(call)):
+                self.finish(call, answer.pickle, trace)
+        elif not REFERENCE.unpack(answer.reference)[0]:
+            self.finish(call, None, error=OSError(f'{answer.host} could not keep the result of this call'))
+        elif call.is_cancelled:
+            self.values.discard(lane.runner, answer)
+            self.finish(call, None)
+        else:
+            self.values.keep(call.value, call, lane.runner, answer)
+            self.close(call)
+
+    def failed(self, batch: list[Call], error: BaseException, is_late: bool) -> None:
+        """Any call of a batch may have ended its worker, so each is sent again by itself."""
+        self.count_out(batch)
+        for call in reversed(batch):
+            if len(batch) > 1 and isinstance(error, ChildProcessError):
+                call.is_alone = True
+                self.defer(call)
+            else:
+                self.fail(call, error, is_late)
+
+    def fail(self, call: Call, error: BaseException, is_late: bool) -> None:
+        if is_late and call.options.timeout:
+            error = concurrent.futures.TimeoutError(f'the call exceeded its timeout of {call.options.timeout} s')
+        if isinstance(error, concurrent.futures.BrokenExecutor) or not self.retries(call):
+            self.finish(call, None, error=error)
+
+    # ---- further attempts ----
+
+    def leave_worker(self, call: Call) -> None:
+        if call.lane:
+            call.lane.n_calls -= 1
+            call.lane = None
+        if call.worker != NOBODY:
+            self.n_suspended -= 1
+            call.worker, call.resumption, call.delivered = NOBODY, None, []
+
+    def start_again(self, call: Call) -> None:
+        self.leave_worker(call)
+        if call.children:
+            call.children.restart()
+        call.seconds, call.is_urgent = 0.0, True
+        self.advance(call)
+
+    def may_be_local(self, call: Call) -> bool:
+        return not (self.rules.is_bound or call.options.need or call.options.gpu)
+
+    def retries(self, call: Call) -> bool:
+        if call.n_failures >= call.options.retries or call.is_cancelled:
+            return False
+        call.n_failures += 1
+        if call.children:
+            call.children.close()
+        self.start_again(call)
+        return True
+
+    def restart(self, call: Call) -> None:
+        """The worker of a suspended call is lost. If that repeats, the cause may be a file that is not exported."""
+        assert call.children
+        call.n_restarts += 1
+        call.is_local |= call.n_restarts > 2 and self.may_be_local(call)
+        is_hopeless = call.children.n_diverged > DIVERGED_MAX or call.n_restarts > DIVERGED_MAX + len(call.children.all)
+        if call.options.once or call.is_cancelled or is_hopeless:
+            why = f'{call.n_restarts} times' if is_hopeless else 'and it may start only once'
+            return self.finish(call, None, error=ChildProcessError(
+                f'the worker of this call was lost while the call waited for its subtasks, {why}'))
+        self.start_again(call)
+
+    def moves(self, call: Call, lane: Lane, answer: Answer) -> bool:
+        """Run a call again whose host may be at fault: on this host, which shows whether it is, if that is allowed."""
+        host, suspicion, barred = answer.host, answer.details.suspicion, self.hosts.barred
+        if not suspicion or call.options.once or suspicion in self.hosts.genuine or call.is_cancelled:
+            return False
+        if host not in barred and self.may_be_local(call):
+            call.is_local, call.doubt = True, (host, suspicion)
+        elif host not in barred:
+            raised = Value()
+            raised.data, raised.trace = answer.pickle, answer.details.trace
+            if not is_surely_hosts(load(raised)[1]) or len(barred) + 1 >= lane.runner.n_hosts:
+                return False
+            self.hosts.bar(host, suspicion)
+        self.start_again(call)
+        return True
+
+    # ---- outcomes ----
+
+    def cancel(self, call: Call, kills: bool) -> None:
+        """A call that has begun goes on without a purpose, until it ends or its worker is killed."""
+        if call.is_over or not call.has_begun:
+            return self.finish(call, None, error=concurrent.futures.CancelledError())
+        if not call.is_cancelled:
+            self.values.resolve(call.value, None, error=concurrent.futures.CancelledError())
+        call.is_cancelled, call.is_killed = True, call.is_killed or kills
+        if call.lane:
+            call.lane.runner.has_cancelled |= kills
+        if call.children:
+            self.loop.soon(call.children.cancel, 0, kills)
+
+    def finish(self, call: Call, data: Optional[bytes], trace: str = '', error: Optional[BaseException] = None) -> None:
+        if not call.is_over:
+            if not call.is_cancelled:
+                self.values.resolve(call.value, data, trace, error)
+            self.close(call)
+
+    def close(self, call: Call) -> None:
+        """The call's value has its outcome. Give up all that the call needed."""
+        call.is_over = True
+        self.leave_worker(call)
+        if call.children:
+            self.loop.soon(call.children.close)
+        if call.spooled and call.future:
+            self.n_unspooled += call.spooled.size
+        call.files, call.pickle, call.spooled, call.arguments, call.children = [], b'', None, [], None
+        self.report(call)
+
+    def report(self, call: Call, _: Optional[Handle] = None) -> None:
+        """Memoize the outcome and complete the future, after fetching a resident result if either needs it."""
+        value, future = call.value, call.future
+        if value.data is None and (call.is_wanted or future and future.has_callbacks()) and \
+                (future or call.key or value.handle()) and not self.values.prepare(value, True):
+            return value.await_(functools.partial(self.report, call, self.values.hold(value)))
+        if call.key and not value.has_failed():
+            self.memo.write(call.key, value)
+        if future:
+            self.deeds.append((future.complete, value, call.has_begun))
+            call.future = None
+        self.open.discard(call)

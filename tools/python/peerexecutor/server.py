@@ -1,0 +1,274 @@
+"""Reads the requests of a worker and writes its answers.
+
+A call that waits for subtasks is suspended: the worker answers the request, which commits the call's files and frees
+its slot, and a later request resumes the call. Its thread is blocked meanwhile, so another thread reads. Only one call
+runs at a time, and the main thread takes each new call unless it is suspended itself.
+
+A call that goes on computing after it has submitted subtasks is detached: a timer answers in its place, so that the
+subtasks start, and asks for the resumption at once. Until that arrives, other requests are deferred."""
+
+import collections
+import contextlib
+import io
+import itertools
+import os
+import pickle
+import queue
+import sys
+import threading
+import time
+from typing import Any, NamedTuple, NoReturn, Optional
+
+from . import store
+from .logs import Forwarder
+from .messages import (ANSWER, ANY, CALL, LENGTH, NO_VALUE, NOBODY, NUMBER, OUTCOME, REFERENCE, TASK, AnswerDetails,
+                       RequestDetails, Status)
+from .pickles import Part, Pickled
+
+DETACH_S = 0.005  # for which submitted subtasks wait for further ones
+IDLE_MAX = 8      # threads that are kept
+BATCH_S, BATCH_BYTES = 0.02, 1 << 20  # after so much time or output, the rest of a batch is given back
+NO_DETAILS = RequestDetails()
+SUSPENDED, DEFERRED = Status.SUSPENDED, Status.DEFERRED  # which are slow to look up
+
+
+class Request(NamedTuple):
+    """One call of a batch."""
+    names: list[str]  # of files in the spool directory: this package, the script, and what the call needs
+    by_value: bool
+    stays: bool
+    is_timed: bool
+    details: RequestDetails
+    call: Optional[memoryview]  # None = it is in the last file
+
+
+class Reply(NamedTuple):
+    status: Status
+    details: Optional[AnswerDetails] = None
+    result: Optional[Pickled] = None
+    reference: bytes = NO_VALUE
+
+
+class Frame:
+    """A call in progress."""
+    __slots__ = 'request', 'names', 'subtasks', 'key', 'mail'
+
+    def __init__(self, request: Request) -> None:
+        self.request: Optional[Request] = request  # that awaits an answer; None = the call is suspended or detached
+        self.names: list[str] = []                 # as in its first request; empty while the script is loaded
+        self.subtasks: Any = None                  # subtasks.Subtasks, from their first use on
+        self.key: bytes
+        self.mail: queue.SimpleQueue[Request]      # resumptions that the call has not read
+
+
+class Server:
+    instance: Optional['Server'] = None
+
+    def __init__(self) -> None:
+        Server.instance = self
+        self.host, self.token, self.pid = os.environ.get('PEEREXEC_PEER', ''), os.urandom(8), os.getpid()
+        self.forwarder = Forwarder()
+        self.has_answered, self.ready_at = False, 0.0
+        self.n_calls = self.calls_max = self.result_max = 0
+        self.batch: collections.deque[Request] = collections.deque()  # calls that have not been read
+        self.number, self.batch_at, self.call_at = 0, 0.0, 0.0        # of the batch; when it and its last call began
+        self.parts: list[Part] = []                                   # of its answer so far
+        self.size, self.has_suspended = 0, False
+        self.own = threading.local()  # `frame` of each thread
+        self.lock = threading.Lock()  # protects what follows, and the requests of frames that have subtasks
+        self.running: Optional[Frame] = None
+        self.frames: dict[bytes, Frame] = {}  # those with subtasks, by key
+        self.keys = itertools.count()
+        self.idle: list[queue.SimpleQueue[None]] = []  # of threads that wait for their turn to read; the main one first
+        self.main: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self.submitted: Optional[queue.SimpleQueue[Frame]] = None  # for the timer
+
+    def run(self, frame: Frame, request: Request) -> Reply:
+        raise NotImplementedError
+
+    @staticmethod
+    def leave(why: str) -> NoReturn:
+        raise NotImplementedError
+
+    # ---- packets ----
+
+    def read_batch(self) -> None:
+        head = self.requests.read(LENGTH.size)
+        packet = bytearray(LENGTH.unpack(head)[0] if head else 0)  # arrays in it can be written to
+        if not packet or self.requests.readinto(packet) != len(packet):
+            # The input ends just before this process is killed. An atexit handler would race with that, and could
+            # remove files that other calls still use, as that of Dask's shuffle does.
+            os._exit(0)
+        _, timeout_ns, n_values, _ = TASK.unpack_from(packet)
+        begin = TASK.size + n_values * REFERENCE.size
+        end = packet.index(b'\0\0', begin)
+        names, at = packet[begin:end].decode().split('\0'), end + 2 + NUMBER.size
+        self.number, self.batch_at = NUMBER.unpack_from(packet, end + 2)[0], time.monotonic()
+        while at < len(packet):
+            by_value, is_spooled, stays, told, size = CALL.unpack_from(packet, at)
+            at += CALL.size + told + size
+            details = RequestDetails(*pickle.loads(packet[at - size - told:at - size])) if told else NO_DETAILS
+            if told and (why := details.barred.get(self.host)):
+                self.leave(why)
+            self.batch.append(Request(names, by_value, stays, timeout_ns > 0, details,
+                                      None if is_spooled else memoryview(packet[at - size:at])))
+
+    def read(self) -> Request:
+        if not self.batch:
+            self.read_batch()
+        self.call_at = time.monotonic()
+        return self.batch.popleft()
+
+    def write(self, reply: Reply, ends_batch: bool = False) -> None:
+        """Add the outcome of the last call that was read, and send the answer if the batch is over."""
+        status, details, result, reference = reply
+        if self.forwarder.lines:
+            details = (details or AnswerDetails())._replace(records=self.forwarder.take())
+        told, size, now = pickle.dumps(details) if details else b'', result.size if result else 0, time.monotonic()
+        self.parts += OUTCOME.pack(status, now - max(self.call_at, self.ready_at), len(told), size), told
+        self.size += OUTCOME.size + len(told) + size
+        self.has_suspended |= status is SUSPENDED
+        goes_on = self.batch and not ends_batch and reference is NO_VALUE and now - self.batch_at < BATCH_S and \
+            self.size < BATCH_BYTES
+        if result:  # a later call may change the buffers
+            self.parts += [b''.join(result.parts)] if goes_on else result.parts
+        if goes_on:
+            return
+        self.flush_prints()
+        self.answers.write(LENGTH.pack(ANSWER.size + self.size) + ANSWER.pack(
+            NOBODY, reference, self.has_suspended, len(self.frames), self.number, self.token, self.host.encode()))
+        self.answers.writelines(self.parts)
+        self.answers.flush()
+        self.batch.clear()
+        self.parts, self.size, self.has_suspended, self.has_answered = [], 0, False, True
+
+    def flush_prints(self) -> None:
+        with contextlib.suppress(Exception):
+            sys.stdout.flush()
+
+    # ---- threads ----
+
+    def pass_turn(self) -> None:
+        """Have another thread read the next request. The lock is held."""
+        if self.idle:
+            self.idle.pop(0).put(None)
+        else:
+            turn: queue.SimpleQueue[None] = queue.SimpleQueue()
+            threading.Thread(target=self.take_turns, args=[turn], daemon=True).start()
+            turn.put(None)
+
+    def take_turns(self, turn: 'queue.SimpleQueue[None]') -> None:
+        self.await_turn(turn)
+        self.work(turn)
+
+    def await_turn(self, turn: 'queue.SimpleQueue[None]') -> None:
+        turn.get()
+        with self.lock:  # the thread that has passed the turn holds it until it has written its answer
+            pass
+
+    def rest(self, turn: 'queue.SimpleQueue[None]') -> bool:
+        """Register a thread that no longer reads. Return False if it is to end. The lock is held."""
+        if turn is self.main:
+            self.idle.insert(0, turn)
+        elif len(self.idle) < IDLE_MAX:
+            self.idle.append(turn)
+        else:
+            return False
+        return True
+
+    def route(self, request: Request, turn: 'queue.SimpleQueue[None]') -> Optional[bool]:
+        """Handle a request that is no plain new call. Return None if the thread reads on; else as rest () does."""
+        resumption = request.details.resumption
+        missing = [index for index, value in enumerate(request.details.inputs) if store.is_missing(value)]
+        with self.lock:
+            frame = self.frames.get(resumption.frame) if resumption else None
+            if resumption and not frame:
+                self.write(Reply(Status.UNKNOWN))
+            elif missing:
+                self.write(Reply(Status.MISSING, AnswerDetails(missing=missing)))
+            elif frame and self.running in (None, frame):
+                frame.request, self.running = request, frame
+                frame.mail.put(request)
+                if frame.subtasks.unsent:
+                    self.start_timer(frame)
+                return self.rest(turn)
+            else:
+                self.write(Reply(DEFERRED))
+        return None
+
+    def execute(self, request: Request) -> None:
+        frame = self.own.frame = self.running = Frame(request)
+        reply = self.run(frame, request)
+        if os.getpid() != self.pid:  # a child that the call has forked
+            self.flush_prints()
+            os._exit(0)
+        if frame.subtasks:
+            frame.subtasks.close()
+            del self.frames[frame.key]
+        self.n_calls += reply.status is not DEFERRED
+        self.write(reply, 0 < self.calls_max <= self.n_calls)
+        self.own.frame = self.running = frame.request = None
+
+    def work(self, turn: 'queue.SimpleQueue[None]') -> None:
+        while not (turn is self.main and 0 < self.calls_max <= self.n_calls and not self.frames):
+            request, stays = self.read(), None
+            details = request.details
+            if self.running or details.resumption or details.inputs and any(map(store.is_missing, details.inputs)):
+                stays = self.route(request, turn)
+            else:
+                self.execute(request)
+                if self.idle and self.idle[0] is self.main:
+                    with self.lock:
+                        self.pass_turn()
+                        stays = self.rest(turn)
+            del request, details
+            if stays:
+                self.await_turn(turn)
+            elif stays is not None:
+                return
+
+    def serve(self) -> None:
+        store.attach()
+        self.requests, self.answers = open(os.dup(0), 'rb'), open(os.dup(1), 'wb')
+        os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+        os.dup2(2, 1)  # what functions print is no answer
+        if isinstance(sys.stdout, io.TextIOWrapper):
+            sys.stdout.reconfigure(line_buffering=True)
+        self.work(self.main)
+
+    # ---- for calls with subtasks ----
+
+    def register(self, frame: Frame, subtasks: Any) -> None:
+        frame.subtasks, frame.key, frame.mail = subtasks, b'%s%d' % (self.token, next(self.keys)), queue.SimpleQueue()
+        self.frames[frame.key] = frame
+
+    def detach(self, frame: Frame, awaited: int, timeout: Optional[float], ends_batch: bool) -> None:
+        """Answer the frame's request with its subtasks. The lock is held."""
+        self.pass_turn()  # first, since a thread may be refused
+        frame.request = None
+        self.write(Reply(SUSPENDED, AnswerDetails(suspension=frame.subtasks.report(awaited, timeout))), ends_batch)
+
+    def suspend(self, frame: Frame, awaited: int, timeout: Optional[float]) -> Request:
+        """Return the next resumption. It may have been caused by an earlier suspension, so the caller checks again."""
+        with self.lock:
+            if frame.mail.empty():
+                if frame.request:
+                    self.detach(frame, awaited, timeout, False)
+                self.running = None if self.running is frame else self.running
+        return frame.mail.get()
+
+    def start_timer(self, frame: Frame) -> None:
+        """The lock is held."""
+        if not self.submitted:
+            self.submitted = queue.SimpleQueue()
+            threading.Thread(target=self.watch, args=[self.submitted], daemon=True).start()
+        self.submitted.put(frame)
+
+    def watch(self, submitted: 'queue.SimpleQueue[Frame]') -> None:
+        while frame := submitted.get():
+            while frame.subtasks.unsent and (left := frame.subtasks.unsent_at + DETACH_S - time.monotonic()) > 0:
+                time.sleep(left)
+            with self.lock, contextlib.suppress(RuntimeError):  # without a thread, they start at the next wait
+                if frame.subtasks.unsent and frame.request:
+                    self.detach(frame, ANY, 0, True)
+            del frame

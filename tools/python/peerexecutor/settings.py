@@ -1,0 +1,69 @@
+"""Options for single calls and for functions."""
+
+import math
+import re
+from typing import Any, Callable, NamedTuple, Optional, TypeVar, Union
+
+F = TypeVar('F', bound=Callable[..., Any])
+ATTRIBUTE = '_peerexecutor_options'
+
+
+class Options(NamedTuple):
+    cpus: int = 1
+    memory: Union[int, str, None] = None
+    gpu: bool = False
+    need: Optional[str] = None
+    once: bool = False
+    retries: int = 0
+    timeout: Optional[float] = None
+    memoize: Union[bool, str] = False
+
+    def words(self) -> tuple[str, ...]:
+        """Return the options of the `peer-run` whose workers run such calls."""
+        return (*('--cpus', str(self.cpus)) * (self.cpus > 1), *('--memory', str(self.memory)) * bool(self.memory),
+                *('--gpu',) * self.gpu, *('--need', str(self.need)) * bool(self.need), *('--once',) * self.once)
+
+
+DEFAULTS = Options()
+RULES: dict[str, tuple[Callable[[Any], object], str]] = {
+    'cpus': (lambda n: type(n) is int and 1 <= n <= 1024, 'a whole number from 1 to 1024'),
+    'memory': (lambda size: size is None or re.fullmatch(r'[1-9]\d*|\d+(\.\d+)?[kKmMgGtT]', str(size)),
+               "a number of bytes, or a size such as '4G'"),
+    'gpu': (lambda flag: flag in (False, True), 'True or False'),
+    'need': (lambda text: text is None or isinstance(text, str), "a constraint such as 'gpu=a100'"),
+    'once': (lambda flag: flag in (False, True), 'True or False'),
+    'retries': (lambda n: type(n) is int and n >= 0, 'a whole number, 0 or more'),
+    'timeout': (lambda seconds: seconds is None or isinstance(seconds, (int, float)) and 0 < seconds < math.inf,
+                'a positive number of seconds, or None'),
+    'memoize': (lambda key: isinstance(key, (bool, str)), "True, False, or the function's version as a string"),
+}
+
+
+def check(given: dict[str, Any]) -> dict[str, Any]:
+    for name, value in given.items():
+        if name not in RULES:
+            raise TypeError(f'there is no option {name!r}: choose from {", ".join(RULES)}')
+        if not RULES[name][0](value):
+            raise ValueError(f'{name} must be {RULES[name][1]}, not {value!r}')
+    if given.get('once') and given.get('retries'):
+        raise ValueError('a call with once=True cannot have retries')
+    return given
+
+
+def options(**given: Any) -> Callable[[F], F]:
+    """Return a decorator that sets options for all calls of a function, which otherwise stays as it is.
+
+    cpus     slots to reserve
+    memory   bytes to reserve, or a size such as '4G'
+    gpu      reserve one of the host's GPUs, and name it in CUDA_VISIBLE_DEVICES
+    need     a constraint on hosts, such as 'memory>=64G gpu=a100'
+    once     never start the call again if it may have started, even if its host is lost
+    retries  further attempts after an exception, a crash or a timeout
+    timeout  seconds of running time, after which the worker is killed and the call raises TimeoutError
+    memoize  keep the result on disk, and reuse it in later runs: True = as long as the script and its modules are
+             unchanged; a string = as long as this version is"""
+    def decorate(function: F) -> F:
+        setattr(function, ATTRIBUTE, check({**getattr(function, ATTRIBUTE, {}), **given}))
+        return function
+    check(given)
+    return decorate

@@ -1,0 +1,246 @@
+"""The executor of a running call, whose subtasks the script's executor runs like any other call (trees.py)."""
+
+import concurrent.futures
+import os
+import pickle
+import queue
+import threading
+import time
+import weakref
+from concurrent.futures import Future
+from typing import Any, Callable, Optional, TypeVar
+
+from . import store
+from .base import BaseExecutor, is_chunk
+from .messages import ALL, ANY, Raised, Subtask, Suspension
+from .pickles import dumps, refer_to
+from .server import Frame, Request, Server
+from .settings import Options
+from .spool import Loaded
+from .window import kind_of
+
+T = TypeVar('T')
+RESIDENT: Any = object()  # the result of a future whose value has not been fetched
+
+
+def identity(value: T) -> T:
+    return value
+
+
+class Signal:
+    """Replaces the event on which concurrent.futures.wait () and as_completed () block."""
+
+    def __init__(self, owner: 'Subtasks', awaited: int) -> None:
+        self.owner, self.awaited, self.is_set = owner, awaited, False
+
+    def set(self) -> None:
+        self.is_set = True
+
+    def clear(self) -> None:
+        self.is_set = False
+
+    def wait(self, timeout: Optional[float] = None) -> bool:
+        return self.owner.wait_until(lambda: self.is_set, self.awaited, timeout)
+
+
+class Waiters(list):
+    __slots__ = ['owner']
+    owner: 'Subtasks'
+
+    def append(self, waiter: Any) -> None:
+        if not isinstance(waiter.event, Signal):
+            wants_all = not getattr(waiter, 'stop_on_exception', True) and \
+                waiter.num_pending_calls == len(self.owner.unfinished)
+            waiter.event = Signal(self.owner, ALL if wants_all else ANY)
+        super().append(waiter)
+
+
+class SubtaskFuture(Future[T]):
+    """It changes only while its call waits, so every way of waiting for it suspends the call."""
+
+    def __init__(self, owner: 'Subtasks', index: int) -> None:
+        self.owner, self.index = owner, index
+        super().__init__()
+        self._waiters = Waiters()  # type: ignore[misc]
+        self._waiters.owner = owner
+
+    def __del__(self) -> None:
+        self.owner.released.append(self.index)
+
+    def __reduce__(self) -> tuple[Callable[[Any], Any], tuple[Any]]:
+        if self.owner.has_returned:
+            return identity, (self.result(),)
+        return refer_to(self)
+
+    def is_done(self) -> bool:
+        return self.index not in self.owner.unfinished
+
+    def is_loaded(self) -> bool:
+        return self.is_done() and self._result is not RESIDENT  # type: ignore[has-type]
+
+    def done(self) -> bool:
+        return self.owner.wait_until(self.is_done, ANY, 0)
+
+    def result(self, timeout: Optional[float] = None) -> T:
+        if not self.owner.wait_until(self.is_loaded, self.index, timeout):
+            raise concurrent.futures.TimeoutError
+        return super().result()
+
+    def exception(self, timeout: Optional[float] = None) -> Optional[BaseException]:
+        if not self.owner.wait_until(self.is_done, ANY, timeout):
+            raise concurrent.futures.TimeoutError
+        return super().exception()
+
+    def cancel(self, force: bool = False) -> bool:
+        """Discard the subtask, which may have started. With `force`, its worker is killed if it has."""
+        if not self.is_done():
+            self.owner.unfinished.discard(self.index)
+            self.owner.cancelled.append((self.index, force))
+            super().cancel()
+            self.set_running_or_notify_cancel()
+            while force and self.owner.cancelled:  # others are reported at the next wait
+                self.owner.wait_until(lambda: False, ANY, 0)
+        return self.cancelled()
+
+    def add_done_callback(self, fn: object) -> None:
+        raise RuntimeError('the future of a subtask takes no callbacks, since waiting for one could block the only '
+                           'slot: use result(), concurrent.futures.wait() or as_completed()')
+
+    def receive(self, value: Any, error: Optional[BaseException]) -> None:
+        if not super().done():
+            self.set_result(value) if error is None else self.set_exception(error)
+        elif self._result is RESIDENT:  # type: ignore[has-type]
+            self._result, self._exception = value, error
+
+
+class Subtasks(BaseExecutor):
+    def __init__(self, server: Server, frame: Frame) -> None:
+        self.server, self.frame = server, frame
+        self.futures: dict[int, weakref.ref[SubtaskFuture[Any]]] = {}
+        self.unfinished: set[int] = set()
+        self.n_submitted = 0
+        self.unsent: list[Subtask] = []
+        self.unsent_at = 0.0  # when the first of these was submitted
+        self.cancelled: list[tuple[int, bool]] = []
+        self.released: list[int] = []
+        self.has_returned = self.is_closed = False
+        self.waiting = threading.RLock()  # threads of the call take turns
+
+    def __reduce__(self) -> tuple[Callable[[], BaseExecutor], tuple[()]]:
+        return current_executor, ()
+
+    def check_usable(self) -> None:
+        if self.is_closed or os.getpid() != self.server.pid:
+            raise RuntimeError('an executor of subtasks works only within its own call: use current_executor()')
+
+    def by_name(self, value: Any) -> Any:
+        """A shared object that the call has got is not sent again."""
+        loaded = Loaded.known.get(id(value))
+        return loaded if loaded and loaded.name in self.frame.names else value
+
+    def submit_call(self, fn: Callable[..., T], args: tuple[Any, ...], kwargs: dict[str, Any],
+                    options: Options) -> Future[T]:
+        self.check_usable()
+        if Loaded.known:
+            args = ([tuple(map(self.by_name, call)) for call in args[0]],) if is_chunk(fn) else \
+                tuple(map(self.by_name, args))
+            kwargs = {name: self.by_name(value) for name, value in kwargs.items()}
+        pickled = dumps((fn, args, kwargs))
+        if any(other.owner is not self for other in pickled.awaited):
+            raise pickle.PicklingError('a future of another call cannot be an argument: give its result()')
+        if pickled.size > self.server.result_max // 2:
+            raise ValueError(f'the arguments of a subtask have {pickled.size} bytes, more than half of result_mib: '
+                             'pass the future of a subtask that makes them, or raise the limit')
+        subtask = Subtask(b''.join(pickled.parts), pickled.by_value, kind_of(fn, hash),
+                          tuple(other.index for other in pickled.awaited), options, is_chunk(fn))
+        with self.server.lock:
+            future: SubtaskFuture[T] = SubtaskFuture(self, self.n_submitted)
+            self.futures[future.index] = weakref.ref(future)
+            self.unfinished.add(future.index)
+            self.n_submitted += 1
+            self.unsent.append(subtask)
+            if len(self.unsent) == 1:
+                self.unsent_at = time.monotonic()
+                self.server.start_timer(self.frame)
+        return future
+
+    def share(self, value: T) -> Future[T]:
+        """Return what stands for this value in the arguments of any number of subtasks."""
+        return self.submit(identity, value)
+
+    def report(self, awaited: int, timeout: Optional[float]) -> Suspension:
+        """Take the subtasks that fit into one answer. Releases and cancellations follow the last subtask."""
+        n, room = 0, self.server.result_max // 2
+        while n < len(self.unsent) and (room := room - len(self.unsent[n].pickle) - 100 * bool(n)) >= 0:
+            n += 1
+        sent, self.unsent = self.unsent[:n], self.unsent[n:]
+        if self.unsent:
+            return Suspension(self.frame.key, sent, [], [], ANY, 0)
+        cancelled = [self.cancelled.pop() for _ in range(len(self.cancelled))]
+        released = [self.released.pop() for _ in range(len(self.released))]
+        for index in released:
+            del self.futures[index]
+        return Suspension(self.frame.key, sent, cancelled, released, awaited, timeout)
+
+    def receive(self, request: Request) -> None:
+        resumption = request.details.resumption
+        assert resumption
+        for index, given in [*((index, None) for index in resumption.resident),
+                             *zip(resumption.delivered, request.details.inputs)]:
+            if future := index in self.futures and self.futures[index]():
+                try:
+                    value = RESIDENT if given is None else store.load(given)
+                except Exception as error:
+                    future.receive(None, error)
+                else:
+                    future.receive(*((None, value) if isinstance(given, Raised) else (value, None)))
+            self.unfinished.discard(index)
+
+    def wait_until(self, condition: Callable[[], bool], awaited: int, timeout: Optional[float]) -> bool:
+        deadline = None if timeout is None else time.monotonic() + timeout
+        while not condition():
+            with self.waiting:
+                if not condition():
+                    self.check_usable()
+                    left = None if deadline is None else max(deadline - time.monotonic(), 0)
+                    self.receive(self.server.suspend(self.frame, awaited, left))
+            if deadline is not None and time.monotonic() >= deadline:
+                return condition()
+        return True
+
+    def take(self, ended: 'queue.SimpleQueue[T]') -> T:
+        self.wait_until(lambda: not ended.empty(), ANY, None)
+        return ended.get()
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """Wait for the subtasks so far. The call may submit further ones."""
+        for index in list(self.unfinished) if cancel_futures else ():
+            if future := index in self.futures and self.futures[index]():
+                future.cancel()
+        if wait:
+            self.wait_until(lambda: not self.unfinished, ALL, None)
+
+    def join(self) -> None:
+        """The function has returned. Futures in its result stand for their values."""
+        self.shutdown()
+        self.has_returned = True
+
+    def close(self) -> None:
+        """Drop the subtasks that were not sent, and wait until the call has a request that it can answer."""
+        with self.waiting:
+            with self.server.lock:
+                self.unsent, self.is_closed = [], True
+            while not self.frame.request:
+                self.server.suspend(self.frame, ANY, 0)
+
+
+def current_executor() -> BaseExecutor:
+    """Return the executor with which the running call submits subtasks. The call holds no slot while it waits."""
+    server = Server.instance
+    frame = server and (getattr(server.own, 'frame', None) or server.running)
+    if not server or not frame or not frame.names:
+        raise RuntimeError('current_executor() works only in a call that a PeerExecutor runs')
+    with server.lock:
+        if not frame.subtasks:
+            server.register(frame, Subtasks(server, frame))
+    return frame.subtasks

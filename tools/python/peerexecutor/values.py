@@ -1,0 +1,270 @@
+"""The outcomes of calls, as other calls use them. A large result is resident: it stays in the store of its host.
+
+A Value knows where its bytes are, and keeps its lineage: the call that made it, and that call's input values. Futures
+and unfinished calls hold Handles. With the last handle the bytes are dropped, and the lineage can recompute them."""
+
+import collections
+import concurrent.futures
+import contextlib
+import functools
+import os
+import pickle
+import shutil
+import weakref
+from typing import TYPE_CHECKING, Any, Callable, NamedTuple, Optional
+
+from .hosts import Hosts, describe
+from .loop import Loop
+from .messages import DROPS, IS_ANCHORED, REFERENCE, TASK, Answer, Input, Raised, Stored, name_of
+from .pickles import Pickled, dumps
+from .spool import Shared, Spool, remove
+from .transport import Runner
+
+if TYPE_CHECKING:
+    from .calls import Call
+
+ARGUMENT_MAX = 1 << 16  # bytes of a value that is sent inside a new call; a larger one goes once to each host
+INPUTS_MAX = 1 << 24    # bytes of all values inside one request
+LINEAGE_BYTES = 2048    # that a call costs besides its pickle
+RESIDENT_MAX = 1 << 13  # values; further results are sent to the submitter
+LOSSES_MAX = 20         # of one value
+Place = tuple[Runner, bytes]  # a store: its run, and a driven_worker without the slot
+
+
+class Lineage(NamedTuple):
+    call: 'Call'
+    inputs: list['Value']
+
+
+class Value:
+    is_pending = True                     # it is being computed or fetched
+    data: Optional[bytes] = None          # the pickle, if it is here
+    trace = ''                            # not empty = the pickle is that of an exception
+    error: Optional[BaseException] = None  # an exception of the executor
+    file: Optional[Shared[Any]] = None    # the pickle in the spool directory
+    reference = b''                       # px_data, while the value is resident
+    places: list[Place] = []              # that have it; the first one serves it
+    host = ''
+    is_relayed = False                    # a host could not fetch it, so it goes through the spool directory
+    lineage: Optional[Lineage] = None
+    weight = 0                            # bytes that the lineage keeps, or the value itself if it has none
+    n_losses = 0
+    digest = b''                          # see memo.py
+    handle: Callable[[], Optional['Handle']] = type(None)
+    waiters: Optional[list[Callable[[], None]]] = None
+
+    def has_failed(self) -> bool:
+        return bool(self.trace) or self.error is not None
+
+    def is_here(self) -> bool:
+        return self.data is not None or self.error is not None or self.file is not None
+
+    def read(self) -> bytes:
+        """Return the pickle, which is on this host."""
+        if self.data is not None or not self.file:
+            return self.data or b''
+        with open(self.file.path, 'rb') as file:
+            return file.read()
+
+    def await_(self, then: Callable[[], None]) -> None:
+        if self.waiters is None:
+            self.waiters = []
+        self.waiters.append(then)
+
+
+class Handle:
+    __slots__ = 'value', 'owner', '__weakref__'
+
+    def __init__(self, value: Value, owner: 'Values') -> None:
+        self.value, self.owner = value, owner
+        value.handle = weakref.ref(self)
+
+    def __del__(self) -> None:
+        if self.value.lineage or self.value.places:
+            self.owner.loop.post(self.owner.release, self.value)
+
+
+class Values:
+    """`recompute` starts a call, or returns False if it is too late for that."""
+
+    def __init__(self, loop: Loop, spool: Spool, hosts: Hosts, recompute: Callable[['Call'], bool]) -> None:
+        self.loop, self.spool, self.hosts, self.recompute = loop, spool, hosts, recompute
+        self.large: set[Value] = set()  # those with a lineage and a handle
+        self.dropped: dict[Place, list[bytes]] = collections.defaultdict(list)
+
+    def hold(self, value: Value) -> Handle:
+        return value.handle() or Handle(value, self)
+
+    def of_pickle(self, pickled: Pickled) -> Handle:
+        """Return a value that the submitter has. Any thread may call this."""
+        value = Value()
+        value.is_pending, value.weight = False, pickled.size
+        if pickled.size <= ARGUMENT_MAX and not pickled.by_value and not pickled.shared:
+            value.data = b''.join(pickled.parts)
+        else:
+            value.file = self.spool.add(pickled)
+        return Handle(value, self)
+
+    def of_error(self, error: BaseException) -> Handle:
+        value = Value()
+        value.is_pending, value.error = False, error
+        return Handle(value, self)
+
+    def is_full(self) -> bool:
+        return len(self.large) >= RESIDENT_MAX
+
+    def wake(self, value: Value) -> None:
+        value.is_pending = False
+        for then in value.waiters or ():
+            self.loop.soon(then)
+        value.waiters = None
+
+    def resolve(self, value: Value, data: Optional[bytes], trace: str = '',
+                error: Optional[BaseException] = None) -> None:
+        value.data, value.trace, value.error, value.weight = data, trace, error, len(data or b'')
+        if value.lineage:
+            value.lineage = None
+            self.large.discard(value)
+        self.wake(value)
+
+    # ---- resident values ----
+
+    def add_place(self, value: Value, runner: Runner, worker: bytes) -> None:
+        if value.reference and (place := (runner, worker[:8] + bytes(2) + worker[10:])) not in value.places:
+            value.places = [*value.places, place]
+            runner.n_values += 1
+
+    def keep(self, value: Value, call: 'Call', runner: Runner, answer: Answer) -> None:
+        """The result is in a store. If its lineage costs more than two copies of it, one is made instead."""
+        inputs = [handle.value for handle in call.arguments]
+        value.reference, value.host, value.is_relayed, value.digest = answer.reference, answer.host, False, b''
+        self.add_place(value, runner, answer.worker)
+        value.lineage = Lineage(call.copy(), inputs)
+        value.weight = LINEAGE_BYTES + call.size + sum(one.weight for one in inputs if not one.lineage) + \
+            max([one.weight for one in inputs if one.lineage], default=0)
+        self.large.add(value)
+        if not value.handle():
+            self.release(value)
+        elif value.weight > 2 * REFERENCE.unpack(value.reference)[0] and not call.is_wanted:
+            value.await_(functools.partial(self.cut, self.hold(value)))
+            return self.fetch(value)
+        self.wake(value)
+
+    def cut(self, handle: Handle) -> None:
+        """Keep the file of a value in place of its lineage."""
+        if (value := handle.value).file and value.lineage:
+            value.lineage, value.weight = None, value.file.size
+
+    def discard(self, runner: Runner, answer: Answer) -> None:
+        """Drop a result that nobody wants."""
+        unwanted = Value()
+        unwanted.reference = answer.reference
+        self.add_place(unwanted, runner, answer.worker)
+        self.drop(unwanted)
+
+    def drop(self, value: Value) -> None:
+        if not self.dropped:
+            self.loop.soon(self.send_drops)
+        for place in value.places:
+            place[0].n_values -= 1
+            self.dropped[place].append(value.reference)
+        value.places, value.reference = [], b''
+
+    def send_drops(self) -> None:
+        for (runner, worker), references in self.dropped.items():
+            if runner.is_open():
+                head = TASK.pack(worker, 0, len(references), IS_ANCHORED | DROPS)
+                runner.send([], b''.join([head, *references, b'\0']))
+            for reference in () if runner.is_open() else references:
+                remove(f'{self.spool.path}/{name_of(reference)}', os.getpid())
+        self.dropped.clear()
+
+    def release(self, value: Value) -> None:
+        if not value.handle():
+            self.large.discard(value)
+            value.file = None if value.lineage else value.file
+            self.drop(value)
+
+    def adopt(self, value: Value, is_stored: bool) -> None:
+        """Give a value that has arrived in the spool directory a name of our own. The local store may keep its name."""
+        path = f'{self.spool.path}/{name_of(value.reference)}'
+        file = self.spool.add(Pickled([], os.path.getsize(path), False, [], []))
+        try:
+            os.link(path, file.path) if is_stored else os.rename(path, file.path)
+        except OSError:
+            shutil.copyfile(path, file.path)
+        value.file = file
+
+    def fetch(self, value: Value) -> None:
+        value.is_pending = True
+        then = functools.partial(self.fetched, self.hold(value))
+        if os.path.exists(f'{self.spool.path}/{name_of(value.reference)}'):
+            then('stored', '')
+        else:
+            value.places[0][0].fetch(value.reference, then)
+
+    def fetched(self, handle: Handle, word: str, why: str) -> None:
+        value = handle.value
+        if word == 'lost':
+            self.drop(value)
+            value.n_losses += 1
+            return self.compute(value)
+        try:
+            if word == 'failed':
+                raise OSError(f'a result cannot be fetched from {value.host}: {why}')
+            self.adopt(value, word == 'stored')
+        except OSError as error:
+            self.drop(value)
+            return self.resolve(value, None, error=error)
+        self.wake(value)
+
+    def compute(self, value: Value) -> None:
+        """Run the call of a value again. The last attempts send the result, in case that hosts cannot serve it."""
+        assert value.lineage
+        call = value.lineage.call.copy()
+        call.value, call.arguments = value, list(map(self.hold, value.lineage.inputs))
+        call.is_wanted = value.n_losses > 2
+        value.is_pending = True
+        if call.options.once or value.n_losses > LOSSES_MAX or not self.recompute(call):
+            self.resolve(value, None, error=concurrent.futures.BrokenExecutor(
+                f'a result was lost with its worker on {value.host}, and cannot be computed again'))
+        elif value.n_losses:
+            self.hosts.note_loss(value.host)
+
+    # ---- as inputs ----
+
+    def is_served(self, value: Value) -> bool:
+        return bool(value.places) and not value.is_relayed and value.places[0][0].is_open()
+
+    def prepare(self, value: Value, is_needed_here: bool) -> bool:
+        """Return whether the value can be used now. Otherwise it is pending, and is fetched or computed if need be."""
+        if not value.is_pending and not value.is_here() and (is_needed_here or not self.is_served(value)):
+            self.fetch(value) if value.reference else self.compute(value)
+        return not value.is_pending
+
+    def describe(self, handles: list[Handle],
+                 inside_max: int) -> tuple[list[Input], list[Shared[Any]], list[bytes]]:
+        """Return how a worker finds these values, with the files and the resident values that this takes."""
+        inputs: list[Input] = []
+        files: list[Shared[Any]] = []
+        references, room = [], INPUTS_MAX
+        for value in (handle.value for handle in handles):
+            if value.has_failed():
+                inputs.append(Raised(value.data or pickle_error(value.error), value.trace))
+            elif self.is_served(value):
+                inputs.append(Stored(name_of(value.reference), True))
+                references.append(value.reference)
+            elif value.data is not None and len(value.data) <= min(inside_max, room):
+                inputs.append(value.data)
+                room -= len(value.data)
+            else:
+                value.file = value.file or self.spool.add_bytes(value.data or b'')
+                inputs.append(Stored(value.file.name, False))
+                files += value.file, *value.file.shared
+        return inputs, files, references
+
+
+def pickle_error(error: Optional[BaseException]) -> bytes:
+    with contextlib.suppress(pickle.PicklingError, TypeError):
+        return b''.join(dumps(error).parts)
+    return b''.join(dumps(RuntimeError(error and describe(error))).parts)
