@@ -3,7 +3,7 @@
     python.py BUILD_DIRECTORY [--repeats N]
 
 On this host, all have a process for each processor, and times are medians of runs in turns. With faults, peerexec and
-Dask have four hosts of one slot, which are network namespaces. After a third of the calls one host is killed and one is
+Dask have four hosts of one slot, which are network namespaces. After half of the calls one host is killed and one is
 frozen. ProcessPoolExecutor has one such host, and no fault."""
 
 import argparse
@@ -26,7 +26,7 @@ sys.path[:0] = str(ROOT / 'tests/lib'), str(ROOT / 'tools/python')
 import harness  # noqa: E402
 from peerexecutor import PeerExecutor  # noqa: E402
 
-N, N_ARRAYS, ARRAY_BYTES, N_SLOW, SLOW_S, GIVE_UP_S = 10_000, 100, 60_000_000, 120, 0.05, 30
+N, N_ARRAYS, ARRAY_BYTES, N_SLOW, SLOW_S, GIVE_UP_S = 10_000, 100, 60_000_000, 64, 0.05, 30
 HAS_DASK = importlib.util.find_spec('distributed') is not None
 
 
@@ -107,11 +107,11 @@ def with_faults(executor: Any, workers: list[int]) -> str:
         future.result()
     began = time.monotonic()
     futures = [executor.submit(slow, n) for n in range(1, N_SLOW + 1)]
-    found = [future.result() for future in futures[:N_SLOW // 3]]
+    found = [future.result() for future in futures[:N_SLOW // 2]]
     for pid, number in zip(workers, (signal.SIGKILL, signal.SIGSTOP)):
         harness.signal_all([pid, *harness.descendants_of(pid)], number)
     with contextlib.suppress(TimeoutError):
-        for future in futures[N_SLOW // 3:]:
+        for future in futures[N_SLOW // 2:]:
             found.append(future.result(max(0.1, began + GIVE_UP_S - time.monotonic())))
     took = time.monotonic() - began
     assert found == [*range(1, len(found) + 1)]
@@ -148,7 +148,7 @@ def on_four_hosts(build: pathlib.Path, scratch: pathlib.Path) -> None:
             found['ProcessPoolExecutor'] = with_faults(pool, [])
         if HAS_DASK:
             found['Dask'] = dask_with_faults(hosts)
-    print(f'{"120 calls of 50 ms, two faults":40}', *(f'{name} {text} ' for name, text in found.items()))
+    print(f'{"64 calls of 50 ms, two faults":40}', *(f'{name} {text} ' for name, text in found.items()))
 
 
 def main() -> None:
