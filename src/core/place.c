@@ -287,7 +287,8 @@ bool pxi_place_ask (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t n_slo
     question_begin (job, peer);
     probe->reserve = core->config.reservations;
     pxi_place_probe (core, job, probe)->n_slots = pxi_min (n_slots, PXI_DISPATCH_MAX);
-    SAY (core, "subtasks with data -> probe p%llu to %s", SAY_ID (probe->id), pxi_core_name (peer));
+    SAY (core, "subtasks with data or at a silent worker -> probe p%llu to %s", SAY_ID (probe->id),
+         pxi_core_name (peer));
     return true;
 }
 

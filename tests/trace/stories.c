@@ -383,6 +383,15 @@ static const struct story stories[] = {
      .speculation = true,
      .volunteers = true,
      .fits = 4},
+    {.name = "need-silent",
+     .what =
+         "A worker freezes, and the job's own peer cannot run its subtask: it asks another peer.",
+     .slots = {1, 1, 1},
+     .jobs = {{.peer = 0, .at_ns = AT (0), .tree = LOOP (2, 500 * PXI_MS), .need = "gpu=1"}},
+     .faults =
+         {{.kind = PXI_FAULT_PAUSE, .at_ns = AT (200), .peer = 1, .duration_ns = 4 * PXI_SECOND}},
+     .speculation = true,
+     .fits = 6},
     {.name = "request",
      .what = "Subtasks at three peers ask for the same: one peer computes it, the others wait and "
              "get the result.",
