@@ -76,7 +76,7 @@ class Dispatcher:
                                   is_own_thread() or self.has_ended)
 
     def add(self, call: Call) -> Result[Any]:
-        future: Result[Any] = Result(self, call, Handle(call.value, self.values))
+        future: Result[Any] = Result(self, call, Handle(call.value))
         call.future = future
         try:
             with self.lock:

@@ -71,5 +71,6 @@ def load(value: Input) -> Any:
     if not value.is_in_store:
         return load_copy(value.name)
     with open(os.open(value.name, os.O_RDONLY, dir_fd=STORE_FD), 'rb', 0) as file:
-        fcntl.flock(file, fcntl.LOCK_SH)  # which lasts as long as the mapping
+        with contextlib.suppress(OSError):  # without locks, no file is reused
+            fcntl.flock(file, fcntl.LOCK_SH)  # which lasts as long as the mapping
         return loads(memoryview(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)))

@@ -73,15 +73,11 @@ class Value:
 
 
 class Handle:
-    __slots__ = 'value', 'owner', '__weakref__'
+    __slots__ = 'value', '__weakref__'
 
-    def __init__(self, value: Value, owner: 'Values') -> None:
-        self.value, self.owner = value, owner
+    def __init__(self, value: Value) -> None:
+        self.value = value
         value.handle = weakref.ref(self)
-
-    def __del__(self) -> None:
-        if self.value.lineage or self.value.places:
-            self.owner.loop.post(self.owner.release, self.value)
 
 
 class Values:
@@ -93,7 +89,7 @@ class Values:
         self.dropped: dict[Place, list[bytes]] = collections.defaultdict(list)
 
     def hold(self, value: Value) -> Handle:
-        return value.handle() or Handle(value, self)
+        return value.handle() or Handle(value)
 
     def of_pickle(self, pickled: Pickled) -> Handle:
         """Return a value that the submitter has. Any thread may call this."""
@@ -103,12 +99,12 @@ class Values:
             value.data = b''.join(pickled.parts)
         else:
             value.file = self.spool.add(pickled)
-        return Handle(value, self)
+        return Handle(value)
 
     def of_error(self, error: BaseException) -> Handle:
         value = Value()
         value.is_pending, value.error = False, error
-        return Handle(value, self)
+        return Handle(value)
 
     def is_full(self) -> bool:
         return len(self.large) >= RESIDENT_MAX
@@ -143,10 +139,10 @@ class Values:
         value.weight = LINEAGE_BYTES + call.size + sum(one.weight for one in inputs if not one.lineage) + \
             max([one.weight for one in inputs if one.lineage], default=0)
         self.large.add(value)
-        if not value.handle():
-            self.release(value)
-        elif value.weight > 2 * REFERENCE.unpack(value.reference)[0] and not call.is_wanted:
-            value.await_(functools.partial(self.cut, self.hold(value)))
+        handle = value.handle()
+        self.release(value)
+        if handle and value.weight > 2 * REFERENCE.unpack(value.reference)[0] and not call.is_wanted:
+            value.await_(functools.partial(self.cut, handle))
             return self.fetch(value)
         self.wake(value)
 
@@ -180,7 +176,10 @@ class Values:
         self.dropped.clear()
 
     def release(self, value: Value) -> None:
-        if not value.handle():
+        """Drop the bytes of a value as soon as it has no handle."""
+        if handle := value.handle():
+            weakref.finalize(handle, self.loop.post, self.release, value).atexit = False
+        else:
             self.large.discard(value)
             value.file = None if value.lineage else value.file
             self.drop(value)
