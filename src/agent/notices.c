@@ -690,7 +690,8 @@ static void let_go (pxi_agent *agent, pxi_agent_executor *executor)
     taken_nothing (agent, executor);
     pxi_requests_lost (agent, executor);
     pxi_files_forget (agent, executor->number, 0);
-    pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_PUBLISH, .token = executor->number});
+    if (executor->has_published)
+        pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_PUBLISH, .token = executor->number});
     pxi_asks_forget (agent, executor->number, 0);
     pxi_shutdown_release (agent, executor);
 }

@@ -1,5 +1,6 @@
-/* The task's side of large files: peerexec/file.h and publish.h. The agent has a file brought, and answers. The task keeps its slot
- * meanwhile, as it would if it read the file itself: so a host gets no more files at once than it has slots.
+/* The task's side of large files: peerexec/file.h and publish.h. The agent has a file brought, and answers. The task
+ * keeps its slot meanwhile, as it would if it read the file itself: so a host gets no more files at once than it has
+ * slots.
  *
  * Threads: questions are under pool->lock; each lies on the stack of its task. */
 #include <errno.h>

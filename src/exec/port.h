@@ -305,7 +305,7 @@ typedef enum pxi_file_word {
     PXI_FILE_FETCH = 1, /* get it from the peer that offers it */
     PXI_FILE_DELIVER,   /* have the peer of the job's root get it */
     PXI_FILE_FORGET,    /* the task does not wait any longer */
-    /* With pxi_executor_config.has_questions only. The file's digest begins with the id and the checksum of a px_data. */
+    /* Only with pxi_executor_config.has_questions. The digest begins with the id and the checksum of a px_data. */
     PXI_FILE_PUBLISH,
     PXI_FILE_UNPUBLISH, /* no answer follows */
 } pxi_file_word;

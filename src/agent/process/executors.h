@@ -20,6 +20,7 @@ typedef struct pxi_agent_executor {
     const pxi_module *module;
     pxi_agent_job *job; /* NULL: resting or closing, the core has nothing of it any more */
     bool resting;
+    bool has_published;  /* the core may hold files of its tasks */
     bool quick;          /* its last run took a few microseconds */
     bool computes_again; /* its job replaces results of earlier ones */
     pxi_agent_alarm rest;

@@ -563,6 +563,7 @@ void pxi_files_forget (pxi_agent *agent, uint64_t executor, uint64_t token)
 
 void pxi_files_ask (pxi_agent *agent, pxi_agent_executor *executor, pxi_note_file *note)
 {
+    executor->has_published |= note->word == PXI_FILE_PUBLISH;
     if (note->word == PXI_FILE_FETCH)
         fetch_for (agent, executor, note);
     else if (note->word == PXI_FILE_DELIVER)

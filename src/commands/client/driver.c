@@ -1,6 +1,6 @@
-/* --control: a socket to the program that drives this run. It learns the size of the cluster, can kill commands, and can
- * have values fetched into the directory of --spool (protocol/driven.h). Threads read its lines, so that a fetch waits
- * neither for the loop nor for a slot. */
+/* --control: a socket to the program that drives this run. It learns the size of the cluster, can kill commands, and
+ * can have values fetched into the directory of --spool (protocol/driven.h). Threads read its lines, so that a fetch
+ * waits neither for the loop nor for a slot. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -47,7 +47,7 @@ typedef struct driven_task {
 
 typedef struct driven_answer {
     driven_worker worker; /* set by the host */
-    /* The worker names a new file by `id`, or leaves it 0. The host publishes that file, and completes the reference. */
+    /* The worker names a new file by `id`, or leaves it 0. The host publishes it, and completes the reference. */
     px_data value;
     uint32_t
         is_suspended; /* the worker keeps this task, and is useless if the answer does not count */

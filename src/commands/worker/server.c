@@ -88,7 +88,7 @@ typedef enum end_kind {
     END_CANCELLED,
 } end_kind;
 
-/* What the answers of a driven piece have left on this host. */
+/* The state that the answer of a driven piece has left on this host. */
 typedef struct remains {
     text values;       /* an array of px_data */
     bool is_suspended; /* the program keeps a task */

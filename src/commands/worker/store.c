@@ -17,6 +17,7 @@
 
 #include "base/child.h"
 #include "base/descriptor.h"
+#include "base/file.h"
 #include "base/print.h"
 #include "commands/worker/setup.h"
 
@@ -113,7 +114,7 @@ void store_publish (const work *of, px_data *value)
         return;
     int fd = openat (of->store, driven_name (value->id, written),
                      O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    bool is_published = fd >= 0 && flock (fd, LOCK_SH | LOCK_NB) == 0 &&
+    bool is_published = fd >= 0 && pxi_file_lock (fd, LOCK_SH | LOCK_NB) != PXI_LOCK_BUSY &&
                         px_task_publish (of->task, fd, value) == PX_OK;
     pxi_descriptor_close (fd);
     if (is_published &&
