@@ -4,6 +4,7 @@
 
 The functions below run in other processes, which load this file for them."""
 
+import ast
 import concurrent.futures
 import os
 import pathlib
@@ -376,6 +377,9 @@ def options(here, scratch):
     with PeerExecutor(environment={'CUDA_VISIBLE_DEVICES': ''}, **here) as executor:
         failure = failure_of(executor.with_options(gpu=True).submit(abs, 1))
         yield isinstance(failure, concurrent.futures.BrokenExecutor), 'a call without a GPU fails', repr(failure)
+    done = harness.run(here['program'], '--cluster', 'none', '-j', 3, '--gpu', '--', 'echo $CUDA_VISIBLE_DEVICES {}',
+                       ':::', 'x', 'y', env={**harness.ENVIRONMENT, 'CUDA_VISIBLE_DEVICES': '5'})
+    yield sorted(done.stdout.splitlines()) == ['5 x', '5 y'], 'commands take turns at the only GPU', done
     yield 'only in a call' in refusal_of(current_executor), 'the script has no current executor'
 
 
@@ -519,9 +523,17 @@ def between_hosts(here, scratch):
                 host.kill()
 
 
+def oldest_python(*_):
+    """Newer versions accept syntax that 3.9 does not, and ast.parse () checks only a part of it."""
+    sources = {path.name: path.read_text() for path in (ROOT / 'tools/python/peerexecutor').glob('*.py')}
+    found = [name for name, source in sources.items() for node in ast.walk(ast.parse(source, feature_version=(3, 9)))
+             if isinstance(node, ast.Subscript) and isinstance(node.slice, ast.NamedExpr)]
+    yield len(sources) > 20 and not found, 'the package has the syntax of Python 3.9', found
+
+
 def main():
     here = {'cluster': 'none', 'program': str(pathlib.Path(sys.argv[1]).resolve() / 'tools/peer-run')}
-    parts = [event_loop, on_one_slot, on_two_slots, resident, options, memoized]
+    parts = [oldest_python, event_loop, on_one_slot, on_two_slots, resident, options, memoized]
     if 'between_hosts' in sys.argv:
         harness.enter_own_network()
         harness.need_virtual_root()

@@ -96,7 +96,8 @@ class Scheduler:
                 call.lane.n_calls += 1
         except (OSError, concurrent.futures.BrokenExecutor) as error:
             return self.finish(call, None, error=error)
-        self.lanes[lane := call.lane] = None
+        lane = call.lane
+        self.lanes[lane] = None
         if call.resumption:
             lane.resumptions.append(call)
         elif call.is_urgent:
