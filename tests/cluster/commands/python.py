@@ -148,8 +148,8 @@ def options(build, scratch):
         yield first.result() == (len(data), 0, False, True), 'a large argument is mapped, as it was', first.result()
         found = set(executor.map(describe, [shared] * 9))
         yield found == {(len(data), 0, True, True)}, 'and so is a shared one, read-only', found
-        found = [executor.submit(bytes, 3 << 20).result(), *executor.map(bytes, [3 << 20])]
-        yield found == [bytes(3 << 20)] * 2, 'a result over the limit of messages goes through the store'
+        failure = failure_of(executor.submit(bytes, 3 << 20))
+        yield re.search(r'31457\d\d bytes.*2 MiB.*result_mib', str(failure)), 'a result over the limit', failure
         yield len(executor.map(square, range(25), chunksize=10)) == 25, 'a progress bar finds the length'
         found = sorted(executor.imap_unordered(square, range(N), chunksize=3, ahead=5))
         yield found == list(map(square, range(N))), 'imap_unordered', found

@@ -79,7 +79,7 @@ class PeerExecutor(BaseExecutor):
     initializer    is called with `initargs` in each process, before its first call
     cluster        a cluster file, by its name or its path. None = the usual one
     progress       show a bar on standard error
-    result_mib     the largest message from a worker. Above 64, other hosts need `peerd --result-mib`
+    result_mib     the largest result. Above 64, other hosts need `peerd --result-mib`
     python         runs the functions. None = the one that runs this process
     environment    variables to set for the workers, in addition to those of this process
     import_main    False = workers do not run the script, so it needs no guard; its functions need cloudpickle

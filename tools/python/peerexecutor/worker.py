@@ -165,13 +165,11 @@ class Worker(Server):
             raise self.failure
 
     def pack(self, result: Pickled, stays: bool) -> Reply:
-        is_over = result.size > self.result_max - (1 << 12)  # peer-run adds some
-        if (is_over or stays and result.size >= LARGE) and (reference := store.keep(result)):
+        if result.size > self.result_max - (1 << 12):  # peer-run adds some
+            raise ValueError(f'the result has {result.size} bytes, and the limit is {self.result_max // MIB}'
+                             ' MiB: see PeerExecutor(result_mib=...), and peerd --result-mib on other hosts')
+        if stays and result.size >= LARGE and (reference := store.keep(result)):
             return Reply(RETURNED, reference=reference)
-        if is_over:
-            raise ValueError(f'the result has {result.size} bytes, this host cannot store it, and the limit for '
-                             f'sending it is {self.result_max // MIB} MiB: see PeerExecutor(result_mib=...), and '
-                             'peerd --result-mib on other hosts')
         return Reply(RETURNED, None, result, NO_VALUE)
 
     def pack_error(self, error: BaseException) -> Reply:
