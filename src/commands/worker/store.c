@@ -1,4 +1,4 @@
-/* The store is a directory in the executor's TMPDIR, which is removed with the process. The page cache keeps it in
+/* The store is a directory in the executor's TMPDIR, which is emptied after each job. The page cache keeps it in
  * memory as far as there is room.
  *
  * New pages cost more than copying into old ones. So the last file that was dropped stays as SPARE, and a worker
@@ -40,9 +40,15 @@ static int open_directory (const work *of)
 
 int store_open (const work *of)
 {
+    struct stat status;
     if (!of->plan->is_driven || !px_task_publish)
         return 0;
     pthread_mutex_lock (&lock);
+    /* An executor that is reused has emptied its TMPDIR after the last job. */
+    if (directory && fstat (directory, &status) == 0 && !status.st_nlink) {
+        close (directory);
+        directory = 0;
+    }
     int fd = directory = directory ? directory : open_directory (of);
     pthread_mutex_unlock (&lock);
     return fd;

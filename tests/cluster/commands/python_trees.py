@@ -500,7 +500,7 @@ def between_hosts(here, scratch):
             start('b')
             with open_executor('--need', 'name!=spare') as executor:
                 last = chain(executor, home / 'lost', 3)
-                concurrent.futures.wait([last], T)
+                yield not failure_of(last) and last.handle, 'a later executor keeps results too', repr(failure_of(last))
                 kill_host(hosts.pop(last.handle.value.host))
                 yield executor.submit(zlib.crc32, last).result(T) == turned(3), 'a lost result is computed again'
                 unread = executor.submit(turn, last)
