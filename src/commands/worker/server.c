@@ -92,7 +92,6 @@ typedef enum end_kind {
 typedef struct remains {
     text values;       /* an array of px_data */
     bool is_suspended; /* the program keeps a task */
-    bool is_dropped;   /* the answer of such a task had no room in the result */
 } remains;
 
 typedef struct exchange {
@@ -544,7 +543,6 @@ static void complete_answer (const exchange *of, const command_result *result)
     }
     of->place->has_suspended = head.n_suspended != 0;
     of->left->is_suspended |= head.is_suspended != 0;
-    of->left->is_dropped |= head.is_suspended && result->err != PX_OK;
     memcpy (at, &head, sizeof head);
 }
 
@@ -654,7 +652,7 @@ static px_err finish (work *from, place *in, text *results, size_t last, const r
     bool counts = reply == REPLY_GO && !vroot_is_aborted (in->root);
     if (!counts && !left->values.failed)
         store_drop (from, left->values.bytes, left->values.size / sizeof (px_data));
-    if (left->is_dropped || (!counts && (has_log || left->is_suspended)))
+    if (!counts && (has_log || left->is_suspended))
         discard (from, in);
     else if (has_log)
         vroot_rebase (in->root, written);
