@@ -4,12 +4,11 @@ import time
 from concurrent.futures import CancelledError, Future, InvalidStateError
 from typing import Any, Callable, Generic, Optional, Protocol, TypeVar
 
-from .messages import with_trace
+from .messages import RESIDENT, with_trace
 from .pickles import Main, dumps, loads, refer_to
 from .values import Handle, Value, Values
 
 T = TypeVar('T')
-RESIDENT: Any = object()  # the result of a future whose value has not been fetched
 
 
 class Owner(Protocol):

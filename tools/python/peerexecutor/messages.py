@@ -28,6 +28,7 @@ NUMBER = struct.Struct('<Q')      # of a request, in front of its calls
 NO_VALUE = bytes(REFERENCE.size)
 
 ANY, ALL = -1, -2  # in place of the index of an awaited subtask
+RESIDENT: Any = object()  # the result of a future whose value has not been fetched
 
 
 class Status(enum.IntEnum):

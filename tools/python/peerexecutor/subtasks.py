@@ -12,7 +12,7 @@ from typing import Any, Callable, Optional, TypeVar
 
 from . import store
 from .base import BaseExecutor, is_chunk
-from .messages import ALL, ANY, Raised, Subtask, Suspension
+from .messages import ALL, ANY, RESIDENT, Raised, Subtask, Suspension
 from .pickles import dumps, refer_to
 from .server import Frame, Request, Server
 from .settings import Options
@@ -20,7 +20,6 @@ from .spool import Loaded
 from .window import kind_of
 
 T = TypeVar('T')
-RESIDENT: Any = object()  # the result of a future whose value has not been fetched
 
 
 def identity(value: T) -> T:
