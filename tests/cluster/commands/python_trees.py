@@ -117,13 +117,13 @@ def give_up(path):
         return future.cancel(force=True)
 
 
-def files_in_a_tree(folder):
-    with open(f'{folder}/log', 'w') as log:
+def files_in_a_tree(directory):
+    with open(f'{directory}/log', 'w') as log:
         print('before', file=log, flush=True)
-        seen = current_executor().submit(lines_of, f'{folder}/log').result()
-        current_executor().submit(note, f'{folder}/child', 'written').result()
+        seen = current_executor().submit(lines_of, f'{directory}/log').result()
+        current_executor().submit(note, f'{directory}/child', 'written').result()
         print('after', file=log)
-    return seen, lines_of(f'{folder}/child')
+    return seen, lines_of(f'{directory}/child')
 
 
 def end_process():
@@ -170,7 +170,7 @@ def grow(seed, depth, executor=None):
     return zlib.crc32(repr((seed, values)).encode())
 
 
-def trees(executor, folder):
+def trees(executor, directory):
     yield executor.submit(fib, 12).result(T) == 144, 'a tree of 465 calls'
     yield executor.submit(descend, 400).result(T) == 400, "a chain that would exceed Python's recursion limit"
     failure = failure_of(executor.submit(outer))
@@ -179,9 +179,9 @@ def trees(executor, folder):
            'an exception has the chain of calls', text)
     found = executor.submit(ways_to_wait, executor).result(T)
     yield found == WAITED, 'all ways to wait for subtasks, and futures as arguments and results', found
-    executor.submit(forget, folder / 'forgotten').result(T)
-    yield lines_of(folder / 'forgotten') == ['x'], 'a call ends after its subtasks'
-    found = executor.submit(files_in_a_tree, folder).result(T), lines_of(folder / 'log')
+    executor.submit(forget, directory / 'forgotten').result(T)
+    yield lines_of(directory / 'forgotten') == ['x'], 'a call ends after its subtasks'
+    found = executor.submit(files_in_a_tree, directory).result(T), lines_of(directory / 'log')
     yield found == ((['before'], ['written']), ['before', 'after']), 'calls and subtasks see their files', found
     found = executor.submit(pass_on, executor.share(pickle.PickleBuffer(bytearray(2 * MB)))).result(T)
     yield found == (('mmap', True),) * 2, 'a shared object stays shared in subtasks', found
@@ -274,8 +274,8 @@ def filled(byte):
     return pickle.PickleBuffer(bytearray(byte * 2 * MB))
 
 
-def values_in(folder):
-    return [path for path in pathlib.Path(folder).rglob('[0-9a-f]' * 16)]
+def values_in(directory):
+    return [path for path in pathlib.Path(directory).rglob('[0-9a-f]' * 16)]
 
 
 def resident(here, scratch):
@@ -323,20 +323,20 @@ def variable(name):
     return os.environ.get(name)
 
 
-def hold_gpu(folder):
+def hold_gpu(directory):
     """Return the GPU, after another call has got one as well."""
     gpu = variable('CUDA_VISIBLE_DEVICES')
-    with open(f'{folder}/{gpu}', 'x'):
-        note(f'{folder}/begun')
-        harness.wait_for(lambda: len(lines_of(f'{folder}/begun')) > 1)
-    os.remove(f'{folder}/{gpu}')
+    with open(f'{directory}/{gpu}', 'x'):
+        note(f'{directory}/begun')
+        harness.wait_for(lambda: len(lines_of(f'{directory}/begun')) > 1)
+    os.remove(f'{directory}/{gpu}')
     return gpu
 
 
-def count_beside(folder):
-    mark = pathlib.Path(tempfile.mkstemp(dir=folder)[1])
+def count_beside(directory):
+    mark = pathlib.Path(tempfile.mkstemp(dir=directory)[1])
     time.sleep(0.02)
-    n = len(os.listdir(folder))
+    n = len(os.listdir(directory))
     mark.unlink()
     return n
 
@@ -401,17 +401,17 @@ if __name__ == '__main__':
 
 
 def memoized(here, scratch):
-    folder = scratch / 'sweep'
-    folder.mkdir()
-    (folder / 'sweep.py').write_text(SWEEP)
-    (folder / 'helper.py').write_text('FACTOR = 2')
+    directory = scratch / 'sweep'
+    directory.mkdir()
+    (directory / 'sweep.py').write_text(SWEEP)
+    (directory / 'helper.py').write_text('FACTOR = 2')
 
     def sweep(**variables):
-        (folder / 'runs').unlink(missing_ok=True)
-        done = harness.run(sys.executable, '-B', 'sweep.py', here['program'], cwd=folder, env={
-            **harness.ENVIRONMENT, 'XDG_CACHE_HOME': str(folder), 'PYTHONPATH': str(ROOT / 'tools/python'),
+        (directory / 'runs').unlink(missing_ok=True)
+        done = harness.run(sys.executable, '-B', 'sweep.py', here['program'], cwd=directory, env={
+            **harness.ENVIRONMENT, 'XDG_CACHE_HOME': str(directory), 'PYTHONPATH': str(ROOT / 'tools/python'),
             **variables})
-        return done.stdout.strip(), ''.join(sorted(lines_of(folder / 'runs'))), done.stderr
+        return done.stdout.strip(), ''.join(sorted(lines_of(directory / 'runs'))), done.stderr
 
     for what, variables, wanted in [
             ('a memoized sweep fails halfway', {'FAIL': '2'}, ('0 2 False 6', '0123')),
@@ -419,10 +419,10 @@ def memoized(here, scratch):
             ('another shared argument is another call', {'BASE': '1'}, ('1 3 5 7', '0123')),
             ('so is another version', {'VERSION': 'a'}, ('0 2 4 6', '0123'))]:
         yield (found := sweep(**variables))[:2] == wanted, what, found
-    (folder / 'helper.py').write_text('FACTOR = 3')
+    (directory / 'helper.py').write_text('FACTOR = 3')
     yield (found := sweep())[:2] == ('0 3 6 9', '0123'), 'a changed module invalidates the results', found
     yield (found := sweep(VERSION='a'))[:2] == ('0 2 4 6', ''), 'unless the function has a version', found
-    for path in (folder / 'peerexec/calls').iterdir():
+    for path in (directory / 'peerexec/calls').iterdir():
         path.write_bytes(path.read_bytes()[:-2] + b'\1.')
     yield (found := sweep())[:2] == ('0 3 6 9', '0123'), 'damaged results are computed again', found
     found = sweep(XDG_CACHE_HOME='/dev/null')
@@ -440,17 +440,17 @@ def bytes_through(interface):
     return int(words[0]) + int(words[8])
 
 
-def wait_below(folder):
+def wait_below(directory):
     """Return the hosts of both attempts, and what the subtasks have returned."""
-    note(f'{folder}/attempts', peer())
-    first = current_executor().submit(note, f'{folder}/first').result()
-    current_executor().with_options(need='name=spare').submit(await_signal, folder).result()
-    return lines_of(f'{folder}/attempts'), first
+    note(f'{directory}/attempts', peer())
+    first = current_executor().submit(note, f'{directory}/first').result()
+    current_executor().with_options(need='name=spare').submit(await_signal, directory).result()
+    return lines_of(f'{directory}/attempts'), first
 
 
-def await_signal(folder):
+def await_signal(directory):
     """Tell the test that the parent waits, and go on when the test says so."""
-    with socket.create_connection(('10.9.0.40', int(lines_of(f'{folder}/port')[0]))) as connection:
+    with socket.create_connection(('10.9.0.40', int(lines_of(f'{directory}/port')[0]))) as connection:
         connection.recv(1)
 
 
