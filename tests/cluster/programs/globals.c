@@ -22,7 +22,8 @@ PX_GLOBAL (carried);
 static shape carried_shape;
 PX_GLOBAL (carried_shape);
 
-/* Both the program and its tasks fill the buffer. Tasks may do so at the same time, so they do not use its text. */
+/* Both the program and its tasks fill the buffer. Tasks may do so at the same time, so they do not use its text.
+ * They write negative numbers: the check compares contents, and cannot see a task write what the program wrote. */
 static const char *text_of (long n)
 {
     static char text[24];
@@ -34,7 +35,7 @@ static long scale (long n)
 {
     usleep (50000);
     counted++;
-    if (!*text_of (n))
+    if (!*text_of (-n))
         return 0;
     return n * factor * carried + steps[n] + (long)early + (long)carried_shape.sizes[39];
 }
