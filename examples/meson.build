@@ -38,9 +38,9 @@ endforeach
 
 # Short programs, by typed calls
 example_programs = {}
-foreach name : ['clock', 'first', 'fold', 'loop', 'pictures', 'records', 'recurrence', 'sweep', 'sum', 'tree', 'words']
+foreach name : ['clock', 'first', 'fold', 'loop', 'pictures', 'records', 'recurrence', 'scan', 'sweep', 'sum', 'tree', 'words']
   example_sources += files(name + '.c')
-  example_programs += {name: executable(name, name + '.c', dependencies: [peerexec_dep, m_dep])}
+  example_programs += {name: executable(name, name + '.c', dependencies: [peerexec_dep, m_dep, thread_dep])}
 endforeach
 
 # The two programs of docs/building.md; a test holds that its text is these files.

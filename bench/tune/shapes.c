@@ -1,10 +1,11 @@
-/* Four programs whose best branch numbers differ: a wide flat loop, a deep tree, a loop in a loop, and a loop
- * over so many bytes that it should stay at home. Their argument is numbers; what they compute is a hash of what
- * they visited. */
+/* Programs whose best branch numbers differ: a wide flat loop, a deep tree, a loop in a loop, a loop over so many
+ * bytes that it should stay at home, and a loop in a loop with large inputs. Their argument is numbers; what they
+ * compute is a hash of what they visited. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <peerexec/peerexec.h>
 
@@ -173,3 +174,39 @@ static px_err heavy (px_task *task, const void *input, size_t input_size)
     return err == PX_OK ? print (task, total) : err;
 }
 PX_TASK (heavy)
+
+enum { PIECE_SIZE = 128 << 10, PIECES = 8, PIECE_US = 40000 };
+
+/* Sleeps, so that hosts which share their CPUs still work in parallel. */
+static px_err piece (px_task *task, const void *input, size_t input_size)
+{
+    usleep (PIECE_US);
+    return read_bytes (task, input, input_size);
+}
+PX_TASK (piece)
+
+static px_err block (px_task *task, const void *input, size_t input_size)
+{
+    uint64_t total = 0;
+    px_err err =
+        px_map_reduce (task, "shapes.pieces", piece, input, PIECE_SIZE, PIECES, add, &total, 0);
+    return err == PX_OK ? px_task_return (task, &total, sizeof total) : err;
+}
+PX_TASK (block)
+
+static px_err bulky (px_task *task, const void *input, size_t input_size)
+{
+    enum { BLOCK_SIZE = PIECES * PIECE_SIZE };
+    uint64_t numbers[NUMBERS_MAX] = {24}, total = 0;
+    PX_TRY (take_numbers (task, input, input_size, "BLOCKS", numbers));
+    uint8_t *bytes = malloc (numbers[0] * BLOCK_SIZE + 1);
+    if (!bytes)
+        return PX_ENOMEM;
+    for (uint64_t i = 0; i < numbers[0] * BLOCK_SIZE; i++)
+        bytes[i] = (uint8_t)(i / 1001);
+    px_err err =
+        px_map_reduce (task, "shapes.blocks", block, bytes, BLOCK_SIZE, numbers[0], add, &total, 0);
+    free (bytes);
+    return err == PX_OK ? print (task, total) : err;
+}
+PX_TASK (bulky)

@@ -150,6 +150,10 @@ typedef struct px_job_progress {
     /* other peers that were in reach when the job ended; 0 until then, or if the job needed no
      * help: see px_job_bystanders () */
     uint64_t peers_there;
+    /* Slot time on all peers, in ns; 0 until the job has ended. Since 0.4 */
+    uint64_t work_ns;       /* of subtasks whose result was used */
+    uint64_t scheduling_ns; /* of remote slots that waited for scheduling and transfers */
+    uint64_t duplicate_ns;  /* of attempts that were lost, or beaten by another attempt */
 } px_job_progress;
 
 /** Read the progress of a job.
@@ -298,6 +302,8 @@ PX_API void px_job_free (px_job **job);
  *  repeats some subtasks to find impure tasks (px_job_options.verify).
  *  `--px-help` lists all options. `--px-bar` shows the progress of jobs. `--px-processes` gives each slot a process of
  *  its own. What tasks print arrives once, on the stream that they wrote it to.
+ *  The program's tuning profile applies by itself; `--px-profile FILE|none` overrides it. `--px-tune` improves it by
+ *  one step. `--px-report` prints the overhead, the branch numbers and their sources (docs/tuning.md).
  *  `--px-try` runs the program alone and with other peers, and says what is not ready for a cluster.
  *  `--px-keep-results DIR [--px-keep-results-mib MIB]` keeps results of shared tasks for later runs, and
  *  `--px-compute-again` replaces them. `--px-results-mib MIB` bounds what is kept in memory (px_peer_options).

@@ -5,6 +5,7 @@
 
 #include <peerexec/branch.h>
 #include <peerexec/module.h>
+#include <peerexec/stats.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -134,6 +135,12 @@ typedef struct px_peer_options {
     /* name of a peer: this peer is a guest that runs its jobs (one such guest per peer); NULL = none. Since 0.4 */
     const char *guest_of;
     uint64_t keep_outcomes_size; /* disk quota of outcomes, in bytes; 0 = 4 GiB. Since 0.4 */
+    /* tuning profile for all jobs without px_job_options.profile: a file, a directory of profiles, or "" = the user's
+     * directory, where peer-tune writes. A damaged profile is logged and skipped. NULL = none. Since 0.4 */
+    const char *profile;
+    /* 1 = self-tuning: this run tries other branch numbers, and updates `profile`, which must be set. -1 = never;
+     * 0 = as the cluster file says. Since 0.4 */
+    int tune;
 } px_peer_options;
 
 #define PX_PEER_OPTIONS_INIT                                                                       \
@@ -141,7 +148,7 @@ typedef struct px_peer_options {
         sizeof (px_peer_options), NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL,               \
             PX_LOG_NOTICE, 0, 0, 0, 0, 0, 0.0, NULL, 0, PX_NUMBER_DEFAULT, 1, NULL, 0, NULL, NULL, \
             0, NULL, 0, NULL, 0, 0, 0, 0, NULL, 0, NULL, PX_PROGRAMS_LOADED, 0, NULL, NULL, NULL,  \
-            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0, NULL, 0                                \
+            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0, NULL, 0, NULL, 0                       \
     }
 
 /** Open a peer: start its agent, listen, and join a cluster.
@@ -224,58 +231,6 @@ PX_API px_err px_peer_wait (px_peer *peer, uint32_t n_peers, uint64_t deadline_n
  *  Threads:   any
  *  Since:     0.1 */
 PX_API px_err px_peer_join (px_peer *peer, const char *address);
-
-/* Counters since the peer opened. New ones are added at the end, and `size` tells which of them the caller knows. */
-#define PX_STATS(X)                                                                                \
-    X (peers_known, "peers in the view")                                                           \
-    X (peers_unresponsive, "peers in the view that have been silent past the limit")               \
-    X (slots, "tasks this peer runs at once")                                                      \
-    X (slots_used, "slots in use now")                                                             \
-    X (leases, "slots promised to a master now")                                                   \
-    X (attempts_here, "attempts for other peers in hand now")                                      \
-    X (attempts_away, "attempts of ours at other peers now")                                       \
-    X (subtasks_run, "subtasks and roots executed here")                                           \
-    X (subtasks_sent, "attempts sent to other peers")                                              \
-    X (results_received, "first results received from other peers")                                \
-    X (results_late, "results dropped because another came first")                                 \
-    X (probes_sent, "probes sent")                                                                 \
-    X (probes_free, "probes answered free")                                                        \
-    X (probes_busy, "probes answered busy")                                                        \
-    X (probes_cannot, "probes answered cannot")                                                    \
-    X (probes_lost, "probes not answered in time")                                                 \
-    X (probes_received, "probes received")                                                         \
-    X (volunteered, "offers made to peers that had not asked")                                     \
-    X (reservations_made, "busy answers that left a reservation here")                             \
-    X (attempts_lost, "attempts given up because their peer was silent or said so")                \
-    X (attempts_crashed, "attempts that crashed their process")                                    \
-    X (attempts_redone, "attempts started again: lost, crashed, or late")                          \
-    X (attempts_speculative, "attempts started beside a straggler")                                \
-    X (attempts_abandoned, "attempts for a silent or cancelling master, given up here")            \
-    X (work_ns, "time spent by attempts whose result was used")                                    \
-    X (extra_ns, "time spent by attempts whose result was not used")                               \
-    X (messages_sent, "messages sent")                                                             \
-    X (messages_received, "messages received")                                                     \
-    X (messages_refused, "messages refused: malformed, oversized, of another version")             \
-    X (messages_stale, "messages dropped: of or for another incarnation")                          \
-    X (bytes_sent, "bytes sent")                                                                   \
-    X (bytes_received, "bytes received")                                                           \
-    X (jobs, "jobs known here now")                                                                \
-    X (waiting, "subtasks that wait here for a slot or a peer")                                    \
-    X (messages_work, "messages sent about work: all but the membership's")                        \
-    X (shared_sent, "shared inputs sent")                                                          \
-    X (shared_received, "shared inputs fetched")                                                   \
-    X (verified, "subtasks repeated to compare results")                                           \
-    X (verify_ns, "time spent by these repeats")                                                   \
-    X (data_bytes, "bytes of results that stay here now, in memory or on disk")                    \
-    X (data_sent_bytes, "bytes of such results sent to other peers")                               \
-    X (data_redone, "such results that were lost, and computed again")
-
-typedef struct px_stats {
-    size_t size; /* set by the caller: sizeof (px_stats) */
-#define PX_STATS_FIELD(name, text) uint64_t name;
-    PX_STATS (PX_STATS_FIELD)
-#undef PX_STATS_FIELD
-} px_stats;
 
 /** Read the counters.
  *  Errors:    PX_EINVAL

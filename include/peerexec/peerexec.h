@@ -39,7 +39,7 @@
  *     ask.h        questions of any task to the application that submitted its job
  *     file.h       files that are too large for inputs and results
  *     verify.h     which tasks have turned out not to be pure
- *     peer.h       this process as a peer of a cluster
+ *     peer.h       this process as a peer of a cluster; stats.h has its counters
  *     key.h        another key for a cluster whose peers work
  *     service.h    peers that stay for months: other options without a restart
  *     error.h      px_err, and the chain of failures that a task ends with
@@ -63,6 +63,7 @@
 #include <peerexec/publish.h>
 #include <peerexec/service.h>
 #include <peerexec/spawn.h>
+#include <peerexec/stats.h>
 #include <peerexec/talk.h>
 #include <peerexec/task.h>
 #include <peerexec/typed.h>

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/list.h"
 #include "core/action.h"
+#include "core/core.h"
 #include "exec/port.h"
 #include "core/job.h"
 #include "module/load.h"
@@ -68,6 +69,7 @@ typedef struct pxi_agent_job {
     uint64_t
         helped_ns; /* last time that another host worked for a job that needs some; UINT64_MAX = logged */
     uint64_t redone;
+    pxi_overhead reported; /* part of the core's overhead that outcomes of runs already carry */
     /* tasks with a kernel whose ranges were open here: a bit for each index modulo 64 */
     uint64_t range_tasks;
     uint64_t first_range_ns;           /* time when the first of these ranges was opened */

@@ -30,6 +30,7 @@
 #include "agent/transfer/transfer.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/number.h"
 #include "base/print.h"
 
 /* Return a chain with one failure of a task at this peer. */
@@ -117,6 +118,29 @@ void pxi_notices_returned (pxi_agent *agent, const pxi_module *module, uint64_t 
 }
 
 /* ---- runs ------------------------------------------------------------------------------------ */
+
+/* Add the job's overhead at this peer since the previous report to the account of a run. It then reaches the root
+ * with the results, as the shares do. */
+static void add_overhead (pxi_agent *agent, pxi_agent_job *job, pxi_outcome *outcome)
+{
+    pxi_chain chain;
+    const pxi_overhead now = pxi_core_overhead (agent->core, job->id);
+    const pxi_overhead more = {pxi_above (now.scheduling_ns, job->reported.scheduling_ns),
+                               pxi_above (now.duplicate_ns, job->reported.duplicate_ns)};
+    if (!(more.scheduling_ns || more.duplicate_ns) ||
+        pxi_chain_decode (outcome->chain, &chain) != PX_OK)
+        return;
+    chain.scheduling_ns += more.scheduling_ns;
+    chain.duplicate_ns += more.duplicate_ns;
+    pxi_bytes *made = pxi_chain_encode (&chain);
+    pxi_chain_fini (&chain);
+    if (!made)
+        return;
+    pxi_bytes_release (outcome->chain);
+    outcome->chain = made;
+    job->reported.scheduling_ns += more.scheduling_ns;
+    job->reported.duplicate_ns += more.duplicate_ns;
+}
 
 void pxi_notices_finish_run (pxi_agent *agent, pxi_agent_run *run, pxi_result result,
                              uint64_t run_ns, pxi_outcome *outcome)
@@ -227,6 +251,8 @@ static void on_finished (pxi_agent *agent, pxi_agent_executor *executor,
         memcpy (one.peer_name, agent->name, sizeof agent->name);
         outcome.chain = pxi_chain_encode (&(pxi_chain){.shares = &one, .n_shares = 1});
     }
+    if (pxi_bytes_size (outcome.chain) && executor->job)
+        add_overhead (agent, executor->job, &outcome);
     if ((finished->result == PXI_RESULT_OK) != (outcome.code == PX_OK))
         outcome.code = finished->result == PXI_RESULT_OK ? PX_OK : PX_EFAILED;
     finished->outcome = (pxi_outcome){0};

@@ -99,6 +99,7 @@ static bool copy_config (pxi_agent *agent, const pxi_agent_config *config)
     agent->config = *config;
     agent->config.name = agent->name;
     agent->config.guest |= config->guest_of != NULL;
+    agent->config.profile = NULL;  /* the caller's; api/tuning/ has a copy */
     agent->config.guest_of = NULL; /* the caller's; only the id is made of it */
     for (size_t i = find_texts (&agent->config, texts); i-- > 0;) {
         bool is_set = *texts[i] != NULL;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "agent/jobs.h"
+#include "agent/loop.h"
 #include "agent/monitor/facts.h"
 #include "agent/monitor/monitor.h"
 #include "agent/mail.h"
@@ -108,6 +109,24 @@ static void tell_waits (pxi_agent *agent, pxi_agent_job *job)
              job->root->full_name, job->root->need);
 }
 
+/* Restore the best known branch number if the job has lost all the time that its trial may cost. */
+static void end_slow_trial (pxi_agent *agent, const pxi_agent_job *job)
+{
+    pxi_fallback *fallback = &job->root->fallback;
+    if (!fallback->point)
+        return;
+    const double behind_ns = (double)(pxi_clock_ns () - job->root->started_ns) -
+                             fallback->subtask_ns * (double)job->n_done;
+    const double expected_ns = fallback->subtask_ns * (double)job->n_known;
+    if (behind_ns <= fallback->allowed_ns ||
+        behind_ns <= fallback->base_ns + fallback->share * expected_ns)
+        return;
+    pxi_event event = {
+        .kind = PXI_EV_NUMBER, .job = job->id, .token = fallback->point, .count = fallback->number};
+    fallback->point = 0;
+    pxi_agent_step (agent, &event);
+}
+
 /* Count the heirs of a job: an application that leaves it alone waits for the first one. */
 void pxi_progress_tell_heirs (pxi_agent *agent, pxi_job_id id)
 {
@@ -161,6 +180,7 @@ void pxi_progress_alarm (pxi_agent *agent, void *unused)
         job->root->progress.redone = job->redone;
         pthread_mutex_unlock (&job->root->lock);
         tell_waits (agent, job);
+        end_slow_trial (agent, job);
         pxi_progress_tell_heirs (agent, job->id); /* one may be lost */
     }
     free (looks);

@@ -174,9 +174,13 @@ static void fill_failures (pxi_root *root, const char *peer_name, const char *me
 static void count_last (pxi_root *root)
 {
     uint64_t subtasks = 0;
-    for (size_t i = 0; i < root->chain.n_shares; i++)
-        subtasks += root->chain.shares[i].subtasks;
     px_job_progress *progress = &root->progress;
+    for (size_t i = 0; i < root->chain.n_shares; i++) {
+        subtasks += root->chain.shares[i].subtasks;
+        progress->work_ns += root->chain.shares[i].work_ns;
+    }
+    progress->scheduling_ns = root->chain.scheduling_ns;
+    progress->duplicate_ns = root->chain.duplicate_ns;
     progress->subtasks_done =
         subtasks > progress->subtasks_done ? subtasks : progress->subtasks_done;
     if (progress->subtasks_known < progress->subtasks_done)

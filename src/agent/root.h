@@ -36,6 +36,16 @@ typedef struct pxi_talked {
     pxi_bytes *heard; /* the piece that the application has now */
 } pxi_talked;
 
+/* Ends the trial of a branch number in a job that falls too far behind the best known speed (api/tuning/self.c). */
+typedef struct pxi_fallback {
+    uint64_t point;    /* pxi_point_id () of the branch point; 0 = nothing is tried */
+    uint32_t number;   /* best known branch number, which is restored */
+    double subtask_ns; /* elapsed time per subtask with that number */
+    /* The job may fall behind by the larger of two times: `allowed_ns`, or `base_ns` plus `share` of what its known
+     * subtasks take at the best speed. */
+    double allowed_ns, base_ns, share;
+} pxi_fallback;
+
 typedef struct pxi_root {
     atomic_uint references;
     /* Fixed before it is submitted. */
@@ -53,6 +63,7 @@ typedef struct pxi_root {
     uint64_t secret;  /* for who may cancel it from elsewhere; 0 = nobody */
     bool is_attached; /* the job was submitted by another application */
     /* Only the loop uses these. */
+    pxi_fallback fallback;
     bool is_cancelled; /* elsewhere, as far as this peer could */
     /* the peer that runs it, and when that was heard last; 0 = not known */
     uint64_t runner, runner_ns;

@@ -30,7 +30,7 @@ px_err px_job_attach (px_peer *peer, const char *id, px_job **job_p)
         return PX_EINVAL;
     if (!pxi_agent_is_here (peer->agent))
         return PX_ESTATE;
-    px_job *job = malloc (sizeof *job);
+    px_job *job = calloc (1, sizeof *job);
     pxi_root *root = job ? pxi_root_new_attached (number, secret) : NULL;
     px_err err = root ? pxi_agent_attach (peer->agent, root) : PX_ENOMEM;
     if (err != PX_OK) {

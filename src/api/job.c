@@ -11,6 +11,7 @@
 #include "api/job.h"
 #include "api/keep.h"
 #include "api/peer.h"
+#include "api/tuning/tuning.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/error.h"
@@ -18,7 +19,6 @@
 #include "core/need.h"
 #include "exec/port.h"
 #include "module/values.h"
-#include "store/profile.h"
 
 #define OUTPUT_SIZE_MAX (UINT64_C (64) << 20) /* by default */
 
@@ -32,69 +32,6 @@ static px_err copy_options (const px_job_options *given, px_job_options *options
     pxi_sized_copy (options, sizeof *options, given, given->size);
     options->size = sizeof *options;
     return options->n_numbers && !options->numbers ? PX_EINVAL : PX_OK;
-}
-
-/* ---- profiles --------------------------------------------------------------------------------- */
-
-static void say (void *context, px_log_level level, const char *text)
-{
-    pxi_log (context, level, "profile", "%s", text);
-}
-
-static void make_fingerprint (pxi_agent *agent, pxi_fingerprint *fingerprint)
-{
-    px_stats stats;
-    px_peer_other *others = malloc (PXI_VIEW_MAX * sizeof *others);
-    size_t n = others ? pxi_agent_others (agent, others, PXI_VIEW_MAX) : 0;
-    pxi_agent_stats (agent, &stats);
-    pxi_fingerprint_make ((uint32_t)stats.slots, others, n < PXI_VIEW_MAX ? n : PXI_VIEW_MAX,
-                          fingerprint);
-    free (others);
-}
-
-static bool has_number (const px_job_options *options, const char *point)
-{
-    for (size_t i = 0; i < options->n_numbers; i++) {
-        if (options->numbers[i].point && !strcmp (options->numbers[i].point, point))
-            return true;
-    }
-    return false;
-}
-
-/* Add the profile's branch numbers behind those of the call, which take precedence. `numbers` has room for both. */
-static void add_numbers (px_job_options *options, const pxi_profile *profile,
-                         px_point_number *numbers)
-{
-    size_t n = options->n_numbers;
-    if (n)
-        memcpy (numbers, options->numbers, n * sizeof *numbers);
-    for (uint32_t i = 0; i < profile->n_points && n < PXI_SPEC_POINTS_MAX; i++) {
-        const pxi_profile_point *point = &profile->points[i];
-        if (!has_number (options, point->name))
-            numbers[n++] = (px_point_number){point->name, (int32_t)point->number};
-    }
-    options->numbers = numbers;
-    options->n_numbers = n;
-}
-
-/* `profile` and `numbers` are what the options point into from then on. */
-static px_err apply_profile (pxi_agent *agent, const pxi_module *module, const char *task,
-                             px_job_options *options, pxi_profile *profile,
-                             px_point_number *numbers)
-{
-    char digest[PXI_DIGEST_HEX_SIZE];
-    bool found;
-    if (options->n_numbers > PXI_SPEC_POINTS_MAX)
-        return pxi_fail (PX_EFULL, options->why, "%zu branch numbers: a job can have at most %d",
-                         options->n_numbers, PXI_SPEC_POINTS_MAX);
-    pxi_digest_hex (&module->digest, digest);
-    pxi_profile_wanted wanted = {.module = module->name, .task = task, .digest = digest};
-    make_fingerprint (agent, &wanted.cluster);
-    px_err err = pxi_profile_find (options->profile, &wanted, say, pxi_agent_log (agent), profile,
-                                   &found, options->why);
-    if (err == PX_OK && found)
-        add_numbers (options, profile, numbers);
-    return err;
 }
 
 /* ---- submitting ------------------------------------------------------------------------------- */
@@ -130,14 +67,6 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
                          px_job_options *options)
 {
     pxi_agent *agent = peer->agent;
-    pxi_profile profile;
-    px_point_number numbers[PXI_SPEC_POINTS_MAX];
-    if (options->profile) {
-        px_err err =
-            apply_profile (agent, root->module, root->full_name, options, &profile, numbers);
-        if (err != PX_OK)
-            return err;
-    }
     root->timeout_ns = options->timeout_ns;
     root->compared.wanted = options->verify;
     root->n_wanted = options->want;
@@ -179,7 +108,10 @@ static px_err submit (const px_peer *peer, pxi_root *root, const void *input, si
     px_job *job = malloc (sizeof *job);
     if (!job)
         return PX_ENOMEM;
-    px_err err = fill_root (root, peer, input, input_size, options);
+    pxi_tuned_numbers numbers;
+    px_err err = pxi_tuning_begin_job (peer->tuning, peer->agent, root, options, &numbers);
+    if (err == PX_OK)
+        err = fill_root (root, peer, input, input_size, options);
     if (err == PX_OK)
         err = pxi_agent_submit (peer->agent, root);
     if (err != PX_OK) {
@@ -188,6 +120,7 @@ static px_err submit (const px_peer *peer, pxi_root *root, const void *input, si
     }
     job->root = pxi_root_acquire (root);
     job->process = getpid ();
+    job->tuning = pxi_tuning_acquire (peer->tuning);
     *job_p = job;
     return PX_OK;
 }
@@ -210,6 +143,15 @@ static void check_globals (const px_peer *peer, check_fn *check, bool has_peers)
         pxi_log (log, PX_LOG_WARNING, "unchecked",
                  "cannot check whether tasks read global variables that need PX_GLOBAL (): %s",
                  obstacle);
+}
+
+/* Count the job once, whichever thread sees its end first. */
+static void end_for_tuning (px_job *job)
+{
+    pxi_tuning *tuning = __atomic_exchange_n (&job->tuning, NULL, __ATOMIC_ACQ_REL);
+    if (tuning)
+        pxi_tuning_end_job (tuning, job->root);
+    pxi_tuning_release (tuning);
 }
 
 /* End a job of px_main (). Others may have come after the job was submitted. */
@@ -333,8 +275,10 @@ px_err px_job_wait (px_job *job, uint64_t deadline_ns, px_outcome *outcome)
     const px_peer *program = __atomic_load_n (&job->program, __ATOMIC_ACQUIRE);
     px_err err = program ? pxi_console_wait (program->console, job->root, deadline_ns, outcome)
                          : pxi_root_wait (job->root, deadline_ns, outcome);
-    if (err == PX_OK)
+    if (err == PX_OK) {
+        end_for_tuning (job);
         end_for_program (job, outcome);
+    }
     return err;
 }
 
@@ -452,6 +396,7 @@ void px_job_free (px_job **job_p)
         return;
     *job_p = NULL;
     if (pxi_job_is_here (job)) {
+        end_for_tuning (job);
         if (job->root->is_attached)
             pxi_agent_detach (job->root);
         else

@@ -13,7 +13,8 @@ struct px_job {
     pid_t process; /* that submitted it */
     /* its peer, if px_main () has opened it and nobody has waited for the job; NULL = otherwise */
     px_peer *program;
-    pxi_fault_fn *on_fault; /* of its peer, until the job is freed */
+    struct pxi_tuning *tuning; /* of its peer, until the job's end is counted; NULL = none */
+    pxi_fault_fn *on_fault;    /* of its peer, until the job is freed */
 };
 
 /* False in a child of fork (): nobody brings an outcome there, and the root's lock may be held for ever. */

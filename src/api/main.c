@@ -50,6 +50,17 @@ static bool settle_trial (main_settings *to)
     return !to->numbers[TRY] || role != PXI_TRY_LEADS;
 }
 
+/* Return whether a line about tuning is printed. A run that uses its profile as usual prints nothing. */
+static bool is_tuning_shown (const main_settings *settings, px_log_level level, const char *scope)
+{
+    const bool reports = settings->numbers[REPORT];
+    if (strcmp (scope, "tune") == 0)
+        return level <= PX_LOG_WARNING || reports || settings->numbers[TUNE];
+    if (strcmp (scope, "profile") == 0)
+        return reports || settings->texts[PROFILE];
+    return strcmp (scope, "report") == 0;
+}
+
 /* Without this a program that prints px_err_text () alone would not say which tasks there are, or that it runs alone
  * because nobody of its cluster answers, or that results cannot be kept. Which peers did not help is printed once, at
  * the end. */
@@ -66,7 +77,7 @@ static void print_line (void *context, px_log_level level, const char *scope, co
     if (is_want || strcmp (scope, "help") == 0)
         snprintf (settings->help, sizeof settings->help, "%s", text);
     else if (level <= PX_LOG_ERROR || is_noted || is_impure || strcmp (scope, "verify") == 0 ||
-             strcmp (scope, "results") == 0 ||
+             strcmp (scope, "results") == 0 || is_tuning_shown (settings, level, scope) ||
              (level <= PX_LOG_WARNING &&
               (strcmp (scope, "cluster") == 0 || strcmp (scope, "globals") == 0 ||
                strcmp (scope, "unchecked") == 0)))
@@ -81,6 +92,13 @@ static const char *choose_cluster (const main_settings *from)
         return strcmp (cluster, "none") == 0 ? NULL : cluster;
     bool is_told = from->texts[LISTEN] || from->texts[KEY] || from->n_joins || from->numbers[LOCAL];
     return is_told ? NULL : "";
+}
+
+/* The runs of --px-try test the program, not its branch numbers. */
+static const char *choose_profile (const main_settings *from)
+{
+    const char *path = from->texts[PROFILE] ? from->texts[PROFILE] : "";
+    return from->numbers[SERVE] || from->numbers[TRY] || strcmp (path, "none") == 0 ? NULL : path;
 }
 
 /* `file` lies in a directory from which `relative` leads to the programs. */
@@ -161,7 +179,9 @@ static px_peer *open_with (const main_settings *from, const px_peer_options *giv
 {
     char why[PX_WHY_SIZE];
     px_peer *peer = NULL;
-    if (pxi_peer_open (given, true, &peer, why) != PX_OK)
+    const bool reports = from->numbers[REPORT] && given->log;
+    if (pxi_peer_open (given, PXI_OPEN_MAY_BE_FIRST | (reports ? PXI_OPEN_REPORTS : 0), &peer,
+                       why) != PX_OK)
         fprintf (stderr, "%s: %s\n", from->rest[0], why);
     return peer;
 }
@@ -187,8 +207,12 @@ static px_peer *open_peer (main_settings *from, const px_module_def *module)
         given.return_output = given.executor != NULL;
     given.log = print_line;
     given.log_context = from;
-    /* what was compared is a notice */
-    given.log_level = from->verify > 0 ? PX_LOG_NOTICE : PX_LOG_WARNING;
+    /* what was compared or tuned is a notice */
+    const bool wants_notices =
+        from->verify > 0 || numbers[REPORT] || numbers[TUNE] || texts[PROFILE];
+    given.log_level = wants_notices ? PX_LOG_NOTICE : PX_LOG_WARNING;
+    given.profile = choose_profile (from);
+    given.tune = numbers[TUNE] != 0;
     px_peer *peer = open_with (from, &given);
     if (peer) {
         from->console.program = from->rest[0];

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "api/joining.h"
 #include "base/print.h"
@@ -25,6 +26,9 @@ static const struct {
 #define NUMBER(unit_, min_, max_) .unit = unit_, .min = min_, .max = max_
     [HELP] = {OPTION ("--px-help", "", "list these options")},
     [BAR] = {OPTION ("--px-bar", "", "show the progress of jobs on standard error")},
+    [REPORT] = {OPTION ("--px-report", "", "print the overhead and the branch numbers at the end")},
+    [TUNE] = {OPTION ("--px-tune", "", "use this run as one step of self-tuning")},
+    [PROFILE] = {OPTION ("--px-profile", "FILE", "use this tuning profile; 'none' = no profile")},
     [TRY] = {OPTION ("--px-try", "", "test whether the tasks are safe to distribute")},
     [SLOTS] = {OPTION ("--px-slots", "N", "tasks to run at once on this host; default: the CPUs"),
                .is_for_copies = true, NUMBER ("slots", 0, PXI_SLOTS_MAX)},
@@ -72,11 +76,12 @@ static const struct {
 
 bool pxi_main_settings_help (const char *program)
 {
-    static const int order[] = {
-        BAR,      TRY,          SLOTS,    PROCESSES,     LOCAL,     WITH,       ALSO,
-        NEED,     WANT,         VERIFY,   CLUSTER,       JOIN,      KEY,        LISTEN,
-        NAME,     SERVE,        DEVICES,  STACK_KIB,     INPUT_MIB, RESULT_MIB, RESULTS_MIB,
-        DATA_MIB, KEEP_RESULTS, KEEP_MIB, COMPUTE_AGAIN, HELP};
+    static const int order[] = {BAR,         TRY,      SLOTS,        PROCESSES, LOCAL,
+                                WITH,        ALSO,     NEED,         WANT,      VERIFY,
+                                CLUSTER,     JOIN,     KEY,          LISTEN,    NAME,
+                                SERVE,       DEVICES,  STACK_KIB,    INPUT_MIB, RESULT_MIB,
+                                RESULTS_MIB, DATA_MIB, KEEP_RESULTS, KEEP_MIB,  COMPUTE_AGAIN,
+                                PROFILE,     TUNE,     REPORT,       HELP};
     static_assert (sizeof order / sizeof *order == N_OPTIONS - 1, "all but WITH_PARENT");
     printf ("usage: %s [--px-OPTION...] [ARGUMENT...]\n\n"
             "This program runs its tasks on the CPUs of this host, and on all hosts of\n"
@@ -155,6 +160,19 @@ static void take_switch (main_settings *to, int option)
         to->copy[to->n_copy++] = options[option].name;
 }
 
+/* Only self-tuning creates a profile, so in other runs a path that does not exist is a typing error. */
+static bool check_profile (const main_settings *of)
+{
+    char why[PX_WHY_SIZE];
+    const char *path = of->texts[PROFILE];
+    if (path && strcmp (path, "none") == 0)
+        return !of->numbers[TUNE] || complain ("does not go with --px-profile none", "--px-tune");
+    if (!path || (*path && of->numbers[TUNE]) || access (path, F_OK) == 0)
+        return true;
+    snprintf (why, sizeof why, "'%.400s': %s", path, strerror (errno));
+    return complain (why, "--px-profile");
+}
+
 bool pxi_main_settings_read (main_settings *to, int argc, char **argv)
 {
     const unsigned long *given = to->numbers;
@@ -179,7 +197,7 @@ bool pxi_main_settings_read (main_settings *to, int argc, char **argv)
     if (given[TRY] && (given[SERVE] || to->n_joins || given[LOCAL] || to->texts[KEEP_RESULTS]))
         return complain ("does not go with --px-serve, --px-join, --px-local or --px-keep-results",
                          "--px-try");
-    return true;
+    return check_profile (to);
 }
 
 void pxi_main_settings_find_key (main_settings *of)

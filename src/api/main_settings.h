@@ -12,7 +12,21 @@
 enum { LOCAL_MAX = 64 };
 
 /* Options: texts, then numbers, of which the last are sizes, then those without a value. */
-enum { LISTEN, NAME, KEY, CLUSTER, DEVICES, KEEP_RESULTS, NEED, VERIFY, JOIN, WITH, ALSO, N_TEXTS };
+enum {
+    LISTEN,
+    NAME,
+    KEY,
+    CLUSTER,
+    DEVICES,
+    KEEP_RESULTS,
+    NEED,
+    VERIFY,
+    PROFILE,
+    JOIN,
+    WITH,
+    ALSO,
+    N_TEXTS
+};
 enum {
     SLOTS = N_TEXTS,
     LOCAL,
@@ -24,7 +38,18 @@ enum {
     DATA_MIB,
     KEEP_MIB
 };
-enum { HELP = KEEP_MIB + 1, BAR, PROCESSES, TRY, SERVE, COMPUTE_AGAIN, WITH_PARENT, N_OPTIONS };
+enum {
+    HELP = KEEP_MIB + 1,
+    BAR,
+    REPORT,
+    TUNE,
+    PROCESSES,
+    TRY,
+    SERVE,
+    COMPUTE_AGAIN,
+    WITH_PARENT,
+    N_OPTIONS
+};
 
 enum { COPY_WORDS = 7 }; /* of each copy, before the options that are for copies */
 

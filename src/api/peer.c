@@ -14,6 +14,7 @@
 #include "api/bundle.h"
 #include "api/cluster.h"
 #include "api/keep.h"
+#include "api/tuning/tuning.h"
 #include "base/cgroup.h"
 #include "base/clock.h"
 #include "base/descendants.h"
@@ -457,7 +458,7 @@ static px_err open_peer (const px_peer_options *options, const pxi_membership *m
     return PX_OK;
 }
 
-px_err pxi_peer_open (const px_peer_options *given, bool may_be_first, px_peer **peer_p, char *why)
+px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **peer_p, char *why)
 {
     PXI_KEEP_ERRNO;
     px_peer_options options;
@@ -470,9 +471,18 @@ px_err pxi_peer_open (const px_peer_options *given, bool may_be_first, px_peer *
     if (err != PX_OK)
         return err;
     const bool is_short = pxi_descriptors_free (OPEN_FILES) < OPEN_FILES;
+    pxi_tune_request *request = pxi_tune_request_take (&options);
     err = pxi_membership_use (&membership, &options, why);
     if (err == PX_OK)
-        err = open_peer (&options, &membership, may_be_first, peer_p, why);
+        err = open_peer (&options, &membership, flags & PXI_OPEN_MAY_BE_FIRST, peer_p, why);
+    if (err == PX_OK) {
+        const pxi_tuning_plan plan = {.profile = options.profile,
+                                      .tunes = options.tune > 0 ||
+                                               (!options.tune && membership.file.tunes),
+                                      .reports = flags & PXI_OPEN_REPORTS};
+        (*peer_p)->tuning = pxi_tuning_open ((*peer_p)->agent, &plan, &request);
+    }
+    pxi_tune_request_free (&request);
     pxi_membership_fini (&membership);
     if (err != PX_OK && is_short)
         pxi_descriptors_blame (why);
@@ -481,7 +491,7 @@ px_err pxi_peer_open (const px_peer_options *given, bool may_be_first, px_peer *
 
 px_err px_peer_open (const px_peer_options *given, px_peer **peer_p, char why[PX_WHY_SIZE])
 {
-    return pxi_peer_open (given, false, peer_p, why);
+    return pxi_peer_open (given, 0, peer_p, why);
 }
 
 void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)
@@ -493,10 +503,12 @@ void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)
     *peer_p = NULL;
     if (peer->lent)
         return;
-    if (pxi_agent_is_here (peer->agent))
+    if (pxi_agent_is_here (peer->agent)) {
+        pxi_tuning_close (peer->tuning);
         pxi_agent_close (&peer->agent, deadline_ns);
-    else
+    } else {
         pxi_agent_forget (&peer->agent);
+    }
     free (peer);
 }
 

@@ -19,7 +19,8 @@ struct px_peer {
     bool lent;                   /* px_main () closes it, after the program's `run` */
     pxi_globals *globals;        /* of the program of px_main (); NULL = there is none */
     pxi_fault_fn *on_fault; /* handles SIGSEGV while the application has jobs; NULL = none does */
-    bool number_rises;      /* nobody has set the default branch number */
+    struct pxi_tuning *tuning; /* NULL = no profile applies, and nothing is measured */
+    bool number_rises;         /* nobody has set the default branch number */
 };
 
 /* Fill the caller's options up to those that this version knows. PX_EINVAL, with `why`. */
@@ -31,8 +32,14 @@ px_err pxi_options_use (const px_peer_options *options, const char *name, pxi_ag
 px_err pxi_options_check_joins (const px_peer_options *options, char *why);
 /* Join these addresses, which end with NULL, for as long as the peer is open. PX_EADDRESS, PX_ENOMEM with `why`. */
 px_err pxi_keep_joining (pxi_agent *agent, const char *const *texts, char *why);
-/* As px_peer_open (). With `may_be_first`, a peer that finds its own address among those to join needs no answer from
- * another one, so that all hosts can have the same command line. */
-px_err pxi_peer_open (const px_peer_options *given, bool may_be_first, px_peer **peer_p, char *why);
+enum {
+    /* A peer that finds its own address among those to join needs no answer from another one, so that all hosts can
+     * have the same command line. */
+    PXI_OPEN_MAY_BE_FIRST = 1,
+    PXI_OPEN_REPORTS = 2, /* the peer logs a report of its jobs when it closes */
+};
+
+/* As px_peer_open (), with the flags above. */
+px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **peer_p, char *why);
 
 #endif

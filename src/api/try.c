@@ -20,7 +20,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -30,6 +29,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/slice.h"
 #include "core/limits.h"
 #include "wire/text.h"
 
@@ -128,10 +128,7 @@ void pxi_trouble_end (pxi_trouble *trouble)
 
 /* ---- runs -------------------------------------------------------------------------------------- */
 
-typedef struct text {
-    const char *at;
-    size_t size;
-} text;
+typedef pxi_slice text;
 
 typedef struct tried_program {
     const char *name; /* that begins the report */
@@ -147,16 +144,6 @@ typedef struct attempt {
     uint64_t took_ns;
     text printed[2]; /* standard output and error */
 } attempt;
-
-/* The whole file, mapped until this process ends. */
-static text read_all (int fd)
-{
-    struct stat status;
-    void *all = MAP_FAILED;
-    if (fstat (fd, &status) == 0 && status.st_size)
-        all = mmap (NULL, (size_t)status.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
-    return all == MAP_FAILED ? (text){"", 0} : (text){all, (size_t)status.st_size};
-}
 
 /* False: it cannot be started, and a line says why. */
 static bool run (const tried_program *trial, const char *role, uint64_t limit_ns, attempt *made)
@@ -187,7 +174,7 @@ static bool run (const tried_program *trial, const char *role, uint64_t limit_ns
     else if (!result)
         pxi_child_close (&child);
     for (int i = 0; i < 2; i++) {
-        made->printed[i] = read_all (outputs[i]);
+        made->printed[i] = pxi_slice_map (outputs[i]);
         pxi_descriptor_close (outputs[i]);
     }
     pxi_descriptor_close (input);
@@ -196,58 +183,15 @@ static bool run (const tried_program *trial, const char *role, uint64_t limit_ns
 
 /* ---- comparing --------------------------------------------------------------------------------- */
 
-typedef struct lines {
-    text *all; /* sorted */
-    size_t n;
-} lines;
-
-static int compare_lines (const void *a, const void *b)
-{
-    const text *one = a, *other = b;
-    size_t size = one->size < other->size ? one->size : other->size;
-    int order = memcmp (one->at, other->at, size);
-    return order ? order : (one->size > other->size) - (one->size < other->size);
-}
-
-/* Return the next line, and take it from the text. */
-static text take_line (text *from)
-{
-    const char *end = memchr (from->at, '\n', from->size);
-    text line = {from->at, end ? (size_t)(end - from->at) : from->size};
-    size_t size = line.size + (end != NULL);
-    *from = (text){from->at + size, from->size - size};
-    return line;
-}
-
-static lines sort_lines (text from)
-{
-    lines found = {NULL, 0};
-    text rest = from;
-    for (; rest.size; found.n++)
-        take_line (&rest);
-    found.all = calloc (found.n + 1, sizeof *found.all);
-    for (size_t i = 0; found.all && i < found.n; i++)
-        found.all[i] = take_line (&from);
-    if (found.all)
-        qsort (found.all, found.n, sizeof *found.all, compare_lines);
-    else
-        found.n = 0;
-    return found;
-}
-
-static bool has (const lines *all, const text *line)
-{
-    return all->n && bsearch (line, all->all, all->n, sizeof *line, compare_lines);
-}
-
 /* Return the first line that both runs alone have printed, and the one with other peers has not. Size 0 = none. */
 static text find_missing (text alone, text again, text helped)
 {
-    lines second = sort_lines (again), third = sort_lines (helped);
+    pxi_sorted_lines second = pxi_slice_sort_lines (again);
+    pxi_sorted_lines third = pxi_slice_sort_lines (helped);
     text missing = {"", 0};
     while (!missing.size && alone.size) {
-        text line = take_line (&alone);
-        if (has (&second, &line) && !has (&third, &line))
+        text line = pxi_slice_take_line (&alone);
+        if (pxi_sorted_lines_have (&second, line) && !pxi_sorted_lines_have (&third, line))
             missing = line;
     }
     free (second.all);
@@ -270,14 +214,14 @@ static text next_note (const tried_program *trial, const char *scope, text *rest
 {
     size_t size = strlen (scope);
     while (rest->size) {
-        text line = take_line (rest),
+        text line = pxi_slice_take_line (rest),
              before = {trial->notes.at, (size_t)(line.at - trial->notes.at)};
         if (line.size <= size || memcmp (line.at, scope, size) != 0 || line.at[size] != '\t')
             continue;
         bool is_known = false;
         while (!is_known && before.size) {
-            text other = take_line (&before);
-            is_known = compare_lines (&other, &line) == 0;
+            text other = pxi_slice_take_line (&before);
+            is_known = pxi_slice_compare (&other, &line) == 0;
         }
         if (!is_known)
             return (text){line.at + size + 1, line.size - size - 1};
@@ -320,9 +264,9 @@ static void show (text messages, FILE *to)
 {
     text last = {"", 0};
     for (int i = 0; i < SHOWN_MAX && messages.size;) {
-        text line = take_line (&messages);
+        text line = pxi_slice_take_line (&messages);
         char plain[PXI_LOG_TEXT_MAX];
-        if (compare_lines (&line, &last) == 0)
+        if (pxi_slice_compare (&line, &last) == 0)
             continue;
         last = line;
         i++;
@@ -336,7 +280,7 @@ static void note_crashes (text log)
 {
     char what[PXI_LOG_TEXT_MAX];
     while (log.size) {
-        text line = take_line (&log);
+        text line = pxi_slice_take_line (&log);
         const char *by = memmem (line.at, line.size, " ended by ", 10);
         size_t size = by ? line.size - (size_t)(by + 10 - line.at) : 0;
         if (by && memmem (by, size, " in task ", 9)) {
@@ -462,7 +406,7 @@ int pxi_try (const char *name, char *const *argv, const char *with)
     if (!run (&trial, path, HELPED_MIN_NS + HELPED_TIMES * alone.took_ns, &helped))
         return FAILED;
     note_crashes (helped.printed[1]);
-    trial.notes = read_all (notes);
+    trial.notes = pxi_slice_map (notes);
     pxi_descriptor_close (notes);
     return report (&trial, &alone, &helped);
 }

@@ -1,5 +1,7 @@
 #include "cli/job_json.h"
 
+#include "base/overhead.h"
+
 const char *job_json_state (px_job_state state)
 {
     static const char *const words[] = {
@@ -37,4 +39,12 @@ json_t *job_json_bystanders (const px_bystander *all, size_t n)
         json_array_append_new (
             array, job_json_bystander (all[i].peer_name, causes[all[i].cause], all[i].why));
     return array;
+}
+
+void job_json_add_overhead (json_t *summary, const px_job_progress *progress)
+{
+    const pxi_overhead_percent percent = pxi_overhead_of (progress);
+    json_object_set_new (summary, "overhead_percent", json_real (percent.total));
+    json_object_set_new (summary, "scheduling_percent", json_real (percent.scheduling));
+    json_object_set_new (summary, "duplicate_percent", json_real (percent.duplicate));
 }

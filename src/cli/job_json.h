@@ -13,5 +13,7 @@ json_t *job_json_info (const px_job_info *job);
 /* Return why a peer did not help with a job. */
 json_t *job_json_bystander (const char *peer, const char *cause, const char *why);
 json_t *job_json_bystanders (const px_bystander *all, size_t n);
+/* Add the keys for the overhead of a finished job to its summary. */
+void job_json_add_overhead (json_t *summary, const px_job_progress *progress);
 
 #endif

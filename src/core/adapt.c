@@ -47,40 +47,52 @@ static pxi_adapt *find (const pxi_job *job, uint64_t point)
     return NULL;
 }
 
-/* Return the entry of a branch point, or make one. NULL: the number does not adapt, nothing of the branch may leave, or
- * there is no room. */
-static pxi_adapt *ensure (pxi_core *core, const pxi_branch *branch)
+/* Make the entry of a branch point. NULL: there is no room. */
+static pxi_adapt *add (pxi_core *core, pxi_job *job, uint64_t point, uint32_t number)
 {
-    pxi_job *job = branch->job;
-    pxi_adapt *adapt = find (job, branch->point);
-    if (adapt || !branch->point || !branch->given || !core->config.adaptation)
-        return adapt;
     if (!job->adapts)
         job->adapts = pxi_core_alloc (core, PXI_ADAPTS_MAX * sizeof *job->adapts);
     for (uint32_t i = 0; job->adapts && i < PXI_ADAPTS_MAX; i++) {
         if (job->adapts[i].point)
             continue;
-        job->adapts[i] =
-            (pxi_adapt){.point = branch->point, .number = branch->given, .peak = branch->given};
+        job->adapts[i] = (pxi_adapt){.point = point, .number = number, .peak = number};
         return &job->adapts[i];
     }
     return NULL;
 }
 
+/* Return the entry of a branch point, or make one. NULL: the number does not adapt, nothing of the branch may leave, or
+ * there is no room. */
+static pxi_adapt *ensure (pxi_core *core, const pxi_branch *branch)
+{
+    pxi_adapt *adapt = find (branch->job, branch->point);
+    if (adapt || !branch->point || !branch->given || !core->config.adaptation)
+        return adapt;
+    return add (core, branch->job, branch->point, branch->given);
+}
+
 static void take_number (pxi_core *core, pxi_branch *branch, const pxi_adapt *adapt)
 {
+    if (adapt->most && branch->given)
+        branch->most = adapt->most;
     branch->number = pxi_min (adapt->number, branch->most);
     pxi_branch_cap (core, branch);
 }
 
 /* Apply the number to all branches of the point that have attempts away. */
-static void take_numbers (pxi_core *core, const pxi_branch *branch, const pxi_adapt *adapt)
+static void take_numbers (pxi_core *core, pxi_job *job, const pxi_adapt *adapt)
 {
-    SAY (core, "b%llu: %u at once from now on", SAY_ID (branch->id), adapt->number);
-    PXI_LIST_EACH_OF (pxi_branch, other, in_job, &branch->job->away.branches) {
+    PXI_LIST_EACH_OF (pxi_branch, other, in_job, &job->away.branches) {
         if (other->point == adapt->point)
             take_number (core, other, adapt);
     }
+}
+
+/* Apply the number that an attempt of this branch has changed. */
+static void change (pxi_core *core, const pxi_branch *branch, const pxi_adapt *adapt)
+{
+    SAY (core, "b%llu: %u at once from now on", SAY_ID (branch->id), adapt->number);
+    take_numbers (core, branch->job, adapt);
 }
 
 void pxi_adapt_begin (pxi_core *core, pxi_branch *branch)
@@ -115,7 +127,7 @@ void pxi_adapt_broken (pxi_core *core, const pxi_branch *branch)
         return;
     pxi_adapt_down (adapt, most_held (branch));
     if (adapt->number < before)
-        take_numbers (core, branch, adapt);
+        change (core, branch, adapt);
 }
 
 /* Return whether the result paid: at least half of the time away was run time, not counting the way. The first result
@@ -139,7 +151,7 @@ void pxi_adapt_widen (pxi_core *core, const pxi_branch *branch, uint32_t n)
     if (!adapt)
         return;
     adapt->number = pxi_min (pxi_max (adapt->number, 2 * (branch->held + n)), branch->most);
-    take_numbers (core, branch, adapt);
+    change (core, branch, adapt);
 }
 
 void pxi_adapt_paid (pxi_core *core, const pxi_branch *branch)
@@ -148,5 +160,20 @@ void pxi_adapt_paid (pxi_core *core, const pxi_branch *branch)
     if (!adapt)
         return;
     pxi_adapt_up (adapt, branch->most);
-    take_numbers (core, branch, adapt);
+    change (core, branch, adapt);
+}
+
+void pxi_adapt_replace (pxi_core *core, const pxi_event *event)
+{
+    pxi_job *job = pxi_job_find (core, event->job);
+    const uint32_t number = pxi_min (event->count, PXI_NUMBER_MAX);
+    PXI_ASSERT (number > 0);
+    if (!job || !event->token)
+        return;
+    pxi_adapt *adapt = find (job, event->token);
+    if (!adapt && !(adapt = add (core, job, event->token, number)))
+        return;
+    adapt->number = adapt->most = number;
+    SAY (core, "branch number replaced -> %u at once from now on", number);
+    take_numbers (core, job, adapt);
 }

@@ -11,6 +11,7 @@ typedef struct pxi_adapt {
     uint64_t point;
     uint32_t number; /* in force, at least 1 */
     uint32_t peak;   /* the most that a branch has had away since the number fell last */
+    uint32_t most;   /* replaces the number that the job has set; 0 = nothing does */
     bool has_fallen;
 } pxi_adapt;
 
@@ -28,5 +29,7 @@ bool pxi_adapt_pays (const pxi_core *core, const pxi_attempt_state *attempt, uin
 /* Make room for `n` more attempts, for which slots were found, if the number may rise at once. */
 void pxi_adapt_widen (pxi_core *core, const pxi_branch *branch, uint32_t n);
 void pxi_adapt_paid (pxi_core *core, const pxi_branch *branch);
+/* Handle PXI_EV_NUMBER. */
+void pxi_adapt_replace (pxi_core *core, const pxi_event *event);
 
 #endif

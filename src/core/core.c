@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/adapt.h"
 #include "core/branch.h"
 #include "core/bystander.h"
 #include "core/cost.h"
@@ -528,6 +529,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_READ] = pxi_read_event,
     [PXI_EV_UNSPILLED] = pxi_known_unspilled,
     [PXI_EV_PUBLISH] = pxi_hold_publish,
+    [PXI_EV_NUMBER] = pxi_adapt_replace,
 };
 
 static void tell_view (pxi_core *core)
@@ -699,6 +701,15 @@ uint32_t pxi_core_away (const pxi_core *core, pxi_away_look *looks, uint32_t max
             n = look_at_attempts (core, subtask, looks, max, n);
     }
     return n;
+}
+
+pxi_overhead pxi_core_overhead (const pxi_core *core, pxi_job_id id)
+{
+    const pxi_job_entry *entry = pxi_job_entry_find (&core->jobs, id);
+    const pxi_job *job = entry ? PXI_LIST_ENTRY (entry, const pxi_job, by_id) : NULL;
+    if (!job)
+        return (pxi_overhead){0};
+    return (pxi_overhead){pxi_above (job->away.held_ns, job->away.ran_ns), job->away.extra_ns};
 }
 
 /* Read which slots of devices are held: by their holders, and by the devices. */

@@ -164,6 +164,15 @@ typedef struct pxi_away_look { /* one attempt of ours elsewhere (or a redo here:
 
 uint32_t pxi_core_away (const pxi_core *core, pxi_away_look *looks, uint32_t max);
 
+/* Slot time that the attempts of a job have lost, in ns. */
+typedef struct pxi_overhead {
+    uint64_t scheduling_ns; /* remote slots that waited for an input, or for a result to be sent */
+    uint64_t duplicate_ns;  /* attempts whose result was not used */
+} pxi_overhead;
+
+/* Return the overhead of the attempts that this peer has sent for the job so far. */
+pxi_overhead pxi_core_overhead (const pxi_core *core, pxi_job_id job);
+
 typedef struct pxi_bystander_look { /* a peer that does not help with a job of ours */
     uint64_t peer;
     uint32_t cause; /* px_bystander_cause */

@@ -112,6 +112,9 @@ typedef enum pxi_event_kind {
     /* token (of the publisher), data, blob: serve these bytes, if pxi_core_may_publish (). blob 0: no longer; with data
      * NULL, none of this publisher's */
     PXI_EV_PUBLISH,
+    /* job, token (pxi_taken.point), count > 0: the branch number of that point at this peer from now on, in place of
+     * the one that the job has set. Branches whose number was 0 are not affected */
+    PXI_EV_NUMBER,
 } pxi_event_kind;
 
 /* Costs that a task declares for one of its inputs; 0 = none. */

@@ -134,7 +134,7 @@ void pxi_forecast_received (const pxi_core *core, pxi_peer *peer, uint64_t sent_
 }
 
 /* Give the slot of an attempt that ended at `ended_ns` to the first one that waits for a slot. */
-static void pass_slot_on (const pxi_attempt_state *attempt, uint64_t ended_ns)
+static void pass_slot_on (const pxi_core *core, const pxi_attempt_state *attempt, uint64_t ended_ns)
 {
     const pxi_peer *peer = attempt->peer;
     pxi_attempt_state *next = PXI_LIST_FIRST (pxi_attempt_state, at_peer, &peer->away);
@@ -143,6 +143,7 @@ static void pass_slot_on (const pxi_attempt_state *attempt, uint64_t ended_ns)
     for (uint32_t i = 0; i < peer->record.slots; i++)
         next = next_of (peer, next);
     next->slot_ns = ended_ns;
+    next->turn_ns = core->now_ns;
 }
 
 /* The time of a result is what remains beside all else. If the worker has not confirmed its large input, the two ways
@@ -160,7 +161,10 @@ void pxi_forecast_returned (const pxi_core *core, const pxi_attempt_state *attem
     uint64_t out_ns =
         pxi_cost_move_ns (result_bytes, pxi_cost_hope (&link->in, &link->out, core->now_ns));
     uint64_t latest_ns = pxi_above (core->now_ns, link->trip_ns + out_ns);
-    pass_slot_on (attempt,
+    pxi_job *job = attempt->subtask->job;
+    job->away.held_ns += core->now_ns - pxi_max (attempt->sent_ns, attempt->turn_ns);
+    job->away.ran_ns += pxi_min (run_ns, core->now_ns - attempt->sent_ns);
+    pass_slot_on (core, attempt,
                   result_bytes >= PXI_BULK_BYTES ? pxi_min (ended_ns, latest_ns) : latest_ns);
 }
 

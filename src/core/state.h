@@ -150,6 +150,8 @@ typedef struct pxi_job {
         uint32_t extra_started;       /* speculative attempts so far */
         /* time of attempts whose result was used, and of others */
         uint64_t work_ns, extra_ns;
+        /* time for which attempts with a result held a remote slot, and their run time there */
+        uint64_t held_ns, ran_ns;
         uint64_t moved; /* progress of attempts away; runs waiting for them report it too */
     } away;
     /* Expectations about its subtasks (core/estimate.c). */
@@ -255,6 +257,7 @@ typedef struct pxi_attempt_state {
     /* The forecast (core/forecast.c). */
     uint64_t left_ns; /* time when its input has left; measured if `received` */
     uint64_t slot_ns; /* time when the attempt before it in its slot ended; 0 = not known */
+    uint64_t turn_ns; /* time when the result of that attempt arrived; 0 = it waited for none */
     uint64_t ends_ns, back_ns; /* as of the last forecast */
     bool carried;              /* it travels in a probe */
     bool received;             /* its worker has reported the arrival at once */

@@ -91,11 +91,8 @@ static uint64_t id_of_point (const pxi_pool *pool, const pxi_item *item,
                              const pxi_open_branch *branch)
 {
     char name[PX_POINT_SIZE_MAX + 1];
-    uint64_t id = 0;
     name_of_point (pool, item, branch, name);
-    for (const char *at = name; *at && !pool->config.fixed_numbers; at++)
-        id = pxi_mix64 (id ^ (unsigned char)*at);
-    return id;
+    return pool->config.fixed_numbers ? 0 : pxi_point_id (name);
 }
 
 /* ---- account of branch points (with the lock) ------------------------------------------------ */
@@ -595,6 +592,8 @@ static pxi_item *set_outcome (pxi_pool *pool, pxi_item *item, pxi_cmd_complete *
     if (!alone && pxi_chain_decode (command->outcome.chain, &chain) == PX_OK)
         add_shares (run, chain.shares, chain.n_shares);
     item->bound = chain.bound || command->bound;
+    run->scheduling_ns += chain.scheduling_ns;
+    run->duplicate_ns += chain.duplicate_ns;
     merge_points (run, chain.points, chain.n_points);
     merge_requests (run, chain.requests, chain.n_requests);
     pxi_run_answered (pool, item, command->answer);

@@ -17,6 +17,7 @@
 #include "base/best.h"
 #include "base/bytes.h"
 #include "base/origin.h"
+#include "base/prng.h"
 #include "core/event.h"
 #include "core/limits.h"
 #include "module/load.h"
@@ -29,6 +30,15 @@ typedef struct pxi_outcome {
     pxi_bytes *value;
     pxi_bytes *chain;
 } pxi_outcome;
+
+/* Return the id by which the core knows the branch point of this name; 0 for an empty name. */
+static inline uint64_t pxi_point_id (const char *name)
+{
+    uint64_t id = 0;
+    for (const char *at = name; *at; at++)
+        id = pxi_mix64 (id ^ (unsigned char)*at);
+    return id;
+}
 
 /* ---- commands -------------------------------------------------------------------------------- */
 

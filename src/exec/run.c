@@ -224,6 +224,8 @@ static pxi_bytes *encode_chain (pxi_pool *pool, pxi_pool_run *run, pxi_failures 
                        .n_points = run->n_points,
                        .requests = run->requests,
                        .n_requests = run->n_requests,
+                       .scheduling_ns = run->scheduling_ns,
+                       .duplicate_ns = run->duplicate_ns,
                        .bound = bound};
     pxi_bytes *bytes = pxi_chain_encode (&chain);
     free (shares);

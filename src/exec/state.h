@@ -126,6 +126,7 @@ typedef struct pxi_pool_run {
     size_t n_points;
     px_job_request *requests; /* shared tasks, of other peers; under pool->lock */
     size_t n_requests;
+    uint64_t scheduling_ns, duplicate_ns; /* overhead at other peers; under pool->lock */
     /* by task, of requests here; NULL = none; under pool->lock */
     uint64_t (*answers)[PX_ANSWERS_MAX];
     pxi_keeper *keeper;  /* names subtasks of the root; NULL = no other peer goes on with it */

@@ -3,58 +3,16 @@
  * of another size or another kind of link it says nothing. */
 #include "store/profile.h"
 
-#include <dirent.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "base/error.h"
-#include "base/file.h"
 #include "base/print.h"
-#include "base/text.h"
 
 enum { FAR_TIMES = 4 };     /* in speed: what pays on the one may not on the other */
 enum { FEW_PERCENT = 142 }; /* a change of size below a factor of the square root of two is none */
-
-/* ---- files ------------------------------------------------------------------------------------ */
-
-static px_err fail_system (const char *path, char *why)
-{
-    return pxi_fail (PX_ESYSTEM, why, "%s: %s", path, strerror (errno));
-}
-
-px_err pxi_profile_read (const char *path, pxi_profile *profile, char why[PX_WHY_SIZE])
-{
-    char reason[PX_WHY_SIZE] = "";
-    pxi_text text;
-    px_err err = pxi_text_read (path, PXI_PROFILE_SIZE_MAX, &text, reason);
-    if (err == PX_OK && !text.size)
-        err = pxi_fail (PX_ECONFIG, reason, "is empty: not a profile");
-    if (err == PX_OK)
-        err = pxi_profile_parse (text.bytes, text.size, profile, reason);
-    if (err != PX_OK)
-        pxi_fail (err, why, "%s: %s", path, reason);
-    pxi_text_free (&text);
-    return err;
-}
-
-px_err pxi_profile_write (const char *path, const pxi_profile *profile, char why[PX_WHY_SIZE])
-{
-    char *text = malloc (PXI_PROFILE_SIZE_MAX);
-    size_t size = text ? pxi_profile_print (profile, text, PXI_PROFILE_SIZE_MAX) : 0;
-    if (!text)
-        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
-    px_err err = PX_OK;
-    if (size >= PXI_PROFILE_SIZE_MAX)
-        err = pxi_fail (PX_EINVAL, why, "%s: too long", path);
-    else if (!pxi_file_put (path, text, size, PXI_FILE_SYNCED))
-        err = fail_system (path, why);
-    free (text);
-    return err;
-}
 
 /* ---- fingerprints ----------------------------------------------------------------------------- */
 
@@ -64,17 +22,17 @@ static int smaller_first (const void *a, const void *b)
     return *left < *right ? -1 : *left > *right;
 }
 
-static pxi_link link_of_rtt (uint64_t rtt_ns)
+static pxi_link_kind link_of_rtt (uint64_t rtt_ns)
 {
     static const uint64_t limits_ns[] = {2000000, 20000000};
     uint32_t link = PXI_LINK_LAN;
     while (link < PXI_LINK_WAN && rtt_ns >= limits_ns[link - PXI_LINK_LAN])
         link++;
-    return (pxi_link)link;
+    return (pxi_link_kind)link;
 }
 
 /* A round trip is no sign of the same host: while that is busy it takes milliseconds. */
-static pxi_link link_of (const px_peer_other *others, size_t n_others)
+static pxi_link_kind link_of (const px_peer_other *others, size_t n_others)
 {
     uint64_t *rtts_ns = malloc ((n_others + 1) * sizeof *rtts_ns);
     size_t n = 0, n_near = 0;
@@ -85,7 +43,7 @@ static pxi_link link_of (const px_peer_other *others, size_t n_others)
     }
     if (n > 1)
         qsort (rtts_ns, n, sizeof *rtts_ns, smaller_first);
-    pxi_link link = link_of_rtt (n ? rtts_ns[n / 2] : 0);
+    pxi_link_kind link = link_of_rtt (n ? rtts_ns[n / 2] : 0);
     free (rtts_ns);
     return !n_others ? PXI_LINK_NONE : 2 * n_near > n_others ? PXI_LINK_HOST : link;
 }
@@ -138,7 +96,7 @@ void pxi_fingerprint_make (uint32_t slots_here, const px_peer_other *others, siz
                                                               : link_of_rtt (others[i].rtt_ns),
                                   .speed_percent = others[i].speed_percent};
         strcpy (peer.device, others[i].devices ? "opencl" : "cpu");
-        if (others[i].slots && !others[i].unresponsive)
+        if (others[i].slots && !others[i].unresponsive && !others[i].foreign_guest)
             count_peer (fingerprint, &peer);
     }
 }
@@ -173,7 +131,15 @@ static uint64_t peers_like (const pxi_fingerprint *fingerprint, const pxi_profil
     return peers;
 }
 
-static uint64_t slots_of (const pxi_fingerprint *fingerprint)
+uint64_t pxi_fingerprint_peers (const pxi_fingerprint *fingerprint)
+{
+    uint64_t peers = 0;
+    for (uint32_t i = 0; i < fingerprint->n_classes; i++)
+        peers += fingerprint->classes[i].peers;
+    return peers;
+}
+
+uint64_t pxi_fingerprint_slots (const pxi_fingerprint *fingerprint)
 {
     uint64_t slots = 0;
     for (uint32_t i = 0; i < fingerprint->n_classes; i++)
@@ -197,14 +163,15 @@ static uint64_t speed_of (const pxi_fingerprint *fingerprint)
 bool pxi_fingerprint_same (const pxi_fingerprint *a, const pxi_fingerprint *b)
 {
     bool same = a->slots_here == b->slots_here && a->link == b->link &&
-                slots_of (a) == slots_of (b) && speeds_are_near (speed_of (a), speed_of (b));
+                pxi_fingerprint_slots (a) == pxi_fingerprint_slots (b) &&
+                speeds_are_near (speed_of (a), speed_of (b));
     for (uint32_t i = 0; same && i < a->n_classes; i++)
         same = peers_like (a, &a->classes[i]) == peers_like (b, &a->classes[i]);
     return same;
 }
 
 /* Round trips vary, so the next class is near; what is on this host is not. */
-static bool links_are_near (pxi_link a, pxi_link b)
+static bool links_are_near (pxi_link_kind a, pxi_link_kind b)
 {
     bool far = a > PXI_LINK_HOST && b > PXI_LINK_HOST;
     return a == b || (far && (a + 1 == b || b + 1 == a));
@@ -212,7 +179,7 @@ static bool links_are_near (pxi_link a, pxi_link b)
 
 static bool is_near (const pxi_fingerprint *a, const pxi_fingerprint *b)
 {
-    uint64_t left = slots_of (a), right = slots_of (b);
+    uint64_t left = pxi_fingerprint_slots (a), right = pxi_fingerprint_slots (b);
     uint64_t less = left < right ? left : right, more = left < right ? right : left;
     uint64_t slow = speed_of (a), fast = speed_of (b);
     return links_are_near (a->link, b->link) && more * 100 <= less * FEW_PERCENT &&
@@ -225,8 +192,11 @@ pxi_profile_fit pxi_profile_fits (const pxi_profile *profile, const pxi_profile_
                                   char *why)
 {
     char then[PX_WHY_SIZE / 3], now[PX_WHY_SIZE / 3];
-    if (strcmp (profile->module, wanted->module) || strcmp (profile->task, wanted->task)) {
-        pxi_fail (PX_OK, why, "is of %s", profile->task);
+    const char *dot = strchr (profile->task, '.');
+    const bool is_whole = dot && !strcmp (dot, ".*");
+    const char *module = is_whole && wanted->program ? wanted->program : wanted->module;
+    if (strcmp (profile->module, module) || (!is_whole && strcmp (profile->task, wanted->task))) {
+        pxi_fail (PX_OK, why, "ignored: it is of %s", profile->task);
         return PXI_PROFILE_OTHER_PROGRAM;
     }
     pxi_fingerprint_text (&profile->cluster, then, sizeof then);
@@ -246,95 +216,52 @@ pxi_profile_fit pxi_profile_fits (const pxi_profile *profile, const pxi_profile_
     return same_code && same_cluster ? PXI_PROFILE_FITS : PXI_PROFILE_CHANGED;
 }
 
-typedef struct profile_search {
-    const pxi_profile_wanted *wanted;
-    pxi_profile_say_fn *say;
-    void *context;
-    pxi_profile *best;
-    pxi_profile_fit fit; /* of the best; PXI_PROFILE_OTHER_CLUSTER: none so far */
-    char *path, *reason; /* of the best; what has changed */
-} profile_search;
-
-static void say (const profile_search *search, px_log_level level, const char *path,
-                 const char *reason)
+static void say_of (pxi_profile_say_fn *say, void *context, px_log_level level, const char *path,
+                    const char *reason)
 {
     char text[PXI_PROFILE_PATH_MAX + PX_WHY_SIZE];
-    snprintf (text, sizeof text, "%s: %s", path, reason);
-    if (search->say)
-        search->say (search->context, level, text);
+    pxi_format (text, sizeof text, "%s: %s", path, reason);
+    if (say)
+        say (context, level, text);
 }
 
-/* Return true if this profile fits better than the best so far, or as well and is newer. */
-static bool is_preferred (const profile_search *search, const pxi_profile *profile,
-                          pxi_profile_fit fit)
+/* If two profiles fit equally well, the newer one is taken. */
+const pxi_profile_file *pxi_profiles_choose (const pxi_profiles *profiles,
+                                             const pxi_profile_wanted *wanted,
+                                             pxi_profile_say_fn *say, void *context)
 {
-    return fit > search->fit ||
-           (fit == search->fit && strcmp (profile->date, search->best->date) > 0);
-}
-
-static px_err try_file (profile_search *search, const char *path, char *why)
-{
-    char reason[PX_WHY_SIZE] = "";
-    pxi_profile *profile = malloc (sizeof *profile);
-    if (!profile)
-        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
-    px_err err = pxi_profile_read (path, profile, why);
-    pxi_profile_fit fit = err == PX_OK ? pxi_profile_fits (profile, search->wanted, reason)
-                                       : PXI_PROFILE_OTHER_PROGRAM;
-    if (fit == PXI_PROFILE_OTHER_CLUSTER)
-        say (search, PX_LOG_NOTICE, path, reason);
-    else if (fit > PXI_PROFILE_OTHER_CLUSTER && is_preferred (search, profile, fit)) {
-        *search->best = *profile;
-        search->fit = fit;
-        snprintf (search->path, PXI_PROFILE_PATH_MAX, "%s", path);
-        snprintf (search->reason, PX_WHY_SIZE, "%s", reason);
+    const pxi_profile_file *best = NULL;
+    pxi_profile_fit best_fit = PXI_PROFILE_OTHER_CLUSTER;
+    char reason[PX_WHY_SIZE];
+    for (uint32_t i = 0; i < profiles->n; i++) {
+        const pxi_profile_file *file = &profiles->files[i];
+        const pxi_profile_fit fit = pxi_profile_fits (&file->profile, wanted, reason);
+        const bool is_newer =
+            best && fit == best_fit && strcmp (file->profile.date, best->profile.date) > 0;
+        if (fit > best_fit || is_newer) {
+            best = file;
+            best_fit = fit;
+        }
+        if (fit == PXI_PROFILE_OTHER_CLUSTER || (fit < PXI_PROFILE_CHANGED && profiles->is_file))
+            say_of (say, context, PX_LOG_NOTICE, file->path, reason);
     }
-    free (profile);
-    return err;
-}
-
-static int is_profile (const struct dirent *entry)
-{
-    const char *dot = strrchr (entry->d_name, '.');
-    return dot && dot != entry->d_name && !strcmp (dot, ".zpl");
-}
-
-/* In the order of their names. */
-static px_err try_directory (profile_search *search, const char *path, char *why)
-{
-    struct dirent **entries;
-    char file[PXI_PROFILE_PATH_MAX];
-    int n = scandir (path, &entries, is_profile, alphasort);
-    if (n < 0)
-        return errno == ENOENT ? PX_OK : fail_system (path, why);
-    px_err err = n > PXI_PROFILES_MAX
-                     ? pxi_fail (PX_EFULL, why, "%s: more than %d profiles", path, PXI_PROFILES_MAX)
-                     : PX_OK;
-    for (int i = 0; i < n; i++) {
-        if (err == PX_OK &&
-            snprintf (file, sizeof file, "%s/%s", path, entries[i]->d_name) < (int)sizeof file)
-            err = try_file (search, file, why);
-        free (entries[i]);
-    }
-    free (entries);
-    return err;
+    if (best && pxi_profile_fits (&best->profile, wanted, reason) == PXI_PROFILE_CHANGED)
+        say_of (say, context, PX_LOG_WARNING, best->path, reason);
+    else if (best)
+        say_of (say, context, PX_LOG_INFO, best->path, "in force");
+    return best;
 }
 
 px_err pxi_profile_find (const char *path, const pxi_profile_wanted *wanted,
-                         pxi_profile_say_fn *say_fn, void *context, pxi_profile *profile,
-                         bool *found, char why[PX_WHY_SIZE])
+                         pxi_profile_say_fn *say, void *context, pxi_profile *profile, bool *found,
+                         char why[PX_WHY_SIZE])
 {
-    struct stat status;
-    char best[PXI_PROFILE_PATH_MAX] = "", reason[PX_WHY_SIZE] = "";
-    *profile = (pxi_profile){0};
-    profile_search search = {wanted, say_fn, context, profile, PXI_PROFILE_OTHER_CLUSTER,
-                             best,   reason};
-    bool is_file = stat (path, &status) == 0 && S_ISREG (status.st_mode);
-    px_err err = is_file ? try_file (&search, path, why) : try_directory (&search, path, why);
-    *found = err == PX_OK && search.fit > PXI_PROFILE_OTHER_CLUSTER;
-    if (*found && search.fit == PXI_PROFILE_CHANGED)
-        say (&search, PX_LOG_WARNING, best, reason);
-    else if (*found)
-        say (&search, PX_LOG_INFO, best, "in force");
+    pxi_profiles all;
+    px_err err = pxi_profiles_load (path, NULL, NULL, &all, why);
+    const pxi_profile_file *best =
+        err == PX_OK ? pxi_profiles_choose (&all, wanted, say, context) : NULL;
+    *found = best != NULL;
+    *profile = best ? best->profile : (pxi_profile){0};
+    free (all.files);
     return err;
 }

@@ -119,6 +119,11 @@ static px_err parse (const char *text, pxi_cluster *cluster, char *why)
     if (atoi (value) != FORMAT)
         return wrong (cluster->path, "is of a later release: install that on this host, too", why);
     pxi_zpl_next (&names, "cluster", "name", cluster->name, sizeof cluster->name);
+    if (pxi_zpl_next (&(pxi_zpl){.at = text}, "cluster", "tune", value, sizeof value)) {
+        cluster->tunes = strcmp (value, "yes") == 0;
+        if (!cluster->tunes && strcmp (value, "no") != 0)
+            return wrong (cluster->path, "the value of 'tune' must be yes or no", why);
+    }
     return parse_addresses (text, cluster, why);
 }
 

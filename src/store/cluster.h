@@ -23,6 +23,7 @@ typedef struct pxi_cluster {
     char name[PX_NAME_SIZE_MAX + 1];
     const char **addresses; /* ends with NULL */
     uint32_t n_addresses;
+    bool tunes; /* "tune = yes": programs tune themselves */
 } pxi_cluster;
 
 /* Where the file of a cluster is looked for, or made: `name` is that of the file without ".conf", a path if it has a

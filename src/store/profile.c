@@ -162,7 +162,7 @@ static px_err set_link (profile_reader *reader, const key_entry *key, const char
 {
     for (int i = 0; i < PXI_LINKS; i++) {
         if (!strcmp (value, link_names[i])) {
-            *(pxi_link *)(void *)((char *)reader->base + key->offset) = (pxi_link)i;
+            *(pxi_link_kind *)(void *)((char *)reader->base + key->offset) = (pxi_link_kind)i;
             return PX_OK;
         }
     }
@@ -350,7 +350,7 @@ static void put_value (pxi_printer *to, const key_entry *key, const char *base)
         put_text (to, at);
         break;
     case VALUE_LINK:
-        pxi_print (to, "%s", link_names[*(const pxi_link *)at]);
+        pxi_print (to, "%s", link_names[*(const pxi_link_kind *)at]);
         break;
     case VALUE_REAL:
         pxi_print (to, "%.6g", *(const double *)at);

@@ -23,27 +23,27 @@ enum {
 };
 
 /* How far most peers are: on this host by their addresses, others by the median round trip. */
-typedef enum pxi_link {
+typedef enum pxi_link_kind {
     PXI_LINK_NONE, /* no other peer */
     PXI_LINK_HOST,
     PXI_LINK_LAN,   /* below 2 ms */
     PXI_LINK_METRO, /* below 20 ms */
     PXI_LINK_WAN,
     PXI_LINKS
-} pxi_link;
+} pxi_link_kind;
 
 /* Peers of one kind: other than the one that submits. */
 typedef struct pxi_profile_class {
     uint32_t peers, slots;
     char device[PX_NAME_SIZE_MAX + 1]; /* "cpu", "opencl": beside its slots */
-    pxi_link link;
+    pxi_link_kind link;
     uint32_t speed_percent; /* of their slots, on an average: 100 = as those here; 0 = not known */
 } pxi_profile_class;
 
 /* By which a cluster is known again. */
 typedef struct pxi_fingerprint {
     uint32_t slots_here; /* of the submitting peer */
-    pxi_link link;
+    pxi_link_kind link;
     uint32_t n_classes;
     pxi_profile_class classes[PXI_PROFILE_CLASSES_MAX]; /* most slots first */
 } pxi_fingerprint;
@@ -57,7 +57,7 @@ typedef struct pxi_profile_point {
 typedef struct pxi_profile {
     char date[PXI_PROFILE_TEXT_MAX + 1]; /* ISO 8601, UTC */
     char module[PX_NAME_SIZE_MAX + 1];
-    char task[2 * (PX_NAME_SIZE_MAX + 1)];
+    char task[2 * (PX_NAME_SIZE_MAX + 1)]; /* full name; "MODULE.*" = all jobs of a program */
     char argument[PXI_PROFILE_TEXT_MAX + 1];
     char digest[2 * PXI_DIGEST_SIZE + 1]; /* of the module's file, in hexadecimal */
     pxi_fingerprint cluster;
@@ -82,6 +82,9 @@ void pxi_fingerprint_make (uint32_t slots_here, const px_peer_other *others, siz
                            pxi_fingerprint *fingerprint);
 /* For people: "2 slots here, 3 peers of 1 slot, links within a host". */
 void pxi_fingerprint_text (const pxi_fingerprint *fingerprint, char *text, size_t size);
+/* Return the number of other peers, and the sum of their slots. */
+uint64_t pxi_fingerprint_peers (const pxi_fingerprint *fingerprint);
+uint64_t pxi_fingerprint_slots (const pxi_fingerprint *fingerprint);
 bool pxi_fingerprint_same (const pxi_fingerprint *a, const pxi_fingerprint *b);
 
 /* The program and the cluster for which a profile is wanted. */
@@ -89,6 +92,7 @@ typedef struct pxi_profile_wanted {
     const char *module, *task; /* task: full name */
     const char *digest;
     pxi_fingerprint cluster;
+    const char *program; /* module of the program's first job; NULL = `module` */
 } pxi_profile_wanted;
 
 typedef enum pxi_profile_fit {
@@ -102,13 +106,43 @@ typedef enum pxi_profile_fit {
 pxi_profile_fit pxi_profile_fits (const pxi_profile *profile, const pxi_profile_wanted *wanted,
                                   char *why);
 
-/* Find the profile that fits best. `path` is a profile, or a directory of profiles ("*.zpl"). *found false: none fits.
- * `say` hears what is ignored (PX_LOG_NOTICE) or has changed (PX_LOG_WARNING).
- * PX_ECONFIG one of them is not a profile, PX_ESYSTEM; `why` says which, where and what. A directory that does not
- * exist is an empty one. */
+typedef struct pxi_profile_file {
+    pxi_profile profile;
+    char path[PXI_PROFILE_PATH_MAX];
+} pxi_profile_file;
+
+typedef struct pxi_profiles {
+    pxi_profile_file *files; /* to be freed */
+    uint32_t n;
+    bool is_file; /* the path named one profile, not a directory */
+} pxi_profiles;
+
 typedef void pxi_profile_say_fn (void *context, px_log_level level, const char *text);
+
+/* Read a profile, or a directory of profiles ("*.zpl"). A directory that does not exist is an empty one.
+ * With `skip`, what cannot be read is reported to it and left out. Otherwise it is an error: PX_ECONFIG, PX_ESYSTEM,
+ * and `why` has the file, the line and the reason. */
+px_err pxi_profiles_load (const char *path, pxi_profile_say_fn *skip, void *context,
+                          pxi_profiles *profiles, char why[PX_WHY_SIZE]);
+/* Return the profile that fits best; NULL = none fits. `say` (may be NULL) receives what is ignored (PX_LOG_NOTICE),
+ * has changed (PX_LOG_WARNING) or is used (PX_LOG_INFO). */
+const pxi_profile_file *pxi_profiles_choose (const pxi_profiles *profiles,
+                                             const pxi_profile_wanted *wanted,
+                                             pxi_profile_say_fn *say, void *context);
+/* Load and choose in one call. *found false: none fits. */
 px_err pxi_profile_find (const char *path, const pxi_profile_wanted *wanted,
                          pxi_profile_say_fn *say, void *context, pxi_profile *profile, bool *found,
                          char why[PX_WHY_SIZE]);
+
+/* Write the user's directory of profiles: $XDG_DATA_HOME/peerexec/profiles, or below ~/.local/share. False: neither
+ * variable is set. */
+bool pxi_profiles_directory (char path[PXI_PROFILE_PATH_MAX]);
+/* Write the path of a new profile in this directory, which is distinct for each task and cluster. False: too long. */
+bool pxi_profile_name (const char *directory, const pxi_profile *profile,
+                       char path[PXI_PROFILE_PATH_MAX]);
+/* Set the profile's date to this Unix time. */
+void pxi_profile_date (pxi_profile *profile, uint64_t unix_ns);
+/* Return the entry of a branch point or grain; NULL = the profile has none. */
+const pxi_profile_point *pxi_profile_point_of (const pxi_profile *profile, const char *name);
 
 #endif

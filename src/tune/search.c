@@ -559,6 +559,26 @@ void pxi_tune_end (pxi_tune *tune)
 
 /* ---- results ---------------------------------------------------------------------------------- */
 
+/* Return whether two settings were run that differ in this point alone, and whose intervals lie apart. */
+static bool has_shown_effect (const pxi_tune *tune, uint32_t point)
+{
+    for (uint32_t i = 0; i < tune->n_runs; i++) {
+        pxi_tune_belief one, other;
+        pxi_tune_believe (tune, &tune->runs[i].setting, &one);
+        for (uint32_t j = 0; j < i; j++) {
+            pxi_tune_setting moved = tune->runs[j].setting;
+            moved.values[point] = tune->runs[i].setting.values[point];
+            if (!pxi_tune_same (tune, &moved, &tune->runs[i].setting) ||
+                tune->runs[j].setting.values[point] == moved.values[point])
+                continue;
+            pxi_tune_believe (tune, &tune->runs[j].setting, &other);
+            if (one.low_s > other.high_s || other.low_s > one.high_s)
+                return true;
+        }
+    }
+    return false;
+}
+
 void pxi_tune_read (const pxi_tune *tune, pxi_tune_result *result)
 {
     double mean, sd;
@@ -574,6 +594,8 @@ void pxi_tune_read (const pxi_tune *tune, pxi_tune_result *result)
     result->noise = tune->surface.noise;
     if (tune->config.n_points == 1)
         result->matters[0] = largest_effect (tune) > MATTERS_SD * result->noise;
+    for (uint32_t i = 0; tune->stage == PXI_TUNE_OVER && i < tune->config.n_points; i++)
+        result->matters[i] = result->matters[i] || has_shown_effect (tune, i);
     if (pxi_tune_same (tune, &tune->best, &tune->standard))
         return;
     compare (tune, &tune->best, &mean, &sd);

@@ -125,6 +125,8 @@ pxi_bytes *pxi_chain_encode (const pxi_chain *chain)
     size_t n_requests = at_most (PXI_POINTS_MAX, chain->n_requests);
     pxi_arena_init (&arena, UNPACK_MAX);
     out.has_bound = out.bound = chain->bound;
+    SET (&out, scheduling_ns, chain->scheduling_ns);
+    SET (&out, duplicate_ns, chain->duplicate_ns);
     SET (&out, n_failures_dropped, chain->n_failures_dropped + (chain->n_failures - n_failures));
     SET_LIST (&out, failures, &arena, n_failures,
               set_failure (&arena, &chain->failures[at], out.failures[at]));
@@ -247,6 +249,8 @@ static px_err take (const Pxi__Wire__Chain *in, pxi_chain *chain)
     size_t size = failures_size + shares_size + points_size + answers_size + texts_size (in);
     chain->n_failures_dropped = in->n_failures_dropped;
     chain->bound = in->bound != 0;
+    chain->scheduling_ns = in->scheduling_ns;
+    chain->duplicate_ns = in->duplicate_ns;
     if (size == 0)
         return PX_OK;
     char *memory = malloc (size);

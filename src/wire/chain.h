@@ -33,6 +33,7 @@ typedef struct pxi_chain {
     size_t n_points;
     px_job_request *requests;
     size_t n_requests;
+    uint64_t scheduling_ns, duplicate_ns; /* overhead, as in px_job_progress */
     bool bound;   /* the result may depend on the job: others must not reuse it */
     void *memory; /* everything above lies in it */
 } pxi_chain;

@@ -189,6 +189,10 @@ scripts = {
   # peer-tune
   'tune': [['tools/tune.py'], 300,
     [peer_tune, peer_run, peerd, px_exec, px_program, example_modules['bogosity'], example_modules['pi']]],
+  'tune-programs': [['tools/tune_programs.py'], 300,
+    [peer_tune, peer_run, peerd, px_exec, px_program, example_programs['scan'], example_modules['bogosity'],
+     executable('tuned', 'programs/tuned.c', dependencies: peerexec_dep, pie: true),
+     executable('tuned-embedded', 'programs/tuned.c', c_args: '-DEMBEDDED', dependencies: peerexec_dep, pie: true)]],
   # names, in a network of the test's own
   'names': [['network/names.py'], 300, [peerd, peer_jobs, peer_run, peer_top, px_exec, px_device, example_modules['uts']]],
   # programs that no other peer has

@@ -160,3 +160,17 @@ Test (search, stops_at_the_runs_that_it_may_have)
         pxi_tune_free (&tune);
     }
 }
+
+Test (search, an_effect_is_reported_although_the_budget_ends_the_first_look)
+{
+    const pxi_tune_config two = {
+        .seed = 1, .n_points = 2, .points = {{0, 32, 64, 8}, {0, 32, 64, 8}}, .runs_max = 7};
+    pxi_tune_setting settings[8];
+    pxi_tune_result result;
+    pxi_tune *tune = pxi_tune_new (&two);
+    run (tune, settings);
+    pxi_tune_read (tune, &result);
+    cr_assert (result.matters[0]);
+    cr_assert_not (result.matters[1]);
+    pxi_tune_free (&tune);
+}

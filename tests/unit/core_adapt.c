@@ -3,6 +3,7 @@
 
 #include "base/prng.h"
 #include "core/adapt.h"
+#include "core_rig.h"
 
 Test (adapt, a_half_of_the_workers_that_goes_takes_it_to_what_is_left)
 {
@@ -53,4 +54,54 @@ Test (adapt, whatever_happens_it_stays_within_its_bounds)
             cr_assert (adapt.number >= 1 && adapt.number <= most);
         }
     }
+}
+
+enum { POINT = 42 };
+
+/* Submit a job, and send the first subtask of a branch with this number to another peer. */
+static struct rig with_one_away (uint32_t number)
+{
+    struct rig rig = rig_new (1);
+    meet (&rig, THEM);
+    submit_with_surplus (&rig, 5);
+    pxi_taken taken = {.subtask = 1,
+                       .branch = 900,
+                       .point = POINT,
+                       .number = number,
+                       .attempt = {.key = {1, 0}, .job = {ME, 1}, .module = MODULE, .blob = 1}};
+    step (&rig, (pxi_event){.kind = PXI_EV_TAKEN,
+                            .job = {ME, 1},
+                            .token = rig.token,
+                            .taken = &taken,
+                            .n_taken = 1});
+    cr_assert_not_null (sent (&rig, PXI_PROBE));
+    return rig;
+}
+
+Test (adapt, a_replaced_number_applies_to_open_branches_of_its_point)
+{
+    struct rig rig = with_one_away (1);
+    cr_assert (did (&rig, PXI_DO_CAP)->flag);
+    step (&rig, (pxi_event){.kind = PXI_EV_NUMBER, .job = {ME, 1}, .token = POINT + 1, .count = 3});
+    cr_assert_null (did (&rig, PXI_DO_CAP));
+    step (&rig, (pxi_event){.kind = PXI_EV_NUMBER, .job = {ME, 2}, .token = POINT, .count = 3});
+    cr_assert_null (did (&rig, PXI_DO_CAP));
+    step (&rig, (pxi_event){.kind = PXI_EV_NUMBER, .job = {ME, 1}, .token = POINT, .count = 3});
+    cr_assert (!did (&rig, PXI_DO_CAP)->flag && did (&rig, PXI_DO_CAP)->count == 3,
+               "beyond what was set");
+    step (&rig, (pxi_event){.kind = PXI_EV_NUMBER, .job = {ME, 1}, .token = POINT, .count = 1});
+    cr_assert (did (&rig, PXI_DO_CAP)->flag && did (&rig, PXI_DO_CAP)->count == 1);
+    rig_free (&rig);
+}
+
+Test (overhead, is_the_time_away_beyond_the_run_time)
+{
+    struct rig rig = with_one_away (1);
+    rig.now_ns += 10 * PXI_MS;
+    const pxi_returned returned = {.key = {1, 1}, .result = PXI_RESULT_OK, .run_ns = 7 * PXI_MS};
+    hear (&rig, result_from (THEM, &returned));
+    const pxi_overhead found = pxi_core_overhead (rig.core, (pxi_job_id){ME, 1});
+    cr_assert_eq (found.scheduling_ns, 3 * PXI_MS);
+    cr_assert_eq (found.duplicate_ns, 0);
+    rig_free (&rig);
 }

@@ -33,7 +33,7 @@ Test (profile_limits, a_link_is_known_by_its_round_trip)
 {
     static const struct {
         uint64_t rtt_ns;
-        pxi_link link;
+        pxi_link_kind link;
     } rows[] = {{1, PXI_LINK_LAN},          {1999999, PXI_LINK_LAN},  {2000000, PXI_LINK_METRO},
                 {19999999, PXI_LINK_METRO}, {20000000, PXI_LINK_WAN}, {UINT64_MAX, PXI_LINK_WAN}};
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -46,6 +46,8 @@ HOST_ALLOWED = {
     ('api', 'try.c.o'): {'getenv', 'setenv', 'signal', 'printf', 'puts', 'putchar'},  # a part of px_main ()
     # Where the user's files are, and only if the application names a cluster, or takes programs of other peers.
     ('store', 'cluster.c.o'): {'getenv'}, ('store', 'cache.c.o'): {'getenv'},
+    ('store', 'profile_files.c.o'): {'getenv'},  # only if the application asks for the user's profiles
+    ('api', 'tuning_channel.c.o'): {'secure_getenv'},  # whether peer-tune has started this process
     ('exec', 'guard.c.o'): {'_exit'},  # a child that a task has forked
 }
 
@@ -340,6 +342,7 @@ def files_open_with_what_they_decide(project):
 WALL_CLOCK = re.compile(r'\b(CLOCK_REALTIME|pxi_clock_unix_ns|gettimeofday|timespec_get|localtime|gmtime)\b'
                         r'|\btime \((NULL|0|&)')
 WALL_CLOCK_ALLOWED = {'src/base/clock.c', 'src/base/clock.h', 'src/agent/open.c',
+                      'src/api/tuning/self.c',  # the date of a profile
                       'src/agent/failover/starts.c'}  # a start time that people have set
 
 

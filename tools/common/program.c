@@ -50,12 +50,3 @@ bool program_input (const char *argument, struct input *input)
     input->bytes = NULL;
     return false;
 }
-
-bool profiles_directory (char path[PATH_MAX])
-{
-    const char *data = getenv ("XDG_DATA_HOME"), *home = getenv ("HOME");
-    if (data && *data == '/') /* a relative one is to be ignored, says the XDG specification */
-        return snprintf (path, PATH_MAX, "%s/peerexec/profiles", data) < PATH_MAX;
-    return home && *home &&
-           snprintf (path, PATH_MAX, "%s/.local/share/peerexec/profiles", home) < PATH_MAX;
-}

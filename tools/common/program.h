@@ -1,4 +1,4 @@
-/* Input and profiles of branch numbers, for tools that run a task. */
+/* The input of a task, for tools that run one. */
 #ifndef TOOLS_COMMON_PROGRAM_H
 #define TOOLS_COMMON_PROGRAM_H
 
@@ -17,9 +17,5 @@ struct input {
 /* Read the input that PROGRAM TASK [ARG|-] names. `argument` NULL: nothing; "-": standard input, which is refused as
  * soon as it is over the limit. False: errno and `input->why` say why. */
 bool program_input (const char *argument, struct input *input);
-
-/* Write where peer-tune leaves profiles, and peer-run looks for them: $XDG_DATA_HOME/peerexec/profiles, or below
- * ~/.local/share. False: neither is known. */
-bool profiles_directory (char path[PATH_MAX]);
 
 #endif

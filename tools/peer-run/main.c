@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/print.h"
 #include "commands/client/run.h"
+#include "base/overhead.h"
 #include "cli/attached.h"
 #include "cli/cluster.h"
 #include "cli/executor.h"
@@ -295,6 +296,9 @@ static void print_summary (const struct summary *summary)
         ", lost %" PRIu64 "), attempts sent %" PRIu64 ", redone %" PRIu64 ", extra work %.1f %%\n",
         stats->probes_sent, stats->probes_free, stats->probes_busy, stats->probes_cannot,
         stats->probes_lost, stats->subtasks_sent, stats->attempts_redone, extra_percent (stats));
+    char overhead[PXI_OVERHEAD_TEXT_SIZE];
+    pxi_overhead_print (&summary->progress, overhead);
+    fprintf (stderr, "  %s\n", overhead);
 }
 
 static json_t *json_stats (const px_stats *stats)
@@ -363,6 +367,7 @@ static bool write_json (const struct summary *summary, const char *path)
                    json_requests (summary), "stats", json_stats (&summary->stats), "bystanders",
                    job_json_bystanders (summary->bystanders, summary->n_bystanders), "peers_there",
                    (json_int_t)summary->progress.peers_there, "verified", summary->verified);
+    job_json_add_overhead (root, &summary->progress);
     return output_json (path, stderr, root, JSON_INDENT (2)) || !complain (path, strerror (errno));
 }
 
@@ -442,17 +447,9 @@ static void print_line (void *context, px_log_level level, const char *scope, co
     if (settings->is_tried && level <= PX_LOG_WARNING)
         pxi_try_note (scope, text);
     bool is_wanted = strcmp (scope, "profile") == 0 || strcmp (scope, "cluster") == 0 ||
-                     strcmp (scope, "results") == 0;
+                     strcmp (scope, "results") == 0 || strcmp (scope, "tune") == 0;
     if (is_wanted && level != PX_LOG_ERROR && !settings->quiet)
         say ("peer-run: %s: %s", scope, text);
-}
-
-/* NULL: none. Without one given, the directory that peer-tune writes to, once it is there. */
-static const char *profile_of (const struct settings *settings, char directory[PATH_MAX])
-{
-    if (settings->no_profile || settings->profile)
-        return settings->no_profile ? NULL : settings->profile;
-    return profiles_directory (directory) && access (directory, F_OK) == 0 ? directory : NULL;
 }
 
 static int run_job (const struct settings *settings, px_peer *peer, const char *task,
@@ -461,7 +458,7 @@ static int run_job (const struct settings *settings, px_peer *peer, const char *
     static struct summary summary;
     static px_point_number numbers[LIST_MAX]; /* their names live as long as the program */
     px_job_options options = PX_JOB_OPTIONS_INIT;
-    char directory[PATH_MAX], why[PX_WHY_SIZE] = "";
+    char why[PX_WHY_SIZE] = "";
     px_job *job = NULL;
     if (!read_numbers (&settings->numbers, numbers))
         return EXIT_USAGE;
@@ -489,7 +486,7 @@ static int run_job (const struct settings *settings, px_peer *peer, const char *
         complain ("--detach", "too few other peers can take over the job");
         return EXIT_NOBODY;
     }
-    options.profile = profile_of (settings, directory);
+    options.profile = settings->no_profile ? NULL : settings->profile;
     if (options.profile && !settings->local) /* the number of peers says which profile fits */
         local_settle (peer);
     uint64_t now_ns = pxi_clock_unix_ns (),
@@ -556,6 +553,8 @@ static int run_on (const struct settings *settings, struct local_cluster *local,
     options.join = local->n ? local_join : settings->join.n ? settings->join.items : NULL;
     options.cluster = cluster_choose (settings->cluster, options.join || settings->each.key);
     options.listen = pxi_joining_listen (options.key, options.join);
+    options.profile = settings->no_profile || settings->profile ? NULL : "";
+    options.tune = -1;
     options.slots = (uint32_t)settings->slots;
     options.input_size_max = settings->each.input_mib << 20;
     options.result_size_max = settings->each.result_mib << 20;

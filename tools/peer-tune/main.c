@@ -1,8 +1,8 @@
 /* peer-tune: runs a program again and again, with other branch numbers, and keeps what is best on this cluster.
  *
  * A first run finds the branch points: those that offer subtasks to other peers. Then src/tune decides what to run.
- * One peer submits all runs, so nothing is started anew between them. Signals are waited for in a thread of their
- * own: the first one ends the search and keeps what is known. */
+ * A whole program is started for each run (program.c); one peer submits all runs of a task (trial.c). Signals are
+ * waited for in a thread of their own: the first one ends the search and keeps what is known. */
 #include <errno.h>
 #include <inttypes.h>
 #include <math.h>
@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/digest.h"
 #include "base/file.h"
 #include "cli/cluster.h"
@@ -24,7 +24,14 @@
 #include "store/cluster.h"
 #include "tune.h"
 
-enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_NOBODY = 5, EXIT_CANCELLED = 130 };
+enum {
+    EXIT_DONE = 0,
+    EXIT_FAILED = 1,
+    EXIT_USAGE = 2,
+    EXIT_NOBODY = 5,
+    EXIT_DIFFERS = 6,
+    EXIT_CANCELLED = 130
+};
 enum { SCOUTS_MAX = 4, GRAIN_FACTOR = 16, GUESS_FACTOR = 4 };
 
 #define AT(member) offsetof (settings_t, member)
@@ -57,24 +64,31 @@ static const option_entry ENTRIES[] = {
     {FLAG ("grain", AT (grain),
            "also tune the granularity of subtasks: values of px_tunable () and the grain of px_for "
            "()")},
+    {FLAG ("ignore-output", AT (ignore_output),
+           "do not check that the program's standard output stays the same")},
     {FLAG ("quiet", AT (quiet), "print neither progress nor the table of results")},
 };
 
 static const option_table TABLE = {
     .program = "peer-tune",
-    .usage = "[OPTION]... PROGRAM TASK [ARG|-]",
-    .purpose = "Autotune the branch numbers of a task on a cluster.\n"
-               "The best ones are saved in a profile, which peer-run and programs can load.",
+    .usage = "[OPTION]... {-- PROGRAM [ARGUMENT]... | PROGRAM TASK [ARG|-]}",
+    .purpose = "Autotune the branch numbers of a program, or of one task, on a cluster.\n"
+               "The best ones are saved in a profile, which later runs use by themselves.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .epilogue =
-        "PROGRAM is a module (MODULE.so), or an executable that uses px_main (). TASK is 'name' "
-        "or\n"
-        "'module.name'. Its result and output are not shown.\n"
+        "The first form runs any program that uses libpeerexec several times, and minimises its "
+        "elapsed\n"
+        "time. --join, --local, --key, --cluster and --slots apply where the program leaves them "
+        "open.\n"
+        "In the second form, PROGRAM is a module (MODULE.so), or an executable that uses px_main "
+        "().\n"
+        "TASK is 'name' or 'module.name'. Results and output are not shown.\n"
         "Ctrl-C stops the search and saves the best numbers so far; a second Ctrl-C exits "
         "immediately.\n"
-        "Exit codes: 0 success; 1 the task failed; 2 invalid options, module, task or profile;\n"
-        "5 no other peer responded; 130 interrupted.\n",
+        "Exit codes: 0 success; 1 the program or task failed; 2 invalid options, module, task or "
+        "profile;\n"
+        "5 no other peer responded; 6 the output depends on the numbers; 130 interrupted.\n",
     .lost = EXIT_USAGE,
 };
 
@@ -114,13 +128,12 @@ static bool read_budget (const char *text, budget_t *budget)
     return true;
 }
 
-static int check_settings (const settings_t *settings, int n_arguments, budget_t *budget)
+static int check_task (const settings_t *settings, int n_arguments)
 {
-    if (n_arguments < 2 || n_arguments > 3)
-        return complain ("want", "PROGRAM TASK [ARG|-]; see 'peer-tune --help'");
-    if (settings->join.n && settings->local)
-        return complain ("--join", "does not go with --local");
     char path[PATH_MAX];
+    if (n_arguments < 2 || n_arguments > 3)
+        return complain (
+            "want", "-- PROGRAM [ARGUMENT]..., or PROGRAM TASK [ARG|-]; see 'peer-tune --help'");
     const char *cluster =
         cluster_choose (settings->cluster, settings->join.n || settings->local || settings->key);
     bool is_told = settings->join.n || settings->local;
@@ -128,6 +141,21 @@ static int check_settings (const settings_t *settings, int n_arguments, budget_t
         bool is_hidden = cluster && cluster_warn ("peer-tune", cluster);
         return is_hidden ? EXIT_USAGE : complain ("--join or --local", "say on which peers");
     }
+    return EXIT_DONE;
+}
+
+static int check_program (const settings_t *settings)
+{
+    if (settings->name || settings->stack_kib || settings->with.n || settings->also.n)
+        return complain ("--name, --stack-kib, --with and --also",
+                         "are for a task. Give a program its own options, such as --px-with");
+    return EXIT_DONE;
+}
+
+static int check_settings (const settings_t *settings, budget_t *budget)
+{
+    if (settings->join.n && settings->local)
+        return complain ("--join", "does not go with --local");
     if (settings->objective && strcmp (settings->objective, "makespan") &&
         strcmp (settings->objective, "cost"))
         return complain ("--objective", "want makespan or cost");
@@ -187,7 +215,8 @@ static int scout (story_t *story, bed_t *bed, trial_t *trial)
         bed_run (bed, NULL, 0, 0, true, trial);
         if (trial->code != PX_OK && !trial->stopped) {
             if (!trial->work_ns && trial->code != PX_EFAILED)
-                complain (bed->task, *trial->refused ? trial->refused : px_err_text (trial->code));
+                complain (bed_name (bed),
+                          *trial->refused ? trial->refused : px_err_text (trial->code));
             return trial->code == PX_ENOTASK || trial->code == PX_ENOMODULE ||
                            trial->code == PX_EINVAL
                        ? EXIT_USAGE
@@ -200,7 +229,7 @@ static int scout (story_t *story, bed_t *bed, trial_t *trial)
         story->n_spoiled++;
         bed_settle (bed);
     }
-    return fail (EXIT_FAILED, bed->task,
+    return fail (EXIT_FAILED, bed_name (bed),
                  "the cluster changes all the time: nothing can be measured");
 }
 
@@ -210,15 +239,6 @@ static uint32_t guess_of (const bed_t *bed, const trial_t *trial, uint32_t high)
     double overhead_ns = fmax ((double)bed_rtt_ns (bed), 50000);
     double guess = sqrt ((double)trial->work_ns / overhead_ns);
     return guess < high ? (uint32_t)guess : high / 2;
-}
-
-static const pxi_profile_point *number_of (const pxi_profile *profile, const char *point)
-{
-    for (uint32_t i = 0; profile && i < profile->n_points; i++) {
-        if (!strcmp (profile->points[i].name, point))
-            return &profile->points[i];
-    }
-    return NULL;
 }
 
 /* Within a factor of 16 of what the program does by itself: tasks of a chunk more than that are too few, or so many
@@ -238,16 +258,19 @@ static void take_points (story_t *story, const bed_t *bed, const trial_t *trial,
     uint32_t high = bed_workers (bed);
     for (size_t i = 0; i < trial->n_points && story->n_points < PXI_TUNE_POINTS_MAX; i++) {
         const px_job_point *point = &trial->points[i];
-        const pxi_profile_point *known = number_of (before, point->point);
+        const pxi_profile_point *known = pxi_profile_point_of (before, point->point);
         uint32_t number = (uint32_t)point->number;
-        if (point->fixed || (point->tunable && !story->settings->grain))
+        /* In a program, the default may rise. */
+        uint32_t standard =
+            bed->program && point->most > point->number ? (uint32_t)point->most : number;
+        if (point->fixed || (point->tunable ? !story->settings->grain : !high))
             continue;
         story->points[story->n_points] = *point;
         story->config.points[story->n_points++] =
             point->tunable
                 ? range_of_grain (number, known)
                 : (pxi_tune_point){.high = high,
-                                   .standard = number < high ? number : high,
+                                   .standard = standard < high ? standard : high,
                                    .guess = known ? known->number : guess_of (bed, trial, high)};
     }
     story->config.n_points = story->n_points;
@@ -260,7 +283,7 @@ static int nothing_to_tune (const bed_t *bed, const trial_t *trial)
         has_grain |= trial->points[i].tunable != 0;
         has_branches |= !trial->points[i].tunable;
     }
-    output_tell ("peer-tune: %s: %s%s\n", bed->task,
+    output_tell ("peer-tune: %s: %s%s\n", bed_name (bed),
                  has_branches
                      ? "the program itself fixes the number of every branch point that it uses"
                      : "no branch point offers anything to other peers: this peer alone is enough",
@@ -277,22 +300,14 @@ static void say_profile (void *context, px_log_level level, const char *text)
         output_tell ("peer-tune: %s%s\n", level == PX_LOG_INFO ? "starts from " : "", text);
 }
 
-/* A name that tells program and cluster, so that each pair has one file. */
-static bool name_profile (story_t *story, const char *directory)
-{
-    char text[PX_WHY_SIZE], hex[PXI_DIGEST_HEX_SIZE];
-    pxi_digest digest;
-    pxi_fingerprint_text (&story->profile.cluster, text, sizeof text);
-    pxi_digest_bytes (text, strlen (text), &digest);
-    pxi_digest_hex (&digest, hex);
-    return snprintf (story->profile_path, sizeof story->profile_path, "%s/%s-%.8s.zpl", directory,
-                     story->bed->task, hex) < PATH_MAX;
-}
-
 /* How fast the others are is known only after some runs. */
 static void take_cluster (story_t *story, bed_t *bed)
 {
     px_stats stats = {.size = sizeof stats};
+    if (bed->program) {
+        story->profile.cluster = bed->program->cluster;
+        return;
+    }
     bed_look (bed);
     px_peer_stats (bed->peer, &stats);
     pxi_fingerprint_make ((uint32_t)stats.slots, bed->before, bed->n_before,
@@ -306,18 +321,27 @@ static int open_profile (story_t *story, bed_t *bed, pxi_profile *before, bool *
     struct stat status;
     const char *given = story->settings->profile;
     take_cluster (story, bed);
-    if (!given && !profiles_directory (directory))
+    if (!given && !pxi_profiles_directory (directory))
         return complain ("--profile", "neither XDG_DATA_HOME nor HOME is set: say where");
     if (given)
         snprintf (directory, sizeof directory, "%s", given);
     bool is_file = given && !(stat (given, &status) == 0 && S_ISDIR (status.st_mode));
     if (is_file)
         snprintf (story->profile_path, sizeof story->profile_path, "%s", given);
-    else if (!pxi_folder_make (directory, 0755, 0755) || !name_profile (story, directory))
+    else if (!pxi_folder_make (directory, 0755, 0755) ||
+             !pxi_profile_name (directory, &story->profile, story->profile_path))
         return complain (directory, strerror (errno));
-    const pxi_profile_wanted wanted = {story->profile.module, bed->task, story->profile.digest,
-                                       story->profile.cluster};
-    px_err err = pxi_profile_find (directory, &wanted, say_profile, story, before, found, why);
+    const pxi_profile_wanted wanted = {.module = story->profile.module,
+                                       .task = bed->task,
+                                       .digest = story->profile.digest,
+                                       .cluster = story->profile.cluster};
+    pxi_profiles all;
+    px_err err = pxi_profiles_load (directory, is_file ? NULL : say_profile, story, &all, why);
+    const pxi_profile_file *best = pxi_profiles_choose (&all, &wanted, say_profile, story);
+    *found = best != NULL;
+    if (best)
+        *before = best->profile;
+    free (all.files);
     return err == PX_OK ? EXIT_DONE : complain ("profile", why);
 }
 
@@ -326,10 +350,8 @@ static void fill_profile (story_t *story, const bed_t *bed)
     pxi_profile *profile = &story->profile;
     const pxi_tune_result *result = &story->result;
     pxi_tune_belief belief;
-    time_t now = time (NULL);
-    struct tm parts;
     pxi_tune_believe (story->tune, &result->setting, &belief);
-    strftime (profile->date, sizeof profile->date, "%Y-%m-%dT%H:%M:%SZ", gmtime_r (&now, &parts));
+    pxi_profile_date (profile, pxi_clock_unix_ns ());
     snprintf (profile->argument, sizeof profile->argument, "%.200s", bed->argument);
     profile->makespan_s = belief.score_s;
     profile->runs = result->n_runs;
@@ -370,11 +392,25 @@ static void try_setting (story_t *story, bed_t *bed, const pxi_tune_setting *set
 {
     static trial_t trial;
     px_point_number numbers[PXI_TUNE_POINTS_MAX];
-    for (uint32_t i = 0; i < story->n_points; i++)
-        numbers[i] = (px_point_number){story->points[i].point, (int32_t)setting->values[i]};
-    bed_run (bed, numbers, story->n_points, cut_s, false, &trial);
+    size_t n = 0;
+    /* A program runs as it will with the profile, where a default is not set. */
+    for (uint32_t i = 0; i < story->n_points; i++) {
+        if (!bed->program || setting->values[i] != story->config.points[i].standard)
+            numbers[n++] = (px_point_number){story->points[i].point, (int32_t)setting->values[i]};
+    }
+    bed_run (bed, numbers, n, cut_s, false, &trial);
     if (trial.stopped)
         return;
+    if (trial.differs) {
+        char text[512];
+        say_setting (story, setting, text, sizeof text);
+        output_tell ("%speer-tune: %s: the output changes with %s: %s\n",
+                     isatty (STDERR_FILENO) ? "\n" : "", bed_name (bed), text, trial.why);
+        output_tell ("peer-tune: no profile was written. If this difference is harmless, such as a "
+                     "measured time, add --ignore-output\n");
+        story->differs = true;
+        return;
+    }
     if (trial.spoiled) {
         say_spoiled (story, trial.why);
         story->n_spoiled++;
@@ -384,7 +420,8 @@ static void try_setting (story_t *story, bed_t *bed, const pxi_tune_setting *set
     }
     if (story->n_tried < RUNS_MAX)
         story->tried[story->n_tried++] =
-            (tried_t){*setting, trial.makespan_s, trial.extra_ratio, trial.messages, trial.cut};
+            (tried_t){*setting,       trial.makespan_s, trial.extra_ratio, trial.overhead_percent,
+                      trial.messages, trial.cut};
     pxi_tune_tell (story->tune, &(pxi_tune_sample){trial.cut ? cut_s : trial.makespan_s,
                                                    trial.extra_ratio, trial.cut});
 }
@@ -393,8 +430,8 @@ static void search (story_t *story, bed_t *bed, const budget_t *budget)
 {
     pxi_tune_setting setting;
     double cut_s;
-    while (!atomic_load (&bed->watch->stopped) && px_now_ns () < budget->end_ns &&
-           pxi_tune_ask (story->tune, &setting, &cut_s)) {
+    while (!atomic_load (&bed->watch->stopped) && !story->differs &&
+           px_now_ns () < budget->end_ns && pxi_tune_ask (story->tune, &setting, &cut_s)) {
         say_progress (story, &setting);
         try_setting (story, bed, &setting, cut_s);
     }
@@ -419,14 +456,34 @@ static int finish (story_t *story, bed_t *bed)
     return code == EXIT_DONE && story->interrupted ? EXIT_CANCELLED : code;
 }
 
+/* Only its first run tells which module and cluster a program has. */
+static int identify_program (story_t *story, bed_t *bed)
+{
+    const program_t *program = bed->program;
+    memcpy (story->profile.module, program->module, sizeof program->module);
+    memcpy (story->profile.digest, program->digest, sizeof program->digest);
+    snprintf (story->profile.task, sizeof story->profile.task, "%s.*", program->module);
+    snprintf (bed->task, sizeof bed->task, "%s.*", program->module);
+    if (bed_workers (bed) || story->settings->grain)
+        return EXIT_DONE;
+    return fail (
+        EXIT_NOBODY, bed_name (bed),
+        "it ran without other peers, so there is nothing to tune. Start a cluster, or give "
+        "--join or --local");
+}
+
 static int tune (story_t *story, bed_t *bed, const budget_t *budget)
 {
     static trial_t first;
     static pxi_profile before;
     bool found = false;
-    int code = open_profile (story, bed, &before, &found);
+    int code = bed->program ? EXIT_DONE : open_profile (story, bed, &before, &found);
     if (code == EXIT_DONE)
         code = scout (story, bed, &first);
+    if (code == EXIT_DONE && bed->program)
+        code = identify_program (story, bed);
+    if (code == EXIT_DONE && bed->program)
+        code = open_profile (story, bed, &before, &found);
     if (code != EXIT_DONE)
         return code;
     take_points (story, bed, &first, found ? &before : NULL);
@@ -439,14 +496,14 @@ static int tune (story_t *story, bed_t *bed, const budget_t *budget)
     if (!story->tune)
         return fail (EXIT_FAILED, "memory", "there is not enough");
     search (story, bed, budget);
-    code = finish (story, bed);
+    code = story->differs ? EXIT_DIFFERS : finish (story, bed);
     pxi_tune_free (&story->tune);
     return code;
 }
 
 /* ---- the peer --------------------------------------------------------------------------------- */
 
-static int set_program (story_t *story, bed_t *bed, char **arguments, int n_arguments)
+static int set_module (story_t *story, bed_t *bed, char **arguments, int n_arguments)
 {
     pxi_digest digest;
     bed->module = arguments[0];
@@ -523,6 +580,46 @@ static int run_on (const settings_t *settings, const struct local_cluster *local
     return code;
 }
 
+/* ---- a whole program -------------------------------------------------------------------------- */
+
+/* Return whether the words are PROGRAM TASK [ARG]. They may follow "--", too, since that also just ends the options. */
+static bool names_task (char **words, int n_words)
+{
+    char executor[PATH_MAX], task[PX_TASK_NAME_SIZE];
+    const char *modules[] = {words[0], NULL}, *dot = strrchr (words[0], '.');
+    px_peer_options options = PX_PEER_OPTIONS_INIT;
+    px_peer *peer = NULL;
+    if (dot && strcmp (dot, ".so") == 0)
+        return true;
+    if (n_words < 2 || n_words > 3 || access (words[0], R_OK) != 0 || !executor_find (executor))
+        return false;
+    options.listen = "";
+    options.modules = modules;
+    options.executor = executor;
+    const bool has_task = px_peer_open (&options, &peer, NULL) == PX_OK &&
+                          px_peer_task_name (peer, words[1], task, NULL) == PX_OK;
+    px_peer_close (&peer, 0);
+    return has_task;
+}
+
+static int run_program (const settings_t *settings, const struct local_cluster *local,
+                        story_t *story, bed_t *bed, const budget_t *budget)
+{
+    const char *local_join[] = {local->peers[0].address, NULL};
+    px_peer_options *options = &bed->program->options;
+    options->key = cluster_key (settings->key, settings->cluster, settings->join.items);
+    options->join = local->n ? local_join : settings->join.items;
+    options->cluster = settings->cluster;
+    options->slots = (uint32_t)settings->slots;
+    bed->program->compares = !settings->ignore_output;
+    bed->argument = bed->program->arguments;
+    if (!watch_begin (bed->watch))
+        return complain ("signals", strerror (errno));
+    int code = tune (story, bed, budget);
+    watch_end (bed->watch);
+    return code;
+}
+
 int main (int argc, char **argv)
 {
     static settings_t settings = {.extra_percent = 5, .seed = 1};
@@ -530,16 +627,22 @@ int main (int argc, char **argv)
     static watch_t watch;
     static story_t story;
     static bed_t bed;
+    static program_t program;
     budget_t budget;
     int first;
     options_end end = options_parse (&TABLE, argc, argv, true, &settings, &first);
     if (end != OPTIONS_RUN)
         return end == OPTIONS_SHOWN ? EXIT_DONE : EXIT_USAGE;
     files_raise_limit ();
-    int code = check_settings (&settings, argc - first, &budget);
+    watch_block (&watch, "peer-tune: ends the search; once more ends at once");
+    if (first < argc && strcmp (argv[first - 1], "--") == 0 &&
+        !names_task (argv + first, argc - first))
+        bed.program = &program;
+    int code = bed.program ? check_program (&settings) : check_task (&settings, argc - first);
+    if (code == EXIT_DONE)
+        code = check_settings (&settings, &budget);
     if (code != EXIT_DONE)
         return code;
-    watch_block (&watch, "peer-tune: ends the search; once more ends at once");
     bed.watch = &watch;
     story.settings = &settings;
     story.bed = &bed;
@@ -548,15 +651,20 @@ int main (int argc, char **argv)
         .objective = settings.objective && !strcmp (settings.objective, "cost") ? PXI_TUNE_COST
                                                                                 : PXI_TUNE_MAKESPAN,
         .extra_max = settings.extra_percent / 100};
-    code = set_program (&story, &bed, argv + first, argc - first);
-    const char *modules[] = {argv[first], NULL};
+    if (!bed.program)
+        code = set_module (&story, &bed, argv + first, argc - first);
+    else if (!program_open (&program, argv + first))
+        return complain (argv[first], strerror (errno));
+    const char *modules[] = {bed.program ? NULL : argv[first], NULL};
     const struct local_plan plan = {
         .n = (uint32_t)settings.local, .modules = modules, .key = settings.key};
     if (code == EXIT_DONE && settings.local && !local_start (&local, &plan))
         code = EXIT_FAILED;
     if (code == EXIT_DONE)
-        code = run_on (&settings, &local, &story, &bed, &budget);
+        code = (bed.program ? run_program : run_on) (&settings, &local, &story, &bed, &budget);
     local_end (&local);
+    if (bed.program)
+        program_close (&program);
     free (bed.input.bytes);
     return code;
 }

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -9,6 +10,8 @@
 #include "cli/output.h"
 #include "common/plot.h"
 #include "tune.h"
+
+#define NO_EFFECT_RATIO 1.2 /* of the longest to the shortest time in a table */
 
 /* A setting, with means of what was measured and with what is believed. */
 typedef struct row {
@@ -55,13 +58,26 @@ static uint32_t line_of (const story_t *story, uint32_t point, row_t *line)
     return n;
 }
 
+/* Return the remark on a point without a proven effect. The absence of an effect has to be measured, too. */
+static const char *remark_on (const row_t *line, uint32_t n)
+{
+    double least_s = INFINITY, most_s = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        least_s = fmin (least_s, line[i].belief.score_s);
+        most_s = fmax (most_s, line[i].belief.score_s);
+    }
+    return n > 1 && most_s < NO_EFFECT_RATIO * least_s
+               ? " (no effect beyond the noise)"
+               : " (too few runs to measure its effect: raise --budget)";
+}
+
 static void print_point (const story_t *story, uint32_t point)
 {
     static row_t line[RUNS_MAX + 1];
     const pxi_tune_result *result = &story->result;
     uint32_t n = line_of (story, point, line);
     fprintf (stderr, "\n%s%s\n  %8s %5s  %10s  %23s  %10s  %9s\n", story->points[point].point,
-             result->matters[point] ? "" : " (no effect beyond the noise)",
+             result->matters[point] ? "" : remark_on (line, n),
              story->points[point].tunable ? "grain" : "number", "runs", "time s", "95 % interval",
              "extra work", "messages");
     for (uint32_t i = 0; i < n; i++) {
@@ -117,13 +133,18 @@ void report_print (const story_t *story)
     char cluster[PX_WHY_SIZE];
     const pxi_tune_result *result = &story->result;
     pxi_fingerprint_text (&story->profile.cluster, cluster, sizeof cluster);
-    fprintf (stderr, "%s %s: %s; %" PRIu32 " runs, %" PRIu32 " spoiled%s\n", story->bed->task,
-             story->bed->argument, cluster, result->n_runs, story->n_spoiled,
-             story->interrupted ? ", interrupted" : "");
+    output_tell ("%s %s: %s; %" PRIu32 " runs, %" PRIu32 " spoiled%s\n", bed_name (story->bed),
+                 story->bed->argument, cluster, result->n_runs, story->n_spoiled,
+                 story->interrupted ? ", interrupted" : "");
     for (uint32_t i = 0; i < story->n_points; i++)
         print_point (story, i);
     fputc ('\n', stderr);
     print_why (story, result);
+    if (story->bed->program && story->bed->program->n_varying)
+        fprintf (
+            stderr,
+            "%zu lines of output differ between runs with the default, and were not compared.\n",
+            story->bed->program->n_varying);
     if (story->written)
         fprintf (stderr, "profile: %s\n", story->profile_path);
 }
@@ -144,11 +165,12 @@ static json_t *json_runs (const story_t *story)
     json_t *array = json_array ();
     for (uint32_t i = 0; i < story->n_tried; i++) {
         const tried_t *tried = &story->tried[i];
-        json_array_append_new (array, json_pack ("{s:o, s:f, s:b, s:f, s:I}", "numbers",
+        json_array_append_new (array, json_pack ("{s:o, s:f, s:b, s:f, s:I, s:f}", "numbers",
                                                  json_setting (story, &tried->setting),
                                                  "makespan_s", tried->makespan_s, "cut", tried->cut,
                                                  "extra_percent", 100 * tried->extra_ratio,
-                                                 "messages", (json_int_t)tried->messages));
+                                                 "messages", (json_int_t)tried->messages,
+                                                 "overhead_percent", tried->overhead_percent));
     }
     return array;
 }

@@ -7,6 +7,7 @@
 
 #include "tune.h"
 
+#include "base/overhead.h"
 #include "cli/output.h"
 
 #define SETTLE_NS SECOND      /* nobody comes for so long: all are there */
@@ -63,6 +64,8 @@ void bed_settle (bed_t *bed)
 {
     static px_peer_other now[OTHERS_MAX];
     char why[WHY_SPOILED_SIZE];
+    if (bed->program)
+        return;
     bed_look (bed);
     for (int i = 0; i < SETTLE_MAX && !atomic_load (&bed->watch->stopped); i++) {
         px_peer_wait (bed->peer, (uint32_t)bed->n_before + 1, px_deadline_ns (SETTLE_NS));
@@ -77,7 +80,7 @@ void bed_settle (bed_t *bed)
 
 uint32_t bed_workers (const bed_t *bed)
 {
-    uint64_t workers = 0;
+    uint64_t workers = bed->program ? pxi_fingerprint_slots (&bed->program->cluster) : 0;
     for (size_t i = 0; i < bed->n_before; i++)
         workers += bed->before[i].unresponsive ? 0 : bed->before[i].slots;
     return workers < PXI_TUNE_VALUE_MAX ? (uint32_t)workers : PXI_TUNE_VALUE_MAX;
@@ -147,6 +150,10 @@ void bed_run (bed_t *bed, const px_point_number *numbers, size_t n_numbers, doub
     px_stats was = {.size = sizeof was}, is = {.size = sizeof is};
     px_job *job = NULL;
     *trial = (trial_t){0};
+    if (bed->program) {
+        program_run (bed->program, bed->watch, numbers, n_numbers, cut_s, chain, trial);
+        return;
+    }
     options.numbers = numbers;
     options.n_numbers = n_numbers;
     options.why = trial->refused;
@@ -161,6 +168,9 @@ void bed_run (bed_t *bed, const px_point_number *numbers, size_t n_numbers, doub
         px_outcome outcome = wait_for (job, cut_s, &trial->cut);
         trial->makespan_s = (double)(px_now_ns () - began_ns) / (double)SECOND;
         watch_job (bed->watch, NULL);
+        px_job_progress progress = {.size = sizeof progress};
+        px_job_progress_read (job, &progress);
+        trial->overhead_percent = pxi_overhead_of (&progress).total;
         trial->code = outcome.code;
         trial->n_points =
             px_job_points (job, trial->points, sizeof trial->points / sizeof *trial->points);
@@ -176,4 +186,9 @@ void bed_run (bed_t *bed, const px_point_number *numbers, size_t n_numbers, doub
     px_peer_stats (bed->peer, &is);
     measure (trial, &was, &is);
     judge (bed, &was, &is, trial);
+}
+
+const char *bed_name (const bed_t *bed)
+{
+    return bed->program ? bed->program->words[0] : bed->task;
 }

@@ -8,6 +8,7 @@
 
 #include <peerexec/peerexec.h>
 
+#include "base/slice.h"
 #include "cli/options.h"
 #include "common/program.h"
 #include "cli/watch.h"
@@ -22,11 +23,31 @@ typedef struct settings {
     uint64_t local, slots, seed, stack_kib;
     double extra_percent;
     const char *name, *profile, *budget, *objective, *json, *plot, *key, *cluster;
-    bool quiet, grain;
+    bool quiet, grain, ignore_output;
 } settings_t;
 
-/* The program to be run, and the peer that submits it. */
+/* A whole program that is started for each run (program.c). */
+typedef struct program {
+    char **words; /* its command line, ending with NULL */
+    char path[PATH_MAX], arguments[PXI_PROFILE_TEXT_MAX + 1];
+    px_peer_options options; /* join, key, cluster and slots for its peer */
+    int input;               /* copy of what standard input has delivered; -1 = it is no pipe */
+    bool has_input_ended;
+    /* As the first run has reported. */
+    char module[PX_NAME_SIZE_MAX + 1], digest[PXI_DIGEST_HEX_SIZE];
+    pxi_fingerprint cluster;
+    /* Standard output (compare.c). */
+    bool compares;
+    uint32_t n_outputs;      /* so far; the first two are of the default */
+    pxi_slice reference;     /* output of the first one */
+    pxi_sorted_lines stable; /* lines that all of them have printed */
+    size_t n_varying;        /* further lines of the first one */
+    size_t n_lines;          /* of each of them; SIZE_MAX = the number varies */
+} program_t;
+
+/* The task to be run and the peer that submits it, or a program. */
 typedef struct bed {
+    program_t *program; /* NULL = a task */
     px_peer *peer;
     const char *module, *wanted, *argument; /* as on the command line */
     char task[PX_TASK_NAME_SIZE];
@@ -38,9 +59,10 @@ typedef struct bed {
 
 /* One run of it. */
 typedef struct trial {
-    double makespan_s, extra_ratio;
+    double makespan_s, extra_ratio, overhead_percent;
     uint64_t messages, work_ns;
     bool cut, stopped;
+    bool differs; /* the program's output is not that of the default; `why` says how */
     bool spoiled;
     char why[WHY_SPOILED_SIZE]; /* spoiled: what happened */
     char refused[PX_WHY_SIZE];  /* why the job was not submitted; "" = it was */
@@ -60,10 +82,22 @@ uint64_t bed_rtt_ns (const bed_t *bed);
 void bed_run (bed_t *bed, const px_point_number *numbers, size_t n_numbers, double cut_s,
               bool chain, trial_t *trial);
 
+/* Return the name of the task or program, for messages. */
+const char *bed_name (const bed_t *bed);
+
+/* Find the program of this command line. False: errno says why. */
+bool program_open (program_t *program, char **words);
+void program_close (program_t *program);
+/* Run the program as bed_run () runs a task. PX_ENOTASK: it has submitted no job. */
+void program_run (program_t *program, const watch_t *watch, const px_point_number *numbers,
+                  size_t n_numbers, double cut_s, bool tells_failure, trial_t *trial);
+/* Compare the output of a run with that of the default, or learn from it if it had the default. Takes the mapping. */
+void compare_output (program_t *program, pxi_slice output, bool is_default, trial_t *trial);
+
 /* All that was tried, for the report. */
 typedef struct tried {
     pxi_tune_setting setting;
-    double makespan_s, extra_ratio;
+    double makespan_s, extra_ratio, overhead_percent;
     uint64_t messages;
     bool cut;
 } tried_t;
@@ -81,6 +115,7 @@ typedef struct story {
     pxi_profile profile;
     char profile_path[PATH_MAX];
     bool interrupted, written;
+    bool differs; /* a setting has changed the program's output */
 } story_t;
 
 void report_print (const story_t *story);

@@ -1,0 +1,58 @@
+/* The state that the files of this directory share. All of it is under the lock. */
+#ifndef PXI_API_TUNING_STATE_H
+#define PXI_API_TUNING_STATE_H
+
+#include <stdatomic.h>
+
+#include "api/tuning/tuning.h"
+#include "store/profile.h"
+
+/* The origin of a branch number or grain. */
+typedef enum pxi_number_source {
+    PXI_SOURCE_DEFAULT,
+    PXI_SOURCE_PROGRAM, /* the call that opens the branch, or the options of the job */
+    PXI_SOURCE_PROFILE,
+    PXI_SOURCE_TRIAL,
+} pxi_number_source;
+
+struct pxi_tuning {
+    atomic_uint references;
+    pthread_mutex_t lock;
+    pxi_agent *agent; /* NULL = the peer has closed, or the process is exiting */
+    pid_t process;
+    bool tunes, reports;
+    pxi_tune_request *request;       /* NULL = peer-tune has not started this process */
+    char path[PXI_PROFILE_PATH_MAX]; /* profile, or directory of profiles; "" = none */
+    bool is_users;                   /* `path` is the user's directory, which may not exist yet */
+    pxi_profiles profiles;
+    const pxi_profile_file *used; /* by the latest job that had a profile; NULL = none */
+    struct pxi_self_tuning *self; /* NULL = this run is no step of a search */
+
+    pxi_fingerprint cluster; /* as of cluster_ns */
+    uint64_t cluster_ns;     /* 0 = no job has begun */
+    uint64_t first_slots;    /* of other peers, when the first job began */
+    uint64_t n_lost, n_messages;
+
+    /* The jobs so far. */
+    char module[PX_NAME_SIZE_MAX + 1], digest[PXI_DIGEST_HEX_SIZE]; /* of the first job */
+    uint64_t n_jobs, n_failed;
+    uint64_t busy_ns, busy_until_ns; /* time in which any job ran, and its end */
+    px_job_progress total;           /* sums of subtasks_done and the slot times */
+    px_job_point points[PXI_POINTS_MAX];
+    pxi_number_source sources[PXI_POINTS_MAX];
+    size_t n_points;
+};
+
+/* self.c: decide what this run tries, before its first job. `chosen` is the profile that fits; NULL = none does. */
+void pxi_self_begin (pxi_tuning *tuning, const pxi_profile_file *chosen);
+/* Return the profile that self-tuning works on; NULL = there is none yet. */
+const pxi_profile_file *pxi_self_profile (const pxi_tuning *tuning);
+/* Return whether the next job tries another number, which is written to *trial. Sets the job's fallback. */
+bool pxi_self_trial (pxi_tuning *tuning, pxi_root *root, px_point_number *trial);
+/* Record the run, update the profile, and free tuning->self. */
+void pxi_self_end (pxi_tuning *tuning);
+
+/* report.c: log what --px-report shows. */
+void pxi_tuning_report (const pxi_tuning *tuning);
+
+#endif

@@ -1,0 +1,192 @@
+"""Tuning whole programs: peer-tune -- PROGRAM, profiles that apply by themselves, and self-tuning.
+The quality of the choices is tested on models (tests/tune, tests/unit/api_steps.c), not by times.
+
+    tune_programs.py BUILD_DIRECTORY      writes TAP"""
+
+import json
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+import harness  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+PROGRAM, EMBEDDED = BUILD / 'tests/cluster/tuned', BUILD / 'tests/cluster/tuned-embedded'
+LOCAL = ('--px-local', 2, '--px-slots', 1)
+
+
+class User:
+    """A user with an empty home."""
+
+    def __init__(self, scratch):
+        self.home = pathlib.Path(tempfile.mkdtemp(dir=scratch))
+        self.env = {**harness.ENVIRONMENT, 'XDG_DATA_HOME': str(self.home), 'XDG_CONFIG_HOME': str(self.home)}
+
+    def run(self, *command, **more):
+        return harness.run(*command, env=self.env, timeout_s=120, **more)
+
+    def tune(self, *words, budget=3, **more):
+        return self.run(BUILD / 'tools/peer-tune', '--budget', budget, *words, **more)
+
+    def start(self, *words):
+        """Start the program, and return when it waits between its jobs."""
+        process = harness.start(PROGRAM, *words, 'wait', env=self.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                stderr=subprocess.PIPE)
+        process.stdout.readline()
+        return process
+
+    def files(self, pattern='*.zpl'):
+        return sorted((self.home / 'peerexec/profiles').glob(pattern))
+
+
+def set_number(profile, name, number):
+    profile.write_text(re.sub(rf'(name = "{name}"\n    number = )\d+', rf'\g<1>{number}', profile.read_text()))
+
+
+def mistakes(user):
+    for words, code, says in (
+            (('--', user.home / 'none'), 2, 'No such file'),
+            (('--', 'true'), 2, 'it ran no job'),
+            (('--', 'sh', '-c', 'echo oops >&2; exit 3'), 1, 'exit code 3\noops'),
+            (('--', PROGRAM), 5, 'without other peers'),
+            (('--with', PROGRAM, '--', PROGRAM), 2, '--px-with'),
+            ((PROGRAM,), 2, '-- PROGRAM')):
+        done = user.tune(*words)
+        yield done.returncode == code and says in done.stderr, f'peer-tune says: {says.splitlines()[0]}', done
+    for words, says in ((('--px-profile', user.home / 'none'), 'No such file'),
+                        (('--px-profile', 'none', '--px-tune'), 'does not go with')):
+        done = user.run(PROGRAM, *words)
+        yield done.returncode == 2 and says in done.stderr, f'a program says: {says}', done
+    done = user.tune('--local', 2, '--slots', 1, '--json', '-', '--', BUILD / 'examples/bogosity.so', 'tree',
+                     '--width 6 --depth 1 --sleep 30')
+    yield json.loads(done.stdout)['task'] == 'bogosity.tree', 'a module and its task may follow --', done
+
+
+def whole_program(user):
+    done = user.tune('--json', '-', '--grain', '--', PROGRAM, *LOCAL, 'time', 'exit', stdin=None, input='x\n' * 99999)
+    summary = json.loads(done.stdout)
+    yield {point['name'] for point in summary['points']} == {'square', 'cube', 'tuned.grain'}, \
+        'the loops of all jobs are found', done
+    yield '1 lines of output differ' in done.stderr, 'each run gets the input, and a time is not compared', done
+    profile, = user.files()
+    set_number(profile, 'tuned.grain', 7)
+    set_number(profile, 'cube', 0)
+    done = user.run(PROGRAM, *LOCAL, 'grain')
+    yield done.stdout == '64 512\ngrain 7\n' and not done.stderr, 'a plain run uses the profile silently', done
+    done = user.run(PROGRAM, *LOCAL, '--px-report', 'exit')
+    yield all(words in done.stderr for words in (
+        '3 jobs in', 'overhead', str(profile), 'cube: branch number 0, from the profile; 0 subtasks ran remotely',
+        'tuned.grain: grain 7, from the profile')), '--px-report names numbers and sources, also after exit ()', done
+    done = user.run(PROGRAM, *LOCAL, 'grain', '--px-profile', 'none')
+    yield 'grain 32' in done.stdout, '--px-profile none', done
+    done = user.run(PROGRAM, 'grain', '--px-report')
+    yield 'grain 32' in done.stdout and 'of another cluster' in done.stderr, 'another cluster has its defaults', done
+    profile.write_text(re.sub('digest = "....', 'digest = "0000', profile.read_text()))
+    done = user.run(PROGRAM, *LOCAL, 'grain')
+    yield 'grain 7' in done.stdout and not done.stderr, 'a profile survives a recompilation', done
+    moved = profile.rename(user.home / 'moved')
+    done = user.run(PROGRAM, *LOCAL, 'grain', '--px-profile', moved)
+    yield 'grain 7' in done.stdout, '--px-profile FILE', done
+    profile.write_text(moved.read_text().replace('runs =', 'rnus ='))
+    done = user.run(PROGRAM, *LOCAL, 'grain')
+    yield done.returncode == 0 and 'grain 32' in done.stdout and f'{profile}: line 7: rnus' in done.stderr, \
+        'a damaged profile is a warning', done
+    done = user.run(BUILD / 'tools/peer-run', '--local', 1, '--json', '-', BUILD / 'examples/bogosity.so', 'tree',
+                    '--width 6 --depth 1 --sleep 30')
+    yield done.returncode == 0 and f'{profile}: line 7' in done.stderr, 'for peer-run, too', done
+    yield '"overhead_percent"' in done.stderr and 'scheduling and transfers' in done.stderr, \
+        'whose summary has the overhead', done
+
+
+def changing_output(user):
+    done = user.tune('--grain', '--', PROGRAM, 'grain')
+    yield done.returncode == 6 and "only the default prints 'grain 32'" in done.stderr and not user.files(), \
+        'output that depends on a number ends the search', done
+    done = user.tune('--grain', '--ignore-output', '--', PROGRAM, 'grain')
+    yield done.returncode == 0 and user.files(), '--ignore-output', done
+
+
+def embedded(user):
+    done = user.tune('--slots', 1, '--grain', '--ignore-output', '--', 'sh', '-c', '"$0" && true', EMBEDDED, 'a', 'b')
+    yield done.returncode == 0 and 'slots-here = 1' in user.files()[0].read_text(), \
+        'an application that embeds the library is tuned, also below a script', done
+    set_number(user.files()[0], 'tuned.grain', 7)
+    done = user.run(EMBEDDED)
+    yield 'grain 32' in done.stdout, 'it reads no profile by itself', done
+    done = user.run(EMBEDDED, '')
+    yield 'grain 7' in done.stdout, 'but with px_peer_options.profile', done
+
+
+def self_tuning(user):
+    first = user.run(PROGRAM, *LOCAL, '--px-tune')
+    yield first.stdout == '64 512\n' and 'continues after run 1' in first.stderr, 'the first run begins a search', first
+    (profile,), (history,) = user.files(), user.files('*.runs')
+    before = profile.read_text(), history.read_text()
+    killed = user.start(*LOCAL, '--px-tune')
+    killed.kill()
+    killed.communicate()
+    yield (profile.read_text(), history.read_text()) == before, 'a run that is killed changes nothing'
+    waiting = user.start(*LOCAL, '--px-tune')
+    said = user.run(PROGRAM, *LOCAL, '--px-tune').stderr + waiting.communicate('')[1]
+    yield said.count('another run of the program') == 2 and (profile.read_text(), history.read_text()) == before, \
+        'nor do concurrent runs', said
+    said = ''
+    while 'has finished' not in said and said.count('\n') < 64:
+        said += user.run(PROGRAM, *LOCAL, '--px-tune', 'exit').stderr or '\n'
+    runs = [json.loads(line) for line in history.read_text().splitlines()[1:]]
+    yield 'has finished' in said and {name for run in runs for name in run['numbers']} == {'square', 'cube'}, \
+        'the search tries each loop, and stops by itself', said
+    before = profile.read_text(), history.read_text()
+    done = user.run(PROGRAM, *LOCAL, '--px-tune')
+    yield not done.stderr and (profile.read_text(), history.read_text()) == before, 'and writes nothing more', done
+    set_number(profile, 'cube', 0)
+    done = user.run(PROGRAM, *LOCAL, '--px-tune')
+    yield re.search('after run 1: .*cube = 0', done.stderr), 'an edited profile starts a new search', done
+    history.write_text(history.read_text() + 'garbage')
+    done = user.run(PROGRAM, *LOCAL, '--px-tune')
+    yield f'{history}: line 3' in done.stderr and 'after run 1' in done.stderr, 'so does a damaged history', done
+    profile.write_text('garbage')
+    done = user.run(PROGRAM, *LOCAL, '--px-tune')
+    yield done.returncode == 0 and profile.read_text() == 'garbage', 'a damaged profile is not overwritten', done
+
+
+def fallback(user):
+    """A history says that the default is faster than any run can be, so the trial falls behind at once."""
+    scan = BUILD / 'examples/scan', 80, '--px-local', 3, '--px-slots', 1, '--px-tune', '--px-report'
+    user.run(*scan)
+    history, = user.files('*.runs')
+    history.write_text('{"format":1}\n' + 2 * '{"elapsed_ns":1000,"subtasks":81,"numbers":{}}\n')
+    done = user.run(*scan)
+    yield 'branch number 1, tried in this run' in done.stderr and 'then 64' in done.stderr, \
+        'a slow trial returns to the best number while its job runs', done
+
+
+def by_cluster_file(user):
+    path = user.home / 'peerexec/cluster.conf'
+    path.parent.mkdir()
+    user.run(BUILD / 'tools/peerd', '--new-key', path)
+    with harness.Peerd(BUILD, user.home, 'w', '--cluster', 'none', '--key', path, '--listen', 'tcp://127.0.0.1:*',
+                       modules=(), slots=2, env={**user.env, 'XDG_CACHE_HOME': str(user.home)}) as peer:
+        text = f'{path.read_text()}\ncluster\n    format = 1\n    address = "{peer.address}"\n'
+        path.write_text(text + '    tune = yes\n')
+        done = harness.until_placed(lambda: user.run(PROGRAM, '--px-slots', 1), lambda done: not done.stderr,
+                                    lambda done: user.files())
+    yield user.files() and not done.stderr, 'the cluster file turns self-tuning on', done
+    path.write_text(text + '    tune = perhaps\n')
+    done = user.run(PROGRAM)
+    yield done.returncode == 1 and "'tune' must be yes or no" in done.stderr, 'a wrong value there is an error', done
+
+
+def main():
+    tap = harness.Tap()
+    with tempfile.TemporaryDirectory() as scratch:
+        tap.run(*(part(User(scratch)) for part in (mistakes, whole_program, changing_output, embedded, self_tuning,
+                                                   fallback, by_cluster_file)))
+    return tap.end()
+
+
+if __name__ == '__main__':
+    sys.exit(main())

@@ -1,0 +1,243 @@
+/* One run of a whole program. Its library takes the numbers from a file that the environment names, and reports the
+ * branch points there (api/tuning/channel.h). Every run gets the same standard input. */
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/tuning/channel.h"
+#include "base/child.h"
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/overhead.h"
+#include "cli/local.h"
+#include "cli/output.h"
+#include "tune.h"
+
+enum { LOOK_MS = 50, PIECE_SIZE = 65536, ERRORS_SHOWN_MAX = 4096 };
+#define TERMINATE_NS (2 * SECOND) /* from SIGTERM to SIGKILL */
+
+static bool find_in_path (const char *name, char path[PATH_MAX])
+{
+    const char *all = getenv ("PATH");
+    if (strchr (name, '/')) {
+        snprintf (path, PATH_MAX, "%s", name);
+        return access (path, X_OK) == 0;
+    }
+    for (const char *at = all ? all : "/usr/bin:/bin", *end = at; *end; at = end + 1) {
+        end = strchrnul (at, ':');
+        if (snprintf (path, PATH_MAX, "%.*s%s%s", (int)(end - at), at, end > at ? "/" : "", name) <
+                PATH_MAX &&
+            access (path, X_OK) == 0)
+            return true;
+    }
+    errno = ENOENT;
+    return false;
+}
+
+bool program_open (program_t *program, char **words)
+{
+    struct stat status;
+    pxi_printer to = {program->arguments, sizeof program->arguments, 0};
+    program->words = words;
+    for (char **word = words + 1; *word; word++)
+        pxi_print (&to, "%s%s", word > words + 1 ? " " : "", *word);
+    const bool is_stream = fstat (STDIN_FILENO, &status) == 0 &&
+                           (S_ISFIFO (status.st_mode) || S_ISSOCK (status.st_mode));
+    program->input = is_stream ? pxi_descriptor_memory ("input") : -1;
+    local_own_children ();
+    signal (SIGPIPE, SIG_IGN); /* the program need not read all of its input */
+    return (!is_stream || program->input >= 0) && find_in_path (words[0], program->path);
+}
+
+void program_close (program_t *program)
+{
+    pxi_descriptor_close (program->input);
+    free (program->stable.all);
+    pxi_slice_unmap (&program->reference);
+}
+
+/* ---- the process ------------------------------------------------------------------------------ */
+
+typedef struct run {
+    pxi_child child;
+    int channel, outputs[2];
+    int feed;  /* pipe to its standard input; -1 = none, or closed */
+    off_t fed; /* bytes written to the pipe */
+    pxi_child_death death;
+} run_t;
+
+/* Return the standard input of a run: a file from its beginning, a pipe that replays a stream, or -1 for none. */
+static int open_input (const program_t *program, run_t *run)
+{
+    struct stat status;
+    int ends[2] = {-1, -1};
+    if (fstat (STDIN_FILENO, &status) == 0 && S_ISREG (status.st_mode))
+        return open ("/proc/self/fd/0", O_RDONLY | O_CLOEXEC);
+    if (program->input >= 0 && pipe2 (ends, O_CLOEXEC) == 0)
+        fcntl (ends[1], F_SETFL, O_NONBLOCK);
+    run->feed = ends[1];
+    return ends[0];
+}
+
+/* Return 0 or an errno. The variable is set only meanwhile, so that local peers do not inherit it. */
+static int start (const program_t *program, const px_point_number *numbers, size_t n_numbers,
+                  run_t *run)
+{
+    char path[48];
+    *run = (run_t){.channel = pxi_descriptor_memory ("channel"),
+                   .outputs = {pxi_descriptor_memory ("output"), pxi_descriptor_memory ("error")},
+                   .feed = -1};
+    if (run->channel < 0 || run->outputs[0] < 0 || run->outputs[1] < 0)
+        return errno;
+    /* Several processes may write to the outputs at once. */
+    fcntl (run->outputs[0], F_SETFL, O_APPEND);
+    fcntl (run->outputs[1], F_SETFL, O_APPEND);
+    errno = EILSEQ;
+    if (!pxi_tune_request_write (run->channel, &program->options, numbers, n_numbers))
+        return errno;
+    snprintf (path, sizeof path, "/proc/%d/fd/%d", (int)getpid (), run->channel);
+    const int input = open_input (program, run);
+    const pxi_child_plan plan = {.program = program->path,
+                                 .arguments = (const char *const *)program->words,
+                                 .outputs = run->outputs,
+                                 .input = input >= 0 ? &input : NULL};
+    setenv (PXI_TUNE_VARIABLE, path, 1);
+    const int error = pxi_child_start (&run->child, &plan);
+    unsetenv (PXI_TUNE_VARIABLE);
+    pxi_descriptor_close (input);
+    return error;
+}
+
+/* Pass on the stream as far as that does not block, and return what to wait for next. The stream is read only as fast
+ * as a program takes it, so one that never ends does no harm. */
+static struct pollfd feed (program_t *program, run_t *run)
+{
+    char piece[PIECE_SIZE];
+    struct pollfd stream = {.fd = STDIN_FILENO, .events = POLLIN};
+    while (run->feed >= 0) {
+        ssize_t n = pxi_file_read_at (program->input, piece, sizeof piece, run->fed);
+        if (n == 0 && !program->has_input_ended) {
+            if (poll (&stream, 1, 0) <= 0)
+                return stream;
+            n = read (STDIN_FILENO, piece, sizeof piece);
+            program->has_input_ended = n <= 0 || !pxi_file_write (program->input, piece, (size_t)n);
+            continue;
+        }
+        const ssize_t written = n > 0 ? write (run->feed, piece, (size_t)n) : 0;
+        if (written < 0 && errno == EAGAIN)
+            return (struct pollfd){.fd = run->feed, .events = POLLOUT};
+        if (written <= 0)
+            run->feed = pxi_descriptor_close (run->feed);
+        run->fed += written;
+    }
+    return (struct pollfd){.fd = -1};
+}
+
+/* Return false if the program is still running at the deadline, or after Ctrl-C. `watch` may be NULL. */
+static bool wait_until (program_t *program, run_t *run, const watch_t *watch, uint64_t deadline_ns)
+{
+    while (!pxi_child_has_died (&run->child)) {
+        struct pollfd waited[] = {{.fd = run->child.fd, .events = POLLIN}, feed (program, run)};
+        if (px_now_ns () >= deadline_ns || (watch && atomic_load (&watch->stopped)))
+            return false;
+        poll (waited, 2, LOOK_MS);
+    }
+    return true;
+}
+
+/* The program leads a process group, so a script's commands end with it. */
+static void terminate (program_t *program, run_t *run)
+{
+    kill (-run->child.pid, SIGTERM);
+    wait_until (program, run, NULL, px_deadline_ns (TERMINATE_NS));
+    kill (-run->child.pid, SIGKILL);
+    pxi_child_end (&run->child);
+}
+
+/* ---- the result ------------------------------------------------------------------------------- */
+
+static void tell_failure (const program_t *program, const run_t *run)
+{
+    pxi_slice errors = pxi_slice_map (run->outputs[1]);
+    const size_t size = errors.size < ERRORS_SHOWN_MAX ? errors.size : ERRORS_SHOWN_MAX;
+    output_tell_lines ("peer-tune: %s: the program ended with %s\n%.*s", program->words[0],
+                       run->death.text, (int)size, errors.at + errors.size - size);
+    pxi_slice_unmap (&errors);
+}
+
+static void take_record (program_t *program, const pxi_tune_record *record, bool is_first,
+                         trial_t *trial)
+{
+    trial->n_points = record->n_points;
+    memcpy (trial->points, record->points, record->n_points * sizeof *record->points);
+    trial->work_ns = record->total.work_ns;
+    trial->extra_ratio =
+        trial->work_ns ? (double)record->total.duplicate_ns / (double)trial->work_ns : 0;
+    trial->overhead_percent = pxi_overhead_of (&record->total).total;
+    trial->messages = record->n_messages;
+    const uint64_t slots = pxi_fingerprint_slots (&record->cluster);
+    const uint64_t before = pxi_fingerprint_slots (&program->cluster);
+    trial->spoiled = record->n_lost || (!is_first && slots != before);
+    if (trial->spoiled)
+        snprintf (trial->why, sizeof trial->why, "%s",
+                  record->n_lost ? "a peer was lost" : "peers have joined or left");
+    memcpy (program->module, record->module, sizeof program->module);
+    memcpy (program->digest, record->digest, sizeof program->digest);
+    program->cluster = record->cluster;
+}
+
+static void judge (program_t *program, const run_t *run, bool is_default, trial_t *trial)
+{
+    static pxi_tune_record record;
+    pxi_slice channel = pxi_slice_map (run->channel);
+    const bool has_record = pxi_tune_records_read (channel.at, channel.size, &record);
+    pxi_slice_unmap (&channel);
+    trial->code = run->death.code != 0 ? PX_EFAILED : has_record ? PX_OK : PX_ENOTASK;
+    trial->spoiled = trial->code != PX_OK;
+    if (trial->code == PX_EFAILED)
+        snprintf (trial->why, sizeof trial->why, "the program ended with %s", run->death.text);
+    else if (trial->code == PX_ENOTASK)
+        snprintf (trial->why, sizeof trial->why,
+                  "it ran no job, or its libpeerexec is older than 0.4");
+    else
+        take_record (program, &record, !program->module[0], trial);
+    snprintf (trial->refused, sizeof trial->refused, "%s", trial->why);
+    if (!trial->spoiled && program->compares)
+        compare_output (program, pxi_slice_map (run->outputs[0]), is_default, trial);
+}
+
+void program_run (program_t *program, const watch_t *watch, const px_point_number *numbers,
+                  size_t n_numbers, double cut_s, bool tells_failure, trial_t *trial)
+{
+    run_t run;
+    const uint64_t began_ns = px_now_ns ();
+    const uint64_t deadline_ns =
+        cut_s > 0 ? began_ns + (uint64_t)(cut_s * (double)SECOND) : PX_FOREVER;
+    const int error = start (program, numbers, n_numbers, &run);
+    const bool has_ended = !error && wait_until (program, &run, watch, deadline_ns);
+    trial->makespan_s = (double)(px_now_ns () - began_ns) / (double)SECOND;
+    trial->stopped = atomic_load (&watch->stopped);
+    if (error) {
+        trial->code = PX_EINVAL;
+        trial->spoiled = true;
+        snprintf (trial->why, sizeof trial->why, "cannot be started: %s", strerror (error));
+        snprintf (trial->refused, sizeof trial->refused, "%s", trial->why);
+    } else if (has_ended) {
+        pxi_child_reap (&run.child, &run.death);
+        pxi_child_close (&run.child);
+        judge (program, &run, !n_numbers, trial);
+    } else {
+        terminate (program, &run);
+        trial->cut = true;
+    }
+    if (tells_failure && trial->code == PX_EFAILED && !trial->stopped)
+        tell_failure (program, &run);
+    const int fds[] = {run.channel, run.outputs[0], run.outputs[1], run.feed};
+    for (size_t i = 0; i < sizeof fds / sizeof *fds; i++)
+        pxi_descriptor_close (fds[i]);
+}
