@@ -529,6 +529,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_READ] = pxi_read_event,
     [PXI_EV_UNSPILLED] = pxi_known_unspilled,
     [PXI_EV_PUBLISH] = pxi_hold_publish,
+    [PXI_EV_ADVICE] = pxi_lineage_advise,
     [PXI_EV_NUMBER] = pxi_adapt_replace,
 };
 
@@ -559,6 +560,8 @@ static void finish_step (pxi_core *core)
     tell_view (core);
     if (core->verify_pending)
         pxi_verify_flush (core);
+    if (!pxi_list_is_empty (&core->data->changed))
+        pxi_lineage_settle (core);
     if (core->close_pending)
         pxi_job_close_unused (core);
     if (core->data->n_queued && (core->slots_pending || core->seek_pending))

@@ -115,7 +115,13 @@ typedef enum pxi_event_kind {
     /* job, token (pxi_taken.point), count > 0: the branch number of that point at this peer from now on, in place of
      * the one that the job has set. Branches whose number was 0 are not affected */
     PXI_EV_NUMBER,
+    PXI_EV_ADVICE, /* job, data, count: a pxi_data_advice of the task that owns this result */
 } pxi_event_kind;
+
+typedef enum pxi_data_advice {
+    PXI_ADVICE_RELEASE = 1, /* its name was overwritten: its bytes may go */
+    PXI_ADVICE_REPLICATE,
+} pxi_data_advice;
 
 /* Costs that a task declares for one of its inputs; 0 = none. */
 typedef struct pxi_cost_declared {

@@ -103,7 +103,8 @@ void pxi_check_root (pxi_world *world, pxi_sim_job *job, const pxi_action *actio
     }
     if (payload->made.lost) {
         bool is_calm = pxi_check_is_undisturbed (world) && !world->config.n_faults &&
-                       !job->config->crash_times;
+                       !job->config->crash_times &&
+                       !(tree->impure_ppm && tree->rounds == PXI_ROUNDS_RELEASED);
         bool may_differ = tree->data_ppm && (tree->impure_ppm || job->config->crash_times);
         bool may_starve = tree->data_ppm && world->config.short_of_memory;
         if (((!tree->once_levels && !may_differ) || is_calm) && !may_starve)

@@ -789,6 +789,8 @@ static void draw_data_tree (pxi_world_job *job, pxi_prng *prng, uint32_t size_by
     tree->result_size = one_in (prng, 10) ? 1000 : size_bytes;
     tree->impure_ppm = one_in (prng, 4) ? 500000 : 0;
     tree->once_levels = 0;
+    tree->rounds = (pxi_rounds)between (prng, PXI_ROUNDS_KEPT, PXI_ROUNDS_CLOSED);
+    tree->rounds_max *= tree->rounds && tree->depth_max == 1 ? 3 : 1;
     make_fit (tree, &serial);
     job->crash_pick = pxi_prng_below (prng, serial.n_nodes);
 }
@@ -922,6 +924,7 @@ static const struct part {
     {WORLD ("files", n_files)},
     {JOBS ("data", tree.data_ppm)},
     {PEERS ("other-users", other_user)},
+    {JOBS ("rounds", tree.rounds)},
 };
 enum { N_PARTS = sizeof parts / sizeof *parts };
 

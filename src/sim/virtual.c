@@ -541,13 +541,15 @@ static void name_data (pxi_virtual *executor, vsubtask *subtask)
     if (!n_made)
         return;
     const px_data *before = &owner->made_data[n_made - n];
+    const uint32_t oldest = executor->config.tree->rounds == PXI_ROUNDS_CLOSED ? n_made - n : 0;
     if (n_named == 1)
         add_name (executor, subtask, before[subtask->index], 0, before[subtask->index].size);
     for (uint32_t i = 0; n_named > 1 && i < n; i++)
         add_name (executor, subtask, before[i], before[i].size / n * subtask->index,
                   before[i].size / n);
     for (uint64_t i = n_named ? 0 : pxi_prng_between (&prng, 1, NAMED_MAX); i > 0; i--)
-        add_drawn (executor, subtask, owner->made_data[pxi_prng_below (&prng, n_made)], &prng);
+        add_drawn (executor, subtask,
+                   owner->made_data[oldest + pxi_prng_below (&prng, n_made - oldest)], &prng);
 }
 
 static bool has_data (const vsubtask *subtask)
@@ -720,6 +722,24 @@ static void close_staying (pxi_virtual *executor, struct frame *frame)
     }
 }
 
+/* Give up the results of the round before the one that has just ended. */
+static void replace_round (pxi_virtual *executor, struct frame *frame)
+{
+    const pxi_rounds rounds = executor->config.tree->rounds;
+    const uint32_t n = frame->shape.n_children;
+    vbranch *before = frame->staying->earlier;
+    if (before && rounds == PXI_ROUNDS_CLOSED) {
+        frame->staying->earlier = NULL;
+        branch_free (executor, before);
+    }
+    for (uint32_t i = 0; before && rounds == PXI_ROUNDS_RELEASED && i < n; i++) {
+        px_data *data = pxi_sim_zeroed (1, sizeof *data);
+        *data = frame->made_data[(frame->round - 1) * n + i];
+        notice (executor,
+                (pxi_event){.kind = PXI_EV_ADVICE, .count = PXI_ADVICE_RELEASE, .data = data});
+    }
+}
+
 static void frame_free (struct frame *frame)
 {
     free (frame->made_data);
@@ -871,6 +891,7 @@ static void branch_joined (pxi_virtual *executor, vbranch *branch)
         branch->earlier = owner->staying;
         owner->staying = branch;
         owner->branch = NULL;
+        replace_round (executor, owner);
     } else if (branch->n_done < branch->n_subtasks) {
         branch_cancel (executor, branch);
     } else {

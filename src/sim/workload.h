@@ -43,6 +43,13 @@ typedef enum pxi_tree_kind {
 
 enum { PXI_TREE_NUMBERS_MAX = 4 };
 
+/* The fate of resident results after the next branch of their task has been computed. */
+typedef enum pxi_rounds {
+    PXI_ROUNDS_KEPT,
+    PXI_ROUNDS_RELEASED, /* their names are overwritten, but later subtasks may still use a copy */
+    PXI_ROUNDS_CLOSED,
+} pxi_rounds;
+
 typedef struct pxi_tree {
     pxi_tree_kind kind;
     uint64_t seed;
@@ -79,6 +86,7 @@ typedef struct pxi_tree {
     uint32_t
         n_named; /* by each subtask: 0 = up to three drawn parts; 1 = the whole result before it, as in a pipeline;
                          more = its own part of each result of the branch before, as in an exchange */
+    pxi_rounds rounds;
 } pxi_tree;
 
 typedef struct pxi_node {

@@ -576,7 +576,9 @@ uint64_t pxi_world_patience_ns (const pxi_world *world)
         if (job->state == PXI_JOB_DONE || job->state == PXI_JOB_ENDED)
             continue;
         uint64_t speed = speed_for (world, job);
-        uint64_t carried_ns = hops (world, job) * hop_ns (world);
+        /* A subtask of an exchange reads its parts one after the other. */
+        const uint32_t n_reads = job->config->tree.n_named > 1 ? job->config->tree.fan_max : 0;
+        uint64_t carried_ns = (hops (world, job) + n_reads / 2) * hop_ns (world);
         uint64_t all_ns = job->serial.all_ns + job->serial.n_all * carried_ns;
         parallel_ns += (speed ? all_ns / speed * 1000 : 0) + moves_ns (world, job);
         late_ns = hops (world, job) > 1 ? world->slowest_ns : late_ns;

@@ -8,7 +8,8 @@ void pxi_data_init (pxi_core *core)
     for (size_t i = 0; i < sizeof maps / sizeof *maps; i++)
         pxi_map_init (maps[i], PXI_DATA_MAX, core->config.seed);
     pxi_map_init (&data->held, 2 * PXI_DATA_MAX, core->config.seed); /* for others, and our own */
-    PXI_LISTS_INIT (&data->all_branches, &data->owners, &data->all_reads, &data->copies);
+    PXI_LISTS_INIT (&data->all_branches, &data->owners, &data->all_reads, &data->copies,
+                    &data->changed);
 }
 
 void pxi_data_free_all (pxi_core *core)

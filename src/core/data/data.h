@@ -2,7 +2,7 @@
  *
  * The master of a subtask is the *owner* of its result, and keeps the subtask as a *recipe* (recipe.c). The worker is
  * its *holder* (hold.c). A peer whose task wants the bytes is a *reader* (read.c). Subtasks that make or name data wait
- * in the core, which sends each to where its bytes are (near.c). */
+ * in the core, which sends each to where its bytes are (near.c). lineage.c frees the rounds of an iteration. */
 #ifndef PXI_CORE_DATA_DATA_H
 #define PXI_CORE_DATA_DATA_H
 
@@ -16,7 +16,8 @@ typedef struct pxi_core_data {
     pxi_map branches;              /* by their id: those with recipes */
     pxi_map reads;                 /* by their number */
     pxi_list all_branches, owners, all_reads;
-    pxi_list copies; /* of bytes that other peers hold, least recently used first */
+    pxi_list changed; /* recipes whose lineage is to be settled */
+    pxi_list copies;  /* of bytes that other peers hold, least recently used first */
     /* The latest holders that have not answered a question. They are not asked for a while. */
     struct {
         uint64_t peer, until_ns;
@@ -41,6 +42,7 @@ typedef struct pxi_queue {
 /* The subtasks of one job that wait for a slot. */
 typedef struct pxi_job_data {
     pxi_list queues;    /* one for each peer that is nearest to some */
+    pxi_list closed;    /* recipes of closed branches that later results need */
     pxi_queue anywhere; /* for those with few bytes to read */
     pxi_queue here;     /* for those that may not leave */
     uint32_t n_queued;
@@ -63,6 +65,10 @@ void pxi_recipe_drop_unused (pxi_core *core, const pxi_peer *from, const pxi_ret
 void pxi_recipe_leave (pxi_core *core, pxi_subtask *subtask);
 void pxi_recipe_close (pxi_core *core, uint64_t branch);
 void pxi_recipe_close_job (pxi_core *core, const pxi_job *job);
+
+void pxi_lineage_advise (pxi_core *core, const pxi_event *event);
+/* Drop the bytes and recipes that this step has made unnecessary. */
+void pxi_lineage_settle (pxi_core *core);
 
 /* ---- the holder ---- */
 /* Keep the result of a run for its master, or make `returned` carry its bytes. Takes the event's payloads. */

@@ -31,8 +31,7 @@ enum {
     PAUSED_QUANTA = 2,
     ASKED_EACH = 3, /* questions and reservations for each subtask, as in core/place.c */
 };
-#define GUESS_BYTES_PER_S UINT64_C (100000000) /* of a link that has not been measured */
-#define LOOK_NS (50 * PXI_MS)                  /* between two looks for peers that were of no use */
+#define LOOK_NS (50 * PXI_MS) /* between two looks for peers that were of no use */
 
 static uint64_t id_of (const pxi_core *core, const pxi_peer *peer)
 {
@@ -197,7 +196,7 @@ static uint64_t move_ns (const pxi_core *core, const pxi_recipe *recipe, const p
     for (int i = 0; i < 2; i++) {
         const pxi_peer *end = i ? holder : peer;
         uint64_t known = end ? pxi_cost_link_rate (end->link, core->now_ns) : UINT64_MAX;
-        rate = pxi_min (rate, known ? known : GUESS_BYTES_PER_S);
+        rate = pxi_min (rate, known ? known : PXI_GUESSED_BYTES_PER_S);
     }
     return pxi_cost_move_ns (bytes, rate);
 }

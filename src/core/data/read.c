@@ -319,6 +319,8 @@ static void ask_others (pxi_core *core, pxi_read *read)
 /* Go on with a read of a result that this peer owns. */
 static void ask_recipe (pxi_core *core, pxi_read *read, pxi_recipe *recipe)
 {
+    if (!recipe->n_users)
+        pxi_lineage_keep (core, recipe);
     if (!pxi_recipe_has_result (core, recipe)) {
         read->state = READ_RECIPE;
         look_again (core, read, core->handshake_ns);
@@ -375,7 +377,7 @@ static void advance (pxi_core *core, pxi_read *read)
         tell_wait (core, read);
     else if (leader)
         return;
-    else if (recipe)
+    else if (recipe && (!recipe->is_closed || recipe->n_users))
         ask_recipe (core, read, recipe);
     else
         ask_others (core, read);
@@ -555,6 +557,8 @@ void pxi_read_message (pxi_core *core, pxi_peer *from, const pxi_message *messag
         asked (core, from, message);
         return;
     }
+    if (pxi_lineage_answered (core, message))
+        return;
     pxi_read *read = pxi_map_pointer (&core->data->reads, message->sequence);
     if (!read || !is_answer (read, &message->data)) {
         pxi_core_forget (core, message->blob);

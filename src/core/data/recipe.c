@@ -5,8 +5,8 @@
  * happens only when a reader or a waiting subtask needs the bytes, so the owner has no timer. A holder that was silent
  * for a while and comes back has cost nothing, unless its bytes were needed meanwhile.
  *
- * Invariants: a recipe has at most one subtask; it lives while that does, or while it is in its branch; a recipe with a
- * holder keeps that peer (n_data). */
+ * Invariants: a recipe has at most one subtask; it lives while that does, or while it is in its branch or among its
+ * job's closed ones (lineage.c); a recipe with a holder keeps that peer (n_data). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -71,18 +71,39 @@ bool pxi_core_stays (const pxi_core *core, uint64_t id)
 
 /* ---- the end of a recipe -------------------------------------------------------------------- */
 
-/* Forget where the result is. A holder hears of it in the answer to its next list. */
-static void let_go (pxi_core *core, pxi_recipe *recipe)
+/* Forget the other peer that holds the result. It hears of that in the answer to its next list. */
+static void let_holder_go (pxi_core *core, pxi_recipe *recipe)
 {
     pxi_peer *holder = recipe->holder;
-    if (recipe->attempt && !holder)
-        pxi_hold_drop (core, &core->self, key_of (recipe));
-    recipe->attempt = 0;
-    recipe->holder = NULL;
     if (!holder)
         return;
+    recipe->attempt = recipe->has_replica ? recipe->attempt : 0;
+    recipe->has_replica = false;
+    recipe->holder = NULL;
     holder->n_data--;
     pxi_view_unref (core, holder);
+}
+
+/* Forget where the result is. */
+static void let_go (pxi_core *core, pxi_recipe *recipe)
+{
+    let_holder_go (core, recipe);
+    if (recipe->attempt)
+        pxi_hold_drop (core, &core->self, key_of (recipe));
+    recipe->attempt = 0;
+}
+
+void pxi_recipe_drop (pxi_core *core, pxi_recipe *recipe, bool keeps_own)
+{
+    pxi_key *key = recipe->holder ? pxi_core_scratch (core, sizeof *key) : NULL;
+    if (key) {
+        *key = key_of (recipe);
+        SEND (core, recipe->holder, PXI_DATA, .word = PXI_DATA_DROP, .keys = key, .n_keys = 1);
+    }
+    if (keeps_own)
+        let_holder_go (core, recipe);
+    else
+        let_go (core, recipe);
 }
 
 static void free_if_unused (pxi_core *core, pxi_recipe *recipe)
@@ -106,6 +127,7 @@ void pxi_recipe_leave (pxi_core *core, pxi_subtask *subtask)
 {
     pxi_recipe *recipe = subtask->recipe;
     pxi_near_remove (core, recipe);
+    pxi_lineage_end (core, subtask);
     core->data->n_redone -= subtask->is_redone;
     recipe->taken.attempts = subtask->spec.key.attempt;
     recipe->subtask = NULL;
@@ -117,25 +139,62 @@ static void drop_at (pxi_core *core, const staying *branch, pxi_recipe *first)
 {
     const pxi_peer *holder = first->holder;
     pxi_key *keys = pxi_core_scratch (core, PXI_KEYS_MAX * sizeof *keys);
-    pxi_message *drop =
-        keys ? SEND (core, holder, PXI_DATA, .word = PXI_DATA_DROP, .keys = keys) : NULL;
-    for (pxi_list *link = &first->in_branch; link != &branch->recipes; link = link->next) {
+    uint32_t n = 0;
+    for (pxi_list *link = &first->in_branch; link != &branch->recipes && n < PXI_KEYS_MAX;
+         link = link->next) {
         pxi_recipe *recipe = PXI_LIST_ENTRY (link, pxi_recipe, in_branch);
         if (recipe->holder != holder)
             continue;
-        if (drop && drop->n_keys == PXI_KEYS_MAX)
-            return;
-        if (drop)
-            keys[drop->n_keys++] = key_of (recipe);
-        let_go (core, recipe); /* adds no action, so `drop` stays valid */
+        if (keys)
+            keys[n++] = key_of (recipe);
+        let_go (core, recipe);
+    }
+    if (n)
+        SEND (core, holder, PXI_DATA, .word = PXI_DATA_DROP, .keys = keys, .n_keys = n);
+}
+
+/* Take the recipe out of the table, and stop computing it. It stays in its list until end_removal (). */
+static void begin_removal (pxi_core *core, pxi_recipe *recipe)
+{
+    let_go (core, recipe);
+    pxi_lineage_set_needy (core, recipe, false);
+    pxi_map_remove (&core->data->recipes, recipe->id, NULL);
+    if (is_redone (recipe))
+        pxi_branch_drop (core, recipe->subtask);
+}
+
+static void end_removal (pxi_core *core, pxi_recipe *recipe)
+{
+    pxi_list_remove (&recipe->in_branch);
+    pxi_list_remove (&recipe->in_changed);
+    pxi_near_unblock (core, recipe);
+    pxi_read_again (core, recipe->id);
+    free_if_unused (core, recipe);
+}
+
+void pxi_recipe_forget (pxi_core *core, pxi_recipe *recipe)
+{
+    pxi_recipe_drop (core, recipe, false);
+    begin_removal (core, recipe);
+    end_removal (core, recipe);
+}
+
+/* Move the recipes that later results need to the job. */
+static void keep_lineage (pxi_core *core, staying *branch)
+{
+    PXI_LIST_EACH_OF_SAFE (pxi_recipe, recipe, in_branch, &branch->recipes) {
+        if (!recipe->n_needs || !recipe->is_done)
+            continue;
+        pxi_list_remove (&recipe->in_branch);
+        pxi_list_add_last (&recipe->job->data->closed, &recipe->in_branch);
+        recipe->is_closed = recipe->is_released = true;
+        pxi_lineage_changed (core, recipe);
     }
 }
 
-void pxi_recipe_close (pxi_core *core, uint64_t id)
+static void close_branch (pxi_core *core, staying *branch)
 {
-    staying *branch = pxi_map_remove_pointer (&core->data->branches, id);
-    if (!branch)
-        return;
+    pxi_map_remove (&core->data->branches, branch->id, NULL);
     PXI_LIST_EACH_OF (pxi_recipe, recipe, in_branch, &branch->recipes) {
         pxi_peer *holder = recipe->holder;
         if (holder) {
@@ -143,26 +202,38 @@ void pxi_recipe_close (pxi_core *core, uint64_t id)
             drop_at (core, branch, recipe);
             pxi_view_unpin (core, holder);
         }
-        let_go (core, recipe);
-        pxi_map_remove (&core->data->recipes, recipe->id, NULL);
-        if (is_redone (recipe))
-            pxi_branch_drop (core, recipe->subtask);
+        begin_removal (core, recipe);
     }
-    PXI_LIST_EACH_OF_SAFE (pxi_recipe, recipe, in_branch, &branch->recipes) {
-        pxi_list_remove (&recipe->in_branch);
-        pxi_near_unblock (core, recipe);
-        pxi_read_again (core, recipe->id);
-        free_if_unused (core, recipe);
-    }
+    PXI_LIST_EACH_OF_SAFE (pxi_recipe, recipe, in_branch, &branch->recipes)
+        end_removal (core, recipe);
     pxi_list_remove (&branch->in_core);
     pxi_core_release (core, branch, sizeof *branch);
+}
+
+void pxi_recipe_close (pxi_core *core, uint64_t id)
+{
+    staying *branch = pxi_map_pointer (&core->data->branches, id);
+    if (!branch)
+        return;
+    keep_lineage (core, branch);
+    close_branch (core, branch);
 }
 
 void pxi_recipe_close_job (pxi_core *core, const pxi_job *job)
 {
     PXI_LIST_EACH_OF_SAFE (staying, branch, in_core, &core->data->all_branches) {
         if (branch->job == job)
-            pxi_recipe_close (core, branch->id);
+            close_branch (core, branch);
+    }
+    for (pxi_recipe *recipe; (recipe = PXI_LIST_FIRST (pxi_recipe, in_branch, &job->data->closed));)
+        pxi_recipe_forget (core, recipe);
+}
+
+static void free_without_subtasks (pxi_list *recipes)
+{
+    PXI_LIST_EACH_OF_SAFE (pxi_recipe, recipe, in_branch, recipes) {
+        if (!recipe->subtask)
+            free (recipe);
     }
 }
 
@@ -174,14 +245,11 @@ static void free_with_subtasks (const pxi_list *subtasks)
 
 void pxi_recipe_free_all (pxi_core *core)
 {
-    PXI_LIST_EACH_OF (staying, branch, in_core, &core->data->all_branches) {
-        PXI_LIST_EACH_OF_SAFE (pxi_recipe, recipe, in_branch, &branch->recipes) {
-            if (!recipe->subtask)
-                free (recipe);
-        }
-    }
+    PXI_LIST_EACH_OF (staying, branch, in_core, &core->data->all_branches)
+        free_without_subtasks (&branch->recipes);
     PXI_CORE_FREE_ALL (&core->data->all_branches, staying, in_core);
     PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
+        free_without_subtasks (&job->data->closed);
         free_with_subtasks (&job->away.subtasks);
         free_with_subtasks (&job->verify->repeats);
         PXI_CORE_FREE_ALL (&job->data->queues, pxi_queue, in_job);
@@ -219,7 +287,7 @@ static pxi_recipe *recipe_new (pxi_core *core, pxi_subtask *subtask, const pxi_e
     recipe->n_named = n_named;
     if (n_named)
         memcpy (recipe->named, event->data, n_named * sizeof *recipe->named);
-    PXI_LISTS_INIT (&recipe->in_branch, &recipe->in_queue, &recipe->blocked);
+    PXI_LISTS_INIT (&recipe->in_branch, &recipe->in_queue, &recipe->blocked, &recipe->in_changed);
     if (subtask->spec.stays && !add_to_branch (core, recipe)) {
         pxi_core_release (core, recipe, size_of (n_named));
         return NULL;
@@ -237,6 +305,7 @@ static void begin (pxi_core *core, pxi_recipe *recipe, pxi_subtask *subtask)
 {
     recipe->subtask = subtask;
     subtask->recipe = recipe;
+    pxi_lineage_begin (core, subtask);
     subtask->is_anchored = pxi_recipe_anchor (recipe) != NULL;
     subtask->spec.wants |= recipe->n_named ? PXI_PEER_DATA : 0;
     pxi_near_queue (core, subtask);
@@ -313,8 +382,10 @@ bool pxi_recipe_done (pxi_core *core, const pxi_subtask *subtask, const pxi_retu
     if (returned->result == PXI_RESULT_OK) {
         take_result (core, recipe, returned, complete->peer);
         complete->data = pxi_recipe_data (core, recipe);
+        pxi_lineage_done (core, recipe, returned->run_ns);
     } else {
         recipe->err = PX_ELOST;
+        pxi_lineage_changed (core, recipe);
     }
     if (is_first)
         return true;
@@ -322,6 +393,17 @@ bool pxi_recipe_done (pxi_core *core, const pxi_subtask *subtask, const pxi_retu
     pxi_near_unblock (core, recipe);
     pxi_read_again (core, recipe->id);
     return false;
+}
+
+/* The holder may have dropped its bytes meanwhile, because the result was released. */
+bool pxi_recipe_replicated (pxi_core *core, pxi_recipe *recipe, const pxi_stayed *bytes)
+{
+    const uint32_t attempt = recipe->attempt ? recipe->attempt : recipe->taken.attempts;
+    if (!pxi_hold_own (core, (pxi_key){recipe->taken.subtask, attempt}, bytes))
+        return false;
+    recipe->attempt = attempt;
+    recipe->has_replica = recipe->holder != NULL;
+    return true;
 }
 
 /* Return whether this peer's result of that attempt is the one that counts. `holder` NULL = this peer. */
@@ -408,7 +490,9 @@ bool pxi_recipe_has_result (pxi_core *core, pxi_recipe *recipe)
         return false;
     if (!is_lost (core, recipe))
         return true;
-    let_go (core, recipe);
+    let_holder_go (core, recipe);
+    if (recipe->attempt)
+        return true; /* the replica takes over */
     if (recipe->taken.attempt.once)
         recipe->err = PX_ELOST;
     else if (!PXI_MUTANT (DATA_NOT_REDONE))

@@ -4,6 +4,8 @@
 
 #include "core/data/data.h"
 
+#define PXI_GUESSED_BYTES_PER_S UINT64_C (100000000) /* of a link that has not been measured */
+
 /* A subtask that makes data or names some. If its result stays, the recipe outlives the subtask. */
 typedef struct pxi_recipe {
     uint64_t id; /* of its result */
@@ -19,6 +21,14 @@ typedef struct pxi_recipe {
     uint64_t size_bytes, sum;
     pxi_peer *holder; /* NULL = this peer */
     uint64_t incarnation;
+    bool has_replica;          /* this peer holds the bytes, too */
+    uint64_t replica_question; /* number of the question for a replica; 0 = none is open */
+    /* The state of lineage.c. */
+    bool is_released, is_closed, is_needy, was_named, has_parents, iterates;
+    uint32_t n_users, n_needs;
+    uint32_t depth;      /* rounds since the last checkpoint, */
+    uint64_t lineage_ns; /* and their run time */
+    pxi_list in_changed;
     /* While its subtask waits. */
     pxi_queue *queue;    /* NULL = it waits for a lost result, or not at all */
     pxi_list in_queue;   /* or among the `blocked` of that result */
@@ -63,7 +73,27 @@ px_data pxi_recipe_data (const pxi_core *core, const pxi_recipe *recipe);
 const px_data *pxi_recipe_anchor (const pxi_recipe *recipe);
 /* Answer a holder's list of results. */
 void pxi_recipe_listed (pxi_core *core, pxi_peer *holder, const pxi_message *message);
+/* Drop the bytes of a result; with `keeps_own`, only those at another peer. */
+void pxi_recipe_drop (pxi_core *core, pxi_recipe *recipe, bool keeps_own);
+/* Remove the recipe of a closed branch. */
+void pxi_recipe_forget (pxi_core *core, pxi_recipe *recipe);
+/* Keep a replica of the result. False = out of memory. */
+bool pxi_recipe_replicated (pxi_core *core, pxi_recipe *recipe, const pxi_stayed *bytes);
 void pxi_recipe_free_all (pxi_core *core);
+
+/* ---- lineage.c ---- */
+/* Have the recipe settled at the end of this step. */
+void pxi_lineage_changed (pxi_core *core, pxi_recipe *recipe);
+void pxi_lineage_set_needy (pxi_core *core, pxi_recipe *recipe, bool is_needy);
+/* A subtask with a recipe begins, or ends. */
+void pxi_lineage_begin (pxi_core *core, const pxi_subtask *subtask);
+void pxi_lineage_end (pxi_core *core, const pxi_subtask *subtask);
+/* The recipe has a result, computed in this time. */
+void pxi_lineage_done (pxi_core *core, pxi_recipe *recipe, uint64_t run_ns);
+/* Undo a release, unless the branch is closed: the result is used after all. */
+void pxi_lineage_keep (pxi_core *core, pxi_recipe *recipe);
+/* Take a message if it answers a question for a replica. */
+bool pxi_lineage_answered (pxi_core *core, const pxi_message *answer);
 
 /* ---- hold.c ---- */
 /* Return the result with this id, if its bytes have this checksum; else NULL. */
