@@ -6,7 +6,7 @@ project('peerexec', 'c',
     'c_std=gnu11', 'cpp_std=gnu++17', 'warning_level=3',
     'buildtype=debugoptimized', 'b_ndebug=false',
   ])
-add_languages('cpp', required: false, native: false)
+has_cpp = add_languages('cpp', required: false, native: false)
 
 if import('fs').is_samepath(get_option('prefix'), meson.project_source_root())
   error('--prefix is the source folder, where installing would destroy the headers: choose another one')

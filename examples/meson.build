@@ -38,9 +38,12 @@ endforeach
 
 # Short programs, by typed calls
 example_programs = {}
-foreach name : ['clock', 'first', 'fold', 'loop', 'pictures', 'records', 'recurrence', 'scan', 'sweep', 'sum', 'tree', 'words']
+foreach name : ['clock', 'first', 'fold', 'kmeans', 'loop', 'pictures', 'records', 'recurrence', 'scan', 'sweep', 'sum', 'tree', 'words']
   example_sources += files(name + '.c')
   example_programs += {name: executable(name, name + '.c', dependencies: [peerexec_dep, m_dep, thread_dep])}
+endforeach
+foreach name : has_cpp ? ['mergesort', 'wordcount'] : []
+  example_programs += {name: executable(name, name + '.cpp', dependencies: peerexec_dep)}
 endforeach
 
 # The two programs of docs/building.md; a test holds that its text is these files.
@@ -53,5 +56,5 @@ custom_target('peerexecutor.py', output: 'peerexecutor.py', depfile: 'peerexecut
   command: [find_program('python3'), '-I', files('../tools/python/peerexecutor/bundle.py'), '@OUTPUT@', '@DEPFILE@'],
   install: true, install_dir: examplesdir / 'python', install_mode: 'rw-r--r--')
 
-install_data(example_sources, 'buckets.h', 'collatz.cpp', 'readme_embed.c', 'readme_self.c', preserve_path: true,
+install_data(example_sources, 'collatz.cpp', 'mergesort.cpp', 'wordcount.cpp', 'readme_embed.c', 'readme_self.c', preserve_path: true,
   install_dir: examplesdir)

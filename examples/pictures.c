@@ -55,7 +55,7 @@ PX_TYPED_TASK (all, int, long)
 static px_err all (px_task *task, const int *n, long *n_edges)
 {
     int numbers[COUNT_MAX];
-    px_data pictures[COUNT_MAX];
+    PX_DATA (picture) pictures[COUNT_MAX];
     for (int i = 0; i < *n; i++)
         numbers[i] = i;
     *n_edges = 0;

@@ -3,43 +3,24 @@
 
 PX_MODULE ("self", "1.0")
 
-static px_err primes (px_task *task, const void *input, size_t input_size)
+static uint64_t primes (px_range range)
 {
-    const px_range *range = input;
     uint64_t n = 0;
-    for (uint64_t i = range->begin; i < range->end; i++) {
+    for (uint64_t i = range.begin; i < range.end; i++) {
         uint64_t d = 2;
         while (d * d <= i && i % d != 0)
             d++;
         n += d * d > i;
     }
-    return px_task_return (task, &n, sizeof n);
+    return n;
 }
-PX_TASK (primes)
-
-static px_err add (void *total, uint64_t index, const px_outcome *outcome)
-{
-    *(uint64_t *)total += outcome->code == PX_OK ? *(const uint64_t *)outcome->bytes : 0;
-    return PX_OK;
-}
-
-static px_err count (px_task *task, const void *input, size_t input_size)
-{
-    uint64_t n = 0;
-    px_err err = px_for (task, "self.primes", 2, 4000000, 0, primes, NULL, 0, add, &n);
-    return err != PX_OK ? err : px_task_return (task, &n, sizeof n);
-}
-PX_TASK (count)
+PX_FUNCTION (primes, px_range, uint64_t)
 
 static int run (px_peer *peer, int argc, char **argv)
 {
-    px_job *job;
-    px_outcome outcome;
-    if (px_job_submit (peer, "self.count", NULL, 0, NULL, &job) != PX_OK ||
-        px_job_wait (job, PX_FOREVER, &outcome) != PX_OK || outcome.code != PX_OK)
-        return 1;
-    printf ("%llu primes\n", (unsigned long long)*(const uint64_t *)outcome.bytes);
-    px_job_free (&job);
+    uint64_t n;
+    PX_TRY (PX_SUM (peer, primes, 2, 4000000, &n));
+    printf ("%llu primes\n", (unsigned long long)n);
     return 0;
 }
 

@@ -7,13 +7,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <peerexec/peerexec.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "buckets.h"
-
-enum { PIECE = 160000 /* records */, SAMPLES = 32 /* for each bucket */ };
+enum { PIECE = 160000 /* records */, SAMPLES = 32 /* for each bucket */, BUCKETS_MAX = 1024 };
 
 typedef struct record {
     unsigned char bytes[100];
@@ -65,7 +66,7 @@ static px_err cut (px_task *task, const void *input, size_t input_size)
         buckets[i] = (uint16_t)bucket_of (&records[i], borders, n_buckets);
         sizes[buckets[i]] += sizeof *records;
     }
-    PX_TRY (buckets_make (task, sizes, n_buckets, to));
+    PX_TRY (px_task_buckets (task, sizes, n_buckets, to));
     for (size_t i = 0; i < n; i++) {
         memcpy (to[buckets[i]], &records[i], sizeof *records);
         to[buckets[i]] += sizeof *records;
@@ -92,13 +93,10 @@ static px_err return_sorted (px_task *task, const record *records, size_t n)
 
 static px_err sort (px_task *task, const void *input, size_t input_size)
 {
-    char *bytes;
+    void *bytes;
     size_t size;
-    px_err err = buckets_read (task, *(const uint32_t *)input, &bytes, &size);
-    if (err == PX_OK)
-        err = return_sorted (task, (const record *)bytes, size / sizeof (record));
-    free (bytes);
-    return err;
+    PX_TRY (px_task_bucket (task, &bytes, &size));
+    return return_sorted (task, bytes, size / sizeof (record));
 }
 PX_TASK (sort)
 
@@ -131,7 +129,7 @@ static px_err sort_file (px_task *task, int from, uint64_t n_records, int to, re
         PX_TRY (read_at (task, from, room, at, n_read));
         PX_TRY (px_branch_add (first, cut, room, n_read * sizeof *room));
     }
-    PX_TRY (buckets_exchange (first, n, second, sort, n));
+    PX_TRY (px_shuffle (first, second, sort, n));
     for (uint32_t i = 0; i < n; i++)
         PX_TRY (px_branch_data (second, i, &sorted[i]));
     return px_data_write (task, sorted, n, to);

@@ -1,4 +1,4 @@
-/* Count the words of a file, by map, exchange and fold. Each piece of the file is counted, and its counts go into
+/* Count the words of a file, by map, shuffle and fold. Each piece of the file is counted, and its counts go into
  * buckets by the word's hash. Each bucket is added up. Only a summary of each comes back.
  *
  *     words FILE
@@ -6,9 +6,10 @@
  * Words are what lies between white space. Those that begin with the same 23 bytes count as one. */
 #include <ctype.h>
 #include <errno.h>
+#include <peerexec/peerexec.h>
 #include <stdio.h>
-
-#include "buckets.h"
+#include <stdlib.h>
+#include <string.h>
 
 enum { PIECE = 16 << 20 /* bytes */, BUCKETS = 32 };
 
@@ -70,7 +71,7 @@ static px_err return_buckets (px_task *task, const table *counts)
     for (size_t i = 0; i < counts->room; i++)
         sizes[(hash_of (&counts->places[i]) >> 56) % BUCKETS] +=
             counts->places[i].n ? sizeof (count) : 0;
-    PX_TRY (buckets_make (task, sizes, BUCKETS, to));
+    PX_TRY (px_task_buckets (task, sizes, BUCKETS, to));
     for (size_t i = 0; i < counts->room; i++) {
         char **at = &to[(hash_of (&counts->places[i]) >> 56) % BUCKETS];
         if (counts->places[i].n)
@@ -109,17 +110,16 @@ static void fold (summary *total, const summary *part)
 
 static px_err add_up (px_task *task, const void *input, size_t input_size)
 {
-    char *bytes;
+    void *bytes;
     size_t size;
     table counts = {0};
     summary found = {0};
-    px_err err = buckets_read (task, *(const uint32_t *)input, &bytes, &size);
+    px_err err = px_task_bucket (task, &bytes, &size);
     for (size_t i = 0; err == PX_OK && i < size / sizeof (count); i++)
         err = add (&counts, (const count *)bytes + i);
     for (size_t i = 0; i < counts.room; i++)
         fold (&found, &(summary){counts.places[i].n, counts.places[i].n > 0, counts.places[i]});
     free (counts.places);
-    free (bytes);
     return err == PX_OK ? px_task_return (task, &found, sizeof found) : err;
 }
 PX_TASK (add_up)
@@ -130,22 +130,19 @@ static px_err count_file (px_task *task, FILE *file, char *piece, summary *total
     px_branch_options options = PX_BRANCH_OPTIONS_INIT;
     px_branch first, second;
     px_outcome outcome;
-    uint32_t n = 0;
     options.stay = 1;
     PX_TRY (px_branch_open (task, "words.map", &options, &first));
-    for (size_t size = 0; (size += fread (piece + size, 1, PIECE - size, file)); n++) {
+    for (size_t size = 0; (size += fread (piece + size, 1, PIECE - size, file));) {
         size_t used = size;
         while (size == PIECE && used > PIECE / 2 && !isspace ((unsigned char)piece[used - 1]))
             used--;
-        if (n == BUCKETS_MAX)
-            return px_task_fail (task, "want at most 16 GB");
         PX_TRY (px_branch_add (first, map, piece, used));
         memmove (piece, piece + used, size -= used);
     }
     if (ferror (file))
         return px_task_fail (task, "the file cannot be read");
     PX_TRY (px_branch_open (task, "words.add_up", NULL, &second));
-    PX_TRY (buckets_exchange (first, n, second, add_up, BUCKETS));
+    PX_TRY (px_shuffle (first, second, add_up, BUCKETS));
     for (uint32_t i = 0; px_branch_result (second, i, &outcome) == PX_OK; i++)
         fold (total, outcome.bytes);
     return PX_OK;

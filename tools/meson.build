@@ -138,8 +138,12 @@ if get_option('b_sanitize') == 'none'
     bench_rivals += executable('rival-openmp', '../bench/peer-bench/contest/main.c', '../bench/peer-bench/contest/openmp.c', link_with: contest,
       include_directories: include_directories('.', '../bench', '../examples'), dependencies: [openmp_dep, nettle_dep, m_dep])
   endif
+  if has_cpp
+    bench_rivals += executable('rival-spawn', '../bench/peer-bench/contest/main.c', '../bench/peer-bench/contest/spawn.cpp', link_with: contest,
+      include_directories: include_directories('.', '../bench', '../examples'), dependencies: [peerexec_dep, nettle_dep, m_dep])
+  endif
   tbb_dep = dependency('tbb', required: false)
-  if tbb_dep.found() and add_languages('cpp', required: false, native: false)
+  if tbb_dep.found() and has_cpp
     bench_rivals += executable('rival-tbb', '../bench/peer-bench/contest/main.c', '../bench/peer-bench/contest/tbb.cpp', link_with: contest,
       include_directories: include_directories('.', '../bench', '../examples'), dependencies: [tbb_dep, nettle_dep, m_dep])
   endif

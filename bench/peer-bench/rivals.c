@@ -40,6 +40,7 @@ enum { N_TESTS = sizeof tests / sizeof *tests };
 static const struct rival {
     const char *name, *program, *packages;
 } rivals[] = {
+    {"px::spawn", "rival-spawn", "g++"},
     {"OpenMP", "rival-openmp", "gcc"},
     {"oneTBB", "rival-tbb", "g++ and libtbb-dev"},
 };

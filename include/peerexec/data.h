@@ -10,8 +10,8 @@
  *     px_data_read (task, &given[0], &bytes, &size);
  *
  * Data lives until its branch is closed or cancelled. The task of that branch may read it and give it to subtasks,
- * which may do the same. If its host is lost, the subtask that made it runs again when its bytes are needed. That
- * subtask may need its own data then, so close a branch after all branches that use its data.
+ * which may do the same. If its host is lost, the subtask that made it runs again when its bytes are needed. For that,
+ * a closed branch keeps the lineage that later results need. This is the low-level interface below steps.h.
  *
  * The functions are weak, because modules also run with the libraries of releases 0.1.0 and 0.2.0. */
 #ifndef PEEREXEC_DATA_H

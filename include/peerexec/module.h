@@ -22,6 +22,7 @@ struct px_range_def;
 struct px_cost_def;
 struct px_reuse_def;
 struct px_global_def;
+struct px_call_def;
 
 typedef struct px_task_def {
     const char *name;
@@ -46,6 +47,8 @@ typedef struct px_module_def {
     const struct px_reuse_def *const *reuses_end;
     const struct px_global_def *const *globals_begin; /* variables whose values travel, see below */
     const struct px_global_def *const *globals_end;
+    const struct px_call_def *const
+        *calls; /* head of the list of further tasks, see call.h. Since 0.4 */
 } px_module_def;
 
 /* The linker collects the tasks of a program or shared object between the first two symbols, the descriptions of its
@@ -86,15 +89,19 @@ extern const struct px_global_def *const __stop_px_global_defs[]
  * accept it on the definition of a constant. */
 PX_EXTERN_C __attribute__ ((visibility ("default"))) const px_module_def px_module_v1;
 
+/* Tasks that register themselves when the program starts, since templates cannot put them into a section. */
+PX_EXTERN_C __attribute__ ((visibility ("hidden"))) const struct px_call_def *px_linked_calls;
+
 /** Define the module of a program or shared object. Use it once in each, beside the tasks. */
 #define PX_MODULE(module_name, module_version)                                                     \
+    const struct px_call_def *px_linked_calls;                                                     \
     const px_module_def px_module_v1 = {                                                           \
         PX_MODULE_ABI,         sizeof (px_module_def), module_name,                                \
         module_version,        __start_px_task_defs,   __stop_px_task_defs,                        \
         __start_px_range_defs, __stop_px_range_defs,   __start_px_cost_defs,                       \
         __stop_px_cost_defs,   __start_px_catch_defs,  __stop_px_catch_defs,                       \
         __start_px_reuse_defs, __stop_px_reuse_defs,   __start_px_global_defs,                     \
-        __stop_px_global_defs};
+        __stop_px_global_defs, &px_linked_calls};
 
 /** Register a function as a task of the same name. In C++, an exception that leaves it is its failure. */
 #define PX_TASK(function_name)                                                                     \

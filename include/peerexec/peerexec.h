@@ -25,12 +25,21 @@
  * This header includes the others. A program may also include only those that it needs:
  *
  *     typed.h      functions of values as tasks: PX_FUNCTION, PX_RUN, PX_MAP, PX_SUM, PX_SPAWN, PX_SYNC, PX_PROGRAM
+ *     array.h      arrays of run-time size in typed calls
+ *     steps.h      typed steps over resident results, checkpoints and shuffles
+ *
+ * Those three are the recommended interface for C, and peerexec.hpp is the one for C++. These are low-level:
+ *
  *     task.h       tasks of any bytes: what a task may call; px_best (): the best value so far, for searches
  *     module.h     PX_MODULE, PX_TASK: what makes functions known to peers; PX_GLOBAL: variables that travel
  *     branch.h     many subtasks: px_branch_open (), px_for (), px_map (), also with a fold; bytes that all share
  *     spawn.h      px_spawn (), px_sync (): few subtasks, at the cost of a call
  *     data.h       results that stay on the hosts that computed them, for sorts, joins and pipelines
  *     publish.h    low-level data references, for runtimes of other languages
+ *     call.h       subtasks that are serialized only if they leave the host
+ *
+ * And these serve special purposes:
+ *
  *     device.h     loops over arrays, in C and on OpenCL devices
  *     cost.h       what a task can declare about its work
  *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run (); px_main ()
@@ -43,14 +52,16 @@
  *     key.h        another key for a cluster whose peers work
  *     service.h    peers that stay for months: other options without a restart
  *     error.h      px_err, and the chain of failures that a task ends with
- *     catch.h      exceptions of C++ in tasks; peerexec.hpp has lambdas as tasks, for C++ only
+ *     catch.h      exceptions of C++ in tasks
  *     errno.h      errno in tasks that wait */
 #ifndef PEEREXEC_H
 #define PEEREXEC_H
 
+#include <peerexec/array.h>
 #include <peerexec/ask.h>
 #include <peerexec/attach.h>
 #include <peerexec/branch.h>
+#include <peerexec/call.h>
 #include <peerexec/cost.h>
 #include <peerexec/data.h>
 #include <peerexec/device.h>
@@ -64,6 +75,7 @@
 #include <peerexec/service.h>
 #include <peerexec/spawn.h>
 #include <peerexec/stats.h>
+#include <peerexec/steps.h>
 #include <peerexec/talk.h>
 #include <peerexec/task.h>
 #include <peerexec/typed.h>

@@ -1,4 +1,6 @@
-/* peerexec for C++11 and later: lambdas as tasks, values instead of bytes, exceptions instead of error codes.
+/* peerexec for C++. From C++17 on, this header includes parallel.hpp, which has the recommended interface.
+ *
+ * The rest of this file is the low-level interface for C++11: lambdas that a macro registers as tasks.
  *
  *     PX_MODULE ("squares", "1")
  *     PX_LAMBDA_TASK (square, [] (double x) { return x * x; })
@@ -388,5 +390,9 @@ using function_of = function<typename returning<typename shape<lambda>::output>:
     __attribute__ ((unused)) static const px::detail::function_of<                                 \
         std::decay<decltype (px_lambda_##task_name)>::type>                                        \
         task_name = {px_run_##task_name, #task_name};
+
+#if __cplusplus >= 201703L
+#include <peerexec/parallel.hpp>
+#endif
 
 #endif

@@ -1,4 +1,5 @@
 /* Typed calls: values instead of bytes, for any function whose input and result are values of fixed size.
+ * array.h adds arrays of run-time size, and steps.h results that stay on their hosts.
  *
  *     static double settle (double r) { ... }
  *     PX_FUNCTION (settle, double, double)
@@ -34,6 +35,7 @@
 #ifndef PEEREXEC_TYPED_H
 #define PEEREXEC_TYPED_H
 
+#include <peerexec/steps.h>
 #include <peerexec/typed_parts.h>
 
 /* ---- functions and programs --------------------------------------------------------------------- */
@@ -61,12 +63,15 @@
 #define PX_FUNCTION_MEMOIZED(...) PX_FUNCTION_SHARED (__VA_ARGS__)
 #define PX_TYPED_TASK_MEMOIZED(...) PX_TYPED_TASK_SHARED (__VA_ARGS__)
 
+/* parallel.hpp wraps the function, so that its calls find the peer. */
+#define PX_RUN_FUNCTION(run) run
+
 /** Define the module of a program and its main (), which calls `run` as px_main () does. */
 #define PX_PROGRAM(module_name, run)                                                               \
     PX_MODULE (module_name, "1")                                                                   \
     int main (int argc, char **argv)                                                               \
     {                                                                                              \
-        return px_main (argc, argv, &px_module_v1, run);                                           \
+        return px_main (argc, argv, &px_module_v1, PX_RUN_FUNCTION (run));                         \
     }
 
 /** Do what PX_PROGRAM () does, and call `void init (void)` first, in each process that runs tasks: for tables that the
@@ -78,7 +83,7 @@
     int main (int argc, char **argv)                                                               \
     {                                                                                              \
         init ();                                                                                   \
-        return px_main (argc, argv, &px_module_v1, run);                                           \
+        return px_main (argc, argv, &px_module_v1, PX_RUN_FUNCTION (run));                         \
     }
 
 /** Return from the calling function with the error of `call`, if it has one. Subtasks that are not synced are cancelled
@@ -128,28 +133,6 @@
         ((void)PX_POINTER (const px_range, PX_CALLS (name).px_items), PX_CALLS (name).px_typed),   \
         begin, end, PX_NUMBER_OF (PX_CALLS (name).px_results),                                     \
         PX_RESULTS (PX_CALLS (name).px_results, total))
-
-/** Do what PX_MAP () does in a task, and leave the results on the hosts that computed them (data.h):
- *  PX_MAP_STAY (px_task *, function, const input_type *, n, px_data *made). They stay until the task returns.
- *  Since:     0.3 */
-#define PX_MAP_STAY(task, name, items, n, made)                                                    \
-    px_map_data (PX_POINTER (px_task, task), #name, PX_CALLS (name).px_typed->function,            \
-                 PX_ITEMS (PX_CALLS (name).px_items, items), PX_CALLS (name).px_typed->input_size, \
-                 NULL, n, made)
-
-/** Do the same with inputs that stay. Each call runs where its input is, if it can:
- *  PX_MAP_DATA (px_task *, function, const px_data *from, n, px_data *made).
- *  Since:     0.3 */
-#define PX_MAP_DATA(task, name, from, n, made)                                                     \
-    px_map_data (PX_POINTER (px_task, task), #name, PX_CALLS (name).px_typed->function, NULL, 0,   \
-                 from, n, made)
-
-/** Run a function for each of n inputs that stay, and fold its results into a total, in their order:
- *  PX_FOLD_DATA (px_task *, function, const px_data *from, n, px_reduce_fn *, void *total).
- *  Since:     0.3 */
-#define PX_FOLD_DATA(task, name, from, n, reduce, total)                                           \
-    px_fold_data_aligned (PX_POINTER (px_task, task), #name, PX_CALLS (name).px_typed->function,   \
-                          from, n, reduce, total, __alignof__(*PX_CALLS (name).px_results))
 
 /* The handle of a spawned subtask of a function, from PX_SPAWN () to PX_SYNC (). */
 #define PX_SUBTASK(name) __typeof__ (*PX_CALLS (name).px_handle)

@@ -13,7 +13,7 @@ extern "C" {
 
 /* The common part of PX_TYPED_TASK and PX_FUNCTION: the task for px_branch_add () and px_job_submit (), and the types
  * that the calls above need. Names of parameters must not hide what the program has. */
-#define PX_TYPED_PARTS(name_, input_type, result_type)                                             \
+#define PX_TYPED_HEAD(name_, input_type, result_type)                                              \
     typedef input_type px_input_of_##name_;                                                        \
     typedef result_type px_result_of_##name_;                                                      \
     typedef union px_subtask_of_##name_ {                                                          \
@@ -31,7 +31,10 @@ extern "C" {
     static const px_typed_task name_##_task = {                                                    \
         PX_IS_OVERALIGNED (input_type) || PX_IS_OVERALIGNED (result_type) ? px_aligning_##name_    \
                                                                           : px_typed_##name_,      \
-        px_whole_##name_, #name_, (uint32_t)sizeof (input_type), (uint32_t)sizeof (result_type)};  \
+        px_whole_##name_, #name_, (uint32_t)sizeof (input_type), (uint32_t)sizeof (result_type)};
+
+#define PX_TYPED_PARTS(name_, input_type, result_type)                                             \
+    PX_TYPED_HEAD (name_, input_type, result_type)                                                 \
     static px_err px_whole_##name_ (px_task *px_caller, const void *px_input, size_t px_size)      \
     {                                                                                              \
         PX_TYPE_IF (PX_IS_LARGE (result_type), char, px_result_of_##name_) px_small;               \
@@ -52,10 +55,16 @@ extern "C" {
             px_value_free (px_value);                                                              \
         return px_failed;                                                                          \
     }                                                                                              \
+    PX_TYPED_ENTRY (name_)                                                                         \
+    PX_TYPED_CALLS (name_, input_type, result_type)
+
+#define PX_TYPED_ENTRY(name_)                                                                      \
     static const px_task_def px_task_def_##name_ = {#name_, px_whole_##name_};                     \
     PX_IN_SECTION ("px_task_defs")                                                                 \
     static const px_task_def *const px_task_entry_##name_ = &px_task_def_##name_;                  \
-    PX_CATCH (px_whole_##name_)                                                                    \
+    PX_CATCH (px_whole_##name_)
+
+#define PX_TYPED_CALLS(name_, input_type, result_type)                                             \
     static void px_clearing_##name_ (void *px_input)                                               \
     {                                                                                              \
         PX_CLEAR_PADDING (input_type, px_input);                                                   \
@@ -78,6 +87,8 @@ extern "C" {
     }                                                                                              \
     typedef struct px_calls_of_##name_ {                                                           \
         const px_typed_task *px_typed;                                                             \
+        const char *px_input_name, *px_result_name;                                                \
+        size_t px_argument_size;                                                                   \
         px_clear_fn *px_clear;                                                                     \
         px_err (*px_running) (px_peer *, px_parameter_of_##name_, result_type *);                  \
         const px_input_of_##name_ *px_items; /* these four only say of which types they are */     \
@@ -90,6 +101,9 @@ extern "C" {
     {                                                                                              \
         const px_calls_of_##name_ px_calls = {                                                     \
             &name_##_task,                                                                         \
+            #input_type,                                                                           \
+            #result_type,                                                                          \
+            0,                                                                                     \
             PX_IS_OVERALIGNED (input_type) ? px_clearing_aligned_##name_ : px_clearing_##name_,    \
             px_running_##name_,                                                                    \
             NULL,                                                                                  \

@@ -94,6 +94,15 @@ static bool is_repeated (pxi_console *console, const char *text)
     return atomic_exchange (&console->listed, pxi_digest_key (&digest)) == pxi_digest_key (&digest);
 }
 
+static void print_warning (pxi_console *console, const px_failure *note)
+{
+    char line[PXI_TEXT_MAX + PX_TASK_NAME_SIZE];
+    pxi_format (line, sizeof line, "%s: %s", note->task, note->message);
+    pxi_print_plain (line);
+    if (!is_repeated (console, line))
+        fprintf (stderr, "%s: %s\n", console->program, line);
+}
+
 void pxi_console_end (pxi_console *console, const px_outcome *outcome)
 {
     bool has_crashed = false, has_bad_kernel = false;
@@ -101,6 +110,8 @@ void pxi_console_end (pxi_console *console, const px_outcome *outcome)
         bool is_bad_kernel = is_of_kernel (&outcome->failures[i]);
         has_crashed |= outcome->failures[i].code == PX_ECRASH && !is_bad_kernel;
         has_bad_kernel |= is_bad_kernel;
+        if (begins_with (outcome->failures[i].message, PXI_NOTE_WARNS))
+            print_warning (console, &outcome->failures[i]);
     }
     char *text = has_crashed || has_bad_kernel ? malloc (FAILURES_SIZE) : NULL, *rest = text;
     if (!text)

@@ -9,7 +9,10 @@
 #include <peerexec/typed.h>
 
 #include "api/job.h"
+#include "api/peer.h"
+#include "exec/call.h"
 #include "exec/convenience.h"
+#include "module/registry.h"
 
 #define ORDER_MARK UINT64_C (0x7265646f207870ff)
 
@@ -37,8 +40,68 @@ static px_err refuse (px_where from, const px_typed_task *typed, px_err err, con
     return from.task ? err : pxi_job_refuse (from.peer, typed->name, err, reason, NULL);
 }
 
+/* ---- calls ------------------------------------------------------------------------------------ */
+
+/* Return the peer's module if it has this task as a call; else NULL. */
+static const pxi_module *module_of_call (px_peer *peer, const char *name,
+                                         const px_typed_task *typed)
+{
+    const pxi_module *module =
+        peer ? pxi_registry_find (pxi_agent_registry (peer->agent), name) : NULL;
+    const int32_t index = module && module->n_calls ? pxi_module_task (module, typed->name) : -1;
+    return index >= 0 && module->call_of[index] ? module : NULL;
+}
+
+/* A cancelled job has its outcome before its root has returned. */
+px_err px_call_root (px_peer *peer, const char *name, const px_typed_task *typed,
+                     px_root_fn *function, void *context, char *why)
+{
+    char task[PX_TASK_NAME_SIZE];
+    px_job_options options = PX_JOB_OPTIONS_INIT;
+    const pxi_module *module = module_of_call (peer, name, typed);
+    pxi_local_root root = {.function = function, .context = context};
+    const uintptr_t address = (uintptr_t)&root;
+    if (!module || pxi_agent_configuration (peer->agent)->executor ||
+        !pxi_agent_is_here (peer->agent))
+        return pxi_job_refuse (
+            peer, typed->name, PX_ESTATE,
+            "this call needs a peer of this process that has the program's module as "
+            "px_peer_options.module, and no executor",
+            why);
+    snprintf (task, sizeof task, "%s.%s", name, typed->name);
+    options.why = why;
+    pxi_local_root_offer (module, &root);
+    const px_err err = px_job_run (peer, task, &address, sizeof address, NULL, 0, &options);
+    pxi_local_root_withdraw (module, &root);
+    return err;
+}
+
+void px_call_reaches (px_peer *peer, const void *function)
+{
+    if (peer && peer->globals && pxi_agent_is_here (peer->agent))
+        pxi_globals_reach (peer->globals, function);
+}
+
+/* The operands of PX_RUN () or PX_MAP () of a task with arrays. */
+typedef struct with_arrays {
+    const px_typed_task *typed;
+    const void *items;
+    size_t n;
+    void *results;
+} with_arrays;
+
+static px_err map_arrays (px_task *task, void *context)
+{
+    const with_arrays *all = context;
+    return all->n == 1 ? all->typed->typed (task, all->items, all->results)
+                       : pxi_arrays_map (task, all->typed, all->items, all->n, all->results);
+}
+
 px_err px_run_typed (px_where from, const px_typed_task *typed, const void *input, void *result)
 {
+    if (result && module_of_call (from.peer, from.module, typed))
+        return px_call_root (from.peer, from.module, typed, map_arrays,
+                             &(with_arrays){typed, input, 1, result}, NULL);
     return run (from, typed, input, typed->input_size, result, typed->result_size);
 }
 
@@ -113,6 +176,15 @@ px_err px_map_shared_typed (px_where from, const px_typed_task *typed, px_clear_
         shared_size > PTRDIFF_MAX || n_items > (PTRDIFF_MAX - sizeof (order)) / typed->input_size)
         return refuse (from, typed, PX_EINVAL,
                        "a pointer of the map is NULL, or a size is negative or too large");
+    const bool has_arrays = from.task ? pxi_call_of (from.task->fiber->pool, typed) != NULL
+                                      : module_of_call (from.peer, from.module, typed) != NULL;
+    if (has_arrays && shared_size)
+        return refuse (from, typed, PX_EINVAL,
+                       "a task with arrays takes no broadcast data: add it to the input");
+    if (has_arrays)
+        return from.task ? pxi_arrays_map (from.task, typed, items, n_items, results)
+                         : px_call_root (from.peer, from.module, typed, map_arrays,
+                                         &(with_arrays){typed, items, n_items, results}, NULL);
     const pxi_mapping all = {items,  typed->input_size, n_items, results, typed->result_size,
                              shared, shared_size};
     return from.task ? map_in_task (from.task, typed, clear, all)

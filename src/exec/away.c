@@ -18,6 +18,7 @@
 #include "base/prng.h"
 #include "exec/away.h"
 #include "exec/branch.h"
+#include "exec/call.h"
 #include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
@@ -174,7 +175,7 @@ static bool branch_allows (const pxi_open_branch *branch)
 static bool may_leave (const pxi_pool *pool, const pxi_item *item)
 {
     if (atomic_load (&pxi_item_run (item)->stopped) || atomic_load (&item->cancelled) ||
-        item->crashes)
+        item->crashes || item->is_local)
         return false;
     if (!item->typed)
         return branch_allows (item->branch);
@@ -186,7 +187,7 @@ static bool may_leave (const pxi_pool *pool, const pxi_item *item)
 bool pxi_away_must_stay (const pxi_pool *pool, const pxi_item *item)
 {
     int32_t number = item->typed ? number_of_spawned (pool, item, NULL) : item->branch->number;
-    return number <= 0 || pxi_item_is_unwanted (item);
+    return number <= 0 || item->is_local || pxi_item_is_unwanted (item);
 }
 
 /* Return the item's branch, NULL = out of memory. Spawned subtasks get a branch when the first of them leaves. */
@@ -249,6 +250,8 @@ void pxi_away_return (pxi_pool *pool, pxi_item *item)
 /* An item with an inline input keeps no reference to the copy, which is then freed with the result. */
 static pxi_bytes *input_of (const pxi_item *item)
 {
+    if (item->packed)
+        return pxi_bytes_acquire (item->packed);
     return item->input_bytes ? pxi_bytes_acquire (item->input_bytes)
                              : pxi_bytes_copy (pxi_item_input (item), item->input_size);
 }
@@ -264,9 +267,11 @@ static void hand_over_shared (pxi_open_branch *branch, pxi_taken *taken, pxi_byt
 
 static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch)
 {
-    if (item->typed)
-        item->input_size = item->typed->input_size;
     pxi_open_branch *branch = branch_of (pool, item);
+    if (item->typed && (!branch || !pxi_call_pack (pool, item, branch)))
+        return false;
+    if (item->typed)
+        item->input_size = item->packed ? pxi_bytes_size (item->packed) : item->typed->input_size;
     bool is_new = branch && !branch->offered;
     pxi_bytes *input =
         branch && name_branch (pool, branch, pxi_item_run (item)) ? input_of (item) : NULL;
@@ -554,7 +559,8 @@ static void take_failures (pxi_pool *pool, pxi_item *item, const pxi_chain *chai
 static void take_value (pxi_pool *pool, pxi_item *item, pxi_cmd_complete *command)
 {
     size_t size = pxi_bytes_size (command->outcome.value);
-    if (item->typed && size != item->typed->result_size) {
+    item->is_result_packed = item->packed != NULL;
+    if (item->typed && !item->packed && size != item->typed->result_size) {
         static const pxi_chain none = {0};
         item->code =
             PX_EMALFORMED; /* other code made it: do not copy it into the caller's memory */
@@ -683,6 +689,8 @@ void pxi_away_close (px_task *task)
     pxi_item *withdrawn = branch ? pxi_away_withdraw_locked (pool, branch, NULL) : NULL;
     if (branch) {
         atomic_store (&task->item->away, NULL);
+        pxi_bytes_release (branch->shared);
+        branch->shared = NULL;
         branch->next = pool->free_branches;
         pool->free_branches = branch;
     }

@@ -31,7 +31,7 @@ enum {
 
 /* ---- handles --------------------------------------------------------------------------------- */
 
-static px_branch handle_of (const pxi_open_branch *branch)
+px_branch pxi_branch_handle (const pxi_open_branch *branch)
 {
     return (px_branch){(uint64_t)(uintptr_t)branch | (uint64_t)branch->generation << ID_SHIFT};
 }
@@ -213,7 +213,7 @@ px_err px_branch_open (px_task *task, const char *point, const px_branch_options
     task->item->busy |= BUSY_BRANCHED;
     open->next = task->branches;
     task->branches = open;
-    *branch = handle_of (open);
+    *branch = pxi_branch_handle (open);
     return PX_OK;
 }
 
@@ -487,8 +487,8 @@ px_err pxi_branch_run_range (pxi_open_branch *branch, pxi_range *range)
     pxi_branch_drain (branch); /* a poke may have come */
     branch->range = NULL;
     branch->n_added = branch->n_done;
-    px_err joined = px_branch_join (handle_of (branch));
-    px_branch_close (handle_of (branch));
+    px_err joined = px_branch_join (pxi_branch_handle (branch));
+    px_branch_close (pxi_branch_handle (branch));
     return joined;
 }
 

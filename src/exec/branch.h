@@ -9,6 +9,7 @@ void pxi_branch_reset (pxi_open_branch *branch);
 void pxi_branch_free_all (pxi_open_branch *branch);
 void pxi_branch_finish (px_task *task, pxi_open_branch *branch); /* cancels, waits, frees */
 
+px_branch pxi_branch_handle (const pxi_open_branch *branch);
 pxi_open_branch *pxi_branch_look_up (px_branch handle); /* NULL = closed */
 void pxi_branch_drain (pxi_open_branch *branch);        /* settles what other threads ended */
 void pxi_branch_settle (pxi_open_branch *branch, pxi_item *item);

@@ -35,5 +35,9 @@ void pxi_data_finish (const pxi_item *root, pxi_note_finished *finished);
 void pxi_read_answer (pxi_pool *pool, pxi_cmd_read *answer);
 /* Have the tasks of a run that wait for data look whether they are cancelled. */
 void pxi_read_wake (pxi_pool *pool, const pxi_pool_run *run);
+/* Let the task hold these bytes until px_data_release (), or until it returns. Takes the reference. False = out of
+ * memory. */
+bool pxi_data_lend (px_task *task, pxi_bytes *bytes);
+void pxi_data_advise (px_task *task, px_data data, pxi_data_advice advice);
 
 #endif

@@ -50,6 +50,11 @@ void pxi_item_clean (pxi_item *item)
 {
     pxi_bytes_release (item->input_bytes);
     pxi_bytes_release (item->result);
+    if (__builtin_expect (item->packed != NULL, 0)) {
+        pxi_bytes_release (item->packed);
+        item->packed = NULL;
+    }
+    item->is_local = item->is_result_packed = false;
     if (item->failures.items)
         pxi_failures_fini (&item->failures);
     item->input_bytes = item->result = NULL;
@@ -197,6 +202,8 @@ void pxi_fiber_trim (pxi_fiber *fiber)
 
 static void fiber_destroy (pxi_fiber *fiber)
 {
+    for (void **block; (block = fiber->calls.spare); free (block))
+        fiber->calls.spare = *block;
     pxi_context_fini (&fiber->context);
     pxi_stacks_free (&fiber->pool->stacks, fiber->stack);
     pxi_row_free (fiber);
@@ -431,6 +438,7 @@ void pxi_fiber_resume (pxi_thread *thread, pxi_fiber *fiber)
     thread->began_ns = began_ns;
     thread->n_more = thread->batch - 1;
     thread->current = fiber;
+    px_call_stack_of_thread = &fiber->calls;
     fiber->thread = thread;
     thread->after = AFTER_NOTHING;
     thread->helps = false;
@@ -441,6 +449,7 @@ void pxi_fiber_resume (pxi_thread *thread, pxi_fiber *fiber)
     thread->helps = pool->config.receiver.help != NULL;
     take_own (&fiber->own, pool->config.module->exceptions);
     thread->current = NULL;
+    px_call_stack_of_thread = NULL;
     uint64_t now_ns = pxi_clock_ns ();
     pxi_run_account (thread, fiber->run, now_ns);
     pxi_lanes_left (thread, fiber);

@@ -31,6 +31,9 @@ typedef struct pxi_outcome {
     pxi_bytes *chain;
 } pxi_outcome;
 
+/* Begins the message of a note that a program of px_main () prints although its job succeeds. */
+#define PXI_NOTE_WARNS "warning: "
+
 /* Return the id by which the core knows the branch point of this name; 0 for an empty name. */
 static inline uint64_t pxi_point_id (const char *name)
 {
@@ -329,8 +332,9 @@ typedef struct pxi_note_file {
 
 typedef struct pxi_note_read {
     uint64_t run;
-    uint64_t token; /* names the question; an id as those of subtasks */
-    bool forget;    /* the task does not wait any longer */
+    uint64_t token;  /* names the question; an id as those of subtasks */
+    bool forget;     /* the task does not wait any longer */
+    uint32_t advice; /* a pxi_data_advice in place of a question; 0 = none */
     px_data data;
 } pxi_note_read;
 

@@ -102,7 +102,7 @@ static px_err fail (px_task *task, px_err err)
     pxi_fiber_bind (task->fiber);
     const char *why = px_err_text (err);
     if (err == PX_ESTALE)
-        why = "its branch is closed: close a branch after those that use its data";
+        why = "its branch is closed, or a step has replaced it";
     else if (err == PX_ESTATE)
         why = "it was lost and computed again, with other bytes: its task is not pure";
     else if (err == PX_ELOST)
@@ -141,10 +141,22 @@ static px_err check (px_task *task, const px_data *data, size_t n)
                                               : px_task_lacks_data (task);
 }
 
+/* Agents of earlier releases take this for the end of a read that they do not know. */
+void pxi_data_advise (px_task *task, px_data data, pxi_data_advice advice)
+{
+    pxi_pool *pool = task->fiber->pool;
+    pxi_notice notice =
+        PXI_NOTICE (READ, read, .run = task->fiber->run->id, .token = pool->config.id_base,
+                    .forget = true, .advice = advice, .data = data);
+    pthread_mutex_lock (&pool->lock);
+    if (pool->config.has_data)
+        pxi_pool_notify (pool, &notice);
+    pthread_mutex_unlock (&pool->lock);
+}
+
 /* ---- bytes that a task has -------------------------------------------------------------------- */
 
-/* Takes the reference. False = out of memory. */
-static bool keep (px_task *task, pxi_bytes *bytes)
+bool pxi_data_lend (px_task *task, pxi_bytes *bytes)
 {
     pxi_trouble *trouble = bytes ? pxi_task_trouble (task) : NULL;
     pxi_bytes **read =
@@ -169,7 +181,7 @@ px_err px_data_read (px_task *task, const px_data *data, const void **bytes, siz
     pxi_bytes *came = end (&one);
     pxi_bytes *aligned = err == PX_OK ? pxi_bytes_aligned (came) : NULL;
     pxi_bytes_release (came);
-    if (err != PX_OK || !keep (task, aligned))
+    if (err != PX_OK || !pxi_data_lend (task, aligned))
         return err != PX_OK ? err : PX_ENOMEM;
     *bytes = pxi_bytes_data (aligned);
     if (size)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "exec/away.h"
+#include "exec/call.h"
 #include "exec/fiber.h"
 #include "exec/pool.h"
 #include "exec/reuse.h"
@@ -174,9 +175,11 @@ static px_err collect (px_task *task, pxi_item *item, void *result)
     px_err err = item->code;
     pxi_task_hears (task, item);
     size_t size = item->typed->result_size;
-    if (err == PX_OK && item->result_size && result)
+    if (err == PX_OK && item->is_result_packed) {
+        err = pxi_call_unpack (task, item, result);
+    } else if (err == PX_OK && item->result_size && result) {
         memcpy (result, item->result ? pxi_bytes_data (item->result) : item->inline_result, size);
-    if (err != PX_OK) {
+    } else if (err != PX_OK) {
         bool cancelled = pxi_task_is_cancelled (task);
         err = cancelled ? PX_ECANCELLED : PX_EFAILED;
         if (!cancelled)
@@ -318,6 +321,7 @@ void pxi_spawn_finish (px_task *task)
     for (pxi_item *item; (item = pxi_task_spawned (task));) {
         if (!pxi_deque_pop_item (&task->fiber->thread->deque, item))
             wait_for (task, item);
+        pxi_call_drop (task->fiber->pool, item);
         end_item (task, item);
     }
 }

@@ -32,6 +32,7 @@
 #ifndef PXI_EXEC_STATE_H
 #define PXI_EXEC_STATE_H
 
+#include <peerexec/call.h>
 #include <peerexec/branch.h>
 #include <peerexec/device.h>
 #include <peerexec/spawn.h>
@@ -164,6 +165,7 @@ struct pxi_item {
     px_err code;
     size_t input_size;
     pxi_bytes *input_bytes; /* NULL = inline */
+    pxi_bytes *packed;      /* input of a call that has left (call.c); NULL = none */
     uint64_t subtask;       /* id for the agent; 0 = it has never left */
     pxi_list in_exported;
     pxi_pool_request *request; /* that it computes; NULL = none. This and in_request: see reuse.c */
@@ -171,12 +173,14 @@ struct pxi_item {
     pxi_kept_subtask *kept;    /* its name in each run of the root; NULL = none */
     _Atomic bool cancelled;    /* spawned: its result is no longer wanted */
     bool finished, given;
-    bool bound;        /* its result may depend on its job: see pxi_fiber_bind () */
-    bool returned;     /* has not started, and its parent is to run it (starved.c) */
-    bool back;         /* chunk that was not done, and is its range's again */
-    bool leads : 1;    /* first item in a block of a row (row.c) */
-    bool in_block : 1; /* lies in a large page, with others (stock.c) */
-    uint8_t n_others;  /* items that ended with it; their addresses replace its inline input */
+    bool bound;            /* its result may depend on its job: see pxi_fiber_bind () */
+    bool returned;         /* has not started, and its parent is to run it (starved.c) */
+    bool back;             /* chunk that was not done, and is its range's again */
+    bool is_local;         /* call that cannot be packed */
+    bool is_result_packed; /* call whose result comes from another peer */
+    bool leads : 1;        /* first item in a block of a row (row.c) */
+    bool in_block : 1;     /* lies in a large page, with others (stock.c) */
+    uint8_t n_others;      /* items that ended with it; their addresses replace its inline input */
     size_t result_size;
     pxi_bytes *result; /* NULL = inline, or none */
     pxi_failures failures;
@@ -228,9 +232,11 @@ struct pxi_open_branch {
     px_reaction_fn *react;
     void *react_context;
     uint32_t subtasks_max;
-    pxi_bytes *shared; /* NULL = none */
-    bool shared_told;  /* the agent has it; under pool->lock */
-    bool offered;      /* the agent was given some of its subtasks; under pool->lock */
+    pxi_bytes *shared;          /* NULL = none */
+    uint64_t shared_key;        /* of spawned calls: see px_packing; under pool->lock */
+    const struct px_data *made; /* array that received its results (steps.c); NULL = none */
+    bool shared_told;           /* the agent has it; under pool->lock */
+    bool offered;               /* the agent was given some of its subtasks; under pool->lock */
     bool in_reaction;
     px_err err; /* returned by a reaction */
     uint64_t n_added, n_done, n_failed;
@@ -282,7 +288,10 @@ struct pxi_fiber {
     size_t inline_max;  /* largest input that fits an item and the peer's limit */
     uint32_t usual; /* size of input that px_spawn () copies fastest; UINT32_MAX = over the limit */
     pxi_item *item;
-    px_task *task;  /* innermost task on this stack */
+    union {
+        px_task *task; /* innermost task on this stack */
+        px_call_stack calls;
+    };
     pxi_item *held; /* has ended, and is not completed yet (batch.c); NULL = none */
     pxi_item *row;  /* first item for what is spawned here */
     uint32_t n_row;

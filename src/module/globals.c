@@ -28,6 +28,7 @@
 enum {
     GIVEN_MAX = 1 << 12, /* bytes of a variable that are compared with the arguments */
     NAMED_MAX = 3,
+    REACHED_MAX = 64,
     NS_PER_BYTE =
         8, /* run time that pays for reading another byte of a large variable: about 3 % */
 };
@@ -63,8 +64,10 @@ struct pxi_globals {
     uint32_t n_jobs;             /* that run */
     bool is_at_rest;             /* no job has begun since AT_REST */
     bool has_begun, has_peers, keeps_results;
-    search of_all, of_shared; /* tasks */
-    const char *obstacle;     /* of a check that was wanted; NULL = none */
+    search of_all, of_shared;         /* tasks */
+    const void *reached[REACHED_MAX]; /* functions that tasks call through pointers */
+    size_t n_reached;
+    const char *obstacle; /* of a check that was wanted; NULL = none */
     bool is_obstacle_told;
 };
 
@@ -230,7 +233,9 @@ static void search_once (pxi_globals *globals, search *in)
     if (in->is_done)
         return;
     in->is_done = true;
-    pxi_reads_find (globals->module, in == &globals->of_shared, &in->reads);
+    const bool is_shared = in == &globals->of_shared;
+    pxi_reads_find (globals->module, is_shared, globals->reached,
+                    is_shared ? 0 : globals->n_reached, &in->reads);
     find_given (globals, &in->reads);
 }
 
@@ -418,6 +423,24 @@ bool pxi_globals_end (pxi_globals *globals, bool has_peers, char *text, size_t s
         take_snapshot (globals, AT_REST);
     pthread_mutex_unlock (&globals->lock);
     return found;
+}
+
+/* The search can be repeated only while snapshots are copies: checksums exist only of the variables found before. */
+void pxi_globals_reach (pxi_globals *globals, const void *function)
+{
+    size_t at = 0;
+    pthread_mutex_lock (&globals->lock);
+    while (at < globals->n_reached && globals->reached[at] != function)
+        at++;
+    bool has_copies = true;
+    for (int i = 0; i < NOW; i++)
+        has_copies &= !globals->snapshots[i].is_taken || globals->snapshots[i].copy;
+    if (at == globals->n_reached && at < REACHED_MAX && has_copies) {
+        globals->reached[globals->n_reached++] = function;
+        pxi_reads_fini (&globals->of_all.reads);
+        globals->of_all.is_done = false;
+    }
+    pthread_mutex_unlock (&globals->lock);
 }
 
 const char *pxi_globals_obstacle (pxi_globals *globals)

@@ -28,6 +28,8 @@ bool pxi_globals_begin (pxi_globals *globals, bool has_peers, char *text, size_t
 /* That job has ended, and `has_peers` if others can have helped: they may have come later. Else as above. Variables
  * that tasks may write as well are named only here. */
 bool pxi_globals_end (pxi_globals *globals, bool has_peers, char *text, size_t size);
+/* Check the variables of this function, too, which tasks call through a pointer. */
+void pxi_globals_reach (pxi_globals *globals, const void *function);
 /* Return why the calls above could not check all variables. Return it only once; NULL = there is nothing to report. */
 const char *pxi_globals_obstacle (pxi_globals *globals);
 

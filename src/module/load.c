@@ -44,6 +44,20 @@ static px_err check_name (const char *kind, const char *name, const char *path, 
     return PX_OK;
 }
 
+static const px_call_def *first_call (const px_module_def *def)
+{
+    return PXI_HAS (def, calls) && def->calls ? *def->calls : NULL;
+}
+
+/* Return the number of tasks in the module's table and in its list of calls; too many if either is damaged. */
+static size_t count_tasks (const px_module_def *def)
+{
+    size_t n = (size_t)(def->tasks_end - def->tasks_begin);
+    for (const px_call_def *call = first_call (def); call && n <= PXI_TASKS_MAX; call = call->next)
+        n++;
+    return n;
+}
+
 static px_err check_def (const px_module_def *def, const char *path, char *why)
 {
     if (def->abi != PX_MODULE_ABI)
@@ -62,11 +76,11 @@ static px_err check_def (const px_module_def *def, const char *path, char *why)
         return pxi_fail (PX_EINVAL, why,
                          "%s: the version of module '%s' has more than %d bytes, or is missing",
                          path, def->name, PX_NAME_SIZE_MAX);
-    if (!def->tasks_begin || def->tasks_begin == def->tasks_end)
+    if ((!def->tasks_begin && def->tasks_end) || !count_tasks (def))
         return pxi_fail (PX_ENOTASK, why,
                          "%s: module '%s' has no tasks: register them with PX_TASK (...)", path,
                          def->name);
-    if (def->tasks_end < def->tasks_begin || def->tasks_end - def->tasks_begin > PXI_TASKS_MAX)
+    if (count_tasks (def) > PXI_TASKS_MAX)
         return pxi_fail (PX_ETOOBIG, why, "%s: module '%s' has more than %d tasks", path, def->name,
                          PXI_TASKS_MAX);
     return PX_OK;
@@ -74,8 +88,7 @@ static px_err check_def (const px_module_def *def, const char *path, char *why)
 
 static int compare_names (const void *a, const void *b)
 {
-    const px_task_def *const *tasks[] = {a, b};
-    return strcmp ((*tasks[0])->name, (*tasks[1])->name);
+    return strcmp (((const px_task_def *)a)->name, ((const px_task_def *)b)->name);
 }
 
 /* Functions are compared as addresses: ISO C has no cast from a function to an object pointer. */
@@ -84,17 +97,12 @@ static const void *address_of (px_task_fn *function)
     return (const void *)(uintptr_t)function;
 }
 
-static px_err check_tasks (const px_module_def *def, const char *path, char *why)
+static px_err check_task (const px_task_def *task, const char *path, char *why)
 {
-    for (const px_task_def *const *task = def->tasks_begin; task < def->tasks_end; task++) {
-        px_err err = check_name ("task", *task ? (*task)->name : NULL, path, why);
-        if (err != PX_OK)
-            return err;
-        if (!(*task)->function)
-            return pxi_fail (PX_EINVAL, why, "%s: the task '%s' has no function", path,
-                             (*task)->name);
-    }
-    return PX_OK;
+    px_err err = check_name ("task", task->name, path, why);
+    if (err == PX_OK && !task->function)
+        return pxi_fail (PX_EINVAL, why, "%s: the task '%s' has no function", path, task->name);
+    return err;
 }
 
 static px_err add_task (pxi_module *module, const px_task_def *task, char *why)
@@ -122,26 +130,57 @@ bool pxi_module_make_room (pxi_module *module, size_t n_tasks)
     module->range_of = calloc (n_tasks, sizeof *module->range_of);
     module->cost_of = calloc (n_tasks, sizeof *module->cost_of);
     module->reuse_of = calloc (n_tasks, sizeof *module->reuse_of);
-    return module->task_names && module->task_functions && module->task_calls && module->range_of &&
-           module->cost_of && module->reuse_of;
+    module->call_of = calloc (n_tasks, sizeof *module->call_of);
+    return module->call_of && module->task_names && module->task_functions && module->task_calls &&
+           module->range_of && module->cost_of && module->reuse_of;
+}
+
+/* Fill `all` with the tasks of the table and of the list of calls. */
+static void list_tasks (const px_module_def *def, px_task_def *all)
+{
+    for (const px_task_def *const *task = def->tasks_begin; task != def->tasks_end; task++)
+        *all++ = *task ? **task : (px_task_def){0};
+    for (const px_call_def *call = first_call (def); call; call = call->next)
+        *all++ = call->typed ? (px_task_def){call->typed->name, call->typed->function}
+                             : (px_task_def){0};
 }
 
 static px_err add_tasks (pxi_module *module, const px_module_def *def, char *why)
 {
-    size_t n_tasks = (size_t)(def->tasks_end - def->tasks_begin);
-    bool has_room = pxi_module_make_room (module, n_tasks);
-    const px_task_def **sorted = calloc (n_tasks, sizeof *sorted);
+    const size_t n_tasks = count_tasks (def);
+    px_task_def *sorted = calloc (n_tasks, sizeof *sorted);
     px_err err = PX_OK;
-    if (!has_room || !sorted)
-        err = pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
-    else {
-        memcpy (sorted, def->tasks_begin, n_tasks * sizeof *sorted);
-        qsort (sorted, n_tasks, sizeof *sorted, compare_names);
-        for (size_t i = 0; i < n_tasks && err == PX_OK; i++)
-            err = add_task (module, sorted[i], why);
+    if (!pxi_module_make_room (module, n_tasks) || !sorted) {
+        free (sorted);
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     }
+    list_tasks (def, sorted);
+    for (size_t i = 0; i < n_tasks && err == PX_OK; i++)
+        err = check_task (&sorted[i], module->path, why);
+    if (err == PX_OK)
+        qsort (sorted, n_tasks, sizeof *sorted, compare_names);
+    for (size_t i = 0; i < n_tasks && err == PX_OK; i++)
+        err = add_task (module, &sorted[i], why);
     free (sorted);
     return err;
+}
+
+static px_err add_calls (pxi_module *module, const px_module_def *def, char *why)
+{
+    if (!first_call (def))
+        return PX_OK;
+    for (const px_call_def *call = first_call (def); call; call = call->next) {
+        module->call_of[pxi_module_task (module, call->typed->name)] = call;
+        module->exceptions = call->exceptions ? call->exceptions : module->exceptions;
+        module->n_calls++;
+    }
+    module->roots = malloc (sizeof *module->roots);
+    if (!module->roots)
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    pthread_mutex_init (&module->roots->lock, NULL);
+    pthread_cond_init (&module->roots->returned, NULL);
+    pxi_list_init (&module->roots->waiting);
+    return PX_OK;
 }
 
 static px_err add_range (pxi_module *module, const px_range_def *range, char *why)
@@ -227,7 +266,7 @@ static px_err add_catch (pxi_module *module, const px_catch_def *def, char *why)
  * what the module is linked with. */
 static px_err add_tables (pxi_module *module, const px_module_def *def, void *image, char *why)
 {
-    px_err err = PX_OK;
+    px_err err = add_calls (module, def, why);
 #define ADD_ALL(table, add)                                                                        \
     for (size_t i = 0; err == PX_OK && PXI_HAS (def, table##_end) && def->table##_begin &&         \
                        def->table##_begin + i < def->table##_end;                                  \
@@ -266,8 +305,6 @@ static px_err make (const px_module_def *def, char *path, const char *file, void
     }
     module->path = path;
     px_err err = check_def (def, path, why);
-    if (err == PX_OK)
-        err = check_tasks (def, path, why);
     if (err == PX_OK) {
         module->name = def->name;
         module->version = def->version;
@@ -430,6 +467,12 @@ void pxi_module_free (pxi_module **module_p)
     free (module->kernels);
     free (module->cost_of);
     free (module->reuse_of);
+    free (module->call_of);
+    if (module->roots) {
+        pthread_mutex_destroy (&module->roots->lock);
+        pthread_cond_destroy (&module->roots->returned);
+    }
+    free (module->roots);
     free (module->task_calls);
     free (module->task_functions);
     free (module->task_names);

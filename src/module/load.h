@@ -3,12 +3,16 @@
 #ifndef PXI_MODULE_LOAD_H
 #define PXI_MODULE_LOAD_H
 
+#include <pthread.h>
+
+#include <peerexec/call.h>
 #include <peerexec/cost.h>
 #include <peerexec/device.h>
 #include <peerexec/peer.h>
 
 #include "base/child.h"
 #include "base/digest.h"
+#include "base/list.h"
 #include "base/map.h"
 
 typedef struct pxi_files pxi_files;
@@ -16,6 +20,13 @@ typedef struct pxi_files pxi_files;
 enum { PXI_TASKS_MAX = 4096 }; /* of one module: far over what people write, bounds the tables */
 
 enum { PXI_LIBRARIES_TEXT_SIZE = 100 };
+
+/* Roots that wait to run with the memory of their submitter (exec/call.c). */
+typedef struct pxi_local_roots {
+    pthread_mutex_t lock;
+    pthread_cond_t returned;
+    pxi_list waiting;
+} pxi_local_roots;
 
 typedef struct pxi_module {
     const char *name, *version; /* in the module's own image */
@@ -43,10 +54,13 @@ typedef struct pxi_module {
     const void **task_calls; /* what runs each: in C++, a function that catches its exceptions */
     /* Returns what the C++ runtime keeps for the calling thread (pxi_own); NULL = the module has no C++. */
     px_exceptions_fn *exceptions;
-    const px_range_def **range_of;       /* of each task; NULL = it is not data-parallel */
-    const px_cost_def **cost_of;         /* of each task; NULL = it declares nothing */
-    const px_reuse_def **reuse_of;       /* of each task; NULL = its results are not shared */
-    uint32_t n_shared;                   /* tasks whose results are */
+    const px_range_def **range_of; /* of each task; NULL = it is not data-parallel */
+    const px_cost_def **cost_of;   /* of each task; NULL = it declares nothing */
+    const px_reuse_def **reuse_of; /* of each task; NULL = its results are not shared */
+    uint32_t n_shared;             /* tasks whose results are */
+    const px_call_def **call_of;   /* of each task; NULL = it is no call (peerexec/call.h) */
+    uint32_t n_calls;
+    pxi_local_roots *roots;              /* NULL = it has no calls */
     pxi_map by_function;                 /* address -> index */
     const px_global_def *const *globals; /* variables whose values travel: module/values.h */
     size_t n_globals, values_size;

@@ -576,7 +576,8 @@ static bool is_imported (uintptr_t at)
  * have names of their own. */
 static bool is_own (const char *name)
 {
-    static const char *const others[] = {"__", "px_", "_ZGV", "_ZSt", "_ZNSt", "_ZZNSt", "_ZZNKSt"};
+    static const char *const others[] = {"__",   "px_",   "_ZGV",   "_ZN2px", "_ZZN2px",
+                                         "_ZSt", "_ZNSt", "_ZZNSt", "_ZZNKSt"};
     bool is_others = strchr (name, '@') != NULL;
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         is_others |= strncmp (name, others[i], strlen (others[i])) == 0;
@@ -664,13 +665,16 @@ static const char *find_symbols (search *in, const pxi_module *module, pxi_reads
     return obstacle || knows_tasks (in, module) ? obstacle : NO_FUNCTIONS;
 }
 
-void pxi_reads_find (const pxi_module *module, bool only_shared, pxi_reads *reads)
+void pxi_reads_find (const pxi_module *module, bool only_shared, const void *const *reached,
+                     size_t n_reached, pxi_reads *reads)
 {
     search in = {.n = 0};
     size_t names_size = 0;
     *reads = (pxi_reads){0};
     in.obstacle = find_symbols (&in, module, reads, &names_size);
     if (!in.obstacle) {
+        for (size_t i = 0; i < n_reached; i++)
+            begin_at (&in, reached[i]);
         look_at_tasks (&in, module, only_shared);
         look_at_others (&in);
         take_found (&in, module, names_size, reads);

@@ -38,8 +38,10 @@ typedef struct pxi_reads {
 } pxi_reads;
 
 /* Find the variables that tasks of this module read, or only those whose results are shared, that other code sets, and
- * that do not travel. If that is not possible, or only in part, reads->obstacle says why. */
-void pxi_reads_find (const pxi_module *module, bool only_shared, pxi_reads *reads);
+ * that do not travel. If that is not possible, or only in part, reads->obstacle says why. `reached` has further
+ * functions that the tasks call through pointers. */
+void pxi_reads_find (const pxi_module *module, bool only_shared, const void *const *reached,
+                     size_t n_reached, pxi_reads *reads);
 void pxi_reads_fini (pxi_reads *reads);
 
 #endif

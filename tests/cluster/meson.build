@@ -122,7 +122,7 @@ scripts = {
   'commands-software': [['commands/software.py'], 120, [cluster_deny, peerd, peer_run, px_command, px_exec]],
   'files-between-hosts': [['library/files.py'], 120, [cluster_courier, peerd, px_exec, px_program]],
   'data': [['library/data.py'], 300, [cluster_stays, peerd, peer_run, peer_top, px_exec, px_program, example_programs['pictures'],
-    example_programs['records'], example_programs['words']]],
+    example_programs['kmeans'], example_programs['records'], example_programs['words']]],
   # jobs that outlive their submitter
   'heirs': [['failover/heirs.py'], 300, [cluster_job, cluster_work, peerd, peer_run, px_exec]],
   'timed': [['failover/timed.py'], 300, [cluster_work, cluster_wrong_clock, peerd, peer_jobs, peer_run, px_exec]],
@@ -240,6 +240,11 @@ scripts = {
     [peer_bench, bench_module, bench_rivals, peerd, px_exec, px_device, example_modules['uts'],
      example_modules['queens'], example_modules['mandelbrot']]],
 }
+if has_cpp
+  scripts += {'parallel': [['library/parallel.py'], 120,
+    [example_programs['mergesort'], example_programs['wordcount'], executable('arrays', 'programs/arrays.c', dependencies: peerexec_dep),
+     executable('parallel', 'programs/parallel.cpp', dependencies: [peerexec_dep, thread_dep], override_options: 'optimization=0')]]}
+endif
 foreach name, line : scripts
   compiles = name in ['languages', 'toolchains', 'travel', 'bundle', 'bystanders', 'libraries']
   roots = compiles ? [meson.project_source_root()] : []

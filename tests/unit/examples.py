@@ -130,11 +130,11 @@ def helps(directory):
 
 def shown(root):
     """A line `<!-- FILE -->` before a C block says which file it shows."""
-    text = ''.join((root / name).read_text() for name in ('README.md', 'docs/building.md'))
-    blocks = re.findall(r'<!-- (\S+) -->\n```c\n(.*?)```', text, re.S)
+    text = ''.join((root / name).read_text() for name in ('README.md', 'docs/building.md', 'docs/cpp.md'))
+    blocks = re.findall(r'<!-- (\S+) -->\n```c(?:pp)?\n(.*?)```', text, re.S)
     names = [name for name, _ in blocks]
-    yield names == [f'examples/{name}.c' for name in ('first', 'readme_embed', 'readme_self')], \
-        'the manual shows three programs', names
+    yield names == [f'examples/{name}' for name in ('first.c', 'readme_embed.c', 'readme_self.c', 'mergesort.cpp')], \
+        'the manual shows four programs', names
     for name, block in blocks:
         yield block == (root / name).read_text(), f'the manual shows {name} as it is compiled', name
 

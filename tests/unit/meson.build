@@ -129,7 +129,7 @@ test('examples', python, protocol: 'tap', suite: 'unit', timeout: 60,
 
 # ---- typed calls ----
 typed_sources = {'typed': 'typed.c'}
-if add_languages('cpp', required: false, native: false)
+if has_cpp
   typed_sources += {'typed-cpp': 'typed.cpp'}
 endif
 foreach name, source : typed_sources
@@ -137,3 +137,7 @@ foreach name, source : typed_sources
 endforeach
 test('typed-wrong', python, protocol: 'tap', suite: 'unit', timeout: 60,
   args: [files('typed_wrong.py'), meson.project_source_root()])
+if has_cpp
+  test('parallel-wrong', python, protocol: 'tap', suite: 'unit', timeout: 120,
+    args: [files('parallel_wrong.py'), meson.project_source_root()])
+endif

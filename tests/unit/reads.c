@@ -140,7 +140,7 @@ int main (int argc, char **argv)
     set_all (argc, argv);
     if (pxi_module_compiled_in (&px_module_v1, &module, why) != PX_OK)
         return puts (why), 1;
-    pxi_reads_find (module, false, &found);
+    pxi_reads_find (module, false, NULL, 0, &found);
     for (size_t i = 0; i < found.n; i++) {
         const char *name = found.variables[i].name;
         int is_expected = SANITIZED || is_called (name, "counter") || is_called (name, "total");

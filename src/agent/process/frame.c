@@ -168,6 +168,7 @@ static const frame_layout notices[] = {
     [PXI_NOTE_READ] = {{{NOTE (read.run, run)},
                         {NOTE (read.token, token)},
                         {NOTE (read.forget, flag)},
+                        {NOTE (read.advice, count)},
                         {NOTE (read.data.size, done)},
                         {NOTE (read.data.offset, known)},
                         {NOTE (read.data.id, subtask)},

@@ -187,7 +187,8 @@ void pxi_data_ask (pxi_agent *agent, const pxi_agent_executor *executor, const p
     if (!run || run->executor != executor || read->token >> PXI_ID_BITS != executor->number ||
         !pxi_data_is_within_result (data))
         return;
-    pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_READ,
+    pxi_agent_step (agent, &(pxi_event){.kind = read->advice ? PXI_EV_ADVICE : PXI_EV_READ,
+                                        .count = read->advice,
                                         .job = executor->job_id,
                                         .run = read->run,
                                         .token = read->token,

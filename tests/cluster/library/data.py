@@ -196,6 +196,28 @@ def examples(hosts):
         yield done.stdout == alone.stdout and done.stdout.endswith(' edges\n'), 'the example finds edges', (done, alone)
 
 
+def iteration(hosts):
+    """k-means has 12 parts of 16 bytes a point. The peers' statistics are sampled while it runs."""
+    command, round_size = (BUILD / 'examples/kmeans', 200, 4000), 12 * 16 * 4000
+    alone = run(*command, '--px-cluster', 'none')
+    for fatal in None, 1, 77, 198:
+        with Cluster(hosts) as cluster:
+            job = start(*command, '--px-key', cluster.key, '--px-join', cluster.peers[0].address, '--px-slots', 1,
+                        '--px-name', 'here', host=hosts[0], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            held = []
+            for line in job.stderr:
+                if line == f'round {fatal}\n':
+                    cluster.peers[1].kill()
+                elif not fatal and line.endswith('0\n'):
+                    peers = harness.top(BUILD, cluster.peers[0].address, '--key', cluster.key, host=hosts[1])
+                    held.append(sum(peer['stats']['data_bytes'] for peer in peers if 'stats' in peer))
+            answer = job.communicate(timeout=harness.TIMEOUT_S)[0]
+            yield answer == alone.stdout and answer.endswith(' moves\n'), \
+                f'200 rounds of k-means are exact, with a host killed in round {fatal}', cluster.detail(answer)
+            if not fatal:
+                yield 0 < max(held) <= 4 * round_size, 'and all hosts together hold at most four rounds', held
+
+
 def released(hosts, builds):
     """The first two releases lack the calls to load the module by themselves. 0.2.0 fetches it, and 0.1.0 does not."""
     with Cluster(hosts, builds=[BUILD, *builds[:2]]) as cluster:
@@ -220,7 +242,7 @@ def main():
     tap = Tap()
     with Lan() as lan:
         hosts = [lan.host() for _ in range(3)]
-        parts = calm, room, losses, heirs, examples
+        parts = calm, room, losses, heirs, examples, iteration
         tap.run(*[released(hosts, builds)] if builds else [part(hosts) for part in parts])
     return tap.end()
 

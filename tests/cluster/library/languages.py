@@ -74,7 +74,7 @@ def values_travel(scratch):
             yield check
             yield ends_well(path, '--px-slots', 2, what=f'values and errors of lambdas arrive: {made}')
             yield ends_well(path, '--px-slots', 1, '--px-local', 1, what=f'and between peers: {made}')
-        check, path = program(scratch, EXAMPLE, compiler, '-O2')
+        check, path = program(scratch, EXAMPLE, compiler, '-O2', '-std=c++17')
         yield check
         for peers in ([], ['--px-local', 2]):
             done = run(path, *peers)
@@ -83,11 +83,22 @@ def values_travel(scratch):
         yield 'END must be at least 2' in done.stderr and done.returncode == 1, 'collatz tells what is wrong', done
 
 
+def calls_travel(scratch):
+    """The checks of parallel.py, with other compilers and standards."""
+    for compiler, *flags in ('g++', '-O2', '-std=c++20'), ('clang++', '-O1', '-std=c++17', '-fno-rtti'):
+        if shutil.which(compiler):
+            check, path = program(scratch, HERE / 'parallel.cpp', compiler, *flags)
+            yield check
+            done = run(path, 'helped', '--px-slots', 1, '--px-local', 2)
+            yield done.returncode == 0 and 'WRONG' not in done.stdout, f'px::spawn () and px::map (): {compiler}', done
+
+
 def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
-        tap.run(errno_is_the_tasks(scratch), exceptions_are_the_tasks(scratch), values_travel(scratch))
+        tap.run(errno_is_the_tasks(scratch), exceptions_are_the_tasks(scratch), values_travel(scratch),
+                calls_travel(scratch))
     return tap.end()
 
 

@@ -28,7 +28,7 @@ PROGRAM = {'one peer': {1, 2}, 'peers of one slot': {2, 3}}
 UTS = {**PROGRAM, 'a task per node': {1, 2}}
 SPAWN = {'serial': {1}, 'a loop of px_spawn, px_sync': {1}, 'fib, px_spawn': {1, 2}, 'fib, PX_SPAWN': {1, 2},
          'fib, a branch per call': {1, 2}}
-BUILT = [line for line, program in (('OpenMP', 'rival-openmp'), ('oneTBB', 'rival-tbb'))
+BUILT = [line for line, program in (('px::spawn', 'rival-spawn'), ('OpenMP', 'rival-openmp'), ('oneTBB', 'rival-tbb'))
          if (BUILD / 'tools' / program).exists()]
 SERIAL = {'serial': {1}, 'serial, at once': {2}}
 RIVALS = {'serial': {1}, **{line: {1, 2} for line in ('peerexec', *BUILT)}}

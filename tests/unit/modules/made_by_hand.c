@@ -131,4 +131,5 @@ const px_module_def px_module_v1 = {FAULT == OTHER_ABI ? PX_MODULE_ABI + 1 : PX_
                                     reuses,
                                     reuses + (FAULT >= REUSE_STRANGER ? 1 : 0),
                                     NULL,
+                                    NULL,
                                     NULL};

@@ -1,0 +1,114 @@
+/* Calls: spawned subtasks whose input is packed only if they go to another host. This is the low-level interface below
+ * parallel.hpp and array.h; programs use those.
+ *
+ * A call is a typed task whose input may contain pointers. A local thread uses the input as it is. For another host,
+ * `pack` turns it into bytes, with which that host calls typed->function. `unpack` then takes that function's
+ * result. */
+#ifndef PEEREXEC_CALL_H
+#define PEEREXEC_CALL_H
+
+#include <peerexec/job.h>
+#include <peerexec/spawn.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The destination of a packed input. */
+typedef struct px_packing {
+    /* Identifies the broadcast data that earlier calls of the same task have packed; 0 = none, and this call may set
+     * it. */
+    uint64_t broadcast_key;
+    /* Return memory for the input, or for the broadcast data, which px_task_shared () finds. NULL = it is too large. */
+    void *(*reserve) (struct px_packing *packing, int is_broadcast, size_t size);
+} px_packing;
+
+typedef struct px_call_def {
+    size_t size; /* of this struct */
+    const px_typed_task *typed;
+    /* Return NULL, or the reason why the call has to run locally. Any thread calls this, while the call is not running.
+     * NULL = input and result are values with arrays (array.h). */
+    const char *(*pack) (const void *input, px_packing *packing);
+    void (*unpack) (const void *input, const void *result, size_t result_size);
+    px_exceptions_fn *exceptions;   /* NULL = the task is not written in C++ */
+    const struct px_call_def *next; /* in px_linked_calls */
+} px_call_def;
+
+/** Register a call as a task of the module, before main () or while the module is loaded.
+ *  Since:     0.4 */
+PX_INLINE void px_call_link (px_call_def *def)
+{
+    def->next = px_linked_calls;
+    px_linked_calls = def;
+}
+
+/* The stack of tasks that a thread runs. */
+typedef struct px_call_stack {
+    px_task *task; /* the innermost one */
+    void *
+        spare; /* list of blocks of PX_CALL_BLOCK bytes from malloc (), linked by their first word */
+} px_call_stack;
+
+enum { PX_CALL_BLOCK = 128 };
+
+/* For px_call_stack_inline () only. A task may go on in another thread, so compilers must not cache its address. */
+extern PX_API __thread px_call_stack *px_call_stack_of_thread;
+
+/** Return the stack that the calling thread runs; NULL = it runs no task.
+ *  Threads:   any
+ *  Since:     0.4 */
+PX_API px_call_stack *px_call_stack_now (void);
+
+PX_INLINE px_call_stack *px_call_stack_inline (void)
+{
+#if defined(__x86_64__) && !defined(__ILP32__)
+    px_call_stack *stack;
+    __asm__ volatile("{movq px_call_stack_of_thread@gottpoff(%%rip), %0|mov %0, [rip + "
+                     "px_call_stack_of_thread@gottpoff]}\n\t"
+                     "{movq %%fs:(%0), %0|mov %0, fs:[%0]}"
+                     : "=r"(stack));
+    return stack;
+#else
+    return px_call_stack_now ();
+#endif
+}
+
+/** Return the input of the newest subtask that is not synced, if it is a call with `pack`; NULL = it is not.
+ *  Threads:   the task's own
+ *  Since:     0.4 */
+PX_API const void *px_call_newest (px_task *task);
+
+/** Cancel a spawned subtask. It still has to be synced.
+ *  Threads:   the task's own
+ *  Since:     0.4 */
+PX_API void px_spawn_cancel (px_task *task, const px_subtask *subtask);
+
+/** Return 1 if this number is an address at which the process has memory.
+ *  Threads:   any
+ *  Since:     0.4 */
+PX_API int px_is_address (uint64_t number);
+
+typedef px_err px_root_fn (px_task *task, void *context);
+
+/** Run `root` as the root task of a job, in this process and with this process's memory, and wait for it. The job has
+ *  the name of `typed`, whose `function` must begin with px_call_is_root (). `why` is as in px_job_options.
+ *  Errors:    as px_job_run (); PX_ESTATE the peer runs tasks in processes of their own
+ *  Threads:   any but a task's
+ *  Since:     0.4 */
+PX_API px_err px_call_root (px_peer *peer, const char *module, const px_typed_task *typed,
+                            px_root_fn *root, void *context, char *why);
+
+/** If this input comes from px_call_root (), run that root, set *code to its result, and return 1.
+ *  Threads:   the task's own
+ *  Since:     0.4 */
+PX_API int px_call_is_root (px_task *task, const void *input, size_t input_size, px_err *code);
+
+/** Declare that tasks will call this function through a pointer, so that px_main () checks its global variables, too.
+ *  Threads:   any but a task's
+ *  Since:     0.4 */
+PX_API void px_call_reaches (px_peer *peer, const void *function);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

@@ -1,0 +1,192 @@
+/* The library's side of calls: packing them when they leave, and roots that use the submitter's
+ * memory. */
+#include "exec/call.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/print.h"
+#include "exec/fiber.h"
+#include "exec/pool.h"
+#include "exec/run.h"
+
+__thread px_call_stack *px_call_stack_of_thread;
+
+px_call_stack *px_call_stack_now (void)
+{
+    return px_call_stack_of_thread;
+}
+
+int px_is_address (uint64_t number)
+{
+    unsigned char is_resident;
+    const int error = errno;
+    const uint64_t page = number & -(uint64_t)sysconf (_SC_PAGESIZE);
+    const bool is_mapped =
+        !(number >> 48) && mincore ((void *)(uintptr_t)page, 1, &is_resident) == 0;
+    errno = error;
+    return is_mapped;
+}
+
+/* ---- spawned calls --------------------------------------------------------------------------- */
+
+const px_call_def *pxi_call_of (const pxi_pool *pool, const px_typed_task *typed)
+{
+    const pxi_module *module = pool->config.module;
+    const int64_t index = module->n_calls ? pxi_pool_task_index (pool, typed->function) : -1;
+    return index >= 0 ? module->call_of[index] : NULL;
+}
+
+const void *px_call_newest (px_task *task)
+{
+    const pxi_item *item = pxi_task_spawned (task);
+    if (!item || item->typed->result_size)
+        return NULL;
+    const px_call_def *def = pxi_call_of (task->fiber->pool, item->typed);
+    return def && def->pack ? pxi_item_input (item) : NULL;
+}
+
+void px_spawn_cancel (px_task *task, const px_subtask *subtask)
+{
+    pxi_item *item = (pxi_item *)((uintptr_t)subtask->item & ~(uintptr_t)1); /* see spawn.c */
+    if (!item)
+        return;
+    atomic_store (&item->cancelled, true);
+    pxi_run_cancelled (task->fiber->pool, task->fiber->run);
+}
+
+typedef struct packing {
+    px_packing base;
+    size_t size_max;
+    bool is_too_large;
+    pxi_bytes *bytes[2]; /* the input, and the broadcast data */
+} packing;
+
+static void *reserve (px_packing *base, int is_broadcast, size_t size)
+{
+    packing *to = (packing *)base;
+    pxi_bytes **bytes = &to->bytes[is_broadcast != 0];
+    to->is_too_large |= size > to->size_max;
+    pxi_bytes_release (*bytes);
+    *bytes = size <= to->size_max ? pxi_bytes_new (size) : NULL;
+    return pxi_bytes_data (*bytes);
+}
+
+static const char *pack_arrays (const pxi_item *item, px_packing *to)
+{
+    const size_t size = pxi_arrays_size (pxi_item_input (item), item->typed->input_size);
+    void *bytes = size ? to->reserve (to, 0, size) : NULL;
+    if (bytes)
+        pxi_arrays_pack (pxi_item_input (item), item->typed->input_size, bytes);
+    return bytes ? NULL : size ? "its input is too large" : PXI_ARRAYS_MISPLACED;
+}
+
+/* The job reports this at its end, even if it succeeds. */
+static void note_kept (pxi_pool *pool, const pxi_item *item, const char *why, bool is_too_large)
+{
+    char name[PX_TASK_NAME_SIZE], message[PXI_TEXT_MAX];
+    pxi_pool_name_task (pool, item, name);
+    pxi_format (message, sizeof message, PXI_NOTE_WARNS "a call ran locally: %s%s", why,
+                is_too_large ? ": " PXI_INPUT_RAISED : "");
+    pxi_run_note (pxi_item_run (item), &(px_failure){.code = is_too_large ? PX_ETOOBIG : PX_EINVAL,
+                                                     .task = name,
+                                                     .peer = pool->config.peer_name,
+                                                     .message = message});
+}
+
+/* The bytes are kept, in case the call is given back and leaves again. */
+bool pxi_call_pack (pxi_pool *pool, pxi_item *item, pxi_open_branch *branch)
+{
+    const px_call_def *def = pxi_call_of (pool, item->typed);
+    if (!def || item->packed)
+        return true;
+    packing to = {{branch->shared_key, reserve}, pool->config.input_size_max, false, {NULL, NULL}};
+    const char *why =
+        def->pack ? def->pack (pxi_item_input (item), &to.base) : pack_arrays (item, &to.base);
+    if (why || !to.bytes[0]) {
+        note_kept (pool, item, why ? why : "it has no input", to.is_too_large);
+        item->is_local = true;
+        pxi_bytes_release_all (to.bytes, 2);
+        return false;
+    }
+    item->packed = to.bytes[0];
+    if (branch->shared) {
+        pxi_bytes_release (to.bytes[1]);
+    } else if (to.bytes[1]) {
+        branch->shared = to.bytes[1];
+        branch->shared_key = to.base.broadcast_key;
+        branch->shared_told = false;
+    }
+    return true;
+}
+
+px_err pxi_call_unpack (px_task *task, const pxi_item *item, void *result)
+{
+    const px_call_def *def = pxi_call_of (task->fiber->pool, item->typed);
+    const void *bytes = item->result ? pxi_bytes_data (item->result) : item->inline_result;
+    const size_t size = item->typed->result_size;
+    if (def->pack && item->result_size)
+        def->unpack (pxi_item_input (item), bytes, item->result_size);
+    if (def->pack || !result)
+        return PX_OK;
+    if (pxi_arrays_view (result, size, bytes, item->result_size))
+        return pxi_arrays_own (result, size);
+    return px_task_fail_at (task, "", 0, "the result of %s is malformed", item->typed->name);
+}
+
+void pxi_call_drop (const pxi_pool *pool, pxi_item *item)
+{
+    if (item->code == PX_OK && item->result_size && !item->is_result_packed &&
+        pxi_call_of (pool, item->typed))
+        pxi_arrays_free (item->result ? pxi_bytes_data (item->result) : item->inline_result,
+                         item->result_size);
+}
+
+/* ---- local roots ----------------------------------------------------------------------------- */
+
+void pxi_local_root_offer (const pxi_module *module, pxi_local_root *root)
+{
+    pxi_local_roots *all = module->roots;
+    pthread_mutex_lock (&all->lock);
+    pxi_list_add_last (&all->waiting, &root->in_module);
+    pthread_mutex_unlock (&all->lock);
+}
+
+void pxi_local_root_withdraw (const pxi_module *module, pxi_local_root *root)
+{
+    pxi_local_roots *all = module->roots;
+    pthread_mutex_lock (&all->lock);
+    pxi_list_remove (&root->in_module);
+    while (root->is_running)
+        pthread_cond_wait (&all->returned, &all->lock);
+    pthread_mutex_unlock (&all->lock);
+}
+
+/* The input may come from any peer, so it is compared with the waiting roots, and never followed. */
+int px_call_is_root (px_task *task, const void *input, size_t input_size, px_err *code)
+{
+    pxi_local_roots *all = task->fiber->pool->config.module->roots;
+    uintptr_t address;
+    if (!all || input_size != sizeof address || task->item->owner || task->fiber->run->trail.n_hops)
+        return 0;
+    memcpy (&address, input, sizeof address);
+    pthread_mutex_lock (&all->lock);
+    pxi_local_root *root =
+        PXI_LIST_FIND (pxi_local_root, one, in_module, &all->waiting, (uintptr_t)one == address);
+    if (root) {
+        pxi_list_remove (&root->in_module);
+        root->is_running = true;
+    }
+    pthread_mutex_unlock (&all->lock);
+    if (!root)
+        return 0;
+    *code = root->function (task, root->context);
+    pthread_mutex_lock (&all->lock);
+    root->is_running = false;
+    pthread_cond_broadcast (&all->returned);
+    pthread_mutex_unlock (&all->lock);
+    return 1;
+}
