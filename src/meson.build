@@ -62,3 +62,14 @@ if not is_system and not libdir.startswith('/')
     '''sed -i 's|^prefix=.*|prefix=${pcfiledir}/@0@|' "$MESON_INSTALL_DESTDIR_PREFIX/@1@/pkgconfig/peerexec.pc"'''.format(
       '/'.join(up), libdir))
 endif
+
+# find_package (peerexec) of CMake
+cmake_paths = {'version': meson.project_version()}
+foreach name, directory : {'include': get_option('includedir'), 'libexec': libexecdir, 'examples': examplesdir}
+  cmake_paths += {name: run_command(find_program('python3'), '-c', 'import os, sys; print(os.path.relpath(*sys.argv[1:]))',
+    prefix / directory, prefix / libdir, check: true).stdout().strip()}
+endforeach
+foreach name : ['peerexecConfig.cmake', 'peerexecConfigVersion.cmake']
+  configure_file(input: '../packaging' / name + '.in', output: name, configuration: cmake_paths,
+    install_dir: libdir / 'cmake/peerexec')
+endforeach

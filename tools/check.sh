@@ -301,6 +301,13 @@ build_against ()
     timeout 60 "$program"
 }
 
+# A project that finds the installed library by find_package ().
+build_with_cmake ()
+{
+    cmake -S tests/install/cmake -B "$moved/cmake" -DCMAKE_PREFIX_PATH="$moved" && cmake --build "$moved/cmake" &&
+        timeout 60 "$moved/cmake/app" && timeout 60 "$moved/cmake/mergesort" 100000
+}
+
 # Each public header by itself, in both languages.
 headers_stand_alone ()
 {
@@ -374,6 +381,7 @@ stage_install ()
             try "install: $language, $linking" "$log" build_against $language $linking
         done
     done
+    try "install: CMake" "$log" build_with_cmake
     try "install: a module runs" "$log" runs_where_it_is
     try "install: examples" "$log" build_examples
     unset PKG_CONFIG_PATH

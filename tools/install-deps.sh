@@ -24,7 +24,7 @@ packages_test="ccache libcriterion-dev iproute2 g++ make python3-cloudpickle pyt
 # Python executor.
 packages_check="clang libclang-rt-14-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
     abigail-tools gnuplot-nox pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
-    mmdebstrap openssh-client nftables lld patchelf git sqlite3 samtools python3-joblib python3-dask"
+    mmdebstrap openssh-client nftables lld patchelf cmake git sqlite3 samtools python3-joblib python3-dask"
 
 install_missing ()
 {
