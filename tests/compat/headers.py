@@ -176,11 +176,11 @@ SUPPRESSED = f'''[suppress_type]
   name_regexp = ^({"|".join(sorted(GROWING))})$
   has_data_member_inserted_at = end
 [suppress_type]
-  name = px_peer
+  name_regexp = ^px_(peer|job)$
 [suppress_type]
   type_kind = enum
   name_regexp = ^px_
-'''  # px_peer is opaque, but its header has the name of a public one. Values of enumerations are compared above
+'''  # These two are opaque, but their headers have names of public ones. Enumerations are compared above
 
 
 def functions(today, builds, scratch):
