@@ -94,7 +94,7 @@ static uint64_t iterate (pxi_rounds rounds, uint64_t crash_ns)
     config.network = (pxi_network_config){.min_ns = PXI_MS / 10, .bytes_per_s = 125000000};
     config.calm_ns = 1000 * PXI_SECOND;
     pxi_world *world = pxi_world_new (&config);
-    pxi_world_report report;
+    pxi_world_report report = {0};
     for (uint64_t ns = 0; !pxi_world_jobs_over (world); ns += 10 * PXI_MS) {
         cr_assert (ns < config.calm_ns && pxi_world_run_until (world, job.at_ns + ns));
         if (crash_ns && ns == crash_ns)

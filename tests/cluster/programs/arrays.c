@@ -218,8 +218,9 @@ static px_err mistake (px_task *task, const int *which, long *sum)
         return PX_FOLD_DATA (task, total, made, 1, add, sum);
     }
     PX_TRY (PX_MAP_STAY (task, begin, which, 1, made));
-    return *which == 's' ? PX_FOLD_DATA (task, peek, made, 1, add, sum)
-                         : PX_FOLD_DATA (task, first_of, made, 1, add, sum);
+    if (*which == 's')
+        return PX_FOLD_DATA (task, peek, made, 1, add, sum);
+    return PX_FOLD_DATA (task, first_of, made, 1, add, sum);
 }
 
 static int run (px_peer *peer, int argc, char **argv)
