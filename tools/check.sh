@@ -236,7 +236,7 @@ stage_compat ()
 # cppcheck knows that assert () does not return when its condition is false; of our macros and Criterion's it does
 # not. It takes the value of a statement expression for a statement without effect. What it found is kept for files that
 # have not changed since. Typed calls take values, in C++ as well, which it reads tests/unit/typed.c as.
-# It takes the result array of PX_MAP_STAY () for an uninitialised input.
+# It takes the result array of PX_MAP_STAY () for an uninitialised input, and cannot parse all templates.
 check_c ()
 {
     mkdir -p "$out/cppcheck" &&
@@ -244,7 +244,7 @@ check_c ()
             --enable=warning,portability,performance --suppress=missingIncludeSystem \
             --suppress=passedByValue --suppress=constStatement --suppress=memsetClassFloat:tests/unit/typed.c \
             '--suppress=duplicateAssignExpression:*uts/tasks.c' '--suppress=legacyUninitvar:tests/compat/*' \
-            '--suppress=legacyUninitvar:tests/cluster/programs/*' \
+            '--suppress=legacyUninitvar:tests/cluster/programs/*' '--suppress=internalAstError:*/detail/*' \
             -DPXI_BASE_ASSERT_H '-DPXI_ASSERT(x)=assert(x)' '-Dcr_assert(x,...)=((x) ? (void)0 : abort ())' \
             '-DTest(suite,name,...)=void test_##suite##_##name (void)' \
             '-DTestSuite(suite,...)=void suite_##suite (void)' \
