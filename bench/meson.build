@@ -10,3 +10,6 @@ bench_shapes = shared_module('shapes', 'tune/shapes.c', name_prefix: '', include
 
 # ---- ranges in C beside plain loops, px_best () beside an atomic variable ----
 bench_loops = executable('loops', 'loops.c', include_directories: inc, dependencies: peerexec_dep)
+
+# ---- bench/scripts/rivals.py: the serial baseline of the sort ----
+bench_radix = executable('radix', 'radix.c')

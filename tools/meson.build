@@ -151,6 +151,7 @@ endif
 
 bench_plain = files(cl_headers ? '../bench/peer-bench/plain.c' : '../bench/peer-bench/plain_absent.c')
 peer_bench = executable('peer-bench', '../bench/peer-bench/main.c', '../bench/peer-bench/call.c', '../bench/peer-bench/child.c', '../bench/peer-bench/compare.c', '../bench/peer-bench/devices.c', '../bench/peer-bench/examples.c',
+  '../bench/peer-bench/grain.c',
   '../bench/peer-bench/known.c', '../bench/peer-bench/memory.c', '../bench/peer-bench/net.c', '../bench/peer-bench/peers.c', bench_plain, '../bench/peer-bench/ranges.c', '../bench/peer-bench/raw.c',
   '../bench/peer-bench/rivals.c', '../bench/peer-bench/contest/serial.c',  '../bench/peer-bench/report.c',
   '../bench/peer-bench/shared.c', '../bench/peer-bench/spawn.c', '../bench/peer-bench/startup.c', '../bench/peer-bench/stencil.c', '../bench/peer-bench/survive.c', '../bench/peer-bench/tail.c', '../bench/peer-bench/task.c', '../bench/peer-bench/whom.c', bench_serial,

@@ -11,6 +11,7 @@
 #include "cli/options.h"
 #include "common/series.h"
 #include "common/words.h"
+#include "peer-bench/raw.h"
 
 enum { EXIT_DONE = 0, EXIT_SHORT = 1, EXIT_USAGE = 2, EXIT_NOBODY = 5 };
 enum { REPEATS_MAX = 101, TABLES_MAX = 8, FIGURES_MAX = 256, LABELS_MAX = 16, MODULES_MAX = 2 };
@@ -23,7 +24,7 @@ typedef struct settings { /* 0 or NULL: the command's own default */
     uint64_t hosts;    /* 2: the others are on a second one */
     uint64_t local, repeats, slots, calls, fib, tasks, task_ms, size, parts, seconds, stepped;
     double timeout_s;
-    bool executors, quiet, net, once, curve, small;
+    bool executors, in_process, no_key, quiet, net, once, curve, small;
 } settings_t;
 
 /* ---- report.c: figures, as text, JSON and plots ----------------------------------------------- */
@@ -86,12 +87,24 @@ typedef struct command {
 struct bench {
     const command_t *command;
     settings_t settings;
-    char **words; /* NULL-ended */
+    char **words;  /* NULL-ended */
+    raw_key_t key; /* of the peers that it starts, and of libzmq; an empty path = none */
     table_t *tables[TABLES_MAX];
     uint32_t n_tables;
 };
 
 #define AT(member) offsetof (settings_t, member)
+
+#define HOSTS_ENTRY                                                                                \
+    {                                                                                              \
+        NUMBER ("hosts", AT (hosts), "N", 1, 2,                                                    \
+                "2 = run the other peers and any libzmq server on a second host, emulated by a "   \
+                "network namespace")                                                               \
+    }
+
+/* As numbers_of (), but whole and at least 1. */
+uint32_t whole_numbers (const char *option, const char *text, const char *wanted, double high,
+                        double *numbers, uint32_t max);
 
 /* The options of a command that has some of its own. */
 #define OPTIONS(table) .entries = table, .n_entries = sizeof table / sizeof *table
@@ -102,7 +115,7 @@ bool repeat_all (const bench_t *bench, bool (*once) (void *run, uint32_t repeat)
 extern const command_t command_call, command_rate, command_spawn, command_uts, command_queens,
     command_mandelbrot, command_stencil, command_sort, command_shared, command_tail,
     command_startup, command_known, command_survive, command_memory, command_devices,
-    command_ranges, command_rivals, command_task;
+    command_ranges, command_rivals, command_task, command_metg, command_slots;
 
 /* ---- whom.c ----------------------------------------------------------------------------------- */
 
@@ -126,9 +139,10 @@ typedef struct peers_plan {
     const char *program; /* the user's, by path, in place of ours; NULL = none */
     uint32_t n_others;   /* peers to start on loopback */
     uint32_t slots;      /* of this process's peer; 0 = the processors */
+    uint32_t others_slots; /* of each of the others; 0 = 1 */
     bool join;           /* what --join says, in place of n_others */
     bool redo_only_lost;
-    const char *key;     /* file: they are started with it, and talk by TCP; NULL = none */
+    bool is_open; /* they have no key, whatever the options say */
     const char *devices; /* of each peer, as --devices; NULL = that of this process's only */
 } peers_plan_t;
 
@@ -137,6 +151,7 @@ typedef struct peers {
     struct local_cluster local;
     char paths[MODULES_MAX][PATH_MAX];
     const char *modules[MODULES_MAX + 1];
+    const char *key; /* file of the peers that were started, which then talk by TCP; NULL = none */
     px_peer *peer;
     bool is_joined; /* to peers that were there; not for startup --once, which measures that */
 } peers_t;
@@ -157,7 +172,7 @@ bool peers_renew (const peers_plan_t *plan, peers_t *peers);
 /* Only the others; peers_open () does it as well. `peers` is zeroed but for its bench. */
 bool peers_start_others (peers_t *peers, const peers_plan_t *plan);
 /* Wait until each of them knows all others, by its own word. */
-bool peers_know (const bench_t *bench, const struct local_cluster *cluster);
+bool peers_know (const peers_t *peers);
 /* The path of a module or program of this build or installation. False: said on standard error. */
 bool peers_find (const char *name, char path[PATH_MAX]);
 /* A root task. False: said on standard error, and `result` holds nothing. */

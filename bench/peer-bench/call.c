@@ -1,12 +1,8 @@
 /* call and rate: remote calls without work, beside libzmq alone in turns with them. */
 #include <stdlib.h>
 
-#include <zmq.h>
-
 #include "bench.h"
-#include "peer-bench/raw.h"
 #include "peer-bench/tasks.h"
-#include "cli/hosts.h"
 
 enum {
     SIZES_MAX = 16,
@@ -22,26 +18,8 @@ enum {
 #define BYTES_EACH (UINT64_C (128) << 20) /* of one repeat of one size, about */
 
 static const char SIZES[] = "1,64,1024,16384,262144,4194304,16777216,67108864";
-static const char CURVE_SIZES[] = "64,1048576"; /* where all sizes are not asked for */
+static const char CURVE_SIZES[] = "64,65536,1048576"; /* where all sizes are not asked for */
 static const char SIZE_WANTED[] = "a size from 1 to 67108864 bytes";
-
-/* Before anything is started. */
-static bool make_hosts (const bench_t *bench)
-{
-    return bench->settings.hosts != 2 || hosts_make ("peer-bench");
-}
-
-/* As numbers_of (), but whole. */
-static uint32_t whole_numbers (const char *option, const char *text, const char *wanted,
-                               double high, double *numbers, uint32_t max)
-{
-    uint32_t n = numbers_of (option, text, wanted, 1, high, numbers, max);
-    for (uint32_t i = 0; i < n; i++) {
-        if (numbers[i] != (double)(uint64_t)numbers[i])
-            wrong (option, text, wanted);
-    }
-    return n;
-}
 
 /* ---- call: one at a time ---------------------------------------------------------------------- */
 
@@ -139,7 +117,7 @@ static bool call_open (call_run_t *run)
     const peers_plan_t plan = {.n_others = (uint32_t)settings->local,
                                .slots = 1,
                                .join = settings->join.n > 0,
-                               .key = run->key && !settings->join.n ? run->key->path : NULL};
+                               .is_open = !run->key};
     run->server.key = run->key;
     run->server.second_host = run->net_server.second_host = settings->hosts == 2;
     return raw_server_start (&run->server, raw_echo) &&
@@ -187,27 +165,16 @@ static int call_main (bench_t *bench)
 {
     const settings_t *settings = &bench->settings;
     bool only_curve = settings->curve || settings->key;
-    bool curve = only_curve || (!settings->join.n && zmq_has ("curve"));
-    raw_key_t key = {0};
-    bool fine = make_hosts (bench) && (!curve || raw_key_make (&key));
-    if (fine && !only_curve)
-        fine = measure_calls (bench, NULL, SIZES);
-    if (fine && curve)
-        fine = measure_calls (bench, &key, only_curve ? SIZES : CURVE_SIZES);
+    bool fine = only_curve || measure_calls (bench, NULL, SIZES);
+    if (fine && *bench->key.path)
+        fine = measure_calls (bench, &bench->key, only_curve ? SIZES : CURVE_SIZES);
     return fine ? report_end (bench) : EXIT_SHORT;
 }
-
-#define HOSTS_ENTRY                                                                                \
-    {                                                                                              \
-        NUMBER ("hosts", AT (hosts), "N", 1, 2,                                                    \
-                "2 = run the other peers and the libzmq server on a second host, emulated by a "   \
-                "network namespace")                                                               \
-    }
 
 #define CURVE_ENTRY                                                                                \
     {                                                                                              \
         FLAG ("curve", AT (curve),                                                                 \
-              "encrypt all traffic: peerexec over TCP with a key, and libzmq with CURVE")          \
+              "measure encrypted traffic only: peerexec with a key, and libzmq with CURVE")        \
     }
 
 static const option_entry call_entries[] = {
@@ -238,8 +205,7 @@ const command_t command_call = {
         "  MiB/s                         bytes in both directions divided by the p50\n"
         "Percentiles are computed per repetition; median, minimum and maximum are over "
         "repetitions.\n"
-        "The same measurement over TCP with CURVE follows (64 and 1048576 bytes, or --sizes). "
-        "With\n"
+        "The same measurement over TCP with CURVE follows (64 bytes to 1 MiB, or --sizes). With\n"
         "--curve or --key, only that one runs. Without a key, peers on one host do not use TCP.\n",
     OPTIONS (call_entries),
     .local = 1,
@@ -252,8 +218,6 @@ static const char RAW_RATE[] = "libzmq, 64 under way", RAW_ONE_WAY[] = "libzmq, 
 
 typedef struct rate_run {
     bench_t *bench;
-    raw_key_t key;
-    const char *key_path; /* NULL = no CURVE */
     raw_server_t echo, sink;
     raw_client_t echo_client, sink_client;
     double workers[WORKERS_MAX];
@@ -285,8 +249,7 @@ static bool our_rate (rate_run_t *run, double workers)
     double s = 1, messages = 0;
     const peers_plan_t plan = {.n_others = (uint32_t)workers,
                                .slots = 1,
-                               .join = run->bench->settings.join.n > 0,
-                               .key = run->key_path};
+                               .join = run->bench->settings.join.n > 0};
     bool fine = peers_open (run->bench, &plan, &peers) &&
                 many_calls (run, &peers, run->n_calls / 10 + 1, &s, &messages) &&
                 many_calls (run, &peers, run->n_calls, &s, &messages);
@@ -301,7 +264,7 @@ static bool our_rate (rate_run_t *run, double workers)
 static bool raw_rates (rate_run_t *run)
 {
     const settings_t *settings = &run->bench->settings;
-    run->echo.key = run->sink.key = settings->curve || settings->key ? &run->key : NULL;
+    run->echo.key = run->sink.key = *run->bench->key.path ? &run->bench->key : NULL;
     run->echo.second_host = run->sink.second_host = settings->hosts == 2;
     bool fine = raw_server_start (&run->echo, raw_echo) &&
                 raw_server_start (&run->sink, raw_sink) &&
@@ -350,15 +313,13 @@ static int rate_main (bench_t *bench)
         whole_numbers ("--workers", settings->workers ? settings->workers : usual,
                        "a number of peers from 1 to 64", LOCAL_MAX, run.workers, WORKERS_MAX);
     run.rates = report_table (bench, "rate",
-                              settings->curve ? "Remote calls without work, many under way, "
+                              *bench->key.path ? "Remote calls without work, many under way, "
                                                 "encrypted (CURVE), both peerexec and libzmq"
                                               : "Remote calls without work, many under way",
                               "workers", "per second");
     run.messages = report_table (bench, "rate-messages", "What the asking process sends for each",
                                  "workers", "messages");
-    bool fine =
-        make_hosts (bench) && (!(settings->curve || settings->key) || raw_key_make (&run.key));
-    run.key_path = settings->curve ? run.key.path : NULL;
+    bool fine = true;
     for (uint32_t i = 0; i < settings->repeats && fine; i++)
         fine = rate_round (&run, i);
     return fine ? report_end (bench) : EXIT_SHORT;

@@ -5,9 +5,12 @@
  * run. Figures are medians of repeats with their range. */
 #include <string.h>
 
+#include <zmq.h>
+
 #include "bench.h"
 #include "cli/cluster.h"
 #include "common/files.h"
+#include "cli/hosts.h"
 #include "cli/local.h"
 #include "cli/output.h"
 #include "cli/reference.h"
@@ -24,7 +27,11 @@ static const option_entry common[] = {
              "slots of the local peer in measurements that use all of them (default: the number of "
              "CPUs)")},
     {FLAG ("executors", AT (executors),
-           "run tasks in executor processes, as peerd does, instead of in the peer's own process")},
+           "run the local peer's tasks in executor processes too, instead of as an application does")},
+    {FLAG ("in-process", AT (in_process),
+           "start the other peers without executor processes, which is not peerd's default")},
+    {FLAG ("no-key", AT (no_key),
+           "start the other peers without a key, so that nothing is encrypted")},
     DEVICES_ENTRY (AT (devices), "none (applies to the local peer)"),
     {REAL ("timeout", AT (timeout_s), "SECONDS", 0.01, 1e6,
            "time limit of each job (default 300)")},
@@ -37,7 +44,7 @@ static const option_entry common[] = {
 enum { N_COMMON = sizeof common / sizeof *common, ENTRIES_MAX = N_COMMON + 8 };
 
 static const command_t *const commands[] = {
-    &command_call,       &command_rate,    &command_spawn,   &command_uts,    &command_queens,
+    &command_call,       &command_rate, &command_metg, &command_slots,    &command_spawn,   &command_uts,    &command_queens,
     &command_mandelbrot, &command_stencil, &command_sort,    &command_shared, &command_tail,
     &command_startup,    &command_known,   &command_survive, &command_memory, &command_devices,
     &command_ranges,     &command_rivals,  &command_task,
@@ -103,6 +110,17 @@ bool repeat_all (const bench_t *bench, bool (*once) (void *run, uint32_t repeat)
     return fine;
 }
 
+uint32_t whole_numbers (const char *option, const char *text, const char *wanted, double high,
+                        double *numbers, uint32_t max)
+{
+    uint32_t n = numbers_of (option, text, wanted, 1, high, numbers, max);
+    for (uint32_t i = 0; i < n; i++) {
+        if (numbers[i] != (double)(uint64_t)numbers[i])
+            wrong (option, text, wanted);
+    }
+    return n;
+}
+
 static bool check (bench_t *bench)
 {
     settings_t *settings = &bench->settings;
@@ -110,10 +128,14 @@ static bool check (bench_t *bench)
         return complain (bench, "--local", "does not go with --join");
     if (settings->key && !settings->join.n)
         return complain (bench, "--key",
-                         "it goes with --join only; --curve measures what it costs here");
+                         "it goes with --join only; peers that are started here get a new key");
     if (settings->curve && settings->join.n)
         return complain (bench, "--curve",
                          "does not go with --join: a cluster with a key wants --key");
+    if (settings->no_key && (settings->curve || settings->key))
+        return complain (bench, "--no-key", "does not go with --curve or --key");
+    if (settings->in_process && settings->executors)
+        return complain (bench, "--in-process", "does not go with --executors");
     if (bench->command->company != COMPANY_ANY && settings->join.n)
         return complain (bench, "--join", "what this measures needs peers of its own");
     if (bench->command->company == COMPANY_NONE && settings->local)
@@ -125,6 +147,16 @@ static bool check (bench_t *bench)
     if (!settings->local && !settings->join.n)
         settings->local = bench->command->local;
     return true;
+}
+
+/* Make the second host and the key, before any thread or peer is started. */
+static bool prepare (bench_t *bench)
+{
+    const settings_t *settings = &bench->settings;
+    bool has_key = settings->curve || settings->key ||
+                   (!settings->join.n && !settings->no_key && zmq_has ("curve"));
+    return (settings->hosts != 2 || hosts_make ("peer-bench")) &&
+           (!has_key || raw_key_make (&bench->key));
 }
 
 /* Where a program's own options begin: at its first short one, if not at "--". We have none. */
@@ -160,7 +192,9 @@ static int run (const command_t *command, int argc, char **argv)
     if (end != OPTIONS_RUN)
         return end == OPTIONS_SHOWN ? EXIT_DONE : EXIT_USAGE;
     bench.words = argv + first;
-    return whom_find (&bench) && check (&bench) ? command->run (&bench) : EXIT_USAGE;
+    if (!whom_find (&bench) || !check (&bench))
+        return EXIT_USAGE;
+    return prepare (&bench) ? command->run (&bench) : EXIT_SHORT;
 }
 
 int main (int argc, char **argv)

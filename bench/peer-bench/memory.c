@@ -69,7 +69,7 @@ static bool look_at_peerd (memory_run_t *run, uint32_t n_others, double *rss, do
     uint64_t seconds = settings->seconds ? settings->seconds : SECONDS_USUAL;
     const peers_plan_t plan = {.n_others = n_others + 1};
     peers_t peers = {.bench = run->bench};
-    bool fine = peers_start_others (&peers, &plan) && peers_know (run->bench, &peers.local);
+    bool fine = peers_start_others (&peers, &plan) && peers_know (&peers);
     if (fine) {
         pid_t pid = peers.local.peers[0].pid;
         uint64_t began_ns = px_now_ns ();

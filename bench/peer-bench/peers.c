@@ -39,13 +39,16 @@ bool peers_start_others (peers_t *peers, const peers_plan_t *plan)
 {
     if (!find_modules (peers, plan))
         return false;
+    const bench_t *bench = peers->bench;
+    peers->key = plan->n_others && !plan->is_open && *bench->key.path ? bench->key.path : NULL;
     const struct local_plan others = {.n = plan->n_others,
                                       .modules = peers->modules,
-                                      .key = plan->key,
-                                      .tcp_only = plan->key != NULL,
-                                      .second_host = peers->bench->settings.hosts == 2,
+                                      .slots = plan->others_slots,
+                                      .key = peers->key,
+                                      .tcp_only = peers->key != NULL,
+                                      .second_host = bench->settings.hosts == 2,
                                       .devices = plan->devices,
-                                      .in_process = !peers->bench->settings.executors};
+                                      .in_process = bench->settings.in_process};
     return !plan->n_others || local_start (&peers->local, &others);
 }
 
@@ -63,8 +66,8 @@ static bool open_own (peers_t *peers, const peers_plan_t *plan)
         options.listen = ""; /* alone */
     if (settings->hosts == 2)
         options.listen = "tcp://" HOSTS_HERE ":*";
-    options.key = plan->key ? plan->key : settings->key;
-    options.tcp_only = plan->key != NULL;
+    options.key = peers->key ? peers->key : settings->key;
+    options.tcp_only = peers->key != NULL;
     options.slots = (uint32_t)(plan->slots ? plan->slots : settings->slots);
     options.modules = peers->modules;
     options.speculation = !plan->redo_only_lost;
@@ -118,10 +121,10 @@ void peers_close (peers_t *peers)
 
 /* ---- all know all ----------------------------------------------------------------------------- */
 
-static uint32_t n_known (const char *address)
+static uint32_t n_known (const char *address, const char *key)
 {
     char *text = NULL;
-    if (pxi_status_ask (address, NULL, ASK_NS, &text, NULL) != PX_OK)
+    if (pxi_status_ask (address, key, ASK_NS, &text, NULL) != PX_OK)
         return 0;
     json_t *status = json_loads (text, 0, NULL);
     uint32_t n = (uint32_t)json_array_size (json_object_get (status, "peers"));
@@ -130,13 +133,14 @@ static uint32_t n_known (const char *address)
     return n;
 }
 
-bool peers_know (const bench_t *bench, const struct local_cluster *cluster)
+bool peers_know (const peers_t *peers)
 {
+    const struct local_cluster *cluster = &peers->local;
     uint64_t deadline_ns = px_deadline_ns (TOGETHER_NS);
     for (uint32_t i = 0; i < cluster->n; i++) {
-        while (n_known (cluster->peers[i].address) + 1 < cluster->n) {
+        while (n_known (cluster->peers[i].address, peers->key) + 1 < cluster->n) {
             if (px_now_ns () >= deadline_ns)
-                return complain (bench, "peers", "they do not find each other");
+                return complain (peers->bench, "peers", "they do not find each other");
         }
     }
     return true;

@@ -31,7 +31,8 @@ static int once_main (bench_t *bench)
 }
 
 /* Starts one and reads its moments, made relative to now. */
-static bool start_once (startup_run_t *run, const char *address, double ms[N_MOMENTS])
+static bool start_once (startup_run_t *run, const char *address, const char *key,
+                        double ms[N_MOMENTS])
 {
     const char *words[] = {THIS_PROGRAM, "startup", "--once", "--join", address,
                            NULL,         NULL,      NULL,     NULL};
@@ -40,9 +41,9 @@ static bool start_once (startup_run_t *run, const char *address, double ms[N_MOM
     uint32_t n = 5;
     if (settings->executors)
         words[n++] = "--executors";
-    if (settings->key) {
+    if (key) {
         words[n++] = "--key";
-        words[n] = settings->key;
+        words[n] = key;
     }
     if (!program_run (run->bench, words, moments, sizeof moments))
         return complain (run->bench, "a process of its own", "it had no remote result");
@@ -64,10 +65,10 @@ static bool measure_once (void *context, uint32_t repeat)
     const peers_plan_t plan = {.n_others = (uint32_t)settings->local};
     uint64_t began_ns = px_now_ns ();
     bool fine = settings->join.n ||
-                (peers_start_others (&peers, &plan) && peers_know (run->bench, &peers.local));
+                (peers_start_others (&peers, &plan) && peers_know (&peers));
     double together_ms = (double)(px_now_ns () - began_ns) * 1e-6;
     const char *address = settings->join.n ? settings->join.items[0] : peers.local.peers[0].address;
-    fine = fine && start_once (run, address, ms);
+    fine = fine && start_once (run, address, peers.key ? peers.key : settings->key, ms);
     peers_close (&peers);
     if (!fine)
         return false;

@@ -44,6 +44,7 @@ static int task_main (bench_t *bench)
     if (!program_input (words[2], &run.input))
         return complain (bench, "standard input", run.input.why), EXIT_USAGE;
     bench->settings.executors = true; /* a program runs in processes of its own only */
+    bench->settings.in_process = false;
     run.word = words[1];
     run.compare = (compare_t){.bench = bench,
                               .title = words[1],

@@ -10,6 +10,20 @@ typedef struct calls_input {
     uint64_t pause_ns; /* before each of bench.calls */
 } calls_input;
 
+/* bench.grains: `n` remote tasks, each of which calls grain_compute (). Result: the nanoseconds of all. */
+typedef struct grains_input {
+    uint64_t n, steps;
+} grains_input;
+
+/* A chain of dependent multiplications, which takes the same time on any idle core. */
+static inline void grain_compute (uint64_t steps)
+{
+    for (uint64_t value = 1; steps; steps--) {
+        value = value * value + 3;
+        __asm__ volatile("" : "+r"(value));
+    }
+}
+
 /* bench.ask: `n` branches, one after the other. Branch i asks `each` times for request first + i * step. Result: as
  * many durations, in nanoseconds. */
 typedef struct ask_input {

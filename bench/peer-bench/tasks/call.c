@@ -67,13 +67,14 @@ static px_err calls (px_task *task, const void *input, size_t input_size)
 PX_TASK (calls)
 
 /* As many are in flight as peerexec sends. The slot is held asleep, which leaves the processors to the others. */
-static px_err call_all (px_task *task, const void *bytes, const calls_input *plan)
+static px_err call_all (px_task *task, px_task_fn *function, const void *bytes,
+                        const calls_input *plan)
 {
     px_branch branch;
     px_outcome outcome;
     PX_TRY (px_branch_open (task, "bench.many", NULL, &branch));
     for (uint64_t i = 0; i < plan->n; i++)
-        PX_TRY (px_branch_add (branch, echo, bytes, plan->size));
+        PX_TRY (px_branch_add (branch, function, bytes, plan->size));
     for (uint64_t i = 0; i < plan->n; i++)
         PX_TRY (await (task, branch, i, PAUSE_NS, &outcome));
     return px_branch_close (branch);
@@ -84,9 +85,26 @@ static px_err many (px_task *task, const void *input, size_t input_size)
     const calls_input *plan = input;
     char *bytes = calloc (1, plan->size + 1);
     uint64_t begin_ns = px_now_ns ();
-    px_err err = bytes ? call_all (task, bytes, plan) : PX_ENOMEM;
+    px_err err = bytes ? call_all (task, echo, bytes, plan) : PX_ENOMEM;
     uint64_t duration_ns = px_now_ns () - begin_ns;
     free (bytes);
     return err != PX_OK ? err : px_task_return (task, &duration_ns, sizeof duration_ns);
 }
 PX_TASK (many)
+
+static px_err grain (px_task *task, const void *input, size_t input_size)
+{
+    grain_compute (*(const uint64_t *)input);
+    return PX_OK;
+}
+PX_TASK (grain)
+
+static px_err grains (px_task *task, const void *input, size_t input_size)
+{
+    const grains_input *plan = input;
+    uint64_t begin_ns = px_now_ns ();
+    PX_TRY (call_all (task, grain, &plan->steps, &(calls_input){plan->n, sizeof plan->steps, 0}));
+    uint64_t duration_ns = px_now_ns () - begin_ns;
+    return px_task_return (task, &duration_ns, sizeof duration_ns);
+}
+PX_TASK (grains)

@@ -50,7 +50,12 @@ COMMANDS = [
     ('call', '--sizes 64 --calls 20 --curve', {
         'call-curve': {line: {64} for line in CALLS},
         'call-curve-bandwidth': {line: {64} for line in BOTH}}),
-    ('rate', '--calls 200 --workers 1,2', RATE),
+    ('call', '--sizes 64 --calls 20 --no-key --in-process', {
+        'call': {line: {64} for line in CALLS}, 'call-bandwidth': {line: {64} for line in BOTH}}),
+    ('metg', '--slots 2', {
+        'metg-efficiency': {'peerexec': {8 << n for n in range(10)}}, 'metg': {'peerexec': {2}}}),
+    ('slots', '--local 2 --each 2,32 --tasks 5', {'slots': {'ideal': {2, 32}, 'peerexec': {2, 32}}}),
+    ('rate', '--calls 200 --workers 1,2 --no-key', RATE),
     ('rate', '--calls 200 --workers 1,2 --curve', RATE),
     ('spawn', '--fib 12 --slots 2', {
         'spawn': SPAWN, 'spawn-cpu': SPAWN,
@@ -107,14 +112,14 @@ COMMANDS = [
         'ranges': {line: {'memory-bound'}
                    for line in ('plain OpenCL', 'all C', 'all OpenCL', 'as the peer chooses')}}),
 ]
-REPEATS = {'tail': 1, 'memory': 1, 'ranges': 1, 'uts': 1, 'task': 1}     # those that take seconds
+REPEATS = {'metg': 1, 'tail': 1, 'memory': 1, 'ranges': 1, 'uts': 1, 'task': 1}     # those that take seconds
 ONLY_ONCE = {('tail', 'at best')}          # computed
 ANY_SIGN = {'memory', 'tail-extra', 'survive'}     # differences; work that there need not be; jobs lost
 COMPARED_WITH = {'call': 'libzmq', 'call-bandwidth': 'libzmq', 'call-curve': 'libzmq',
                  'call-curve-bandwidth': 'libzmq', 'rate': 'libzmq', 'known': 'libzmq, round trip', 'spawn': 'serial',
                  'spawn-cpu': 'serial', 'uts': 'serial', 'queens': 'serial', 'mandelbrot': 'serial',
                  'stencil': 'serial', 'sort': 'serial', 'fib': 'serial', 'loop': 'serial',
-                 'task': 'one slot', 'tail': 'at best',
+                 'slots': 'ideal', 'task': 'one slot', 'tail': 'at best',
                  'shared': 'in each input', 'shared-bytes': 'in each input',
                  'ranges': 'plain OpenCL',
                  'devices-launch': '0 alone', 'devices-copy': '0 alone', 'devices-rate': '0 alone'}
@@ -133,6 +138,9 @@ REFUSALS = [
     ('call --key /nowhere/key', 2, 'it goes with --join only'),
     ('call --curve --join tcp://127.0.0.1:9', 2, 'wants --key'),
     ('call --key /nowhere/key --join tcp://127.0.0.1:9', 1, '/nowhere/key: cannot be read'),
+    ('call --no-key --curve', 2, 'does not go with --curve'),
+    ('call --in-process --executors', 2, 'does not go with --executors'),
+    ('slots --each 0', 2, 'a number of slots'),
     ('rate --workers 0', 2, 'a number of peers from 1 to 64'),
     ('rate --workers 2 --join tcp://127.0.0.1:9', 2, 'does not go with --join'),
     ('spawn --fib 1', 2, 'from 2 to 45'),

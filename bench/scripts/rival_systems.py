@@ -1,0 +1,189 @@
+"""peerexec, Dask, Ray and TaskVine behind one interface, for rivals.py. Each has two slots on another host.
+
+The client and the rivals' schedulers are on the first host. peerexec runs a default peerd with a key; the rivals do not
+encrypt."""
+
+from __future__ import annotations
+
+import contextlib
+import importlib
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple, Optional
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path[:0] = str(ROOT / 'tests/lib'), str(ROOT / 'tools/python')
+import harness  # noqa: E402
+from peerexecutor import PeerExecutor, current_executor  # noqa: E402
+
+VALUE_BYTES, DEPTH, RAY_DEPTH, GIVE_UP_S = 50_000_000, 9, 5, 60
+NEAR = '10.9.0.40'
+FILTER = 'tr a b <{} >{}.out'
+
+
+class System(NamedTuple):
+    submit: Callable[..., Any]
+    get: Callable[[Any], Any]
+    share: Callable[[Any], Any]
+    tree: Optional[Callable[[int], int]] = None  # returns the number of its calls
+    depth: int = DEPTH
+    filter_files: Optional[Callable[[list[pathlib.Path]], object]] = None  # runs FILTER on each
+
+
+# ---- what the workers run ---------------------------------------------------------------------------------
+
+def nothing(number: int) -> int:
+    return number
+
+
+def zeros(size: int) -> object:
+    return __import__('numpy').zeros(size // 8)
+
+
+def step(array: Any) -> object:
+    return array + 1
+
+
+def sample(array: Any) -> int:
+    """Read from every 64 KiB, so that no system can leave a part behind. TaskVine gives the name of a shared file."""
+    return int((__import__('numpy').load(array, mmap_mode='r') if isinstance(array, str) else array)[::8192].max())
+
+
+def our_tree(depth: int) -> int:
+    futures = [current_executor().submit(our_tree, depth - 1) for _ in range(2 * bool(depth))]
+    return 1 + sum(future.result() for future in futures)
+
+
+def dask_tree(depth: int) -> int:
+    if not depth:
+        return 1
+    with importlib.import_module('distributed').worker_client() as client:
+        return 1 + sum(client.gather([client.submit(dask_tree, depth - 1, pure=False) for _ in range(2)]))
+
+
+def ray_tree(itself: Any, depth: int) -> int:
+    futures = [itself.remote(itself, depth - 1) for _ in range(2 * bool(depth))]
+    return 1 + sum(importlib.import_module('ray').get(futures))
+
+
+# ---- the systems ------------------------------------------------------------------------------------------
+
+@contextlib.contextmanager
+def started(*command: object, host: Any = None) -> Iterator[None]:
+    environment = {**os.environ, 'PYTHONPATH': os.path.dirname(os.path.abspath(__file__)),
+                   'PATH': os.pathsep.join([os.path.dirname(sys.executable), os.environ['PATH']])}
+    process = harness.start(*command, host=host, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    try:
+        yield
+    finally:
+        harness.signal_all([process.pid, *harness.descendants_of(process.pid)], signal.SIGKILL)
+        process.wait()
+
+
+@contextlib.contextmanager
+def ours(build: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
+    key, program = ('--key', str(scratch / 'key')), str(build / 'tools/peer-run')
+    harness.run(build / 'tools/peerd', '--new-key', key[1])
+    with harness.workers(build, scratch, [far], *key) as peers:
+        options = *key, '--not-here', '--join', peers[0].address
+        with PeerExecutor(*options, program=program) as executor:
+            yield System(executor.submit, lambda future: future.result(), executor.share,
+                         lambda n: executor.submit(our_tree, n).result(),
+                         filter_files=lambda paths: subprocess.run(
+                             [program, *options, '--', FILTER, ':::', *(path.name for path in paths)],
+                             cwd=paths[0].parent, check=True))
+
+
+@contextlib.contextmanager
+def dask(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
+    address = f'tcp://{NEAR}:8786'
+    with started(sys.executable, '-m', 'distributed.cli.dask_scheduler', '--host', NEAR, '--no-dashboard'), \
+            started(sys.executable, '-m', 'distributed.cli.dask_worker', address, '--host', far.address,
+                    '--nworkers', 2, '--nthreads', 1, '--no-dashboard', '--local-directory', scratch, host=far), \
+            importlib.import_module('distributed').Client(address, timeout=GIVE_UP_S) as client:
+        client.wait_for_workers(2)
+        yield System(lambda *call: client.submit(*call, pure=False), lambda future: future.result(),
+                     lambda value: client.scatter(value, broadcast=True, hash=False),
+                     lambda n: client.submit(dask_tree, n, pure=False).result(GIVE_UP_S))
+
+
+@contextlib.contextmanager
+def ray(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
+    """Without the bootstrap file, Ray would query the metadata services of clouds. It starts a process for each call
+    that waits, so its tree is smaller."""
+    (scratch / 'ray_bootstrap_config.yaml').write_text('max_workers: 1\n')
+    os.environ.update(HOME=str(scratch), RAY_USAGE_STATS_ENABLED='0', RAY_TMPDIR=str(scratch))
+    module, address = importlib.import_module('ray'), f'{NEAR}:6379'
+    start = pathlib.Path(sys.executable).with_name('ray'), 'start', '--block', '--disable-usage-stats'
+
+    def connect() -> bool:
+        with contextlib.suppress(ConnectionError):  # the head has not registered yet
+            module.init(address, _node_ip_address=NEAR, logging_level='error', log_to_driver=False)
+        return module.is_initialized()
+
+    with contextlib.ExitStack() as nodes:
+        nodes.enter_context(started(*start, '--head', '--node-ip-address', NEAR, '--num-cpus', 0,
+                                    '--include-dashboard=false'))
+        harness.wait_for(lambda: list(scratch.glob('ray/session_*/sockets/raylet')))
+        harness.wait_for(connect)
+        nodes.enter_context(started(*start, '--address', address, '--node-ip-address', far.address, '--num-cpus', 2,
+                                    host=far))
+        remote = {function: module.remote(function) for function in (nothing, zeros, step, sample, ray_tree)}
+        try:
+            yield System(lambda function, *arguments: remote[function].remote(*arguments), module.get, module.put,
+                         lambda n: module.get(remote[ray_tree].remote(remote[ray_tree], n), timeout=GIVE_UP_S),
+                         RAY_DEPTH)
+        finally:
+            module.shutdown()
+
+
+@contextlib.contextmanager
+def taskvine(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
+    """Calls run in a library, which is its fastest way. Its catalog server would be a public one."""
+    os.environ['CATALOG_HOST'] = '127.0.0.1'
+    vine, numpy = importlib.import_module('ndcctools.taskvine'), importlib.import_module('numpy')
+    os.chdir(scratch)
+    executor = vine.FuturesExecutor(port=0, factory=False)
+    manager, shared = executor.manager, {}
+    library = executor.create_library_from_functions('calls', nothing, zeros, step, sample, add_env=False,
+                                                     hoisting_modules=[numpy])
+    library.set_cores(2)
+    library.set_function_slots(2)
+    executor.install_library(library)
+
+    def submit(function: Callable[..., Any], argument: Any) -> Any:
+        call = executor.future_funcall('calls', function.__name__, argument)
+        if isinstance(argument, str):
+            call.add_input(shared[argument], argument)
+        return executor.submit(call)
+
+    def share(value: Any) -> str:
+        numpy.save(name := f'shared-{len(shared)}.npy', value)
+        shared[name] = manager.declare_file(name)
+        return name
+
+    def filter_files(paths: list[pathlib.Path]) -> None:
+        manager.remove_library('calls')
+        for path in paths:
+            task = vine.Task(FILTER.format('in', 'in'))
+            task.set_cores(1)
+            task.add_input(manager.declare_file(str(path), cache=False), 'in')
+            task.add_output(manager.declare_file(f'{path}.out', cache=False), 'in.out')
+            manager.submit(task)
+        while not manager.empty():
+            manager.wait(1)
+
+    with started(pathlib.Path(sys.executable).with_name('vine_worker'), '--cores', 2, '--workspace', scratch / 'worker',
+                 NEAR, manager.port, host=far):
+        yield System(submit, lambda future: future.result(GIVE_UP_S), share, filter_files=filter_files)
+    manager.__exit__(None, None, None)  # which writes into the scratch directory
+    os.chdir('/')
+
+
+# The name, the module that it needs, and how it is started.
+ALL = [('peerexec', 'numpy', ours), ('Dask', 'distributed', dask), ('Ray', 'ray', ray),
+       ('TaskVine', 'ndcctools', taskvine)]
