@@ -10,6 +10,7 @@
 #define PEEREXEC_PUBLISH_H
 
 #include <peerexec/data.h>
+#include <peerexec/file.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -29,6 +30,15 @@ PX_API px_err px_task_publish (px_task *task, int fd, px_data *data) __attribute
  *  Threads:   the task's own
  *  Since:     0.4 */
 PX_API void px_task_unpublish (px_task *task, const px_data *data) __attribute__ ((weak));
+
+/** Do what px_task_deliver () does, but name the file by a random number in place of its SHA-256 digest. That is much
+ *  faster. The file must not change meanwhile, since nothing would detect it. The peer to which the job was submitted
+ *  must be of release 0.4.0 or later.
+ *  Errors:    as px_task_deliver ()
+ *  Threads:   the task's own
+ *  Since:     0.4 */
+PX_API px_err px_task_deliver_unhashed (px_task *task, const char *path, px_file *file)
+    __attribute__ ((weak));
 
 /** Return an empty reference for subtasks that depend on the state of their process. A subtask that is given it by
  *  px_branch_add_data () waits for a slot of the peer with this id, unless that peer is lost, paused or unable to run

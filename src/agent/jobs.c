@@ -348,9 +348,8 @@ static void begin_run (pxi_agent *agent, pxi_agent_executor *executor, const pxi
         pxi_talk_begins (agent, executor->job->root, run);
     bool alone = executor->runs.next ==
                  executor->runs.previous; /* else its master may send more meanwhile */
-    agent->result_due_ns = alone && executor->quick && !executor->process && run->master
-                               ? pxi_clock_ns () + PXI_RESULT_DUE_NS
-                               : 0;
+    agent->result_due_ns =
+        alone && executor->quick && run->master ? pxi_clock_ns () + PXI_RESULT_DUE_NS : 0;
 }
 
 static void learn_spec (pxi_agent *agent, pxi_agent_job *job, const pxi_action *action,
@@ -454,13 +453,15 @@ void pxi_jobs_run (pxi_agent *agent, const pxi_action *action)
 static void stop_now (pxi_agent *agent, void *owner)
 {
     const pxi_agent_run *run = owner;
-    pxi_executors_submit (run->executor, PXI_COMMAND (STOP, stop, run->id));
+    pxi_executors_submit (run->executor, PXI_COMMAND (STOP, stop, run->id, false));
 }
 
 void pxi_jobs_stop (pxi_agent *agent, const pxi_action *action)
 {
     pxi_agent_run *run = pxi_map_pointer (&agent->runs, action->run);
-    if (pxi_starts_stop (agent, action) || !run || run->stopped)
+    if (action->flag && run && run->executor)
+        pxi_executors_submit (run->executor, PXI_COMMAND (STOP, stop, run->id, true));
+    if (action->flag || pxi_starts_stop (agent, action) || !run || run->stopped)
         return;
     run->stopped = true;
     if (run->device) { /* what computes it is not interrupted */

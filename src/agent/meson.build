@@ -9,6 +9,7 @@ agent_src = files(
   'monitor/history.c', 'monitor/monitor.c', 'monitor/members.c', 'monitor/report.c', 'monitor/sheets.c',
   'monitor/status.c', 'monitor/timeline.c', 'monitor/tracing.c', 'monitor/usage.c', 'monitor/why.c',
   'process/deaths.c', 'process/executors.c', 'process/frame.c', 'process/lines.c', 'process/outputs.c',
+  'process/arena.c',
   'process/pipe.c', 'process/printing.c', 'process/process.c', 'process/processes.c', 'process/serve.c',
   'process/shutdown.c', 'process/unsettled.c',
   'transfer/data.c', 'transfer/deliveries.c', 'transfer/files.c', 'transfer/offers.c', 'transfer/programs.c', 'transfer/transfers.c',

@@ -10,7 +10,7 @@
 
 #include "base/assert.h"
 
-enum { ALIGNMENT = 16 };
+enum { ALIGNMENT = 16, HUGE_PAGE_SIZE = 2 << 20 };
 
 struct pxi_bytes {
     atomic_uint references;
@@ -23,6 +23,15 @@ struct pxi_bytes {
 _Static_assert(sizeof (pxi_bytes) % ALIGNMENT == 0, "what follows the header is aligned");
 _Static_assert(_Alignof(max_align_t) >= ALIGNMENT, "malloc () aligns as promised");
 
+/* A new huge page costs a quarter of the small ones that it replaces. Many hosts give them only on request. */
+static void want_huge_pages (void *data, size_t size)
+{
+    size_t before = -(uintptr_t)data % HUGE_PAGE_SIZE;
+    if (size >= 2 * HUGE_PAGE_SIZE)
+        madvise ((char *)data + before, (size - before) / HUGE_PAGE_SIZE * HUGE_PAGE_SIZE,
+                 MADV_HUGEPAGE);
+}
+
 pxi_bytes *pxi_bytes_new (size_t size)
 {
     if (size > SIZE_MAX - sizeof (pxi_bytes))
@@ -30,6 +39,7 @@ pxi_bytes *pxi_bytes_new (size_t size)
     pxi_bytes *bytes = malloc (sizeof *bytes + size);
     if (!bytes)
         return NULL;
+    want_huge_pages (bytes + 1, size);
     atomic_init (&bytes->references, 1);
     bytes->kind = OWN;
     bytes->data = bytes + 1;

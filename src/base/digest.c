@@ -5,6 +5,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 
 #include <nettle/sha2.h>
@@ -139,4 +141,17 @@ uint64_t pxi_checksum_file (int fd)
     for (off_t at = 0; (size = pxi_file_read_at (fd, chunk, CHUNK_SIZE, at)) > 0; at += size)
         umac64_update (&context, (size_t)size, chunk);
     return size < 0 ? 0 : checksum_end (&context);
+}
+
+static const char NONCE_MARK[PXI_DIGEST_SIZE / 2] = "peerexec nonce1";
+
+bool pxi_digest_nonce (pxi_digest *nonce)
+{
+    memcpy (nonce->bytes + sizeof NONCE_MARK, NONCE_MARK, sizeof NONCE_MARK);
+    return getrandom (nonce->bytes, sizeof NONCE_MARK, 0) == sizeof NONCE_MARK;
+}
+
+bool pxi_digest_is_nonce (const pxi_digest *digest)
+{
+    return !memcmp (digest->bytes + sizeof NONCE_MARK, NONCE_MARK, sizeof NONCE_MARK);
 }

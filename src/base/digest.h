@@ -2,6 +2,7 @@
 #ifndef PXI_BASE_DIGEST_H
 #define PXI_BASE_DIGEST_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -34,6 +35,11 @@ void pxi_digesting_end (pxi_digesting **digesting_p, pxi_digest *digest);
 void pxi_digest_hex (const pxi_digest *digest, char text[PXI_DIGEST_HEX_SIZE]);
 /* The first 8 bytes, big endian: what peer records and messages carry. */
 uint64_t pxi_digest_key (const pxi_digest *digest);
+
+/* A nonce names a file that is sent once over an authenticated link, in place of its digest. Its first half is random,
+ * and its second half is one that nobody can give a digest. Return false if there are no random bytes. */
+bool pxi_digest_nonce (pxi_digest *nonce);
+bool pxi_digest_is_nonce (const pxi_digest *digest);
 
 /* Return a checksum that is not 0, several times faster than a digest. Bytes can be made to collide on purpose. */
 uint64_t pxi_checksum (const void *bytes, size_t size);

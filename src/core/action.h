@@ -19,7 +19,8 @@ typedef enum pxi_action_kind {
      * the results of its subtasks by PXI_EV_RECALL before they run. `begun`: it has begun before, so it does not wait
      * for the start time of its job */
     PXI_DO_RUN,
-    /* run is no longer wanted: cancel it and all below. PXI_EV_FINISHED still follows (any result), soon */
+    /* run is no longer wanted: cancel it and all below. PXI_EV_FINISHED still follows (any result), soon.
+     * With `flag`: end it with PXI_RESULT_RETURNED if no thread has taken it up, and otherwise do nothing */
     PXI_DO_STOP,
     /* job, token, count: hand over up to count of the oldest takeable subtasks, none of a capped branch. Answered by
      * PXI_EV_TAKEN exactly once. peer: who takes; device: for that device of his, only chunks of ranges (of task), cut

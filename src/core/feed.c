@@ -2,8 +2,13 @@
  * is a noticeable part of the run time, the master sends the next subtask early, so that it arrives when the slot comes
  * free (core/forecast.c knows when). The subtask travels in a probe, and the worker may refuse it like any other.
  *
- * The worker gets no stock: a subtask leaves only when it is due, short ones a few at a time. A worker whose slots
- * another job wants answers busy, and is not fed until it has slots to spare again (pxi_peer.feed.refused). */
+ * A subtask leaves only when it is due, short ones a few at a time. But each message costs CPU time at both ends. So
+ * while a loop has many small, short subtasks left, a worker gets a stock of them in batches, and returns their results
+ * in batches. As in guided self-scheduling, the stock shrinks with the rest of the loop. If some subtasks turn out to
+ * be long, the worker hands back those that wait behind them (core/worker.c).
+ *
+ * A worker whose slots another job wants answers busy, and is not fed until it has slots to spare again
+ * (pxi_peer.feed.refused). */
 #include "core/branch.h"
 #include "core/estimate.h"
 #include "core/feed.h"
@@ -13,10 +18,14 @@
 #include "core/straggler.h"
 
 enum {
-    WORTH_PART = 16, /* of the run time: a shorter pause of a slot is not worth the risk */
-    VARIED_PART = 2, /* the same if run times vary */
-    BATCH_PART = 8,  /* of a long round trip: subtasks that are due within it leave together */
-    MARGIN_PART = 8, /* of a transfer, by which it may take longer than expected */
+    WORTH_PART = 16,   /* of the run time: a shorter pause of a slot is not worth the risk */
+    VARIED_PART = 2,   /* the same if run times vary */
+    BATCH_PART = 8,    /* of a long round trip: subtasks that are due within it leave together */
+    MARGIN_PART = 8,   /* of a transfer, by which it may take longer than expected */
+    STOCK_PART = 8,    /* of an even share of the waiting subtasks, which a batch may have */
+    STOCKED_TRIPS = 4, /* for which a worker whose stock has run out still gets batches */
+    STOCK_MAX = PXI_EARLY_MAX - 2 * PXI_CARRIED_MAX,
+    OLDER_STOCK_MAX = 2 * PXI_CARRIED_MAX, /* peers of 0.3.0 let 256 attempts wait */
 };
 #define EAGER_NS (5 * PXI_MS) /* with longer pauses, feeding does not wait for five run times */
 #define NOISE_NS (PXI_MS / 4) /* by which timers and messages are late on a real host */
@@ -27,7 +36,22 @@ enum {
 typedef struct passage {
     pxi_estimate_usual usual;
     uint64_t in_ns, run_ns, out_ns;
+    uint32_t n_stock; /* subtasks of a batch; 0 = they leave when they are due */
 } passage;
+
+static uint32_t stock_of (const pxi_core *core, pxi_job *job, const pxi_peer *peer,
+                          const passage *course)
+{
+    uint64_t run_ns = pxi_max (course->run_ns, pxi_straggler_alike_ns (job));
+    if (!(peer->record.flags & PXI_PEER_EARLY) || run_ns > PXI_STOCK_NS ||
+        pxi_max (course->usual.in_bytes, course->usual.out_bytes) > PXI_INLINE_SIZE_MAX ||
+        !pxi_straggler_alike_ns (job))
+        return 0;
+    uint64_t n = pxi_min (peer->record.slots * PXI_STOCK_NS / run_ns,
+                          job->place.surplus / (STOCK_PART * (core->n_responsive + 1)));
+    bool is_older = !pxi_view_understands (peer, PXI_LEVEL_QUESTIONS);
+    return n > 1 ? (uint32_t)pxi_min (n, is_older ? OLDER_STOCK_MAX : STOCK_MAX) : 0;
+}
 
 /* Return whether the peer is fed, and fill in `course` if so. If run times vary widely, a subtask may wait behind a
  * long one. That costs nothing only while enough others wait here. */
@@ -35,9 +59,11 @@ static bool is_fed (const pxi_core *core, pxi_job *job, const pxi_peer *peer, pa
 {
     const pxi_attempt_state *last =
         PXI_LIST_AT (peer->away.previous, &peer->away, pxi_attempt_state, at_peer);
+    const bool is_full = peer->n_away >= peer->record.slots;
     if (!core->config.inlining || !last || last->subtask->job != job || job->nests ||
-        !peer->record.slots || peer->n_away < peer->record.slots || peer->feed.refused ||
-        last->subtask->spec.n_items || last->subtask->spec.once || last->subtask->recipe)
+        !peer->record.slots || (!is_full && core->now_ns >= peer->feed.stocked_ns) ||
+        peer->feed.refused || last->subtask->spec.n_items || last->subtask->spec.once ||
+        last->subtask->recipe)
         return false;
     const pxi_cost_link *link = peer->link;
     course->usual = pxi_estimate_usual_of (core, job);
@@ -49,8 +75,10 @@ static bool is_fed (const pxi_core *core, pxi_job *job, const pxi_peer *peer, pa
     bool takes =
         (peer->record.flags & PXI_PEER_EARLY) ||
         (course->run_ns <= OLDER_RUN_MAX_NS && course->usual.in_bytes <= PXI_INLINE_SIZE_MAX);
+    if ((course->n_stock = stock_of (core, job, peer, course)))
+        return true;
     uint64_t pause_ns = link->trip_ns + course->in_ns + course->out_ns;
-    if (!takes || !course->run_ns || WORTH_PART * pause_ns < course->run_ns)
+    if (!is_full || !takes || !course->run_ns || WORTH_PART * pause_ns < course->run_ns)
         return false;
     if (pxi_straggler_is_new (job))
         return pause_ns >= EAGER_NS && pxi_straggler_agree (job);
@@ -106,13 +134,22 @@ void pxi_feed (pxi_core *core, pxi_peer *peer)
         return;
     if (first->carried && !first->confirmed && !pxi_place_was_free (core, peer))
         return; /* the peer may be busy */
+    if (course.n_stock && peer->n_away >= peer->record.slots)
+        peer->feed.stocked_ns = core->now_ns + STOCKED_TRIPS * (PXI_STOCK_NS + peer->rtt_ns);
+    if (course.n_stock && peer->n_away <= peer->record.slots + course.n_stock) {
+        pxi_place_send_early (core, job, peer, course.n_stock);
+        return;
+    }
+    if (course.n_stock && peer->link->trip_ns < course.run_ns * course.n_stock / peer->record.slots)
+        return; /* results will come before the stock is used up */
     const pxi_cost_queue queue =
         pxi_forecast (core, peer, course.usual.run_ns, course.usual.out_bytes);
     uint64_t at_ns = due_ns (peer, &course, &queue);
     if (at_ns > core->now_ns)
         pxi_timer_set (core, &peer->feed.timer, feed_again, peer, at_ns);
     else
-        pxi_place_send_early (core, job, peer, n_together (peer, &course));
+        pxi_place_send_early (core, job, peer,
+                              pxi_max (n_together (peer, &course), course.n_stock));
 }
 
 void pxi_feed_all (pxi_core *core, const pxi_job *job)

@@ -18,6 +18,7 @@ enum {
     PXI_DISPATCH_MAX = 32,      /* attempts in one dispatch: what one lease may hold */
     PXI_BATCH_MAX = 16,         /* short attempts for one slot: they share a round trip */
     PXI_CARRIED_MAX = 64,       /* the same in a probe, to peers with PXI_PEER_RIDERS */
+    PXI_EARLY_MAX = 512,        /* attempts of a job that wait for a slot of their worker */
     PXI_RESULTS_MAX = 32,       /* results in one message */
     PXI_INLINE_SIZE_MAX = 1200, /* input bytes that ride in any probe: one datagram */
     PXI_BULK_BYTES = 16384,     /* the transfer of fewer cannot be told from a round trip */
@@ -77,6 +78,7 @@ enum {
     "needed, or make fewer and larger results"
 /* run time of a batch in round trips: fetching the next one costs a fifth */
 #define PXI_BATCH_TRIPS 4
+#define PXI_STOCK_NS (16 * PXI_MS) /* of work in a batch of a worker's stock, for each slot */
 #define PXI_EARLY_NS                                                                               \
     PXI_MS /* for which short attempts may wait at a worker that did not offer a slot */
 /* Shared inputs that nobody needs now: one of the largest by default. The latest is kept whatever its size, or a worker

@@ -29,7 +29,6 @@ enum {
     CLAIMANTS_MAX = PXI_JOBS_MAX + PXI_RESERVATIONS_MAX,
     CHARGE_QUANTA = 4,  /* longest time charged at once: a peer that was paused served nobody */
     WASTED_LOOKS = 2,   /* half quanta between the turns of two jobs */
-    EARLY_MAX = 256,    /* attempts of a job here, with those that come before their slot is free */
     LOOK_DOUBLINGS = 3, /* CHARGE_QUANTA from look to look: so nothing goes uncharged */
 };
 #define FULL_OVER_NS PXI_SECOND
@@ -140,7 +139,7 @@ bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe)
     const pxi_job *job = pxi_job_find (core, probe->job);
     if (!job || !probe->has_inline || !probe->duration_ns || !n_open (core) ||
         core->n_ring > (probe->early ? job->slots.claims : 0) ||
-        job->runs.n >= EARLY_MAX + (uint32_t)core->self.slots)
+        job->runs.n >= PXI_EARLY_MAX + (uint32_t)core->self.slots)
         return false;
     PXI_LIST_EACH_OF (const pxi_job, other, in_core, &core->all_jobs) {
         if (other != job && pxi_slots_busy (other) + other->slots.wanted > 0)

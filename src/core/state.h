@@ -91,9 +91,11 @@ typedef struct pxi_peer {
         bool taking;       /* the executor is asked for the next ones */
         bool refused;      /* it has answered busy, and not offered a slot since */
         pxi_timer timer;
+        uint64_t stocked_ns; /* until this time it gets a stock, even if we do not fill its slots */
     } feed;
     pxi_list in_core;
     pxi_list away, runs;               /* members: attempt.at_peer, run.at_master */
+    uint64_t last_subtask;             /* the highest id in `runs` so far, which saves searches */
     struct pxi_cost_link *link;        /* bandwidth of the link, and speed of the peer */
     struct pxi_walk *walk;             /* its forecast */
     pxi_timer timer;                   /* next handshake, and silence past the limit */
@@ -331,6 +333,7 @@ typedef struct pxi_run {
     bool owns_input; /* false for a repeated subtask, which owns its input itself */
     bool waits;      /* for its shared input; the driver does not know the run yet */
     bool held;       /* a root that waits for the start time of its job, and takes no slot */
+    bool is_stock;   /* its master takes it for short, so it goes back if it has to wait long */
     struct pxi_shared *shared;
     pxi_list in_shared;
 } pxi_run;
@@ -385,6 +388,7 @@ struct pxi_core {
     pxi_list all_jobs, all_peers, all_runs, all_probes, all_takes, leases, sent;
     pxi_list all_shared, kept; /* kept: shared inputs without a user, oldest first */
     pxi_timer quantum, volunteer, reservation_timer, sent_timer, kept_timer, better_timer;
+    pxi_timer stock_timer;
     pxi_job_id better; /* the job whose values are told next */
     uint64_t better_ns;
     px_stats stats;

@@ -31,6 +31,8 @@ enum {
 /* short, since the master then asks for no job of that module, not even for the guest's own */
 #define FOREIGN_NS PXI_SECOND
 #define HOST_BUSY_RETRY_NS PXI_SECOND
+#define STALE_NS                                                                                   \
+    (16 * PXI_STOCK_NS) /* after which a run of the stock that has not begun goes back */
 #define SENT_FOR_NS(core) (4 * (core)->handshake_ns) /* a lost result is asked for within two */
 
 bool pxi_worker_can (const pxi_core *core, uint64_t module)
@@ -77,6 +79,7 @@ static pxi_run *run_new (pxi_core *core, pxi_job *job, pxi_peer *master, const p
             master->mastered_ns = core->now_ns;
         pxi_list_add_last (&master->runs, &run->at_master);
         master->n_runs++;
+        master->last_subtask = pxi_max (master->last_subtask, spec->key.subtask);
         pxi_handshake_begin (core, master);
     }
     core->slots_pending = true;
@@ -573,6 +576,8 @@ static void drop_payloads (pxi_core *core, const pxi_message *message)
 
 static bool in_hand (const pxi_peer *master, pxi_key key)
 {
+    if (key.subtask > master->last_subtask)
+        return false;
     PXI_LIST_EACH_OF (const pxi_run, run, at_master, &master->runs) {
         if (pxi_same_key (run->spec.key, key))
             return true;
@@ -580,13 +585,35 @@ static bool in_hand (const pxi_peer *master, pxi_key key)
     return false;
 }
 
+static void return_stale (pxi_core *core, void *unused)
+{
+    PXI_LIST_EACH_OF (pxi_run, run, in_core, &core->all_runs) {
+        if (!run->is_stock || run->stopped)
+            continue;
+        if (core->now_ns < run->started_ns + STALE_NS) {
+            pxi_timer_set (core, &core->stock_timer, return_stale, core,
+                           pxi_max (run->started_ns + STALE_NS, core->now_ns + PXI_STOCK_NS));
+            return;
+        }
+        run->is_stock = false;
+        if (!run->waits)
+            ACT (core, PXI_DO_STOP, .run = run->id, .job = run->job->id, .flag = true);
+    }
+}
+
 static bool start (pxi_core *core, pxi_peer *master, const pxi_message *message, uint32_t at)
 {
     const pxi_attempt *spec = &message->attempts[at];
     pxi_job *job = pxi_job_open (core, spec->job, spec->module, message->need);
-    bool started = job && pxi_worker_run (core, job, master, spec);
+    pxi_run *run = job ? pxi_worker_run (core, job, master, spec) : NULL;
     core->close_pending |= job && !job->runs.n; /* no room: nobody may come to use it */
-    return started;
+    if (!run)
+        return false;
+    run->is_stock = message->early && message->duration_ns <= 2 * PXI_STOCK_NS && !spec->once &&
+                    spec->size_bytes <= PXI_INLINE_SIZE_MAX;
+    if (run->is_stock && !pxi_timer_is_set (&core->stock_timer))
+        pxi_timer_set (core, &core->stock_timer, return_stale, core, core->now_ns + STALE_NS);
+    return true;
 }
 
 static void answer_free (pxi_core *core, pxi_peer *from, const pxi_message *probe, bool accepted)

@@ -78,12 +78,14 @@ void pxi_item_free (pxi_thread *thread, pxi_item *item)
     }
     item->next = thread->items;
     thread->items = item;
+    thread->n_freed++;
 }
 
 /* Free all of the thread's spare items except `n`. */
 void pxi_item_trim (pxi_thread *thread, uint32_t n)
 {
     pxi_item **link = &thread->items;
+    thread->n_freed = 0;
     while (*link && n--)
         link = &(*link)->next;
     pxi_item *item = *link;

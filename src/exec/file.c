@@ -133,7 +133,7 @@ px_err px_task_fetch (px_task *task, const px_file *file, int *fd, char path[PX_
 }
 
 /* -1 and errno: it cannot be read, or is no regular file. */
-static int open_file (const char *path, px_file *file)
+static int open_file (const char *path, bool is_hashed, px_file *file)
 {
     struct stat status;
     pxi_digest digest;
@@ -141,7 +141,8 @@ static int open_file (const char *path, px_file *file)
     if (fd < 0)
         return -1;
     int error = fstat (fd, &status) != 0 ? errno : S_ISREG (status.st_mode) ? 0 : EINVAL;
-    if (!error && pxi_digest_open_file (fd, &digest) != PX_OK)
+    if (!error &&
+        !(is_hashed ? pxi_digest_open_file (fd, &digest) == PX_OK : pxi_digest_nonce (&digest)))
         error = errno;
     if (error) {
         errno = error;
@@ -162,13 +163,13 @@ static void keep_in_job (const px_task *task)
         pxi_fiber_bind (task->fiber);
 }
 
-px_err px_task_deliver (px_task *task, const char *path, px_file *file)
+static px_err deliver (px_task *task, const char *path, bool is_hashed, px_file *file)
 {
     px_file named;
     pxi_cmd_file answer;
     if (!task || !path || !file)
         return PX_EINVAL;
-    int fd = open_file (path, &named);
+    int fd = open_file (path, is_hashed, &named);
     if (fd < 0) {
         px_task_fail_at (task, "", 0, "%s: %s", path, strerror (errno));
         return PX_ESYSTEM;
@@ -183,6 +184,16 @@ px_err px_task_deliver (px_task *task, const char *path, px_file *file)
     keep_in_job (task);
     *file = named;
     return PX_OK;
+}
+
+px_err px_task_deliver (px_task *task, const char *path, px_file *file)
+{
+    return deliver (task, path, true, file);
+}
+
+px_err px_task_deliver_unhashed (px_task *task, const char *path, px_file *file)
+{
+    return deliver (task, path, false, file);
 }
 
 /* ---- published files -------------------------------------------------------------------------- */

@@ -10,6 +10,9 @@
  * sleeps. A push reads only one word. A thread that goes to sleep pays for that: between announcing itself and its last
  * look for work it runs a barrier in all threads (exec/barrier.h).
  *
+ * A worker of a loop only gets runs. As long as none of them has had a subtask, threads neither search nor spin, and
+ * need no barrier.
+ *
  * Slow paths share pool->lock. Notices are sent with the lock held, so that they arrive in order. */
 #include <sched.h>
 #include <stdlib.h>
@@ -17,6 +20,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "base/thread.h"
 #include "exec/away.h"
 #include "exec/branch.h"
@@ -35,6 +39,7 @@ enum {
     SPINS = 40,       /* searches without success before a thread sleeps */
     SPINS_ASKING = 4, /* the first of these only ask other threads to share */
 };
+#define TRIM_NS UINT64_C (200000000) /* between two trims of a stack that runs no subtasks */
 
 static _Thread_local pxi_thread *self;
 
@@ -86,6 +91,8 @@ uint32_t pxi_pool_task_of (const pxi_pool *pool, const pxi_item *item)
  * The pool's word changes first: a new thread is counted in n_threads before it copies that word. */
 void pxi_pool_set_alert (pxi_pool *pool, uint32_t alert, bool on)
 {
+    if (!on && alert & ALERT_SURPLUS)
+        atomic_store (&pool->has_subtasks, true);
     if (on)
         atomic_fetch_or (&pool->alerts, alert);
     else
@@ -111,10 +118,16 @@ void pxi_pool_notify (pxi_pool *pool, pxi_notice *notice)
     pool->config.notify (pool->config.notify_context, notice);
 }
 
+/* Return how many deques a search has to look at. */
+static uint32_t n_deques (const pxi_pool *pool)
+{
+    return atomic_load (&pool->has_subtasks) ? atomic_load (&pool->n_threads) : 0;
+}
+
 uint32_t pxi_pool_waiting (const pxi_pool *pool)
 {
     uint64_t n = atomic_load (&pool->side.n);
-    uint32_t n_threads = atomic_load (&pool->n_threads);
+    uint32_t n_threads = n_deques (pool);
     for (uint32_t i = 0; i < n_threads; i++)
         n += (uint64_t)pxi_deque_size (&pool->threads[i].deque);
     return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
@@ -174,7 +187,8 @@ void pxi_pool_tell_active (pxi_pool *pool)
     pxi_notice notice =
         PXI_NOTICE (ACTIVE, active, .executing = pool->active, .wanted = pool->wanted,
                     .runs = pool->n_started, .none_waits = is_none_told (pool));
-    notice.wait_ns = busier ? CALM_NS : 0; /* nobody does anything for it */
+    notice.wait_ns =
+        busier ? CALM_NS /* nobody does anything for it */ : pxi_watch_gather_ns (pool);
     pxi_pool_notify (pool, &notice);
 }
 
@@ -260,7 +274,10 @@ void pxi_pool_wake (pxi_pool *pool)
         return; /* it has its slot */
     } else if (pool->active + pool->n_waking + pool->n_starting < pool->allowed) {
         if (pool->n_sleeping > pool->n_waking) {
-            if (!pxi_watch_wake (pool))
+            bool signals = !pxi_watch_wake (pool);
+            if (signals && pool->defers_signals)
+                pool->n_signals++;
+            else if (signals)
                 pthread_cond_signal (&pool->wake);
             pool->n_waking++;
         } else {
@@ -274,9 +291,39 @@ void pxi_pool_wake (pxi_pool *pool)
     set_wakeable (pool);
 }
 
+/* No more threads wake up at once than there are processors, and each wakes the next. On a busy host, threads that end
+ * a run meanwhile take the queued ones without sleeping. */
+void pxi_pool_wake_for_runs (pxi_pool *pool)
+{
+    if (pool->n_waking + pool->n_starting < pxi_max (pool->n_processors, 2))
+        pxi_pool_wake (pool);
+    else
+        pool->owes_wakes = true;
+}
+
+/* A thread has woken up, and takes a run itself. */
+static void pass_wake_on (pxi_pool *pool)
+{
+    pool->owes_wakes &= atomic_load (&pool->queued.n) > pool->n_waking + pool->n_starting + 1;
+    for (uint32_t i = 0; i < 2 && pool->owes_wakes; i++)
+        pxi_pool_wake_for_runs (pool);
+}
+
+static void unlock_and_signal (pxi_pool *pool)
+{
+    uint32_t n = pool->n_signals;
+    pool->n_signals = 0;
+    pool->defers_signals = false;
+    pthread_mutex_unlock (&pool->lock);
+    while (n--)
+        pthread_cond_signal (&pool->wake);
+}
+
 void pxi_pool_alerted (pxi_pool *pool, pxi_thread *thread)
 {
-    uint32_t alerts = atomic_load_explicit (&pool->alerts, memory_order_relaxed);
+    if (!atomic_load (&pool->has_subtasks))
+        atomic_store (&pool->has_subtasks, true);
+    uint32_t alerts = atomic_load (&pool->alerts);
     if (pxi_deque_has_note (&thread->deque, PXI_DEQUE_ASKED) || (alerts & ALERTS_OF_PUSH))
         pxi_deque_offer (&thread->deque); /* who is told of it need not take it by force */
     if (!(alerts & ALERTS_OF_PUSH))
@@ -359,8 +406,8 @@ static uint64_t chance (pxi_thread *thread)
 static pxi_item *steal (pxi_thread *thread, bool force)
 {
     pxi_pool *pool = thread->pool;
-    uint32_t n = atomic_load (&pool->n_threads);
-    uint32_t from = (uint32_t)(chance (thread) % n);
+    uint32_t n = n_deques (pool);
+    uint32_t from = n ? (uint32_t)(chance (thread) % n) : 0;
     for (uint32_t i = 0; i < n; i++) {
         pxi_thread *victim = &pool->threads[(from + i) % n];
         bool lost;
@@ -485,7 +532,8 @@ static bool wait_for_work (pxi_pool *pool, pxi_thread *thread)
         if (!pool->closing && can_execute (pool, thread))
             break; /* as after most wake-ups: the barrier interrupts the threads that run tasks */
         set_wakeable (pool);
-        pxi_barrier_heavy (); /* every later push sees the alert */
+        if (n_deques (pool))
+            pxi_barrier_heavy (); /* every later push sees the alert */
         if (pool->closing && thread->owes)
             help_unlocked (pool, thread);
         if (pool->closing || can_execute (pool, thread))
@@ -536,8 +584,10 @@ static void work (pxi_thread *thread)
 {
     pxi_pool *pool = thread->pool;
     bool lingered = false;
-    /* what ends elsewhere takes longer than any search */
-    uint32_t most = pool->elsewhere ? SPINS_ASKING : SPINS;
+    /* A remote subtask takes longer than any search. Without a processor each, spinning delays other threads. */
+    uint32_t most = pool->elsewhere                        ? SPINS_ASKING
+                    : n_deques (pool) > pool->n_processors ? SPINS_ASKING + 1
+                                                           : SPINS;
     for (uint32_t spins = 0; spins < most && !pxi_pool_over (pool);) {
         pxi_watch_help (thread);
         if (due (pool)) {
@@ -554,11 +604,22 @@ static void work (pxi_thread *thread)
             lingered = true;
             continue;
         }
-        if (lingered)
+        if (lingered || !n_deques (pool))
             break;
         spins++;
         sched_yield ();
     }
+}
+
+/* Free spare memory before a sleep. A thread may sleep after each short task, so the cost is amortized. */
+static void trim (pxi_thread *thread)
+{
+    if (thread->n_freed > ITEMS_CACHED)
+        pxi_item_trim (thread, ITEMS_CACHED);
+    if (!thread->fiber || (!n_deques (thread->pool) && thread->began_ns < thread->trim_ns))
+        return;
+    pxi_fiber_trim (thread->fiber);
+    thread->trim_ns = thread->began_ns + TRIM_NS;
 }
 
 static void serve (pxi_thread *thread)
@@ -572,13 +633,13 @@ static void serve (pxi_thread *thread)
         /* The kernel may wake a thread on the processor of its waker, whose task goes on there. */
         const int taken = pool->active > 1 ? pool->waker_processor : -1;
         pool->waker_processor = -1;
-        pthread_mutex_unlock (&pool->lock);
+        pool->defers_signals = true;
+        pass_wake_on (pool);
+        unlock_and_signal (pool);
         if (taken == sched_getcpu ())
             pxi_thread_move_off (pthread_self (), taken);
         work (thread);
-        pxi_item_trim (thread, ITEMS_CACHED);
-        if (thread->fiber)
-            pxi_fiber_trim (thread->fiber);
+        trim (thread);
         pthread_mutex_lock (&pool->lock);
         give_slot_up (pool, thread);
     }
@@ -626,10 +687,14 @@ static void submit (pxi_executor *executor, pxi_command *command)
     pthread_mutex_lock (&pool->lock);
     switch (command->kind) {
     case PXI_CMD_RUN:
+        pool->defers_signals = true;
         pxi_run_begin (pool, &command->run);
         break;
     case PXI_CMD_STOP:
-        ended_items = pxi_run_stop (pool, command->stop.run);
+        if (command->stop.returns)
+            pxi_run_return (pool, command->stop.run);
+        else
+            ended_items = pxi_run_stop (pool, command->stop.run);
         break;
     case PXI_CMD_TAKE:
         break; /* handled above, partly without the lock */
@@ -668,7 +733,7 @@ static void submit (pxi_executor *executor, pxi_command *command)
         pxi_pool_maybe_closed (pool);
         break;
     }
-    pthread_mutex_unlock (&pool->lock);
+    unlock_and_signal (pool);
     pxi_item_complete_all (ended_items);
     pxi_command_release (command);
 }
@@ -770,6 +835,10 @@ int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor)
     atomic_store (&pool->next_sleep_ns, UINT64_MAX);
     atomic_store (&pool->alerts, ALERT_SURPLUS);
     pxi_stacks_init (&pool->stacks, config->stack_size);
+    cpu_set_t processors;
+    pool->n_processors = sched_getaffinity (0, sizeof processors, &processors) == 0
+                             ? (uint32_t)CPU_COUNT (&processors)
+                             : UINT32_MAX;
     pool->fences = !pxi_barrier_register ();
     size_t threads_size = config->slots * sizeof *pool->threads;
     pool->threads = aligned_alloc (64, (threads_size + 63) / 64 * 64);

@@ -13,6 +13,7 @@ void pxi_pool_notify (pxi_pool *pool, pxi_notice *notice);
 void pxi_pool_set_alert (pxi_pool *pool, uint32_t alert, bool on);
 /* Wake another thread, because work waits, or notify the agent that one more is wanted. */
 void pxi_pool_wake (pxi_pool *pool);
+void pxi_pool_wake_for_runs (pxi_pool *pool);
 void pxi_pool_make_ready (pxi_pool *pool, pxi_fiber *fiber);
 uint32_t pxi_pool_waiting (const pxi_pool *pool); /* number of subtasks in deques or set aside */
 /* Return how many subtasks and chunks other peers could take: those that no free slot here is about to take. */

@@ -161,6 +161,7 @@ typedef struct pxi_command {
         pxi_cmd_run run;
         struct {
             uint64_t run;
+            bool returns; /* only if no thread has taken it up: it then ends as RETURNED */
         } stop;
         pxi_cmd_take take;
         pxi_cmd_give_back give_back;

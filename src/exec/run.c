@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "exec/away.h"
 #include "exec/data.h"
 #include "exec/fiber.h"
@@ -385,7 +386,7 @@ void pxi_run_begin (pxi_pool *pool, pxi_cmd_run *command)
     pool->expects = command->more;
     if (command->elsewhere && !pool->elsewhere)
         pool->elsewhere = true; /* no thread has begun yet */
-    pxi_pool_wake (pool);
+    pxi_pool_wake_for_runs (pool);
 }
 
 pxi_item *pxi_run_next (pxi_pool *pool)
@@ -393,9 +394,35 @@ pxi_item *pxi_run_next (pxi_pool *pool)
     pxi_item *item = pxi_item_pop (&pool->queued);
     if (item) {
         pool->n_started++;
-        pxi_pool_tell_active (pool);
+        if (atomic_load (&pool->queued.n) <
+            pool->config.slots) /* else all slots are taken anyway */
+            pxi_pool_tell_active (pool);
     }
     return item;
+}
+
+/* Runs come back in the order of the queue, so the search is short. */
+void pxi_run_return (pxi_pool *pool, uint64_t id)
+{
+    pxi_item **link = &pool->queued.first, *before = NULL;
+    for (; *link && (*link)->run->id != id; link = &before->next)
+        before = *link;
+    pxi_item *item = *link;
+    if (!item)
+        return;
+    *link = item->next;
+    pool->queued.last = item->next ? pool->queued.last : before;
+    atomic_fetch_sub (&pool->queued.n, 1);
+    pool->n_started++;
+    pxi_pool_run *run = item->run;
+    pxi_list_remove (&run->in_pool);
+    pxi_item_free (NULL, item);
+    run_free (run);
+    pxi_notice notice = PXI_NOTICE (FINISHED, finished, .run = id, .result = PXI_RESULT_RETURNED,
+                                    .outcome.code = PX_ECANCELLED);
+    pxi_pool_notify (pool, &notice);
+    pxi_pool_tell_active (pool);
+    pxi_pool_maybe_closed (pool);
 }
 
 /* After pxi_run_fail (), which has cancelled the root's task. */
@@ -412,6 +439,19 @@ static void tell_failed (const pxi_pool *pool, pxi_item *item)
     pxi_failures_fini (&item->failures);
     pxi_failures_add (&item->failures, &own, 0);
     pxi_failures_append (&item->failures, &item->run->failed, 0);
+}
+
+/* Results that leave together share a message and a wake-up at each end. A small one waits for half of the time that
+ * the queued runs will take, so that further runs still arrive in time. If many runs execute, it also waits for a
+ * small part of its run time, in which others will end. */
+static uint64_t delay_of_result (pxi_pool *pool, uint64_t run_ns, size_t size)
+{
+    uint64_t n_queued = atomic_load (&pool->queued.n);
+    uint64_t half_ns = size > PXI_INLINE_SIZE_MAX ? 0 : n_queued * run_ns / pool->config.slots / 2;
+    pool->gather_ns = pxi_min (run_ns / GATHER_PART, GATHER_NS);
+    return pxi_max (pool->expects || n_queued ? pxi_min (pxi_max (half_ns, SOON_NS), STOCKED_NS)
+                                              : 0,
+                    pxi_watch_gather_ns (pool));
 }
 
 void pxi_run_finished (pxi_pool *pool, pxi_item *item)
@@ -434,7 +474,7 @@ void pxi_run_finished (pxi_pool *pool, pxi_item *item)
     pxi_notice notice = PXI_NOTICE (FINISHED, finished, .run = run->id, .result = result,
                                     .run_ns = atomic_load (&run->slot_ns), .outcome = outcome,
                                     .bound = item->bound, .sum = stayed.sum, .fd = stayed.fd);
-    notice.wait_ns = pool->expects || atomic_load (&pool->queued.n) > 0 ? SOON_NS : 0;
+    notice.wait_ns = delay_of_result (pool, notice.finished.run_ns, item->result_size);
     pxi_list_remove (&run->in_pool);
     if (atomic_load (&run->cancels))
         look_for_cancelled (pool);

@@ -25,6 +25,7 @@ void pxi_run_begin (pxi_pool *pool, pxi_cmd_run *command);
 pxi_item *pxi_run_next (pxi_pool *pool);
 pxi_pool_run *pxi_run_find (pxi_pool *pool, uint64_t id); /* NULL = it is over */
 pxi_item *pxi_run_stop (pxi_pool *pool, uint64_t id);
+void pxi_run_return (pxi_pool *pool, uint64_t id); /* unless it has begun */
 /* at once, as a whole */
 pxi_item *pxi_run_fail (pxi_pool *pool, pxi_pool_run *run, const px_failure *why);
 pxi_item *pxi_run_stop_all (pxi_pool *pool);

@@ -314,6 +314,8 @@ typedef struct pxi_stay {
 
 struct pxi_thread {
     pxi_item *items;          /* free items; surplus is freed when the thread sleeps */
+    uint64_t trim_ns;         /* when its stack is trimmed again */
+    uint64_t n_freed;         /* items that were added to those since the last trim */
     uint64_t n_known, n_done; /* counts not yet added to the run of `current` */
     uint32_t n_until_look;    /* plain calls until the thread reads the clock */
     uint32_t counted_from;    /* n_until_look when they were last counted */
@@ -368,8 +370,17 @@ struct pxi_pool {
     /* only subtasks that may not leave run here; set before the first task begins */
     bool elsewhere;
     bool expects; /* another run follows at once; under `lock` */
-    bool fences;  /* the system has no membarrier: deques have no private part */
+    /* The holder of `lock` sends its n_signals wake-ups after unlocking. A thread that is woken earlier may preempt
+     * the holder, only to wait for the lock. */
+    bool defers_signals;
+    uint32_t n_signals;
+    bool owes_wakes;       /* some queued runs have not woken a thread; under `lock` */
+    uint64_t gather_ns;    /* see pxi_watch_gather_ns (); under `lock` */
+    uint32_t n_processors; /* on which its threads may run */
+    bool fences;           /* the system has no membarrier: deques have no private part */
     _Atomic uint32_t alerts;
+    /* False: no deque has had a subtask, and the first push will call pxi_pool_alerted (). */
+    _Atomic bool has_subtasks;
     _Atomic uint64_t next_sleep_ns, told_duration_ns;
     _Atomic uint64_t starved_until_ns; /* no stack can be had before this time; 0 = try */
     pxi_stacks stacks;

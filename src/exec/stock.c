@@ -42,6 +42,7 @@ static void add_spare (pxi_thread *thread, pxi_item *item)
 {
     item->next = thread->items;
     thread->items = item;
+    thread->n_freed++;
 }
 
 static bool stock_large (pxi_thread *thread)

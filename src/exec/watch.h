@@ -4,8 +4,18 @@
 
 #include "exec/state.h"
 
-#define SOON_NS UINT64_C (100000)  /* longest delay of a notice that others follow */
-#define CALM_NS UINT64_C (2000000) /* longest delay of a notice that needs no reaction */
+#define SOON_NS UINT64_C (100000)      /* longest delay of a notice that others follow */
+#define CALM_NS UINT64_C (2000000)     /* longest delay of a notice that needs no reaction */
+#define STOCKED_NS UINT64_C (12000000) /* longest delay of a result while runs are queued */
+#define GATHER_NS UINT64_C (1000000)   /* the same while many runs execute, */
+enum { GATHER_PART = 16 };             /* or this part of their run time */
+
+/* With the lock. Return for how long a notice of a free slot may wait for further ones. */
+static inline uint64_t pxi_watch_gather_ns (const pxi_pool *pool)
+{
+    return pool->active >= GATHER_PART && !atomic_load (&pool->has_subtasks) ? pool->gather_ns : 0;
+}
+
 /* Prepare a notice for sending. If the calling thread can run the loop soon, the notice wakes no other thread. */
 void pxi_watch_owe (pxi_notice *notice);
 /* Run the loop if the thread has sent such a notice. Call without the lock. */

@@ -123,7 +123,8 @@ static void check_result (pxi_sim_peer *peer, const pxi_message *message,
 static bool is_stopped (const pxi_actions *actions, uint64_t run)
 {
     for (uint32_t i = 0; i < actions->n; i++) {
-        if (actions->items[i].kind == PXI_DO_STOP && actions->items[i].run == run)
+        if (actions->items[i].kind == PXI_DO_STOP && actions->items[i].run == run &&
+            !actions->items[i].flag)
             return true;
     }
     return false;

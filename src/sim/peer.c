@@ -483,7 +483,7 @@ static void for_executor (pxi_sim_peer *peer, const pxi_action *action)
     pxi_virtual *virtual = executor->virtual;
     switch (action->kind) {
     case PXI_DO_STOP:
-        pxi_virtual_stop (virtual, action->run);
+        (action->flag ? pxi_virtual_return : pxi_virtual_stop) (virtual, action->run);
         break;
     case PXI_DO_TAKE:
         pxi_virtual_take (virtual, action);

@@ -1243,6 +1243,15 @@ void pxi_virtual_stop (pxi_virtual *executor, uint64_t id)
     settle (executor, false);
 }
 
+void pxi_virtual_return (pxi_virtual *executor, uint64_t id)
+{
+    vrun *run = run_find (executor, id);
+    if (!run || !pxi_list_holds (&run->in_new))
+        return;
+    run_finished (executor, run, PXI_RESULT_RETURNED, NULL);
+    settle (executor, false);
+}
+
 /* As executors do, the whole run. */
 static void fail_cyclic (pxi_virtual *executor, vrun *run)
 {

@@ -113,6 +113,8 @@ void pxi_virtual_expect (pxi_virtual *executor, const pxi_action *run, bool keep
 /* One that is not to be started: it crashed here too often, or there is no executor. */
 void pxi_virtual_refuse (pxi_virtual *executor, uint64_t run, pxi_result result);
 void pxi_virtual_stop (pxi_virtual *executor, uint64_t run);
+/* PXI_DO_STOP with `flag`. */
+void pxi_virtual_return (pxi_virtual *executor, uint64_t run);
 void pxi_virtual_take (pxi_virtual *executor, const pxi_action *take);
 void pxi_virtual_give_back (pxi_virtual *executor, uint64_t subtask, uint32_t attempts,
                             uint32_t crashes);

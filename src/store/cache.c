@@ -366,6 +366,11 @@ px_err pxi_coming_reserve (const pxi_coming *coming, uint64_t file_bytes, char *
     return is_full ? pxi_cache_fail (coming->cache, why) : PX_OK;
 }
 
+void pxi_coming_skip_digest (pxi_coming *coming)
+{
+    coming->digested_bytes = UINT64_MAX;
+}
+
 /* Digest bytes that have come in order, so that they need not be read again. */
 static void digest_now (pxi_coming *coming, uint64_t offset, const void *bytes, size_t size)
 {
@@ -424,7 +429,7 @@ px_err pxi_coming_hand_over (pxi_coming **coming_p, const pxi_digest *digest, px
     pxi_digest found;
     pxi_coming *coming = *coming_p;
     pxi_digesting_end (&coming->digesting, &found);
-    bool is_it = memcmp (&found, digest, sizeof found) == 0;
+    bool is_it = pxi_digest_is_nonce (digest) || memcmp (&found, digest, sizeof found) == 0;
     if (is_it) {
         *begun = coming->begun;
         coming->begun.fd = -1;

@@ -68,6 +68,8 @@ uint64_t pxi_coming_key (const pxi_coming *coming);
 px_err pxi_coming_fits (uint64_t file_bytes, char *why);
 /* Take room on the disk for the whole file, if its file system can. PX_ESYSTEM: there is none. */
 px_err pxi_coming_reserve (const pxi_coming *coming, uint64_t file_bytes, char *why);
+/* The file is named by a nonce (base/digest.h), so there is nothing to compare a digest with. */
+void pxi_coming_skip_digest (pxi_coming *coming);
 /* Write a part. The first `here_bytes` of the file are there then. PX_ESYSTEM. */
 px_err pxi_coming_add (pxi_coming *coming, uint64_t offset, const void *bytes, size_t size,
                        uint64_t here_bytes, char *why);

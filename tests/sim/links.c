@@ -155,3 +155,56 @@ Test (links, peers_of_other_speed_are_used_for_what_they_are)
                     (struct setting){PXI_MS / 10, 100000000, slots, {250, 1000, 1000, 1000}});
     }
 }
+
+/* ---- stocks of short subtasks ----------------------------------------------------------------- */
+
+enum { LISTED = 12000, LONG_ONES = 48 };
+
+/* Run a loop on four peers of two slots. Return its time, and the messages about work for each hundred subtasks. */
+static uint64_t play_list (const uint64_t *times_ns, uint64_t *messages_percent)
+{
+    const pxi_world_peer peers[PEERS] = {{.slots = 2, .speed_permille = 1000},
+                                         {.slots = 2, .speed_permille = 1000},
+                                         {.slots = 2, .speed_permille = 1000},
+                                         {.slots = 2, .speed_permille = 1000}};
+    pxi_world_job job = {.at_ns = JOINED_NS, .tree = pxi_workload_loop (LISTED, PXI_MS)};
+    job.tree.kind = PXI_TREE_LIST;
+    job.tree.times_ns = times_ns;
+    pxi_world_config config = pxi_world_config_one_job (7, peers, PEERS, &job);
+    config.network = (pxi_network_config){.min_ns = PXI_MS / 20};
+    config.calm_ns = 1000 * PXI_SECOND;
+    pxi_world *world = pxi_world_new (&config);
+    cr_assert_not_null (world);
+    cr_assert (pxi_world_run_jobs (world, 1000 * PXI_SECOND));
+    pxi_world_report report;
+    pxi_world_read (world, &report);
+    *messages_percent = 100 * report.stats.messages_work / report.stats.subtasks_sent;
+    uint64_t job_ns = pxi_world_job_ns (world, 0);
+    pxi_world_free (&world);
+    TEST_NO_LEAKS ();
+    return job_ns;
+}
+
+/* A virtual worker sends each result by itself, so one message for each is the least. Without a stock there are
+ * three. */
+Test (links, short_subtasks_leave_in_batches_and_all_slots_end_together)
+{
+    static uint64_t times_ns[LISTED];
+    uint64_t messages_percent;
+    for (uint32_t i = 0; i < LISTED; i++)
+        times_ns[i] = 4 * PXI_MS;
+    uint64_t ideal_ns = LISTED * 4 * PXI_MS / (2 * PEERS);
+    cr_assert_leq (play_list (times_ns, &messages_percent), ideal_ns + ideal_ns / 100);
+    cr_assert_leq (messages_percent, 140);
+}
+
+/* One batch holds all the long ones. */
+Test (links, a_stock_behind_long_subtasks_goes_back)
+{
+    static uint64_t times_ns[LISTED];
+    uint64_t messages_percent, work_ns = 0;
+    for (uint32_t i = 0; i < LISTED; i++)
+        work_ns += times_ns[i] = i >= 1000 && i < 1000 + LONG_ONES ? 10 * PXI_SECOND : PXI_MS / 4;
+    uint64_t ideal_ns = work_ns / (2 * PEERS);
+    cr_assert_leq (play_list (times_ns, &messages_percent), ideal_ns + ideal_ns / 5);
+}

@@ -7,7 +7,8 @@
 #include "module/told.h"
 #include "process_rig.h"
 
-enum { ECHO_TASK, HOLDS, TELL_MEMORY, TELL_SHARED, N_TASKS, SHARED_SIZE = 100000 };
+enum { ECHO_TASK, HOLDS, TELL_MEMORY, TELL_SHARED, N_TASKS, SHARED_SIZE = 30000 };
+_Static_assert((int)SHARED_SIZE < PXI_ARENA_GRANULE, "the tests count the bytes in the socket");
 
 static void open_held (void)
 {
@@ -113,6 +114,28 @@ Test (process, shared_inputs_that_make_room_are_freed, .timeout = 60)
         cr_assert (passes (id + 1));
     }
     cr_assert_lt (memory_in_use (), before + 3 * SHARED_SIZE);
+    rig_close ();
+}
+
+/* The first run lets the process attach the arena. */
+Test (process, large_payloads_bypass_the_socket, .timeout = 60)
+{
+    enum { SIZE = 1 << 20, ROUNDS = 70 };
+    open_held ();
+    rig_submit (PXI_COMMAND (SLOTS, slots, 1));
+    memory_in_use ();
+    memory_in_use ();
+    for (int round = 0; round < ROUNDS; round++) { /* more than the arena holds at once */
+        pxi_bytes *input = pxi_bytes_new (SIZE);
+        memset (pxi_bytes_data (input), round, SIZE);
+        uint64_t size = rig_submit (PXI_COMMAND (RUN, run, .run = ++rig.runs, .task = ECHO_TASK,
+                                                 .attempt = 1, .input = pxi_bytes_acquire (input)));
+        cr_assert_lt (size, 1000, "round %d", round);
+        pxi_notice finished = rig_wait_for (PXI_NOTE_FINISHED);
+        cr_assert (pxi_bytes_are_same (finished.finished.outcome.value, input));
+        pxi_notice_release (&finished);
+        pxi_bytes_release (input);
+    }
     rig_close ();
 }
 

@@ -349,6 +349,32 @@ Test (exec, a_stopped_run_ends_and_is_lost_not_failed)
     rig_free (rig);
 }
 
+Test (exec, a_run_is_returned_only_if_it_has_not_begun)
+{
+    struct rig *rig = rig_new (1, 65536);
+    start (rig, SLEEPS, 0);
+    const uint64_t begun = rig->runs;
+    for (pxi_note_active now = {0}; !now.runs || now.executing;) /* until it sleeps */
+        now = wait_notice (rig, PXI_NOTE_ACTIVE).active;
+    submit (rig, PXI_COMMAND (SLOTS, slots, 0));
+    for (int i = 0; i < 3; i++)
+        start (rig, SLEEPS, 0);
+    submit (rig, PXI_COMMAND (STOP, stop, begun, true));
+    for (const uint64_t *run = (const uint64_t[]){begun + 2, begun + 3, begun + 1, 0}; *run;
+         run++) {
+        submit (rig, PXI_COMMAND (STOP, stop, *run, true));
+        pxi_notice notice = wait_notice (rig, PXI_NOTE_FINISHED);
+        cr_assert_eq (notice.finished.run, *run);
+        cr_assert_eq (notice.finished.result, PXI_RESULT_RETURNED);
+    }
+    submit (rig, PXI_COMMAND (SLOTS, slots, 1));
+    submit (rig, PXI_COMMAND (STOP, stop, begun));
+    pxi_notice notice = wait_notice (rig, PXI_NOTE_FINISHED);
+    cr_assert_eq (notice.finished.run, begun);
+    pxi_notice_release (&notice);
+    rig_free (rig);
+}
+
 Test (exec, closing_ends_what_runs)
 {
     struct rig *rig = rig_new (2, 65536);

@@ -9,6 +9,7 @@
 
 #include "agent/process/verdict.h"
 #include "base/descendants.h"
+#include "common/memory.h"
 #include "common/signals.h"
 #include "libexec/crash.h"
 #include "libexec/library.h"
@@ -32,6 +33,7 @@ static int job_end (void)
 {
     static pxi_descendants all;
     scratch_empty (folder);
+    malloc_trim (0);
     pxi_descendants_read (&all, getppid ());
     return all.n == 1;
 }
@@ -48,6 +50,7 @@ _Noreturn void serve (const serve_plan *plan)
     folder = plan->folder;
     verdict = plan->page ? (void *)((char *)plan->page + PXI_VERDICT_OFFSET) : NULL;
     setvbuf (stdout, NULL, _IOLBF, 0); /* so that a crash loses no line */
+    memory_reuse (false);
     if (!library_load (&library))
         fail (dlerror ());
     if (!crash_catch (&library, plan->page) || !signals_leave_to_peer ())

@@ -24,6 +24,7 @@
 #include "common/beacon.h"
 #include "cli/executor.h"
 #include "common/files.h"
+#include "common/memory.h"
 #include "cli/output.h"
 #include "cli/say.h"
 #include "cli/scratch.h"
@@ -318,6 +319,7 @@ int main (int argc, char **argv)
     }
     say_up_to (options.log_level);
     files_raise_limit ();
+    memory_reuse (!settings.in_process);
     sweep_temporary_files (settings.task_user);
     if (settings.in_process)
         pxi_fault_catch (on_fault);

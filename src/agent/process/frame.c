@@ -58,7 +58,7 @@ static const frame_layout commands[] = {
                       {CMD_BIT (run.stays, 128)},
                       {CMD (run.n_data, n_taken)}},
                      {{CMD_PART (run.input, 0)}}},
-    [PXI_CMD_STOP] = {{{CMD (stop.run, run)}}, {{0}}},
+    [PXI_CMD_STOP] = {{{CMD (stop.run, run)}, {CMD (stop.returns, flag)}}, {{0}}},
     [PXI_CMD_TAKE] = {{{CMD (take.token, token)},
                        {CMD (take.count, count)},
                        {CMD (take.task, task)},

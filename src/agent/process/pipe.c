@@ -16,6 +16,9 @@ enum {
     HEAD_SIZE = 8 /* version and size of a header */
 };
 
+/* The size of a part that is in the arena has this bit, and the first granule in its upper half. */
+#define IN_ARENA (UINT64_C (1) << 63)
+
 void pxi_frame_fini (pxi_frame *frame)
 {
     free (frame->meta);
@@ -23,7 +26,7 @@ void pxi_frame_fini (pxi_frame *frame)
     if (frame->file)
         close (frame->file);
     frame->file = 0;
-    for (uint32_t i = 0; i < PXI_PIPE_PARTS_MAX; i++) {
+    for (uint32_t i = 0; i < frame->header.n_parts && i < PXI_PIPE_PARTS_MAX; i++) {
         pxi_bytes_release (frame->parts[i]);
         frame->parts[i] = NULL;
     }
@@ -42,12 +45,25 @@ void pxi_pipe_fini (pxi_pipe *pipe)
 {
     pxi_frame_fini (&pipe->frame);
     pxi_channel_fini (&pipe->channel);
+    pxi_arena_free (&pipe->arena);
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
+/* Return the size of a part as the head has it. A part that moves to the arena is released. */
+static uint64_t place_part (pxi_arena *arena, pxi_bytes **part)
+{
+    uint64_t size = *part ? pxi_bytes_size (*part) : UINT64_MAX;
+    int32_t first = pxi_arena_put (arena, *part);
+    if (first == PXI_ARENA_NONE)
+        return size;
+    pxi_bytes_release (*part);
+    *part = NULL;
+    return IN_ARENA | (uint64_t)first << 32 | size;
+}
+
 /* Return the head of a frame; NULL = out of memory, also if the caller had none for `meta`. */
-static pxi_bytes *make_head (const pxi_frame *frame)
+static pxi_bytes *make_head (pxi_arena *arena, pxi_frame *frame)
 {
     const pxi_frame_header *header = &frame->header;
     size_t size = sizeof *header + header->meta_size + header->n_parts * sizeof (uint64_t);
@@ -61,7 +77,7 @@ static pxi_bytes *make_head (const pxi_frame *frame)
         memcpy (at, frame->meta, header->meta_size);
     at += header->meta_size;
     for (uint32_t i = 0; i < header->n_parts; i++, at += sizeof (uint64_t)) {
-        uint64_t part = frame->parts[i] ? pxi_bytes_size (frame->parts[i]) : UINT64_MAX;
+        uint64_t part = place_part (arena, &frame->parts[i]);
         memcpy (at, &part, sizeof part);
     }
     return head;
@@ -74,9 +90,9 @@ bool pxi_pipe_send (pxi_pipe *pipe, pxi_frame *frame)
     frame->header.version = PXI_PIPE_VERSION;
     frame->header.header_size = sizeof frame->header;
     frame->header.has_file = frame->file != 0;
-    bool queued = frame->file
-                      ? pxi_channel_add_with (&pipe->channel, make_head (frame), frame->file)
-                      : pxi_channel_add (&pipe->channel, make_head (frame));
+    pxi_bytes *head = make_head (pipe->arena, frame);
+    bool queued = frame->file ? pxi_channel_add_with (&pipe->channel, head, frame->file)
+                              : pxi_channel_add (&pipe->channel, head);
     frame->file = 0;
     for (uint32_t i = 0; i < frame->header.n_parts && queued; i++) {
         if (pxi_bytes_size (frame->parts[i]) == 0)
@@ -138,11 +154,15 @@ static pxi_channel_state sizes_done (pxi_pipe *pipe)
     bool is_question = header->kind == PXI_FRAME_NOTICE && header->sub == PXI_NOTE_ASK;
     uint64_t size_max = is_question ? PXI_QUESTION_SIZE_MAX : pipe->part_size_max;
     for (uint32_t i = 0; i < pipe->frame.header.n_parts; i++) {
-        if (pipe->sizes[i] == UINT64_MAX)
+        uint64_t told = pipe->sizes[i], first = (told & ~IN_ARENA) >> 32;
+        uint64_t size = told & IN_ARENA ? told & UINT32_MAX : told;
+        pipe->sizes[i] = told & IN_ARENA ? 0 : size; /* that follow in the socket */
+        if (told == UINT64_MAX)
             continue;
-        if (pipe->sizes[i] > size_max)
+        if (size > size_max || (told & IN_ARENA && !pxi_arena_is_block (pipe->arena, first, size)))
             return PXI_CHANNEL_CLOSED;
-        pipe->frame.parts[i] = pxi_bytes_new (pipe->sizes[i]);
+        pipe->frame.parts[i] = told & IN_ARENA ? pxi_arena_take (pipe->arena, (uint32_t)first, size)
+                                               : pxi_bytes_new (size);
         pipe->starved = !pipe->frame.parts[i];
         if (pipe->starved)
             return PXI_CHANNEL_CLOSED;
@@ -153,7 +173,6 @@ static pxi_channel_state sizes_done (pxi_pipe *pipe)
 static pxi_channel_state read_stage (pxi_pipe *pipe)
 {
     pxi_frame *frame = &pipe->frame;
-    const pxi_bytes *part;
     switch (pipe->stage) {
     case STAGE_HEADER:
         return fill (pipe, &frame->header, sizeof frame->header);
@@ -162,8 +181,7 @@ static pxi_channel_state read_stage (pxi_pipe *pipe)
     case STAGE_SIZES:
         return fill (pipe, pipe->sizes, frame->header.n_parts * sizeof pipe->sizes[0]);
     default:
-        part = frame->parts[pipe->part];
-        return fill (pipe, pxi_bytes_data (part), pxi_bytes_size (part));
+        return fill (pipe, pxi_bytes_data (frame->parts[pipe->part]), pipe->sizes[pipe->part]);
     }
 }
 

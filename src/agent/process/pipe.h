@@ -5,6 +5,8 @@
  *
  *     header | meta (meta_size bytes) | n_parts sizes, u64, UINT64_MAX = no part | parts
  *
+ * A large part is in shared memory instead (arena.h), and its size then also has the place.
+ *
  * One thread at a time uses each end. */
 #ifndef PXI_AGENT_PIPE_H
 #define PXI_AGENT_PIPE_H
@@ -13,6 +15,7 @@
 
 #include <peerexec/error.h>
 
+#include "agent/process/arena.h"
 #include "base/bytes.h"
 #include "core/limits.h"
 #include "net/channel.h"
@@ -35,6 +38,7 @@ typedef enum pxi_frame_kind {
     PXI_FRAME_COMMAND, /* sub = pxi_command_kind */
     PXI_FRAME_NOTICE,  /* sub = pxi_notice_kind */
     PXI_FRAME_STARVED, /* last from the process: it ends, having no memory left */
+    PXI_FRAME_ARENA,   /* to a process that has PXI_READY_ARENA: the file of the shared memory */
 } pxi_frame_kind;
 
 /* Flat: commands and notices share fields, and agent/frame.c knows which serve each kind. */
@@ -62,6 +66,8 @@ typedef struct pxi_frame {
 /* Releases what the frame holds. */
 void pxi_frame_fini (pxi_frame *frame);
 
+/* Features of the executor, in the flag of READY. */
+enum { PXI_READY_ARENA = 1, PXI_READY_RETURNS = 2 /* knows STOP with `returns` */ };
 /* Features of the agent. Executors of 0.3.0 take any bit for PXI_OPEN_DATA. */
 enum { PXI_OPEN_DATA = 1, PXI_OPEN_QUESTIONS = 2 };
 
@@ -76,6 +82,7 @@ typedef struct pxi_open {
 
 typedef struct pxi_pipe {
     pxi_channel channel;
+    pxi_arena *arena; /* NULL = all parts use the socket */
     uint64_t part_size_max;
     /* The frame that is being read. */
     pxi_frame frame;

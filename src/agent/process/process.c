@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -242,6 +243,8 @@ static void submit (pxi_executor *executor, pxi_command *command)
 {
     pxi_process *process = (pxi_process *)executor;
     pxi_frame frame = {0};
+    if (command->kind == PXI_CMD_STOP && command->stop.returns && !process->returns)
+        return;
     pxi_frame_put_command (&frame, command);
     if (command->kind == PXI_CMD_RUN)
         add_shared (process, &command->run, &frame);
@@ -255,6 +258,8 @@ static void destroy (pxi_executor **executor_p)
     process->notify = NULL;
     if (process->state == PXI_PROCESS_OPEN)
         process->state = process->killed || process->spent ? PXI_PROCESS_ENDING : PXI_PROCESS_IDLE;
+    if (process->state == PXI_PROCESS_IDLE && pxi_arena_trim (process->pipe.arena))
+        malloc_trim (0); /* the job's payloads have passed through the heap, too */
 }
 
 static const pxi_executor_ops process_ops = {submit, destroy, NULL};
@@ -292,6 +297,13 @@ px_err pxi_process_open (pxi_process *process, const pxi_executor_config *config
 
 /* ---- notices --------------------------------------------------------------------------------- */
 
+static void share_memory (pxi_process *process)
+{
+    pxi_frame frame = {.header = {.kind = PXI_FRAME_ARENA}};
+    if ((process->pipe.arena = pxi_arena_create (&frame.file)))
+        send_frame (process, &frame);
+}
+
 /* The first word of a process, which comes once. */
 static bool take_greeting (pxi_process *process, pxi_frame *frame)
 {
@@ -301,6 +313,9 @@ static bool take_greeting (pxi_process *process, pxi_frame *frame)
     process->printed_first = frame->parts[1];
     frame->parts[0] = frame->parts[1] = NULL;
     process->ready = frame->header.kind == PXI_FRAME_READY;
+    process->returns = frame->header.flag & PXI_READY_RETURNS;
+    if (process->ready && frame->header.flag & PXI_READY_ARENA)
+        share_memory (process);
     if (process->ready)
         return true;
     process->refused_err = PX_ENOMODULE;

@@ -42,6 +42,7 @@ typedef struct pxi_process {
     pxi_notify_fn *notify; /* of the job */
     void *notify_context;
     bool starved; /* it ends because there was no memory, in it or here */
+    bool returns; /* it has PXI_READY_RETURNS */
     bool ready;   /* it has loaded the module, */
     /* and told its tasks (module/told.h); NULL = a release that does not tell. */
     pxi_bytes *table;

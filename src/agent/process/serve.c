@@ -249,16 +249,23 @@ static bool submit (exec_server *server, pxi_frame *frame)
     return true;
 }
 
+static bool obey (exec_server *server, pxi_frame *frame)
+{
+    if (frame->header.kind == PXI_FRAME_OPEN)
+        return open_pool (server, frame);
+    if (frame->header.kind != PXI_FRAME_ARENA)
+        return frame->header.kind == PXI_FRAME_COMMAND && submit (server, frame);
+    server->pipe.arena = frame->file ? pxi_arena_attach (frame->file) : NULL;
+    return true;
+}
+
 /* Read all commands. Return false if the agent is gone. */
 static bool receive_commands (exec_server *server)
 {
     for (;;) {
         pxi_frame frame = {0};
         pxi_channel_state state = pxi_pipe_receive (&server->pipe, &frame);
-        bool obeyed = state == PXI_CHANNEL_DONE &&
-                      (frame.header.kind == PXI_FRAME_OPEN
-                           ? open_pool (server, &frame)
-                           : frame.header.kind == PXI_FRAME_COMMAND && submit (server, &frame));
+        bool obeyed = state == PXI_CHANNEL_DONE && obey (server, &frame);
         pxi_frame_fini (&frame);
         if (state == PXI_CHANNEL_WAIT)
             return true;
@@ -359,8 +366,9 @@ static bool load (exec_server *server, const char *path, uint64_t key)
         return refuse (
             server, "the module's file has changed since its peer was started: start that again");
     /* the peer may not have loaded the module, and needs its tasks */
-    pxi_frame frame = {.header = {.kind = PXI_FRAME_READY},
-                       .parts = {pxi_module_tell (server->module)}};
+    pxi_frame frame = {
+        .header = {.kind = PXI_FRAME_READY, .flag = PXI_READY_ARENA | PXI_READY_RETURNS},
+        .parts = {pxi_module_tell (server->module)}};
     return frame.parts[0] && greet (server, &frame);
 }
 

@@ -251,8 +251,10 @@ static void copy (pxi_errand *errand)
     uint64_t at = 0;
     while (errand->err == PX_OK && at < fetch->file.size) {
         ssize_t n = pxi_file_read_at (errand->source, chunk, sizeof chunk, (off_t)at);
-        if (n <= 0)
-            return; /* keep () finds out */
+        if (n <= 0) {
+            errand->err = pxi_fail (PX_ESTALE, errand->why, "the file has become shorter");
+            return;
+        }
         at += (uint64_t)n;
         errand->err =
             pxi_coming_add (fetch->coming, at - (uint64_t)n, chunk, (size_t)n, at, errand->why);
@@ -284,6 +286,8 @@ static void look (pxi_errand *errand)
         errand->err = pxi_coming_new (errand->stock, pxi_file_key (&fetch->file), errand->alone,
                                       &fetch->coming, &errand->size, errand->why);
     }
+    if (errand->err == PX_OK && pxi_digest_is_nonce (&digest))
+        pxi_coming_skip_digest (fetch->coming);
     if (errand->err == PX_OK)
         errand->err = reserve (errand);
     if (errand->err == PX_OK && errand->source)
