@@ -113,6 +113,7 @@ scripts = {
   'commands-between-hosts': [['commands/hosts.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-once': [['commands/once.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-once-between-hosts': [['commands/once.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-bulk': [['commands/bulk.py'], 300, [peerd, peer_run, px_command, px_exec]],
   'commands-copy-mode': [['commands/copy_mode.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-elsewhere': [['commands/elsewhere.py'], 120, [cluster_work, peerd, peer_run, px_command, px_exec]],
   'commands-files': [['commands/files.py'], 120, [peerd, peer_run, px_command, px_exec]],

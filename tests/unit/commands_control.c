@@ -319,6 +319,19 @@ Test (commands_control, a_command_is_done_again_although_no_others_start)
     control_free (&of);
 }
 
+Test (commands_control, a_throttle_delays_new_commands_until_it_is_lifted)
+{
+    control *of = control_new (&(control_limits){.slots = 4, .tries = 1});
+    control_throttle (of, 2);
+    control_begin (of, 1, 0);
+    cr_expect_eq (control_next (of, 0).act, CONTROL_START);
+    control_begin (of, 2, 0);
+    cr_expect_eq (control_next (of, 0).act, CONTROL_WAIT);
+    control_throttle (of, 0);
+    cr_expect_eq (control_next (of, 0).act, CONTROL_START);
+    control_free (&of);
+}
+
 Test (commands_control, only_the_last_try_counts)
 {
     control *of = control_new (&(control_limits){.slots = 1, .tries = 2});

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +23,7 @@
 #include "cli/cluster.h"
 #include "cli/executor.h"
 #include "common/files.h"
+#include "common/memory.h"
 #include "cli/job_json.h"
 #include "cli/local.h"
 #include "cli/options.h"
@@ -668,25 +668,16 @@ static bool settle_trial (struct settings *settings)
     return !settings->tries || role != PXI_TRY_LEADS;
 }
 
-/* Several threads serve the files of commands. By default, glibc lets each keep its largest buffers. */
-static int run_commands (int argc, char **argv)
-{
-#ifdef M_MMAP_THRESHOLD
-    enum { KEPT_MAX = 4 << 20 };
-    mallopt (M_MMAP_THRESHOLD, KEPT_MAX);
-    mallopt (M_TRIM_THRESHOLD, KEPT_MAX);
-#endif
-    return commands_run (argc, argv);
-}
-
 int main (int argc, char **argv)
 {
     static struct settings settings = {.results_mib = RESULTS_MIB};
     static struct local_cluster local;
     static struct run run;
     int first;
-    if (commands_are_meant (argv, &TABLE))
-        return run_commands (argc, argv);
+    if (commands_are_meant (argv, &TABLE)) {
+        memory_reuse (true);
+        return commands_run (argc, argv);
+    }
     if (commands_lack_dashes (argv, &TABLE))
         return complain (
             "arguments",

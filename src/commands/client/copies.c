@@ -37,7 +37,7 @@ static void list_spooled (const char *spool, const inputs *packet, bool is_drive
     const char *at = packet->block + COMMAND_PACKET_HEAD, *end = packet->block + packet->block_size;
     if (is_driven) {
         at = driven_read (packet->block, packet->block_size, &head);
-        at += head.n_values * sizeof (px_data);
+        at += driven_size (&head);
     }
     for (; at < end && *at && memchr (at, 0, (size_t)(end - at)) && !strchr (at, '/');
          at += strlen (at) + 1) {

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/protocol/causes.h"
 #include "commands/protocol/programs.h"
@@ -482,6 +483,24 @@ static void take_refused (struct run *in, int lane)
     release_all (in);
 }
 
+/* Learn what commands cost here and on other hosts. */
+static void measure (struct run *in, const struct command *of, const fleet_end *ended)
+{
+    const command_result *result = ended->result;
+    px_file log = {.size = result->files_size};
+    uint32_t n_away = 0;
+    if (fleet_is_here (in->fleet, result->peer)) {
+        payoff_ran_here (&in->payoff, result->slot, result->run_ns, px_now_ns ());
+        return;
+    }
+    if (result->flags & RESULT_LARGE_FILES && result->files_size == sizeof log)
+        memcpy (&log, ended->files, sizeof log);
+    for (uint32_t i = 0; of->input_bytes >= PAYOFF_LARGE && i < in->n_used; i++)
+        n_away += in->commands[i].is_away && !in->commands[i].lane;
+    payoff_ran_there (&in->payoff, result->run_ns, of->input_bytes, log.size + result->output_size,
+                      pxi_min (n_away, in->n_remote_slots));
+}
+
 void ends_take_next (struct run *in, const fleet_end *ended)
 {
     fleet_end next = *ended;
@@ -499,6 +518,8 @@ void ends_take_next (struct run *in, const fleet_end *ended)
         free (next.memory);
         return;
     }
+    if (next.result && next.result->err == PX_OK && !in->is_alone)
+        measure (in, command, &next);
     command->is_away = false;
     command->is_held = command->is_early = in->sharing.is_ordered;
     if (command->is_held)

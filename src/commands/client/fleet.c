@@ -786,6 +786,15 @@ uint32_t fleet_slots (fleet *of)
     return of->n_slots = slots < UINT32_MAX ? (uint32_t)slots : UINT32_MAX;
 }
 
+px_peer_other fleet_local (fleet *of)
+{
+    size_t n;
+    const px_peer_other *others = others_of (of, &n);
+    while (n && !fleet_is_here (of, others[n - 1].name))
+        n--;
+    return n ? others[n - 1] : (px_peer_other){0};
+}
+
 uint32_t fleet_hosts (fleet *of)
 {
     size_t n;

@@ -85,6 +85,8 @@ void fleet_close (fleet **of);
 px_peer *fleet_peer (const fleet *of);
 /* Return how many commands can run at once on all hosts that are known now. */
 uint32_t fleet_slots (fleet *of);
+/* Return the peer that has the slots of this host; all 0 = there is none. */
+px_peer_other fleet_local (fleet *of);
 /* Wait until no further hosts are heard of. */
 void fleet_settle (fleet *of);
 /* Return the number of peers whose slots fleet_slots () counts. */

@@ -77,6 +77,10 @@ bool helpers_report (struct run *in, int exit_code)
         output_tell (
             "peer-run: all commands ran locally: other hosts accept them only with a key; see "
             "--key, or make a cluster with 'peerd --new-cluster'\n");
+    if (in->payoff.n_kept > in->payoff.n_remote && in->n_remote_slots && !lacks_key &&
+        !in->settings.fleet.head.is_driven)
+        output_tell ("peer-run: commands ran locally, which is faster than sending their files; "
+                     "--not-here sends them anyway\n");
     for (size_t i = 0; i < n; i++) {
         const char *why = is_told ? NULL : explain (in, &all[i]);
         if (was_judged (&in->verdicts, all[i].peer_name))

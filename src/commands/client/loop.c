@@ -3,8 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/clock.h"
+#include "base/number.h"
+#include "base/print.h"
 #include "commands/client/state.h"
 #include "cli/output.h"
 
@@ -70,6 +73,58 @@ static void give_up (struct run *in, const struct command *unsent)
     control_halt_now (in->control);
 }
 
+static void look_for_hosts (struct run *in);
+
+static uint64_t size_of_file (const char *path)
+{
+    struct stat status;
+    return stat (path, &status) == 0 && S_ISREG (status.st_mode) ? (uint64_t)status.st_size : 0;
+}
+
+/* Return the bytes that another host would need for this command alone. */
+static uint64_t size_of_inputs (const struct run *in, const fleet_command *of)
+{
+    char path[PATH_MAX];
+    driven_task head = {0};
+    driven_file file;
+    const inputs *with = of->inputs;
+    uint64_t size = with->block_size;
+    for (const char *const *name = of->names.inputs; name && *name; name++)
+        size += size_of_file (*name);
+    const char *values =
+        of->driven.n_files ? driven_read (with->block, with->block_size, &head) : NULL;
+    for (size_t i = 0;
+         i < head.n_files && driven_read_file (values + head.n_values * sizeof (px_data), i, &file);
+         i++) {
+        pxi_format (path, sizeof path, "%s/%s", in->settings.spool_path, file.name);
+        size += file.is_reused ? 0 : size_of_file (path);
+    }
+    return size;
+}
+
+/* Keep a new command on this host if its files are not worth sending. A driven one is anchored here, since another lane
+ * would have other workers. */
+static void weigh (struct run *in, struct command *sent, fleet_command *command)
+{
+    const command_plan *plan = &in->settings.fleet.head;
+    driven_task *driven = &command->driven;
+    if (sent->has_started || !in->local.slots || in->is_alone || in->settings.fleet.need ||
+        (plan->server && !plan->is_driven) || driven->n_values || driven->worker.peer)
+        return;
+    bool kept = payoff_until_ns (&in->payoff) != 0;
+    sent->input_bytes = size_of_inputs (in, command);
+    in->payoff.has_startup = plan->is_driven;
+    bool keeps = payoff_keeps (&in->payoff, sent->input_bytes, px_now_ns ());
+    if (keeps && plan->is_driven) {
+        driven->worker.peer = in->local.id;
+        driven->flags |= DRIVEN_IS_ANCHORED;
+    } else if (keeps) {
+        sent->lane = fleet_lane (in->fleet, NULL);
+    }
+    if (kept != (payoff_until_ns (&in->payoff) != 0))
+        look_for_hosts (in);
+}
+
 void loop_send (struct run *in, struct command *sent)
 {
     text notes = {0};
@@ -87,6 +142,8 @@ void loop_send (struct run *in, struct command *sent)
         sent->lane = worker->lane;
     else if (!sent->lane && sharing_stays_local (&in->sharing))
         sent->was_sent_home = (sent->lane = fleet_lane (in->fleet, NULL)) != 0;
+    else if (!sent->lane)
+        weigh (in, sent, &command);
     /* If no host fits the lane, the end before is committed after all. */
     if (sent->has_started &&
         !(sent->before.result && !sent->was_kept && sent->before.serial == sent->serial))
@@ -203,16 +260,23 @@ static void look_for_hosts (struct run *in)
 {
     const struct settings *settings = &in->settings;
     uint32_t slots = fleet_slots (in->fleet);
-    bool may_wait = !settings->halt && !settings->delay;
+    uint64_t keeps_ns = payoff_until_ns (&in->payoff);
+    bool keeps = px_now_ns () < keeps_ns; /* then more commands would only queue up here */
+    bool may_wait = !settings->halt && !settings->delay && (!keeps || in->payoff.n_local);
+    in->local = fleet_local (in->fleet);
+    in->n_remote_slots = pxi_above (slots, in->local.slots);
+    uint32_t used = keeps ? in->local.slots : slots;
     bool are_alone = !may_wait || settings->fleet.head.once || settings->load || settings->memory;
     bool is_driven = settings->fleet.head.is_driven; /* with batches and a window of its own */
     fleet_batch (in->fleet, are_alone || is_driven ? 1 : window_batch (&in->window));
-    control_allow (in->control, !may_wait   ? slots
-                                : is_driven ? RUNNING_MAX
-                                            : window_size (&in->window, slots, RUNNING_MAX) +
-                                                  count_waiting (in));
+    uint32_t allowed = !may_wait ? used
+                       : is_driven && !keeps
+                           ? RUNNING_MAX
+                           : window_size (&in->window, used, RUNNING_MAX) + count_waiting (in);
+    control_allow (in->control, allowed);
+    control_throttle (in->control, keeps ? allowed : 0);
     driver_look (in, slots);
-    in->look_ns = px_deadline_ns (LOOK_NS);
+    in->look_ns = pxi_min (px_deadline_ns (LOOK_NS), keeps ? keeps_ns : UINT64_MAX);
 }
 
 static void give_order (struct run *in)
@@ -343,6 +407,7 @@ void loop_run (struct run *in)
 {
     control_step step;
     in->loop_ns = px_now_ns ();
+    in->is_alone = fleet_is_alone (&in->settings.fleet);
     if (in->fleet)
         look_for_hosts (in);
     expect_signals ();

@@ -10,6 +10,7 @@
 
 #include "commands/input/columns.h"
 #include "commands/client/copies.h"
+#include "commands/client/payoff.h"
 #include "commands/client/printer.h"
 #include "commands/client/queue.h"
 #include "commands/client/report.h"
@@ -35,12 +36,13 @@ struct command {
     bool has_started;
     bool is_away; /* that start has not ended */
     uint32_t n_conflicts;
-    bool was_sent_home; /* since a remote host cannot run it */
-    bool is_announced;  /* by -t, and it has not run since */
-    bool is_kept;       /* its end is one that the cluster has kept */
-    bool was_attached;  /* an earlier --attach has put its files in place */
-    bool has_moved;     /* away from a host that was at fault */
-    bool is_trial;      /* see verdicts.h */
+    uint64_t input_bytes; /* of the files that it names as inputs, if there are other hosts */
+    bool was_sent_home;   /* since a remote host cannot run it */
+    bool is_announced;    /* by -t, and it has not run since */
+    bool is_kept;         /* its end is one that the cluster has kept */
+    bool was_attached;    /* an earlier --attach has put its files in place */
+    bool has_moved;       /* away from a host that was at fault */
+    bool is_trial;        /* see verdicts.h */
     /* It has ended, and waits: for its turn to be committed, or its failure for a trial. */
     bool is_held, is_early;
     fleet_end held;
@@ -97,6 +99,10 @@ struct run {
     command_order order; /* the last one */
     uint64_t cancel_ns;  /* when commands that were told to end have had their time; 0 = never */
     window window;
+    payoff payoff;
+    bool is_alone;           /* there is no cluster */
+    px_peer_other local;     /* the peer with the slots of this host, at the last look */
+    uint32_t n_remote_slots; /* the same */
     printer *printer;
     report *report;
     results *results;           /* NULL = none are written */

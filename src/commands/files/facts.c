@@ -127,6 +127,8 @@ fact facts_look (facts *of, const char *path)
     of->target[size] = '\0';
     found.flags |= permissions_of (of->command->job->user, parent, name, &status);
     found.flags |= changes_of (of, path, verdict, &found);
+    if (S_ISREG (status.st_mode) && rules_at (of->command, path) & RULE_INPUT)
+        found.flags |= FILE_IS_INPUT;
     return found;
 }
 

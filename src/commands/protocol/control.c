@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "commands/protocol/protocol.h"
 #include "cli/units.h"
 
@@ -34,6 +35,7 @@ struct control {
     control_limits limits;
     halt_tally tally;
     bool no_more;
+    uint32_t unfinished_max;                      /* 0 = as many as there are slots */
     uint64_t next_ns;                             /* no command starts before */
     uint64_t times[TIMES_MAX], sorted[TIMES_MAX]; /* the first by age, as a ring */
     uint32_t n_times, next_time;
@@ -73,6 +75,11 @@ void control_allow (control *of, uint32_t slots)
     uint32_t slots_max = of->limits.slots_max;
     if (slots > of->limits.slots)
         of->limits.slots = slots < slots_max ? slots : slots_max;
+}
+
+void control_throttle (control *of, uint32_t unfinished_max)
+{
+    of->unfinished_max = unfinished_max;
 }
 
 void control_free (control **of)
@@ -154,6 +161,15 @@ static control_step start (const control *of, control_act act, uint64_t number, 
                           until_ns && until_ns < of->next_ns ? until_ns : of->next_ns};
 }
 
+static bool has_room (control *in)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; in->unfinished_max && i < in->limits.slots; i++)
+        n += in->slots[i].state != STATE_FREE;
+    return in->unfinished_max ? n < pxi_min (in->unfinished_max, in->limits.slots)
+                              : find (in, STATE_FREE) != NULL;
+}
+
 /* Commands that failed just before --halt applied are not started again. */
 control_step control_next (control *of, uint64_t now_ns)
 {
@@ -168,7 +184,7 @@ control_step control_next (control *of, uint64_t now_ns)
         return start (of, CONTROL_AGAIN, find (of, STATE_REDONE)->number, now_ns, until_ns);
     if (!halts && find (of, STATE_FAILED))
         return start (of, CONTROL_AGAIN, find (of, STATE_FAILED)->number, now_ns, until_ns);
-    if (!halts && !of->no_more && find (of, STATE_FREE))
+    if (!halts && !of->no_more && has_room (of))
         return start (of, CONTROL_START, 0, now_ns, until_ns);
     bool waits = runs || find (of, STATE_KILLED) || find (of, STATE_LATE);
     return (control_step){waits ? CONTROL_WAIT : CONTROL_DONE, 0, until_ns};
@@ -396,7 +412,7 @@ enum {
     TOGETHER_SIZE = 4096, /* bytes of each */
 };
 #define TOGETHER_NS UINT64_C (1000000)   /* that a result may wait for others */
-#define AHEAD_NS UINT64_C (10000000)     /* of work that waits at each slot */
+#define AHEAD_NS UINT64_C (160000000)    /* of work that waits at each slot */
 #define SIZE_MAX_ALL UINT64_C (67108864) /* bytes of all commands that wait */
 
 static uint64_t mean_with (uint64_t mean, uint64_t added, uint64_t n)

@@ -106,6 +106,8 @@ void control_begin (control *of, uint64_t number, uint64_t now_ns);
 void control_no_more (control *of);
 /* So many commands may run at once from now on, if it is more than before. */
 void control_allow (control *of, uint32_t slots);
+/* Start no new command while so many are unfinished. 0 lifts the limit. */
+void control_throttle (control *of, uint32_t unfinished_max);
 /* Return the time limit for a command that starts now; 0 = none. */
 uint64_t control_timeout (const control *of);
 /* A command whose time was up has the exit code -1 in `death`: it gets it here, or had it before. */

@@ -1,11 +1,15 @@
 /* The packets of a run with --control and --packets, whose driver chooses where each task runs and which values stay on
  * the workers. tools/python/peerexecutor/messages.py is the other side. All numbers are little-endian.
  *
- *     task:    length, driven_task, px_data of each value, the names of --spool, the driver's own bytes
+ *     task:    length, driven_task, px_data of each value, driven_file of each large file, the names of --spool,
+ *              the driver's own bytes
  *     answer:  length, driven_answer, the worker's own bytes
  *
  * A value is a file in the store of a host, named by the id of its px_data. A worker has the store open as descriptor
- * DRIVEN_STORE_FD. The store of peer-run's own slots is the directory of --spool. */
+ * DRIVEN_STORE_FD. The store of peer-run's own slots is the directory of --spool.
+ *
+ * A large file of --spool is copied into the store as DRIVEN_FILE_PREFIX and its name, which is faster than a virtual
+ * root. That copy may be missing, so the worker must also be able to read the original. */
 #ifndef PXI_COMMANDS_PROTOCOL_DRIVEN_H
 #define PXI_COMMANDS_PROTOCOL_DRIVEN_H
 
@@ -20,8 +24,9 @@
 
 #define DRIVEN_FETCH_TASK "command.fetch"      /* its input is a px_data and the path of a store */
 #define DRIVEN_STORE_VARIABLE "PEEREXEC_STORE" /* is set if the worker has a store */
+#define DRIVEN_FILE_PREFIX "spool-"
 
-enum { DRIVEN_STORE_FD = 4, DRIVEN_NAME_SIZE = 17 };
+enum { DRIVEN_STORE_FD = 4, DRIVEN_NAME_SIZE = 17, DRIVEN_FILE_NAME_SIZE = 31 };
 
 /* A persistent worker. */
 typedef struct driven_worker {
@@ -42,8 +47,16 @@ typedef struct driven_task {
     driven_worker worker;
     uint64_t timeout_ns; /* replaces --timeout, except in a worker's first task; 0 = none */
     uint32_t n_values;
-    uint32_t flags; /* DRIVEN_ */
+    uint16_t flags; /* DRIVEN_ */
+    uint16_t n_files;
 } driven_task;
+
+/* A file of --spool that never changes, and whose name is not used again. */
+typedef struct driven_file {
+    px_data data; /* set by the root of the job; size 0 = it could not be published */
+    char name[DRIVEN_FILE_NAME_SIZE];
+    uint8_t is_reused; /* later tasks will need it, too */
+} driven_file;
 
 typedef struct driven_answer {
     driven_worker worker; /* set by the host */
@@ -54,16 +67,29 @@ typedef struct driven_answer {
     uint32_t n_suspended; /* tasks that it keeps */
 } driven_answer;
 
+/* Return the size of the values and files of a task. */
+static inline uint64_t driven_size (const driven_task *head)
+{
+    return (uint64_t)head->n_values * sizeof (px_data) + head->n_files * sizeof (driven_file);
+}
+
 /* Read the head of a task, which is all zero if the packet is too short for it. Return where its values begin. */
 static inline const char *driven_read (const char *packet, size_t size, driven_task *head)
 {
     size_t front = COMMAND_PACKET_HEAD + sizeof *head;
     if (size >= front)
         memcpy (head, packet + COMMAND_PACKET_HEAD, sizeof *head);
-    if (size >= front && head->n_values <= (size - front) / sizeof (px_data))
+    if (size >= front && driven_size (head) <= size - front)
         return packet + front;
     *head = (driven_task){0};
     return packet + size;
+}
+
+/* Read one of the files of a task. Return false if its name is malformed. */
+static inline bool driven_read_file (const char *files, size_t index, driven_file *file)
+{
+    memcpy (file, files + index * sizeof *file, sizeof *file);
+    return memchr (file->name, 0, sizeof file->name) && !strchr (file->name, '/');
 }
 
 static inline const char *driven_name (uint64_t id, char name[DRIVEN_NAME_SIZE])

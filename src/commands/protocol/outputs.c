@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <peerexec/publish.h>
+
 #include "base/descriptor.h"
 #include "base/file.h"
 
@@ -27,7 +29,8 @@ px_err outputs_gather (outputs_set *of, px_task *task, uint64_t inside_max, comm
         if (of->sizes[i] <= inside_max)
             continue;
         snprintf (path, sizeof path, "/proc/self/fd/%d", of->fds[i]);
-        px_err err = px_task_deliver (task, path, &of->large[i]);
+        px_err err = px_task_deliver_unhashed ? px_task_deliver_unhashed (task, path, &of->large[i])
+                                              : px_task_deliver (task, path, &of->large[i]);
         if (err != PX_OK)
             return err;
         of->sizes[i] = sizeof of->large[i];

@@ -82,6 +82,7 @@ enum {
     FILE_IS_HOT = 1 << 10, /* earlier commands read its content: prefetch it */
     FILE_IS_NAMED =
         1 << 11, /* in a snapshot: copy mode redirects words that begin with this path */
+    FILE_IS_INPUT = 1 << 12, /* of this command: other files are unlikely to have its content */
 };
 
 enum {

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/number.h"
 #include "commands/protocol/detached.h"
+#include "commands/worker/spooled.h"
 #include "commands/worker/work.h"
 
 /* ---- orders ----------------------------------------------------------------------------------- */
@@ -43,11 +44,11 @@ bool work_is_killed (px_task *task, uint64_t number)
 }
 
 static px_err open_branch (px_task *task, const command_plan *plan, size_t size,
-                           px_reaction_fn *react, px_branch *branch)
+                           px_reaction_fn *react, void *context, px_branch *branch)
 {
     px_branch_options options = PX_BRANCH_OPTIONS_INIT;
     options.react = react;
-    options.react_context = task;
+    options.react_context = context;
     options.shared = plan;
     options.shared_size = size;
     options.once = size >= sizeof *plan && plan->once;
@@ -90,15 +91,17 @@ static void describe (uint64_t serial, const px_outcome *outcome, failure_piece 
 static px_err tell_end (void *context, uint64_t index, const px_outcome *outcome)
 {
     failure_piece piece;
-    count_failure (context, outcome);
+    spooled_offers *offers = context;
+    spooled_withdraw (offers, index);
+    count_failure (offers->task, outcome);
     if (outcome->code == PX_OK)
-        return px_task_tell (context, outcome->bytes, outcome->bytes_size);
+        return px_task_tell (offers->task, outcome->bytes, outcome->bytes_size);
     describe (index, outcome, &piece);
-    return px_task_tell (context, &piece, command_result_size (&piece.result));
+    return px_task_tell (offers->task, &piece, command_result_size (&piece.result));
 }
 
 /* The library places the subtask by its values, or by its anchor. */
-static px_err add_driven (px_branch to, const void *piece, size_t size)
+static px_err add_driven (px_branch to, spooled_offers *offers, const void *piece, size_t size)
 {
     driven_task head;
     px_data named[PLACING_MAX + 1];
@@ -107,7 +110,10 @@ static px_err add_driven (px_branch to, const void *piece, size_t size)
     memcpy (named, values, n * sizeof *named);
     if (head.flags & DRIVEN_IS_ANCHORED)
         named[n++] = px_data_anchor (head.worker.peer);
-    return px_branch_add_data (to, run, piece, size, named, n);
+    void *completed = spooled_offer (offers, piece, size);
+    px_err err = px_branch_add_data (to, run, completed ? completed : piece, size, named, n);
+    free (completed);
+    return err;
 }
 
 /* Run each command that the root hears of, and tell how it ended. */
@@ -117,7 +123,8 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
     const void *piece;
     size_t size;
     int64_t n_orders = 0, n_kills = 0;
-    px_err err = open_branch (task, input, input_size, tell_end, &commands);
+    spooled_offers offers = spooled_begin (task, input, input_size);
+    px_err err = open_branch (task, input, input_size, tell_end, &offers, &commands);
     while (err == PX_OK && (err = px_task_hear (task, &piece, &size)) == PX_OK) {
         command_head head = {0};
         memcpy (&head, piece, size < sizeof head ? size : sizeof head);
@@ -126,13 +133,13 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
         else if (head.is_order)
             announce (task, &n_orders, &head.order);
         else if (input_size >= sizeof (command_plan) && ((const command_plan *)input)->is_driven)
-            err = add_driven (commands, piece, size);
+            err = add_driven (commands, &offers, piece, size);
         else
             err = px_branch_add (commands, run, piece, size);
     }
-    if (err != PX_EEND)
-        return err;
-    err = px_branch_join (commands);
+    if (err == PX_EEND)
+        err = px_branch_join (commands);
+    spooled_end (&offers);
     return err == PX_EFAILED ? PX_OK : err; /* each failure was told */
 }
 PX_TASK (lead)
@@ -148,7 +155,7 @@ static px_err call (px_task *task, const void *input, size_t input_size)
                *piece = plan ? block_next (&at, end, &size) : NULL;
     if (!piece)
         return px_task_fail (task, "want a command_plan and a piece");
-    PX_TRY (open_branch (task, (const void *)plan, plan_size, NULL, &one));
+    PX_TRY (open_branch (task, (const void *)plan, plan_size, NULL, NULL, &one));
     PX_TRY (px_branch_add (one, run, piece, size));
     PX_TRY (px_branch_next (one, &index, &outcome));
     return outcome.code == PX_OK ? px_task_return (task, outcome.bytes, outcome.bytes_size)
@@ -378,7 +385,7 @@ static px_err run_entries (root *in, const char *at, const char *end)
     if (!plan || plan_size < sizeof *plan)
         return px_task_fail (in->task, "want a memo and a command_plan");
     in->size = strlen (DETACHED_MAGIC) + memo_size + 2 * sizeof memo_size;
-    px_err err = open_branch (in->task, plan, plan_size, NULL, &in->branch);
+    px_err err = open_branch (in->task, plan, plan_size, NULL, NULL, &in->branch);
     for (uint64_t i = 0; i < in->n_entries && err == PX_OK; i++) {
         entry *next = &in->entries[i];
         next->piece = block_next (&at, end, &next->size);

@@ -102,6 +102,8 @@ typedef struct exchange {
     const command_request *request;
     const char *message;
     size_t size, sent;
+    const char *files; /* driven_file of each that was fetched for it */
+    size_t n_files;
     size_t seen; /* bytes of the answer that have no newline */
     bool is_packet, lacks_root;
     bool is_begun; /* the program has read some of the message, or will print nothing */
@@ -555,6 +557,9 @@ static bool take_values (exchange *of, command_result *result, text *to)
     if (!(head.flags & DRIVEN_DROPS)) {
         of->timeout_ns = head.timeout_ns;
         store_fetch (of->work, values, head.n_values);
+        of->files = values + head.n_values * sizeof (px_data);
+        of->n_files = of->place->root ? head.n_files : 0; /* otherwise the originals are here */
+        store_fetch_files (of->work, of->files, of->n_files);
         return false;
     }
     store_drop (of->work, values, head.n_values);
@@ -569,12 +574,14 @@ static bool take_values (exchange *of, command_result *result, text *to)
 static void answer (exchange *of, command_result *result, text *to)
 {
     place *in = of->place;
+    uint64_t began_ns = pxi_clock_ns ();
     if (of->work->plan->is_driven && take_values (of, result, to))
         return;
     of->start_ns = pxi_clock_ns ();
     result->start_ns = pxi_clock_unix_ns ();
     end_kind how = exchange_message (of, result);
-    result->run_ns = pxi_clock_ns () - of->start_ns;
+    result->run_ns = pxi_clock_ns () - began_ns;
+    store_drop_files (of->work, of->files, of->n_files);
     size_t size = how == END_ANSWERED ? in->size : 0;
     result->err = how == END_TOO_LARGE ? PX_ETOOBIG : check_size (of->task, to, size);
     if (how == END_ANSWERED && of->work->plan->is_driven)

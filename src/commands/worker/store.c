@@ -1,8 +1,9 @@
 /* The store is a directory in the executor's TMPDIR, which is emptied after each job. The page cache keeps it in
  * memory as far as there is room.
  *
- * New pages cost more than copying into old ones. So the last file that was dropped stays as SPARE, and a worker
- * overwrites it if it can get an exclusive lock. Every mapping of a value holds a shared lock, the peer's too. */
+ * New pages cost more than copying into old ones. So the last value that was dropped stays as SPARE, and a worker
+ * overwrites it if it can get an exclusive lock. Every mapping of a value holds a shared lock, the peer's too. In the
+ * same way, each slot has a spare for the files that it fetches. */
 #include "commands/worker/store.h"
 
 #include <errno.h>
@@ -11,22 +12,58 @@
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <peerexec/module.h>
 
 #include "base/child.h"
+#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/flush.h"
+#include "base/list.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/worker/setup.h"
 
 #define SPARE "spare"
 
-enum { SPARE_SIZE_MAX = 256 << 20 };
+enum { SPARE_SIZE_MAX = 256 << 20, FREE_MIN = 256 << 20, NAME_SIZE = 64, KEPT_MAX = 1024 };
+#define KEPT_BYTES_MAX (UINT64_C (4) << 30)
+#define LOOK_NS UINT64_C (50000000) /* between two checks whether a task that waits is cancelled */
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects `directory` */
+/* A file that a task is fetching, or a reused file of --spool that is here. */
+typedef struct entry {
+    pxi_list in_list;
+    char name[NAME_SIZE];
+    uint64_t size;
+} entry;
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows */
+static pthread_cond_t fetched = PTHREAD_COND_INITIALIZER;
 static int directory;
+static pxi_list fetching = {&fetching, &fetching};
+static pxi_list kept = {&kept, &kept}; /* the least recently used one first */
+static uint64_t n_kept, kept_bytes;
+
+static entry *find (pxi_list *in, const char *name)
+{
+    return PXI_LIST_FIND (entry, one, in_list, in, !strcmp (one->name, name));
+}
+
+/* Remove reused files until no more than so many bytes are left. The lock is held. */
+static void evict (uint64_t bytes_max)
+{
+    while (kept_bytes > bytes_max || n_kept >= KEPT_MAX) {
+        entry *oldest = PXI_LIST_FIRST (entry, in_list, &kept);
+        unlinkat (directory, oldest->name, 0);
+        pxi_list_remove (&oldest->in_list);
+        n_kept--;
+        kept_bytes -= oldest->size;
+        free (oldest);
+    }
+}
 
 static int open_directory (const work *of)
 {
@@ -46,6 +83,7 @@ int store_open (const work *of)
     pthread_mutex_lock (&lock);
     /* An executor that is reused has emptied its TMPDIR after the last job. */
     if (directory && fstat (directory, &status) == 0 && !status.st_nlink) {
+        evict (0);
         close (directory);
         directory = 0;
     }
@@ -54,24 +92,79 @@ int store_open (const work *of)
     return fd;
 }
 
-/* A value gets its name when it is complete. */
-static px_err fetch_into (px_task *task, int store, const px_data *value)
+/* Make a file the spare. On ext4, a rename that replaces another file would start writing this one to the disk. */
+static void retire (int store, const char *name, uint64_t size, const char *spare)
+{
+    if (size <= SPARE_SIZE_MAX)
+        unlinkat (store, spare, 0);
+    if (size > SPARE_SIZE_MAX || renameat (store, name, store, spare) != 0)
+        unlinkat (store, name, 0);
+}
+
+/* Open the spare under a new name if nothing maps it, or else a new file. `spare` may be NULL. */
+static int open_part (int store, const char *spare, const char *part)
+{
+    int fd = spare && renameat (store, spare, store, part) == 0
+                 ? openat (store, part, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
+                 : -1;
+    if (fd >= 0 && pxi_file_lock (fd, LOCK_EX | LOCK_NB) == PXI_LOCK_DONE)
+        return fd;
+    pxi_descriptor_close (fd);
+    unlinkat (store, part, 0);
+    return openat (store, part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+}
+
+/* A file gets its name when it is complete. */
+static px_err write_file (px_task *task, int store, const px_data *value, const char *name,
+                          const char *spare)
 {
     static atomic_uint n_begun;
-    char name[DRIVEN_NAME_SIZE], part[64];
-    if (faccessat (store, driven_name (value->id, name), F_OK, 0) == 0)
-        return PX_OK;
-    pxi_format (part, sizeof part, "%s-%d-%u", name, (int)getpid (), n_begun++);
-    int fd = openat (store, part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    char part[NAME_SIZE];
+    pxi_format (part, sizeof part, "part-%d-%u", (int)getpid (), n_begun++);
+    int fd = open_part (store, spare, part);
     if (fd < 0)
         return px_task_fail (task, "cannot create a file for it: %s", strerror (errno));
     px_err err = px_data_write (task, value, 1, fd);
-    if ((close (fd) != 0 || err != PX_OK || renameat (store, part, store, name) != 0) &&
+    if ((!pxi_file_close (fd, err == PX_OK && ftruncate (fd, (off_t)value->size) == 0) ||
+         renameat (store, part, store, name) != 0) &&
         err == PX_OK)
         err = px_task_fail (task, "cannot write it: %s", strerror (errno));
     if (err != PX_OK)
         unlinkat (store, part, 0);
     return err;
+}
+
+/* If another task is fetching the same file, wait for that, so that it crosses the link once. */
+static px_err fetch_as (px_task *task, int store, const px_data *value, const char *name,
+                        const char *spare)
+{
+    entry own;
+    pxi_format (own.name, sizeof own.name, "%s", name);
+    pthread_mutex_lock (&lock);
+    while (find (&fetching, name)) {
+        const struct timespec until = pxi_clock_timespec (pxi_clock_unix_ns () + LOOK_NS);
+        pthread_cond_timedwait (&fetched, &lock, &until);
+        if (px_task_cancelled (task)) {
+            pthread_mutex_unlock (&lock);
+            return PX_ECANCELLED;
+        }
+    }
+    pxi_list_add_last (&fetching, &own.in_list);
+    pthread_mutex_unlock (&lock);
+    px_err err = faccessat (store, name, F_OK, 0) == 0
+                     ? PX_OK
+                     : write_file (task, store, value, name, spare);
+    pthread_mutex_lock (&lock);
+    pxi_list_remove (&own.in_list);
+    pthread_cond_broadcast (&fetched);
+    pthread_mutex_unlock (&lock);
+    return err;
+}
+
+static px_err fetch_into (px_task *task, int store, const px_data *value)
+{
+    char name[DRIVEN_NAME_SIZE];
+    return fetch_as (task, store, value, driven_name (value->id, name), NULL);
 }
 
 void store_fetch (const work *of, const char *values, size_t n)
@@ -83,6 +176,83 @@ void store_fetch (const work *of, const char *values, size_t n)
             return;
     }
 }
+
+/* ---- files of --spool ------------------------------------------------------------------------- */
+
+static void name_file (const work *of, const driven_file *file, char name[NAME_SIZE],
+                       char spare[NAME_SIZE])
+{
+    pxi_format (name, NAME_SIZE, DRIVEN_FILE_PREFIX "%s", file->name);
+    pxi_format (spare, NAME_SIZE, SPARE "-%u", of->result.slot);
+}
+
+/* Return true if the store has the file already. */
+static bool renew (const char *name)
+{
+    pthread_mutex_lock (&lock);
+    entry *found = find (&kept, name);
+    if (found) {
+        pxi_list_remove (&found->in_list);
+        pxi_list_add_last (&kept, &found->in_list);
+    }
+    pthread_mutex_unlock (&lock);
+    return found != NULL;
+}
+
+/* Reused files take at most a quarter of the room that there is, unless a single one needs more. */
+static bool make_room (int store, const driven_file *file)
+{
+    struct statvfs disk;
+    uint64_t room = fstatvfs (store, &disk) == 0 ? disk.f_bavail * disk.f_frsize : 0;
+    pthread_mutex_lock (&lock);
+    room = pxi_above (room + kept_bytes, FREE_MIN);
+    evict (pxi_above (pxi_min (room / 4, KEPT_BYTES_MAX), file->is_reused ? file->data.size : 0));
+    bool fits = kept_bytes + file->data.size <= room;
+    pthread_mutex_unlock (&lock);
+    return fits;
+}
+
+/* Without memory, the file stays until the job ends. */
+static void keep (const char *name, uint64_t size)
+{
+    pthread_mutex_lock (&lock);
+    entry *added = find (&kept, name) ? NULL : malloc (sizeof *added);
+    if (added) {
+        pxi_format (added->name, sizeof added->name, "%s", name);
+        kept_bytes += added->size = size;
+        n_kept++;
+        pxi_list_add_last (&kept, &added->in_list);
+    }
+    pthread_mutex_unlock (&lock);
+}
+
+void store_fetch_files (const work *of, const char *files, size_t n)
+{
+    driven_file file;
+    char name[NAME_SIZE], spare[NAME_SIZE];
+    for (size_t i = 0; of->store && i < n && driven_read_file (files, i, &file); i++) {
+        name_file (of, &file, name, spare);
+        if (!file.data.size || renew (name) || !make_room (of->store, &file))
+            continue;
+        if (fetch_as (of->task, of->store, &file.data, name, spare) != PX_OK)
+            return;
+        if (file.is_reused)
+            keep (name, file.data.size);
+    }
+}
+
+void store_drop_files (const work *of, const char *files, size_t n)
+{
+    driven_file file;
+    char name[NAME_SIZE], spare[NAME_SIZE];
+    for (size_t i = 0; of->store && i < n && driven_read_file (files, i, &file); i++) {
+        name_file (of, &file, name, spare);
+        if (!file.is_reused)
+            retire (of->store, name, file.data.size, spare);
+    }
+}
+
+/* ---- values ----------------------------------------------------------------------------------- */
 
 /* The root of a job at the submitter. */
 static px_err fetch (px_task *task, const void *input, size_t input_size)
@@ -107,8 +277,7 @@ void store_drop (const work *of, const char *values, size_t n)
         memcpy (&value, values + i * sizeof value, sizeof value);
         px_task_unpublish (of->task, &value);
         driven_name (value.id, name);
-        if (value.size > SPARE_SIZE_MAX || renameat (of->store, name, of->store, SPARE) != 0)
-            unlinkat (of->store, name, 0);
+        retire (of->store, name, value.size, SPARE);
     }
 }
 

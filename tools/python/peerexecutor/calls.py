@@ -4,9 +4,9 @@ import pickle
 from typing import TYPE_CHECKING, Any, Optional
 
 from .memo import Code
-from .messages import CALL, IS_ANCHORED, NOBODY, NUMBER, TASK, Input, Resumption
+from .messages import CALL, FILE, FILES_MAX, IS_ANCHORED, NOBODY, NUMBER, TASK, Input, Resumption
 from .settings import Options
-from .spool import Shared
+from .spool import LARGE, Shared
 from .transport import OWN_NAME
 from .values import Handle, Value
 from .window import SMALL
@@ -74,8 +74,11 @@ class Call:
         files = [*self.files, *files, *([self.spooled] if self.spooled and not self.resumption else [])]
         timeout = self.options.timeout
         timeout_ns = int(max(min(timeout - self.seconds, 1e9), 1e-3) * 1e9) if timeout else 0
-        return b''.join([TASK.pack(self.worker, timeout_ns, len(references), IS_ANCHORED * is_anchored), *references,
-                         '\0'.join([OWN_NAME, *[file.name for file in files], '\0']).encode(), NUMBER.pack(number)])
+        large = [FILE.pack(file.name.encode(), file is not self.spooled) for file in files if file.size >= LARGE]
+        del large[FILES_MAX:]
+        return b''.join([TASK.pack(self.worker, timeout_ns, len(references), IS_ANCHORED * is_anchored, len(large)),
+                         *references, *large, '\0'.join([OWN_NAME, *[file.name for file in files], '\0']).encode(),
+                         NUMBER.pack(number)])
 
     def encode(self, by_value: bool, barred: dict[str, str], inputs: list[Input]) -> bytes:
         body = b'' if self.resumption else self.pickle

@@ -11,11 +11,13 @@ import struct
 from typing import Any, NamedTuple, Optional, Union
 
 LENGTH = struct.Struct('>I')
-TASK = struct.Struct('<16sQII')   # driven_task: the worker, the timeout in ns, the number of values, and flags
+TASK = struct.Struct('<16sQIHH')  # driven_task: the worker, the timeout in ns, the number of values, flags, and files
 IS_ANCHORED, DROPS = 1, 2         # its flags
 NOBODY = bytes(16)                # a driven_worker that stands for any
 REFERENCE = struct.Struct('<Q16xQ32x')  # px_data: the size and the id
-STORE_FD, STORE_VARIABLE = 4, 'PEEREXEC_STORE'
+FILE = struct.Struct('<64x31s?')        # driven_file: the name, and whether later calls will need it
+FILES_MAX = 256                         # of them in a request
+STORE_FD, STORE_VARIABLE, FILE_PREFIX = 4, 'PEEREXEC_STORE', 'spool-'
 
 # Whether the call has functions by value; whether it is in the last file; whether a large result may stay on the
 # worker; the sizes of the details and of the pickle.

@@ -21,8 +21,8 @@ from typing import Any, NamedTuple, NoReturn, Optional
 
 from . import store
 from .logs import Forwarder
-from .messages import (ANSWER, ANY, CALL, LENGTH, NO_VALUE, NOBODY, NUMBER, OUTCOME, REFERENCE, TASK, AnswerDetails,
-                       RequestDetails, Status)
+from .messages import (ANSWER, ANY, CALL, FILE, LENGTH, NO_VALUE, NOBODY, NUMBER, OUTCOME, REFERENCE, TASK,
+                       AnswerDetails, RequestDetails, Status)
 from .pickles import Part, Pickled
 
 DETACH_S = 0.005  # for which submitted subtasks wait for further ones
@@ -99,8 +99,8 @@ class Server:
             # The input ends just before this process is killed. An atexit handler would race with that, and could
             # remove files that other calls still use, as that of Dask's shuffle does.
             os._exit(0)
-        _, timeout_ns, n_values, _ = TASK.unpack_from(packet)
-        begin = TASK.size + n_values * REFERENCE.size
+        _, timeout_ns, n_values, _, n_files = TASK.unpack_from(packet)
+        begin = TASK.size + n_values * REFERENCE.size + n_files * FILE.size
         end = packet.index(b'\0\0', begin)
         names, at = packet[begin:end].decode().split('\0'), end + 2 + NUMBER.size
         self.number, self.batch_at = NUMBER.unpack_from(packet, end + 2)[0], time.monotonic()

@@ -1,6 +1,7 @@
 """The directory of `peer-run --spool`: files that calls name, and that workers map."""
 
 import contextlib
+import fcntl
 import itertools
 import mmap
 import os
@@ -9,6 +10,7 @@ import tempfile
 import weakref
 from typing import Any, Callable, Generic, TypeVar
 
+from .messages import FILE_PREFIX, STORE_FD
 from .pickles import Pickled, loads, pickling
 
 T = TypeVar('T')
@@ -16,6 +18,7 @@ LARGE = 1 << 20          # bytes from which on arguments go by a file
 SPOOLED_MAX = 256 << 20  # bytes of such files; submit () waits while there are more
 LOADED_MAX = 16          # shared objects that a worker keeps
 FOLDER = os.environ.get('PEEREXEC_SPOOL', '')  # in a worker
+has_store = False                              # the same
 
 
 class Shared(Generic[T]):
@@ -73,7 +76,20 @@ def make_spool(is_shared: bool) -> str:
     return os.path.realpath(tempfile.mkdtemp(prefix=f'{prefix}{os.getpid()}-', dir=within))
 
 
+def map_stored(name: str, access: int) -> memoryview:
+    with open(os.open(name, os.O_RDONLY, dir_fd=STORE_FD), 'rb', 0) as file:
+        with contextlib.suppress(OSError):  # without locks, no file is reused
+            fcntl.flock(file, fcntl.LOCK_SH)  # which lasts as long as the mapping
+        if not os.path.samestat(os.fstat(file.fileno()), os.stat(name, dir_fd=STORE_FD)):
+            raise FileNotFoundError(name)  # it was dropped before the lock, and may have other contents now
+        return memoryview(mmap.mmap(file.fileno(), 0, access=access))
+
+
 def map_file(name: str, access: int = mmap.ACCESS_READ) -> memoryview:
+    """Another host has large files in its store, if there was room."""
+    if has_store:
+        with contextlib.suppress(FileNotFoundError):
+            return map_stored(FILE_PREFIX + name, access)
     with open(os.path.join(FOLDER, name), 'rb') as file:
         return memoryview(mmap.mmap(file.fileno(), 0, access=access))
 

@@ -2,25 +2,27 @@
 
 import contextlib
 import fcntl
+import importlib
 import mmap
 import os
 from typing import Any, Optional
 
+from . import spool
 from .messages import REFERENCE, STORE_FD, STORE_VARIABLE, Input, Raised, Stored, name_of, with_trace
 from .pickles import Pickled, loads
-from .spool import load_copy
 
 FREE_MIN = 256 << 20  # bytes that values leave free on their file system
-exists = False
+REUSED_MAX = 256 << 20
+M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
+reused_max = 32 << 20
 
 
 def attach() -> None:
     """Programs that calls start get neither the descriptor nor its variable."""
-    global exists
     with contextlib.suppress(OSError):
         if os.environ.pop(STORE_VARIABLE, None):
             os.set_inheritable(STORE_FD, False)
-            exists = True
+            spool.has_store = True
 
 
 def create(name: str) -> int:
@@ -38,9 +40,21 @@ def create(name: str) -> int:
     return os.open(name, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=STORE_FD)
 
 
+def reuse_memory(size: int) -> None:
+    """A stored result is freed at once, and the next call probably needs as much. glibc adapts to that, but only up to
+    32 MiB, and maps new pages for each larger block."""
+    global reused_max
+    if reused_max < size <= REUSED_MAX:
+        reused_max = size
+        with contextlib.suppress(ImportError, OSError, AttributeError):
+            mallopt = importlib.import_module('ctypes').CDLL(None).mallopt
+            if mallopt(M_MMAP_THRESHOLD, size + (1 << 20)):
+                mallopt(M_TRIM_THRESHOLD, 2 * size + (2 << 20))
+
+
 def keep(result: Pickled) -> Optional[bytes]:
     """Write a value, and return the reference that the host completes. None = there is no room."""
-    if not exists:
+    if not spool.has_store:
         return None
     reference = REFERENCE.pack(0, int.from_bytes(os.urandom(8), 'big') | 1)
     try:
@@ -50,6 +64,7 @@ def keep(result: Pickled) -> Optional[bytes]:
         with open(create(name_of(reference)), 'wb') as file:
             file.writelines(result.parts)
             file.truncate()
+        reuse_memory(result.size)
         return reference
     except OSError:
         with contextlib.suppress(OSError):
@@ -59,7 +74,7 @@ def keep(result: Pickled) -> Optional[bytes]:
 
 def is_missing(value: Input) -> bool:
     return isinstance(value, Stored) and value.is_in_store and not (
-        exists and os.access(value.name, os.F_OK, dir_fd=STORE_FD))
+        spool.has_store and os.access(value.name, os.F_OK, dir_fd=STORE_FD))
 
 
 def load(value: Input) -> Any:
@@ -69,8 +84,5 @@ def load(value: Input) -> Any:
     if isinstance(value, Raised):
         return with_trace(load(value.pickle), value.trace)
     if not value.is_in_store:
-        return load_copy(value.name)
-    with open(os.open(value.name, os.O_RDONLY, dir_fd=STORE_FD), 'rb', 0) as file:
-        with contextlib.suppress(OSError):  # without locks, no file is reused
-            fcntl.flock(file, fcntl.LOCK_SH)  # which lasts as long as the mapping
-        return loads(memoryview(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)))
+        return spool.load_copy(value.name)
+    return loads(spool.map_stored(value.name, mmap.ACCESS_COPY))

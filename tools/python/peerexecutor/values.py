@@ -169,7 +169,7 @@ class Values:
     def send_drops(self) -> None:
         for (runner, worker), references in self.dropped.items():
             if runner.is_open():
-                head = TASK.pack(worker, 0, len(references), IS_ANCHORED | DROPS)
+                head = TASK.pack(worker, 0, len(references), IS_ANCHORED | DROPS, 0)
                 runner.send([], b''.join([head, *references, b'\0']))
             for reference in () if runner.is_open() else references:
                 remove(f'{self.spool.path}/{name_of(reference)}', os.getpid())

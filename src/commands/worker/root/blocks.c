@@ -3,7 +3,10 @@
  * A block is a file that is named by its digest. Each process checks it at its first use, and again after a change, so
  * damage only costs a fetch. A symbolic link, named by the submitter and the state of the file, leads to each block:
  * with it an unchanged file costs no round trip. Without it, the submitter is first asked for the digest, so the same
- * content is not sent twice. */
+ * content is not sent twice.
+ *
+ * The input of one command is rarely found under another name, so no digest is computed for it. Its blocks are named by
+ * their link and a fast checksum. */
 #include <dirent.h>
 #include <errno.h>
 #include <pthread.h>
@@ -12,6 +15,7 @@
 #include <string.h>
 
 #include "base/descriptor.h"
+#include "base/digest.h"
 #include "base/file.h"
 #include "base/flush.h"
 #include "base/number.h"
@@ -30,6 +34,8 @@ enum {
     CHECKED_MAX = 1 << 17,
     STRIPES = 16,
     TOO_NEW_MS = 10,
+    UNHASHED = 'x', /* begins the name of a block without a digest */
+    CHECKSUM_DIGITS = 16,
 };
 
 typedef struct checked {
@@ -77,6 +83,14 @@ static void name_bytes (const void *bytes, size_t size, char hex[NAME_SIZE])
     uint8_t digest[BLOCK_DIGEST_SIZE];
     block_digest (bytes, size, digest);
     write_name (digest, hex);
+}
+
+/* Turn the name of a link into that of its block without a digest. */
+static void name_unhashed (const void *bytes, size_t size, char hex[NAME_SIZE])
+{
+    hex[0] = UNHASHED;
+    pxi_format (hex + NAME_SIZE - 1 - CHECKSUM_DIGITS, CHECKSUM_DIGITS + 1, "%016llx",
+                (unsigned long long)pxi_checksum (bytes, size));
 }
 
 static void name_link (const vroot *in, const file_state *file, uint64_t offset,
@@ -160,7 +174,7 @@ static int open_block (int directory, const char *hex, uint64_t size)
         return fd;
     char *bytes = state.size == size ? malloc (size) : NULL;
     if (bytes && pxi_file_read_at (fd, bytes, size, 0) == (ssize_t)size)
-        name_bytes (bytes, size, found);
+        (*hex == UNHASHED ? name_unhashed : name_bytes) (bytes, size, strcpy (found, hex));
     free (bytes);
     if (strcmp (found, hex)) {
         unlinkat (directory, hex, 0);
@@ -221,10 +235,12 @@ static bool put_block (int directory, const record *told, const char *hex)
 }
 
 /* The digest serves as a random number, so processes need no common count of what they have added. */
-static bool keep (const vroot *in, int directory, const record *wanted, const record *told)
+static bool keep (const vroot *in, int directory, const record *wanted, const record *told,
+                  bool is_input)
 {
     char hex[NAME_SIZE];
-    name_bytes (told->bytes, told->size, hex);
+    name_link (in, &wanted->state, wanted->offset, hex);
+    (is_input ? name_unhashed : name_bytes) (told->bytes, told->size, hex);
     if (strtoull (hex + NAME_SIZE - 9, NULL, 16) % (CACHE_BYTES / SWEEPS) <
         told->size + 2 * ENTRY_BYTES)
         sweep (directory, false);
@@ -241,6 +257,7 @@ typedef struct batch {
     uint32_t refusal; /* BLOCK_CHANGED or BLOCK_REFUSED, of the first block */
     uint64_t n_hits;  /* blocks that were there under their digest */
     bool waits;       /* for the first block, if it is too new */
+    bool is_input;    /* as FILE_IS_INPUT */
 } batch;
 
 /* Take one reply. Return true if the block has to be requested again. */
@@ -263,7 +280,7 @@ static bool take (vroot *in, int directory, batch *of, record *wanted, const rec
     }
     if (told->flags && told->flags != BLOCK_POSTPONED && is_first)
         of->refusal = told->flags;
-    else if (!told->flags && !keep (in, directory, wanted, told))
+    else if (!told->flags && !keep (in, directory, wanted, told, of->is_input))
         root_fail (in);
     return told->flags == BLOCK_POSTPONED;
 }
@@ -296,13 +313,14 @@ static void want (batch *in, const char *path, const file_state *file, uint64_t 
 /* While a file is read from front to back, each fetch takes twice as many blocks as the one before. */
 static int fetch_block (vroot *in, int directory, node *file, uint64_t offset)
 {
-    batch next = {.waits = true};
+    batch next = {.waits = true, .is_input = file->flags & FILE_IS_INPUT};
     const file_state *base = &file->base;
     file->n_ahead = offset && offset == file->fetched ? pxi_min (2 * file->n_ahead, AHEAD_MAX) : 1;
     file->fetched = pxi_min (offset + file->n_ahead * BLOCK_BYTES, base->size);
     for (uint64_t at = offset; at < file->fetched; at += BLOCK_BYTES) {
         if (at == offset || !is_cached (in, directory, base, at))
-            want (&next, file->origin, base, at, file->skips_digests ? 0 : WANT_DIGEST);
+            want (&next, file->origin, base, at,
+                  file->skips_digests || next.is_input ? 0 : WANT_DIGEST);
     }
     fetch_all (in, directory, &next);
     file->skips_digests = !next.n_hits;

@@ -34,9 +34,29 @@ int content_scratch (vroot *in, node *of)
     return fd;
 }
 
+static void close_written (vroot *in)
+{
+    if (in->written)
+        pxi_descriptor_close (in->written_fd);
+    in->written = NULL;
+}
+
+/* Programs write a file in many small pieces, so its descriptor is kept. -1: the command was aborted. */
+static int open_written (vroot *in, node *file)
+{
+    if (in->written != file) {
+        close_written (in);
+        in->written_fd = content_scratch (in, file);
+        in->written = in->written_fd < 0 ? NULL : file;
+    }
+    return in->written_fd;
+}
+
 void content_drop (vroot *in, node *of)
 {
     char path[PATH_MAX];
+    if (in->written == of)
+        close_written (in);
     name_scratch (in, of, path);
     if (of->has_scratch)
         unlink (path);
@@ -139,7 +159,7 @@ static int copy_up (vroot *in, node *file, int fd, uint64_t offset)
 int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64_t offset,
                    bool appends)
 {
-    int error = touch (in, file), fd = error ? -1 : content_scratch (in, file);
+    int error = touch (in, file), fd = error ? -1 : open_written (in, file);
     if (fd < 0)
         return EIO;
     file->has_scratch = true;
@@ -150,7 +170,6 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
         error = copy_up (in, file, fd, offset);
     if (!error && !pxi_file_write_at (fd, bytes, size, (off_t)offset))
         error = root_fail (in);
-    pxi_descriptor_close (fd);
     file->dirty = pxi_min (file->dirty, offset);
     file->state.size = pxi_max (file->state.size, offset + size);
     return error;

@@ -14,6 +14,7 @@
 #include <sys/statvfs.h>
 
 #include <fuse_lowlevel.h>
+#include <linux/fuse.h>
 
 #include "base/descriptor.h"
 #include "base/print.h"
@@ -555,12 +556,54 @@ bool fuse_begin (vroot *in)
     return false;
 }
 
+static void process (vroot *in, size_t size)
+{
+    fuse.session_process_buf (in->session, &(struct fuse_buf){.size = size, .mem = in->buffer});
+}
+
+/* Before each write, the kernel asks whether the file has capabilities to remove, unless the file system takes care of
+ * that (Linux 5.11). Ours aborts if such a file is changed. libfuse 3.14 cannot set this flag, so its reply to INIT
+ * goes through a pipe. Return false if the request is still to be processed. */
+static bool process_init (vroot *in, size_t size)
+{
+    enum { HANDLE_KILLPRIV_V2 = 1 << 28 };
+    const struct {
+        struct fuse_in_header head;
+        struct fuse_init_in init;
+    } *request = in->buffer;
+    struct {
+        struct fuse_out_header head;
+        struct fuse_init_out init;
+        char of_later_versions[256];
+    } reply;
+    int ends[2];
+    if (request->head.opcode != FUSE_INIT || !(request->init.flags & HANDLE_KILLPRIV_V2) ||
+        pipe2 (ends, O_CLOEXEC | O_NONBLOCK) != 0)
+        return false;
+    int device = fcntl (in->fuse, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    bool is_diverted = device >= 0 && dup3 (ends[1], in->fuse, O_CLOEXEC) >= 0;
+    if (is_diverted) {
+        process (in, size);
+        ssize_t n = read (ends[0], &reply, sizeof reply);
+        if (n > (ssize_t)sizeof reply.head)
+            reply.init.flags |= HANDLE_KILLPRIV_V2;
+        if (dup3 (device, in->fuse, O_CLOEXEC) < 0 || n <= 0 ||
+            write (device, &reply, (size_t)n) != n)
+            root_fail (in);
+    }
+    pxi_descriptor_close (device);
+    pxi_descriptor_close (ends[0]);
+    pxi_descriptor_close (ends[1]);
+    return is_diverted;
+}
+
 void fuse_serve (vroot *in)
 {
     ssize_t size = read (in->fuse, in->buffer, REQUEST_BYTES);
+    if (size > 0 && process_init (in, (size_t)size))
+        return;
     if (size > 0)
-        fuse.session_process_buf (in->session,
-                                  &(struct fuse_buf){.size = (size_t)size, .mem = in->buffer});
+        process (in, (size_t)size);
     else if (errno != EAGAIN && errno != EINTR && errno != ENOENT)
         fuse_end (in); /* the last process has left the mount */
 }

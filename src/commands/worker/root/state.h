@@ -100,7 +100,9 @@ struct vroot {
     uint64_t n_nodes, device; /* of the start directory */
     text changes, locks;      /* arrays of `change`, and of what locks.c keeps */
     struct fuse_session *session;
-    void *buffer;       /* for a request of the kernel */
+    void *buffer;        /* for a request of the kernel */
+    const node *written; /* last, whose scratch file is still open; NULL = none */
+    int written_fd;
     int fuse, listener; /* descriptors; -1 = none */
     pid_t pid;          /* of the process group; 0 = none */
     bool is_aborted;
