@@ -135,14 +135,14 @@ bool program_run (const bench_t *bench, const char *const *words, void *answer, 
 /* ---- peers.c: whom a run has, and what it makes them do --------------------------------------- */
 
 typedef struct peers_plan {
-    const char *module;  /* that of the examples, by file name; NULL = only our own tasks */
-    const char *program; /* the user's, by path, in place of ours; NULL = none */
-    uint32_t n_others;   /* peers to start on loopback */
-    uint32_t slots;      /* of this process's peer; 0 = the processors */
+    const char *module;    /* that of the examples, by file name; NULL = only our own tasks */
+    const char *program;   /* the user's, by path, in place of ours; NULL = none */
+    uint32_t n_others;     /* peers to start on loopback */
+    uint32_t slots;        /* of this process's peer; 0 = the processors */
     uint32_t others_slots; /* of each of the others; 0 = 1 */
-    bool join;           /* what --join says, in place of n_others */
+    bool join;             /* what --join says, in place of n_others */
     bool redo_only_lost;
-    bool is_open; /* they have no key, whatever the options say */
+    bool is_open;        /* they have no key, whatever the options say */
     const char *devices; /* of each peer, as --devices; NULL = that of this process's only */
 } peers_plan_t;
 

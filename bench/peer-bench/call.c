@@ -247,9 +247,8 @@ static bool our_rate (rate_run_t *run, double workers)
 {
     peers_t peers;
     double s = 1, messages = 0;
-    const peers_plan_t plan = {.n_others = (uint32_t)workers,
-                               .slots = 1,
-                               .join = run->bench->settings.join.n > 0};
+    const peers_plan_t plan = {
+        .n_others = (uint32_t)workers, .slots = 1, .join = run->bench->settings.join.n > 0};
     bool fine = peers_open (run->bench, &plan, &peers) &&
                 many_calls (run, &peers, run->n_calls / 10 + 1, &s, &messages) &&
                 many_calls (run, &peers, run->n_calls, &s, &messages);
@@ -314,8 +313,8 @@ static int rate_main (bench_t *bench)
                        "a number of peers from 1 to 64", LOCAL_MAX, run.workers, WORKERS_MAX);
     run.rates = report_table (bench, "rate",
                               *bench->key.path ? "Remote calls without work, many under way, "
-                                                "encrypted (CURVE), both peerexec and libzmq"
-                                              : "Remote calls without work, many under way",
+                                                 "encrypted (CURVE), both peerexec and libzmq"
+                                               : "Remote calls without work, many under way",
                               "workers", "per second");
     run.messages = report_table (bench, "rate-messages", "What the asking process sends for each",
                                  "workers", "messages");

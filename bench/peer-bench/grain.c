@@ -1,11 +1,14 @@
 /* metg and slots: how small a remote task may be, and how many slots one submitter keeps busy. */
+#include <pthread.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "bench.h"
 #include "peer-bench/tasks.h"
 
-enum { GRAINS = 10, SLOT_COUNTS_MAX = 8, ROUNDS_USUAL = 300, NAP_MS_USUAL = 10, RUN_MS = 500 };
-#define GRAIN_MAX_NS UINT64_C (4096000)
+enum { GRAINS_MAX = 32, SLOT_COUNTS_MAX = 8, ROUNDS_USUAL = 300, NAP_MS_USUAL = 10, RUN_MS = 1000 };
+enum { PEAK_STEPS = 100000000 };
+#define GRAINS_USUAL "4096,2048,1024,512,256,128,64,32,16,8"
 
 /* ---- metg ------------------------------------------------------------------------------------- */
 
@@ -13,28 +16,44 @@ typedef struct metg_run {
     bench_t *bench;
     peers_t peers;
     uint32_t slots; /* of the other peers together */
+    double grains_us[GRAINS_MAX];
+    uint32_t n_grains;
     table_t *efficiency, *metg;
 } metg_run_t;
 
-/* Return the time that a step of the kernel takes on an idle core. */
-static double step_ns (void)
+static void *compute (void *took_ns)
 {
-    enum { STEPS = 2000000, TRIES = 10 };
-    uint64_t least_ns = UINT64_MAX;
-    for (int i = 0; i < TRIES; i++) {
-        uint64_t began_ns = px_now_ns ();
-        grain_compute (STEPS);
-        uint64_t took_ns = px_now_ns () - began_ns;
-        least_ns = took_ns < least_ns ? took_ns : least_ns;
+    uint64_t began_ns = px_now_ns ();
+    grain_compute (PEAK_STEPS);
+    *(uint64_t *)took_ns = px_now_ns () - began_ns;
+    return NULL;
+}
+
+/* Return the time that a step of the kernel takes now, with a plain thread for each slot. */
+static double step_ns (uint32_t slots)
+{
+    struct {
+        pthread_t thread;
+        uint64_t took_ns;
+    } *all = zeroed (slots, sizeof *all);
+    double steps_per_ns = 0;
+    for (uint32_t i = 0; i < slots; i++) {
+        if (pthread_create (&all[i].thread, NULL, compute, &all[i].took_ns) != 0)
+            out_of_memory ();
     }
-    return (double)least_ns / STEPS;
+    for (uint32_t i = 0; i < slots; i++) {
+        pthread_join (all[i].thread, NULL);
+        steps_per_ns += PEAK_STEPS / (double)all[i].took_ns;
+    }
+    free (all);
+    return slots / steps_per_ns;
 }
 
 /* Find the average time that a slot spends on each task of this size. */
 static bool granularity_of (metg_run_t *run, uint64_t grain_ns, uint64_t steps, double *ns)
 {
     uint64_t n = run->slots * (RUN_MS * UINT64_C (1000000) / (grain_ns + 20000)), took_ns;
-    const grains_input input = {n, steps};
+    const grains_input input = {n, steps, steps > 1 ? n * grain_ns / run->slots * 9 / 10 : 0};
     result_t result;
     if (!run_fixed (&run->peers, "bench.grains", &input, sizeof input, &took_ns, sizeof took_ns,
                     &result))
@@ -47,11 +66,11 @@ static bool granularity_of (metg_run_t *run, uint64_t grain_ns, uint64_t steps, 
 static bool metg_once (void *context, uint32_t repeat)
 {
     metg_run_t *run = context;
-    double each_ns = step_ns (), metg_ns = 0, above_ns = 0, above = 0;
+    double metg_ns = 0, above_ns = 0, above = 0;
     (void)repeat;
-    for (uint32_t i = 0; i < GRAINS; i++) {
-        uint64_t grain_ns = GRAIN_MAX_NS >> i;
-        double ns;
+    for (uint32_t i = 0; i < run->n_grains; i++) {
+        uint64_t grain_ns = (uint64_t)run->grains_us[i] * 1000;
+        double ns, each_ns = step_ns (run->slots);
         if (!granularity_of (run, grain_ns, (uint64_t)((double)grain_ns / each_ns), &ns))
             return false;
         double efficiency = (double)grain_ns / ns;
@@ -78,28 +97,33 @@ static int metg_main (bench_t *bench)
     const peers_plan_t plan = {.n_others = n_others, .slots = 1, .others_slots = each};
     double unused;
     run = (metg_run_t){.bench = bench, .slots = n_others * each};
+    run.n_grains = whole_numbers ("--work", settings->sizes ? settings->sizes : GRAINS_USUAL,
+                                  "a time from 1 to 100000 us", 100000, run.grains_us, GRAINS_MAX);
     run.efficiency = report_table (bench, "metg-efficiency", "Efficiency of remote tasks",
                                    "us of work", "percent");
     run.efficiency->log_x = true;
     run.metg = report_table (bench, "metg", "The smallest task that reaches 50 % efficiency",
                              "slots", "us");
     bool fine = peers_open (bench, &plan, &run.peers) &&
-                granularity_of (&run, GRAIN_MAX_NS, 1, &unused) &&
-                repeat_all (bench, metg_once, &run);
+                granularity_of (&run, 50000000, 1, &unused) && repeat_all (bench, metg_once, &run);
     peers_close (&run.peers);
     return fine ? report_end (bench) : EXIT_SHORT;
 }
 
-static const option_entry metg_entries[] = {HOSTS_ENTRY};
+static const option_entry metg_entries[] = {
+    {TEXT ("work", AT (sizes), "LIST",
+           "microseconds of work per task, the largest first (default 4096,2048,...,8)")},
+    HOSTS_ENTRY,
+};
 
 const command_t command_metg = {
     .name = "metg",
     .purpose = "minimum effective task granularity of remote tasks, as Task Bench defines it",
     .figures =
-        "Independent compute-bound tasks of 8 us to 4 ms run on the other peers, which share\n"
+        "Independent compute-bound tasks run on the other peers, which share\n"
         "--slots among them. The submitting peer runs none, but uses the same CPUs.\n"
         "Results:\n"
-        "  efficiency   the time of the work on idle cores, divided by the time of all slots\n"
+        "  efficiency   the throughput, divided by that of a plain thread for each slot\n"
         "  METG         the slot time per task, overhead included, at which the efficiency falls\n"
         "               to 50 %; the time of the largest task if even that is below\n",
     OPTIONS (metg_entries),
@@ -126,7 +150,8 @@ static bool naps_on (slots_run_t *run, uint32_t slots)
         .n_others = (uint32_t)settings->local, .slots = own, .others_slots = slots};
     const uint64_t rounds = settings->tasks ? settings->tasks : ROUNDS_USUAL,
                    nap_ms = settings->task_ms ? settings->task_ms : NAP_MS_USUAL;
-    const naps_input loop = {rounds * (own + settings->local * slots), {nap_ms * 1000000, 0, 0, ""}};
+    const naps_input loop = {rounds * (own + settings->local * slots),
+                             {nap_ms * 1000000, 0, 0, ""}};
     uint64_t n_done = 0;
     result_t result;
     peers_t peers;

@@ -26,8 +26,9 @@ static const option_entry common[] = {
     {NUMBER ("slots", AT (slots), "N", 1, 1024,
              "slots of the local peer in measurements that use all of them (default: the number of "
              "CPUs)")},
-    {FLAG ("executors", AT (executors),
-           "run the local peer's tasks in executor processes too, instead of as an application does")},
+    {FLAG (
+        "executors", AT (executors),
+        "run the local peer's tasks in executor processes too, instead of as an application does")},
     {FLAG ("in-process", AT (in_process),
            "start the other peers without executor processes, which is not peerd's default")},
     {FLAG ("no-key", AT (no_key),
@@ -44,10 +45,10 @@ static const option_entry common[] = {
 enum { N_COMMON = sizeof common / sizeof *common, ENTRIES_MAX = N_COMMON + 8 };
 
 static const command_t *const commands[] = {
-    &command_call,       &command_rate, &command_metg, &command_slots,    &command_spawn,   &command_uts,    &command_queens,
-    &command_mandelbrot, &command_stencil, &command_sort,    &command_shared, &command_tail,
-    &command_startup,    &command_known,   &command_survive, &command_memory, &command_devices,
-    &command_ranges,     &command_rivals,  &command_task,
+    &command_call,   &command_rate,    &command_metg,       &command_slots,   &command_spawn,
+    &command_uts,    &command_queens,  &command_mandelbrot, &command_stencil, &command_sort,
+    &command_shared, &command_tail,    &command_startup,    &command_known,   &command_survive,
+    &command_memory, &command_devices, &command_ranges,     &command_rivals,  &command_task,
 };
 enum { N_COMMANDS = sizeof commands / sizeof *commands };
 

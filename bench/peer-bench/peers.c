@@ -40,7 +40,9 @@ bool peers_start_others (peers_t *peers, const peers_plan_t *plan)
     if (!find_modules (peers, plan))
         return false;
     const bench_t *bench = peers->bench;
-    peers->key = plan->n_others && !plan->is_open && *bench->key.path ? bench->key.path : NULL;
+    peers->key = plan->n_others && !plan->join && !plan->is_open && *bench->key.path
+                     ? bench->key.path
+                     : NULL;
     const struct local_plan others = {.n = plan->n_others,
                                       .modules = peers->modules,
                                       .slots = plan->others_slots,

@@ -208,11 +208,12 @@ static json_t *report_json (const bench_t *bench)
     json_t *tables = json_array ();
     for (uint32_t i = 0; i < bench->n_tables; i++)
         json_array_append_new (tables, table_json (bench->tables[i]));
-    return json_pack ("{s:s, s:s, s:o, s:I, s:I, s:b, s:b, s:b, s:b, s:o}", "command", bench->command->name,
-                      "ended", now, "machine", machine_json (), "repeats",
-                      (json_int_t)bench->settings.repeats, "local",
-                      (json_int_t)bench->settings.local, "joined", bench->settings.join.n > 0,
-                      "executors", bench->settings.executors, "in_process", bench->settings.in_process, "encrypted", *bench->key.path != 0, "tables", tables);
+    return json_pack (
+        "{s:s, s:s, s:o, s:I, s:I, s:b, s:b, s:b, s:b, s:o}", "command", bench->command->name,
+        "ended", now, "machine", machine_json (), "repeats", (json_int_t)bench->settings.repeats,
+        "local", (json_int_t)bench->settings.local, "joined", bench->settings.join.n > 0,
+        "executors", bench->settings.executors, "in_process", bench->settings.in_process,
+        "encrypted", *bench->key.path != 0, "tables", tables);
 }
 
 /* ---- plots ------------------------------------------------------------------------------------ */

@@ -64,8 +64,7 @@ static bool measure_once (void *context, uint32_t repeat)
     peers_t peers = {.bench = run->bench};
     const peers_plan_t plan = {.n_others = (uint32_t)settings->local};
     uint64_t began_ns = px_now_ns ();
-    bool fine = settings->join.n ||
-                (peers_start_others (&peers, &plan) && peers_know (&peers));
+    bool fine = settings->join.n || (peers_start_others (&peers, &plan) && peers_know (&peers));
     double together_ms = (double)(px_now_ns () - began_ns) * 1e-6;
     const char *address = settings->join.n ? settings->join.items[0] : peers.local.peers[0].address;
     fine = fine && start_once (run, address, peers.key ? peers.key : settings->key, ms);

@@ -7,12 +7,13 @@
 /* bench.calls: result: as many durations, in nanoseconds. bench.many: result: the nanoseconds of all. */
 typedef struct calls_input {
     uint64_t n, size;  /* size: bytes of each input, and of each result */
-    uint64_t pause_ns; /* before each of bench.calls */
+    uint64_t pause_ns; /* before each of bench.calls; before bench.many looks for results */
 } calls_input;
 
 /* bench.grains: `n` remote tasks, each of which calls grain_compute (). Result: the nanoseconds of all. */
 typedef struct grains_input {
     uint64_t n, steps;
+    uint64_t least_ns; /* that all of them take */
 } grains_input;
 
 /* A chain of dependent multiplications, which takes the same time on any idle core. */

@@ -46,7 +46,8 @@ bool whom_find (bench_t *bench)
     static pxi_cluster cluster; /* its path is the key's as long as the program runs */
     const settings_t *settings = &bench->settings;
     bool is_told = settings->join.n || settings->key || settings->local || settings->workers ||
-                   settings->curve || settings->no_key || settings->in_process || settings->hosts || settings->once;
+                   settings->curve || settings->no_key || settings->in_process || settings->hosts ||
+                   settings->once;
     char path[PATH_MAX], why[PX_WHY_SIZE] = "";
     if (settings->cluster && is_told)
         return complain (bench, "--cluster",

@@ -154,6 +154,8 @@ def taskvine(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[Syste
     library.set_cores(2)
     library.set_function_slots(2)
     executor.install_library(library)
+    installed = contextlib.ExitStack()
+    installed.callback(manager.remove_library, 'calls')
 
     def submit(function: Callable[..., Any], argument: Any) -> Any:
         call = executor.future_funcall('calls', function.__name__, argument)
@@ -167,7 +169,7 @@ def taskvine(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[Syste
         return name
 
     def filter_files(paths: list[pathlib.Path]) -> None:
-        manager.remove_library('calls')
+        installed.close()  # the library holds both cores
         for path in paths:
             task = vine.Task(FILTER.format('in', 'in'))
             task.set_cores(1)

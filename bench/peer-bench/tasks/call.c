@@ -75,6 +75,9 @@ static px_err call_all (px_task *task, px_task_fn *function, const void *bytes,
     PX_TRY (px_branch_open (task, "bench.many", NULL, &branch));
     for (uint64_t i = 0; i < plan->n; i++)
         PX_TRY (px_branch_add (branch, function, bytes, plan->size));
+    nanosleep (&(struct timespec){(time_t)(plan->pause_ns / 1000000000),
+                                  (long)(plan->pause_ns % 1000000000)},
+               NULL);
     for (uint64_t i = 0; i < plan->n; i++)
         PX_TRY (await (task, branch, i, PAUSE_NS, &outcome));
     return px_branch_close (branch);
@@ -103,7 +106,8 @@ static px_err grains (px_task *task, const void *input, size_t input_size)
 {
     const grains_input *plan = input;
     uint64_t begin_ns = px_now_ns ();
-    PX_TRY (call_all (task, grain, &plan->steps, &(calls_input){plan->n, sizeof plan->steps, 0}));
+    PX_TRY (call_all (task, grain, &plan->steps,
+                      &(calls_input){plan->n, sizeof plan->steps, plan->least_ns}));
     uint64_t duration_ns = px_now_ns () - begin_ns;
     return px_task_return (task, &duration_ns, sizeof duration_ns);
 }

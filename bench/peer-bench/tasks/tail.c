@@ -22,7 +22,7 @@ static px_err nap (px_task *task, const void *input, size_t input_size)
     uint64_t end_ns = ends_ns (input, now_ns, px_task_peer_name (task));
     while (now_ns < end_ns && !px_task_cancelled (task)) {
         uint64_t left_ns = end_ns - now_ns;
-        struct timespec rest = {.tv_nsec = (long)(left_ns < STEP_NS ? left_ns : STEP_NS)};
+        struct timespec rest = {.tv_nsec = (long)(left_ns <= 2 * STEP_NS ? left_ns : STEP_NS)};
         nanosleep (&rest, NULL);
         now_ns = px_now_ns ();
     }
