@@ -20,6 +20,10 @@ add_project_arguments(
     '-Wundef', '-Wvla', '-Wwrite-strings', '-Wno-unused-parameter',
     '-Wno-gnu-zero-variadic-macro-arguments', '-Wno-variadic-macros', '-fno-common'),
   language: 'c')
+# These compilers warn of a designated initializer that contains a compound literal.
+if cc.get_id() == 'gcc' and cc.version().version_compare('<12')
+  add_project_arguments('-Wno-missing-field-initializers', language: 'c')
+endif
 # A sanitizer's finding must end the test: meson's b_sanitize does not say so.
 if get_option('b_sanitize') != 'none'
   add_project_arguments('-fno-sanitize-recover=all', '-fno-omit-frame-pointer', language: ['c', 'cpp'])
@@ -28,23 +32,25 @@ endif
 thread_dep = dependency('threads')
 dl_dep = cc.find_library('dl', required: false)
 m_dep = cc.find_library('m', required: false)
+# Before glibc 2.34 these are libraries of their own.
+add_project_dependencies(thread_dep, dl_dep, language: 'c')
 # Versions before 4.3.3 have known CVEs.
 zmq_dep = dependency('libzmq', version: '>=4.3.3')
-czmq_dep = dependency('libczmq', version: '>=4.2.0', required: get_option('tools'))
-protobuf_c_dep = dependency('libprotobuf-c', version: '>=1.4.0')
+czmq_dep = dependency('libczmq', version: '>=4.1.0', required: get_option('beacon'))
+protobuf_c_dep = dependency('libprotobuf-c', version: '>=1.3.0')
 # 3.6.13 derives keys (HKDF).
 gnutls_dep = dependency('gnutls', version: '>=3.6.13')
-nettle_dep = dependency('nettle', version: '>=3.8')
-jansson_dep = dependency('jansson', version: '>=2.13')
+nettle_dep = dependency('nettle', version: '>=3.4')
+jansson_dep = dependency('jansson', version: '>=2.11')
 png_dep = dependency('libpng', required: get_option('examples'))
 # As a subproject of another build, no tests unless they are asked for.
-tested = get_option('tools') and get_option('examples')
+tested = get_option('tools') and get_option('examples') and czmq_dep.found()
 tests_option = get_option('tests').disable_auto_if(meson.is_subproject())
 if tests_option.auto() and not tested
-  message('No tests are built: they need -Dtools=true and -Dexamples=true.')
+  message('No tests are built: they need CZMQ, -Dtools=true and -Dexamples=true.')
 endif
-tests_option = tests_option.require(tested, error_message: 'the tests need -Dtools=true and -Dexamples=true')
-criterion_dep = dependency('criterion', version: '>=2.4.0', required: tests_option)
+tests_option = tests_option.require(tested, error_message: 'the tests need CZMQ, -Dtools=true and -Dexamples=true')
+criterion_dep = dependency('criterion', version: '>=2.3.3', required: tests_option)
 
 # Programs and library find each other by the way from one to the other, so an installation can be moved.
 prefix = get_option('prefix')
@@ -52,7 +58,8 @@ libdir = get_option('libdir')
 libexecdir = get_option('libexecdir') / 'peerexec'
 examplesdir = get_option('datadir') / 'peerexec' / 'examples'
 ways = []
-foreach way : [[get_option('bindir'), libdir], [libexecdir, libdir], [get_option('bindir'), libexecdir], [libdir, libexecdir]]
+foreach way : [[get_option('bindir'), libdir], [libexecdir, libdir], [get_option('bindir'), libexecdir], [libdir, libexecdir],
+    [libdir, get_option('bindir')]]
   up = []
   foreach part : way[0].split('/')
     up += '..'

@@ -260,9 +260,10 @@ check_scripts ()
 # Scripts outside tests/ say their types. They import what the tests share.
 check_types ()
 {
+    shared=tests/lib:tests/cluster/failover:tests/cluster/network
     find bench docs examples packaging tools -name '*.py' -exec env \
-        MYPYPATH=.:tests/lib:tests/cluster/failover:tests/cluster/network:tools/python:packaging/reference mypy \
-        --cache-dir="$out/mypy" --explicit-package-bases --namespace-packages --follow-imports=silent \
+        MYPYPATH=.:bench/scripts:$shared:tools/python:packaging/reference \
+        mypy --cache-dir="$out/mypy" --explicit-package-bases --namespace-packages --follow-imports=silent \
         --disallow-untyped-defs {} +
 }
 

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Sourced by quickstart.sh and check.sh: installs the Debian packages that are missing, and only those.
-# Sets no options, and defines four lists and one function:
+# Sets no options, and defines five lists and one function:
 #
 #     install_missing build             what is needed to build and run
 #     install_missing build package     and to make Debian packages
@@ -26,6 +26,9 @@ packages_check="clang libclang-rt-14-dev llvm clang-format cppcheck shellcheck f
     abigail-tools gnuplot-nox pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
     mmdebstrap openssh-client nftables lld patchelf cmake git sqlite3 samtools python3-joblib python3-dask"
 
+# These packages start services, so only CI installs them. Without them, the tests of ssh and Slurm are skipped.
+packages_servers="openssh-server slurmctld slurmd slurm-client munge"
+
 install_missing ()
 {
     packages='' packages_installed=''
@@ -35,6 +38,7 @@ install_missing ()
         package) packages="$packages $packages_package" ;;
         test) packages="$packages $packages_test" ;;
         check) packages="$packages $packages_check" ;;
+        servers) packages="$packages $packages_servers" ;;
         esac
     done
     if ! command -v dpkg-query >/dev/null 2>&1; then

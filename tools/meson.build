@@ -41,7 +41,7 @@ tree = static_library('pxtree', 'common/tree.c', include_directories: [src_inc, 
 tree_dep = declare_dependency(link_with: tree, include_directories: include_directories('.'))
 
 # ---- commands: programs with many inputs ----
-px_command = shared_module('px_command', px_command_src, '../src/cli/scratch.c', name_prefix: '',
+px_command = shared_module('px_command', px_command_src, command_interface, '../src/cli/scratch.c', name_prefix: '',
   include_directories: commands_inc, link_with: commands_shared, dependencies: [store_dep, thread_dep, nettle_dep, fuse_dep, dl_dep],
   gnu_symbol_visibility: 'hidden', install: true, install_dir: libexecdir)
 
@@ -54,10 +54,22 @@ tools_common = static_library('pxtools', '../src/cli/abbreviations.c', '../src/c
   include_directories: [src_inc, inc, include_directories('.')], dependencies: jansson_dep)
 tools_common_dep = declare_dependency(link_with: [tools_common, net_lib, base_lib], dependencies: jansson_dep,
   include_directories: include_directories('.'))
-peerd = executable('peerd', 'peerd/files.c', 'peerd/loop.c', 'peerd/main.c',
-  'peerd/report.c', 'peerd/settings.c', 'peerd/web.c', 'common/beacon.c', 'common/config.c', api_fault_src,
+peerd = executable('peerd', 'peerd/files.c', 'peerd/idle.c', 'peerd/loop.c', 'peerd/main.c',
+  'peerd/report.c', 'peerd/settings.c', 'peerd/web.c', czmq_dep.found() ? 'common/beacon.c' : 'common/beacon_absent.c',
+  'common/config.c', api_fault_src,
   include_directories: [src_inc, inc], link_with: commands_shared,
   dependencies: [peerexec_dep, http_dep, tools_common_dep, base_dep, czmq_dep, zmq_dep, thread_dep],
+  install: true, install_rpath: bin_rpath)
+
+# ---- peer-up ----
+px_pack = configure_file(input: 'libexec/px_pack.sh', output: 'px_pack', copy: true, install: true, install_dir: libexecdir,
+  install_mode: 'rwxr-xr-x')
+bootstrap = custom_target('bootstrap', input: 'peer-up/bootstrap.sh', output: 'bootstrap.c',
+  command: [find_program('python3'), files('../packaging/embed.py'), 'bootstrap_script', '@INPUT@', '@OUTPUT@'])
+peer_up = executable('peer-up', 'peer-up/bundles.c', 'peer-up/helper.c', 'peer-up/hosts.c', 'peer-up/logins.c', 'peer-up/main.c',
+  'peer-up/managed.c', 'peer-up/remote.c', 'peer-up/slurm.c', 'peer-up/tunnel.c', 'peer-up/waits.c', bootstrap,
+  include_directories: [src_inc, inc], link_depends: [px_exec, px_device, px_command],
+  dependencies: [peerexec_dep, agent_dep, store_dep, tools_common_dep, base_dep, thread_dep],
   install: true, install_rpath: bin_rpath)
 
 # ---- peer-sim ----
@@ -73,7 +85,7 @@ peer_cc = executable('peer-cc', 'peer-cc/main.c', include_directories: [src_inc,
   dependencies: [commands_dep, tools_common_dep], install: true)
 
 # ---- peer-run, peer-top, peer-jobs ----
-peer_run = executable('peer-run', 'peer-run/main.c', api_try_src, commands_run_src,
+peer_run = executable('peer-run', 'peer-run/main.c', api_try_src, api_up_src, '../src/cli/logins.c', commands_run_src,
   '../src/cli/attached.c', '../src/cli/job_json.c', 'common/printed.c', 'common/program.c',
   'common/start_time.c', '../src/cli/watch.c',
   wire_id_src, core_need_src,
@@ -163,4 +175,4 @@ peer_bench = executable('peer-bench', '../bench/peer-bench/main.c', '../bench/pe
   dependencies: [peerexec_private, tools_common_dep, tools_plot_dep], install: true)
 
 # The tools that users have, each with a man page and completion.
-shown_tools = [peer_bench, peer_cc, peer_figures, peer_jobs, peer_run, peer_sim, peer_top, peer_tune, peerd]
+shown_tools = [peer_bench, peer_cc, peer_figures, peer_jobs, peer_run, peer_sim, peer_top, peer_tune, peer_up, peerd]

@@ -6,10 +6,10 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/compat.h"
 #include "bench.h"
 #include "peer-bench/plain.h"
 #include "peer-bench/tasks.h"
@@ -197,10 +197,10 @@ static void *hold (void *context)
     struct timespec turn;
     clock_gettime (CLOCK_MONOTONIC, &turn);
     for (bool stopped = false; !atomic_load (&held->over); stopped = !stopped) {
-        pidfd_send_signal (held->pidfd, stopped ? SIGCONT : SIGSTOP, NULL, 0);
+        pxi_pidfd_signal (held->pidfd, stopped ? SIGCONT : SIGSTOP);
         rest_until (&turn);
     }
-    pidfd_send_signal (held->pidfd, SIGCONT, NULL, 0);
+    pxi_pidfd_signal (held->pidfd, SIGCONT);
     return NULL;
 }
 
@@ -208,10 +208,10 @@ static void *hold (void *context)
 static bool held_begin (held_t *held, pid_t pid)
 {
     atomic_init (&held->over, false);
-    held->pidfd = pid > 0 ? pidfd_open (pid, 0) : -1;
+    held->pidfd = pid > 0 ? pxi_pidfd_open (pid) : -1;
     if (held->pidfd < 0)
         return false;
-    bool may_signal = pidfd_send_signal (held->pidfd, 0, NULL, 0) == 0;
+    bool may_signal = pxi_pidfd_signal (held->pidfd, 0) == 0;
     if (may_signal && pthread_create (&held->thread, NULL, hold, held) == 0)
         return true;
     close (held->pidfd);

@@ -148,7 +148,8 @@ def taskvine(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[Syste
     vine, numpy = importlib.import_module('ndcctools.taskvine'), importlib.import_module('numpy')
     os.chdir(scratch)
     executor = vine.FuturesExecutor(port=0, factory=False)
-    manager, shared = executor.manager, {}
+    manager = executor.manager
+    shared: dict[str, Any] = {}
     library = executor.create_library_from_functions('calls', nothing, zeros, step, sample, add_env=False,
                                                      hoisting_modules=[numpy])
     library.set_cores(2)

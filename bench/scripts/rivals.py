@@ -78,7 +78,8 @@ class Suite:
     def print(self) -> None:
         for case, systems in self.figures.items():
             print(f'\n{TITLES[case].format(self.size(case)):30}')
-            medians = {name: list(map(statistics.median, zip(*rows))) for name, rows in systems.items()}
+            medians = {name: [statistics.median(row[i] for row in rows) for i in (0, 1)]
+                       for name, rows in systems.items()}
             for name, (took_s, cpu_s) in medians.items():
                 times, ours = [row[0] for row in systems[name]], medians.get('peerexec')
                 ratio = f'  ours: {ours[0] / took_s:.2f} x the time, {ours[1] / max(cpu_s, 0.01):.2f} x the CPU time' \

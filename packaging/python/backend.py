@@ -1,6 +1,8 @@
 """Make a wheel or an sdist of tools/python/peerexecutor (PEP 517).
 
-A new virtual environment has no tool that makes wheels, and hosts of a cluster often have no index to get one from."""
+A new virtual environment has no tool that makes wheels, and hosts of a cluster often have no index to get one from.
+
+    backend.py BUNDLE_DIRECTORY WHEEL_DIRECTORY      makes a wheel that contains the unpacked bundle"""
 
 import base64
 import gzip
@@ -8,12 +10,22 @@ import hashlib
 import io
 import pathlib
 import re
+import sys
 import tarfile
 import zipfile
+from typing import Optional
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MODULE = ROOT / 'tools/python'
 MTIME = 315619200  # of all files, so that archives are reproducible; some tools refuse dates before 1980
+TOOLS = 'peer-cc', 'peer-jobs', 'peer-run', 'peer-top', 'peer-up', 'peerd'
+SCRIPT = '''#!python
+import importlib.util, os, signal, sys
+program = os.path.join(os.path.dirname(importlib.util.find_spec('peerexecutor').origin), 'native', 'bin', '%s')
+for ignored in signal.SIGPIPE, signal.SIGXFSZ:
+    signal.signal(ignored, signal.SIG_DFL)
+os.execv(program, [program, *sys.argv[1:]])
+'''
 
 
 def read_version() -> str:
@@ -33,22 +45,36 @@ def find_package() -> list[pathlib.Path]:
     return [*sorted(MODULE.glob('peerexecutor/*.py')), MODULE / 'peerexecutor/py.typed']
 
 
-def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: object = None) -> str:
+def read_bundle(bundle: pathlib.Path) -> dict[str, bytes]:
+    """A wheel has no symbolic links, so the library is stored under the name by which programs load it."""
+    paths = [bundle / 'bundle', *bundle.glob('bin/*'), *bundle.glob('libexec/*/*'), bundle / 'lib/libpeerexec.so.0',
+             *bundle.glob('lib/libpx-*'), *bundle.glob('lib/runtime/*'),
+             *filter(pathlib.Path.is_file, (bundle / 'share/licenses').rglob('*'))]
+    return {f'peerexecutor/native/{path.relative_to(bundle)}': path.read_bytes() for path in sorted(paths)}
+
+
+def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: object = None,
+                bundle: Optional[pathlib.Path] = None) -> str:
     name = f'peerexecutor-{read_version()}'
+    tag = 'py3-none-' + (f'manylinux_2_28_{bundle.name.rpartition("-")[2]}' if bundle else 'any')
+    scripts = {f'{name}.data/scripts/{tool}': (SCRIPT % tool).encode() for tool in TOOLS if bundle}
     files = {
         **{f'peerexecutor/{path.name}': path.read_bytes() for path in find_package()},
+        **(read_bundle(bundle) if bundle else {}), **scripts,
         f'{name}.dist-info/LICENSE': (ROOT / 'LICENSE').read_bytes(),
-        f'{name}.dist-info/WHEEL': b'Wheel-Version: 1.0\nGenerator: peerexec\nRoot-Is-Purelib: true\n'
-                                   b'Tag: py3-none-any\n',
+        f'{name}.dist-info/WHEEL': 'Wheel-Version: 1.0\nGenerator: peerexec\n'
+                                   f'Root-Is-Purelib: {str(not bundle).lower()}\nTag: {tag}\n'.encode(),
         f'{name}.dist-info/METADATA': make_metadata()}
     record = f'{name}.dist-info/RECORD'
     lines = [f'{path},sha256={base64.urlsafe_b64encode(hashlib.sha256(content).digest()).decode().rstrip("=")},'
              f'{len(content)}\n' for path, content in files.items()]
     files[record] = ''.join([*lines, f'{record},,\n']).encode()
-    with zipfile.ZipFile(pathlib.Path(wheel_directory, f'{name}-py3-none-any.whl'), 'w') as wheel:
+    with zipfile.ZipFile(pathlib.Path(wheel_directory, f'{name}-{tag}.whl'), 'w') as wheel:
         for path, content in files.items():
-            wheel.writestr(zipfile.ZipInfo(path), content)
-    return f'{name}-py3-none-any.whl'
+            entry = zipfile.ZipInfo(path)
+            entry.external_attr = (0o100755 if path in scripts or content.startswith(b'\x7fELF') else 0o100644) << 16
+            wheel.writestr(entry, content, zipfile.ZIP_DEFLATED)
+    return f'{name}-{tag}.whl'
 
 
 def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
@@ -65,3 +91,7 @@ def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
             archive.addfile(entry, io.BytesIO(content))
     pathlib.Path(sdist_directory, f'{name}.tar.gz').write_bytes(gzip.compress(stream.getvalue(), mtime=MTIME))
     return f'{name}.tar.gz'
+
+
+if __name__ == '__main__':
+    build_wheel(sys.argv[2], bundle=pathlib.Path(sys.argv[1]))

@@ -1,5 +1,7 @@
 """Reads a public header: its comments, and what each of them documents."""
 
+from __future__ import annotations
+
 import dataclasses
 import pathlib
 import re

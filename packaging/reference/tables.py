@@ -1,5 +1,7 @@
 """Asks a tool for its option tables: `TOOL --help=json`."""
 
+from __future__ import annotations
+
 import dataclasses
 import json
 import pathlib

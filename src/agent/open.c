@@ -186,8 +186,10 @@ static void fill_modules (pxi_agent *agent, pxi_peer_record *self)
 {
     uint32_t n =
         agent->config.programs == PX_PROGRAMS_NONE ? 0 : pxi_registry_size (agent->registry);
-    if (agent->config.programs == PX_PROGRAMS_ANY && pxi_programs_open (agent))
+    if (agent->config.programs == PX_PROGRAMS_ANY) {
+        pxi_programs_open (agent);
         self->flags |= PXI_PEER_PROGRAMS;
+    }
     if (agent->config.guest)
         self->flags |= PXI_PEER_GUEST;
     for (uint32_t i = 0; i < n && i < PXI_PEER_MODULES_MAX; i++)

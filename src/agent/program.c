@@ -56,19 +56,22 @@ static const char *library_path (void)
     return holder->l_name[0] ? holder->l_name : NULL;
 }
 
-/* Keep px_program.so, which lies beside the executor. The path is allocated. */
-static pxi_kept keep_inside (const char *executor)
+/* Keep a file that lies beside the executor. The path is allocated. */
+static pxi_kept keep_beside (const char *executor, const char *name)
 {
     const char *slash = executor ? strrchr (executor, '/') : NULL;
     char *path;
-    if (!slash || asprintf (&path, "%.*s/px_program.so", (int)(slash - executor), executor) < 0)
+    if (!slash || asprintf (&path, "%.*s/%s", (int)(slash - executor), executor, name) < 0)
         return PXI_KEPT_NONE;
     return pxi_kept_open (path);
 }
 
 void pxi_program_open (pxi_program *program, const char *path)
 {
-    program->inside = keep_inside (path);
+    program->inside = keep_beside (path, "px_program.so");
+    program->commands = keep_beside (path, "px_command.so");
+    if (program->commands.fd >= 0)
+        pxi_image_interface (program->commands.path, program->interface);
     const char *library = library_path ();
     program->executor = pxi_kept_open (path);
     program->library = library ? pxi_kept_open (library) : PXI_KEPT_NONE;
@@ -76,11 +79,13 @@ void pxi_program_open (pxi_program *program, const char *path)
 
 void pxi_program_close (pxi_program *program)
 {
-    char *inside = (char *)program->inside.path;
+    char *inside = (char *)program->inside.path, *commands = (char *)program->commands.path;
     pxi_kept_close (&program->executor);
     pxi_kept_close (&program->library);
     pxi_kept_close (&program->inside);
+    pxi_kept_close (&program->commands);
     free (inside);
+    free (commands);
 }
 
 /* ---- the environment of an executor ---------------------------------------------------------- */
@@ -227,6 +232,11 @@ static bool needs_check (const pxi_module *module)
 int pxi_program_start (const pxi_program *program, const pxi_module *module, const int *fds,
                        uint32_t n_fds, const int *outputs, pxi_child *child)
 {
+    /* The submitter's build of px_command.so may be for another CPU or a newer glibc. */
+    const bool stands_in =
+        module->interface[0] && strcmp (module->interface, program->interface) == 0;
+    const pxi_files *files = stands_in ? NULL : module->files;
+    const pxi_kept *kept = stands_in ? &program->commands : &module->file;
     arguments all = {0};
     char key[17], names[4][PXI_KEPT_NAME_SIZE], file[WITHIN_SIZE];
     int lent[PXI_PROGRAM_FDS_MAX];
@@ -236,13 +246,13 @@ int pxi_program_start (const pxi_program *program, const pxi_module *module, con
                               ? pxi_kept_lend (&program->library, lent, &n_fds, names[0])
                               : NULL;
     snprintf (key, sizeof key, "%016" PRIx64,
-              needs_check (module) ? pxi_digest_key (&module->digest) : 0);
+              needs_check (module) && !stands_in ? pxi_digest_key (&module->digest) : 0);
     add (&all, program->executor.path);
-    if (module->files)
-        lend_files (module->files, lent, &n_fds, names[1], file);
+    if (files)
+        lend_files (files, lent, &n_fds, names[1], file);
     add (&all, module->is_program ? "--program" : "--module");
-    add (&all, module->files ? file : pxi_kept_lend (&module->file, lent, &n_fds, names[1]));
-    if (module->files)
+    add (&all, files ? file : pxi_kept_lend (kept, lent, &n_fds, names[1]));
+    if (files)
         add (&all, "--files");
     add (&all, "--key");
     add (&all, key);
@@ -258,7 +268,7 @@ int pxi_program_start (const pxi_program *program, const pxi_module *module, con
     add_limit (&all, "--task-files", program->limits.task_files);
     add_rights (&all, &program->rights);
     bool drops_rights = program->rights.user || program->rights.is_confined;
-    if (module->files && drops_rights && has_libraries (module->files)) {
+    if (files && drops_rights && has_libraries (files)) {
         add (&all, "--libraries");
         add (&all, names[1]);
     }
@@ -269,7 +279,7 @@ int pxi_program_start (const pxi_program *program, const pxi_module *module, con
                            .n_fds = n_fds,
                            .outputs = outputs,
                            .is_helper = true};
-    return start (program, library, module->files && !drops_rights ? names[1] : NULL, &plan, child);
+    return start (program, library, files && !drops_rights ? names[1] : NULL, &plan, child);
 }
 
 /* ---- trials ---------------------------------------------------------------------------------- */

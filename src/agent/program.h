@@ -27,10 +27,12 @@ typedef struct pxi_rights {
 
 typedef struct pxi_program {
     pxi_kept executor;
-    pxi_kept library;         /* path NULL: it lies in no file of its own */
-    pxi_kept inside;          /* px_program.so, which the executor has loaded into programs */
-    bool is_heard;            /* what executors print comes to their peer, with marks */
-    const char *stack_option; /* pxi_agent_config.stack_option; NULL = not known */
+    pxi_kept library;  /* path NULL: it lies in no file of its own */
+    pxi_kept inside;   /* px_program.so, which the executor has loaded into programs */
+    pxi_kept commands; /* px_command.so, which stands in for other builds of itself */
+    char interface[PXI_INTERFACE_SIZE]; /* of that file */
+    bool is_heard;                      /* what executors print comes to their peer, with marks */
+    const char *stack_option;           /* pxi_agent_config.stack_option; NULL = not known */
     uint32_t threads; /* that OpenMP uses in a task, unless the user has set it; 0 = as it likes */
     uint32_t n_lanes; /* threads of an executor that tell of their work; 0 = none */
     pxi_limits limits;

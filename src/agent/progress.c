@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/agent.h"
 #include "agent/jobs.h"
 #include "agent/loop.h"
 #include "agent/monitor/facts.h"
@@ -60,6 +61,10 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
         snprintf (text, size, "no host in reach fits what a job needs whose submitter has left");
         return;
     }
+    if (root->is_only_absent) {
+        snprintf (text, size, "no other host can run the job, and this one is to stay free");
+        return;
+    }
     char here[PX_BYSTANDER_WHY_SIZE];
     const char *there =
         nearest ? pxi_reasons_find (agent, nearest, pxi_need_key (root->need)) : NULL;
@@ -73,6 +78,45 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
                   pxi_mail_name (agent, nearest));
 }
 
+/* ---- hosts that are yet to come ---------------------------------------------------------------- */
+
+typedef struct expectation {
+    bool are_starting, are_elastic, has_waiting;
+} expectation;
+
+static void expect (pxi_agent *agent, void *argument)
+{
+    expectation *of = argument;
+    agent->has_elastic_hosts = of->are_elastic;
+    agent->has_starting_hosts = of->are_starting;
+    of->has_waiting = PXI_LIST_FIND (const pxi_agent_job, job, in_agent, &agent->all_jobs,
+                                     job->root && job->surplus) != NULL;
+}
+
+bool pxi_agent_expect_hosts (pxi_agent *agent, bool are_starting, bool are_elastic)
+{
+    expectation asked = {are_starting, are_elastic, false};
+    pxi_agent_call (agent, expect, &asked);
+    return asked.has_waiting;
+}
+
+/* Hosts on demand are alike: if one has refused the job, more of them are no use. */
+static bool awaits_hosts (pxi_agent *agent, const pxi_agent_job *job)
+{
+    uint32_t n = 0, n_there;
+    bool awaits = agent->has_elastic_hosts && job->root;
+    px_bystander *all = awaits ? pxi_bystanders_look (agent, job->root, &n, &n_there) : NULL;
+    for (uint32_t i = 0; all && i < n; i++) {
+        const px_bystander_cause cause = all[i].cause;
+        awaits &= cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE ||
+                  cause == PX_BYSTANDER_SILENT || cause == PX_BYSTANDER_UNMET;
+    }
+    free (all);
+    return awaits || agent->has_starting_hosts;
+}
+
+/* ---- jobs that lack hosts ---------------------------------------------------------------------- */
+
 /* Return true if the job was cancelled, because too few peers can run it. */
 static bool lacks_peers (pxi_agent *agent, pxi_agent_job *job)
 {
@@ -80,7 +124,8 @@ static bool lacks_peers (pxi_agent *agent, pxi_agent_job *job)
     uint32_t n_able;
     uint64_t nearest;
     if (job->ended_as != PX_OK || (job->root && pxi_root_is_done (job->root)) ||
-        pxi_core_has_wanted (agent->core, pxi_clock_ns (), job->id, &n_able))
+        pxi_core_has_wanted (agent->core, pxi_clock_ns (), job->id, &n_able) ||
+        awaits_hosts (agent, job))
         return false;
     if (!n_able && !pxi_core_fits (agent->core, job->id, &nearest))
         print_unfit (agent, job->root, nearest, message, sizeof message);
@@ -104,9 +149,13 @@ static void tell_waits (pxi_agent *agent, pxi_agent_job *job)
     if (job->helped_ns == UINT64_MAX || now_ns - job->helped_ns < WAITS_NS)
         return;
     job->helped_ns = UINT64_MAX;
-    pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
-             "%s waits: hosts that fit --need '%s' are busy, or paused by their owners",
-             job->root->full_name, job->root->need);
+    if (agent->has_elastic_hosts || agent->has_starting_hosts || job->root->is_only_absent)
+        pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
+                 "%s waits for hosts, which are busy or still starting", job->root->full_name);
+    else
+        pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
+                 "%s waits: hosts that fit --need '%s' are busy, or paused by their owners",
+                 job->root->full_name, job->root->need);
 }
 
 /* Restore the best known branch number if the job has lost all the time that its trial may cost. */

@@ -72,6 +72,7 @@ typedef struct pxi_root {
     uint32_t fate;               /* pxi_outcome_fate: why one no longer has it */
     uint64_t fate_peer, fate_ns; /* that peer, and the time of the first such answer */
     char need[PXI_NEED_SIZE];    /* of hosts: core/need.h; "" = none */
+    bool is_only_absent;         /* all that its user has asked for is that this peer stays free */
     bool talks;                  /* with its application: agent/talk.c */
     size_t talk_size_max;        /* of one piece for the task */
     uint64_t talk_run;           /* that hears it; 0 = the task has not begun */

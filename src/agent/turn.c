@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/compat.h"
 #include "base/descriptor.h"
 #include "core/limits.h"
 #include "exec/port.h"
@@ -225,7 +226,7 @@ int pxi_turn_wait (pxi_turn *turn, uint64_t until_ns, struct epoll_event *events
     uint64_t now_ns = pxi_clock_ns (), wait_ns = until_ns > now_ns ? until_ns - now_ns : 0;
     struct timespec timeout = pxi_clock_timespec (wait_ns);
     if (!atomic_load (&turn->whole_ms)) {
-        int n = epoll_pwait2 (turn->epoll, events, n_max, &timeout, NULL);
+        int n = pxi_epoll_pwait2 (turn->epoll, events, n_max, &timeout);
         if (n >= 0 || errno == EINTR)
             return n;
         atomic_store (&turn->whole_ms, true);

@@ -77,7 +77,7 @@ static bool note_own (void *context, const pxi_candidate *candidate)
 static bool find_own (const pxi_cluster *file, own_lines *own)
 {
     const uint64_t began_ns = pxi_clock_ns ();
-    pxi_search *search = pxi_search_new (file->addresses, file->n_addresses, note_own, own);
+    pxi_search *search = pxi_search_new (file->addresses, file->n_lines, note_own, own);
     if (!search)
         return false;
     for (;;) {
@@ -156,7 +156,7 @@ static const pxi_address *wait_for_port (pxi_membership *membership, const own_l
 static px_err fill_listen (pxi_membership *membership, px_peer_options *options, char *why)
 {
     own_lines own = {.n = 0};
-    if (options->keep_joining && !find_own (&membership->file, &own))
+    if (options->keep_joining && membership->file.n_lines && !find_own (&membership->file, &own))
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     const pxi_address *line = own.n ? wait_for_port (membership, &own, options) : NULL;
     if (line)
@@ -165,6 +165,8 @@ static px_err fill_listen (pxi_membership *membership, px_peer_options *options,
     else
         strcpy (membership->listen, "tcp://*:*");
     membership->taken_port = own.n && !line ? own.all[0].address.port : 0;
+    membership->is_announced =
+        options->keep_joining && !own.n && strncmp (membership->file.real_path, "/etc/", 5) != 0;
     options->listen = membership->listen;
     return PX_OK;
 }

@@ -12,6 +12,8 @@ typedef struct pxi_membership {
     char hidden[PX_WHY_SIZE];
     uint16_t taken_port; /* of this host's line, if another process has it; 0 = none does */
     bool is_second;      /* that process is a peer of this cluster */
+    bool
+        is_announced; /* the file has no address of this peer, so the rendezvous directory gets it */
     bool is_used; /* the addresses to join are those of the file: that nobody answers is no error */
 } pxi_membership;
 

@@ -63,6 +63,15 @@ static px_err add_processes (pxi_root *root, char *why)
     return err != PX_OK ? err : pxi_spec_set (&root->spec, PXI_SPEC_PROCESSES, why);
 }
 
+/* Keep subtasks from this peer. */
+static px_err add_absence (pxi_root *root, const char *name, char *why)
+{
+    char fact[PX_NAME_SIZE_MAX + sizeof "name!="];
+    snprintf (fact, sizeof fact, "name!=%s", name);
+    root->is_only_absent = !root->need[0] || strcmp (root->need, PXI_FACT_VALUES) == 0;
+    return strstr (root->need, fact) ? PX_OK : add_need (root, fact, "--px-not-here", why);
+}
+
 static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input, size_t input_size,
                          px_job_options *options)
 {
@@ -89,6 +98,8 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
                                   peer->number_rises, &root->spec, options->why);
     if (err == PX_OK)
         err = add_values (root, options->why);
+    if (err == PX_OK && peer->stays_free)
+        err = add_absence (root, px_peer_name (peer), options->why);
     if (err == PX_OK && peer->wants_processes)
         err = add_processes (root, options->why);
     const pxi_submitter submitter = pxi_agent_submitter (agent);

@@ -23,6 +23,7 @@
 #include "api/main_settings.h"
 #include "api/peer.h"
 #include "api/try.h"
+#include "api/up.h"
 #include "base/child.h"
 #include "core/limits.h"
 #include "module/globals.h"
@@ -128,6 +129,7 @@ static void find_program (const char *name, char path[PATH_MAX])
         return;
     if (dladdr (build_tree, &library) && library.dli_fname &&
         (look_from (library.dli_fname, PX_LIBEXEC_FROM_LIBRARY, name, path) ||
+         look_from (library.dli_fname, PX_BIN_FROM_LIBRARY, name, path) ||
          look_from (library.dli_fname, build_tree, name, path)))
         return;
     snprintf (path, PATH_MAX, "%s/%s", PX_LIBEXEC_DIRECTORY, name);
@@ -221,6 +223,7 @@ static px_peer *open_peer (main_settings *from, const px_module_def *module)
         peer->wants_processes = numbers[PROCESSES] != 0;
         peer->want = (uint32_t)numbers[WANT];
         peer->need = texts[NEED];
+        peer->stays_free |= numbers[NOT_HERE] != 0;
         peer->compute_again = numbers[COMPUTE_AGAIN] != 0;
         peer->verify = from->verify;
     }
@@ -353,8 +356,9 @@ static int run_job (main_settings *from, const px_module_def *module, px_main_fn
         setvbuf (stdout, NULL, _IOLBF, 0);
     while (n < n_local && start_copy (from, peer, &copies[n]))
         n++;
-    px_peer *processes = from->numbers[PROCESSES] ? open_processes (from, peer) : NULL;
-    bool ready = n == n_local && (processes || !from->numbers[PROCESSES]);
+    const bool has_processes = from->numbers[PROCESSES] && !peer->stays_free;
+    px_peer *processes = has_processes ? open_processes (from, peer) : NULL;
+    bool ready = n == n_local && (processes || !has_processes);
     uint32_t n_own = (uint32_t)n + (processes != NULL);
     if (ready && n_own && px_peer_wait (peer, n_own, px_deadline_ns (START_NS)) != PX_OK) {
         fprintf (stderr, "%s: the local peers did not start\n", from->rest[0]);
@@ -384,6 +388,20 @@ static int run_job (main_settings *from, const px_module_def *module, px_main_fn
     return from->lacks_peers ? EXIT_NOBODY : is_impure && !code ? EXIT_IMPURE : code;
 }
 
+static int run_with_hosts (main_settings *from, const px_module_def *module, px_main_fn *run)
+{
+    char program[PATH_MAX];
+    pxi_up hosts;
+    find_program ("peer-up", program);
+    if (!pxi_up_start (&hosts, program, from->hosts))
+        return EXIT_USAGE;
+    from->texts[CLUSTER] = hosts.cluster;
+    const int code = run_job (from, module, run);
+    from->texts[CLUSTER] = NULL;
+    pxi_up_end (&hosts);
+    return code;
+}
+
 int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run)
 {
     main_settings settings = {.numbers[RESULTS_MIB] = RESULTS_MIB_DEFAULT, .error = errno};
@@ -391,18 +409,23 @@ int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run
     settings.with = calloc ((size_t)argc + 1, sizeof *settings.with);
     settings.also = calloc ((size_t)argc + 1, sizeof *settings.also);
     settings.copy = calloc ((size_t)argc + COPY_WORDS + 3, sizeof *settings.copy);
-    bool has_room = settings.rest && settings.with && settings.also && settings.copy;
+    settings.hosts = calloc ((size_t)argc + 1, sizeof *settings.hosts);
+    bool has_room =
+        settings.hosts && settings.rest && settings.with && settings.also && settings.copy;
     int code = has_room ? EXIT_USAGE : EXIT_OPEN;
     bool is_right = code == EXIT_USAGE && pxi_main_settings_read (&settings, argc, argv);
     if (is_right && settings.numbers[HELP]) {
         code = pxi_main_settings_help (argv[0]) ? 0 : EXIT_OPEN;
     } else if (is_right && !settle_trial (&settings)) {
         code = pxi_try (argv[0], argv, "--px-with");
+    } else if (is_right && settings.n_hosts) {
+        code = run_with_hosts (&settings, module, run);
     } else if (is_right) {
         pxi_main_settings_find_key (&settings);
         code =
             settings.numbers[SERVE] ? serve (&settings, module) : run_job (&settings, module, run);
     }
+    free (settings.hosts);
     free (settings.copy);
     free (settings.also);
     free (settings.with);

@@ -41,6 +41,12 @@ static const struct {
               .is_for_copies = true},
     [ALSO] = {OPTION ("--px-also", "FILE", "a build of this program for another CPU architecture"),
               .is_for_copies = true},
+    [SSH] = {OPTION ("--px-ssh", "HOSTS",
+                     "run on these ssh logins, as lab1,lab2; ':' = this host")},
+    [SSH_FILE] = {OPTION ("--px-sshloginfile", "FILE", "read such hosts from FILE, one per line")},
+    [LAUNCHER] = {OPTION ("--px-launcher", "COMMAND",
+                          "use COMMAND in place of ssh; {} is the host")},
+    [NOT_HERE] = {OPTION ("--px-not-here", "", "run only the root task on this host")},
     [NEED] = {OPTION ("--px-need", "NEED", "use only hosts that match, such as 'memory>=4G'")},
     [WANT] = {OPTION ("--px-want", "N", "fail unless N other peers can run the program"),
               NUMBER ("peers", 0, PXI_VIEW_MAX)},
@@ -76,12 +82,12 @@ static const struct {
 
 bool pxi_main_settings_help (const char *program)
 {
-    static const int order[] = {BAR,         TRY,      SLOTS,        PROCESSES, LOCAL,
-                                WITH,        ALSO,     NEED,         WANT,      VERIFY,
-                                CLUSTER,     JOIN,     KEY,          LISTEN,    NAME,
-                                SERVE,       DEVICES,  STACK_KIB,    INPUT_MIB, RESULT_MIB,
-                                RESULTS_MIB, DATA_MIB, KEEP_RESULTS, KEEP_MIB,  COMPUTE_AGAIN,
-                                PROFILE,     TUNE,     REPORT,       HELP};
+    static const int order[] = {
+        BAR,           TRY,       SLOTS,      PROCESSES,   LOCAL,    SSH,          SSH_FILE,
+        LAUNCHER,      NOT_HERE,  WITH,       ALSO,        NEED,     WANT,         VERIFY,
+        CLUSTER,       JOIN,      KEY,        LISTEN,      NAME,     SERVE,        DEVICES,
+        STACK_KIB,     INPUT_MIB, RESULT_MIB, RESULTS_MIB, DATA_MIB, KEEP_RESULTS, KEEP_MIB,
+        COMPUTE_AGAIN, PROFILE,   TUNE,       REPORT,      HELP};
     static_assert (sizeof order / sizeof *order == N_OPTIONS - 1, "all but WITH_PARENT");
     printf ("usage: %s [--px-OPTION...] [ARGUMENT...]\n\n"
             "This program runs its tasks on the CPUs of this host, and on all hosts of\n"
@@ -144,7 +150,12 @@ static bool take_option (main_settings *to, int option, const char *value)
         snprintf (why, sizeof why, "given more than %d times", PXI_LISTED_MAX);
         return complain (why, name);
     }
-    if (option == JOIN)
+    if (option == SSH || option == SSH_FILE || option == LAUNCHER) {
+        to->hosts[to->n_hosts++] = option == SSH        ? "--ssh"
+                                   : option == SSH_FILE ? "--sshloginfile"
+                                                        : "--launcher";
+        to->hosts[to->n_hosts++] = value;
+    } else if (option == JOIN)
         to->join[to->n_joins++] = value;
     else if (option == WITH)
         to->with[to->n_with++] = value;
@@ -197,6 +208,11 @@ bool pxi_main_settings_read (main_settings *to, int argc, char **argv)
     if (given[TRY] && (given[SERVE] || to->n_joins || given[LOCAL] || to->texts[KEEP_RESULTS]))
         return complain ("does not go with --px-serve, --px-join, --px-local or --px-keep-results",
                          "--px-try");
+    if (to->n_hosts && (given[SERVE] || given[TRY] || given[LOCAL] || to->n_joins ||
+                        to->texts[KEY] || to->texts[CLUSTER]))
+        return complain ("does not go with --px-serve, --px-try, --px-local, --px-join, --px-key "
+                         "or --px-cluster",
+                         "--px-ssh");
     return check_profile (to);
 }
 

@@ -25,6 +25,9 @@ enum {
     JOIN,
     WITH,
     ALSO,
+    SSH,
+    SSH_FILE,
+    LAUNCHER,
     N_TEXTS
 };
 enum {
@@ -47,6 +50,7 @@ enum {
     TRY,
     SERVE,
     COMPUTE_AGAIN,
+    NOT_HERE,
     WITH_PARENT,
     N_OPTIONS
 };
@@ -62,8 +66,9 @@ typedef struct main_settings {
     double verify;
     const char *join[PXI_LISTED_MAX + 1];
     int n_joins;
-    const char **with, **also, **copy; /* each ends with NULL */
-    int n_with, n_also, n_copy;
+    const char **with, **also, **copy,
+        **hosts; /* each ends with NULL; the last are options of peer-up */
+    int n_with, n_also, n_copy, n_hosts;
     pxi_console console;
     int error;   /* the errno that `run` finds */
     char **rest; /* the program's own arguments, its name first */

@@ -14,6 +14,7 @@
 #include "api/bundle.h"
 #include "api/cluster.h"
 #include "api/keep.h"
+#include "api/presence.h"
 #include "api/tuning/tuning.h"
 #include "base/cgroup.h"
 #include "base/clock.h"
@@ -329,7 +330,7 @@ static px_err join_all (pxi_agent *agent, const px_peer_options *options, const 
 
 /* Join the peers that a cluster file names. If none answers, this peer goes on alone. */
 static px_err join_cluster (pxi_agent *agent, const px_peer_options *options,
-                            const struct joins *joins, const char *path, char *why)
+                            const struct joins *joins, const pxi_cluster *file, char *why)
 {
     char reason[PX_WHY_SIZE] = "no address of it is known on this network";
     px_err err =
@@ -338,8 +339,10 @@ static px_err join_cluster (pxi_agent *agent, const px_peer_options *options,
         return PX_OK;
     if (err != PX_ENOPEER)
         return pxi_fail (err, why, "%s", reason);
-    pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "cluster",
-             "no peer of the cluster in %s answers, so this peer is alone: %s", path, reason);
+    if (!file->is_managed || !pxi_cluster_expects_hosts (file))
+        pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "cluster",
+                 "no peer of the cluster in %s answers, so this peer is alone: %s", file->path,
+                 reason);
     return PX_OK;
 }
 
@@ -382,7 +385,7 @@ static px_err join (pxi_agent *agent, const px_peer_options *options,
     if (options->keep_joining)
         return keep_joining (agent, options, joins->n_texts, why);
     if (membership->is_used)
-        return join_cluster (agent, options, joins, membership->file.path, why);
+        return join_cluster (agent, options, joins, &membership->file, why);
     px_err err = join_all (agent, options, joins, why);
     const bool is_alone = err == PX_ESELF || err == PX_ENOPEER;
     return is_alone && joins->may_be_first && pxi_agent_has_met_self (agent) ? PX_OK : err;
@@ -476,6 +479,8 @@ px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **pe
     if (err == PX_OK)
         err = open_peer (&options, &membership, flags & PXI_OPEN_MAY_BE_FIRST, peer_p, why);
     if (err == PX_OK) {
+        (*peer_p)->presence = pxi_presence_begin ((*peer_p)->agent, &membership);
+        (*peer_p)->stays_free = membership.file.not_here && options.guest;
         const pxi_tuning_plan plan = {.profile = options.profile,
                                       .tunes = options.tune > 0 ||
                                                (!options.tune && membership.file.tunes),
@@ -504,6 +509,7 @@ void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)
     if (peer->lent)
         return;
     if (pxi_agent_is_here (peer->agent)) {
+        pxi_presence_end (&peer->presence);
         pxi_tuning_close (peer->tuning);
         pxi_agent_close (&peer->agent, deadline_ns);
     } else {

@@ -9,12 +9,12 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <sys/eventfd.h>
-#include <sys/pidfd.h>
 #include <sys/stat.h>
 #include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/compat.h"
 #include "base/descriptor.h"
 
 extern char **environ;
@@ -36,16 +36,13 @@ static int set_files (posix_spawn_file_actions_t *files, const pxi_child_plan *p
     int result = plan->input
                      ? posix_spawn_file_actions_adddup2 (files, *plan->input, 0)
                      : posix_spawn_file_actions_addopen (files, 0, "/dev/null", O_RDONLY, 0);
-    if (plan->folder && !result)
-        result = posix_spawn_file_actions_addchdir_np (files, plan->folder);
     for (int i = 0; i < 2 && plan->outputs && !result; i++)
         result = posix_spawn_file_actions_adddup2 (files, plan->outputs[i], STDOUT_FILENO + i);
     for (uint32_t i = 0; i < plan->n_fds && !result; i++)
         result =
             posix_spawn_file_actions_adddup2 (files, plan->fds[i], PXI_CHILD_FD_FIRST + (int)i);
     if (!result)
-        result =
-            posix_spawn_file_actions_addclosefrom_np (files, PXI_CHILD_FD_FIRST + (int)plan->n_fds);
+        result = pxi_spawn_close_from (files, PXI_CHILD_FD_FIRST + (int)plan->n_fds);
     return result;
 }
 
@@ -70,14 +67,13 @@ static int spawn (pid_t *pid, const pxi_child_plan *plan)
     posix_spawn_file_actions_init (&files);
     posix_spawnattr_init (&attributes);
     int result = set_files (&files, plan);
-    posix_spawnattr_setflags (&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK |
-                                               POSIX_SPAWN_SETSIGDEF);
+    posix_spawnattr_setflags (&attributes, (plan->shares_group ? 0 : POSIX_SPAWN_SETPGROUP) |
+                                               POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
     posix_spawnattr_setsigmask (&attributes, &blocked);
     posix_spawnattr_setsigdefault (&attributes, &all);
     if (!result)
-        result =
-            posix_spawn (pid, plan->program, &files, &attributes, (char *const *)plan->arguments,
-                         plan->environment ? plan->environment : environ);
+        result = pxi_spawn_in (plan->folder, pid, plan->program, &files, &attributes,
+                               plan->arguments, plan->environment ? plan->environment : environ);
     posix_spawn_file_actions_destroy (&files);
     posix_spawnattr_destroy (&attributes);
     return result;
@@ -90,7 +86,7 @@ static bool look (const pxi_child *child, int how, siginfo_t *info)
     do {
         *info = (siginfo_t){0};
         result = child->by_pid ? waitid (P_PID, (id_t)child->pid, info, WEXITED | how)
-                               : waitid (P_PIDFD, (id_t)child->fd, info, WEXITED | how);
+                               : waitid (PXI_P_PIDFD, (id_t)child->fd, info, WEXITED | how);
     } while (result != 0 && errno == EINTR);
     return result == 0;
 }
@@ -115,7 +111,7 @@ static int make_timer (void)
  * another process. A descriptor that is readable from the beginning, and no pidfd, stands for its death. */
 static void watch (pxi_child *child)
 {
-    child->fd = pidfd_open (child->pid, 0);
+    child->fd = pxi_pidfd_open (child->pid);
     if (child->fd >= 0 && is_ours (child))
         return;
     /* else waitid () does not take pidfds */
@@ -149,7 +145,7 @@ int pxi_child_adopt (pxi_child *child, pid_t pid)
 /* False: the system refuses. A sandbox may refuse signals by pidfd, and allow those by pid. */
 static bool deliver (const pxi_child *child, int signal)
 {
-    if (!child->by_pid && (pidfd_send_signal (child->fd, signal, NULL, 0) == 0 || errno == ESRCH))
+    if (!child->by_pid && (pxi_pidfd_signal (child->fd, signal) == 0 || errno == ESRCH))
         return true;
     return !is_ours (child) || kill (child->pid, signal) == 0 || errno == ESRCH;
 }

@@ -35,6 +35,7 @@ typedef struct pxi_child_plan {
     const int *input;   /* becomes standard input; NULL = /dev/null */
     /* in which it starts, and where a relative `program` is looked for; NULL = ours */
     const char *folder;
+    bool shares_group; /* it stays in our process group, so it can ask on our terminal */
     /* SIGTERM, SIGINT and SIGHUP are blocked: it lets them in when it is ready to leave them to us */
     bool is_helper;
 } pxi_child_plan;
@@ -49,8 +50,8 @@ typedef struct pxi_child_death {
  * moving one never closes another. -1 stays -1; on failure fd is closed. */
 int pxi_child_fd (int fd);
 
-/* Start a program in a process group of its own: descriptors above those of the plan are closed, no signal is handled,
- * and none is blocked but those of a helper. Returns 0 or an errno. */
+/* Start a program in a process group of its own, by default: descriptors above those of the plan are closed, no signal
+ * is handled, and none is blocked but those of a helper. Returns 0 or an errno. */
 int pxi_child_start (pxi_child *child, const pxi_child_plan *plan);
 /* Watch a child that the caller has started. Returns 0, or an errno after the child was killed. */
 int pxi_child_adopt (pxi_child *child, pid_t pid);

@@ -16,6 +16,7 @@
 #include <linux/fs.h>
 
 #include "base/bytes.h"
+#include "base/compat.h"
 #include "base/descriptor.h"
 
 enum { COPY_MAX = 1 << 30, CHUNK_SIZE = 16384 }; /* bytes at once: by the kernel, by reading */
@@ -138,7 +139,7 @@ static int open_beside (pxi_new_file *file)
     bool is_there = stat (file->path, &old) == 0;
     if (is_there ? !can_be_replaced (&old, file->rule) : errno != ENOENT)
         return errno = EPERM, -1;
-    if (asprintf (&file->beside, "%s.%d~", file->path, (int)gettid ()) < 0) {
+    if (asprintf (&file->beside, "%s.%d~", file->path, (int)pxi_gettid ()) < 0) {
         file->beside = NULL;
         return -1;
     }

@@ -52,6 +52,17 @@ typedef struct option_entry {
               "key file of the cluster, made by 'peerd --new-key'. It authenticates peers and "    \
               "encrypts their traffic")                                                            \
     }
+/* Hosts that are started for one run (cli/logins.h). `at` is the offset of a struct login_options. */
+#define LOGIN_ENTRIES(at)                                                                          \
+    {LIST ("sshlogin", (at) + offsetof (struct login_options, hosts), "HOSTS",                     \
+           "run on these ssh logins, such as alice@lab1,4/lab2, which need nothing installed. "    \
+           "This host is used only if ':' is listed (repeatable)")},                               \
+        {LIST ("sshloginfile", (at) + offsetof (struct login_options, files), "FILE",              \
+               "read such logins from FILE, one per line (repeatable)")},                          \
+    {                                                                                              \
+        TEXT ("launcher", (at) + offsetof (struct login_options, launcher), "COMMAND",             \
+              "use COMMAND in place of ssh, such as 'docker exec -i {}'; {} is the host")          \
+    }
 /* The limits of a peer. */
 #define SIZE_ENTRIES(input_at, result_at)                                                          \
     {NUMBER ("input-mib", input_at, "MIB", 1, 1024,                                                \

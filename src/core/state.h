@@ -27,22 +27,22 @@
 typedef struct pxi_peer {
     /* First the fields that are read for many peers when one is chosen. */
     bool in_view, unresponsive, leaving;
+    bool gone;            /* evicted from the view; kept so that hearsay does not bring it back */
+    bool needs_more;      /* its last probe was for hosts that this one does not fit */
+    bool unreached;       /* nobody takes connections at the address of its record */
     uint64_t holds_ns;    /* time when it last said that it holds results of ours */
     uint64_t silent_ns;   /* time when it had left several questions unanswered; 0 = it answers */
-    bool gone;            /* evicted from the view; kept so that hearsay does not bring it back */
     uint64_t leaves_ns;   /* time when it was first heard that it leaves */
     uint32_t missed;      /* rounds of gossip without an answer */
     uint64_t heard_ns;    /* time of its last message; 0 = known from others only */
     uint64_t arriving_ns; /* time when bytes of a large message from it last came */
     uint64_t shared_key, shared_ns; /* shared input that was last sent to it, and when */
     uint64_t missing_module;        /* module of its last probe, if this peer did not have it */
-    bool needs_more;                /* its last probe was for hosts that this one does not fit */
     uint64_t asked_ns;              /* time of the last gossip sent to it */
     uint64_t viewed_ns;             /* time when it entered the view */
     uint64_t busy_until_ns;
     pxi_peer_record record;
-    bool unreached; /* nobody takes connections at the address of its record */
-    /* time when its host said so, if the peer has not been heard since; 0 = it has */
+    /* time when its host said that it is `unreached`, if the peer has not been heard since; 0 = it has */
     uint64_t refused_ns;
     pxi_address answered_at;     /* another address, at which it has answered us; kind 0 = none */
     uint64_t lost_ns;            /* time when it became unresponsive or gone */

@@ -18,14 +18,7 @@
 #include <unistd.h>
 
 #include "base/cgroup.h"
-
-#ifndef MAP_FIXED_NOREPLACE
-#define MAP_FIXED_NOREPLACE 0x100000
-#endif
-
-#ifndef MADV_POPULATE_WRITE
-#define MADV_POPULATE_WRITE 23
-#endif
+#include "base/compat.h"
 
 #if defined(__has_include)
 #if __has_include(<valgrind/valgrind.h>)

@@ -197,3 +197,23 @@ void pxi_image_pin (void *image)
     if (dlinfo (image, RTLD_DI_LINKMAP, &map) == 0)
         dl_iterate_phdr (pin, map);
 }
+
+void pxi_image_interface (const char *path, char name[PXI_INTERFACE_SIZE])
+{
+    static const char prefix[] = "px_interface_";
+    pxi_elf file;
+    pxi_elf_table table = {0};
+    name[0] = '\0';
+    if (!pxi_elf_open (path, &file))
+        return;
+    const size_t n =
+        pxi_elf_table_read (&file, SHT_DYNSYM, &table) ? table.size / sizeof (ElfW (Sym)) : 0;
+    const ElfW (Sym) *symbols = table.entries;
+    for (size_t i = 0; i < n; i++) {
+        const char *found = pxi_elf_table_text (&table, symbols[i].st_name);
+        if (strncmp (found, prefix, sizeof prefix - 1) == 0)
+            snprintf (name, PXI_INTERFACE_SIZE, "%s", found);
+    }
+    pxi_elf_table_fini (&table);
+    pxi_elf_close (&file);
+}

@@ -18,6 +18,11 @@ void pxi_image_name_function (px_task_fn *function, char text[PXI_FUNCTION_TEXT_
 /* True if the file has a function of this name, static or not. */
 bool pxi_image_has_function (const char *path, const char *name);
 
+/* Write the name of the file's exported symbol that begins with "px_interface_"; "" = it has none. Files with the same
+ * one are builds of the same sources, perhaps for other systems or CPUs. */
+enum { PXI_INTERFACE_SIZE = 40 };
+void pxi_image_interface (const char *path, char name[PXI_INTERFACE_SIZE]);
+
 /* Pin an image of dlopen () that nobody else in this process uses yet: what others write meanwhile is lost.
  *
  * A module whose file is written over while it is loaded (`cp new.so old.so`) changes under the process, or kills it if

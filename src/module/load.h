@@ -14,6 +14,7 @@
 #include "base/digest.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "module/image.h"
 
 typedef struct pxi_files pxi_files;
 
@@ -39,9 +40,10 @@ typedef struct pxi_module {
     bool is_first;   /* nobody in this process had loaded image before */
     bool is_program; /* its file is an executable: only its px_main () can make an executor of it */
     bool is_told;    /* by an executor (module/told.h): there are names only, and no functions */
-    char *table;     /* the text that was told; NULL = none */
-    void *kernels;   /* range_of points into, if it was told; NULL = none */
-    pxi_kept file;   /* that other peers get, and that executors start from if it came alone */
+    char interface[PXI_INTERFACE_SIZE]; /* of one that is told; "" = none */
+    char *table;                        /* the text that was told; NULL = none */
+    void *kernels;                      /* range_of points into, if it was told; NULL = none */
+    pxi_kept file;    /* that other peers get, and that executors start from if it came alone */
     pxi_files *files; /* that came with it; NULL = none. Then `file` is a bundle */
     char libraries[PXI_LIBRARIES_TEXT_SIZE]; /* names of its private libraries, for messages */
     /* the reason why no bundle with these libraries exists, so that no peer may fetch `file`; "" = none */

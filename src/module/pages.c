@@ -65,7 +65,12 @@ static unsigned char *touched_pages (const pxi_pages *pages)
 
 void pxi_pages_read (void *to, const void *from, size_t size)
 {
+#ifdef __x86_64__
     __asm__ volatile("rep movsb" : "+D"(to), "+S"(from), "+c"(size) : : "memory");
+#else
+    for (size_t i = 0; i < size; i++)
+        ((char *)to)[i] = ((const volatile char *)from)[i];
+#endif
 }
 
 bool pxi_pages_copy (const pxi_pages *pages, char **copy_p)

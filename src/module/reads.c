@@ -14,6 +14,11 @@
 #define NAMELESS "a global variable (its name went with `strip`)"
 #define NO_FUNCTIONS "the program is stripped and has no unwind tables for its tasks (keep either)"
 #define NO_MEMORY "out of memory"
+#ifdef __x86_64__
+static const char *const NO_DECODER = NULL;
+#else
+static const char *const NO_DECODER = "the check reads only x86-64 machine code";
+#endif
 
 enum {
     READ = 1,
@@ -671,7 +676,7 @@ void pxi_reads_find (const pxi_module *module, bool only_shared, const void *con
     search in = {.n = 0};
     size_t names_size = 0;
     *reads = (pxi_reads){0};
-    in.obstacle = find_symbols (&in, module, reads, &names_size);
+    in.obstacle = NO_DECODER ? NO_DECODER : find_symbols (&in, module, reads, &names_size);
     if (!in.obstacle) {
         for (size_t i = 0; i < n_reached; i++)
             begin_at (&in, reached[i]);

@@ -75,8 +75,9 @@ px_err pxi_cache_open_folder (pxi_cache *cache, const char *folder, const char *
                      try_folder (cache, getenv ("HOME"), ".cache/peerexec/", what) ||
                      try_folder (cache, temporary && *temporary ? temporary : "/tmp", own, what))
         return PX_OK;
-    return pxi_fail (PX_ESYSTEM, why, "cannot create a cache directory for %s%s%s: %s", what,
-                     folder ? " in " : "", folder ? folder : "", strerror (errno));
+    return pxi_fail (PX_ESYSTEM, why, "cannot create a cache directory for %s%s%s: %s%s", what,
+                     folder ? " in " : "", folder ? folder : "", strerror (errno),
+                     folder ? "" : "; make HOME or /tmp writable, or set CACHE_DIRECTORY");
 }
 
 /* ---- what lies there -------------------------------------------------------------------------- */

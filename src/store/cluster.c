@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "net/transport.h"
+#include "store/rendezvous.h"
 
 enum { FORMAT = 1, FILE_SIZE_MAX = 2 << 20, FOLDER_MODE = 0700 };
 #define USUAL_NAME "cluster"
@@ -33,6 +34,8 @@ static bool put_path (char path[PATH_MAX], const char *folder, const char *below
 /* A name may also be the path of the only place. */
 static void put_places (const char *name, char own[PATH_MAX], char of_host[PATH_MAX])
 {
+    const char *chosen = getenv ("PEEREXEC_CLUSTER");
+    name = name || !chosen || !*chosen ? name : chosen;
     of_host[0] = '\0';
     if (name && strchr (name, '/')) {
         snprintf (own, PATH_MAX, "%s", name);
@@ -54,6 +57,12 @@ bool pxi_cluster_find (const char *name, char path[PATH_MAX])
         return false;
     memcpy (path, of_host, sizeof of_host);
     return true;
+}
+
+void pxi_cluster_own_path (const char *name, char path[PATH_MAX])
+{
+    char of_host[PATH_MAX];
+    put_places (name, path, of_host);
 }
 
 /* A link that leads nowhere is there, too. In a folder that we may not look into, a file may be. */
@@ -91,12 +100,16 @@ static px_err parse_addresses (const char *text, pxi_cluster *cluster, char *why
     pxi_zpl counted = {.at = text}, copied = {.at = text};
     for (; pxi_zpl_next (&counted, "cluster", "address", value, sizeof value); n++)
         size += strlen (value) + 1;
-    if (!n)
+    if (!n && !cluster->is_managed)
         return wrong (cluster->path, "has no address", why);
     if (n > PXI_LISTED_MAX)
         return pxi_fail (PX_ECONFIG, why,
                          "cluster file %s: has %zu addresses, and the limit is %d: remove some",
                          cluster->path, n, PXI_LISTED_MAX);
+    cluster->n_lines = (uint32_t)n;
+    cluster->announced = pxi_rendezvous_list (cluster->real_path, PXI_RENDEZVOUS_PEER);
+    for (char **name = cluster->announced; name && *name; name++)
+        n++;
     cluster->addresses = calloc (1, (n + 1) * sizeof *cluster->addresses + size);
     if (!cluster->addresses)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
@@ -104,6 +117,12 @@ static px_err parse_addresses (const char *text, pxi_cluster *cluster, char *why
     while (pxi_zpl_next (&copied, "cluster", "address", value, sizeof value)) {
         cluster->addresses[cluster->n_addresses++] = to;
         to = stpcpy (to, value) + 1;
+    }
+    for (char **name = cluster->announced; name && *name && cluster->n_addresses < PXI_LISTED_MAX;
+         name++) {
+        bool is_numeric;
+        if (pxi_address_check (*name, &is_numeric, NULL) == PX_OK && is_numeric)
+            cluster->addresses[cluster->n_addresses++] = *name;
     }
     return PX_OK;
 }
@@ -119,10 +138,20 @@ static px_err parse (const char *text, pxi_cluster *cluster, char *why)
     if (atoi (value) != FORMAT)
         return wrong (cluster->path, "is of a later release: install that on this host, too", why);
     pxi_zpl_next (&names, "cluster", "name", cluster->name, sizeof cluster->name);
-    if (pxi_zpl_next (&(pxi_zpl){.at = text}, "cluster", "tune", value, sizeof value)) {
-        cluster->tunes = strcmp (value, "yes") == 0;
-        if (!cluster->tunes && strcmp (value, "no") != 0)
-            return wrong (cluster->path, "the value of 'tune' must be yes or no", why);
+    const struct {
+        const char *name;
+        bool *value;
+    } flags[] = {{"tune", &cluster->tunes},
+                 {"managed", &cluster->is_managed},
+                 {"not-here", &cluster->not_here}};
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+        if (!pxi_zpl_next (&(pxi_zpl){.at = text}, "cluster", flags[i].name, value, sizeof value))
+            continue;
+        *flags[i].value = strcmp (value, "yes") == 0;
+        if (!*flags[i].value && strcmp (value, "no") != 0)
+            return pxi_fail (PX_ECONFIG, why,
+                             "cluster file %s: the value of '%s' must be yes or no", cluster->path,
+                             flags[i].name);
     }
     return parse_addresses (text, cluster, why);
 }
@@ -136,6 +165,8 @@ px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why)
     snprintf (cluster->path, sizeof cluster->path, "%s", path);
     if (stat (path, &status) != 0)
         return pxi_fail (PX_ESYSTEM, why, "cluster file %s: %s", path, strerror (errno));
+    if (!realpath (path, cluster->real_path))
+        memcpy (cluster->real_path, cluster->path, PATH_MAX);
     if (!S_ISREG (status.st_mode)) /* a pipe must not be waited for */
         return wrong (path, "not a file", why);
     px_err err = pxi_text_read (path, FILE_SIZE_MAX, &text, reason);
@@ -146,9 +177,19 @@ px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why)
     return err;
 }
 
+bool pxi_cluster_expects_hosts (const pxi_cluster *cluster)
+{
+    return pxi_rendezvous_is_fresh (cluster->real_path, PXI_RENDEZVOUS_STARTING, "",
+                                    PXI_RENDEZVOUS_FRESH_S) ||
+           pxi_rendezvous_is_fresh (cluster->real_path, PXI_RENDEZVOUS_ELASTIC, "",
+                                    PXI_RENDEZVOUS_FRESH_S);
+}
+
 void pxi_cluster_fini (pxi_cluster *cluster)
 {
     free (cluster->addresses);
+    free (cluster->announced);
+    cluster->announced = NULL;
     cluster->addresses = NULL;
     cluster->n_addresses = 0;
 }
@@ -178,6 +219,8 @@ px_err pxi_cluster_add (const pxi_cluster *cluster, char *why)
     if (!file)
         return cannot_write (cluster->path, why);
     fprintf (file, "\ncluster\n    format = %d\n    name = \"%s\"\n", FORMAT, cluster->name);
+    if (cluster->is_managed)
+        fprintf (file, "    managed = yes\n    not-here = %s\n", cluster->not_here ? "yes" : "no");
     for (uint32_t i = 0; i < cluster->n_addresses; i++)
         fprintf (file, "    address = \"%s\"\n", cluster->addresses[i]);
     bool written = !ferror (file);

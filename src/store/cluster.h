@@ -21,18 +21,27 @@ enum { PXI_CLUSTER_ADDRESS_SIZE = 272 };
 typedef struct pxi_cluster {
     char path[PATH_MAX]; /* also of the key */
     char name[PX_NAME_SIZE_MAX + 1];
-    const char **addresses; /* ends with NULL */
-    uint32_t n_addresses;
-    bool tunes; /* "tune = yes": programs tune themselves */
+    char real_path[PATH_MAX]; /* absolute, for its rendezvous directory */
+    const char **addresses;   /* those of the file, then those of the directory; ends with NULL */
+    char **announced;         /* the texts of the latter; NULL = there is no directory */
+    uint32_t n_addresses, n_lines; /* in all, and of the file */
+    bool tunes;                    /* "tune = yes": programs tune themselves */
+    bool is_managed; /* "managed = yes": peer-up has made the file, and announces all hosts */
+    bool not_here;   /* "not-here = yes": runs keep the submitting host free */
 } pxi_cluster;
 
 /* Where the file of a cluster is looked for, or made: `name` is that of the file without ".conf", a path if it has a
- * '/', or NULL for the usual one. False: there is none; `path` is where the user's own would be, "" = nowhere. */
+ * '/', or NULL for the usual one, which $PEEREXEC_CLUSTER may name. False: there is none; `path` is where the user's
+ * own would be, "" = nowhere. */
 bool pxi_cluster_find (const char *name, char path[PATH_MAX]);
+/* Write the path of the user's own file of that name; "" = there is no place for one. */
+void pxi_cluster_own_path (const char *name, char path[PATH_MAX]);
 /* Where pxi_cluster_find () finds none: return whether there is one that we cannot read, which `why` names. */
 bool pxi_cluster_is_hidden (const char *name, char *why);
 /* PX_ESYSTEM, PX_ECONFIG with `why` as for pxi_fail (); PX_ENOMEM. */
 px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why);
+/* Return whether peer-up is starting hosts, or gets them on demand. */
+bool pxi_cluster_expects_hosts (const pxi_cluster *cluster);
 /* Free the addresses of a file that was read. Harmless after a failed read, and for zeros. */
 void pxi_cluster_fini (pxi_cluster *cluster);
 /* Make the folder in which a file lies. PX_ESYSTEM with `why`. */

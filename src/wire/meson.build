@@ -1,4 +1,4 @@
-protoc_c = find_program('protoc-c')
+protoc_c = find_program('protoc-c', 'protoc')
 wire_pb = custom_target('peerexec.pb-c',
   input: 'peerexec.proto',
   output: ['peerexec.pb-c.c', 'peerexec.pb-c.h'],

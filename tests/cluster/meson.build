@@ -33,6 +33,8 @@ test('cluster-examples', python, protocol: 'tap', suite: 'cluster', timeout: 300
   args: [files('library/examples.py'), meson.project_build_root() / 'examples'], depends: [example_app_list, px_device])
 
 # ---- results that are shared ----
+cluster_meet = executable('meet', 'programs/meet.c', dependencies: peerexec_dep)
+up_needs = [cluster_meet, peer_up, peerd, peer_run, peer_top, px_program, example_modules['queens']]
 cluster_job = executable('job', 'programs/job.c', dependencies: peerexec_dep)
 cluster_dice = executable('dice', 'programs/dice.c', dependencies: peerexec_dep)
 cluster_slow_disk = shared_module('slow_disk', 'programs/slow_disk.c', name_prefix: '')
@@ -183,7 +185,7 @@ scripts = {
      executable('talker', 'programs/talker.c', link_with: cluster_talks, dependencies: peerexec_dep)]],
   # what people do by accident
   'mistakes': [['library/mistakes.py'], 300,
-    [peerd, peer_bench, peer_figures, peer_jobs, peer_run, peer_sim, peer_top, peer_tune, px_exec,
+    [peerd, peer_bench, peer_figures, peer_jobs, peer_run, peer_sim, peer_top, peer_tune, peer_up, px_exec,
      example_modules['uts'], shared_module('slips', 'programs/slips.c', name_prefix: '', dependencies: peerexec_dep),
      shared_module('deep', 'programs/deep.c', name_prefix: '', dependencies: peerexec_dep), executable('deep-program',
      'programs/deep.c', dependencies: peerexec_dep), executable('typo', 'programs/typo.c', dependencies: peerexec_dep)]],
@@ -224,6 +226,10 @@ scripts = {
   # what people see of a cluster
   'activity': [['monitoring/activity.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec]],
   'top': [['monitoring/top.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec, example_modules['pricing']]],
+  # hosts that peer-up starts
+  'launcher': [['hosts/launcher.py'], 300, up_needs],
+  'ssh': [['hosts/ssh.py'], 300, up_needs],
+  'slurm': [['hosts/slurm.py'], 900, up_needs],
   # thirty hosts: storms, rest and a wide loop
   'crowd': [['network/crowd.py'], 300, [cluster_work, peerd, peer_jobs, peer_run, peer_top]],
   # addresses, on networks of the test's own

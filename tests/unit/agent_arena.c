@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/process/pipe.h"
+#include "emulated.h"
 #include "leak.h"
 
 enum { HALF = PXI_ARENA_GRANULES * PXI_ARENA_GRANULE, MIB = 1 << 20 };
@@ -83,6 +84,7 @@ Test (arena, reuses_a_block_only_after_its_last_reference)
 
 Test (arena, a_task_that_overwrites_or_shrinks_it_does_not_harm_the_agent)
 {
+    skip_if_emulated ();
     struct stat file;
     ends of = open_ends ();
     pxi_bytes *result = pxi_arena_take (of.agent, (uint32_t)put (of.executor, MIB, 7), MIB);

@@ -16,6 +16,7 @@
 #include "agent/state.h"
 #include "base/clock.h"
 #include "device/range.h"
+#include "emulated.h"
 #include "leak.h"
 #include "wire/chain.h"
 
@@ -579,6 +580,7 @@ static px_err open_with (const char *devices, const char *helper, char *why)
 
 Test (devices, of_a_list_must_be_there)
 {
+    skip_if_emulated ();
     static const char *const lists[] = {"nonesuch", "99", "", "0,", "0,nonesuch"};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
         char why[PX_WHY_SIZE] = "";
@@ -601,6 +603,7 @@ Test (devices, may_be_looked_for_while_the_peer_is_closed)
 
 Test (devices, there_are_none_for_a_reason)
 {
+    skip_if_emulated ();
     static const char *const helpers[] = {"/nonexistent/px_device", "/bin/true"};
     static const char *const reasons[] = {"cannot start the device helper",
                                           "the device helper died while it looked for devices"};

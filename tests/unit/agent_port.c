@@ -18,6 +18,7 @@
 #include "agent/state.h"
 #include "agent_rig.h"
 #include "base/clock.h"
+#include "emulated.h"
 #include "wire/batch.h"
 #include "wire/codec.h"
 
@@ -551,6 +552,7 @@ Test (agent_port, each_record_of_a_trace_leaves_once_before_the_result)
 
 Test (agent_port, a_warm_process_is_for_its_own_module_and_limits_only)
 {
+    skip_if_emulated ();
     rig_open (false);
     const pxi_module other = {.name = "other"};
     pxi_process client = {.module = &other, .state = PXI_PROCESS_IDLE};

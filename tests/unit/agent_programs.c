@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "emulated.h"
 #include "libexec/linker.h"
 #include "module/elf_file.h"
 #include "module/told.h"
@@ -156,6 +157,7 @@ Test (programs, are_told_with_the_task_that_ends_them, .timeout = 60)
 
 Test (programs, that_cannot_serve_say_why, .timeout = 60)
 {
+    skip_if_emulated ();
     static const struct {
         const char *path, *why;
     } rows[] = {

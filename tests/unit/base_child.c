@@ -6,24 +6,25 @@
 #include <sys/wait.h>
 
 #include "base/child.h"
+#include "emulated.h"
 
 TestSuite (children, .timeout = 20);
 
 /* Linked with --wrap for these calls. */
-int __real_pidfd_open (pid_t pid, unsigned flags);
-int __wrap_pidfd_open (pid_t pid, unsigned flags);
-int __real_pidfd_send_signal (int fd, int signal, siginfo_t *info, unsigned flags);
-int __wrap_pidfd_send_signal (int fd, int signal, siginfo_t *info, unsigned flags);
+int __real_pxi_pidfd_open (pid_t pid);
+int __wrap_pxi_pidfd_open (pid_t pid);
+int __real_pxi_pidfd_signal (int fd, int signal);
+int __wrap_pxi_pidfd_signal (int fd, int signal);
 int __real_waitid (idtype_t kind, id_t id, siginfo_t *info, int how);
 int __wrap_waitid (idtype_t kind, id_t id, siginfo_t *info, int how);
 int __real_kill (pid_t pid, int signal);
 int __wrap_kill (pid_t pid, int signal);
 static int refusal, refusal_to_signal, refusal_to_wait, refusal_to_kill;
 
-int __wrap_pidfd_send_signal (int fd, int signal, siginfo_t *info, unsigned flags)
+int __wrap_pxi_pidfd_signal (int fd, int signal)
 {
     errno = refusal_to_signal;
-    return refusal_to_signal ? -1 : __real_pidfd_send_signal (fd, signal, info, flags);
+    return refusal_to_signal ? -1 : __real_pxi_pidfd_signal (fd, signal);
 }
 
 int __wrap_waitid (idtype_t kind, id_t id, siginfo_t *info, int how)
@@ -38,10 +39,10 @@ int __wrap_kill (pid_t pid, int signal)
     return refusal_to_kill ? -1 : __real_kill (pid, signal);
 }
 
-int __wrap_pidfd_open (pid_t pid, unsigned flags)
+int __wrap_pxi_pidfd_open (pid_t pid)
 {
     errno = refusal;
-    return refusal ? -1 : __real_pidfd_open (pid, flags);
+    return refusal ? -1 : __real_pxi_pidfd_open (pid);
 }
 
 static pxi_child start (const char *script)
@@ -163,6 +164,7 @@ Test (children, of_a_program_that_ignores_their_deaths_are_dead_all_the_same)
 
 Test (children, that_cannot_be_started_are_none)
 {
+    skip_if_emulated ();
     const char *const arguments[] = {"nothing", NULL};
     const pxi_child_plan plan = {.program = "/nowhere/nothing", .arguments = arguments};
     pxi_child child = PXI_CHILD_NONE;

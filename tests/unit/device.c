@@ -1,6 +1,7 @@
 /* A device helper as its peer sees it: the helper here is a fake that does as it is told, and time
  * moves only where the test moves it. Nothing of OpenCL is needed. */
 #include "device.h"
+#include "emulated.h"
 #include "leak.h"
 
 #include <fcntl.h>
@@ -388,6 +389,7 @@ Test (device, a_device_that_broke_is_opened_anew)
 
 Test (device, what_waits_hears_why_there_is_no_device)
 {
+    skip_if_emulated ();
     struct device_rig rig = fake ("refuses");
     begin (&rig, 0);
     expect_end (&rig, PX_ENOMODULE, "no such device");

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "emulated.h"
 #include "exec/stacks.h"
 #include "exec/state.h"
 #include "exec_rig.h"
@@ -295,6 +296,7 @@ Test (stacks, nothing_is_accessible_for_64_mib_below_each)
 
 Test (stacks, they_cost_what_is_touched_and_never_a_huge_page)
 {
+    skip_if_emulated ();
     pxi_stacks stacks;
     pxi_stacks_init (&stacks, 0);
     pxi_stack *stack = pxi_stacks_new (&stacks);
@@ -349,6 +351,7 @@ static size_t size_under (int resource, rlim_t most)
 
 Test (stacks, they_are_smaller_where_a_limit_counts_what_is_not_touched)
 {
+    skip_if_emulated ();
     const rlim_t gib = (rlim_t)1 << 30;
     cr_expect_eq (size_under (RLIMIT_CORE, 0), 8 << 20);
     cr_expect_eq (size_under (RLIMIT_AS, 1024 * gib), 8 << 20);

@@ -8,7 +8,8 @@ test_inc = [src_inc, inc, include_directories('..')]
 # ---- variables ----
 # Variables that programs set and their tasks read, in code of several kinds. A sanitizer's own code reads variables in tasks, too.
 sanitized = get_option('b_sanitize') == 'none' ? '-DSANITIZED=0' : '-DSANITIZED=1'
-foreach name, options : {'plain': ['-O0'], 'fast': ['-O2'], 'fixed': ['-O3', '-fno-pie']}
+# The check reads only x86-64 machine code.
+foreach name, options : host_machine.cpu_family() != 'x86_64' ? {} : {'plain': ['-O0'], 'fast': ['-O2'], 'fixed': ['-O3', '-fno-pie']}
   test('reads-' + name, executable('test-reads-' + name, 'reads.c', include_directories: test_inc,
       dependencies: [module_dep, peerexec_dep], c_args: options + sanitized, link_args: name == 'fixed' ? ['-no-pie'] : []),
     suite: 'unit')
@@ -18,7 +19,7 @@ endforeach
 subdir('programs')
 stories = meson.current_source_dir()
 wrapped = {
-  'base': ['pidfd_open', 'pidfd_send_signal', 'waitid', 'kill'],
+  'base': ['pxi_pidfd_open', 'pxi_pidfd_signal', 'waitid', 'kill'],
   'exec': ['pxi_barrier_heavy', 'pxi_clock_ns', 'pxi_stacks_new'],
   'store': ['flock'],
   'flush': ['close'],

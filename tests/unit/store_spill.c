@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "emulated.h"
 #include "leak.h"
 #include "store/spill.h"
 
@@ -99,6 +100,7 @@ Test (spill, buffers_share_a_few_mappings_that_go_with_them)
 
 Test (spill, gives_back_the_space_of_a_buffer_between_others)
 {
+    skip_if_emulated ();
     enum { LARGE = 8 << 20 };
     pxi_bytes *before = put (1, 10), *large = put (2, LARGE), *after = put (3, 10);
     pxi_bytes *part = pxi_bytes_part (large, 0, 5);

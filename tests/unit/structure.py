@@ -48,6 +48,7 @@ HOST_ALLOWED = {
     ('store', 'cluster.c.o'): {'getenv'}, ('store', 'cache.c.o'): {'getenv'},
     ('store', 'profile_files.c.o'): {'getenv'},  # only if the application asks for the user's profiles
     ('api', 'tuning_channel.c.o'): {'secure_getenv'},  # whether peer-tune has started this process
+    ('base', 'compat.c.o'): {'strerror_l'},  # with the C locale
     ('exec', 'guard.c.o'): {'_exit'},  # a child that a task has forked
 }
 
@@ -343,7 +344,8 @@ def files_open_with_what_they_decide(project):
 # A jump of the wall clock changes nothing that runs: it is read once, when a peer starts, for its incarnation.
 WALL_CLOCK = re.compile(r'\b(CLOCK_REALTIME|pxi_clock_unix_ns|gettimeofday|timespec_get|localtime|gmtime)\b'
                         r'|\btime \((NULL|0|&)')
-WALL_CLOCK_ALLOWED = {'src/base/clock.c', 'src/base/clock.h', 'src/agent/open.c',
+WALL_CLOCK_ALLOWED = {'src/store/rendezvous.c',  # the age of files that other hosts have written
+                      'src/base/clock.c', 'src/base/clock.h', 'src/agent/open.c',
                       'src/api/tuning/self.c',  # the date of a profile
                       'src/agent/failover/starts.c'}  # a start time that people have set
 

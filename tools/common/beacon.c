@@ -137,6 +137,7 @@ struct beacon *beacon_start (px_peer *peer, int port)
     struct beacon *beacon = calloc (1, sizeof *beacon);
     if (!beacon)
         return NULL;
+    zsys_handler_set (NULL); /* CZMQ must not take our signals */
     beacon->peer = peer;
     if (configure (beacon, port) &&
         pthread_create (&beacon->thread, NULL, listen_to_others, beacon) == 0)

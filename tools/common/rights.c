@@ -7,6 +7,7 @@
  * library uses clone () if there is no clone3 ().
  *
  * A user gets the groups that it has on this host: a device or a folder may be open to one of them. */
+#include "base/compat.h"
 #include "common/rights.h"
 
 #include <errno.h>
@@ -90,9 +91,9 @@ static int filter (uint32_t others, unsigned flags)
  * cannot ask, and neither can a container that asks itself. */
 static int filter_with_judge (void)
 {
-    const unsigned flags = SECCOMP_FILTER_FLAG_NEW_LISTENER;
-    int fd = filter (SECCOMP_RET_USER_NOTIF, flags | SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV);
-    return fd >= 0 ? fd : filter (SECCOMP_RET_USER_NOTIF, flags);
+    const unsigned flags = PXI_SECCOMP_NEW_LISTENER;
+    int fd = filter (PXI_SECCOMP_ASK, flags | PXI_SECCOMP_WAIT_KILLABLE);
+    return fd >= 0 ? fd : filter (PXI_SECCOMP_ASK, flags);
 }
 
 static bool drop_capabilities (void)

@@ -136,7 +136,13 @@ int clock_gettime (clockid_t clock, struct timespec *now)
     return real_clock_gettime (clock, now);
 }
 
-int gettimeofday (struct timeval *restrict now, void *restrict zone)
+#if __GLIBC_PREREQ(2, 31)
+typedef void time_zone;
+#else
+typedef struct timezone time_zone;
+#endif
+
+int gettimeofday (struct timeval *restrict now, time_zone *restrict zone)
 {
     REAL (gettimeofday);
     NOTE ("clock");

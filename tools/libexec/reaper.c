@@ -17,13 +17,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <linux/seccomp.h>
-
 #include <peerexec/executor.h>
 
 #include "base/cgroup.h"
 #include "base/child.h"
 #include "base/clock.h"
+#include "base/compat.h"
 #include "base/descendants.h"
 #include "base/descriptor.h"
 
@@ -100,18 +99,18 @@ static int decide (pid_t whom)
 /* Answer one question. `judge` is readable. */
 static void answer_question (int judge)
 {
-    struct seccomp_notif asked;
+    pxi_seccomp_question asked;
     memset (&asked, 0, sizeof asked);
-    if (ioctl (judge, SECCOMP_IOCTL_NOTIF_RECV, &asked) != 0)
+    if (ioctl (judge, PXI_SECCOMP_RECEIVE, &asked) != 0)
         return;
-    int refusal = decide ((pid_t)asked.data.args[0]);
-    struct seccomp_notif_resp answer = {.id = asked.id, .error = -refusal};
-    answer.flags = refusal ? 0 : SECCOMP_USER_NOTIF_FLAG_CONTINUE;
-    if (ioctl (judge, SECCOMP_IOCTL_NOTIF_SEND, &answer) == 0 || errno != EINVAL)
+    int refusal = decide ((pid_t)asked.arguments[0]);
+    pxi_seccomp_answer answer = {.id = asked.id, .error = -refusal};
+    answer.flags = refusal ? 0 : PXI_SECCOMP_CONTINUE;
+    if (ioctl (judge, PXI_SECCOMP_SEND, &answer) == 0 || errno != EINVAL)
         return;
     answer.flags = 0; /* Linux before 5.5 lets nothing go on */
     answer.error = -EPERM;
-    ioctl (judge, SECCOMP_IOCTL_NOTIF_SEND, &answer);
+    ioctl (judge, PXI_SECCOMP_SEND, &answer);
 }
 
 /* ---- limits ----------------------------------------------------------------------------------- */

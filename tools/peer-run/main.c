@@ -17,6 +17,7 @@
 #include "api/try.h"
 #include "base/clock.h"
 #include "base/print.h"
+#include "cli/logins.h"
 #include "commands/client/run.h"
 #include "base/overhead.h"
 #include "cli/attached.h"
@@ -55,6 +56,7 @@ enum {
 
 struct settings {
     list_option join, numbers, with, also;
+    struct login_options logins;
     struct attached attached;
     uint64_t copies;
     struct local_plan each; /* limits of this process's own peer and of those on loopback */
@@ -70,6 +72,7 @@ struct settings {
 
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
+    LOGIN_ENTRIES (AT (logins)),
     {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
     KEY_ENTRY (AT (each.key)),
     CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
@@ -132,6 +135,7 @@ static const option_entry ENTRIES[] = {
 static const option_table TABLE = {
     .program = "peer-run",
     .usage = "[OPTION]... PROGRAM TASK [ARG|-]",
+    .letters = (const option_letter[]){{'S', "sshlogin"}, {0, NULL}},
     .purpose = "Run a task of a C or C++ program on the cluster.\n"
                "ARG is the task's input (- reads standard input). Its result goes to standard "
                "output, and a\n"
@@ -673,6 +677,7 @@ int main (int argc, char **argv)
     static struct settings settings = {.results_mib = RESULTS_MIB};
     static struct local_cluster local;
     static struct run run;
+    static pxi_up up;
     int first;
     if (commands_are_meant (argv, &TABLE)) {
         memory_reuse (true);
@@ -701,6 +706,11 @@ int main (int argc, char **argv)
                            settings.each.keep_results || settings.at))
         return complain ("--try",
                          "does not go with --join, --local, --detach, --keep-results or --at");
+    const bool has_logins = login_options_are_given (&settings.logins);
+    if (has_logins && (settings.join.n || settings.each.key || settings.cluster || settings.local ||
+                       settings.detach || settings.tries))
+        return complain ("-S",
+                         "does not go with --join, --key, --cluster, --local, --detach or --try");
     if (!settle_trial (&settings))
         return pxi_try ("peer-run", argv, "--with");
     if (!read_start (&settings))
@@ -719,6 +729,9 @@ int main (int argc, char **argv)
     run.input.limit_mib = settings.each.input_mib;
     if (!program_input (argv[first + 2], &run.input))
         return complain ("standard input", run.input.why);
+    if (has_logins && !login_options_start (&settings.logins, 0, &up))
+        return EXIT_USAGE;
+    settings.cluster = has_logins ? up.cluster : settings.cluster;
     watch_block (&run.watch, "peer-run: cancels everywhere; a second signal exits immediately");
     const char *modules[] = {argv[first], NULL};
     settings.each.n = (uint32_t)settings.local;
@@ -732,6 +745,7 @@ int main (int argc, char **argv)
     if (run.printed.failed)
         code = EXIT_USAGE;
     local_end (&local);
+    pxi_up_end (&up);
     free (run.input.bytes);
     return code;
 }

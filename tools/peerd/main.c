@@ -3,7 +3,6 @@
  *
  * The first SIGTERM or SIGINT drains in a thread of its own, a second one ends at once. An address to join that does
  * not answer is no reason to end: the first peer of a cluster may start last. */
-#include <czmq.h>
 #include <errno.h>
 #include <limits.h>
 #include <pwd.h>
@@ -29,6 +28,7 @@
 #include "cli/say.h"
 #include "cli/scratch.h"
 #include "peerd/files.h"
+#include "peerd/idle.h"
 #include "peerd/report.h"
 #include "peerd/web.h"
 
@@ -204,7 +204,9 @@ static void serve (struct served *served, struct beacon *beacon)
     struct loop *loop = &served->loop;
     pulse_begin (&served->pulse, loop);
     service_tell ("READY=1");
+    idle_begin (loop, served->reload.opened->idle_s * 1000000000);
     loop_run (loop);
+    idle_end (loop);
     beacon_stop (&beacon);
     web_end (&served->web, loop);
     uint64_t drain_ms = served->reload.drain_ms;
@@ -294,7 +296,6 @@ int main (int argc, char **argv)
     /* Nobody but root looks into this process: tasks run as the same user, and the cluster's key is in here. */
     prctl (PR_SET_DUMPABLE, 0);
     say_mend_files ();
-    zsys_handler_set (NULL); /* CZMQ must not take our signals */
     int code = settings_read (argc, argv, &settings, why);
     fail (why);
     if (code >= 0)

@@ -82,6 +82,8 @@ static const option_entry ENTRIES[] = {
            "own directory")},
     {NUMBER ("drain-ms", AT (drain_ms), "MS", 0, 86400000,
              "how long running tasks may continue after SIGTERM; default 30000")},
+    {NUMBER ("idle-exit", AT (idle_s), "SECONDS", 1, 31536000,
+             "exit after this long without a task; default: never")},
     {FLAG ("no-speculation", AT (no_speculation),
            "disable speculative execution: retry lost subtasks, but not stragglers")},
     {FLAG ("in-process", AT (in_process),
@@ -116,14 +118,15 @@ static const option_table TABLE = {
     .purpose = "The peerexec daemon: runs tasks for the other hosts of its cluster.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
-    .epilogue = "SIGTERM or SIGINT drains the peer: it returns tasks that have not started, and "
-                "finishes the\n"
-                "others within --drain-ms. A second signal exits immediately. SIGHUP reloads "
-                "--config, the modules\n"
-                "and the key, and reopens --log-file. SIGQUIT logs the peer's state.\n"
-                "Exit codes: 0 stopped by a signal; 1 could not start (port in use, name taken, "
-                "invalid module);\n"
-                "2 invalid options or configuration.\n",
+    .epilogue =
+        "SIGTERM or SIGINT drains the peer: it returns tasks that have not started, and "
+        "finishes the\n"
+        "others within --drain-ms. A second signal exits immediately. SIGHUP reloads "
+        "--config, the modules\n"
+        "and the key, and reopens --log-file. SIGQUIT logs the peer's state.\n"
+        "Exit codes: 0 stopped by a signal, or idle; 1 could not start (port in use, name taken, "
+        "invalid module);\n"
+        "2 invalid options or configuration.\n",
 };
 
 int settings_read (int argc, char **argv, struct settings *to, char why[CONFIG_WHY_SIZE])

@@ -10,6 +10,7 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 
+#include "base/compat.h"
 #include "base/descriptor.h"
 
 enum { TO_EXECUTOR, TO_AGENT, HALVES };

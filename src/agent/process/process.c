@@ -258,8 +258,9 @@ static void destroy (pxi_executor **executor_p)
     process->notify = NULL;
     if (process->state == PXI_PROCESS_OPEN)
         process->state = process->killed || process->spent ? PXI_PROCESS_ENDING : PXI_PROCESS_IDLE;
-    if (process->state == PXI_PROCESS_IDLE && pxi_arena_trim (process->pipe.arena))
-        malloc_trim (0); /* the job's payloads have passed through the heap, too */
+    if (process->state == PXI_PROCESS_IDLE)
+        pxi_arena_trim (process->pipe.arena);
+    malloc_trim (0); /* the job's payloads and files have passed through the heap */
 }
 
 static const pxi_executor_ops process_ops = {submit, destroy, NULL};

@@ -62,16 +62,15 @@ void pxi_programs_fini (pxi_programs *programs)
     forget_given (programs);
 }
 
-bool pxi_programs_open (pxi_agent *agent)
+/* A peer without a cache still says that it takes programs, so that it is asked, and can name the true cause. */
+void pxi_programs_open (pxi_agent *agent)
 {
     char why[PX_WHY_SIZE];
-    if (pxi_cache_open (&agent->travel->programs.cache, NULL, why) == PX_OK) {
+    if (pxi_cache_open (&agent->travel->programs.cache, NULL, why) == PX_OK)
         pxi_coming_sweep (&agent->travel->programs.cache);
-        return true;
-    }
-    pxi_log (&agent->log, PX_LOG_WARNING, "program",
-             "%s: this peer helps only with its own modules", why);
-    return false;
+    else
+        pxi_log (&agent->log, PX_LOG_WARNING, "program",
+                 "%s: this peer helps only with its own modules", why);
 }
 
 /* ---- what is here ---------------------------------------------------------------------------- */
@@ -317,6 +316,11 @@ bool pxi_programs_near (pxi_agent *agent, const pxi_message *bring)
         return true; /* the first part was asked for just before, with the same answer */
     if (is_known (agent, key))
         return true;
+    if (!agent->travel->programs.cache.folder[0] &&
+        pxi_cache_open (&agent->travel->programs.cache, NULL, why) != PX_OK) {
+        cannot (agent, key, why);
+        return true;
+    }
     px_err err = pxi_coming_new (&agent->travel->programs.cache, key, bring->alone, place,
                                  &others_bytes, why);
     if (pxi_cache_find (&agent->travel->programs.cache, key, path, &digest)) {

@@ -28,8 +28,8 @@ void pxi_travel_fini (pxi_agent *agent);
 
 /* ---- programs.c: programs of other peers, and this peer's own that others take --------------- */
 
-/* Choose a folder. Return false, and log why, if this peer can take no programs. */
-bool pxi_programs_open (pxi_agent *agent);
+/* Choose the cache directory. Log a warning if there is none. */
+void pxi_programs_open (pxi_agent *agent);
 /* Return a module whose tasks this peer can run now: its own, or a program that was brought. NULL = none. */
 const pxi_module *pxi_programs_find (const pxi_agent *agent, uint64_t key);
 /* Return the next program after `at` (NULL: the first one) whose tasks are known, or with `own` the next one that was

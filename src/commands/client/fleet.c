@@ -26,6 +26,7 @@
 #include "cli/local.h"
 #include "cli/output.h"
 #include "core/need.h"
+#include "store/cluster.h"
 
 enum {
     EXIT_OTHER = 255,
@@ -92,6 +93,21 @@ bool fleet_is_alone (const fleet_plan *plan)
     return cluster_is_none (plan->cluster, plan->join || plan->n_local || plan->key);
 }
 
+/* An error in the file is reported when the peers open. */
+void fleet_read_cluster (fleet_plan *plan)
+{
+    char path[PATH_MAX];
+    pxi_cluster file = {0};
+    const char *name = cluster_choose (plan->cluster, plan->join || plan->n_local || plan->key);
+    if (name && pxi_cluster_find (*name ? name : NULL, path) &&
+        pxi_cluster_read (path, &file, NULL) == PX_OK) {
+        plan->is_managed = file.is_managed;
+        plan->has_only_listed = file.is_managed && file.not_here;
+        plan->not_here |= file.not_here;
+    }
+    pxi_cluster_fini (&file);
+}
+
 /* Both peers of this process. */
 static px_peer *open_peer (px_peer_options *options, const fleet_plan *plan, const char *module)
 {
@@ -145,7 +161,8 @@ static bool has_stand_ins (const fleet_plan *plan)
 /* Without other hosts in copy mode, released command lines with these options could not run. */
 static bool may_copy (const fleet_plan *plan)
 {
-    return plan->head.must_copy || plan->not_here || plan->need || plan->head.is_detached;
+    return plan->head.must_copy || plan->not_here || plan->need || plan->head.is_detached ||
+           plan->is_managed;
 }
 
 /* Open the peer that submits the job. The need of the job names this peer, which keeps the commands away from it. */
@@ -211,7 +228,7 @@ static bool knows_other_host (fleet *of)
  * Stand-ins count as long as there are no other hosts. */
 static bool spares_host (fleet *of, const fleet_plan *plan)
 {
-    return (plan->not_here || (of->local_peer && !plan->need)) &&
+    return !plan->has_only_listed && (plan->not_here || (of->local_peer && !plan->need)) &&
            (!has_stand_ins (plan) || knows_other_host (of));
 }
 
@@ -232,7 +249,8 @@ static bool open_peers (fleet *of, const fleet_plan *plan)
         return output_complain (plan->head.is_detached ? "--detach" : "--not-here",
                                 "there is no other host: name one with --join, or make a "
                                 "cluster with 'peerd --new-cluster'");
-    if (px_peer_wait (of->submitter, n_wanted ? n_wanted : 1,
+    if ((!n_wanted && plan->is_managed) ||
+        px_peer_wait (of->submitter, n_wanted ? n_wanted : 1,
                       px_deadline_ns (n_wanted ? OWN_NS : FIRST_NS)) == PX_OK)
         return true;
     return output_complain ("hosts", n_wanted ? "the peers do not find each other"

@@ -28,8 +28,10 @@ typedef struct fleet_plan {
     command_plan head;        /* as far as the user says it */
     uint32_t slots;           /* of this host; 0 = its processors */
     bool not_here;
-    uint64_t n_local;                 /* peers that are started for this run */
-    const char *const *join;          /* NULL = none */
+    bool has_only_listed;    /* its user has listed all hosts, which may include this one by name */
+    bool is_managed;         /* peer-up starts the hosts, so they may come later */
+    uint64_t n_local;        /* peers that are started for this run */
+    const char *const *join; /* NULL = none */
     const char *key, *cluster, *need; /* NULL = not given */
     const command_place *place;       /* where commands start */
     /* Called when the peers of this process are there, to change the plan. False: something is wrong, and was said. */
@@ -78,6 +80,8 @@ fleet_end fleet_end_of (command_result *memory);
 
 /* Return true if no other host takes part, since the user has named none and has no cluster file. */
 bool fleet_is_alone (const fleet_plan *plan);
+/* Add what the cluster file says about runs to the plan. */
+void fleet_read_cluster (fleet_plan *plan);
 /* NULL: what is wrong was said on standard error. */
 fleet *fleet_open (const fleet_plan *plan);
 void fleet_close (fleet **of);

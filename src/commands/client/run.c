@@ -351,6 +351,9 @@ static origin_plan origin_of (const struct run *in, bool is_alone)
     return (origin_plan){.shared = settings->shared,
                          .workdir = in->workdir,
                          .alone = is_alone,
+                         .tries_shared = settings->fleet.is_managed &&
+                                         !settings->fleet.head.must_copy &&
+                                         !settings->fleet.head.is_detached,
                          .names = settings->environment.items,
                          .n_names = settings->environment.n,
                          .words = settings->fleet.words,
@@ -358,6 +361,21 @@ static origin_plan origin_of (const struct run *in, bool is_alone)
                          .cpus = settings->fleet.head.cpus,
                          .uses_hosts_software = settings->uses_hosts_software,
                          .is_detached = settings->fleet.head.is_detached};
+}
+
+/* Start the hosts of -S. As in GNU parallel, a plain number of -j then applies to each host. */
+static bool find_hosts (struct run *in)
+{
+    struct settings *settings = &in->settings;
+    const char *jobs = settings->jobs ? settings->jobs : "";
+    const uint32_t slots = jobs[strspn (jobs, "0123456789")] ? 0 : settings->fleet.slots;
+    if (login_options_are_given (&settings->logins)) {
+        if (!login_options_start (&settings->logins, slots, &in->up))
+            return false;
+        settings->fleet.cluster = in->up.cluster;
+    }
+    fleet_read_cluster (&settings->fleet);
+    return true;
 }
 
 /* With --attach, the fleet is opened only if a command has to run. False: what is wrong was said. */
@@ -376,6 +394,8 @@ static bool prepare (struct run *in)
         plan->join = settings->join.n ? settings->join.items : NULL;
     if (in->results && !results_begin (in->results))
         return !run_complain (settings->results, strerror (errno));
+    if (!find_hosts (in))
+        return false;
     const origin_plan from = origin_of (in, fleet_is_alone (plan));
     if (!origin_open (&in->origin, &from) ||
         !sharing_open (&in->sharing, settings, in->workdir, &in->origin) ||
@@ -460,6 +480,7 @@ static int clean (struct run *in, int code)
     ends_forget (at);
     copies_close (&in->copies);
     fleet_close (&in->fleet);
+    pxi_up_end (&in->up);
     sharing_close (&in->sharing);
     origin_close (&in->origin);
     verdicts_free (&in->verdicts);

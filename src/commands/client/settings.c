@@ -13,6 +13,7 @@
 #include <peerexec/peerexec.h>
 
 #include "base/cgroup.h"
+#include "base/compat.h"
 #include "commands/input/blocks.h"
 #include "cli/cluster.h"
 #include "cli/local.h"
@@ -75,6 +76,8 @@ static const option_entry ENTRIES[] = {
     {FLAG ("gpu", AT (fleet.head.needs_gpu),
            "reserve one of the host's GPUs for each command, and name it in CUDA_VISIBLE_DEVICES")},
     {FLAG ("not-here", AT (fleet.not_here), "run commands only on remote hosts")},
+    LOGIN_ENTRIES (AT (logins)),
+    {LIST ("slf", AT (logins.files), "FILE", "the same as --sshloginfile")},
     {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
     KEY_ENTRY (AT (fleet.key)),
     CLUSTER_ENTRY (AT (fleet.cluster), "--join, --key and --local"),
@@ -176,7 +179,7 @@ static const option_letter LETTERS[] = {
     {'n', "max-args"},        {'N', "max-args"},      {'j', "jobs"},      {'P', "jobs"},
     {'r', "no-run-if-empty"}, {'k', "keep-order"},    {'t', "verbose"},   {'X', "fill"},
     {'I', "replace"},         {'v', "print-command"}, {'m', "multiple"},  {'L', "max-lines"},
-    {'q', "quote"},           {'u', "ungroup"},       {0, NULL}};
+    {'q', "quote"},           {'u', "ungroup"},       {'S', "sshlogin"},  {0, NULL}};
 
 static const option_table TABLE = {
     .program = "peer-run",
@@ -308,7 +311,7 @@ static uint32_t read_signal (const char *name, size_t size)
     size_t prefix = size > 3 && !strncasecmp (name, "SIG", 3) ? 3 : 0;
     for (int number = 1; number < SIGRTMIN; number++) {
         char digits[16];
-        const char *known = sigabbrev_np (number);
+        const char *known = pxi_signal_name (number);
         snprintf (digits, sizeof digits, "%d", number);
         if ((known && strlen (known) == size - prefix &&
              !strncasecmp (known, name + prefix, size - prefix)) ||
@@ -425,6 +428,13 @@ static bool is_right (struct settings *settings, control_limits *limits)
         return output_complain ("--control", "this descriptor is not an open socket");
     if (settings->spool && !realpath (settings->spool, settings->spool_path))
         return output_complain (settings->spool, strerror (errno));
+    if (login_options_are_given (&settings->logins) &&
+        (settings->join.n || settings->fleet.key || settings->fleet.cluster ||
+         settings->fleet.n_local))
+        return output_complain ("-S", "does not go with --join, --key, --cluster or --local");
+    if (login_options_are_given (&settings->logins) && settings->fleet.head.is_detached)
+        return output_complain ("--detach", "does not go with -S, whose hosts end with this "
+                                            "process: start them with 'peer-up --ssh HOSTS'");
     if (settings->fleet.n_local && settings->join.n)
         return output_complain ("--local", "does not go with --join");
     if (settings->fleet.n_local && settings->fleet.head.is_detached)

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cli/logins.h"
 #include "commands/protocol/control.h"
 #include "commands/client/fleet.h"
 #include "commands/client/joblog.h"
@@ -15,6 +16,7 @@
 struct settings {
     fleet_plan fleet; /* as far as options say it */
     sources_plan from;
+    struct login_options logins;
     list_option files, join, environment, with, returns;
     uint64_t take, tries, lines;
     const char *joblog, *halt, *timeout, *delay, *jobs, *delimiter, *separator, *header;

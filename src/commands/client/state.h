@@ -99,6 +99,7 @@ struct run {
     command_order order; /* the last one */
     uint64_t cancel_ns;  /* when commands that were told to end have had their time; 0 = never */
     window window;
+    pxi_up up; /* the hosts of -S */
     payoff payoff;
     bool is_alone;           /* there is no cluster */
     px_peer_other local;     /* the peer with the slots of this host, at the last look */

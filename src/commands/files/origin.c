@@ -95,6 +95,29 @@ static bool make_mark (origin *to, const char *shared)
     return true;
 }
 
+/* Commands would see a mark in their directory, so it goes elsewhere on the same file system if that is possible. */
+static void try_mark (origin *to)
+{
+    char cache[PATH_MAX], parent[PATH_MAX];
+    struct stat here, there;
+    if (stat (to->home, &here) != 0)
+        return;
+    pxi_format (cache, sizeof cache, "%s/.cache", getenv ("HOME") ? getenv ("HOME") : "");
+    pxi_format (parent, sizeof parent, "%s/..", to->home);
+    const char *const places[] = {cache, parent, to->home};
+    for (size_t i = 0; i < sizeof places / sizeof *places && !to->mark[0]; i++) {
+        if (stat (places[i], &there) == 0 && there.st_dev == here.st_dev &&
+            make_mark_in (places[i], to))
+            remove_mark_at_signals (to->mark);
+    }
+    to->place.from.inode = here.st_ino;
+}
+
+static bool is_shared (const origin *of)
+{
+    return of->mark[0] && !of->home[0];
+}
+
 /* ---- variables -------------------------------------------------------------------------------- */
 
 /* A variable that is not set here is not set elsewhere. */
@@ -232,11 +255,12 @@ static void add_program (origin *to, const origin_plan *plan, size_t *n, const c
         return;
     if (program_is_of_host (&here, name, real)) {
         program_version (&here, name, version);
-        name = to->mark[0] || (program_find (&here, name, path) && path_is_of_host (path)) ? name
-                                                                                           : real;
-    } else if (to->mark[0] ? *name == '/'
-                           : !plan->uses_hosts_software || strchr (name, '/') ||
-                                 !strncmp (real, to->home, strlen (to->home))) {
+        name = is_shared (to) || (program_find (&here, name, path) && path_is_of_host (path))
+                   ? name
+                   : real;
+    } else if (is_shared (to) ? *name == '/'
+                              : !plan->uses_hosts_software || strchr (name, '/') ||
+                                    !strncmp (real, to->home, strlen (to->home))) {
         if (depth < INTERPRETERS_MAX && program_interpreter (real, path))
             add_program (to, plan, n, path, depth + 1);
         return;
@@ -340,6 +364,8 @@ bool origin_open (origin *made, const origin_plan *plan)
     }
     if (plan->shared && (!is_below (plan->shared) || !make_mark (made, plan->shared)))
         return false;
+    if (plan->tries_shared && made->home[0])
+        try_mark (made);
     made->place.mark = made->mark;
     return take_surroundings (made, plan);
 }

@@ -104,6 +104,13 @@ bool place_host_is (const place_host *one, const place_host *other)
            one->network == other->network && one->processes == other->processes;
 }
 
+bool place_shares_home (const command_place *of)
+{
+    struct stat home, mark;
+    return *of->home && *of->mark && stat (of->home, &home) == 0 && stat (of->mark, &mark) == 0 &&
+           home.st_dev == mark.st_dev && home.st_ino == of->from.inode;
+}
+
 bool place_is_here (const command_place *of, char why[PX_WHY_SIZE])
 {
     struct stat folder, mark;

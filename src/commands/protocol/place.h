@@ -69,6 +69,8 @@ void place_host_read (place_host *read);
 bool place_host_is (const place_host *one, const place_host *other);
 /* Return true if the folder is the one that is meant. If not, `why` is for people. */
 bool place_is_here (const command_place *of, char why[PX_WHY_SIZE]);
+/* Return true if `home` is the directory of peer-run on this host too, as the mark and its inode prove. */
+bool place_shares_home (const command_place *of);
 /* Return true if this host has the locale. */
 bool place_has_locale (const char *name);
 

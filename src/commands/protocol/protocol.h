@@ -23,6 +23,8 @@
 
 /* Begins each reason of a host that lacks something, as px_job_bystanders_print () expects it. */
 #define COMMAND_LACKS "the program lacks "
+#define COMMAND_CANNOT_STORE                                                                       \
+    "it cannot store files: %s; it needs a writable TMPDIR and CACHE_DIRECTORY"
 #define COMMAND_LACKS_ROOT COMMAND_LACKS "a virtual root: " /* the cure follows */
 /* The reason of a peer that leaves the commands to the slots of peer-run, or keeps its host free. */
 #define COMMAND_SAME_HOST "it is on the host of peer-run"
@@ -143,13 +145,14 @@ typedef struct command_request {
 } command_request;
 
 enum {
-    RESULT_LARGE_OUTPUT = 1, /* a px_file stands in place of standard output, */
-    RESULT_LARGE_ERRORS = 2, /* of standard error, */
-    RESULT_LARGE_FILES = 4,  /* or of the log */
-    RESULT_IS_RECEIPT = 8,   /* nothing follows: the submitter got the result as a question */
-    RESULT_HAD_ROOT = 16,    /* the command ran in a virtual root, */
-    RESULT_IS_ABORTED = 32,  /* which killed it */
-    RESULT_WAS_COPIED = 64,  /* the command ran in copy mode */
+    RESULT_LARGE_OUTPUT = 1,  /* a px_file stands in place of standard output, */
+    RESULT_LARGE_ERRORS = 2,  /* of standard error, */
+    RESULT_LARGE_FILES = 4,   /* or of the log */
+    RESULT_IS_RECEIPT = 8,    /* nothing follows: the submitter got the result as a question */
+    RESULT_HAD_ROOT = 16,     /* the command ran in a virtual root, */
+    RESULT_IS_ABORTED = 32,   /* which killed it */
+    RESULT_WAS_COPIED = 64,   /* the command ran in copy mode */
+    RESULT_SHARES_HOME = 256, /* it did not start, and the host will run the next one in place */
     RESULT_WANTS_COPIES =
         128, /* it has not started, since it lacks snapshots. Standard error has the cure */
 };

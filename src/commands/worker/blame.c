@@ -10,6 +10,7 @@
 
 #include "agent/process/verdict.h"
 #include "base/clock.h"
+#include "base/compat.h"
 #include "base/file.h"
 #include "base/number.h"
 #include "base/print.h"
@@ -162,8 +163,8 @@ void blame_host (work *of, int errors_fd)
     else if (status == 128 + SIGILL)
         blame_note (of, FAULT_MAYBE, "its processor lacks an instruction (signal 4)");
     for (size_t i = 0; i < sizeof disk_errors / sizeof *disk_errors; i++) {
-        if (status && !of->result.fault && strstr (errors, strerrordesc_np (disk_errors[i])))
-            blame_note (of, FAULT_MAYBE, "its disk: %s", strerrordesc_np (disk_errors[i]));
+        if (status && !of->result.fault && strstr (errors, pxi_error_english (disk_errors[i])))
+            blame_note (of, FAULT_MAYBE, "its disk: %s", pxi_error_english (disk_errors[i]));
     }
     if (!of->result.fault && *errors)
         look_for_names (of, errors, status);

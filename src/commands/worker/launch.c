@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/compat.h"
 #include "base/print.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/setup.h"
@@ -65,8 +66,7 @@ static bool take_streams (const int streams[3], int store)
         return false;
     if (store)
         close (STDERR_FILENO + 1);
-    /* If this fails, all others of ours close with the start. */
-    close_range (store ? DRIVEN_STORE_FD + 1 : STDERR_FILENO + 1, ~0U, 0);
+    pxi_close_from (store ? DRIVEN_STORE_FD + 1 : STDERR_FILENO + 1);
     return true;
 }
 

@@ -336,7 +336,7 @@ static px_err ask_for_copies (work *of, const char *why)
 {
     bool has_cure = !strncmp (why, COMMAND_LACKS_ROOT, strlen (COMMAND_LACKS_ROOT));
     of->note.size = 0;
-    of->result.flags = RESULT_WANTS_COPIES;
+    of->result.flags = place_shares_home (&of->place) ? RESULT_SHARES_HOME : RESULT_WANTS_COPIES;
     return return_unstarted (of, has_cure ? why + strlen (COMMAND_LACKS_ROOT) : "");
 }
 
@@ -346,7 +346,7 @@ px_err work_refuse_root (work *of)
     if (of->root)
         pxi_format (why, sizeof why, "%s", vroot_fault (of->root));
     else
-        pxi_format (why, sizeof why, "it cannot store files: %s", strerror (errno));
+        pxi_format (why, sizeof why, COMMAND_CANNOT_STORE, strerror (errno));
     return setup_refuse (of, why) ? refuse (of, why) : ask_for_copies (of, why);
 }
 

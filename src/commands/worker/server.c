@@ -627,7 +627,7 @@ static px_err add_log (work *from, text *results, size_t last)
     command_result result, sizes = {0};
     outputs_set files = {.fds = {-1, -1, attempt_write_log (from)}};
     px_err err = files.fds[2] < 0
-                     ? px_task_cannot (from->task, "it cannot store files: %s", strerror (errno))
+                     ? px_task_cannot (from->task, COMMAND_CANNOT_STORE, strerror (errno))
                      : outputs_gather (&files, from->task, ROOM_KEPT, &sizes);
     char *log = err == PX_OK ? malloc (sizes.files_size + 1) : NULL;
     results->failed |= !log || !outputs_read (&files, log);

@@ -311,6 +311,10 @@ bool setup_allows (work *of, char why[PX_WHY_SIZE])
         return false;
     }
     pthread_mutex_lock (&lock);
+    if (is_remote && (*no_root || *of->setup->no_root) && place_shares_home (&of->place)) {
+        of->place.folder = of->place.home;
+        is_remote = false;
+    }
     if (!of->setup->has_looked && !of->setup->is_own)
         look_for_programs (of);
     of->setup->has_looked = true;

@@ -52,8 +52,8 @@ COMMANDS = [
         'call-curve-bandwidth': {line: {64} for line in BOTH}}),
     ('call', '--sizes 64 --calls 20 --no-key --in-process', {
         'call': {line: {64} for line in CALLS}, 'call-bandwidth': {line: {64} for line in BOTH}}),
-    ('metg', '--slots 2', {
-        'metg-efficiency': {'peerexec': {8 << n for n in range(10)}}, 'metg': {'peerexec': {2}}}),
+    ('metg', '--slots 2 --work 4096,512,8', {
+        'metg-efficiency': {'peerexec': {4096, 512, 8}}, 'metg': {'peerexec': {2}}}),
     ('slots', '--local 2 --each 2,32 --tasks 5', {'slots': {'ideal': {2, 32}, 'peerexec': {2, 32}}}),
     ('rate', '--calls 200 --workers 1,2 --no-key', RATE),
     ('rate', '--calls 200 --workers 1,2 --curve', RATE),

@@ -1,4 +1,4 @@
-"""Asks `peer-top` about the cluster."""
+"""Starts hosts with `peer-up`, and asks `peer-top` about the cluster."""
 
 import contextlib
 import json
@@ -8,6 +8,7 @@ import shutil
 import socket
 import subprocess
 import time
+from collections.abc import Iterable
 from typing import Any, Optional, Union
 
 FRESH_S = 10  # for which a count of slots is reused
@@ -24,6 +25,48 @@ def cluster_options(cluster: Union[str, 'os.PathLike[str]', None]) -> list[str]:
     return [] if cluster is None else ['--cluster', cluster if isinstance(cluster, str) else os.path.abspath(cluster)]
 
 
+def find_program(program: str) -> Optional[str]:
+    """The peer-run of a wheel with the bundle comes before one in PATH."""
+    own = os.path.join(os.path.dirname(__file__), 'native', 'bin', program)
+    return own if program == 'peer-run' and os.access(own, os.X_OK) else shutil.which(program)
+
+
+class Logins:
+    """Hosts that peer-up keeps until close(), or until this process exits."""
+
+    def __init__(self, program: str, hosts: Union[str, Iterable[str]], launcher: Optional[str]) -> None:
+        words = [os.path.join(os.path.dirname(program), 'peer-up'), '--attached',
+                 '--ssh', hosts if isinstance(hosts, str) else ','.join(hosts),
+                 *(['--launcher', launcher] if launcher else [])]
+        self.socket, theirs = socket.socketpair()
+        with theirs:
+            self.process = subprocess.Popen(words, stdin=theirs.fileno(), stdout=theirs.fileno())
+        self.pid = os.getpid()
+        with self.socket.makefile('rb') as lines:
+            self.cluster = os.fsdecode(lines.readline().rstrip(b'\n'))
+        if not self.cluster:
+            self.close()
+            raise ValueError(f'ssh={hosts!r} cannot be used: peer-up has printed the reason')
+
+    def close(self) -> None:
+        if self.pid == os.getpid() and self.socket.fileno() >= 0:
+            with self.socket, contextlib.suppress(OSError):
+                self.socket.shutdown(socket.SHUT_WR)
+            self.process.wait()
+
+
+def keeps_host_free(options: list[str]) -> bool:
+    """Return whether the options or their cluster file rule out local calls."""
+    name = [os.environ.get('PEEREXEC_CLUSTER') or 'cluster', *values_of(options, '--cluster')][-1]
+    directory = os.environ.get('XDG_CONFIG_HOME') or os.path.expanduser('~/.config')
+    if values_of(options, '--cluster') or not values_of(options, '--join', '--key', '--local'):
+        path = name if '/' in name else f'{directory}/peerexec/{name}.conf'
+        with contextlib.suppress(OSError), open(path, 'rb') as file:
+            if re.search(rb'(?m)^\s+not-here *= *"?yes', file.read()):
+                return True
+    return '--not-here' in options
+
+
 def values_of(options: list[str], *names: str) -> list[str]:
     """Return the values of an option of peer-run, spelled as in --jobs 4, --jobs=4 or -j4."""
     prefixes = [name + '=' * name.startswith('--') for name in names]
@@ -36,7 +79,7 @@ def values_of(options: list[str], *names: str) -> list[str]:
 def ask_peers(program: str, options: list[str]) -> list[dict[str, Any]]:
     named = [word for name in ('--join', '--key', '--cluster') for value in values_of(options, name)
              for word in (name, value)]
-    top = os.path.join(os.path.dirname(shutil.which(program) or ''), 'peer-top')
+    top = os.path.join(os.path.dirname(find_program(program) or ''), 'peer-top')
     done = subprocess.run([top, '--once', '--json', *named], capture_output=True, check=False)
     return json.loads(done.stdout) if done.returncode == 0 else []
 
@@ -48,7 +91,7 @@ def host_of(peer: dict[str, Any]) -> str:
 def count_local_slots(options: list[str]) -> int:
     n_cpus = len(os.sched_getaffinity(0))
     jobs = ['', *values_of(options, '-j', '-P', '--jobs', '--max-procs')][-1]
-    if '--not-here' in options:
+    if keeps_host_free(options):
         return 0
     if re.fullmatch(r'\d+%', jobs):
         return max(int(jobs[:-1]) * n_cpus // 100, 1)

@@ -5,7 +5,6 @@ import contextlib
 import html
 import os
 import pickle
-import shutil
 import subprocess
 import sys
 import threading
@@ -15,7 +14,7 @@ from typing import Any, Callable, Iterable, Mapping, Optional, TypeVar, Union
 from . import bundle, logs, worker
 from .base import BaseExecutor, is_chunk
 from .calls import Call
-from .cluster import cluster_options, count_slots, find_page, values_of
+from .cluster import Logins, cluster_options, count_slots, find_page, find_program, keeps_host_free, values_of
 from .dispatcher import Dispatcher
 from .futures import Result
 from .hosts import Hosts
@@ -78,6 +77,8 @@ class PeerExecutor(BaseExecutor):
     max_workers    calls that run at once on all hosts together; also as the first argument. None = all slots
     initializer    is called with `initargs` in each process, before its first call
     cluster        a cluster file, by its name or its path. None = the usual one
+    ssh            logins to run on, as 'alice@lab1,lab2' or a list; they need only Python. ':' = this host
+    launcher       a command in place of ssh, as 'docker exec -i {}'
     progress       show a bar on standard error
     result_mib     the largest result. Above 64, other hosts need `peerd --result-mib`
     python         runs the functions. None = the one that runs this process
@@ -91,7 +92,8 @@ class PeerExecutor(BaseExecutor):
                  cluster: Union[str, 'os.PathLike[str]', None] = None, progress: bool = False, result_mib: int = 64,
                  program: str = 'peer-run', python: Optional[str] = None,
                  environment: Optional[Mapping[str, str]] = None, import_main: bool = True,
-                 max_tasks_per_child: Optional[int] = None, mp_context: object = None) -> None:
+                 max_tasks_per_child: Optional[int] = None, mp_context: object = None,
+                 ssh: Union[str, Iterable[str], None] = None, launcher: Optional[str] = None) -> None:
         if worker.current and worker.current.is_loading:
             raise RuntimeError("each worker runs the script again: put PeerExecutor behind if __name__ == '__main__':")
         if options and isinstance(options[0], int):
@@ -104,9 +106,14 @@ class PeerExecutor(BaseExecutor):
             raise ValueError('max_tasks_per_child must be >= 1')
         if initializer is not None and not callable(initializer):
             raise TypeError('initializer must be a callable')
-        options = *cluster_options(cluster), *options
-        if not (found := shutil.which(program)):
+        if not (found := find_program(program)):
             raise FileNotFoundError(f'{program} is not in PATH: install peerexec, or name it with program=...')
+        if ssh is not None and cluster is not None or launcher and ssh is None:
+            raise ValueError('ssh does not go with cluster, and launcher needs ssh')
+        logins = None if ssh is None else Logins(found, ssh, launcher)
+        self.release_hosts = weakref.finalize(self, lambda: logins and logins.close())
+        self.release_hosts.atexit = False  # pending calls are awaited at exit; peer-up notices the exit itself
+        options = *cluster_options(logins.cluster if logins else cluster), *options
         self.options, self.program = list(map(str, options)), program
         self.max_workers, self.result_max = max_workers, result_mib * MIB
         self.spool = make_spool(any(option.startswith('--shared') for option in self.options))
@@ -129,7 +136,7 @@ class PeerExecutor(BaseExecutor):
         self.python = [python or sys.executable, *flags, '-c', START]
         self.more_variables, self.own_variables = dict(environment or {}), dict(os.environ)
         self.variables, self.workers_cwd = worker_environment(self.more_variables), self.cwd
-        is_bound = '--not-here' in self.options or bool(values_of(self.options, '--need'))
+        is_bound = keeps_host_free(self.options) or bool(values_of(self.options, '--need'))
         counts = progress or not {'--bar', '--eta', '--progress'}.isdisjoint(self.options)  # peer-run counts requests
         self.dispatcher = Dispatcher(self.launch, self.end, self.files, Hosts(not max_tasks_per_child),
                                      Rules(max_workers, '--once' in self.options, is_bound, not counts))
@@ -151,6 +158,7 @@ class PeerExecutor(BaseExecutor):
 
     def end(self) -> None:
         remove(self.spool, self.pid)
+        self.release_hosts()
         executors.discard(self)
 
     @property

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/compat.h"
 #include "base/descriptor.h"
 #include "base/digest.h"
 #include "base/file.h"
@@ -218,7 +219,7 @@ static bool put_block (int directory, const record *told, const char *hex)
 {
     char beside[NAME_SIZE + 16];
     struct stat status;
-    pxi_format (beside, sizeof beside, "%s~%d", hex, (int)gettid ());
+    pxi_format (beside, sizeof beside, "%s~%d", hex, (int)pxi_gettid ());
     int fd =
         openat (directory, beside, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, S_IRUSR | S_IWUSR);
     bool is_put =

@@ -54,8 +54,11 @@ static struct {
 
 static void load (void)
 {
-    void *library = dlopen ("libfuse3.so.3", RTLD_NOW | RTLD_LOCAL);
-    library = library ? library : dlopen ("libfuse3.so.4", RTLD_NOW | RTLD_LOCAL);
+    static const char *const names[] = {"libpx-fuse3.so" /* of the bundle */, "libfuse3.so.3",
+                                        "libfuse3.so.4"};
+    void *library = NULL;
+    for (size_t i = 0; !library && i < sizeof names / sizeof *names; i++)
+        library = dlopen (names[i], RTLD_NOW | RTLD_LOCAL);
     fuse.is_loaded = library != NULL;
 #define FIND(function)                                                                             \
     fuse.is_loaded =                                                                               \

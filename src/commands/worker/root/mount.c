@@ -17,6 +17,7 @@
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 
+#include "base/compat.h"
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
@@ -230,7 +231,7 @@ static bool bind_all (vroot *in)
 #define OWNERS(call, first)                                                                        \
     IF (SYS_##call, 0, 8), LOAD (args[first]), IF (UINT32_MAX, 1, 0), IF (user, 0, 4),             \
         LOAD (args[(first) + 1]), IF (UINT32_MAX, 1, 0), IF (group, 0, 1),                         \
-        END (SECCOMP_RET_ALLOW), END (SECCOMP_RET_USER_NOTIF)
+        END (SECCOMP_RET_ALLOW), END (PXI_SECCOMP_ASK)
 
 /* The kernel refuses chown () to an id that the namespace lacks before the file system hears of it. A filter reports
  * such calls. Without one, the command gets EINVAL, and a failure runs again on the submitter. */
@@ -245,9 +246,8 @@ static void watch_owners (uint32_t user, uint32_t group)
 #endif
                                  END (SECCOMP_RET_ALLOW)};
     const struct sock_fprog program = {sizeof code / sizeof *code, code};
-    int fd =
-        (int)syscall (SYS_seccomp, SECCOMP_SET_MODE_FILTER,
-                      SECCOMP_FILTER_FLAG_NEW_LISTENER | SECCOMP_FILTER_FLAG_SPEC_ALLOW, &program);
+    int fd = (int)syscall (SYS_seccomp, SECCOMP_SET_MODE_FILTER,
+                           PXI_SECCOMP_NEW_LISTENER | PXI_SECCOMP_SPEC_ALLOW, &program);
     if (fd >= 0)
         send_report (STEP_FILTER, 0, fd);
 }
@@ -264,10 +264,7 @@ static void enter (vroot *in, const int streams[3], int store, int socket)
         dup2 (streams[1], STDOUT_FILENO) < 0 || dup2 (streams[2], STDERR_FILENO) < 0 ||
         !driven_pass_store (store) || dup3 (moved, SOCKET, O_CLOEXEC) < 0)
         _exit (EXIT_NOT_STARTED);
-    if (close_range ((unsigned)last + 1, ~0U, 0) != 0) {
-        for (long fd = sysconf (_SC_OPEN_MAX); --fd > last;)
-            close ((int)fd);
-    }
+    pxi_close_from (last + 1);
     demand (STEP_NAMESPACE, separate (from));
     int device = open ("/dev/fuse", O_RDWR | O_CLOEXEC);
     demand (STEP_DEVICE, device >= 0);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/print.h"
+#include "commands/protocol/protocol.h"
 #include "commands/worker/root/state.h"
 
 enum { POLLED_MAX = 3, DEPTH_MAX = 4 };
@@ -48,7 +49,7 @@ int root_fail (vroot *in)
     if (!in->is_aborted && (errno == ENOSPC || errno == EDQUOT))
         pxi_format (in->fault, sizeof in->fault, "its disk is full");
     else if (!in->is_aborted)
-        pxi_format (in->fault, sizeof in->fault, "it cannot store files: %s", strerror (errno));
+        pxi_format (in->fault, sizeof in->fault, COMMAND_CANNOT_STORE, strerror (errno));
     vroot_abort (in, ABORT_UNSUPPORTED, "/");
     return EIO;
 }

@@ -1,0 +1,16 @@
+/* A peer's presence in the rendezvous directory of its cluster (store/rendezvous.h). */
+#ifndef PXI_API_PRESENCE_H
+#define PXI_API_PRESENCE_H
+
+#include "agent/types.h"
+#include "api/cluster.h"
+
+typedef struct pxi_presence pxi_presence;
+
+/* Announce the peer if the membership asks for that, and join peers that are announced later. Takes file.announced.
+ * NULL = the cluster has no such directory, or there is no memory. */
+pxi_presence *pxi_presence_begin (pxi_agent *agent, pxi_membership *membership);
+/* NULL is fine. */
+void pxi_presence_end (pxi_presence **presence);
+
+#endif

@@ -1,0 +1,68 @@
+#!/bin/sh
+# Finds or makes the archive that peer-up sends to a host without peerexec, and prints its digest and its path:
+#
+#     px_pack MACHINE VERSION PEER_UP
+#
+# An archive of packaging/bundle.sh comes first. Without one, this installation is packed with the libraries that it
+# loads. That works on hosts with the same CPU, and with a glibc at least as new as the one that it was built for.
+set -eu
+
+machine=$1 name=peerexec-$2-$1.tar.gz program=$3
+libexec=$(dirname "$0") prefix=$(dirname "$(dirname "$3")")
+bundles=${XDG_DATA_HOME:-${HOME-}/.local/share}/peerexec/bundles
+
+found ()
+{
+    printf '%s %s\n' "$(sha256sum <"$1" | cut -c 1-32)" "$1"
+    exit
+}
+
+for directory in "${PEEREXEC_BUNDLES:-$bundles}" "$prefix/share/peerexec/bundles"; do
+    [ ! -e "$directory/$name" ] || found "$directory/$name"
+done
+if [ "$machine" != "$(uname -m)" ]; then
+    echo "its CPU needs another bundle: put $name into ${PEEREXEC_BUNDLES:-$bundles}" >&2
+    exit 1
+fi
+
+# Print each file, and after it the directory that it gets in the archive.
+list ()
+{
+    printf '%s\nbin\n' "$program"
+    for helper in px_exec px_device px_program.so px_command.so; do
+        printf '%s\nlibexec/peerexec\n' "$libexec/$helper"
+    done
+    if [ -e "$prefix/bundle" ]; then
+        printf '%s\nlib\n' "$prefix/lib/libpeerexec.so.0" "$prefix"/lib/libpx-* "$prefix/lib/runtime"
+        return
+    fi
+    # glibc is the host's.
+    { ldd "$program" "$libexec/px_command.so" && /sbin/ldconfig -p | grep libfuse3.so.3; } |
+        sed -n 's/ (0x.*//; s/.* => \(\/.*\)/\1/p' | grep -Ev '/lib(c|m|dl|rt|pthread|resolv)\.so' |
+        sort -u | sed 's/$/\nhost-lib/'
+}
+
+files=$(list)
+key=$(printf '%s\n' "$files" | sed -n 'p;n' | tr '\n' '\0' | xargs -0 stat -L -c '%n %s %y %z' | sha256sum |
+    cut -c 1-32)
+cache=${XDG_CACHE_HOME:-${HOME-}/.cache}/peerexec/packed
+if ! mkdir -p "$cache" 2>/dev/null || [ ! -w "$cache" ]; then
+    cache=${TMPDIR:-/tmp}/peerexec-packed-$(id -u)
+    mkdir -p "$cache"
+    [ "$(stat -c %u "$cache")" = "$(id -u)" ] || {
+        echo "$cache belongs to another user: set XDG_CACHE_HOME to a writable directory" >&2
+        exit 1
+    }
+fi
+if [ ! -e "$cache/$key.tar.gz" ]; then
+    find "$cache" -mindepth 1 -maxdepth 1 -mtime +7 -exec rm -rf {} +
+    stage=$(mktemp -d "$cache/new.XXXXXX")
+    trap 'rm -rf "$stage"' EXIT
+    printf '%s\n' "$files" | while IFS= read -r file && read -r directory; do
+        mkdir -p "$stage/peerexec/$directory"
+        ln -sf "$file" "$stage/peerexec/$directory"
+    done
+    tar -C "$stage" -I 'gzip -1' -chf "$stage/archive" peerexec
+    mv "$stage/archive" "$cache/$key.tar.gz"
+fi
+found "$cache/$key.tar.gz"
