@@ -20,6 +20,7 @@ EXAMPLE = SOURCE / 'examples/collatz.cpp'
 LIBRARY = [f'-L{BUILD / "src"}', '-lpeerexec', f'-Wl,-rpath,{BUILD / "src"}']
 C = {'gcc': 'gcc', 'clang': 'clang'}
 CPP = {'gcc': 'g++', 'clang': 'clang++'}
+COMPILE_S = 400  # parallel.cpp instantiates many templates, and other tests compete for the CPU
 
 
 def compilers(of_language):
@@ -31,7 +32,7 @@ def program(scratch, source, compiler, *flags, include=SOURCE / 'include'):
     path = scratch / 'program'
     path.unlink(missing_ok=True)
     done = run(compiler, '-Wall', '-Wextra', '-Wno-unused-parameter', '-Werror', *flags, f'-I{include}',
-               source, '-o', path, *LIBRARY)
+               source, '-o', path, *LIBRARY, timeout_s=COMPILE_S)
     return (done.returncode == 0, f'{source.name} compiles with {compiler} {" ".join(flags)}', done.stderr), path
 
 
