@@ -76,7 +76,9 @@ RESULT = ('worker', r'(?P<s>s\d+)\.1 ended -> result to master')
 LOST = [('master', r'worker silent past the limit -> \d+ attempts there lost'),
         ('master', r'@s has no attempt left -> takeable again')]
 DELIVERED = ('master', r'@s\.1 done at worker -> delivered')
-ABANDONED = ('worker', r'master silent past the limit -> 0 attempts there lost, 1 for it abandoned')
+# The limit on handshakes expires before the one on silence if the master's last message was about other work.
+ABANDONED = ('worker', r'master silent past the limit -> 0 attempts there lost, 1 for it abandoned|'
+             r'no handshake from master -> 1 attempts abandoned')
 ENDED = ('master', r'root ended -> job done')
 
 
