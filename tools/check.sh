@@ -243,8 +243,9 @@ check_c ()
         cppcheck --quiet --std=c11 --inline-suppr --error-exitcode=1 --cppcheck-build-dir="$out/cppcheck" -j 2 \
             --enable=warning,portability,performance --suppress=missingIncludeSystem \
             --suppress=passedByValue --suppress=constStatement --suppress=memsetClassFloat:tests/unit/typed.c \
-            '--suppress=duplicateAssignExpression:*uts/tasks.c' '--suppress=legacyUninitvar:tests/compat/*' \
-            '--suppress=legacyUninitvar:tests/cluster/programs/*' '--suppress=internalAstError:*/detail/*' \
+            '--suppress=duplicateAssignExpression:*uts/tasks.c' '--suppress=internalAstError:*/detail/*' \
+            --suppress=legacyUninitvar:tests/compat/program.c '--suppress=legacyUninitvar:*/pictures.c' \
+            '--suppress=legacyUninitvar:*/programs/arrays.c' '--suppress=legacyUninitvar:*/programs/values.c' \
             -DPXI_BASE_ASSERT_H '-DPXI_ASSERT(x)=assert(x)' '-Dcr_assert(x,...)=((x) ? (void)0 : abort ())' \
             '-DTest(suite,name,...)=void test_##suite##_##name (void)' \
             '-DTestSuite(suite,...)=void suite_##suite (void)' \
