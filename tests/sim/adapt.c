@@ -120,7 +120,7 @@ static void compare (const story *of, sums sum[2])
 {
     memset (sum, 0, 2 * sizeof *sum);
     /* Pauses hit very different moments, so their sums vary most. */
-    const uint64_t n_seeds = of->trouble == STANDING_STILL ? 4 * SEEDS : SEEDS;
+    const uint64_t n_seeds = of->trouble == STANDING_STILL ? 8 * SEEDS : SEEDS;
     for (uint64_t seed = 1; seed <= (of->n_peers > PEERS ? 1 : n_seeds); seed++) {
         play (of, false, seed, &sum[0]);
         play (of, true, seed, &sum[1]);
