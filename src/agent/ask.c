@@ -94,8 +94,7 @@ px_err pxi_ask_module (const char *executor, const char *path, pxi_module **modu
     bool is_told = executor && (pxi_is_executable (path) || pxi_is_bundle (path));
     if (!is_told)
         return pxi_module_load (path, module_p, why);
-    pxi_program program = {
-        .executor = PXI_KEPT_NONE, .library = PXI_KEPT_NONE, .inside = PXI_KEPT_NONE};
+    pxi_program program = PXI_PROGRAM_NONE;
     pxi_program_open (&program, executor);
     px_err err = pxi_ask_program (&program, path, module_p, why);
     pxi_program_close (&program);

@@ -133,10 +133,8 @@ static void init_state (pxi_agent *agent)
                          &agent->recalls->late};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         pxi_list_init (lists[i]);
-    agent->program = (pxi_program){.executor = PXI_KEPT_NONE,
-                                   .library = PXI_KEPT_NONE,
-                                   .inside = PXI_KEPT_NONE,
-                                   .stack_option = agent->config.stack_option};
+    agent->program = PXI_PROGRAM_NONE;
+    agent->program.stack_option = agent->config.stack_option;
 }
 
 pxi_agent *pxi_agent_make (const pxi_agent_config *config)

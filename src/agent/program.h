@@ -39,6 +39,12 @@ typedef struct pxi_program {
     pxi_rights rights;
 } pxi_program;
 
+#define PXI_PROGRAM_NONE                                                                           \
+    ((pxi_program){.executor = PXI_KEPT_NONE,                                                      \
+                   .library = PXI_KEPT_NONE,                                                       \
+                   .inside = PXI_KEPT_NONE,                                                        \
+                   .commands = PXI_KEPT_NONE})
+
 /* Most descriptors that an executor begins with: px_executor's own, and a file each for what was replaced of the
  * executor, the library, px_program.so and the module. */
 enum { PXI_PROGRAM_FDS_MAX = 6, PXI_TRIAL_TEXT_SIZE = 600 };

@@ -198,16 +198,16 @@ void pxi_image_pin (void *image)
         dl_iterate_phdr (pin, map);
 }
 
-void pxi_image_interface (const char *path, char name[PXI_INTERFACE_SIZE])
+bool pxi_image_interface (const char *path, char name[PXI_INTERFACE_SIZE])
 {
     static const char prefix[] = "px_interface_";
     pxi_elf file;
     pxi_elf_table table = {0};
     name[0] = '\0';
     if (!pxi_elf_open (path, &file))
-        return;
-    const size_t n =
-        pxi_elf_table_read (&file, SHT_DYNSYM, &table) ? table.size / sizeof (ElfW (Sym)) : 0;
+        return true;
+    const bool has_memory = pxi_elf_table_read (&file, SHT_DYNSYM, &table);
+    const size_t n = has_memory ? table.size / sizeof (ElfW (Sym)) : 0;
     const ElfW (Sym) *symbols = table.entries;
     for (size_t i = 0; i < n; i++) {
         const char *found = pxi_elf_table_text (&table, symbols[i].st_name);
@@ -216,4 +216,5 @@ void pxi_image_interface (const char *path, char name[PXI_INTERFACE_SIZE])
     }
     pxi_elf_table_fini (&table);
     pxi_elf_close (&file);
+    return has_memory;
 }

@@ -19,9 +19,9 @@ void pxi_image_name_function (px_task_fn *function, char text[PXI_FUNCTION_TEXT_
 bool pxi_image_has_function (const char *path, const char *name);
 
 /* Write the name of the file's exported symbol that begins with "px_interface_"; "" = it has none. Files with the same
- * one are builds of the same sources, perhaps for other systems or CPUs. */
+ * one are builds of the same sources, perhaps for other systems or CPUs. False: out of memory. */
 enum { PXI_INTERFACE_SIZE = 40 };
-void pxi_image_interface (const char *path, char name[PXI_INTERFACE_SIZE]);
+bool pxi_image_interface (const char *path, char name[PXI_INTERFACE_SIZE]);
 
 /* Pin an image of dlopen () that nobody else in this process uses yet: what others write meanwhile is lost.
  *

@@ -251,8 +251,10 @@ px_err pxi_module_told (const char *table, size_t size, const char *path, const 
     module->key = pxi_digest_key (digest);
     module->is_told = true;
     module->is_program = pxi_is_executable (program_of (module));
-    if (!module->is_program)
-        pxi_image_interface (program_of (module), module->interface);
+    if (!module->is_program && !pxi_image_interface (program_of (module), module->interface)) {
+        pxi_module_free (&module);
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    }
     module->file = pxi_kept_open (module->path);
     *module_p = module;
     return PX_OK;
