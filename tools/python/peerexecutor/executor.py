@@ -111,7 +111,7 @@ class PeerExecutor(BaseExecutor):
         if ssh is not None and cluster is not None or launcher and ssh is None:
             raise ValueError('ssh does not go with cluster, and launcher needs ssh')
         logins = None if ssh is None else Logins(found, ssh, launcher)
-        self.release_hosts = weakref.finalize(self, lambda: logins and logins.close())
+        self.release_hosts = weakref.finalize(self, logins.close if logins else lambda: None)
         self.release_hosts.atexit = False  # pending calls are awaited at exit; peer-up notices the exit itself
         options = *cluster_options(logins.cluster if logins else cluster), *options
         self.options, self.program = list(map(str, options)), program

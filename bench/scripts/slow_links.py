@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measure loops with large inputs, and a large file, between hosts whose links have a rate (tc tbf).
 
-    python3 bench/scripts/links.py BUILD [--repeats N] [--only loops|file]
+    python3 bench/scripts/slow_links.py BUILD [--repeats N] [--only loops|file]
 
 Loops: twelve cells of tests/sim/matrix.c, each alone and beside two helpers, in turns. Every host has one slot, and
 subtasks sleep. Each run is a new process, which knows nothing of links or tasks. The ideal gain is that of helpers and
@@ -115,7 +115,7 @@ def measure_file(build: pathlib.Path, lan: Any, joins: list[Any], folder: pathli
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(usage='links.py BUILD [--repeats N] [--only loops|file]')
+    parser = argparse.ArgumentParser(usage='slow_links.py BUILD [--repeats N] [--only loops|file]')
     parser.add_argument('build', type=pathlib.Path)
     parser.add_argument('--repeats', type=int, default=3)
     parser.add_argument('--only', choices=('loops', 'file'))
