@@ -144,7 +144,7 @@ Test (branches, that_were_handed_over_leave_nothing)
             submit (rig, PXI_COMMAND (COMPLETE, complete, .subtask = subtask,
                                       .outcome.value = pxi_bytes_new (LARGE)));
         else
-            submit (rig, PXI_COMMAND (STOP, stop, rig->runs));
+            submit (rig, PXI_COMMAND (STOP, stop, .run = rig->runs));
         pxi_notice_release (&taken);
         atomic_store (&let_go, true);
         pxi_notice finished = wait_notice (rig, PXI_NOTE_FINISHED);

@@ -438,7 +438,7 @@ static void stop_one (void)
     if (run - 1 >= agent.n_runs || run % 3 || agent.stopped[run])
         return; /* two of three are let be */
     agent.stopped[run] = true;
-    submit (PXI_COMMAND (STOP, stop, run));
+    submit (PXI_COMMAND (STOP, stop, .run = run));
 }
 
 static void finished (const pxi_notice *notice)

@@ -56,7 +56,7 @@ Test (process, a_subtask_keeps_how_often_it_was_tried_and_leaves_until_it_has_cr
     pxi_notice none = take_one (10);
     cr_assert_eq (none.taken.n, 0);
     pxi_notice_release (&none);
-    rig_submit (PXI_COMMAND (STOP, stop, rig.runs));
+    rig_submit (PXI_COMMAND (STOP, stop, .run = rig.runs));
     pxi_notice finished = rig_wait_for (PXI_NOTE_FINISHED);
     cr_assert_eq (finished.finished.result, PXI_RESULT_LOST);
     pxi_notice_release (&finished);

@@ -174,6 +174,6 @@ Test (exec_elsewhere, a_run_that_is_stopped_ends_although_nobody_took_its_subtas
     struct rig *rig = start_elsewhere (2, LOOPS, N);
     while (atomic_load (&n_here) < STAYS)
         sched_yield ();
-    submit (rig, PXI_COMMAND (STOP, stop, rig->runs));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = rig->runs));
     finish (rig, PX_ECANCELLED);
 }

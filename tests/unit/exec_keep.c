@@ -96,7 +96,7 @@ Test (exec_keep, a_root_can_be_stopped_while_its_subtasks_wait_for_an_answer)
     struct rig *rig = rig_new (2, 256 << 10);
     start_root (rig, true);
     pxi_notice notice = wait_notice (rig, PXI_NOTE_RECALL);
-    submit (rig, PXI_COMMAND (STOP, stop, rig->runs));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = rig->runs));
     notice = wait_notice (rig, PXI_NOTE_FINISHED);
     cr_expect_eq (notice.finished.result, PXI_RESULT_LOST);
     pxi_notice_release (&notice);

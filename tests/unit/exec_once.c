@@ -64,7 +64,7 @@ Test (exec_once, its_subtasks_leave_with_the_mark)
     cr_assert_eq (notice.taken.n, 1);
     cr_expect (notice.taken.items[0].attempt.once);
     pxi_notice_release (&notice);
-    submit (rig, PXI_COMMAND (STOP, stop, rig->runs));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = rig->runs));
     notice = wait_notice (rig, PXI_NOTE_FINISHED);
     pxi_notice_release (&notice);
     rig_free (rig);

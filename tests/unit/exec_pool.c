@@ -342,7 +342,7 @@ Test (exec, a_stopped_run_ends_and_is_lost_not_failed)
 {
     struct rig *rig = rig_new (1, 65536);
     start (rig, SLEEPS, 0);
-    submit (rig, PXI_COMMAND (STOP, stop, rig->runs));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = rig->runs));
     pxi_notice notice = wait_notice (rig, PXI_NOTE_FINISHED);
     cr_assert_eq (notice.finished.result, PXI_RESULT_LOST);
     pxi_notice_release (&notice);
@@ -368,7 +368,7 @@ Test (exec, a_run_is_returned_only_if_it_has_not_begun)
         cr_assert_eq (notice.finished.result, PXI_RESULT_RETURNED);
     }
     submit (rig, PXI_COMMAND (SLOTS, slots, 1));
-    submit (rig, PXI_COMMAND (STOP, stop, begun));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = begun));
     pxi_notice notice = wait_notice (rig, PXI_NOTE_FINISHED);
     cr_assert_eq (notice.finished.run, begun);
     pxi_notice_release (&notice);

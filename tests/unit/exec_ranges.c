@@ -627,7 +627,7 @@ static void expect_lost (struct rig *rig)
 Test (exec_ranges, that_nobody_takes_end_when_they_are_stopped)
 {
     struct rig *rig = with_range (1, 100000);
-    submit (rig, PXI_COMMAND (STOP, stop, rig->runs));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = rig->runs));
     expect_lost (rig);
     rig_free (rig);
 }

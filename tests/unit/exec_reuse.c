@@ -365,7 +365,7 @@ static uint32_t wants_of_a_subtask (const char *task_version, uint32_t n_files)
     }
     uint32_t wants = notice.taken.items[0].attempt.wants;
     pxi_notice_release (&notice);
-    submit (rig, PXI_COMMAND (STOP, stop, rig->runs));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = rig->runs));
     notice = wait_notice (rig, PXI_NOTE_FINISHED);
     pxi_notice_release (&notice);
     rig_free (rig);

@@ -420,7 +420,7 @@ Test (spawn, a_stopped_run_ends_with_what_it_spawned)
     struct rig *rig = rig_new (2, 65536);
     atomic_store (&let_go, false);
     start (rig, LEAVES_BEHIND, 9);
-    submit (rig, PXI_COMMAND (STOP, stop, rig->runs));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = rig->runs));
     pxi_notice notice = wait_notice (rig, PXI_NOTE_FINISHED);
     cr_assert_eq (notice.finished.result, PXI_RESULT_LOST);
     pxi_notice_release (&notice);

@@ -742,8 +742,8 @@ Test (exec_stories, what_is_stopped_says_so)
     hold_subtasks (rig, 3);
     take (rig, 1);
     tell ("\n# the run is stopped\n");
-    submit (rig, PXI_COMMAND (STOP, stop, 99));
-    submit (rig, PXI_COMMAND (STOP, stop, 1));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = 99));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = 1));
     wait_end (rig);
     tell ("\n# of two that sleep one is stopped\n");
     uint64_t sleeper = rig->runs + 1;
@@ -751,9 +751,9 @@ Test (exec_stories, what_is_stopped_says_so)
     start (rig, SLEEPS, 0);
     while (atomic_load (&n_asleep) < 2)
         sched_yield ();
-    submit (rig, PXI_COMMAND (STOP, stop, sleeper + 1));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = sleeper + 1));
     wait_end (rig);
-    submit (rig, PXI_COMMAND (STOP, stop, sleeper));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = sleeper));
     wait_end (rig);
     tell ("\n# a task that is not there\n");
     start (rig, N_TASKS, 0);

@@ -168,12 +168,12 @@ static void tell_bound (struct rig *rig)
     submit (rig, PXI_COMMAND (TELL, tell, .run = rig->runs, .n_heard = LARGE));
     wait_idle (rig);
     tell ("# and then for news, until it is stopped\n");
-    submit (rig, PXI_COMMAND (STOP, stop, rig->runs));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = rig->runs));
     wait_end (rig);
     tell ("\n# or is stopped before\n");
     begin (rig, SAYS, true);
     wait_idle (rig);
-    submit (rig, PXI_COMMAND (STOP, stop, rig->runs));
+    submit (rig, PXI_COMMAND (STOP, stop, .run = rig->runs));
     wait_end (rig);
 }
 
