@@ -19,7 +19,8 @@ enum { HALF_SIZE = PXI_ARENA_GRANULES * PXI_ARENA_GRANULE, PAGE_SIZE_MAX = 64 <<
 typedef struct layout {
     atomic_uchar is_attached;
     atomic_uchar is_freed[HALVES][PXI_ARENA_GRANULES];
-    char halves[HALVES][HALF_SIZE] __attribute__ ((aligned (PAGE_SIZE_MAX)));
+    char padding[PAGE_SIZE_MAX - 1 - HALVES * PXI_ARENA_GRANULES]; /* the halves begin at a page */
+    char halves[HALVES][HALF_SIZE];
 } layout;
 
 struct pxi_arena {
