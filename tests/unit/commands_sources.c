@@ -11,6 +11,10 @@
 #include "commands/input/sources.h"
 #include "leak.h"
 
+#if !__GLIBC_PREREQ(2, 33)
+#define mallinfo2 mallinfo
+#endif
+
 #define MARK "\xEF\xBB\xBF"
 
 enum { WORDS_MAX = 16, TEXT_MAX = 4096, PATH_SIZE = 40 };
@@ -195,8 +199,8 @@ Test (commands_sources, memory_does_not_grow_with_the_first_source)
     while (sources_next (all, &next, why) == SOURCES_MORE) {
         inputs_free (&next);
         if (++n == EARLY)
-            early = mallinfo2 ().uordblks;
-        cr_assert (n < 2 * N || mallinfo2 ().uordblks <= early + ROOM);
+            early = (size_t)mallinfo2 ().uordblks;
+        cr_assert (n < 2 * N || (size_t)mallinfo2 ().uordblks <= early + ROOM);
     }
     cr_expect_eq (n, 2 * N);
     sources_free (&all);

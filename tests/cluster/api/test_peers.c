@@ -15,6 +15,10 @@
 #include "cluster.h"
 #include "leak.h"
 
+#if !__GLIBC_PREREQ(2, 33)
+#define mallinfo2 mallinfo
+#endif
+
 TestSuite (peers, .timeout = 120);
 
 /* ---- opening --------------------------------------------------------------------------------- */

@@ -20,6 +20,10 @@
 
 #include <linux/keyctl.h>
 
+#if !__GLIBC_PREREQ(2, 32)
+#define strerrorname_np(error) ((error) == EPERM ? "EPERM" : strerror (error))
+#endif
+
 static void say (const char *what, long result)
 {
     printf ("%s %s\n", what, result >= 0 ? "done" : strerrorname_np (errno));

@@ -6,6 +6,10 @@
 #include <peerexec/branch.h>
 #include <peerexec/module.h>
 
+#if !__GLIBC_PREREQ(2, 33)
+#define mallinfo2 mallinfo
+#endif
+
 PX_MODULE ("held", "1.0")
 
 static px_err echo (px_task *task, const void *input, size_t input_size)
@@ -37,7 +41,7 @@ PX_TASK (tell_shared)
 static px_err tell_memory (px_task *task, const void *input, size_t input_size)
 {
     struct mallinfo2 info = mallinfo2 ();
-    uint64_t in_use = info.uordblks + info.hblkhd;
+    uint64_t in_use = (size_t)info.uordblks + (size_t)info.hblkhd;
     return px_task_return (task, &in_use, sizeof in_use);
 }
 PX_TASK (tell_memory)
