@@ -21,6 +21,7 @@ enum { LINKER_CODE = 127 }; /* with which the dynamic linker ends a program */
 bool begin_watch (beginning *program, px_executor_page *page)
 {
     program->to = handover_of (page);
+    program->is_late = false;
     program->until_ns = pxi_clock_ns () + TIME_S * UINT64_C (1000000000);
     return pipe2 (program->printed, O_CLOEXEC) == 0 &&
            fcntl (program->printed[0], F_SETFL, O_NONBLOCK) == 0;
