@@ -5,6 +5,6 @@ if get_option('b_sanitize') == 'none' and not meson.is_cross_build()
   # The same with the README's builds on the fresh host: ninja first-hour
   run_target('first-hour',
     command: [python, files('fresh.py'), meson.project_source_root(), meson.project_build_root(), '--whole'])
-  # The bundle, other releases of Debian, and arm64: ninja portable
-  run_target('portable', command: [python, files('portable.py'), meson.project_build_root()])
 endif
+# The bundle, other releases of Debian, and arm64: ninja portable
+run_target('portable', command: [python, files('portable.py'), meson.project_build_root()])

@@ -9,6 +9,7 @@
 #include "commands/files/origin.h"
 #include "commands/protocol/programs.h"
 #include "commands/protocol/shell.h"
+#include "emulated.h"
 #include "leak.h"
 
 static const char *const VARIABLES[] = {"A=new", "B", "C=a=b\nc", NULL};
@@ -100,6 +101,7 @@ static void expect_list (const char *const *list, const char *wanted)
 
 Test (commands_place, programs_of_a_command_are_found)
 {
+    skip_if_emulated (); /* the programs in /usr are those of another architecture */
     static const struct {
         const char *words[4], *programs;
     } rows[] = {
@@ -122,6 +124,7 @@ Test (commands_place, programs_of_a_command_are_found)
 
 Test (commands_place, a_host_can_lack_a_program_or_its_interpreter)
 {
+    skip_if_emulated (); /* the programs in /usr are those of another architecture */
     static const char *const rows[][2] = {{"#!/bin/sh\n", NULL},
                                           {"#!/no/such/python3 -u\n", "/no/such/python3"},
                                           {"#!/usr/bin/env no-such-perl\n", "no-such-perl"}};
