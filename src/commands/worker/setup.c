@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <peerexec/ask.h>
@@ -288,14 +289,14 @@ static void look_for_programs (work *of)
     }
 }
 
-/* The marker file of --shared goes with peer-run, which a detached job outlives. Its own host also knows the inode. */
+/* The marker file of --shared goes with peer-run, which a detached job outlives. Hosts then recognize the directory by
+ * its inode number, which network file systems keep. */
 static bool has_directory (const work *of, char why[PX_WHY_SIZE])
 {
-    command_place unmarked = of->place;
-    unmarked.mark = "";
+    struct stat status;
     return place_is_here (&of->place, why) ||
-           (place_host_is (&of->setup->host, &of->place.from.host) &&
-            place_is_here (&unmarked, why));
+           (of->plan->is_detached && *of->place.mark && stat (of->place.folder, &status) == 0 &&
+            status.st_ino == of->place.from.inode);
 }
 
 bool setup_allows (work *of, char why[PX_WHY_SIZE])
