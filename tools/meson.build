@@ -56,7 +56,7 @@ tools_common_dep = declare_dependency(link_with: [tools_common, net_lib, base_li
   include_directories: include_directories('.'))
 peerd = executable('peerd', 'peerd/files.c', 'peerd/idle.c', 'peerd/loop.c', 'peerd/main.c',
   'peerd/report.c', 'peerd/settings.c', 'peerd/web.c', czmq_dep.found() ? 'common/beacon.c' : 'common/beacon_absent.c',
-  'common/config.c', api_fault_src,
+  'common/config.c', 'common/rights.c', api_fault_src,
   include_directories: [src_inc, inc], link_with: commands_shared,
   dependencies: [peerexec_dep, http_dep, tools_common_dep, base_dep, czmq_dep, zmq_dep, thread_dep],
   install: true, install_rpath: bin_rpath)
@@ -87,7 +87,7 @@ peer_cc = executable('peer-cc', 'peer-cc/main.c', include_directories: [src_inc,
 # ---- peer-run, peer-top, peer-jobs ----
 peer_run = executable('peer-run', 'peer-run/main.c', api_try_src, api_up_src, '../src/cli/logins.c', commands_run_src,
   '../src/cli/attached.c', '../src/cli/job_json.c', 'common/printed.c', 'common/program.c',
-  'common/start_time.c', '../src/cli/watch.c',
+  '../src/cli/start_time.c', '../src/cli/terms.c', '../src/cli/watch.c',
   wire_id_src, core_need_src,
   include_directories: [src_inc, inc], link_depends: [px_command, px_dispatch, px_try],
   dependencies: [peerexec_dep, tools_common_dep, commands_dep, store_dep, jansson_dep, thread_dep, dl_dep],

@@ -13,7 +13,7 @@ extern "C" {
 
 /** Write the id of a job with copies: 39 digits. With them, any peer of the cluster can wait for the job and cancel it.
  *  The first 26 digits are enough to wait for the job, and lists show them. The others are the job's secret. A job that
- *  was attached without its secret has 26 digits.
+ *  was attached without its secret has 26 digits. The id of a periodic job stands for its whole series.
  *  Errors:    PX_ESTATE the job has no copies
  *  Threads:   any
  *  Since:     0.2 */
@@ -26,6 +26,8 @@ PX_API px_err px_job_id (px_job *job, char id[PX_JOB_ID_SIZE]);
  *  user of the peer there.
  *  The outcome is PX_ELOST if no peer in reach knows the job, and PX_ESTATE if the job has no copies. If the outcome
  *  has expired or was evicted, it is PX_ELOST too, and the message of its failure says so.
+ *  The id of a periodic series gives its running or next occurrence, and cancelling that ends the series. To find it,
+ *  the call asks all peers, which takes up to 3 s.
  *  Ownership: *job is the caller's until px_job_free ()
  *  Errors:    PX_EINVAL the id is none; PX_EFULL, PX_ENOMEM, PX_ESTATE (peer is closing).
  *  Threads:   any
@@ -72,6 +74,13 @@ typedef struct px_job_info {
     uint64_t subtasks_done; /* as in px_job_progress; of a running job only */
     uint64_t subtasks_known;
     uint32_t n_heirs; /* peers that can go on with it if the one that runs it is lost */
+    /* Since 0.4 */
+    int32_t priority;
+    char user[PX_USER_SIZE]; /* login name of the submitter; "" = not known */
+    /* The schedule of a periodic job, in Unix time; 0 for other jobs and for occurrences that have ended. */
+    uint64_t every_s, next_s;
+    uint64_t last_s;         /* start time of the previous occurrence; 0 = there is none */
+    px_job_state last_state; /* PX_JOB_DONE or PX_JOB_FAILED */
 } px_job_info;
 
 /** Receives one job. The struct lives for the call. */

@@ -87,12 +87,19 @@ typedef struct px_job_options {
     /* not NULL: tasks of this job may ask the application, and each question comes with this
      * pointer: see peerexec/ask.h */
     void *question_context;
+    /* -1000 to 1000: free slots go to the user's jobs with the highest priority first. Other users
+     * are not affected. Since 0.4 */
+    int32_t priority;
+    /* with copies: repeat the job at this interval from `start_ns` on, in whole seconds, until it
+     * is cancelled. Whole days follow the local time of this process (docs/jobs.md). The handle is
+     * that of the first occurrence. 0 = once. Since 0.4 */
+    uint64_t every_ns;
 } px_job_options;
 
 #define PX_JOB_OPTIONS_INIT                                                                        \
     {                                                                                              \
         sizeof (px_job_options), NULL, 0, 0, 0, NULL, 0, NULL, NULL, NULL, 0, 0, NULL, 0, 0, 0, 0, \
-            0, 0, NULL                                                                             \
+            0, 0, NULL, 0, 0                                                                       \
     }
 
 /** Submit a root task by its full name, "module.task". Does not block, except to read a profile.
@@ -300,6 +307,7 @@ PX_API void px_job_free (px_job **job);
  *  of processor. Both can be given several times.
  *  `--px-need NEED` restricts its jobs to hosts that fit (px_job_options.need). `--px-verify SHARE`, as 5% or 0.05,
  *  repeats some subtasks to find impure tasks (px_job_options.verify).
+ *  `--px-priority N` sets px_job_options.priority.
  *  `--px-help` lists all options. `--px-bar` shows the progress of jobs. `--px-processes` gives each slot a process of
  *  its own. What tasks print arrives once, on the stream that they wrote it to.
  *  The program's tuning profile applies by itself; `--px-profile FILE|none` overrides it. `--px-tune` improves it by

@@ -15,6 +15,7 @@ typedef struct px_peer px_peer;
 
 #define PX_FOREVER UINT64_MAX
 #define PX_NAME_SIZE_MAX 31 /* bytes, without the NUL, of the name of a peer, module or task */
+#define PX_USER_SIZE 33     /* bytes, with the NUL, of the name of a user */
 
 typedef enum px_log_level {
     PX_LOG_ERROR = 0,
@@ -141,6 +142,16 @@ typedef struct px_peer_options {
     /* 1 = self-tuning: this run tries other branch numbers, and updates `profile`, which must be set. -1 = never;
      * 0 = as the cluster file says. Since 0.4 */
     int tune;
+    /* weights of users in the fair share of this peer's slots, as "alice=2", NULL-ended; others have 1. Since 0.4 */
+    const char *const *shares;
+    /* time for which a user waits for a fair share before a task of another user is suspended; 0 = 5 s, PX_FOREVER =
+     * never. Needs `executor`. Since 0.4 */
+    uint64_t preempt_ns;
+    /* not 0 = desktop mode: tasks run at idle priority, and are suspended while somebody uses the host. After this time
+     * they are handed back. Needs `executor`. Since 0.4 */
+    uint64_t desktop_ns;
+    /* group of Unix accounts: the tasks of each user run under one of them, in place of `task_user`. Since 0.4 */
+    const char *task_group;
 } px_peer_options;
 
 #define PX_PEER_OPTIONS_INIT                                                                       \
@@ -148,7 +159,7 @@ typedef struct px_peer_options {
         sizeof (px_peer_options), NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL,               \
             PX_LOG_NOTICE, 0, 0, 0, 0, 0, 0.0, NULL, 0, PX_NUMBER_DEFAULT, 1, NULL, 0, NULL, NULL, \
             0, NULL, 0, NULL, 0, 0, 0, 0, NULL, 0, NULL, PX_PROGRAMS_LOADED, 0, NULL, NULL, NULL,  \
-            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0, NULL, 0, NULL, 0                       \
+            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0, NULL, 0, NULL, 0, NULL, 0, 0, NULL     \
     }
 
 /** Open a peer: start its agent, listen, and join a cluster.
@@ -237,6 +248,25 @@ PX_API px_err px_peer_join (px_peer *peer, const char *address);
  *  Threads:   any
  *  Since:     0.1 */
 PX_API px_err px_peer_stats (px_peer *peer, px_stats *stats);
+
+/* The use of this peer's slots by a user, or by one job. */
+typedef struct px_usage {
+    size_t size;        /* of this struct */
+    const char *user;   /* "" = the submitter's release names none */
+    const char *job;    /* id, as in px_job_info; NULL = the sums of the user */
+    uint32_t running;   /* tasks that execute now */
+    uint32_t suspended; /* tasks that stand still */
+    uint64_t slot_ns;   /* of a user: slot time since this peer was opened */
+} px_usage;
+
+/** Receives one user or job. The struct lives for the call. */
+typedef void px_usage_fn (void *context, const px_usage *usage);
+
+/** Call `told` for each user who has had slot time here, the heaviest first, and then for each job that is here now.
+ *  Errors:    PX_EINVAL, PX_ENOMEM, PX_ESTATE (peer is closed)
+ *  Threads:   any but a task's
+ *  Since:     0.4 */
+PX_API px_err px_peer_usage (px_peer *peer, px_usage_fn *told, void *context);
 
 /* Another peer, as far as this one knows it. */
 typedef struct px_peer_other {

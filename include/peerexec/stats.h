@@ -48,7 +48,9 @@
     X (verify_ns, "time spent by these repeats")                                                   \
     X (data_bytes, "bytes of results that stay here now, in memory or on disk")                    \
     X (data_sent_bytes, "bytes of such results sent to other peers")                               \
-    X (data_redone, "such results that were lost, and computed again")
+    X (data_redone, "such results that were lost, and computed again")                             \
+    X (tasks_suspended, "times that a task was suspended for another user or for the host's "      \
+                        "owner")
 
 typedef struct px_stats {
     size_t size; /* set by the caller: sizeof (px_stats) */

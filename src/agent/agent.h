@@ -31,6 +31,10 @@ void pxi_agent_forget (pxi_agent **agent_p);
 const pxi_agent_config *pxi_agent_configuration (const pxi_agent *agent);
 /* Return the name of this peer and the time, for a job that it submits now. */
 pxi_submitter pxi_agent_submitter (const pxi_agent *agent);
+/* Return the name of the user of this process. */
+const char *pxi_agent_user (const pxi_agent *agent);
+/* As px_peer_usage (). */
+px_err pxi_agent_usage (pxi_agent *agent, px_usage_fn *told, void *context);
 const char *pxi_agent_address (const pxi_agent *agent);
 const pxi_registry *pxi_agent_registry (const pxi_agent *agent);
 

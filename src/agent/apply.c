@@ -6,6 +6,7 @@
 #include "agent/joins.h"
 #include "agent/failover/failover.h"
 #include "agent/mail.h"
+#include "agent/process/suspension.h"
 #include "agent/requests.h"
 #include "agent/state.h"
 #include "agent/transfer/transfer.h"
@@ -78,6 +79,8 @@ static apply_fn *const functions[] = {
     [PXI_DO_READ] = pxi_data_answer,
     [PXI_DO_SPILL] = pxi_data_spill,
     [PXI_DO_RECORD] = pxi_recorder_write,
+    [PXI_DO_SUSPEND] = pxi_suspension_set,
+    [PXI_DO_RECUR] = pxi_periodic_recur,
 };
 
 void pxi_apply_all (pxi_agent *agent, const pxi_actions *actions)

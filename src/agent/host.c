@@ -1,5 +1,6 @@
 /* The wish of the host's owner. The peer takes no new work while a stated file exists, or while other programs keep
- * the load average above a stated limit. It looks once a second, and only if asked to.
+ * the load average above a stated limit. It looks once a second, and only if asked to. In desktop mode it looks more
+ * often and at more signs (agent/desktop.c), suspends running tasks, and hands them back if the owner stays.
  *
  * The peer's own load must not count. So its use of processors is averaged as the kernel averages the load
  * (exponentially, over a minute), and subtracted. */
@@ -18,6 +19,7 @@
 #include "base/descendants.h"
 
 #define LOOK_NS PXI_SECOND
+#define DESKTOP_LOOK_NS (200 * PXI_MS)
 #define LOAD_SECONDS 60.0
 
 static uint64_t nanoseconds (struct timeval time)
@@ -72,6 +74,8 @@ static void average_own_load (pxi_agent *agent)
 static bool others_load_the_host (pxi_agent *agent)
 {
     double load;
+    if (agent->config.desktop_ns)
+        return pxi_desktop_is_loaded (&agent->host->desktop);
     if (agent->config.load_max <= 0)
         return false;
     average_own_load (agent);
@@ -80,27 +84,53 @@ static bool others_load_the_host (pxi_agent *agent)
 
 static bool is_asked_for (const pxi_agent *agent)
 {
-    return agent->config.busy_file || agent->config.load_max > 0;
+    return agent->config.busy_file || agent->config.load_max > 0 || agent->config.desktop_ns;
+}
+
+/* Return what becomes of running tasks while the owner uses the host, or does not. */
+static pxi_host_wish wish_of (pxi_agent *agent, bool is_used)
+{
+    pxi_host *host = agent->host;
+    const uint64_t now_ns = pxi_clock_ns ();
+    const bool suspends = is_used && agent->config.desktop_ns;
+    host->suspended_ns = !suspends ? 0 : host->suspended_ns ? host->suspended_ns : now_ns;
+    return !suspends                                                ? PXI_HOST_FINISHES
+           : now_ns - host->suspended_ns < agent->config.desktop_ns ? PXI_HOST_SUSPENDS
+                                                                    : PXI_HOST_HANDS_BACK;
 }
 
 void pxi_host_look (pxi_agent *agent)
 {
+    pxi_host *host = agent->host;
+    if (agent->config.desktop_ns)
+        pxi_desktop_look (agent, &host->desktop);
     bool file = agent->config.busy_file && access (agent->config.busy_file, F_OK) == 0;
-    bool load = others_load_the_host (agent);
+    bool load = others_load_the_host (agent), input = host->desktop.has_input;
+    bool is_busy = file || load || input || host->desktop.is_on_battery;
+    const pxi_host_wish wish = wish_of (agent, file || load || input);
     if (is_asked_for (agent))
-        pxi_agent_alarm_after (agent, &agent->host->alarm, pxi_host_alarm, agent, LOOK_NS);
+        pxi_agent_alarm_after (agent, &host->alarm, pxi_host_alarm, agent,
+                               agent->config.desktop_ns ? DESKTOP_LOOK_NS : LOOK_NS);
     else
-        pxi_agent_alarm_off (agent, &agent->host->alarm);
-    if ((file || load) == agent->host->is_busy)
-        return;
-    agent->host->is_busy = file || load;
-    if (file)
+        pxi_agent_alarm_off (agent, &host->alarm);
+    const bool is_news = is_busy != host->is_busy || wish != host->wish;
+    host->is_busy = is_busy;
+    host->wish = wish;
+    if (is_news && wish == PXI_HOST_HANDS_BACK)
+        pxi_log (&agent->log, PX_LOG_NOTICE, "host",
+                 "its owner stays: suspended tasks are handed back");
+    else if (is_news && file)
         pxi_log (&agent->log, PX_LOG_NOTICE, "host", "its owner says: not now (%s exists)",
                  agent->config.busy_file);
-    else
+    else if (is_news)
         pxi_log (&agent->log, PX_LOG_NOTICE, "host", "%s",
-                 load ? "others' work loads this host: not now" : "free again");
-    pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_HOST_BUSY, .flag = agent->host->is_busy});
+                 input     ? "somebody uses the keyboard or the mouse: not now"
+                 : load    ? "others' work loads this host: not now"
+                 : is_busy ? "it runs on battery: not now"
+                           : "free again");
+    if (is_news || wish == PXI_HOST_HANDS_BACK) /* a root may have found an heir meanwhile */
+        pxi_agent_step (agent,
+                        &(pxi_event){.kind = PXI_EV_HOST_BUSY, .flag = is_busy, .count = wish});
 }
 
 void pxi_host_alarm (pxi_agent *agent, void *unused)

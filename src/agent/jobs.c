@@ -22,8 +22,10 @@
 #include "agent/process/processes.h"
 #include "agent/progress.h"
 #include "agent/root.h"
+#include "agent/spec.h"
 #include "agent/state.h"
 #include "agent/transfer/transfer.h"
+#include "agent/users.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -62,6 +64,13 @@ static pxi_agent_job *job_ensure (pxi_agent *agent, pxi_job_id id)
     pxi_list_add_last (&agent->all_jobs, &job->in_agent);
     agent->n_jobs++;
     return job;
+}
+
+static void set_spec (pxi_agent *agent, pxi_agent_job *job, pxi_bytes *spec)
+{
+    job->spec = pxi_bytes_acquire (spec);
+    job->priority = pxi_spec_owner (spec, job->user).priority;
+    pxi_users_note (agent, job->user);
 }
 
 /* A job that was left alone keeps its time limit. */
@@ -151,7 +160,8 @@ static void submit_to_core (pxi_agent *agent, const pxi_root *root)
                                   .module = root->module->key,
                                   .task = root->task,
                                   .size_bytes = (uint32_t)pxi_bytes_size (root->input),
-                                  .verify_ppm = (uint32_t)(root->compared.wanted * 1e6 + 0.5)};
+                                  .verify_ppm = (uint32_t)(root->compared.wanted * 1e6 + 0.5),
+                                  .owner = pxi_spec_owner (root->spec, NULL)};
     event.attempt.blob = pxi_blobs_put (&agent->blobs, blob);
     pxi_roster_note (agent, root->id, &event.attempt);
     pxi_agent_step (agent, &event);
@@ -171,7 +181,7 @@ void pxi_jobs_submit (pxi_agent *agent, void *submitted)
     }
     job->root = root;
     job->module = root->module;
-    job->spec = pxi_bytes_acquire (root->spec);
+    set_spec (agent, job, root->spec);
     pxi_tracing_begin (agent, job);
     /* Whether any host fits may be known at once. */
     uint64_t pause_ns = root->need[0] ? 0 : PXI_PROGRESS_NS;
@@ -358,7 +368,7 @@ static void learn_spec (pxi_agent *agent, pxi_agent_job *job, const pxi_action *
     if (job->spec)
         return;
     pxi_blob blob = pxi_blobs_get (&agent->blobs, action->attempt.blob);
-    job->spec = pxi_bytes_acquire (blob.first);
+    set_spec (agent, job, blob.first);
     job->module = module;
     pxi_tracing_begin (agent, job);
 }

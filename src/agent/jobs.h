@@ -53,6 +53,9 @@ typedef struct pxi_agent_job {
     pxi_list in_agent;
     const pxi_module *module;
     pxi_bytes *spec;
+    char user[PX_USER_SIZE]; /* as in `spec`; "" = it names none */
+    int32_t priority;
+    uint32_t n_suspended; /* tasks, as the core said last */
     /* one of them, if each slot has its own. NULL: none yet, or the last one died */
     pxi_agent_executor *executor;
     uint64_t opened_ns;

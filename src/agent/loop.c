@@ -27,6 +27,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/number.h"
+#include "core/need.h"
 
 enum {
     EVENTS_MAX = 64,    /* of one epoll_wait, */
@@ -44,6 +45,10 @@ enum {
 typedef struct later_event {
     pxi_event event;
     pxi_list in_agent;
+    struct {
+        pxi_entry entry;
+        char need[PXI_NEED_SIZE];
+    } copy[]; /* one, if the event has an entry */
 } later_event;
 
 static void step_once (pxi_agent *agent, pxi_event *event)
@@ -56,13 +61,19 @@ static void step_once (pxi_agent *agent, pxi_event *event)
 
 static void step_later (pxi_agent *agent, const pxi_event *event)
 {
-    later_event *later = malloc (sizeof *later);
+    later_event *later = malloc (sizeof *later + (event->entry ? sizeof *later->copy : 0));
     /* The core is owed this event, and nothing else can give it: as in the core, the few bytes that
      * the contract needs are there or the process cannot go on. */
     PXI_ASSERT (later != NULL);
     PXI_ASSERT (!event->message && !event->taken && !event->devices && !event->requests);
-    PXI_ASSERT (!event->need && !event->entry && !event->data);
+    PXI_ASSERT (!event->need && !event->data);
     later->event = *event;
+    if (event->entry) {
+        later->copy->entry = *event->entry;
+        later->event.entry = &later->copy->entry;
+        if (event->entry->need)
+            later->copy->entry.need = strcpy (later->copy->need, event->entry->need);
+    }
     pxi_list_add_last (&agent->later, &later->in_agent);
 }
 

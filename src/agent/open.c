@@ -22,6 +22,7 @@
 #include "agent/loop.h"
 #include "agent/mail.h"
 #include "agent/neighbours.h"
+#include "agent/process/accounts.h"
 #include "agent/process/deaths.h"
 #include "agent/process/processes.h"
 #include "agent/recall.h"
@@ -30,6 +31,7 @@
 #include "agent/spare.h"
 #include "agent/state.h"
 #include "agent/transfer/transfer.h"
+#include "agent/users.h"
 #include "base/assert.h"
 #include "base/cgroup.h"
 #include "base/clock.h"
@@ -41,6 +43,7 @@
 #include "wire/codec.h"
 
 enum { ALARMS_MAX = 1 << 18 /* one per run at most, and a few */ };
+#define PREEMPT_NS (5 * PXI_SECOND)
 #define LOG_NS PXI_SECOND /* that closing waits for the reader of the log's last lines */
 
 /* ---- opening --------------------------------------------------------------------------------- */
@@ -55,6 +58,7 @@ typedef struct whole_agent {
     pxi_requests requests;
     pxi_recalls recalls;
     pxi_host host;
+    pxi_users users;
     pxi_retiring retiring;
     pxi_deaths deaths;
 } whole_agent;
@@ -72,12 +76,13 @@ static pxi_agent *allocate (void)
     agent->requests = &whole->requests;
     agent->recalls = &whole->recalls;
     agent->host = &whole->host;
+    agent->users = &whole->users;
     agent->retiring = &whole->retiring;
     agent->deaths = &whole->deaths;
     return agent;
 }
 
-enum { TEXTS_MAX = 12 };
+enum { TEXTS_MAX = 13 };
 
 /* Find the strings of the configuration that are the agent's own. Return their number. */
 static size_t find_texts (pxi_agent_config *config, const char **texts[TEXTS_MAX])
@@ -85,7 +90,8 @@ static size_t find_texts (pxi_agent_config *config, const char **texts[TEXTS_MAX
     const char **all[] = {&config->listen,        &config->announce,     &config->executor,
                           &config->busy_file,     &config->key,          &config->devices,
                           &config->device_helper, &config->stack_option, &config->task_user,
-                          &config->keep_results,  &config->journal,      &config->refuse};
+                          &config->keep_results,  &config->journal,      &config->refuse,
+                          &config->task_group};
     static_assert (sizeof all == TEXTS_MAX * sizeof *all, "all of them");
     memcpy (texts, all, sizeof all);
     return TEXTS_MAX;
@@ -99,6 +105,8 @@ static bool copy_config (pxi_agent *agent, const pxi_agent_config *config)
     agent->config = *config;
     agent->config.name = agent->name;
     agent->config.guest |= config->guest_of != NULL;
+    pxi_users_read_weights (config->shares, &agent->users->weights, NULL); /* checked */
+    agent->config.shares = NULL;
     agent->config.profile = NULL;  /* the caller's; api/tuning/ has a copy */
     agent->config.guest_of = NULL; /* the caller's; only the id is made of it */
     for (size_t i = find_texts (&agent->config, texts); i-- > 0;) {
@@ -238,6 +246,10 @@ static px_err open_core (pxi_agent *agent, const pxi_address *address, char *why
     config.speculation = agent->config.speculation;
     config.shared_size_max = agent->config.input_size_max;
     config.isolated = is_isolated (agent);
+    config.weights = agent->users->weights.all;
+    config.n_weights = agent->users->weights.n;
+    if (config.isolated && agent->config.preempt_ns != PX_FOREVER)
+        config.preempt_ns = agent->config.preempt_ns ? agent->config.preempt_ns : PREEMPT_NS;
     config.inherits = !agent->config.guest;
     config.has_journal = agent->recorder != NULL;
     config.clocked = true;
@@ -303,6 +315,7 @@ void pxi_agent_free (pxi_agent *agent)
     pxi_contacts_fini (agent); /* they may post letters, */
     pxi_travel_stop (agent);   /* and so may these */
     pxi_look_stop (agent);
+    pxi_desktop_fini (&agent->host->desktop);
     pxi_neighbours_close (agent);
     pxi_origin_free (agent->origin);
     pxi_recall_close (agent);
@@ -315,6 +328,7 @@ void pxi_agent_free (pxi_agent *agent)
     pxi_mail_fini (agent);
     pxi_core_free (&agent->core);
     free (agent->facts);
+    free (agent->accounts);
     pxi_transport_free (&agent->transport);
     pxi_blobs_fini (&agent->blobs);
     pxi_bytes_release (agent->empty);
@@ -344,7 +358,9 @@ static void keep_files (pxi_agent *agent)
     agent->program.limits = pxi_limits_of (&agent->config);
     agent->program.n_lanes =
         agent->config.slots < PXI_LANES_MAX ? agent->config.slots : PXI_LANES_MAX;
-    agent->program.rights = (pxi_rights){agent->config.task_user, agent->config.confine != 0};
+    agent->program.rights = (pxi_rights){.user = pxi_accounts_for_programs (agent),
+                                         .is_confined = agent->config.confine != 0,
+                                         .is_idle = agent->config.desktop_ns != 0};
     uint32_t processors = pxi_processors (), slots = agent->config.slots;
     agent->program.threads = processors > slots ? processors / slots : 1;
     for (uint32_t i = 0; i < pxi_registry_size (agent->registry); i++) {
@@ -388,9 +404,12 @@ px_err pxi_agent_new (const pxi_agent_config *config, bool shares_host, const px
     agent->shares_host = shares_host;
     agent->origin = pxi_origin_new ();
     agent->registry = *registry_p;
-    if (agent->config.executor)
+    pxi_users_find_own (agent->users->own);
+    px_err err = pxi_accounts_open (agent, why);
+    if (err == PX_OK && agent->config.executor)
         keep_files (agent);
-    px_err err = try_rights (agent, why);
+    if (err == PX_OK)
+        err = try_rights (agent, why);
     if (err == PX_OK)
         err = set_up (agent, toward, n_toward, why);
     if (err != PX_OK) {

@@ -160,7 +160,7 @@ static int start (const pxi_program *program, const char *library, const char *f
 
 /* ---- its arguments --------------------------------------------------------------------------- */
 
-enum { WORDS_MAX = 23, NUMBERS_MAX = 4, WITHIN_SIZE = PXI_KEPT_NAME_SIZE + PXI_BUNDLED_NAME_SIZE };
+enum { WORDS_MAX = 26, NUMBERS_MAX = 4, WITHIN_SIZE = PXI_KEPT_NAME_SIZE + PXI_BUNDLED_NAME_SIZE };
 
 typedef struct arguments {
     const char *words[WORDS_MAX + 1]; /* ends with a NULL */
@@ -192,8 +192,14 @@ static void add_rights (arguments *to, const pxi_rights *rights)
         add (to, "--task-user");
         add (to, rights->user);
     }
+    if (rights->home) {
+        add (to, "--home");
+        add (to, rights->home);
+    }
     if (rights->is_confined)
         add (to, "--confine");
+    if (rights->is_idle)
+        add (to, "--idle");
 }
 
 /* Lend the folder of files that came with a program. `folder` and `file` receive the names by which a child opens the

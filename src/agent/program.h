@@ -22,7 +22,10 @@ pxi_limits pxi_limits_of (const px_peer_options *options);
 /* Rights that tasks have on this host. */
 typedef struct pxi_rights {
     const char *user; /* user that tasks run as; NULL = ours */
+    const char
+        *home; /* in place of that user's own, "" = the job's temporary directory; NULL = none */
     bool is_confined; /* it can signal only processes of its job */
+    bool is_idle;     /* it gets only the CPU time and the disk time that nobody else wants */
 } pxi_rights;
 
 typedef struct pxi_program {

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "agent/agent.h"
+#include "agent/failover/failover.h"
 #include "agent/jobs.h"
 #include "agent/loop.h"
 #include "agent/monitor/facts.h"
@@ -123,7 +124,9 @@ static bool lacks_peers (pxi_agent *agent, pxi_agent_job *job)
     char message[PX_WHY_SIZE];
     uint32_t n_able;
     uint64_t nearest;
-    if (job->ended_as != PX_OK || (job->root && pxi_root_is_done (job->root)) ||
+    const bool is_between_runs =
+        !job->root && pxi_job_is_periodic (job->id) && pxi_starts_at_ns (job);
+    if (is_between_runs || job->ended_as != PX_OK || (job->root && pxi_root_is_done (job->root)) ||
         pxi_core_has_wanted (agent->core, pxi_clock_ns (), job->id, &n_able) ||
         awaits_hosts (agent, job))
         return false;

@@ -17,6 +17,7 @@
 #include "agent/mail.h"
 #include "agent/state.h"
 #include "agent/transfer/transfer.h"
+#include "agent/users.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/print.h"
@@ -206,6 +207,9 @@ static void take_over (pxi_agent *agent, void *argument)
     agent->config.busy_file = change->busy_file;
     change->busy_file = (char *)busy_file;
     agent->config.load_max = config->load_max;
+    pxi_weights *weights = &agent->users->weights;
+    pxi_users_read_weights (config->shares, weights, NULL); /* checked */
+    pxi_core_use_weights (agent->core, weights->all, weights->n);
     agent->program.limits = pxi_limits_of (config);
     agent->log.level = config->log_level;
     pxi_mail_trace (agent);

@@ -58,6 +58,7 @@ typedef struct pxi_root {
     uint32_t n_wanted; /* peers that must be able to run it */
     uint32_t n_copies; /* peers that go on with it if this one is lost */
     uint64_t start_ns; /* Unix time; 0 = at once */
+    bool is_periodic;  /* then start_ns is a whole second */
     /* for which it does not begin here, as another peer is to go on with it; 0 = it begins */
     uint64_t leave_ns;
     uint64_t secret;  /* for who may cancel it from elsewhere; 0 = nobody */

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/users.h"
 #include "base/digest.h"
 #include "base/error.h"
 #include "core/limits.h"
@@ -20,7 +21,10 @@ enum { N_MORE = 3 }; /* points that only jobs with copies or a start time have *
 #define AGAIN "px:again"
 #define START "px:start:"
 #define VALUES "px:set:"
-enum { VALUES_PART = PXI_POINT_SIZE_MAX - 8 };
+#define SCHEDULE "px:rep:"
+#define USER "px:user:"
+#define LAST "px:last:"
+enum { VALUES_PART = PXI_POINT_SIZE_MAX - 8, LAST_DIGITS = 10 };
 
 static bool number_is_valid (int32_t number)
 {
@@ -134,9 +138,10 @@ px_err pxi_spec_set_start (pxi_bytes **bytes, uint64_t start_ns, char *why)
     return add_point (bytes, name, 1, why);
 }
 
-px_err pxi_spec_set_values (pxi_bytes **bytes, const void *values, size_t size, char *why)
+static px_err add_bytes (pxi_bytes **bytes, const char *prefix, const void *values, size_t size,
+                         char *why)
 {
-    char name[PXI_POINT_SIZE_MAX + 1] = VALUES;
+    char name[PXI_POINT_SIZE_MAX + 1];
     const uint8_t *at = values;
     px_err err = PX_OK;
     for (size_t n; err == PX_OK && size; at += n, size -= n) {
@@ -144,7 +149,7 @@ px_err pxi_spec_set_values (pxi_bytes **bytes, const void *values, size_t size, 
         uint8_t absent = 1; /* a byte that is not among these, and not 0 */
         while (memchr (at, absent, n))
             absent++;
-        char *to = name + strlen (VALUES);
+        char *to = stpcpy (name, prefix);
         *to++ = (char)absent;
         for (size_t i = 0; i < n; i++)
             *to++ = (char)(at[i] ^ absent);
@@ -154,14 +159,32 @@ px_err pxi_spec_set_values (pxi_bytes **bytes, const void *values, size_t size, 
     return err;
 }
 
-/* True: the name is that of a point for values, which were taken. */
-static bool take_values (const char *name, pxi_spec *spec)
+px_err pxi_spec_set_values (pxi_bytes **bytes, const void *values, size_t size, char *why)
 {
-    if (strncmp (name, VALUES, strlen (VALUES)) != 0 || !name[strlen (VALUES)])
+    return add_bytes (bytes, VALUES, values, size, why);
+}
+
+px_err pxi_spec_set_owner (pxi_bytes **bytes, const char *user, int32_t priority, char *why)
+{
+    char name[PXI_POINT_SIZE_MAX + 1];
+    snprintf (name, sizeof name, USER "%s", user);
+    return add_point (bytes, name, priority + PXI_PRIORITY_MAX, why);
+}
+
+px_err pxi_spec_set_schedule (pxi_bytes **bytes, const pxi_schedule *schedule, char *why)
+{
+    px_err err = add_bytes (bytes, SCHEDULE, schedule, pxi_schedule_size (schedule), why);
+    return err == PX_OK ? add_point (bytes, LAST "0000000000", 1, why) : err;
+}
+
+/* Append the bytes of a point of add_bytes () to `to`, which has *size of them. False: it is another point. */
+static bool take_bytes (const char *name, const char *prefix, void *to, uint32_t *size, size_t room)
+{
+    if (strncmp (name, prefix, strlen (prefix)) != 0 || !name[strlen (prefix)])
         return false;
-    const char *from = name + strlen (VALUES);
-    for (char absent = *from++; *from && spec->values_size < sizeof spec->values; from++)
-        spec->values[spec->values_size++] = (uint8_t)(*from ^ absent);
+    const char *from = name + strlen (prefix);
+    for (char absent = *from++; *from && *size < room; from++)
+        ((uint8_t *)to)[(*size)++] = (uint8_t)(*from ^ absent);
     return true;
 }
 
@@ -222,7 +245,8 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
         int32_t *number = &spec->numbers[spec->n_points];
         if (!get_point (&reader, number, name))
             return false;
-        if (take_values (name, spec))
+        if (take_bytes (name, VALUES, spec->values, &spec->values_size, sizeof spec->values) ||
+            strncmp (name, USER, strlen (USER)) == 0)
             continue;
         bool has_processes = strcmp (name, PXI_SPEC_PROCESSES) == 0;
         bool prints_once = strcmp (name, PXI_SPEC_PRINTS_ONCE) == 0;
@@ -320,4 +344,80 @@ uint64_t pxi_spec_start_ns (const pxi_bytes *bytes)
     uint64_t start_ns = start ? strtoull (start + strlen (START), NULL, 16) : 0;
     free (spec);
     return start_ns;
+}
+
+/* ---- single points, without decoding all ----------------------------------------------------- */
+
+static spec_reader points_of (const pxi_bytes *bytes)
+{
+    const size_t size = pxi_bytes_size (bytes);
+    return size > HEADER_SIZE ? (spec_reader){(const uint8_t *)pxi_bytes_data (bytes) + HEADER_SIZE,
+                                              size - HEADER_SIZE}
+                              : (spec_reader){NULL, 0};
+}
+
+/* Read up to the next point that begins with `prefix`. False: there is none. */
+static bool seek_point (spec_reader *reader, const char *prefix, int32_t *number, char *name)
+{
+    while (get_point (reader, number, name)) {
+        if (strncmp (name, prefix, strlen (prefix)) == 0)
+            return true;
+    }
+    return false;
+}
+
+pxi_job_owner pxi_spec_owner (const pxi_bytes *bytes, char *user)
+{
+    char name[PXI_POINT_SIZE_MAX + 1];
+    int32_t number;
+    spec_reader reader = points_of (bytes);
+    const char *found = seek_point (&reader, USER, &number, name) ? name + strlen (USER) : "";
+    const size_t size = strlen (found);
+    const bool is_valid = size && size < PX_USER_SIZE && pxi_text_valid (found, size) &&
+                          !strpbrk (found, ":\n\t") && number >= 0 &&
+                          number <= 2 * PXI_PRIORITY_MAX;
+    if (user)
+        strcpy (user, is_valid ? found : "");
+    return is_valid ? (pxi_job_owner){pxi_users_id (found, size), number - PXI_PRIORITY_MAX}
+                    : (pxi_job_owner){0};
+}
+
+bool pxi_spec_schedule (const pxi_bytes *bytes, pxi_schedule *schedule)
+{
+    char name[PXI_POINT_SIZE_MAX + 1];
+    int32_t number;
+    uint32_t size = 0;
+    for (spec_reader reader = points_of (bytes); seek_point (&reader, SCHEDULE, &number, name);)
+        take_bytes (name, SCHEDULE, schedule, &size, sizeof *schedule);
+    return pxi_schedule_check (schedule, size);
+}
+
+/* Return the digits of the point "px:last:", which have no NUL behind them; NULL = there are none. */
+static char *find_last (const pxi_bytes *bytes, char name[PXI_POINT_SIZE_MAX + 1])
+{
+    int32_t number;
+    spec_reader reader = points_of (bytes);
+    bool is_there =
+        seek_point (&reader, LAST, &number, name) && strlen (name) == strlen (LAST) + LAST_DIGITS;
+    return is_there
+               ? (char *)pxi_bytes_data (bytes) + pxi_bytes_size (bytes) - reader.left - LAST_DIGITS
+               : NULL;
+}
+
+pxi_last_run pxi_spec_last (const pxi_bytes *bytes)
+{
+    char name[PXI_POINT_SIZE_MAX + 1];
+    const uint64_t both = find_last (bytes, name) ? strtoull (name + strlen (LAST), NULL, 16) : 0;
+    return (pxi_last_run){(uint32_t)(both >> 8), both & 0xff};
+}
+
+pxi_bytes *pxi_spec_with_last (const pxi_bytes *bytes, const pxi_last_run *last)
+{
+    char name[PXI_POINT_SIZE_MAX + 1];
+    pxi_bytes *copy = pxi_bytes_copy (pxi_bytes_data (bytes), pxi_bytes_size (bytes));
+    char *digits = find_last (copy, name);
+    snprintf (name, sizeof name, "%08" PRIx32 "%02" PRIx32, last->start_s, last->code & 0xff);
+    if (digits)
+        memcpy (digits, name, LAST_DIGITS);
+    return copy;
 }

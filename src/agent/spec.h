@@ -13,7 +13,9 @@
  * job has nothing left there: the number is the application's, as of any point. "px:set:" begins the names of
  * points that have the values of variables that travel (PX_GLOBAL), in order. A byte follows that does not occur in
  * this part of the values, and then the part, each byte combined with that one by exclusive or. So none is NUL.
- * Further such points are defined below. */
+ * "px:user:" and a name is the user who has submitted the job, and its number is the priority plus PXI_PRIORITY_MAX.
+ * A periodic job has its pxi_schedule in points "px:rep:", encoded as values are, and "px:last:" with 8 and 2
+ * hexadecimal digits for the start and the code of the previous occurrence. Further such points are defined below. */
 #ifndef PXI_AGENT_SPEC_H
 #define PXI_AGENT_SPEC_H
 
@@ -23,6 +25,7 @@
 #include <peerexec/module.h>
 
 #include "base/bytes.h"
+#include "base/schedule.h"
 #include "exec/port.h"
 #include "module/load.h"
 
@@ -72,6 +75,24 @@ px_err pxi_spec_set (pxi_bytes **bytes, const char *point, char *why);
 px_err pxi_spec_set_start (pxi_bytes **bytes, uint64_t start_ns, char *why);
 /* Replace the specification by one with these values, at most PX_GLOBALS_SIZE_MAX bytes. Errors as above. */
 px_err pxi_spec_set_values (pxi_bytes **bytes, const void *values, size_t size, char *why);
+/* Replace the specification by one with an owner. Errors as above. */
+px_err pxi_spec_set_owner (pxi_bytes **bytes, const char *user, int32_t priority, char *why);
+/* Return the owner of a specification that was decoded already, and write its name unless `user` is NULL. */
+pxi_job_owner pxi_spec_owner (const pxi_bytes *bytes, char *user);
+
+/* The previous occurrence of a periodic job. */
+typedef struct pxi_last_run {
+    uint32_t start_s; /* 0 = there is none */
+    uint32_t code;    /* px_err */
+} pxi_last_run;
+
+/* Replace the specification by one of a periodic job. Errors as above. */
+px_err pxi_spec_set_schedule (pxi_bytes **bytes, const pxi_schedule *schedule, char *why);
+/* Return false if the job has no valid schedule. */
+bool pxi_spec_schedule (const pxi_bytes *bytes, pxi_schedule *schedule);
+pxi_last_run pxi_spec_last (const pxi_bytes *bytes);
+/* Return a copy for the next occurrence; NULL = out of memory. */
+pxi_bytes *pxi_spec_with_last (const pxi_bytes *bytes, const pxi_last_run *last);
 /* Return whether this is the secret of a specification that was decoded already. */
 bool pxi_spec_opens (const pxi_bytes *bytes, uint64_t secret);
 /* Return true for a job with the point PXI_SPEC_PRIVATE, and without memory to find that out. */

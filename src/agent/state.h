@@ -36,7 +36,7 @@ struct pxi_agent {
     pxi_list later;   /* events that arose while actions were carried out */
     pxi_heap alarms;
     uint64_t alarm_sequence;
-    pxi_agent_alarm progress, printing;
+    pxi_agent_alarm progress, printing, suspension;
 
     struct pxi_look *look;       /* agent/monitor: what people see */
     struct pxi_lasting *lasting; /* agent/failover: jobs that outlive their peer */
@@ -45,6 +45,8 @@ struct pxi_agent {
     struct pxi_requests *requests;
     struct pxi_recalls *recalls;
     struct pxi_host *host;
+    struct pxi_users *users;
+    struct pxi_accounts *accounts;     /* NULL = all tasks have one Unix user */
     struct pxi_neighbours *neighbours; /* NULL = this peer counts its slots alone */
     bool shares_host;                  /* nobody has set the number of its slots */
     struct pxi_retiring *retiring;

@@ -15,6 +15,10 @@ px_err pxi_agent_submit (pxi_agent *agent, pxi_root *root)
                                                           : PX_OK;
     if (err == PX_OK) {
         root->id = (pxi_job_id){agent->id, agent->incarnation + ++agent->last_job};
+        if (root->is_periodic)
+            root->id = pxi_job_occurrence (
+                (pxi_job_id){agent->id, pxi_mix64 (root->id.number) | PXI_JOB_PERIODIC},
+                (uint32_t)(root->start_ns / PXI_SECOND));
         root->agent = agent;
         if (!pxi_agent_post (agent, pxi_jobs_submit, pxi_root_acquire (root))) {
             root->agent = NULL;

@@ -17,8 +17,26 @@ px_err px_job_id (px_job *job, char id[PX_JOB_ID_SIZE])
     const pxi_root *root = job->root;
     if (!root->n_copies && !root->is_attached)
         return PX_ESTATE;
-    pxi_id_print (root->id, root->secret, id);
+    pxi_id_print (root->is_periodic ? pxi_job_occurrence (root->id, 0) : root->id, root->secret,
+                  id);
     return PX_OK;
+}
+
+/* The search for the current occurrence of a series. */
+typedef struct current {
+    pxi_job_id series, found;
+    bool is_open; /* the one that was found has not ended */
+} current;
+
+/* Take the latest occurrence, preferably one that has not ended. */
+static void find_current (void *context, const px_job_info *job)
+{
+    current *search = context;
+    pxi_job_id id;
+    const bool is_open = job->state < PX_JOB_LOST;
+    if (pxi_listing_occurrence (job, search->series, &id) &&
+        (is_open != search->is_open ? is_open : id.number > search->found.number))
+        *search = (current){search->series, id, is_open};
 }
 
 px_err px_job_attach (px_peer *peer, const char *id, px_job **job_p)
@@ -30,6 +48,11 @@ px_err px_job_attach (px_peer *peer, const char *id, px_job **job_p)
         return PX_EINVAL;
     if (!pxi_agent_is_here (peer->agent))
         return PX_ESTATE;
+    if (pxi_job_is_periodic (number) && !(uint32_t)number.number) {
+        current search = {number, number, false};
+        px_jobs_list (peer, PX_FOREVER, find_current, &search, NULL);
+        number = search.found;
+    }
     px_job *job = calloc (1, sizeof *job);
     pxi_root *root = job ? pxi_root_new_attached (number, secret) : NULL;
     px_err err = root ? pxi_agent_attach (peer->agent, root) : PX_ENOMEM;

@@ -15,11 +15,13 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/number.h"
 #include "base/sized.h"
 #include "core/need.h"
 #include "exec/port.h"
 #include "module/values.h"
 
+#define EVERY_MAX_NS (366 * 86400 * PXI_SECOND)
 #define OUTPUT_SIZE_MAX (UINT64_C (64) << 20) /* by default */
 
 static px_err copy_options (const px_job_options *given, px_job_options *options)
@@ -72,6 +74,22 @@ static px_err add_absence (pxi_root *root, const char *name, char *why)
     return strstr (root->need, fact) ? PX_OK : add_need (root, fact, "--px-not-here", why);
 }
 
+/* Occurrences start at whole seconds. Only peers that can repeat the job may become its heirs. */
+static px_err add_schedule (pxi_root *root, const px_job_options *options)
+{
+    const uint64_t first_ns = pxi_max (options->start_ns, pxi_clock_unix_ns ());
+    const uint64_t first_s = first_ns / PXI_SECOND + (first_ns % PXI_SECOND != 0);
+    if (first_s > UINT32_MAX)
+        return pxi_fail (PX_EINVAL, options->why, "a periodic job must start before the year 2106");
+    pxi_schedule schedule =
+        pxi_schedule_make ((uint32_t)first_s, (uint32_t)(options->every_ns / PXI_SECOND));
+    schedule.limit_ns = options->timeout_ns;
+    root->is_periodic = true;
+    root->start_ns = first_s * PXI_SECOND;
+    px_err err = add_need (root, PXI_FACT_PERIODIC, "a period", options->why);
+    return err != PX_OK ? err : pxi_spec_set_schedule (&root->spec, &schedule, options->why);
+}
+
 static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input, size_t input_size,
                          px_job_options *options)
 {
@@ -105,11 +123,19 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
     const pxi_submitter submitter = pxi_agent_submitter (agent);
     if (err == PX_OK && root->n_copies)
         err = pxi_spec_lock (&root->spec, root->secret, &submitter, options->why);
-    if (err == PX_OK && root->start_ns)
+    if (err == PX_OK && options->every_ns)
+        err = add_schedule (root, options);
+    else if (err == PX_OK && root->start_ns)
         err = pxi_spec_set_start (&root->spec, root->start_ns, options->why);
     /* Without room for this, a subtask that runs twice prints twice. */
     if (err == PX_OK && root->output == pxi_console_print)
         pxi_spec_set (&root->spec, PXI_SPEC_PRINTS_ONCE, NULL);
+    /* Released programs may use all points. Their jobs then name no user. */
+    if (err == PX_OK) {
+        err = pxi_spec_set_owner (&root->spec, pxi_agent_user (agent), options->priority,
+                                  options->why);
+        err = err == PX_EFULL && !options->priority ? PX_OK : err;
+    }
     return err;
 }
 
@@ -192,6 +218,14 @@ static px_err submit_task (px_peer *peer, const char *task, const void *input, s
     if (options->copies > PXI_COPIES_MAX)
         return pxi_fail (PX_EINVAL, options->why, "px_job_options.copies is %u: at most %d",
                          options->copies, PXI_COPIES_MAX);
+    if (options->priority < -PXI_PRIORITY_MAX || options->priority > PXI_PRIORITY_MAX)
+        return pxi_fail (PX_EINVAL, options->why,
+                         "px_job_options.priority is %d: expected -%d to %d",
+                         (int)options->priority, PXI_PRIORITY_MAX, PXI_PRIORITY_MAX);
+    if (options->every_ns &&
+        (!options->copies || options->every_ns % PXI_SECOND || options->every_ns > EVERY_MAX_NS))
+        return pxi_fail (PX_EINVAL, options->why,
+                         "px_job_options.every_ns needs copies, and whole seconds up to 366 days");
     if (options->talks && options->copies)
         return pxi_fail (PX_EINVAL, options->why,
                          "a job that talks can have no copies: nobody keeps what it hears");
@@ -261,6 +295,8 @@ px_err px_job_submit (px_peer *peer, const char *task, const void *input, size_t
         options.want = peer->want;
     if (!options.need)
         options.need = peer->need;
+    if (!options.priority)
+        options.priority = peer->priority;
     options.compute_again |= peer->compute_again;
     if (!(options.verify > 0))
         options.verify = options.verify < 0 ? options.verify : peer->verify;

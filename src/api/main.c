@@ -226,6 +226,7 @@ static px_peer *open_peer (main_settings *from, const px_module_def *module)
         peer->stays_free |= numbers[NOT_HERE] != 0;
         peer->compute_again = numbers[COMPUTE_AGAIN] != 0;
         peer->verify = from->verify;
+        peer->priority = from->priority;
     }
     return peer;
 }

@@ -52,6 +52,8 @@ static const struct {
               NUMBER ("peers", 0, PXI_VIEW_MAX)},
     [VERIFY] = {OPTION ("--px-verify", "SHARE",
                         "run a fraction of subtasks (5%) twice, and compare")},
+    [PRIORITY] = {OPTION ("--px-priority", "N",
+                          "order among your own jobs: higher ones run first")},
     [CLUSTER] = {OPTION ("--px-cluster", "NAME", "use another cluster file; 'none' = run alone")},
     [JOIN] = {OPTION ("--px-join", "ADDRESS", "join the cluster of the peer at ADDRESS")},
     [KEY] = {OPTION ("--px-key", "FILE", "the key of that cluster"), .is_for_copies = true},
@@ -83,11 +85,11 @@ static const struct {
 bool pxi_main_settings_help (const char *program)
 {
     static const int order[] = {
-        BAR,           TRY,       SLOTS,      PROCESSES,   LOCAL,    SSH,          SSH_FILE,
-        LAUNCHER,      NOT_HERE,  WITH,       ALSO,        NEED,     WANT,         VERIFY,
-        CLUSTER,       JOIN,      KEY,        LISTEN,      NAME,     SERVE,        DEVICES,
-        STACK_KIB,     INPUT_MIB, RESULT_MIB, RESULTS_MIB, DATA_MIB, KEEP_RESULTS, KEEP_MIB,
-        COMPUTE_AGAIN, PROFILE,   TUNE,       REPORT,      HELP};
+        BAR,      TRY,           SLOTS,     PROCESSES,  LOCAL,       SSH,      SSH_FILE,
+        LAUNCHER, NOT_HERE,      WITH,      ALSO,       NEED,        WANT,     VERIFY,
+        PRIORITY, CLUSTER,       JOIN,      KEY,        LISTEN,      NAME,     SERVE,
+        DEVICES,  STACK_KIB,     INPUT_MIB, RESULT_MIB, RESULTS_MIB, DATA_MIB, KEEP_RESULTS,
+        KEEP_MIB, COMPUTE_AGAIN, PROFILE,   TUNE,       REPORT,      HELP};
     static_assert (sizeof order / sizeof *order == N_OPTIONS - 1, "all but WITH_PARENT");
     printf ("usage: %s [--px-OPTION...] [ARGUMENT...]\n\n"
             "This program runs its tasks on the CPUs of this host, and on all hosts of\n"
@@ -146,6 +148,8 @@ static bool take_option (main_settings *to, int option, const char *value)
         return pxi_need_check (value, why) || complain (why, name);
     if (option == VERIFY)
         return pxi_share_read (value, &to->verify) || complain (PXI_SHARE_WANTED, name);
+    if (option == PRIORITY)
+        return pxi_priority_read (value, &to->priority) || complain (PXI_PRIORITY_WANTED, name);
     if (option == JOIN && to->n_joins == PXI_LISTED_MAX) {
         snprintf (why, sizeof why, "given more than %d times", PXI_LISTED_MAX);
         return complain (why, name);

@@ -21,6 +21,7 @@ enum {
     KEEP_RESULTS,
     NEED,
     VERIFY,
+    PRIORITY,
     PROFILE,
     JOIN,
     WITH,
@@ -64,6 +65,7 @@ typedef struct main_settings {
     unsigned long numbers[N_OPTIONS];
     char key[PATH_MAX]; /* the usual cluster file, if it is the key of the peers to join */
     double verify;
+    int32_t priority;
     const char *join[PXI_LISTED_MAX + 1];
     int n_joins;
     const char **with, **also, **copy,

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/discovery.h"
+#include "agent/users.h"
 #include "api/bundle.h"
 #include "api/cluster.h"
 #include "api/keep.h"
@@ -121,6 +122,12 @@ static px_err check_limits (const pxi_agent_config *config, char *why)
         return pxi_fail (PX_EINVAL, why,
                          "job_memory, job_processes, task_ns, task_files, task_user and confine "
                          "need tasks in processes of their own: set executor");
+    if ((config->desktop_ns || config->task_group) && !config->executor)
+        return pxi_fail (
+            PX_EINVAL, why,
+            "desktop_ns and task_group need tasks in processes of their own: set executor");
+    if (config->task_group && config->task_user)
+        return pxi_fail (PX_EINVAL, why, "task_group does not go with task_user: set one of them");
     if (config->task_files && config->task_files < FILES_MIN)
         return pxi_fail (PX_EINVAL, why, "task_files is %u, and an executor needs %d",
                          config->task_files, FILES_MIN);
@@ -146,6 +153,8 @@ static px_err check_config (const pxi_agent_config *config, char *why)
         err = pxi_need_check_attribute (config->attributes[i], why) ? PX_OK : PX_EINVAL;
     if (err == PX_OK)
         err = check_limits (config, why);
+    if (err == PX_OK)
+        err = pxi_users_read_weights (config->shares, &(pxi_weights){0}, why);
     return err;
 }
 
@@ -581,6 +590,15 @@ px_err px_peer_stats (px_peer *peer, px_stats *stats)
     all.size = size < sizeof all ? size : sizeof all;
     memcpy (stats, &all, all.size);
     return PX_OK;
+}
+
+px_err px_peer_usage (px_peer *peer, px_usage_fn *told, void *context)
+{
+    PXI_KEEP_ERRNO;
+    if (!peer || !told)
+        return PX_EINVAL;
+    return pxi_agent_is_here (peer->agent) ? pxi_agent_usage (peer->agent, told, context)
+                                           : PX_ESTATE;
 }
 
 /* The caller's structs may be shorter than ours, or longer: then the rest of each is 0. */

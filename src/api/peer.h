@@ -13,6 +13,7 @@ struct px_peer {
     struct pxi_console *console; /* of px_main (); NULL = there is none */
     bool wants_processes;        /* all jobs have a process for each slot */
     uint32_t want;               /* of jobs whose options have none */
+    int32_t priority;            /* the same */
     const char *need;            /* the same */
     int compute_again;           /* in all jobs */
     double verify;               /* the same */

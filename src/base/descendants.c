@@ -3,6 +3,7 @@
 #include "base/descendants.h"
 
 #include <ctype.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -162,4 +163,20 @@ void pxi_descendants_search (pxi_descendants *found, pid_t root)
     for (uint32_t i = 0; i < found->n; i++)
         add_found (found, &host, found->pids[i]);
     free (host.all);
+}
+
+/* A process that got SIGSTOP starts no further one. So the tree is complete once it no longer grows. */
+void pxi_descendants_signal (pid_t root, int signal)
+{
+    enum { ROUNDS_MAX = 8 };
+    pxi_descendants *found = malloc (sizeof *found);
+    for (uint32_t round = 0, n_before = UINT32_MAX; found && round < ROUNDS_MAX; round++) {
+        pxi_descendants_read (found, root);
+        for (uint32_t i = 0; i < found->n; i++)
+            kill (found->pids[i], signal);
+        if (signal != SIGSTOP || found->n == n_before)
+            break;
+        n_before = found->n;
+    }
+    free (found);
 }

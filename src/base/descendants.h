@@ -20,6 +20,8 @@ void pxi_descendants_read (pxi_descendants *found, pid_t root);
 /* The same, asking every process of the host for its parent: pxi_descendants_read () does it where the kernel does
  * not list children. */
 void pxi_descendants_search (pxi_descendants *found, pid_t root);
+/* Send a signal to the descendants of `root`, including those that they start meanwhile. */
+void pxi_descendants_signal (pid_t root, int signal);
 /* True if `root` has started the process or thread `pid`, directly or through others. */
 bool pxi_is_descendant (pid_t pid, pid_t root);
 

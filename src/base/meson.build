@@ -1,6 +1,6 @@
 base_src = files(
   'activity.c', 'assert.c', 'best.c', 'bytes.c', 'cgroup.c', 'child.c', 'clock.c', 'compat.c', 'descendants.c', 'descriptor.c',
-  'digest.c', 'error.c', 'file.c', 'heap.c', 'log.c', 'map.c', 'names.c', 'origin.c', 'print.c', 'prng.c',
+  'digest.c', 'error.c', 'file.c', 'heap.c', 'log.c', 'map.c', 'names.c', 'origin.c', 'print.c', 'prng.c', 'schedule.c',
   'slice.c', 'steps.c', 'text.c', 'thread.c')
 compat_args = []
 foreach name, call : {'EPOLL_PWAIT2': 'epoll_pwait2', 'SPAWN_CHDIR': 'posix_spawn_file_actions_addchdir_np',

@@ -74,3 +74,11 @@ void pxi_print (pxi_printer *to, const char *format, ...)
     va_end (arguments);
     to->needed += size > 0 ? (size_t)size : 0;
 }
+
+bool pxi_priority_read (const char *text, int32_t *priority)
+{
+    char *end;
+    const long number = strtol (text, &end, 10);
+    *priority = (int32_t)number;
+    return end != text && !*end && number >= -1000 && number <= 1000;
+}

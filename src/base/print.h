@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include <peerexec/error.h>
 
@@ -32,5 +33,9 @@ void pxi_print (pxi_printer *to, const char *format, ...) PX_PRINTF (2, 3);
 bool pxi_share_read (const char *text, double *share);
 
 #define PXI_SHARE_WANTED "expected a fraction, such as 5% or 0.05, at most 100%"
+
+bool pxi_priority_read (const char *text, int32_t *priority);
+
+#define PXI_PRIORITY_WANTED "expected a whole number from -1000 to 1000"
 
 #endif

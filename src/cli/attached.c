@@ -40,10 +40,33 @@ static const char *explain (const struct attached *wanted, bool has_secret)
                         "that host's peer";
 }
 
-static px_err hear (const struct attached *wanted, px_peer *peer, px_job **job, px_outcome *outcome,
-                    char *why)
+static bool read_id (const char *id, pxi_job_id *job)
 {
-    const char *id = id_of (wanted);
+    uint64_t secret;
+    return pxi_id_read (id, job, &secret, NULL) == PX_OK;
+}
+
+uint32_t attached_occurrence (px_job *job)
+{
+    char id[PX_JOB_ID_SIZE];
+    pxi_job_id read;
+    return px_job_id (job, id) == PX_OK && read_id (id, &read) && pxi_job_is_periodic (read)
+               ? (uint32_t)read.number
+               : 0;
+}
+
+/* Raise the id of a series to that of its latest occurrence that has ended. */
+static void find_latest (void *context, const px_job_info *job)
+{
+    pxi_job_id *latest = context, other;
+    if (job->state >= PX_JOB_DONE && read_id (job->id, &other) && other.number > latest->number &&
+        pxi_same_job (pxi_job_occurrence (other, 0), pxi_job_occurrence (*latest, 0)))
+        *latest = other;
+}
+
+static px_err hear_once (const struct attached *wanted, const char *id, px_peer *peer, px_job **job,
+                         px_outcome *outcome, char *why)
+{
     bool has_secret = strlen (id) > PXI_ID_NAME_DIGITS;
     px_err err = px_job_attach (peer, id, job);
     if (err != PX_OK)
@@ -53,6 +76,32 @@ static px_err hear (const struct attached *wanted, px_peer *peer, px_job **job, 
               ? cancel (*job, has_secret ? CANCEL_NS : NEAR_NS, outcome)
               : progress_wait (*job, deadline_ns, wanted->progress && wanted->wait, outcome);
     return err == PX_OK ? err : pxi_fail (err, why, "%.64s: %s", id, explain (wanted, has_secret));
+}
+
+/* For a periodic job, --result is about the last occurrence. --cancel goes on with the next one if one has just
+ * ended. */
+static px_err hear (const struct attached *wanted, px_peer *peer, px_job **job, px_outcome *outcome,
+                    char *why)
+{
+    enum { OCCURRENCES_MAX = 8 };
+    char last[PXI_ID_SIZE];
+    const char *id = id_of (wanted);
+    pxi_job_id series;
+    const bool is_series =
+        read_id (id, &series) && pxi_job_is_periodic (series) && !(uint32_t)series.number;
+    if (is_series && wanted->result) {
+        px_jobs_list (peer, PX_FOREVER, find_latest, &series, NULL);
+        pxi_id_print (series, 0, last);
+        id = last;
+    }
+    px_err err = hear_once (wanted, id, peer, job, outcome, why);
+    for (int n = 1; is_series && wanted->cancel && err == PX_OK && n < OCCURRENCES_MAX &&
+                    outcome->code != PX_ECANCELLED && outcome->code != PX_ELOST;
+         n++) {
+        px_job_free (job);
+        err = hear_once (wanted, id, peer, job, outcome, why);
+    }
+    return err;
 }
 
 static px_err check (const struct attached *wanted, char *why)

@@ -20,6 +20,8 @@ struct attached {
  * PX_OK. */
 #define ATTACHED_LEAVE_NS UINT64_C (30000000000)
 px_err attached_leave (px_job **job, watch_t *watch);
+/* Return the start of an attached job in seconds if it is an occurrence of a periodic job, else 0. */
+uint32_t attached_occurrence (px_job *job);
 /* Open a peer, do what is wanted, and close the peer. PX_OK: the outcome has been given to `told` with its context.
  * `why` has PX_WHY_SIZE bytes. */
 typedef int attached_fn (void *context, px_job *job, const px_outcome *outcome);

@@ -13,11 +13,19 @@ const char *job_json_state (px_job_state state)
 
 json_t *job_json_info (const px_job_info *job)
 {
-    return json_pack ("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I}", "id", job->id, "name",
-                      job->name, "submitter", job->submitter, "state", job_json_state (job->state),
-                      "since", (json_int_t)job->submitted_s, "starts", (json_int_t)job->starts_s,
-                      "done", (json_int_t)job->subtasks_done, "known",
-                      (json_int_t)job->subtasks_known, "heirs", (json_int_t)job->n_heirs);
+    json_t *object = json_pack (
+        "{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:i}", "id", job->id, "name", job->name,
+        "submitter", job->submitter, "state", job_json_state (job->state), "since",
+        (json_int_t)job->submitted_s, "starts", (json_int_t)job->starts_s, "done",
+        (json_int_t)job->subtasks_done, "known", (json_int_t)job->subtasks_known, "heirs",
+        (json_int_t)job->n_heirs, "user", job->user, "priority", (int)job->priority);
+    if (job->every_s)
+        json_object_set_new (object, "periodic",
+                             json_pack ("{s:I, s:I, s:I, s:s?}", "every", (json_int_t)job->every_s,
+                                        "next", (json_int_t)job->next_s, "last",
+                                        (json_int_t)job->last_s, "last_state",
+                                        job->last_s ? job_json_state (job->last_state) : NULL));
+    return object;
 }
 
 json_t *job_json_bystander (const char *peer, const char *cause, const char *why)

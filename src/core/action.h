@@ -83,6 +83,11 @@ typedef enum pxi_action_kind {
     /* blob: move its bytes from memory to disk. flag: it is an outcome; report a failure by PXI_EV_UNSPILLED */
     PXI_DO_SPILL,
     PXI_DO_DRAINED, /* nothing is left that others need: the process may end */
+    /* job: from now on, the `count` youngest of its executing tasks stand still. PXI_EV_ACTIVE still counts them */
+    PXI_DO_SUSPEND,
+    /* entry: the root of a periodic job that has ended, with its outcome as blob. Both blobs stay the core's.
+     * Answered by PXI_EV_RECUR, unless the series ends */
+    PXI_DO_RECUR,
 } pxi_action_kind;
 
 /* The fate of the outcome of a job at a peer. The values are on the wire. */

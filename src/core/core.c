@@ -23,6 +23,7 @@
 #include "core/place.h"
 #include "core/programs/programs.h"
 #include "core/shared.h"
+#include "core/shares.h"
 #include "core/slots.h"
 #include "core/state.h"
 #include "core/straggler.h"
@@ -94,7 +95,7 @@ typedef struct whole_core {
     pxi_lasting lasting;
     pxi_core_data data;
     pxi_reservation ring[PXI_RESERVATIONS_MAX];
-    pxi_former former[PXI_FORMER_MAX];
+    pxi_shares shares;
     pxi_unable unable[PXI_PEER_MODULES_MAX];
 } whole_core;
 
@@ -112,7 +113,7 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     core->lasting = &whole->lasting;
     core->data = &whole->data;
     core->ring = whole->ring;
-    core->former = whole->former;
+    core->shares = &whole->shares;
     core->unable = whole->unable;
     core->config = *config;
     core->self = config->self;
@@ -138,6 +139,7 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
         pxi_list_init (lists[i]);
     pxi_request_init (core->requests, config->seed);
     pxi_data_init (core);
+    pxi_shares_init (core);
     core->view = pxi_core_alloc (core, config->view_max * sizeof *core->view);
     if (core->view)
         pxi_view_init (core);
@@ -207,6 +209,7 @@ void pxi_core_free (pxi_core **core_p)
     PXI_CORE_FREE_ALL (&core->all_peers, pxi_peer, in_core);
     pxi_request_free_all (core->requests);
     pxi_kept_free_all (core);
+    pxi_shares_free_all (core);
     pxi_fit_clear (core);
     pxi_map *maps[] = {&core->peers,       &core->jobs,   &core->subtasks,     &core->branches,
                        &core->runs,        &core->probes, &core->leases_by_id, &core->takes,
@@ -437,9 +440,15 @@ static void notice_pause (pxi_core *core, uint64_t now_ns)
 
 static void on_host_busy (pxi_core *core, const pxi_event *event)
 {
+    if (core->host_busy != event->flag)
+        SAY (core, "host busy %d", event->flag);
     core->host_busy = event->flag;
-    SAY (core, "host busy %d", event->flag);
+    core->host_suspends = event->flag && event->count != PXI_HOST_FINISHES;
     core->slots_pending = true;
+    if (event->flag && event->count == PXI_HOST_HANDS_BACK) {
+        pxi_inherit_hand_over (core);
+        pxi_worker_vacate (core);
+    }
 }
 
 static void on_drain (pxi_core *core, const pxi_event *event)
@@ -531,6 +540,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_PUBLISH] = pxi_hold_publish,
     [PXI_EV_ADVICE] = pxi_lineage_advise,
     [PXI_EV_NUMBER] = pxi_adapt_replace,
+    [PXI_EV_RECUR] = pxi_periodic_keep,
 };
 
 static void tell_view (pxi_core *core)

@@ -19,6 +19,11 @@
 
 typedef struct pxi_core pxi_core;
 
+typedef struct pxi_weight {
+    uint32_t user;   /* as in pxi_job_owner */
+    uint32_t weight; /* at least 1; others have PXI_WEIGHT_ONE */
+} pxi_weight;
+
 typedef struct pxi_core_config {
     pxi_peer_record self; /* slots, modules, name, address; flags 0 */
     uint64_t seed;
@@ -29,6 +34,10 @@ typedef struct pxi_core_config {
     uint64_t introduce_ns;
     /* of slot sharing between jobs when there are more than slots; default 50 ms */
     uint64_t quantum_ns;
+    /* for which a user waits for a fair share before another user's task is suspended; 0 = for ever */
+    uint64_t preempt_ns;
+    const pxi_weight *weights; /* the driver's */
+    uint32_t n_weights;
     uint32_t view_max;     /* <= PXI_VIEW_MAX */
     uint32_t attempts_max; /* <= PXI_ATTEMPTS_MAX */
     uint32_t redo_percent; /* budget of speculation: extra attempts per running ones; default 10 */
@@ -120,6 +129,8 @@ typedef struct pxi_root_look {
 } pxi_root_look;
 
 pxi_root_look pxi_core_root (const pxi_core *core, pxi_job_id job);
+/* Return whether a root that is held back should stay so: more urgent jobs of its user have begun and get no slot. */
+bool pxi_core_is_queued (const pxi_core *core, pxi_job_id job);
 /* Return the outcome of a job with copies, if it is here; 0 = it is not. */
 uint64_t pxi_core_outcome (const pxi_core *core, pxi_job_id job);
 
@@ -142,6 +153,15 @@ typedef struct pxi_peer_look {
 } pxi_peer_look;
 
 uint32_t pxi_core_peers (const pxi_core *core, uint64_t now_ns, pxi_peer_look *looks, uint32_t max);
+
+typedef struct pxi_user_look {
+    uint32_t user, weight;
+    uint32_t n_active, n_suspended; /* tasks */
+    uint64_t used_ns;               /* slot time since the peer started */
+} pxi_user_look;
+
+/* Returns how many were filled in. */
+uint32_t pxi_core_users (const pxi_core *core, uint64_t now_ns, pxi_user_look *looks, uint32_t max);
 
 typedef struct pxi_run_look {
     uint64_t run;
@@ -242,6 +262,7 @@ void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id job, ch
 typedef void pxi_trace_sink (void *context, uint64_t now_ns, const char *line);
 /* The facts of this host have changed: the text takes the place of config.facts. */
 void pxi_core_use_facts (pxi_core *core, const char *facts);
+void pxi_core_use_weights (pxi_core *core, const pxi_weight *weights, uint32_t n);
 void pxi_core_trace (pxi_core *core, pxi_trace_sink *sink, void *context);
 
 #endif

@@ -18,7 +18,8 @@ typedef enum pxi_event_kind {
     PXI_EV_UNREACHED,
     /* join the peer at address. flag: no longer, if nobody has answered yet */
     PXI_EV_JOIN,
-    PXI_EV_HOST_BUSY, /* flag: the owner of the host says "not now" (switch file, load) */
+    /* flag: the owner of the host says "not now" (switch file, load). count: a pxi_host_wish */
+    PXI_EV_HOST_BUSY,
     /* leave: refuse new work, say LEAVE, finish; PXI_DO_DRAINED when done. flag: do not finish, hand everything back
      * now */
     PXI_EV_DRAIN,
@@ -116,7 +117,15 @@ typedef enum pxi_event_kind {
      * the one that the job has set. Branches whose number was 0 are not affected */
     PXI_EV_NUMBER,
     PXI_EV_ADVICE, /* job, data, count: a pxi_data_advice of the task that owns this result */
+    PXI_EV_RECUR, /* entry: the root of the next occurrence, in answer to PXI_DO_RECUR. Its blob is the core's */
 } pxi_event_kind;
+
+/* The fate of running tasks on a host that is busy. */
+typedef enum pxi_host_wish {
+    PXI_HOST_FINISHES,
+    PXI_HOST_SUSPENDS,
+    PXI_HOST_HANDS_BACK, /* and suspends those that cannot run again */
+} pxi_host_wish;
 
 typedef enum pxi_data_advice {
     PXI_ADVICE_RELEASE = 1, /* its name was overwritten: its bytes may go */

@@ -12,6 +12,7 @@
 #include "core/lease.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"
+#include "core/shares.h"
 #include "core/slots.h"
 #include "core/state.h"
 #include "core/worker.h"
@@ -59,6 +60,13 @@ pxi_lease *pxi_lease_give (pxi_core *core, pxi_peer *master, uint32_t n_slots, u
     return lease;
 }
 
+void pxi_lease_assign (pxi_lease *lease, pxi_account *account)
+{
+    lease->account = account;
+    account->n_references++;
+    account->n_leased += lease->n_slots;
+}
+
 /* Offer the lease's slots to its master. */
 void pxi_lease_offer (pxi_core *core, const pxi_lease *lease, uint64_t probe, pxi_job_id job)
 {
@@ -94,6 +102,10 @@ void pxi_lease_end (pxi_core *core, pxi_lease *lease)
     uint32_t n_slots = lease->device ? 0 : lease->n_slots;
     PXI_ASSERT (core->slots_leased >= n_slots);
     core->slots_leased -= n_slots;
+    if (lease->account) {
+        lease->account->n_leased -= n_slots;
+        pxi_shares_release (core, lease->account);
+    }
     pxi_timer_clear (core, &lease->timer);
     pxi_list_remove (&lease->in_core);
     pxi_map_remove (&core->leases_by_id, lease->id, NULL);
@@ -125,18 +137,12 @@ bool pxi_lease_is_wasted (const pxi_peer *master)
            pxi_handshake_silent (master);
 }
 
-static void claim (pxi_core *core, pxi_job_id id, int32_t change)
-{
-    pxi_job *job = pxi_job_find (core, id);
-    if (job)
-        job->slots.claims = (uint32_t)((int32_t)job->slots.claims + change);
-}
-
 void pxi_lease_unreserve (pxi_core *core, uint32_t at)
 {
     PXI_ASSERT (at < core->n_ring);
     pxi_peer *master = pxi_view_find (core, core->ring[at].peer);
-    claim (core, core->ring[at].job, -1);
+    core->ring[at].account->n_claims--;
+    pxi_shares_release (core, core->ring[at].account);
     core->n_ring--;
     memmove (&core->ring[at], &core->ring[at + 1], (core->n_ring - at) * sizeof core->ring[0]);
     PXI_ASSERT (master && master->n_reservations);
@@ -150,10 +156,22 @@ static void reservation_over (pxi_core *core, void *owner)
     core->slots_pending = true;
 }
 
+/* A master asks other peers after a while. If its user is about to get a slot here by preemption, the reservation stays
+ * for that long. */
+static void extend (const pxi_core *core, pxi_reservation *of)
+{
+    if (of->until_ns > core->now_ns || !of->probe || of->is_extended ||
+        !pxi_shares_will_preempt (core, of->account))
+        return;
+    of->until_ns += core->config.preempt_ns;
+    of->is_extended = true;
+}
+
 void pxi_lease_lapse (pxi_core *core)
 {
     uint64_t next_ns = 0;
     for (uint32_t i = core->n_ring; i-- > 0;) {
+        extend (core, &core->ring[i]);
         uint64_t until_ns = core->ring[i].until_ns;
         if (until_ns <= core->now_ns)
             pxi_lease_unreserve (core, i);
@@ -172,10 +190,9 @@ pxi_reservation pxi_lease_reservation (pxi_core *core, const pxi_peer *master,
     return (pxi_reservation){
         .peer = master->record.id,
         .probe = probe->probe,
-        .module = probe->module,
         .until_ns = PXI_MUTANT (RESERVATION_FOREVER) ? UINT64_MAX : core->now_ns + RESERVATION_NS,
-        .had_ns = pxi_slots_had_before_ns (core, probe->job),
         .job = probe->job,
+        .owner = probe->owner,
     };
 }
 
@@ -183,10 +200,14 @@ bool pxi_lease_keep (pxi_core *core, pxi_peer *master, const pxi_reservation *re
 {
     if (core->n_ring == PXI_RESERVATIONS_MAX || !core->config.reservations)
         return false;
-    core->ring[core->n_ring++] = *reservation;
+    pxi_account *account = pxi_shares_acquire (core, reservation->job, reservation->owner);
+    if (!account)
+        return false;
+    account->n_claims++;
+    core->ring[core->n_ring] = *reservation;
+    core->ring[core->n_ring++].account = account;
     master->n_reservations++; /* it may be in no view of ours: without this it would be forgotten */
-    claim (core, reservation->job, 1);
-    core->stats.reservations_made++;
+    core->stats.reservations_made += reservation->probe != 0;
     pxi_lease_lapse (core);
     return true;
 }
@@ -199,6 +220,7 @@ bool pxi_lease_reserve (pxi_core *core, pxi_peer *master, const pxi_message *pro
         pxi_reservation *held = &core->ring[i];
         if (held->peer == master->record.id && pxi_same_job (held->job, probe->job)) {
             held->probe = probe->probe;
+            held->is_extended = false;
             held->until_ns = core->now_ns + RESERVATION_NS;
             return true;
         }

@@ -9,22 +9,28 @@ typedef struct pxi_lease {
     uint64_t id, given_ns;
     pxi_peer *master;
     uint32_t n_slots;
-    uint32_t device;     /* device whose slots are leased; 0 = slots of the peer */
-    uint64_t device_key; /* task that a device is leased for */
+    uint32_t device;             /* device whose slots are leased; 0 = slots of the peer */
+    uint64_t device_key;         /* task that a device is leased for */
+    struct pxi_account *account; /* that its slots count for; NULL = none */
     pxi_timer timer;
     pxi_list in_core;
 } pxi_lease;
 
 /* A reservation that this peer keeps for a master. */
 typedef struct pxi_reservation {
-    uint64_t peer, probe, module, until_ns;
-    uint64_t had_ns; /* slot time that its job starts with here */
+    uint64_t peer, probe, until_ns;
+    bool is_extended; /* until a task is preempted for it */
     pxi_job_id job;
+    union {
+        pxi_job_owner owner;
+        struct pxi_account *account; /* in its place, after pxi_lease_keep () */
+    };
 } pxi_reservation;
 
 /* Lease slots of this peer (device 0), or slots of a device, which are held for this task already. */
 pxi_lease *pxi_lease_give (pxi_core *core, pxi_peer *master, uint32_t n_slots, uint32_t device,
                            uint64_t key);
+void pxi_lease_assign (pxi_lease *lease, struct pxi_account *account);
 void pxi_lease_offer (pxi_core *core, const pxi_lease *lease, uint64_t probe, pxi_job_id job);
 pxi_lease *pxi_lease_find (pxi_core *core, const pxi_peer *master, uint64_t id);
 /* Return any lease that this master has on slots; NULL = none. */

@@ -25,6 +25,9 @@ enum {
     PXI_SLOTS_MAX = 1024,       /* of one peer */
     PXI_VIEW_MAX = 1024,        /* a larger cluster is sampled (docs/protocol.md) */
     PXI_JOBS_MAX = 256,         /* known to one peer at once */
+    PXI_USERS_MAX = 256,        /* whose slot time one peer counts: as many as jobs */
+    PXI_WEIGHT_ONE = 1000,      /* weight of a user, unless another one is set */
+    PXI_PRIORITY_MAX = 1000,    /* of a job, and its negative */
     PXI_ATTEMPTS_MAX = 65536,   /* of one peer, given and taken together */
     PXI_LEASES_MAX = 1024,      /* one per slot */
     PXI_RESERVATIONS_MAX = 64,  /* kept by one peer: few enough to search one by one */

@@ -1,11 +1,11 @@
 core_need_src = files('need.c') # also of peer-run
 core_src = core_need_src + files(
   'adapt.c', 'branch.c', 'bystander.c', 'core.c', 'cost.c', 'crashers.c', 'estimate.c', 'feed.c', 'fit.c',
-  'forecast.c', 'job.c', 'lease.c', 'pick.c', 'place.c', 'reserve.c', 'retry.c', 'shared.c', 'slots.c', 'straggler.c',
-  'timer.c', 'unable.c', 'verify.c', 'why.c', 'worker.c',
+  'forecast.c', 'job.c', 'lease.c', 'pick.c', 'place.c', 'reserve.c', 'retry.c', 'shared.c', 'shares.c', 'slots.c',
+  'straggler.c', 'timer.c', 'unable.c', 'verify.c', 'why.c', 'worker.c',
   'data/data.c', 'data/hold.c', 'data/lineage.c', 'data/near.c', 'data/read.c', 'data/recipe.c',
   'devices/ask.c', 'devices/chunk.c', 'devices/cut.c', 'devices/device.c', 'devices/rank.c',
-  'failover/heir.c', 'failover/inherit.c', 'failover/kept.c', 'failover/start.c',
+  'failover/heir.c', 'failover/inherit.c', 'failover/kept.c', 'failover/periodic.c', 'failover/start.c',
   'members/gossip.c', 'members/handshake.c', 'members/news.c', 'members/view.c',
   'programs/bring.c', 'programs/spread.c',
   'requests/chase.c', 'requests/home.c', 'requests/known.c', 'requests/replaced.c', 'requests/request.c')

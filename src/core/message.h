@@ -132,6 +132,25 @@ static inline bool pxi_same_job (pxi_job_id a, pxi_job_id b)
     return a.origin == b.origin && a.number == b.number;
 }
 
+/* Each occurrence of a periodic job is a job of its own. Its number has this bit, then 31 bits that name the series,
+ * and its start time in seconds of Unix time. With a time of 0 the id stands for the whole series. */
+#define PXI_JOB_PERIODIC (UINT64_C (1) << 63)
+
+static inline bool pxi_job_is_periodic (pxi_job_id job)
+{
+    return job.number & PXI_JOB_PERIODIC;
+}
+
+static inline pxi_job_id pxi_job_occurrence (pxi_job_id job, uint32_t start_s)
+{
+    return (pxi_job_id){job.origin, (job.number >> 32 << 32) | start_s};
+}
+
+typedef struct pxi_job_owner {
+    uint32_t user;    /* a hash of the name; 0 = not said, as by releases up to 0.3.0 */
+    int32_t priority; /* among the jobs of that user: the higher one runs first */
+} pxi_job_owner;
+
 /* The name of an input that all subtasks of a branch share: the first 16 bytes of its digest, big endian, and its
  * size. */
 typedef struct pxi_shared_name {
@@ -253,8 +272,9 @@ typedef struct pxi_attempt {
     uint32_t verify_ppm;
     /* its subtask never starts again once it may have started (core/retry.c). Only for peers of PXI_LEVEL_ONCE */
     bool once;
-    uint8_t stays;  /* pxi_stays */
-    uint16_t wants; /* flags that its worker must have; not on the wire */
+    uint8_t stays;       /* pxi_stays */
+    uint16_t wants;      /* flags that its worker must have; not on the wire */
+    pxi_job_owner owner; /* not on the wire: the driver reads it from the job's specification */
 } pxi_attempt;
 
 /* The end of an attempt, as its worker reports it. Values are on the wire. */
@@ -479,6 +499,7 @@ typedef struct pxi_message {
     uint64_t home;
     /* of the job: see core/need.h; NULL = none. Only for peers of PXI_LEVEL_NEEDS */
     const char *need;
+    pxi_job_owner owner; /* of the job of a PROBE */
 
     const char *steps; /* NULL = none */
 

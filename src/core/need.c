@@ -409,3 +409,23 @@ bool pxi_need_check_attribute (const char *text, char *why)
         pxi_fail (PX_EINVAL, why, "'%.64s': %s. Peers measure%s", text, fault, FACT_NAMES);
     return !fault;
 }
+
+static bool has_word (const char *need, const char *word, size_t size)
+{
+    for (size_t n; *(need += strspn (need, " ")); need += n) {
+        n = strcspn (need, " ");
+        if (n == size && memcmp (need, word, size) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool pxi_need_includes (const char *need, const char *other)
+{
+    for (size_t size; *(other += strspn (other, " ")); other += size) {
+        size = strcspn (other, " ");
+        if (strncmp (other, "name!=", strlen ("name!=")) != 0 && !has_word (need, other, size))
+            return false;
+    }
+    return true;
+}

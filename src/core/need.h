@@ -46,6 +46,9 @@ uint64_t pxi_need_distance (const char *need, const char *facts);
 /* Write what the host has instead: "memory=15.6G, no gpu". */
 void pxi_need_explain (const char *need, const char *facts, char *text, size_t size);
 
+/* Return whether `need` has all words of `other`, except those that exclude single peers by name. */
+bool pxi_need_includes (const char *need, const char *other);
+
 /* Return a number for the text by which peers remember it. Never 0. */
 uint64_t pxi_need_key (const char *need);
 

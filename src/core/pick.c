@@ -70,6 +70,9 @@ bool pxi_pick_fits (const pxi_core *core, const pxi_peer *peer, const pxi_job *j
 
 static bool reserved_at (const pxi_job *job, const pxi_peer *peer)
 {
+    if (peer->reserved_at < job->place.n_reserved &&
+        job->place.reserved[peer->reserved_at].peer == peer->record.id)
+        return true;
     for (uint32_t i = 0; i < job->place.n_reserved; i++) {
         if (job->place.reserved[i].peer == peer->record.id)
             return true;

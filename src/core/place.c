@@ -27,6 +27,7 @@
 #include "core/place.h"
 #include "core/programs/programs.h"
 #include "core/reserve.h"
+#include "core/shares.h"
 #include "core/state.h"
 #include "core/straggler.h"
 #include "core/verify.h"
@@ -276,7 +277,8 @@ pxi_message *pxi_place_probe (pxi_core *core, const pxi_job *job, const pxi_prob
 {
     return SEND (core, probe->peer, PXI_PROBE, .probe = probe->id, .job = job->id,
                  .module = job->module, .n_slots = slots_wanted (core, job),
-                 .reserve = probe->reserve, .need = pxi_fit_need (job));
+                 .reserve = probe->reserve, .need = pxi_fit_need (job),
+                 .owner = pxi_owner_of (job));
 }
 
 bool pxi_place_ask (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t n_slots)
@@ -450,7 +452,7 @@ static void reserve_more (pxi_core *core, pxi_job *job)
                   core->now_ns < job->estimate.home_until_ns;
     bool awaits = !job->place.surplus || pauses || !asked_enough (core, job);
     bool hopeful = !job->place.refused && !is_saturated (core);
-    if (job->nests || job->need || !core->config.reservations || awaits || hopeful)
+    if (job->nests || !core->config.reservations || awaits || hopeful)
         return;
     pxi_reserve_ask (core, job, pxi_min (RESERVE_EACH * unplaced (core, job), PXI_RESERVE_MAX));
 }
@@ -699,14 +701,16 @@ bool pxi_place_may_send_to (const pxi_core *core, const pxi_job *job, const pxi_
     return pxi_pick_fits (core, peer, job) && pxi_fit_of (core, job, peer) == PXI_FITS;
 }
 
-/* Return a job with waiting subtasks for this peer; NULL = none. */
+/* Return the most urgent job with waiting subtasks for this peer; NULL = none. */
 static pxi_job *job_for (const pxi_core *core, const pxi_peer *peer)
 {
+    pxi_job *best = NULL;
     PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
-        if (has_work (job) && pxi_place_may_send_to (core, job, peer))
-            return job;
+        if ((!best || job->account->priority > best->account->priority) && has_work (job) &&
+            pxi_place_may_send_to (core, job, peer))
+            best = job;
     }
-    return NULL;
+    return best;
 }
 
 /* Return a job with a late subtask that this peer could repeat; NULL = none. */

@@ -12,6 +12,7 @@
 #include "core/pick.h"
 #include "core/place.h"
 #include "core/reserve.h"
+#include "core/shares.h"
 #include "core/state.h"
 
 #define RESERVED_NS (2000 * PXI_MS) /* as long as the worker keeps a reservation */
@@ -27,6 +28,7 @@ void pxi_reserve_begin (pxi_core *core, pxi_job *job, uint64_t peer, uint64_t pr
 {
     if (job->place.n_reserved == PXI_RESERVE_MAX)
         return;
+    pxi_view_find (core, peer)->reserved_at = (uint16_t)job->place.n_reserved;
     job->place.reserved[job->place.n_reserved++] =
         (pxi_asked_peer){peer, probe, core->now_ns + RESERVED_NS};
 }
@@ -43,11 +45,13 @@ void pxi_reserve_ask (pxi_core *core, pxi_job *job, uint32_t n_wanted)
 {
     while (job->place.n_reserved < n_wanted) {
         pxi_peer *peer = pxi_pick_peer (core, job, 0);
-        if (!peer || !pxi_estimate_leaves (core, job, peer, NULL, job->place.surplus))
+        if (!peer || pxi_fit_of (core, job, peer) != PXI_FITS ||
+            !pxi_estimate_leaves (core, job, peer, NULL, job->place.surplus))
             return;
         uint64_t probe = pxi_core_new_id (core);
         SEND (core, peer, PXI_PROBE, .probe = probe, .job = job->id, .module = job->module,
-              .n_slots = 1, .reserve = true, .quiet = true, .need = pxi_fit_need (job));
+              .n_slots = 1, .reserve = true, .quiet = true, .need = pxi_fit_need (job),
+              .owner = pxi_owner_of (job));
         core->stats.probes_sent++;
         pxi_reserve_begin (core, job, peer->record.id, probe);
         SAY (core, "surplus -> quiet probe p%llu to %s", SAY_ID (probe), pxi_core_name (peer));

@@ -4,61 +4,30 @@
  * asking, so local work costs no message. Used slots are threads that execute, plus runs that no thread has taken up
  * yet. Free slots = slots - used - leased.
  *
- * Every job here is a claimant, and so is every reservation of another job, or of one that wants more. Slots are
- * dealt one at a time until all demands are met (max-min fairness). If the last ones do not divide, the jobs get
- * them that have had the least slot time here. A job keeps such a slot until it is half a quantum ahead of the next
- * one. A job that is new, or wanted nothing, begins at the level of the least served one. With a credit, a stream of
- * new jobs would starve that one (as the virtual run time of Linux' CFS, and start-time fair queueing, Goyal and
- * others, SIGCOMM 1996). An executor over its allowance yields at the next task boundary. Slots that are left over
- * are lent to the jobs here, so that they can grow without asking.
+ * Every job that is here or has a reservation is a claimant, and core/shares.c deals the slots to them. An executor
+ * over its allowance yields at the next task boundary. If that keeps another user waiting for too long, a task is
+ * suspended. It resumes before its job starts anything new. Slots that are left over are lent to the jobs here, so that
+ * they can grow without asking.
  *
  * Other peers of this host may use the same processors. Those slots are not offered, and jobs of other peers leave them
  * at their next task boundary, except for one. A peer with a job of its own keeps all slots.
  *
- * Invariants: no more slots are allowed or leased than there are, except one for each root; had_floor_ns never
- * falls. */
+ * Invariants: no more slots are allowed or leased than there are, except one for each root. */
 #include "core/bystander.h"
 #include "core/lease.h"
 #include "core/members/view.h"
+#include "core/shares.h"
 #include "core/slots.h"
 #include "core/state.h"
 #include "core/straggler.h"
 #include "core/worker.h"
 
 enum {
-    CLAIMANTS_MAX = PXI_JOBS_MAX + PXI_RESERVATIONS_MAX,
-    CHARGE_QUANTA = 4,  /* longest time charged at once: a peer that was paused served nobody */
-    WASTED_LOOKS = 2,   /* half quanta between the turns of two jobs */
-    LOOK_DOUBLINGS = 3, /* CHARGE_QUANTA from look to look: so nothing goes uncharged */
+    WASTED_LOOKS = 3,   /* half quanta between the turns of two jobs */
+    LOOK_DOUBLINGS = 3, /* as much as core/shares.c charges at once */
 };
 #define FULL_OVER_NS PXI_SECOND
 #define EARLY_STILL_NS (10 * PXI_MS) /* for which a busy host may not run an executor */
-
-/* Add the slot time up to now, before anything changes it. */
-static void charge (pxi_core *core)
-{
-    uint64_t passed_ns = core->now_ns - core->charged_ns;
-    uint64_t most_ns = CHARGE_QUANTA * core->config.quantum_ns;
-    passed_ns = pxi_min (passed_ns, most_ns);
-    core->charged_ns = core->now_ns;
-    if (!passed_ns)
-        return;
-    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs)
-        job->slots.had_ns += job->slots.active * passed_ns;
-}
-
-/* Keep one entry for each job: had_ns includes earlier times already. */
-void pxi_slots_keep (pxi_core *core, const pxi_job *job)
-{
-    charge (core);
-    uint32_t at = core->n_former % PXI_FORMER_MAX;
-    for (uint32_t i = 0; i < PXI_FORMER_MAX; i++) {
-        if (pxi_same_job (job->id, core->former[i].id))
-            at = i;
-    }
-    core->n_former += at == core->n_former % PXI_FORMER_MAX;
-    core->former[at] = (pxi_former){job->id, job->slots.had_ns, job->nests};
-}
 
 /* ---- busy or free --------------------------------------------------------------------------- */
 
@@ -85,6 +54,8 @@ static uint32_t n_open (const pxi_core *core)
 /* Return the slots that are dealt to the jobs here. */
 static uint32_t n_dealt (const pxi_core *core)
 {
+    if (core->host_suspends)
+        return 0;
     if (!core->n_beside)
         return core->self.slots;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
@@ -138,7 +109,7 @@ bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe)
 {
     const pxi_job *job = pxi_job_find (core, probe->job);
     if (!job || !probe->has_inline || !probe->duration_ns || !n_open (core) ||
-        core->n_ring > (probe->early ? job->slots.claims : 0) ||
+        core->n_ring > (probe->early ? job->account->n_claims : 0) ||
         job->runs.n >= PXI_EARLY_MAX + (uint32_t)core->self.slots)
         return false;
     PXI_LIST_EACH_OF (const pxi_job, other, in_core, &core->all_jobs) {
@@ -178,48 +149,7 @@ uint32_t pxi_slots_unheld (const pxi_core *core)
     return held < core->self.slots ? core->self.slots - held : 0;
 }
 
-/* ---- slot time of who comes and goes -------------------------------------------------------- */
-
-/* Raise the floor: slot time that a job did not want is not owed to it. */
-static void raise_floor (pxi_core *core)
-{
-    uint64_t least_ns = UINT64_MAX;
-    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
-        bool wants = pxi_slots_busy (job) + job->slots.wanted + job->slots.claims > 0;
-        if (wants && job->slots.had_ns < least_ns)
-            least_ns = job->slots.had_ns;
-    }
-    if (least_ns != UINT64_MAX && least_ns > core->had_floor_ns)
-        core->had_floor_ns = least_ns;
-    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
-        if (job->slots.had_ns < core->had_floor_ns)
-            job->slots.had_ns = core->had_floor_ns;
-    }
-}
-
-static const pxi_former *former_of (const pxi_core *core, pxi_job_id id)
-{
-    for (uint32_t i = 0; i < PXI_FORMER_MAX; i++) {
-        if (pxi_same_job (core->former[i].id, id))
-            return &core->former[i];
-    }
-    return NULL;
-}
-
-uint64_t pxi_slots_had_before_ns (pxi_core *core, pxi_job_id id)
-{
-    charge (core);
-    raise_floor (core);
-    const pxi_former *former = former_of (core, id);
-    return former && former->had_ns > core->had_floor_ns ? former->had_ns : core->had_floor_ns;
-}
-
-void pxi_slots_remember (pxi_core *core, pxi_job *job)
-{
-    const pxi_former *former = former_of (core, job->id);
-    job->slots.had_ns = pxi_slots_had_before_ns (core, job->id);
-    job->nests = job->heard_of = former && former->nests;
-}
+/* ---- dealing --------------------------------------------------------------------------------- */
 
 /* Sample how much of the time all slots work for other peers: it is likely the same elsewhere. Time with a job of our
  * own does not count. */
@@ -237,62 +167,6 @@ static void note_full (pxi_core *core)
         core->had_root |= job->runs.root != 0;
 }
 
-/* A claimant for slots: a job that is here, or the job of a reservation. */
-typedef struct claimant {
-    pxi_job *job; /* NULL: not here */
-    pxi_job_id id;
-    uint32_t demand, claims, fill;
-    uint64_t had_ns;
-} claimant;
-
-/* A subtask that travels in a question may come back at once, so its job also demands a slot for it. Otherwise peers
- * with one subtask each would lend each other their slots for ever. */
-static uint32_t claimants (pxi_core *core, claimant *all)
-{
-    uint32_t n = 0;
-    /* Else a reservation would be dealt a slot that cannot be offered. */
-    bool may_claim = n_dealt (core) == n_open (core);
-    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
-        uint32_t claims = may_claim ? job->slots.claims : 0;
-        uint32_t demand = pxi_slots_busy (job) + job->slots.wanted + job->place.n_carried;
-        if (n < PXI_JOBS_MAX)
-            all[n++] = (claimant){job, job->id, demand, claims, 0, job->slots.had_ns};
-    }
-    uint32_t n_here = n;
-    for (uint32_t i = 0; may_claim && i < core->n_ring; i++) {
-        pxi_job_id id = core->ring[i].job;
-        if (pxi_job_find (core, id))
-            continue; /* counted in its claims */
-        uint32_t at = n_here;
-        while (at < n && !pxi_same_job (all[at].id, id))
-            at++;
-        if (at == n)
-            all[n++] = (claimant){NULL, id, 0, 0, 0, core->ring[i].had_ns};
-        all[at].claims++;
-    }
-    return n;
-}
-
-/* Return the rank of a claimant: the least served one comes first. One that has a slot beyond the even share keeps it
- * for a while. */
-static uint64_t rank_ns (const pxi_core *core, const claimant *one, uint32_t n)
-{
-    bool holds = one->job && one->job->slots.active > core->self.slots / n;
-    uint64_t hold_ns = core->config.quantum_ns / 2;
-    return one->had_ns + (holds ? 0 : hold_ns);
-}
-
-static void sort (const pxi_core *core, claimant *all, uint32_t n)
-{
-    for (uint32_t i = 1; i < n; i++) {
-        claimant one = all[i];
-        uint32_t at = i;
-        for (; at && rank_ns (core, &one, n) < rank_ns (core, &all[at - 1], n); at--)
-            all[at] = all[at - 1];
-        all[at] = one;
-    }
-}
-
 /* Return the slots for runs that have just come and that no thread has taken up. A run that waits for longer, because
  * its job has had its share, does not keep slots from others. */
 static uint32_t promised (const pxi_core *core, const pxi_job *job)
@@ -301,40 +175,48 @@ static uint32_t promised (const pxi_core *core, const pxi_job *job)
     return just_come ? pxi_slots_busy (job) - job->slots.active : 0;
 }
 
-/* Deal `n_slots` in order, after those that are promised. True when not all demands could be met. */
-static bool deal (const pxi_core *core, claimant *all, uint32_t n, uint32_t *n_slots)
+/* List the claimants, and give them the slots that are leased or promised to them. A subtask that travels in a question
+ * may come back at once, so its job also demands a slot for it. Otherwise peers with one subtask each would lend each
+ * other their slots for ever. */
+static uint32_t claimants (pxi_core *core, pxi_claimant *all, uint32_t *n_slots)
 {
-    for (uint32_t i = 0; i < n; i++) {
-        uint32_t first = promised (core, all[i].job);
-        all[i].fill = first < *n_slots ? first : *n_slots;
-        *n_slots -= all[i].fill;
+    uint32_t n = 0;
+    /* Else a reservation would be dealt a slot that cannot be offered. */
+    bool may_claim = n_dealt (core) == n_open (core);
+    PXI_LIST_EACH_OF (pxi_account, account, in_shares, &core->shares->accounts) {
+        const pxi_job *job = account->job;
+        const uint32_t n_leased = account->n_leased, n_promised = promised (core, job);
+        const uint32_t first = pxi_min (n_promised, *n_slots);
+        *n_slots -= first;
+        all[n++] = (pxi_claimant){
+            .account = account,
+            .held = n_leased + first + (job ? job->slots.active : 0),
+            .demand = n_leased +
+                      (job ? pxi_slots_busy (job) + job->slots.wanted + job->place.n_carried : 0),
+            .claims = may_claim ? account->n_claims : 0,
+            .fill = n_leased + first};
     }
-    bool dealt = true;
-    while (dealt && *n_slots) {
-        dealt = false;
-        for (uint32_t i = 0; i < n && *n_slots; i++) {
-            claimant *one = &all[i];
-            if (one->fill >= one->demand + one->claims)
-                continue;
-            one->fill++;
-            --*n_slots;
-            dealt = true;
-        }
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        if (all[i].fill < all[i].demand + all[i].claims)
-            return true;
-    }
-    return false;
+    return n;
 }
 
-static bool granted (const claimant *all, uint32_t n, pxi_job_id id)
+/* Return the slots that were dealt for a job's threads here. */
+static uint32_t own_slots (const pxi_claimant *one)
 {
-    for (uint32_t i = 0; i < n; i++) {
-        if (pxi_same_job (all[i].id, id))
-            return all[i].fill > all[i].demand;
+    return pxi_min (one->fill, one->demand) - one->account->n_leased;
+}
+
+/* Return the index of the reservation to serve: of the most entitled user, the oldest one whose job was dealt a slot
+ * for it. n_ring = there is none. */
+static uint32_t next_reservation (const pxi_core *core, const pxi_claimant *all, uint32_t n)
+{
+    uint32_t best = core->n_ring;
+    for (const pxi_claimant *one = all; one < all + n; one++) {
+        if (best < core->n_ring && core->ring[best].account->user != one->account->user)
+            break;
+        for (uint32_t i = 0; one->fill > one->demand && i < best; i++)
+            best = core->ring[i].account == one->account ? i : best;
     }
-    return false;
+    return best;
 }
 
 /* Return the slots that no claimant holds or was promised. Runs that have waited for longer do not count here. */
@@ -347,40 +229,70 @@ static uint32_t free_for_due (const pxi_core *core)
 }
 
 /* Return how many free slots are reserved for jobs that run here. They are not leased. */
-static uint32_t dealt_here (const pxi_core *core, const claimant *all, uint32_t n)
+static uint32_t dealt_here (const pxi_claimant *all, uint32_t n)
 {
     uint32_t n_slots = 0;
-    for (uint32_t i = 0; i < n; i++) {
-        uint32_t own = pxi_min (all[i].fill, all[i].demand);
-        uint32_t has = all[i].job ? all[i].job->slots.active + promised (core, all[i].job) : 0;
-        n_slots += pxi_above (own, has);
-    }
+    for (uint32_t i = 0; i < n; i++)
+        n_slots += pxi_above (pxi_min (all[i].fill, all[i].demand), all[i].held);
     return n_slots;
 }
 
-/* Offer a free slot to the oldest reservation whose job is due. */
-static bool serve_reservation (pxi_core *core, const claimant *all, uint32_t n)
+/* Offer a free slot to a reservation whose job is due. */
+static bool serve_reservation (pxi_core *core, const pxi_claimant *all, uint32_t n)
 {
     uint32_t n_slots = with_room (core, free_for_due (core));
-    uint32_t n_kept = dealt_here (core, all, n);
+    uint32_t n_kept = dealt_here (all, n);
     if (!n_slots || core->draining || core->host_busy)
         return false;
-    for (uint32_t i = 0; i < core->n_ring; i++) {
-        if (!granted (all, n, core->ring[i].job))
-            continue;
-        pxi_reservation due = core->ring[i];
-        pxi_peer *master = pxi_view_find (core, due.peer);
-        bool there = !master->unresponsive && !pxi_lease_is_wasted (master);
-        uint32_t n_lent = core->n_ring > 1 || n_slots <= n_kept ? 1 : n_slots - n_kept;
-        pxi_lease *lease = there ? pxi_lease_give (core, master, n_lent, 0, 0) : NULL;
-        pxi_lease_unreserve (core, i);
-        if (!lease)
-            return !there; /* look again without it */
-        SAY (core, "slot free -> offered to %s, who reserved", pxi_core_name (master));
-        pxi_lease_offer (core, lease, due.probe, due.job);
-        return true;
-    }
-    return false;
+    const uint32_t at = next_reservation (core, all, n);
+    if (at == core->n_ring)
+        return false;
+    pxi_reservation due = core->ring[at];
+    pxi_peer *master = pxi_view_find (core, due.peer);
+    bool there = !master->unresponsive && !pxi_lease_is_wasted (master);
+    uint32_t n_lent = core->n_ring > 1 || n_slots <= n_kept ? 1 : n_slots - n_kept;
+    pxi_lease *lease = there ? pxi_lease_give (core, master, n_lent, 0, 0) : NULL;
+    if (lease)
+        pxi_lease_assign (lease, due.account);
+    pxi_lease_unreserve (core, at);
+    if (!lease)
+        return !there; /* look again without it */
+    SAY (core, "slot free -> offered to %s, who reserved", pxi_core_name (master));
+    pxi_lease_offer (core, lease, due.probe, due.job);
+    return true;
+}
+
+/* Without this, the slot of a short task would go to a long one while the next short one is a round trip away. */
+void pxi_slots_anticipate (pxi_core *core, pxi_peer *master, const pxi_job *job)
+{
+    if (!pxi_shares_is_owed (core, job->account) || job->account->n_claims > job->slots.active)
+        return;
+    const pxi_reservation next = {.peer = master->record.id,
+                                  .until_ns = core->now_ns + core->config.quantum_ns,
+                                  .job = job->id};
+    pxi_lease_keep (core, master, &next);
+}
+
+static void set_suspended (pxi_core *core, pxi_job *job, uint32_t n)
+{
+    if (n == job->slots.suspended)
+        return;
+    core->stats.tasks_suspended += pxi_above (n, job->slots.suspended);
+    job->slots.active += job->slots.suspended - n;
+    job->slots.wanted += n - job->slots.suspended;
+    job->slots.suspended = n;
+    ACT (core, PXI_DO_SUSPEND, .job = job->id, .count = n);
+}
+
+/* Free a slot for a user who has waited too long. Return whether one was freed. */
+static bool preempt (pxi_core *core, pxi_claimant *all, uint32_t n)
+{
+    pxi_job *victim = core->shares->has_rivals ? pxi_shares_victim (core, all, n) : NULL;
+    if (!victim || pxi_slots_unheld (core) || core->draining || core->host_busy)
+        return false;
+    SAY (core, "another user has waited too long for a slot -> a task is suspended");
+    set_suspended (core, victim, victim->slots.suspended + 1);
+    return true;
 }
 
 /* The driver does not know a job yet whose runs have all waited so far. */
@@ -407,27 +319,31 @@ static bool root_waits (const pxi_core *core, const pxi_job *job)
     const pxi_run *root = job->runs.root ? pxi_map_pointer (&core->runs, job->runs.root) : NULL;
     bool begins = job->slots.taken < job->slots.sent,
          goes_on = job->slots.wanted && !job->place.surplus;
-    return root && !root->held && !job->slots.active && (begins || goes_on);
+    return root && !root->held && !job->slots.active && !job->slots.suspended &&
+           !core->host_suspends && (begins || goes_on);
 }
 
-static void allow_all (pxi_core *core, claimant *all, uint32_t n, uint32_t n_left)
+static void allow_all (pxi_core *core, const pxi_claimant *all, uint32_t n, uint32_t n_left)
 {
     /* A job whose share fell keeps its threads until their next task boundary: what it still holds cannot be given to
      * another yet. Its ACTIVE event brings the rest. */
     uint32_t unheld = pxi_slots_unheld (core);
     for (uint32_t i = 0; i < n; i++) {
-        if (!all[i].job)
+        pxi_job *job = all[i].account->job;
+        if (!job)
             continue;
-        uint32_t own = pxi_min (all[i].fill, all[i].demand);
         uint32_t lent = pxi_min ((n_left + core->n_jobs - 1) / core->n_jobs, n_left);
         n_left -= lent;
-        uint32_t target = own + lent, active = all[i].job->slots.active;
+        uint32_t target = own_slots (&all[i]) + lent, active = job->slots.active;
         if (target > active) {
-            uint32_t more = target - active < unheld ? target - active : unheld;
+            uint32_t more = pxi_min (target - active, unheld);
             unheld -= more;
             target = active + more;
+            set_suspended (core, job, pxi_above (job->slots.suspended, more));
         }
-        allow (core, all[i].job, target || !root_waits (core, all[i].job) ? target : 1);
+        if (core->host_suspends)
+            set_suspended (core, job, job->slots.suspended + active);
+        allow (core, job, target || !root_waits (core, job) ? target : 1);
     }
 }
 
@@ -448,19 +364,17 @@ static void look_again (pxi_core *core, bool futile)
 
 void pxi_slots_deal (pxi_core *core)
 {
-    claimant all[CLAIMANTS_MAX];
+    pxi_claimant all[PXI_CLAIMANTS_MAX];
     uint32_t n, n_left, n_actions = core->n_actions;
     bool contended, timed = core->quantum_due;
     core->slots_pending = core->quantum_due = false;
-    charge (core);
-    raise_floor (core);
+    pxi_shares_charge (core);
     pxi_lease_lapse (core);
     do {
-        n = claimants (core, all);
-        sort (core, all, n);
         n_left = pxi_above (n_dealt (core), core->slots_leased);
-        contended = n && deal (core, all, n, &n_left);
-    } while (serve_reservation (core, all, n));
+        n = claimants (core, all, &n_left);
+        contended = pxi_shares_deal (core, all, n, &n_left);
+    } while (serve_reservation (core, all, n) || preempt (core, all, n));
     if (core->n_jobs)
         allow_all (core, all, n, n_left);
     note_full (core);
@@ -474,9 +388,10 @@ void pxi_slots_active (pxi_core *core, const pxi_event *event)
     pxi_job *job = pxi_job_find (core, event->job);
     if (!job)
         return;
-    charge (core);
-    job->slots.active = event->count;
-    job->slots.wanted = pxi_min (event->wanted, core->self.slots);
+    pxi_shares_charge (core);
+    set_suspended (core, job, pxi_min (job->slots.suspended, event->count));
+    job->slots.active = event->count - job->slots.suspended;
+    job->slots.wanted = pxi_min (event->wanted, core->self.slots) + job->slots.suspended;
     pxi_bystander_waits (core, job);
     job->place.dry |= event->flag;
     if (event->runs > job->slots.taken && event->runs <= job->slots.sent)

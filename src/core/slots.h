@@ -4,15 +4,6 @@
 
 #include "core/state.h"
 
-/* The slot time of a job that has left and may come back. */
-typedef struct pxi_former {
-    pxi_job_id id;
-    uint64_t had_ns;
-    bool nests;
-} pxi_former;
-
-enum { PXI_FORMER_MAX = 16 }; /* jobs that have left and whose slot time is remembered */
-
 void pxi_slots_deal (pxi_core *core); /* jobs, leases, reservations; at the end of a step */
 void pxi_slots_active (pxi_core *core, const pxi_event *event);
 void pxi_slots_beside (pxi_core *core, const pxi_event *event);
@@ -27,12 +18,9 @@ bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe);
 uint32_t pxi_slots_free_soon (const pxi_core *core, const pxi_job *job);
 /* Return the number of slots without a thread and without a lease. */
 uint32_t pxi_slots_unheld (const pxi_core *core);
-/* Remember the slot time of a job that leaves; restore it if the job comes back. */
-void pxi_slots_keep (pxi_core *core, const pxi_job *job);
-void pxi_slots_remember (pxi_core *core, pxi_job *job);
 /* The driver holds back a run of the job that it was given. */
 void pxi_slots_unsent (pxi_core *core, pxi_job *job);
-/* Return the slot time that a job would start with here: what is remembered of it, or that of a newcomer. */
-uint64_t pxi_slots_had_before_ns (pxi_core *core, pxi_job_id id);
+/* A run for this master has ended. Keep its slot for the job's next subtask if the job is owed slot time. */
+void pxi_slots_anticipate (pxi_core *core, pxi_peer *master, const pxi_job *job);
 
 #endif

@@ -62,6 +62,7 @@ typedef struct pxi_peer {
     uint32_t n_data; /* results of ours that it holds, and one if we hold any of its; the same */
     uint32_t n_overtaken;  /* of n_away: late attempts that are being repeated elsewhere */
     bool beaten;           /* it lost such a race, and has delivered nothing in time since */
+    uint16_t reserved_at;  /* a hint: the index that our last reservation there got in its job */
     uint32_t pins;         /* held by the present step */
     uint64_t mastered_ns;  /* time of its last handshake as a master, or of its first run here */
     uint64_t relation_ns;  /* time when the present relation began */
@@ -137,13 +138,14 @@ typedef struct pxi_job {
     } runs;
     /* Slots of this peer (core/slots.c). */
     struct {
-        uint32_t active;      /* threads that execute now */
-        uint32_t wanted;      /* further threads that could */
-        uint32_t allowed;     /* slots that the job may use */
-        uint32_t claims;      /* reservations for this job at this peer */
-        uint64_t sent, taken; /* runs given to the executor, and taken up by a thread */
-        uint64_t had_ns;      /* slot time that the job has had here */
+        uint32_t active;       /* threads that execute now */
+        uint32_t suspended;    /* further threads whose tasks stand still */
+        uint32_t wanted;       /* further threads that could execute, including these */
+        uint32_t allowed;      /* slots that the job may use */
+        uint64_t sent, taken;  /* runs given to the executor, and taken up by a thread */
+        uint64_t suspended_ns; /* time in which any task was suspended */
     } slots;
+    struct pxi_account *account; /* core/shares.c */
     /* Subtasks away, and their attempts (core/branch.c). */
     struct {
         pxi_list subtasks, branches;
@@ -326,7 +328,8 @@ typedef struct pxi_run {
     pxi_attempt spec;
     pxi_list at_master, in_core;
     uint64_t started_ns, progress;
-    uint32_t crashes; /* of a root: earlier runs of it that crashed */
+    uint64_t suspended_ns; /* that of its job when it started */
+    uint32_t crashes;      /* of a root: earlier runs of it that crashed */
     bool stopped;
     bool ours;       /* it repeats a subtask of ours, or did before it was stopped */
     bool repeats;    /* that one has its outcome: results are compared */
@@ -359,15 +362,13 @@ struct pxi_core {
 
     /* Work that is done once, at the end of a step. */
     bool seek_pending, slots_pending, close_pending;
-    bool host_busy, draining, drained;
+    bool host_busy, host_suspends, draining, drained;
     bool was_full, had_root, quantum_due;
     uint32_t n_wasted_looks;
     uint32_t n_ring;
     uint32_t slots_leased;
     uint32_t n_beside;      /* slots whose processors other peers of this host use */
     uint64_t neighbours[2]; /* peers of this host that are asked last, the newest first; 0 = none */
-    uint64_t charged_ns;    /* slot time of jobs is counted up to this time */
-    uint64_t had_floor_ns;  /* least slot time of the jobs that want slots; never falls */
     uint64_t full_ns;
     int32_t busy_ratio;       /* busy answers, over recent probes */
     int32_t full_ratio;       /* recent time in which all slots here were taken, over all of it */
@@ -401,8 +402,7 @@ struct pxi_core {
     pxi_peer *returning_to;   /* master whose results are being gathered, pinned; NULL = none */
     uint32_t returning_slots; /* slots that will be free soon, as that message will say */
     pxi_returned returning[PXI_RESULTS_MAX];
-    pxi_address called; /* of the message in hand: see pxi_event */
-    uint32_t n_former;
+    pxi_address called;           /* of the message in hand: see pxi_event */
     struct pxi_cost_task **costs; /* room for PXI_COSTS_MAX; NULL = no task seen yet */
     uint32_t n_costs;
     uint64_t cost_uses;
@@ -413,7 +413,7 @@ struct pxi_core {
     /* Parts of other modules, allocated with the core. */
     struct pxi_members *members;
     struct pxi_reservation *ring;
-    struct pxi_former *former;
+    struct pxi_shares *shares;
     struct pxi_unable *unable;
     struct pxi_programs *programs;
     struct pxi_requests *requests;
@@ -455,8 +455,8 @@ const char *pxi_core_name (const pxi_peer *peer);
 void pxi_core_seek (pxi_core *core, void *job);
 
 pxi_job *pxi_job_find (pxi_core *core, pxi_job_id id);
-/* Return the job with this id, or create it with its need (NULL = none). NULL = no room. */
-pxi_job *pxi_job_open (pxi_core *core, pxi_job_id id, uint64_t module, const char *need);
+/* Return the job of an attempt, or create it with its need (NULL = none). NULL = no room. */
+pxi_job *pxi_job_open (pxi_core *core, const pxi_attempt *spec, const char *need);
 /* Close all jobs without a run, at the end of a step. */
 void pxi_job_close_unused (pxi_core *core);
 

@@ -72,7 +72,12 @@ static void print_inactive (const pxi_core *core, const pxi_job *job, char *text
     const pxi_run *root = job->runs.root ? pxi_map_pointer (&core->runs, job->runs.root) : NULL;
     uint32_t n_chunks = n_on_devices (core, job);
     if (root && root->held)
-        snprintf (text, text_size, "a job waits for its start time");
+        snprintf (text, text_size, "a job waits for %s",
+                  pxi_core_is_queued (core, job->id) ? "earlier jobs of its user"
+                                                     : "its start time");
+    else if (job->slots.suspended)
+        snprintf (text, text_size, "%u tasks are suspended: %s", job->slots.suspended,
+                  core->host_suspends ? "the owner uses this host" : "it is another user's turn");
     else if (lacks_slot (job))
         snprintf (text, text_size, "%u attempts wait for a slot: %s", n_ready (job),
                   core->host_busy  ? "this host's owner wants it for himself"

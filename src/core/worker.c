@@ -56,6 +56,7 @@ static pxi_run *run_new (pxi_core *core, pxi_job *job, pxi_peer *master, const p
     run->master = master;
     run->spec = *spec;
     run->started_ns = core->now_ns;
+    run->suspended_ns = job->slots.suspended_ns;
     run->owns_input = master || run->id == job->runs.root;
     pxi_list_init (&run->at_master);
     pxi_list_init (&run->in_shared);
@@ -206,9 +207,7 @@ pxi_run *pxi_worker_root (pxi_core *core, pxi_job *job, const pxi_attempt *spec)
 
 void pxi_worker_submit (pxi_core *core, const pxi_event *event)
 {
-    pxi_job *job = core->draining ? NULL
-                                  : pxi_job_open (core, event->attempt.job, event->attempt.module,
-                                                  event->need);
+    pxi_job *job = core->draining ? NULL : pxi_job_open (core, &event->attempt, event->need);
     if (job) {
         job->bystanders->n_wanted = event->count;
         if (pxi_worker_root (core, job, &event->attempt)) {
@@ -401,6 +400,7 @@ static void finished_for_master (pxi_core *core, pxi_run *run, const pxi_event *
                                   .result = pxi_once_unless (&run->spec, PXI_RESULT_CANNOT)};
     }
     gather (core, run->master, &returned);
+    pxi_slots_anticipate (core, run->master, run->job);
     core->returning_slots = pxi_slots_free_soon (core, run->job);
     if (core->n_returning == PXI_RESULTS_MAX || returned.size_bytes > PXI_INLINE_SIZE_MAX)
         pxi_worker_flush (core);
@@ -604,7 +604,7 @@ static void return_stale (pxi_core *core, void *unused)
 static bool start (pxi_core *core, pxi_peer *master, const pxi_message *message, uint32_t at)
 {
     const pxi_attempt *spec = &message->attempts[at];
-    pxi_job *job = pxi_job_open (core, spec->job, spec->module, message->need);
+    pxi_job *job = pxi_job_open (core, spec, message->need);
     pxi_run *run = job ? pxi_worker_run (core, job, master, spec) : NULL;
     core->close_pending |= job && !job->runs.n; /* no room: nobody may come to use it */
     if (!run)
@@ -830,6 +830,24 @@ void pxi_worker_hand_back (pxi_core *core)
             returned.result = pxi_once_unless (&run->spec, PXI_RESULT_RETURNED);
         if (run->master)
             send_results (core, run->master, &returned, 1, 0);
+        pxi_worker_stop (core, run);
+    }
+}
+
+void pxi_worker_vacate (pxi_core *core)
+{
+    PXI_LIST_EACH_OF_SAFE (pxi_run, run, in_core, &core->all_runs) {
+        if (!run->master)
+            continue;
+        if (run->spec.once && !run->waits) {
+            ACT (core, PXI_DO_STOP, .run = run->id, .job = run->job->id, .flag = true);
+            continue;
+        }
+        SAY (core, "the host's owner stays -> s%llu.%u handed back to %s", SAY_KEY (run->spec.key),
+             pxi_core_name (run->master));
+        const pxi_returned returned = {
+            .key = run->spec.key, .result = run->waits ? PXI_RESULT_RETURNED : PXI_RESULT_LOST};
+        send_results (core, run->master, &returned, 1, 0);
         pxi_worker_stop (core, run);
     }
 }

@@ -40,6 +40,8 @@ void pxi_worker_volunteer_soon (pxi_core *core, uint32_t tries);
 void pxi_worker_abandon (pxi_core *core, pxi_peer *master); /* stop all its runs here */
 void pxi_worker_forget_peer (pxi_core *core, pxi_peer *peer);
 void pxi_worker_hand_back (pxi_core *core);
+/* Hand back the runs that can run again elsewhere. */
+void pxi_worker_vacate (pxi_core *core);
 /* Send the results that were gathered. */
 void pxi_worker_flush (pxi_core *core);
 bool pxi_worker_resend (pxi_core *core, pxi_peer *master, pxi_key key);

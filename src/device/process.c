@@ -42,6 +42,8 @@ static int spawn (pxi_child *child, const pxi_device_program_config *config, int
     }
     if (config->is_confined)
         arguments[n++] = "--confine";
+    if (config->is_idle)
+        arguments[n++] = "--idle";
     const pxi_child_plan plan = {
         .program = program, .arguments = arguments, .fds = fds, .n_fds = n_fds, .is_helper = true};
     return pxi_child_start (child, &plan);

@@ -14,6 +14,7 @@ typedef struct pxi_device_program_config {
     uint64_t memory_max;  /* of the device; 0 = all it has */
     const char *user;     /* that kernels run as; NULL = ours. Stays the caller's */
     bool is_confined;     /* they can signal no other process */
+    bool is_idle;         /* they get only the CPU time that nobody else wants */
 } pxi_device_program_config;
 
 typedef struct pxi_device_process {

@@ -45,14 +45,14 @@ void pxi_pool_signal_overdue (pxi_executor *executor, uint64_t limit_ns, int sig
 {
     pxi_pool *pool = (pxi_pool *)executor;
     uint32_t n_threads = atomic_load (&pool->n_threads);
-    uint64_t now_ns = pxi_clock_ns ();
+    uint64_t now_ns = pxi_clock_ns () - pxi_pool_suspended_ns (pool);
     for (uint32_t i = 0; i < n_threads; i++) {
         pxi_thread *thread = &pool->threads[i];
         pxi_stay stay = read_stay (thread);
         if (!stay.fiber || !is_same (&stay, &thread->stay)) {
             thread->stay = stay;
             thread->stay.since_ns = now_ns;
-        } else if (now_ns - thread->stay.since_ns >= limit_ns) {
+        } else if (now_ns >= thread->stay.since_ns + limit_ns) {
             pthread_kill (thread->thread, signal);
         }
     }

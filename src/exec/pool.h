@@ -70,4 +70,9 @@ static inline void pxi_pool_check_process (const pxi_pool *pool)
         pxi_guard_child (pxi_thread_self ());
 }
 
+static inline uint64_t pxi_pool_suspended_ns (const pxi_pool *pool)
+{
+    return pool->config.suspended_ns ? *pool->config.suspended_ns : 0;
+}
+
 #endif

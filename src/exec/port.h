@@ -445,7 +445,9 @@ typedef struct pxi_executor_config {
     bool has_questions; /* the agent knows PXI_NOTE_ASK and PXI_FILE_PUBLISH, since 0.4.0 */
     /* subtasks in one PXI_NOTE_TAKEN, if an agent asks for more; 0 = any number */
     uint32_t taken_max;
-    pxi_bests *bests;         /* what tasks have found; NULL = the pool has a table of its own */
+    pxi_bests *bests; /* what tasks have found; NULL = the pool has a table of its own */
+    /* time so far in which tasks were suspended, which their limits do not count; NULL = none */
+    const _Atomic uint64_t *suspended_ns;
     pxi_activity *activity;   /* what its threads tell of their work; NULL = nothing */
     uint32_t n_lanes;         /* in `activity`: the threads that have one */
     const pxi_origin *origin; /* of the process that runs the pool; NULL = not known */

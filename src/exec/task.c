@@ -298,13 +298,15 @@ static void begin_limit (px_task *task)
     if (!trouble)
         return;
     trouble->limit_ns = limit_ns;
-    trouble->until_ns = pxi_clock_ns () + limit_ns;
+    trouble->until_ns = pxi_clock_ns () - pxi_pool_suspended_ns (task->fiber->pool) + limit_ns;
 }
 
 static uint64_t limit_until_ns (const px_task *task)
 {
     const pxi_trouble *trouble = (task->item->busy & BUSY_SET) ? task->trouble : NULL;
-    return trouble && trouble->until_ns ? trouble->until_ns : UINT64_MAX;
+    return trouble && trouble->until_ns
+               ? trouble->until_ns + pxi_pool_suspended_ns (task->fiber->pool)
+               : UINT64_MAX;
 }
 
 static bool is_over_limit (const px_task *task)

@@ -244,7 +244,9 @@ static void see_reserved (pxi_sim_peer *peer, const pxi_message *probe)
             place = one;
     }
     peer->reserved_unsure |= !is_of (place, probe) && place->until_ns > now_ns;
-    *place = (pxi_sim_reserved){probe->from, probe->probe, now_ns + RESERVED_FOR_NS, probe->job};
+    *place = (pxi_sim_reserved){probe->from, probe->probe,
+                                now_ns + RESERVED_FOR_NS + peer->world->config.core.preempt_ns,
+                                probe->job};
 }
 
 /* An offer for a probe that this step did not bring comes of a reservation. */
@@ -473,7 +475,7 @@ static void check_away (pxi_sim_peer *peer, bool more_extra)
 
 /* Read from the actions how many slots a job holds and may use after them. */
 static void slots_after (const pxi_actions *actions, pxi_job_id job, uint32_t *held,
-                         uint32_t *allowed)
+                         uint32_t *allowed, uint32_t *suspended)
 {
     for (uint32_t i = 0; i < actions->n; i++) {
         const pxi_action *action = &actions->items[i];
@@ -481,6 +483,8 @@ static void slots_after (const pxi_actions *actions, pxi_job_id job, uint32_t *h
             continue;
         if (action->kind == PXI_DO_SLOTS)
             *allowed = action->count;
+        else if (action->kind == PXI_DO_SUSPEND)
+            *suspended = action->count;
         else if (action->kind == PXI_DO_CLOSE_JOB)
             *held = *allowed = 0;
     }
@@ -496,8 +500,10 @@ static void check_raise (pxi_sim_peer *peer, const pxi_actions *actions)
     PXI_LIST_EACH_OF (pxi_sim_executor, executor, in_peer, &peer->executors) {
         pxi_virtual_look look;
         pxi_virtual_read (executor->virtual, &look);
-        uint32_t allowed = look.allowed, held = executor->heard_active;
-        slots_after (actions, executor->job->id, &held, &allowed);
+        uint32_t allowed = look.allowed, held = executor->heard_active,
+                 suspended = executor->n_suspended;
+        slots_after (actions, executor->job->id, &held, &allowed, &suspended);
+        held = (uint32_t)pxi_above (held, suspended);
         bool has_root = executor->job->config->copies ? executor->root
                                                       : executor->job->config->peer == peer->index;
         bool root_alone = has_root && allowed == 1;

@@ -30,7 +30,9 @@
     X (CLOCK, "clock") /* a peer's wall clock is set: duration_ns forward, or with way 1 back */         \
     X (NEIGHBOUR,                                                                                        \
        "neighbour") /* other peers of a peer's host use `factor` slots; way: one of them, from 1 */      \
-    X (MOVE, "move") /* a peer's host gets another address, in a world with connections */
+    X (MOVE, "move") /* a peer's host gets another address, in a world with connections */               \
+    X (OWNER,                                                                                            \
+       "owner") /* a peer's owner is there: tasks are suspended, and with way 1 handed back */
 
 typedef enum pxi_fault_kind {
 #define PXI_FAULTS_ENUM(name, text) PXI_FAULT_##name,

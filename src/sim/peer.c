@@ -141,6 +141,7 @@ static void queued_free (struct queued *queued)
     pxi_list_remove (&queued->in_peer);
     free ((void *)queued->event.taken);
     free ((void *)queued->event.data);
+    free ((void *)queued->event.entry);
     free ((void *)queued->event.requests);
     free (queued);
 }
@@ -183,7 +184,7 @@ static void count_work (pxi_sim_peer *peer, const pxi_burst *burst, bool done)
     pxi_world *world = peer->world;
     if (!world->config.counts_work)
         return;
-    uint64_t spent_ns = pxi_sim_peer_own_ns (peer) - burst->from_ns;
+    uint64_t spent_ns = (burst->left_ns ? 0 : pxi_sim_peer_own_ns (peer)) - burst->from_ns;
     bool first = done && !burst->cancelled && !pxi_map_get (&world->done, burst->work, NULL);
     if (first)
         pxi_map_put (&world->done, burst->work, 1);
@@ -192,7 +193,7 @@ static void count_work (pxi_sim_peer *peer, const pxi_burst *burst, bool done)
 
 static void burst_ends (void *owner);
 
-static void set_burst (pxi_sim_peer *peer, pxi_burst *burst, uint64_t at_ns)
+void pxi_sim_peer_set_burst (pxi_sim_peer *peer, pxi_burst *burst, uint64_t at_ns)
 {
     burst->peer = peer;
     burst->frozen_ns = peer->frozen_ns;
@@ -211,13 +212,17 @@ static void port_burst (void *context, pxi_burst *burst)
     if (goes_wrong (peer->world, PXI_WRONG_HANG))
         length_ns = UINT64_MAX / 2;
     burst->from_ns = pxi_sim_peer_own_ns (peer);
-    set_burst (peer, burst, peer->world->time.now_ns + (length_ns ? length_ns : 1));
+    pxi_sim_peer_set_burst (peer, burst, peer->world->time.now_ns + (length_ns ? length_ns : 1));
+    burst->left_ns = 0;
+    pxi_list_add_first (&executor->bursts, &burst->in_executor);
+    pxi_sim_suspension_apply (executor);
 }
 
 static void port_burst_drop (void *context, pxi_burst *burst)
 {
     pxi_sim_executor *executor = context;
     count_work (executor->peer, burst, false);
+    pxi_list_remove (&burst->in_executor);
     pxi_alarm_clear (&executor->peer->world->time, &burst->alarm);
 }
 
@@ -226,8 +231,9 @@ static void port_burst_cancel (void *context, pxi_burst *burst)
     pxi_sim_executor *executor = context;
     const pxi_world *world = executor->peer->world;
     uint64_t looks_ns = world->time.now_ns + world->config.look_ns;
+    pxi_sim_suspension_apply (executor);
     if (world->config.look_ns && pxi_alarm_at_ns (&burst->alarm) > looks_ns)
-        set_burst (executor->peer, burst, looks_ns);
+        pxi_sim_peer_set_burst (executor->peer, burst, looks_ns);
 }
 
 static bool port_crashes (void *context, uint64_t state)
@@ -282,6 +288,7 @@ static pxi_sim_executor *executor_new (pxi_sim_peer *peer, pxi_sim_job *job)
     pxi_sim_executor *executor = pxi_sim_zeroed (1, sizeof *executor);
     executor->peer = peer;
     executor->job = job;
+    pxi_list_init (&executor->bursts);
     executor->port = (pxi_virtual_port){
         .context = executor,
         .notice = port_notice,
@@ -476,7 +483,8 @@ static void for_executor (pxi_sim_peer *peer, const pxi_action *action)
                    &(pxi_event){.kind = PXI_EV_TAKEN, .job = action->job, .token = action->token});
         else if (action->kind == PXI_DO_STOP && ends (peer, action->run))
             return; /* a chunk on a device, which needs no executor */
-        else if (action->kind != PXI_DO_CLOSE_JOB && action->kind != PXI_DO_SLOTS)
+        else if (action->kind != PXI_DO_CLOSE_JOB && action->kind != PXI_DO_SLOTS &&
+                 action->kind != PXI_DO_SUSPEND)
             pxi_check_broken (peer, "action %d for a job without an executor", action->kind);
         return;
     }
@@ -513,6 +521,10 @@ static void for_executor (pxi_sim_peer *peer, const pxi_action *action)
     case PXI_DO_SLOTS:
         pxi_virtual_slots (virtual, action->count);
         break;
+    case PXI_DO_SUSPEND:
+        executor->n_suspended = action->count;
+        pxi_sim_suspension_apply (executor);
+        break;
     default:
         close_job (peer, executor);
         break;
@@ -542,6 +554,9 @@ static void carry_out (pxi_sim_peer *peer, const pxi_action *action)
     case PXI_DO_OUTCOME:
         hear_outcome (peer, action);
         break;
+    case PXI_DO_RECUR:
+        pxi_sim_periodic_recur (peer, action);
+        break;
     case PXI_DO_RECORD:
         pxi_sim_journal_write (peer, action->entry);
         break;
@@ -557,6 +572,7 @@ static void carry_out (pxi_sim_peer *peer, const pxi_action *action)
     case PXI_DO_CAP:
     case PXI_DO_ANSWER:
     case PXI_DO_SLOTS:
+    case PXI_DO_SUSPEND:
     case PXI_DO_CLOSE_JOB:
         for_executor (peer, action);
         break;
@@ -698,6 +714,8 @@ static void unpack (pxi_sim_peer *peer, pxi_parcel *parcel)
     for (uint32_t i = 0; i < message->n_attempts; i++) {
         parcel->attempts[i].blob = pxi_sim_peer_blob (peer, &parcel->payloads[i]);
         parcel->attempts[i].digest = pxi_virtual_digest (&parcel->payloads[i].node);
+        const pxi_sim_job *job = pxi_world_job_find (peer->world, parcel->attempts[i].job);
+        parcel->attempts[i].owner = job ? job->config->owner : (pxi_job_owner){0};
     }
     for (uint32_t i = 0; i < message->n_results; i++) {
         pxi_returned *returned = &parcel->results[i];
@@ -748,10 +766,11 @@ static void burst_ends (void *owner)
     peer->world->computed_ns = peer->world->time.now_ns;
     if (burst->frozen_ns != peer->frozen_ns) { /* it stood still meanwhile */
         uint64_t late_ns = peer->frozen_ns - burst->frozen_ns;
-        set_burst (peer, burst, pxi_alarm_at_ns (&burst->alarm) + late_ns);
+        pxi_sim_peer_set_burst (peer, burst, pxi_alarm_at_ns (&burst->alarm) + late_ns);
         return;
     }
     count_work (peer, burst, true);
+    pxi_list_remove (&burst->in_executor);
     pxi_virtual_burst_end (burst->executor, burst);
     pxi_sim_peer_notices_due (peer);
 }

@@ -20,6 +20,8 @@ typedef struct pxi_sim_executor {
     pxi_sim_job *job;
     pxi_virtual *virtual;
     pxi_virtual_port port;
+    pxi_list bursts; /* the youngest first */
+    uint32_t n_suspended;
     uint32_t heard_active; /* check: threads executing, as the core was told last */
     uint64_t root;         /* check: the run of the job's root; 0 = it is elsewhere */
 } pxi_sim_executor;
@@ -439,5 +441,11 @@ void pxi_custody_after_step (pxi_sim_peer *peer, const pxi_event *event,
                              const pxi_actions *actions);
 /* Between steps: nothing runs for nobody. */
 void pxi_custody_sweep (pxi_sim_peer *peer, const pxi_run_look *runs, uint32_t n_runs);
+
+void pxi_sim_peer_set_burst (pxi_sim_peer *peer, pxi_burst *burst, uint64_t at_ns);
+/* suspension.c: stop and continue bursts, so that `n_suspended` of them stand still. */
+void pxi_sim_suspension_apply (pxi_sim_executor *executor);
+/* periodic.c: PXI_DO_RECUR */
+void pxi_sim_periodic_recur (pxi_sim_peer *peer, const pxi_action *action);
 
 #endif

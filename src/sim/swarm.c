@@ -860,6 +860,26 @@ static void draw_users (pxi_swarm *swarm, uint64_t seed)
     }
 }
 
+/* Jobs of up to three users with priorities, who preempt each other. Owners suspend tasks, and hand them back. */
+static void draw_shares (pxi_swarm *swarm, uint64_t seed)
+{
+    static const pxi_weight weights[] = {{1, 3 * PXI_WEIGHT_ONE}, {2, PXI_WEIGHT_ONE / 2}};
+    pxi_prng prng = drawn_from (seed, UINT64_C (0x736861726573));
+    pxi_world_config *config = &swarm->config;
+    if (one_in (&prng, 3))
+        (one_in (&prng, 2) ? draw_heirs : draw_once) (swarm, seed);
+    config->core.preempt_ns = magnitude (&prng, 3) * PXI_MS;
+    config->core.weights = weights;
+    config->core.n_weights = (uint32_t)between (&prng, 0, 2);
+    for (uint32_t i = 0; i < config->n_jobs; i++)
+        swarm->jobs[i].owner =
+            (pxi_job_owner){(uint32_t)between (&prng, 0, 3), (int32_t)between (&prng, 0, 1)};
+    for (pxi_fault *fault = swarm->faults; fault < swarm->faults + config->n_faults; fault++) {
+        if (fault->kind == PXI_FAULT_SLOW || fault->kind == PXI_FAULT_HOST_BUSY)
+            fault->kind = PXI_FAULT_OWNER;
+    }
+}
+
 void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
 {
     static void (*const kinds[]) (pxi_swarm * swarm, uint64_t seed) = {
@@ -867,7 +887,7 @@ void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
         draw_programs, draw_needs, draw_requests,
         draw_verify,   draw_heirs, draw_heirs_with_journals,
         draw_once,     draw_files, draw_data,
-        draw_users};
+        draw_users,    draw_shares};
     enum { N_KINDS = sizeof kinds / sizeof *kinds };
     uint64_t kind = seed / PXI_SWARM_FROM (1); /* 0 = none of these */
     draw (swarm, seed);

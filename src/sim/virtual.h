@@ -64,7 +64,9 @@ typedef struct pxi_burst {
     uint64_t from_ns;   /* its peer's own time when it began */
     uint64_t length_ns; /* of work, at speed 1 */
     uint64_t work;      /* which work of the job: the same one whenever it is done again */
-    bool cancelled;     /* nobody wants it any more */
+    pxi_list in_executor;
+    uint64_t left_ns; /* not 0: it is suspended, and from_ns is minus the time that it has run */
+    bool cancelled;   /* nobody wants it any more */
 } pxi_burst;
 
 /* Functions of the peer that a virtual executor calls. */

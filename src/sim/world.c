@@ -146,6 +146,8 @@ static void submit (void *owner)
     job->state = PXI_JOB_RUNS;
     peer->n_roots++;
     job->id = (pxi_job_id){peer->id, (uint64_t)1 << 32 | job->index};
+    if (job->index + 1 < world->config.n_jobs && job->config[1].recurs)
+        job->id.number |= PXI_JOB_PERIODIC;
     pxi_payload input = {.node = pxi_workload_root (&job->config->tree), .size_bytes = 64};
     pxi_world_say (world, "job", "j%u submitted at %s", job->index + 1, peer->name);
     pxi_event event = {.kind = PXI_EV_SUBMIT,
@@ -159,6 +161,7 @@ static void submit (void *owner)
                                    .module = pxi_sim_program_module (job->config),
                                    .size_bytes = input.size_bytes,
                                    .verify_ppm = job->config->verify_ppm,
+                                   .owner = job->config->owner,
                                    .blob = pxi_sim_peer_blob (peer, &input)}};
     pxi_sim_peer_event (peer, &event);
 }
@@ -190,9 +193,9 @@ struct ending {
     uint64_t number;
 };
 
-static void host_busy (pxi_sim_peer *peer, bool busy)
+static void host_busy (pxi_sim_peer *peer, bool busy, pxi_host_wish wish)
 {
-    pxi_event event = {.kind = PXI_EV_HOST_BUSY, .flag = busy};
+    pxi_event event = {.kind = PXI_EV_HOST_BUSY, .flag = busy, .count = wish};
     if (peer->up && !peer->paused_until_ns)
         pxi_sim_peer_event (peer, &event);
 }
@@ -233,7 +236,7 @@ static void end (void *owner)
         use_beside (peer, 0, NULL);
         break;
     default:
-        host_busy (peer, false);
+        host_busy (peer, false, PXI_HOST_FINISHES);
         break;
     }
     pxi_world_say (world, "fault", "%s %s over", pxi_fault_name (ending->fault.kind), peer->name);
@@ -334,7 +337,11 @@ static void begin (pxi_world *world, pxi_sim_peer *peer, const pxi_fault *fault)
         leave (world, peer, fault);
         break;
     case PXI_FAULT_HOST_BUSY:
-        host_busy (peer, true);
+    case PXI_FAULT_OWNER:
+        host_busy (peer, true,
+                   fault->kind != PXI_FAULT_OWNER ? PXI_HOST_FINISHES
+                   : fault->way == 1              ? PXI_HOST_HANDS_BACK
+                                                  : PXI_HOST_SUSPENDS);
         ending_set (world, fault, 0);
         break;
     case PXI_FAULT_NEIGHBOUR:
@@ -420,7 +427,7 @@ void pxi_world_calm (pxi_world *world)
         if (peer->up && world->config.peers[i].left_behind)
             pxi_sim_peer_stop (peer);
         else if (peer->up)
-            host_busy (peer, false);
+            host_busy (peer, false, PXI_HOST_FINISHES);
     }
     pxi_sim_heir_peer_lost (world);
 }
@@ -816,7 +823,8 @@ static bool make_jobs (pxi_world *world)
         if (!pxi_workload_serial (&job->config->tree, config->nodes_max, job->config->crash_pick,
                                   &job->serial))
             return false;
-        pxi_alarm_set (&world->time, &job->alarm, submit, job, job->config->at_ns);
+        if (!job->config->recurs)
+            pxi_alarm_set (&world->time, &job->alarm, submit, job, job->config->at_ns);
     }
     return true;
 }

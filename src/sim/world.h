@@ -82,6 +82,8 @@ typedef struct pxi_world_job {
     uint64_t start_ns;   /* it waits until the wall clock of its root's peer says so; 0 = at once */
     /* for so long it does not begin where it was submitted, as its application leaves it alone */
     uint64_t leave_ns;
+    pxi_job_owner owner;
+    bool recurs; /* it is not submitted, but is the next occurrence of the job before it */
 } pxi_world_job;
 
 /* A fault of an executor, which happens once, so that the checks are seen to fail. */
@@ -230,6 +232,8 @@ void pxi_world_want_outcome (pxi_world *world, uint32_t peer, uint32_t job);
 uint32_t pxi_world_n_informed (const pxi_world *world, uint32_t job);
 /* Return how often the root of a job with a start time has begun, at any peer. */
 uint32_t pxi_world_n_begun (const pxi_world *world, uint32_t job);
+/* Return how many tasks of a job compute now, on all peers. */
+uint32_t pxi_world_n_running (const pxi_world *world, uint32_t job);
 /* How long the jobs may take once all is calm. */
 uint64_t pxi_world_patience_ns (const pxi_world *world);
 /* After a pause for everything to lapse: nothing may be left. */

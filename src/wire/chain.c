@@ -127,6 +127,7 @@ pxi_bytes *pxi_chain_encode (const pxi_chain *chain)
     out.has_bound = out.bound = chain->bound;
     SET (&out, scheduling_ns, chain->scheduling_ns);
     SET (&out, duplicate_ns, chain->duplicate_ns);
+    SET (&out, next_s, chain->next_s);
     SET (&out, n_failures_dropped, chain->n_failures_dropped + (chain->n_failures - n_failures));
     SET_LIST (&out, failures, &arena, n_failures,
               set_failure (&arena, &chain->failures[at], out.failures[at]));
@@ -251,6 +252,7 @@ static px_err take (const Pxi__Wire__Chain *in, pxi_chain *chain)
     chain->bound = in->bound != 0;
     chain->scheduling_ns = in->scheduling_ns;
     chain->duplicate_ns = in->duplicate_ns;
+    chain->next_s = in->next_s;
     if (size == 0)
         return PX_OK;
     char *memory = malloc (size);

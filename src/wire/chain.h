@@ -34,8 +34,9 @@ typedef struct pxi_chain {
     px_job_request *requests;
     size_t n_requests;
     uint64_t scheduling_ns, duplicate_ns; /* overhead, as in px_job_progress */
-    bool bound;   /* the result may depend on the job: others must not reuse it */
-    void *memory; /* everything above lies in it */
+    uint32_t next_s; /* in the outcome of a periodic job: its next start; 0 = none */
+    bool bound;      /* the result may depend on the job: others must not reuse it */
+    void *memory;    /* everything above lies in it */
 } pxi_chain;
 
 /* NULL when out of memory. Over the limits: cut and counted, never an error. */

@@ -29,7 +29,7 @@ typedef Pxi__Wire__Envelope envelope;
 enum {
     /* Largest forms on the wire, tags and lengths included. */
     /* every single field of an envelope at once, all best values, a need, steps */
-    PLAIN_SIZE_MAX = 1650,
+    PLAIN_SIZE_MAX = 1670,
     RECORD_SIZE_MAX = 69 + 8 * PXI_PEER_MODULES_MAX + PXI_NAME_SIZE,
     ATTEMPT_SIZE_MAX = 200,
     KEY_SIZE_MAX = 8 + 5, /* fixed64, varint of 32 bits */
@@ -68,7 +68,7 @@ enum {
     F_INLINE = 1 << 9, /* has_inline, and then attempts, up to PXI_CARRIED_MAX */
     F_ACCEPTED = 1 << 10,
     F_RESULTS = 1 << 11,
-    F_QUIET = 1 << 12, /* also early */
+    F_QUIET = 1 << 12, /* also early and owner */
     F_SEQUENCE = 1 << 13,
     F_RECORDS = 1 << 14, /* and all else of gossip */
     F_ATTEMPTS = 1 << 15,
@@ -171,6 +171,8 @@ static uint64_t duration_max_ns (pxi_message_kind kind)
     FIELD (F_ERR, err, err)                                                                        \
     FIELD (F_RESERVE, reserve, reserve)                                                            \
     FIELD (F_QUIET, quiet, quiet)                                                                  \
+    FIELD (F_QUIET, user, owner.user)                                                              \
+    FIELD (F_QUIET, priority, owner.priority)                                                      \
     FIELD (F_QUIET, early, early)                                                                  \
     FIELD (F_RECORDS, checksum, checksum)                                                          \
     FIELD (F_RECORDS, linked, linked)                                                              \

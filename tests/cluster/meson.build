@@ -216,6 +216,12 @@ scripts = {
     [cluster_work, peerd, peer_run, peer_top, px_command, px_exec, px_program,
      executable('users', 'programs/users.c', dependencies: peerexec_dep)]],
   'users-between-hosts': [['daemon/users.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
+  # several users, on a LAN of the test's own
+  'shares': [['sharing/shares.py'], 400,
+    [cluster_work, peerd, peer_jobs, peer_run, peer_top, px_command, px_exec, px_program, example_apps['queens']]],
+  'desktop': [['sharing/desktop.py'], 300, [cluster_work, peerd, peer_run, peer_top, px_command, px_exec]],
+  'periodic': [['sharing/periodic.py'], 300, [cluster_work, peerd, peer_jobs, peer_run, peer_top, px_command, px_exec]],
+  'isolation': [['sharing/isolation.py'], 300, [peerd, peer_run, px_command, px_exec]],
   # cluster files, on a network of the test's own
   'members': [['network/members.py'], 300,
     [bench_module, peerd, peer_bench, peer_jobs, peer_run, peer_top, peer_tune, px_command, px_exec, px_device,

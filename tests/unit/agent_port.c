@@ -559,15 +559,15 @@ Test (agent_port, a_warm_process_is_for_its_own_module_and_limits_only)
     pxi_agent_process process = {.client = &client};
     char why[PX_WHY_SIZE] = "";
     pxi_list_add_last (&rig.agent->all_processes, &process.in_agent);
-    cr_assert_null (pxi_processes_get (rig.agent, rig.module, why));
+    cr_assert_null (pxi_processes_get (rig.agent, rig.module, NULL, why));
     cr_assert (strstr (why, "/nonexistent/px_exec"), "%s", why);
-    cr_assert_eq (pxi_processes_get (rig.agent, &other, why), &process);
+    cr_assert_eq (pxi_processes_get (rig.agent, &other, NULL, why), &process);
     rig.agent->program.limits.task_files = 77;
-    cr_assert_null (pxi_processes_get (rig.agent, &other, why));
+    cr_assert_null (pxi_processes_get (rig.agent, &other, NULL, why));
     client.limits.task_files = 77;
-    cr_assert_eq (pxi_processes_get (rig.agent, &other, why), &process);
+    cr_assert_eq (pxi_processes_get (rig.agent, &other, NULL, why), &process);
     client.state = PXI_PROCESS_OPEN;
-    cr_assert_null (pxi_processes_get (rig.agent, &other, why));
+    cr_assert_null (pxi_processes_get (rig.agent, &other, NULL, why));
     pxi_list_remove (&process.in_agent);
     rig_close ();
 }

@@ -452,7 +452,7 @@ static void processes (void)
     rig.process_died = false;
     tell_step ("The same if the job never comes for which it was started.");
     char why[PX_WHY_SIZE];
-    pxi_agent_process *unused = pxi_processes_get (rig.agent, rig.module, why);
+    pxi_agent_process *unused = pxi_processes_get (rig.agent, rig.module, NULL, why);
     pxi_processes_event (rig.agent, &unused->pipe, true);
     wait_ms (10000);
     rig.process_died = true;

@@ -41,7 +41,7 @@ tools_inc = include_directories('../../tools')
 # take (30), its environment
 units = {
   'base': {'sources': ['base_activity.c', 'base_bytes.c', 'base_cgroup.c', 'base_child.c', 'base_descendants.c', 'base_file.c', 'base_heap.c',
-      'base_map.c', 'base_prng.c', 'base_small.c', 'base_steps.c', 'base_text.c'], 'needs': [base_dep]},
+      'base_map.c', 'base_prng.c', 'base_schedule.c', 'base_small.c', 'base_steps.c', 'base_text.c'], 'needs': [base_dep]},
   'module': {'sources': ['module.c', 'module_bundle.c', 'module_limits.c', 'module_told.c'], 'needs': [module_dep],
     'define': {'TEST_MODULES': test_modules_dir, 'TEST_SOURCE': stories / 'module.c'}, 'depends': test_modules, 'env': stored},
   'core': {'sources': ['core.c', 'core_adapt.c', 'core_bring.c', 'core_chunk.c', 'core_cost.c', 'core_cut.c', 'core_data.c', 'core_device.c',
@@ -53,7 +53,7 @@ units = {
     'define': {'TEST_STORIES': stories / 'exec'}, 'timeout': 120},
   'wire': {'sources': ['test_wire.c', 'wire_difference.c', 'wire_id.c', 'wire_limits.c', 'wire_outcome.c',
       '../fuzz/wire_samples.c', wire_pb[1]], 'needs': [wire_dep]},
-  'tools': {'sources': ['tools_start_time.c', 'tools_top.c', '../../tools/common/start_time.c', '../../tools/peer-top/rows.c',
+  'tools': {'sources': ['tools_start_time.c', 'tools_top.c', '../../src/cli/start_time.c', '../../tools/peer-top/rows.c',
       wire_text_src], 'needs': [], 'headers': [tools_inc]},
   'tools-cluster': {'sources': ['tools_cluster.c', top_src, cluster_src, '../../tools/common/http/snapshot.c'],
     'needs': [peerexec_static_dep, tools_common_dep, jansson_dep]},

@@ -347,7 +347,8 @@ WALL_CLOCK = re.compile(r'\b(CLOCK_REALTIME|pxi_clock_unix_ns|gettimeofday|times
 WALL_CLOCK_ALLOWED = {'src/store/rendezvous.c',  # the age of files that other hosts have written
                       'src/base/clock.c', 'src/base/clock.h', 'src/agent/open.c',
                       'src/api/tuning/self.c',  # the date of a profile
-                      'src/agent/failover/starts.c'}  # a start time that people have set
+                      'src/agent/failover/starts.c', 'src/agent/failover/periodic.c',
+                      'src/api/job.c'}  # a start time that people have set
 
 
 def the_wall_clock_decides_nothing(project):

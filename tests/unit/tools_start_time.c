@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/start_time.h"
+#include "cli/start_time.h"
 
 #define SECOND UINT64_C (1000000000)
 /* on 2026-03-29 from 2:00 to 3:00, on 2026-10-25 from 3:00 back */

@@ -23,6 +23,7 @@
 #include <sys/fsuid.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -116,6 +117,33 @@ const char *confine (int *judge)
     return judge ? "this kernel cannot ask whom a signal is for, so tasks can signal other "
                    "processes of their user"
                  : NULL;
+}
+
+/* Where the kernel divides CPU time between sessions, it uses the nice value of their autogroup. */
+void yield_to_others (void)
+{
+    enum { NICEST = 19, IOPRIO_OF_PROCESS = 1, IOPRIO_IDLE = 3 << 13 };
+    setpriority (PRIO_PROCESS, 0, NICEST);
+    sched_setscheduler (0, SCHED_IDLE, &(struct sched_param){0});
+    syscall (SYS_ioprio_set, IOPRIO_OF_PROCESS, 0, IOPRIO_IDLE);
+    FILE *group = getsid (0) == getpid () ? fopen ("/proc/self/autogroup", "we") : NULL;
+    if (group) {
+        fprintf (group, "%d", NICEST);
+        fclose (group);
+    }
+}
+
+void keep_own_user (void)
+{
+    const uint32_t kept =
+        ~(1u << CAP_SETUID | 1u << CAP_SETGID | 1u << CAP_KILL | 1u << CAP_SYS_PTRACE);
+    struct __user_cap_header_struct header = {_LINUX_CAPABILITY_VERSION_3, 0};
+    struct __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3] = {0};
+    if (!geteuid () || syscall (SYS_capget, &header, data) != 0)
+        return;
+    data[0] = (struct __user_cap_data_struct){data[0].effective & kept, data[0].permitted & kept,
+                                              data[0].inheritable & kept};
+    syscall (SYS_capset, &header, data);
 }
 
 /* Neither changing users nor ending what another user's tasks have started is possible without these. */

@@ -16,6 +16,11 @@ enum { CONFINE_NOBODY = -1 };
  * Return NULL, or what is not refused on this host. */
 const char *confine (int *judge);
 
+/* Give this process, and all that it starts, the lowest CPU and I/O priority. */
+void yield_to_others (void);
+/* Give up the capabilities that running tasks as other users needs, unless this process is root's. */
+void keep_own_user (void);
+
 /* The user that task code runs as, if its peer has another one. Linux only; for programs with one thread. */
 
 typedef struct user {

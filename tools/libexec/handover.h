@@ -28,7 +28,9 @@ typedef struct handover {
     uint32_t has_begun; /* 1 = the program has called px_main () */
 } handover;
 
-static_assert (HANDOVER_OFFSET + sizeof (handover) <= PXI_BESTS_OFFSET, "has its part of the page");
+static_assert (PXI_VERDICT_OFFSET + sizeof (pxi_verdict) <= HANDOVER_OFFSET &&
+                   HANDOVER_OFFSET + sizeof (handover) <= PXI_SUSPENSION_OFFSET,
+               "has its part of the page");
 
 static inline handover *handover_of (px_executor_page *page)
 {

@@ -1,6 +1,7 @@
 /* Device helper: has one OpenCL device open and computes chunks on it for the peer that starts it.
  *
  *     px_device --list | --device N  [--cache DIR] [--threads N] [--memory BYTES] [--task-user USER] [--confine]
+ *               [--idle]
  *
  * A driver of OpenCL may crash, hang, or print: here it takes nobody along. */
 #include <errno.h>
@@ -26,7 +27,7 @@ typedef struct px_device_settings {
     pxi_helper_config config;
     const char *threads;
     const char *user; /* that kernels run as; NULL = the peer's */
-    int is_confined;
+    int is_confined, is_idle;
 } px_device_settings;
 
 /* Without a text, the number stays as it is. */
@@ -49,6 +50,7 @@ static bool read_arguments (int argc, char **argv, px_device_settings *to)
     const char *values[VALUES] = {0};
     const struct option known[] = {{"list", no_argument, &to->list, 1},
                                    {"confine", no_argument, &to->is_confined, 1},
+                                   {"idle", no_argument, &to->is_idle, 1},
                                    {"device", required_argument, NULL, DEVICE},
                                    {"cache", required_argument, NULL, CACHE},
                                    {"threads", required_argument, NULL, THREADS},
@@ -89,6 +91,8 @@ static bool give_up_rights (const px_device_settings *settings)
     user tasks;
     if (!user_find (&tasks, settings->user) || !user_become (&tasks))
         return false;
+    if (settings->is_idle)
+        yield_to_others ();
     if (settings->is_confined)
         confine (NULL);
     return true;

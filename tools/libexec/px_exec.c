@@ -5,6 +5,7 @@
  * program: execute.c.
  *
  * Here are the limits and the environment of tasks; libexec/serve.h runs them. */
+#include <dirent.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -36,7 +37,8 @@ typedef struct settings {
     int marks;
     pxi_limits limits;
     const char *user; /* that tasks run as; NULL = the peer's */
-    int is_confined;
+    const char *home; /* as in pxi_rights */
+    int is_confined, is_idle;
     int is_trial; /* the arguments that follow are files: see try_rights () */
 } settings;
 
@@ -47,6 +49,7 @@ enum {
     LIBRARIES,
     RESTARTED,
     USER,
+    HOME,
     KEY,
     MEMORY,
     PROCESSES,
@@ -66,6 +69,8 @@ static bool read_settings (int argc, char **argv, settings *to)
     const struct option known[] = {{"files", no_argument, &to->has_files, 1},
                                    {"marks", no_argument, &to->marks, 1},
                                    {"confine", no_argument, &to->is_confined, 1},
+                                   {"idle", no_argument, &to->is_idle, 1},
+                                   {"home", required_argument, NULL, HOME},
                                    {"try", no_argument, &to->is_trial, 1},
                                    {"module", required_argument, NULL, MODULE},
                                    {"program", required_argument, NULL, PROGRAM},
@@ -91,6 +96,7 @@ static bool read_settings (int argc, char **argv, settings *to)
     to->libraries = values[LIBRARIES];
     to->restarted = values[RESTARTED];
     to->user = values[USER];
+    to->home = values[HOME];
     to->key = number_of (values[KEY], 16);
     to->limits.job_memory_mib = number_of (values[MEMORY], 10);
     to->limits.job_processes = (uint32_t)number_of (values[PROCESSES], 10);
@@ -178,6 +184,48 @@ static void close_to_tasks (bool executes)
         fcntl (fd, F_SETFD, executes ? 0 : FD_CLOEXEC);
 }
 
+static bool is_directory_of (const user *owner, const char *path)
+{
+    struct stat status;
+    return lstat (path, &status) == 0 && S_ISDIR (status.st_mode) && status.st_uid == owner->uid;
+}
+
+/* Create the home of an account, and remove those beside it that the account had for former users. Only the peer's user
+ * can list them. Return whether the home is there. */
+static bool make_home (const user *account, const char *home)
+{
+    scratch other;
+    const char *slash = strrchr (home, '/');
+    if (!slash)
+        return false;
+    const int n_parent = (int)(slash - home);
+    snprintf (other.path, sizeof other.path, "%.*s", n_parent, home);
+    DIR *homes = opendir (other.path);
+    user_begin_files (account);
+    for (const struct dirent *entry; homes && (entry = readdir (homes));) {
+        snprintf (other.path, sizeof other.path, "%.*s/%s", n_parent, home, entry->d_name);
+        if (strcmp (other.path, home) != 0 && is_directory_of (account, other.path))
+            scratch_remove (&other);
+    }
+    mkdir (home, S_IRWXU);
+    const bool is_there = is_directory_of (account, home);
+    user_end_files (account);
+    if (homes)
+        closedir (homes);
+    return is_there;
+}
+
+/* The directories that the peer's environment names are not the account's. */
+static void use_home (const char *home)
+{
+    static const char *const names[] = {"CACHE_DIRECTORY", "STATE_DIRECTORY", "XDG_CACHE_HOME",
+                                        "XDG_CONFIG_HOME", "XDG_DATA_HOME",   "XDG_RUNTIME_DIR",
+                                        "XDG_STATE_HOME"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        unsetenv (names[i]);
+    setenv ("HOME", home, 1);
+}
+
 /* The page is there before the process divides, since both halves write to it. */
 static px_executor_page *divide (const settings *from, beginning *program, scratch *folder,
                                  size_t *page_size)
@@ -189,6 +237,7 @@ static px_executor_page *divide (const settings *from, beginning *program, scrat
         return NULL;
     if (from->marks && tasks.name)
         open_outputs ();
+    const bool has_home = from->home && tasks.name && make_home (&tasks, from->home);
     const reaper_plan plan = {.limits = &from->limits,
                               .verdict = page ? (void *)((char *)page + PXI_VERDICT_OFFSET) : NULL,
                               .user = &tasks,
@@ -199,6 +248,10 @@ static px_executor_page *divide (const settings *from, beginning *program, scrat
         perror ("px_exec: cannot start a second process");
         return NULL;
     }
+    if (from->home)
+        use_home (has_home ? from->home : folder->path);
+    if (from->is_idle)
+        yield_to_others ();
     return page;
 }
 

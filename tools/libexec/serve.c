@@ -27,6 +27,11 @@ const pxi_shutdown *px_exec_shutdown (void)
     return verdict ? &verdict->shutdown : NULL;
 }
 
+pxi_suspension *px_exec_suspension (void)
+{
+    return verdict ? pxi_verdict_suspension ((void *)((char *)verdict - PXI_VERDICT_OFFSET)) : NULL;
+}
+
 /* Return whether the last job has left no process, running or ended: the next job could not be told from those. The
  * reaper is the parent of this process. */
 static int job_end (void)

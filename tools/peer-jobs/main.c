@@ -18,13 +18,15 @@ enum { HEARSAY_MS = 200 }; /* for workers to ask the peer of a job that takes no
 
 struct settings {
     struct asked asked;
-    bool all, json;
+    bool all, users, json;
 };
 
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
     ASKED_ENTRIES (AT (asked)),
     {FLAG ("all", AT (all), "include finished jobs whose results are still stored")},
+    {FLAG ("users", AT (users),
+           "list the slot time of each user instead, on all peers since they started")},
     {FLAG ("json", AT (json), "print JSON")},
 };
 
@@ -64,6 +66,27 @@ static void print_duration (uint64_t s, char *text, size_t size)
     snprintf (text, size, "%" PRIu64 " %s", s / units[i].s, units[i].name);
 }
 
+static void print_time (const char *before, uint64_t at_s)
+{
+    char text[32];
+    struct tm local;
+    if (localtime_r (&(time_t){(time_t)at_s}, &local) &&
+        strftime (text, sizeof text, "%F %T", &local))
+        printf ("%s%s", before, text);
+}
+
+static void print_schedule (const px_job_info *job)
+{
+    const uint64_t s = job->every_s, unit_s = s % 60 ? 1 : s % 3600 ? 60 : s % 86400 ? 3600 : 86400;
+    printf ("; every %" PRIu64 "%c", s / unit_s,
+            "smhd"[(unit_s >= 60) + (unit_s >= 3600) + (unit_s >= 86400)]);
+    print_time (", next ", job->next_s);
+    if (job->last_s) {
+        print_time (", last ", job->last_s);
+        printf (" %s", job_json_state (job->last_state));
+    }
+}
+
 static void print_job (const px_job_info *job, uint64_t now_s)
 {
     char age[32] = "?", done[48] = "", state[64];
@@ -77,8 +100,12 @@ static void print_job (const px_job_info *job, uint64_t now_s)
         size += snprintf (state + size, sizeof state - (size_t)size, ", starts in ");
         print_duration (job->starts_s - now_s, state + size, sizeof state - (size_t)size);
     }
-    printf ("%s %-24s %-16s %7s %13s %5" PRIu32 " %s\n", job->id, job->name,
-            job->submitter[0] ? job->submitter : "?", age, done, job->n_heirs, state);
+    printf ("%s %-24s %-16s %-12s %7s %13s %5" PRIu32 " %s", job->id, job->name,
+            job->submitter[0] ? job->submitter : "?", job->user[0] ? job->user : "?", age, done,
+            job->n_heirs, state);
+    if (job->every_s)
+        print_schedule (job);
+    putchar ('\n');
 }
 
 static void print_table (const pxi_listing *listing, bool all)
@@ -90,13 +117,26 @@ static void print_table (const pxi_listing *listing, bool all)
         if (has_ended (job) && !all)
             continue;
         if (n_shown++ == 0)
-            printf ("%-26s %-24s %-16s %7s %13s %5s %s\n", "ID", "JOB", "SUBMITTER", "AGE", "DONE",
-                    "HEIRS", "STATE");
+            printf ("%-26s %-24s %-16s %-12s %7s %13s %5s %s\n", "ID", "JOB", "SUBMITTER", "USER",
+                    "AGE", "DONE", "HEIRS", "STATE");
         print_job (job, now_s);
     }
     if (!n_shown)
         output_tell ("peer-jobs: no jobs%s\n",
                      listing->n ? "; --all also lists finished jobs" : "");
+}
+
+static void print_users (const json_t *users)
+{
+    const char *name;
+    json_int_t running, suspended, slot_ms;
+    printf ("%-16s %7s %9s %14s\n", "USER", "RUNNING", "SUSPENDED", "SLOT SECONDS");
+    for (size_t i = 0;
+         json_unpack (json_array_get (users, i), "{s:s, s:I, s:I, s:I}", "user", &name, "running",
+                      &running, "suspended", &suspended, "slot_ms", &slot_ms) == 0;
+         i++)
+        printf ("%-16s %7lld %9lld %14.1f\n", *name ? name : "?", running, suspended,
+                (double)slot_ms / 1000);
 }
 
 static void print_json (const pxi_listing *listing, bool all)
@@ -107,8 +147,8 @@ static void print_json (const pxi_listing *listing, bool all)
         if (all || !has_ended (job))
             json_array_append_new (jobs, job_json_info (job));
     }
-    json_t *object =
-        json_pack ("{s:o, s:I}", "jobs", jobs, "left_out", (json_int_t)listing->n_left_out);
+    json_t *object = json_pack ("{s:o, s:I, s:O*}", "jobs", jobs, "left_out",
+                                (json_int_t)listing->n_left_out, "users", listing->users);
     json_dumpf (object, stdout, JSON_INDENT (2));
     printf ("\n");
     json_decref (object);
@@ -146,6 +186,8 @@ int main (int argc, char **argv)
     }
     if (settings.json)
         print_json (&listing, settings.all);
+    else if (settings.users)
+        print_users (listing.users);
     else
         print_table (&listing, settings.all);
     if (listing.n_left_out || listing.is_out_of_memory)

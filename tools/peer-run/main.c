@@ -32,7 +32,7 @@
 #include "common/printed.h"
 #include "common/program.h"
 #include "cli/say.h"
-#include "common/start_time.h"
+#include "cli/terms.h"
 #include "cli/watch.h"
 #include "core/need.h"
 
@@ -62,12 +62,13 @@ struct settings {
     struct local_plan each; /* limits of this process's own peer and of those on loopback */
     uint64_t local, want, slots, output_mib, results_mib;
     double timeout_s;
-    uint64_t start_ns;
-    const char *json, *trace, *name, *cluster, *profile, *devices, *output, *need, *verify, *at;
+    job_terms terms;
+    const char *json, *trace, *name, *cluster, *profile, *devices, *output, *need, *verify;
     bool quiet, no_profile, fixed_numbers, compute_again, detach;
     void *commands; /* the result of --attach, if the job ran commands */
     size_t commands_size;
-    bool tries, is_tried; /* --try was given; this is the run with other peers */
+    uint32_t occurrence_s; /* start of that job, if it is periodic */
+    bool tries, is_tried;  /* --try was given; this is the run with other peers */
 };
 
 #define AT(member) offsetof (struct settings, member)
@@ -108,9 +109,9 @@ static const option_entry ENTRIES[] = {
     {FLAG ("compute-again", AT (compute_again), "ignore memoized results, and replace them")},
     {REAL ("timeout", AT (timeout_s), "SECONDS", 0.001, 1e9,
            "cancel the job if it runs longer than this")},
-    {TEXT ("at", AT (at), "TIME",
-           "start the job at TIME: 14:30, '2026-12-24 18:00', @UNIXSECONDS, or a delay such as "
-           "+90s, +15m, +2h, +1d")},
+    PRIORITY_ENTRY (AT (terms)),
+    AT_ENTRY (AT (terms)),
+    EVERY_ENTRY (AT (terms)),
     {NUMBER (
         "replicas", AT (copies), "N", 1, 8,
         "replicate the job on N other peers, one of which takes over if this process is lost")},
@@ -187,22 +188,6 @@ static bool read_numbers (const list_option *from, px_point_number *numbers)
         *equals = 0;
         numbers[i] = (px_point_number){point, (int32_t)number};
     }
-    return true;
-}
-
-static bool read_start (struct settings *settings)
-{
-    char why[START_TIME_WHY_SIZE], text[100];
-    uint64_t now_ns = pxi_clock_unix_ns ();
-    if (!settings->at)
-        return true;
-    if (!start_time_read (settings->at, now_ns, &settings->start_ns, why)) {
-        complain ("--at", why);
-        return false;
-    }
-    start_time_print (settings->start_ns, now_ns, text, sizeof text);
-    if (!settings->quiet)
-        output_tell ("peer-run: begins at %s\n", text);
     return true;
 }
 
@@ -478,7 +463,7 @@ static int run_job (const struct settings *settings, px_peer *peer, const char *
     options.output_size_max = (settings->output_mib ? settings->output_mib : standard_mib) << 20;
     options.want = (uint32_t)settings->want;
     options.need = settings->need;
-    options.start_ns = settings->start_ns;
+    terms_apply (&settings->terms, &options);
     options.copies = settings->detach && !settings->copies ? COPIES : (uint32_t)settings->copies;
     options.leave_ns = settings->detach ? ATTACHED_LEAVE_NS : 0;
     options.compute_again = settings->compute_again;
@@ -494,7 +479,7 @@ static int run_job (const struct settings *settings, px_peer *peer, const char *
     if (options.profile && !settings->local) /* the number of peers says which profile fits */
         local_settle (peer);
     uint64_t now_ns = pxi_clock_unix_ns (),
-             waits_ns = settings->start_ns > now_ns ? settings->start_ns - now_ns : 0;
+             waits_ns = options.start_ns > now_ns ? options.start_ns - now_ns : 0;
     uint64_t began_ns = px_now_ns () + waits_ns;
     px_err err = px_job_submit (peer, task, run->input.bytes, run->input.size, &options, &job);
     if (err != PX_OK)
@@ -608,6 +593,7 @@ static int tell_outcome (void *context, px_job *job, const px_outcome *outcome)
         return exit_code (outcome->code, false);
     }
     if (outcome->code == PX_OK && commands_are_kept (outcome->bytes, outcome->bytes_size)) {
+        settings->occurrence_s = attached_occurrence (job);
         settings->commands = malloc (settings->commands_size = outcome->bytes_size);
         return settings->commands &&
                        memcpy (settings->commands, outcome->bytes, outcome->bytes_size)
@@ -643,7 +629,8 @@ static int attach (struct settings *settings)
     printed_end (&printed);
     if (settings->commands) { /* with peers of their own, if some still have to run */
         const commands_cluster cluster = {options.join, options.key, settings->cluster};
-        code = commands_attach (settings->commands, settings->commands_size, &cluster);
+        code = commands_attach (settings->commands, settings->commands_size, settings->occurrence_s,
+                                &cluster);
         free (settings->commands);
     }
     if (err == PX_OK)
@@ -697,13 +684,14 @@ int main (int argc, char **argv)
     if (argc - first < 2 || argc - first > 3)
         return complain ("arguments", "expected PROGRAM TASK [ARG|-]; see 'peer-run --help'");
     char why[PX_WHY_SIZE];
+    settings.detach |= settings.terms.every != NULL;
     if (settings.need && !pxi_need_check (settings.need, why))
         return complain ("--need", why);
     double share;
     if (settings.verify && !pxi_share_read (settings.verify, &share))
         return complain ("--verify", PXI_SHARE_WANTED);
     if (settings.tries && (settings.join.n || settings.local || settings.detach ||
-                           settings.each.keep_results || settings.at))
+                           settings.each.keep_results || settings.terms.at))
         return complain ("--try",
                          "does not go with --join, --local, --detach, --keep-results or --at");
     const bool has_logins = login_options_are_given (&settings.logins);
@@ -713,7 +701,7 @@ int main (int argc, char **argv)
                          "does not go with --join, --key, --cluster, --local, --detach or --try");
     if (!settle_trial (&settings))
         return pxi_try ("peer-run", argv, "--with");
-    if (!read_start (&settings))
+    if (!terms_read (&settings.terms, settings.quiet))
         return EXIT_USAGE;
     files_raise_limit ();
     if (settings.local && settings.join.n)

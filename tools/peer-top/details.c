@@ -162,7 +162,7 @@ void glossary_write (struct text *text)
         {"REDONE", "subtasks retried because their peer was lost or straggling"},
         {"FREE", "memory that is available on the host"},
         {"COST%", "share of the slots' time that distribution takes"},
-        {"B", "paused by its owner (--busy-file, --load-max)"},
+        {"B", "paused by its owner (--busy-file, --load-max, --desktop)"},
         {"L", "leaving: it finishes what it has, and takes nothing new"},
         {"F", "at its limit of open files, so it turns connections away"},
         {"NUMBER", "most subtasks of one loop that other peers may hold at once"},

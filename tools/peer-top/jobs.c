@@ -14,7 +14,8 @@ static void write_job (const json_t *job, struct text *text)
     const char *bystanders = text_of (job, "bystanders");
     char whose[100] = "";
     if (*text_of (job, "user"))
-        snprintf (whose, sizeof whose, "%s@%s", text_of (job, "user"), text_of (job, "from"));
+        snprintf (whose, sizeof whose, "%s%s%s", text_of (job, "user"),
+                  *text_of (job, "from") ? "@" : "", text_of (job, "from"));
     if (json_object_get (job, "left_ms"))
         top_age (number_of (job, "left_ms"), left);
     if (known)
@@ -54,6 +55,22 @@ static bool is_wanted (const struct top *top, const json_t *job)
            top_wants (top, text_of (job, "from"));
 }
 
+static void write_users (const struct top *top, struct text *text)
+{
+    const json_t *user;
+    char time[16];
+    json_t *users = cluster_users (&top->cluster, top->now_ms);
+    text_section (text, 0, "%-24s %7s %9s %10s", "USER", "RUNNING", "SUSPENDED", "SLOT TIME");
+    for (size_t i = 0; (user = json_array_get (users, i)); i++) {
+        const char *name = text_of (user, "user");
+        if (top_wants (top, name))
+            text_row (text, "%-24s %7lld %9lld %10s", *name ? name : "?",
+                      top_number (user, "running"), top_number (user, "suspended"),
+                      top_age (number_of (user, "slot_ms"), time));
+    }
+    json_decref (users);
+}
+
 void jobs_write (struct top *top, struct text *text)
 {
     const json_t *job;
@@ -78,6 +95,7 @@ void jobs_write (struct top *top, struct text *text)
     text_section (text, 0, "%-24s %-24s %6s", "JOB", "BRANCH POINT", "NUMBER");
     for (size_t i = 0; (job = json_array_get (sorted, i)); i++)
         write_points (job, text);
+    write_users (top, text);
     json_decref (sorted);
     json_decref (jobs);
 }

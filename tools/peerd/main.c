@@ -24,6 +24,7 @@
 #include "cli/executor.h"
 #include "common/files.h"
 #include "common/memory.h"
+#include "common/rights.h"
 #include "cli/output.h"
 #include "cli/say.h"
 #include "cli/scratch.h"
@@ -322,6 +323,8 @@ int main (int argc, char **argv)
     files_raise_limit ();
     memory_reuse (!settings.in_process);
     sweep_temporary_files (settings.task_user);
+    if (!settings.task_user && !settings.task_group)
+        keep_own_user (); /* else tasks would inherit what the packaged service has for --task-group */
     if (settings.in_process)
         pxi_fault_catch (on_fault);
     struct served served = {.loop.lock = PTHREAD_RWLOCK_INITIALIZER};

@@ -67,6 +67,16 @@ static const option_entry ENTRIES[] = {
            "file with the dashboard's access token, created if it is missing; default "
            "~/.config/peerexec/http-token")},
     {TEXT ("busy-file", AT (busy_file), "FILE", "accept no new tasks while FILE exists")},
+    {FLAG ("desktop", AT (desktop),
+           "run tasks at idle priority, suspend them while somebody uses this host, and accept "
+           "none on battery")},
+    {REAL ("hand-back-after", AT (hand_back_s), "SECONDS", 0.1, 1e7,
+           "with --desktop: let suspended tasks run elsewhere after this time; default 30")},
+    {LIST ("share", AT (shares), "USER=WEIGHT",
+           "weight of a user in the fair share of this host's slots; others have 1 (repeatable)")},
+    {REAL ("preempt-after", AT (preempt_s), "SECONDS", 0, 1e7,
+           "suspend a task of another user if a user has waited this long for a fair share; "
+           "default 5, 0 = never")},
     {NUMBER ("detect-ms", AT (detect_ms), "MS", DETECT_MIN_MS, DETECT_MAX_MS,
              "declare an unresponsive peer dead after this time; default 2500")},
     STACK_ENTRY (AT (stack_kib)),
@@ -101,6 +111,9 @@ static const option_entry ENTRIES[] = {
              "maximum number of open files of an executor process")},
     {TEXT ("task-user", AT (task_user), "USER",
            "run tasks as USER, so that they cannot read the key; requires starting peerd as root")},
+    {TEXT ("task-group", AT (task_group), "GROUP",
+           "isolate users from each other: run each user's tasks under another account of GROUP; "
+           "requires root, like --task-user")},
     {FLAG ("confine", AT (confine),
            "prevent tasks from signalling other processes and from gaining privileges; sudo and "
            "ping then fail in tasks")},
@@ -151,6 +164,8 @@ int settings_read (int argc, char **argv, struct settings *to, char why[CONFIG_W
         to->modules.n = 0;
     if (flags.attributes.n)
         to->attributes.n = 0;
+    if (flags.shares.n)
+        to->shares.n = 0;
     options_parse (&TABLE, argc, argv, false, to, &first);
     if (to->hosts && !hosts_read (to->hosts, &to->join, &to->texts, why))
         return EXIT_USAGE;
@@ -161,10 +176,11 @@ int settings_read (int argc, char **argv, struct settings *to, char why[CONFIG_W
  * open. */
 static bool is_live (const char *name, const struct settings *opened)
 {
-    static const char *const names[] = {
-        "add-key", "attribute",   "busy-file",     "config",     "drain-ms",     "drop-old-keys",
-        "hosts",   "job-memory",  "job-processes", "join",       "load-max",     "log-level",
-        "module",  "new-cluster", "new-key",       "task-files", "task-seconds", NULL};
+    static const char *const names[] = {"add-key",       "attribute",     "busy-file", "config",
+                                        "drain-ms",      "drop-old-keys", "hosts",     "job-memory",
+                                        "job-processes", "join",          "load-max",  "log-level",
+                                        "module",        "new-cluster",   "new-key",   "share",
+                                        "task-files",    "task-seconds",  NULL};
     return pxi_names_find (names, name) >= 0 && !(opened->in_process && !strcmp (name, "module"));
 }
 
@@ -249,6 +265,13 @@ static bool check_limits (const struct settings *from, char *why)
 {
     bool any = from->job_memory || from->job_processes || from->task_seconds > 0 ||
                from->task_files || from->task_user || from->confine;
+    if (from->in_process && (from->desktop || from->task_group))
+        return !pxi_fail (
+            PX_ECONFIG, why,
+            "--in-process: --desktop and --task-group need tasks in processes of their own");
+    if (from->task_user && from->task_group)
+        return !pxi_fail (PX_ECONFIG, why,
+                          "--task-user does not go with --task-group: remove one of them");
     if (!any || !from->in_process)
         return true;
     return !pxi_fail (PX_ECONFIG, why,
@@ -311,6 +334,10 @@ bool peer_options_fill (const struct settings *from, const char *executor,
     options->task_ns = (uint64_t)(from->task_seconds * 1e9);
     options->task_files = (uint32_t)from->task_files;
     options->task_user = from->task_user;
+    options->task_group = from->task_group;
+    options->shares = from->shares.n ? from->shares.items : NULL;
+    options->preempt_ns = from->preempt_s > 0 ? (uint64_t)(from->preempt_s * 1e9) + 1 : PX_FOREVER;
+    options->desktop_ns = from->desktop ? (uint64_t)(from->hand_back_s * 1e9) : 0;
     options->confine = from->confine;
     return check_limits (from, why) && parse_programs (from, &options->programs, why) &&
            parse_commands (from, &options->refuse, why) &&

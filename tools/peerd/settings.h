@@ -14,20 +14,23 @@ enum { EXIT_RUN = 1, EXIT_USAGE = 2 };
 struct settings {
     const char *listen, *announce, *hosts, *name, *config, *ready_file, *log_level, *log_file,
         *busy_file, *key, *new_key, *cluster, *devices;
-    list_option join, modules, attributes;
+    list_option join, modules, attributes, shares;
     uint64_t slots, input_mib, result_mib, results_mib, keep_results_mib, data_mib, detect_ms,
         stack_kib, drain_ms, beacon;
     uint64_t keep_outcomes_mib, idle_s;
     double load_max, keep_outcomes_h;
     uint64_t job_memory, job_processes, task_files;
-    double task_seconds;
-    const char *task_user, *programs, *commands, *keep_results, *journal, *http, *http_token;
-    bool no_speculation, in_process, tcp_only, confine, new_cluster, add_key, drop_old_keys;
+    double task_seconds, preempt_s, hand_back_s;
+    const char *task_user, *task_group, *programs, *commands, *keep_results, *journal, *http,
+        *http_token;
+    bool no_speculation, in_process, tcp_only, confine, desktop, new_cluster, add_key,
+        drop_old_keys;
     config_texts texts;
 };
 #define SETTINGS_INIT                                                                              \
     {                                                                                              \
-        .drain_ms = 30000, .devices = "all", .results_mib = RESULTS_MIB                            \
+        .drain_ms = 30000, .preempt_s = 5, .hand_back_s = 30, .devices = "all",                    \
+        .results_mib = RESULTS_MIB                                                                 \
     }
 
 /* Read options, configuration file and addresses to join into `to`, which has the defaults. -1: go on; `why` may have a

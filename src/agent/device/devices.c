@@ -17,6 +17,7 @@
 #include "agent/event_loop.h"
 #include "agent/monitor/facts.h"
 #include "agent/loop.h"
+#include "agent/process/accounts.h"
 #include "agent/state.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -85,7 +86,8 @@ static pxi_device_program_config helper_config (const pxi_agent *agent)
 {
     return (pxi_device_program_config){.program = agent->config.device_helper,
                                        .threads = agent->config.slots,
-                                       .user = agent->config.task_user,
+                                       .user = pxi_accounts_for_devices (agent),
+                                       .is_idle = agent->config.desktop_ns != 0,
                                        .is_confined = agent->config.confine != 0};
 }
 

@@ -105,6 +105,18 @@ void pxi_follow_masters (pxi_agent *agent);
 bool pxi_follow_answers (pxi_agent *agent, pxi_link link, const pxi_bytes *body);
 bool pxi_follow_hears (pxi_agent *agent, uint64_t from, const pxi_bytes *body);
 
+/* ---- periodic.c ------------------------------------------------------------------------------ */
+
+/* Return the start that would follow this occurrence if it ended now. */
+uint32_t pxi_periodic_next_s (pxi_job_id job, const pxi_schedule *schedule);
+/* Return a copy of the chain of a job's outcome that names its next start; NULL = it has none. */
+pxi_bytes *pxi_periodic_chain (const struct pxi_agent_job *job, uint32_t code,
+                               const pxi_bytes *chain);
+/* PXI_DO_RECUR */
+void pxi_periodic_recur (pxi_agent *agent, const pxi_action *action);
+/* Return whether it is too late to begin this occurrence. */
+bool pxi_periodic_is_missed (const pxi_agent *agent, pxi_job_id job);
+
 /* ---- tell.c: messages beside the protocol ---------------------------------------------------- */
 
 /* Send a message with this body, and take the body; NULL = out of memory. Return whether the message may arrive.
@@ -122,6 +134,15 @@ void pxi_tell_back (pxi_agent *agent, pxi_link link, uint32_t kind, const uint64
 
 /* ---- roster.c: the jobs that this peer knows, for lists of all jobs of the cluster ----------- */
 
+/* The parts of a job's specification that lists show. */
+typedef struct pxi_roster_terms {
+    char user[PX_USER_SIZE]; /* "" = not known */
+    int32_t priority;
+    uint32_t every_s; /* 0 = the job is not periodic */
+    uint32_t next_s;
+    pxi_last_run last;
+} pxi_roster_terms;
+
 typedef struct pxi_roster_entry {
     pxi_job_id job;
     const char *has; /* a word that agent/monitor/status.h lists */
@@ -131,6 +152,7 @@ typedef struct pxi_roster_entry {
     uint64_t starts_s;       /* Unix time that the root waits for; 0 = none */
     bool runs;               /* the root runs here: `done` and `known` count its subtasks */
     uint64_t done, known;
+    pxi_roster_terms terms;
 } pxi_roster_entry;
 
 /* This peer gets the root of a job, which may have copies. */

@@ -360,8 +360,10 @@ static bool restore (void *context, const pxi_ledger_item *item)
                  "with that --module",
                  agent->config.journal, id);
     }
-    if (is_root)
+    if (is_root) {
+        entry.root.owner = pxi_spec_owner (item->first, NULL);
         pxi_roster_note (agent, entry.job, &entry.root);
+    }
     pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_RESTORE, .entry = &entry});
     return true;
 }

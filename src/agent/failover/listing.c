@@ -76,6 +76,16 @@ static pxi_listed_job *new_entry (pxi_listing *listing)
     return added;
 }
 
+static void take_schedule (px_job_info *to, const json_t *entry)
+{
+    to->every_s = number_of (entry, "every");
+    to->next_s = number_of (entry, "next");
+    to->last_s = number_of (entry, "last");
+    if (to->last_s)
+        to->last_state =
+            json_is_true (json_object_get (entry, "last_failed")) ? PX_JOB_FAILED : PX_JOB_DONE;
+}
+
 /* Add an entry, unless the peer uses a word that is not known. */
 static void take_job (pxi_listing *listing, pxi_job_id id, const char *part, const json_t *entry)
 {
@@ -94,6 +104,10 @@ static void take_job (pxi_listing *listing, pxi_job_id id, const char *part, con
         added->info.starts_s = number_of (entry, "starts");
         added->info.subtasks_done = number_of (entry, "done");
         added->info.subtasks_known = number_of (entry, "known");
+        copy_text (added->info.user, sizeof added->info.user, text_of (entry, "user"));
+        added->info.priority = (int32_t)json_integer_value (json_object_get (entry, "priority"));
+        if (parts[i].state < PX_JOB_LOST)
+            take_schedule (&added->info, entry);
         listing->n++;
     }
 }
@@ -131,6 +145,30 @@ json_t *pxi_listing_older (const json_t *answer)
     return jobs;
 }
 
+void pxi_listing_add_users (json_t **sums, const json_t *answer)
+{
+    static const char *const summed[] = {"running", "suspended", "slot_ms"};
+    const json_t *told;
+    size_t i;
+    *sums = *sums ? *sums : json_array ();
+    json_array_foreach (json_object_get (answer, "users"), i, told) {
+        char name[PX_USER_SIZE];
+        size_t at = 0;
+        copy_text (name, sizeof name, text_of (told, "user"));
+        while (at < json_array_size (*sums) &&
+               strcmp (text_of (json_array_get (*sums, at), "user"), name) < 0)
+            at++;
+        if (at == json_array_size (*sums) ||
+            strcmp (text_of (json_array_get (*sums, at), "user"), name) != 0)
+            json_array_insert_new (*sums, at, json_pack ("{s:s}", "user", name));
+        json_t *sum = json_array_get (*sums, at);
+        for (size_t k = 0; k < sizeof summed / sizeof *summed; k++)
+            json_object_set_new (sum, summed[k],
+                                 json_integer ((json_int_t)(number_of (sum, summed[k]) +
+                                                            number_of (told, summed[k]))));
+    }
+}
+
 /* Return false for the second answer of a peer that has several addresses. */
 static bool is_first (pxi_listing *listing, uint64_t peer)
 {
@@ -152,6 +190,7 @@ void pxi_listing_take (void *context, const char *address, const json_t *answer)
     roster = roster ? json_incref (roster) : pxi_listing_older (answer);
     take_roster (listing, roster);
     json_decref (roster);
+    pxi_listing_add_users (&listing->users, answer);
     listing->n_left_out += number_of (answer, "roster_left_out");
 }
 
@@ -188,6 +227,10 @@ static void join (px_job_info *to, const px_job_info *from)
         to->subtasks_known = from->subtasks_known;
         to->subtasks_done = from->subtasks_done;
     }
+    if (!to->user[0]) {
+        memcpy (to->user, from->user, sizeof to->user);
+        to->priority = from->priority;
+    }
     if (!to->submitted_s)
         to->submitted_s = from->submitted_s;
 }
@@ -223,8 +266,16 @@ const px_job_info *pxi_listing_at (const pxi_listing *listing, uint32_t i)
     return &listing->jobs[i].info;
 }
 
+bool pxi_listing_occurrence (const px_job_info *job, pxi_job_id series, pxi_job_id *found)
+{
+    uint64_t secret;
+    return pxi_id_read (job->id, found, &secret, NULL) == PX_OK &&
+           pxi_same_job (pxi_job_occurrence (*found, 0), series);
+}
+
 void pxi_listing_fini (pxi_listing *listing)
 {
     free (listing->jobs);
+    json_decref (listing->users);
     *listing = (pxi_listing){0};
 }

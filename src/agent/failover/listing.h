@@ -8,6 +8,7 @@
 
 #include "agent/monitor/status.h"
 #include "agent/types.h"
+#include "core/message.h"
 
 /* Begins as zeros. */
 typedef struct pxi_listing {
@@ -17,6 +18,7 @@ typedef struct pxi_listing {
     bool is_out_of_memory;
     uint64_t peers[PXI_STATUS_PEERS_MAX]; /* that have answered */
     uint32_t n_peers;
+    struct json_t *users; /* as of pxi_listing_add_users (); NULL = no peer has answered */
 } pxi_listing;
 
 /* Take the answer of a peer to a question about jobs: for pxi_status_question.answer, with the listing as context. */
@@ -27,6 +29,11 @@ void pxi_listing_join (pxi_listing *listing);
 struct json_t *pxi_listing_older (const struct json_t *answer);
 /* After joining; i < n. */
 const px_job_info *pxi_listing_at (const pxi_listing *listing, uint32_t i);
+/* Add the slot time of the users in a peer's answer to *sums: an array in the order of their names, or NULL at
+ * first. */
+void pxi_listing_add_users (struct json_t **sums, const struct json_t *answer);
+/* Return whether a job is an occurrence of this series, and write its id. */
+bool pxi_listing_occurrence (const px_job_info *job, pxi_job_id series, pxi_job_id *found);
 void pxi_listing_fini (pxi_listing *listing);
 /* roster.c: ask this peer and all in reach, at most until the deadline. Not for the loop's own thread. PX_ENOMEM,
  * PX_ESYSTEM. */

@@ -36,8 +36,11 @@ uint64_t pxi_outcomes_put (pxi_agent *agent, const pxi_agent_run *root, pxi_even
     const pxi_agent_job *job = pxi_jobs_find (agent, root->attempt.job);
     if (root->stopped && blob.code != PX_OK) /* counts as cancelled */
         blob = (pxi_blob){.code = job && job->ended_as != PX_OK ? job->ended_as : PX_ECANCELLED};
-    const pxi_ended ended = {blob.code, blob.first, blob.second, pxi_printing_last (job)};
+    pxi_bytes *chain = pxi_periodic_chain (job, blob.code, blob.second);
+    const pxi_ended ended = {blob.code, blob.first, chain ? chain : blob.second,
+                             pxi_printing_last (job)};
     pxi_bytes *frame = pxi_outcome_encode (&ended);
+    pxi_bytes_release (chain);
     pxi_bytes_release (ended.printed);
     finished->outcome_bytes = (uint32_t)pxi_bytes_size (frame);
     return frame ? pxi_blobs_put (&agent->blobs, (pxi_blob){.first = frame}) : 0;

@@ -43,6 +43,7 @@ typedef struct record {
     uint32_t task;
     char name[PXI_FULL_NAME_SIZE];
     pxi_submitter submitter;
+    pxi_roster_terms terms;
     /* the peer that this one worked for, until it is gone; and when the work ended */
     uint64_t master, closed_ns;
     uint64_t lost_ns; /* time when the master went silent; 0 = it has not */
@@ -74,6 +75,19 @@ static void make_room (pxi_agent *agent)
     }
 }
 
+static pxi_roster_terms terms_of (pxi_job_id job, const pxi_bytes *spec)
+{
+    pxi_schedule schedule;
+    pxi_roster_terms terms = {0};
+    terms.priority = pxi_spec_owner (spec, terms.user).priority;
+    if (pxi_job_is_periodic (job) && pxi_spec_schedule (spec, &schedule)) {
+        terms.every_s = schedule.period_s;
+        terms.next_s = pxi_periodic_next_s (job, &schedule);
+        terms.last = pxi_spec_last (spec);
+    }
+    return terms;
+}
+
 static record *ensure (pxi_agent *agent, pxi_job_id job, const pxi_bytes *spec)
 {
     pxi_submitter submitter;
@@ -86,6 +100,7 @@ static record *ensure (pxi_agent *agent, pxi_job_id job, const pxi_bytes *spec)
         return NULL;
     found->job = job;
     found->submitter = submitter;
+    found->terms = terms_of (job, spec);
     pxi_list_add_last (&agent->lasting->records, &found->in_agent);
     agent->lasting->n_records++;
     return found;
@@ -215,6 +230,7 @@ static void read_job (pxi_agent *agent, const pxi_agent_job *job, pxi_roster_ent
     }
     snprintf (entry->name, sizeof entry->name, "%s", name);
     entry->job = job->id;
+    entry->terms = terms_of (job->id, job->spec);
     entry->starts_s = pxi_starts_at_ns (job) / PXI_SECOND;
     entry->has = entry->starts_s ? "waits" : entry->runs ? "runs" : "works";
     entry->done = job->n_done;
@@ -253,7 +269,8 @@ pxi_roster_entry pxi_roster_of (pxi_agent *agent, const pxi_agent_job *job)
 
 static pxi_roster_entry entry_of (const pxi_agent *agent, const record *at, const char *has)
 {
-    pxi_roster_entry entry = {.job = at->job, .has = has, .submitter = at->submitter};
+    pxi_roster_entry entry = {
+        .job = at->job, .has = has, .submitter = at->submitter, .terms = at->terms};
     memcpy (entry.name, at->name, sizeof entry.name);
     read_age (agent, &entry);
     return entry;
@@ -310,6 +327,14 @@ static json_t *tell (const pxi_roster_entry *entry)
                                 (json_int_t)entry->submitter.unix_s);
     if (entry->starts_s)
         json_object_set_new (object, "starts", json_integer ((json_int_t)entry->starts_s));
+    PXI_SET (object, {"user", json_string (entry->terms.user)},
+             {"priority", json_integer (entry->terms.priority)});
+    if (entry->terms.every_s)
+        PXI_SET (object, {"every", json_integer (entry->terms.every_s)},
+                 {"next", json_integer ((json_int_t)(entry->starts_s ? entry->starts_s
+                                                                     : entry->terms.next_s))},
+                 {"last", json_integer (entry->terms.last.start_s)},
+                 {"last_failed", json_boolean (entry->terms.last.code != PX_OK)});
     if (entry->runs || entry->known) {
         json_object_set_new (object, "done", json_integer ((json_int_t)entry->done));
         json_object_set_new (object, "known", json_integer ((json_int_t)entry->known));

@@ -2,11 +2,12 @@
  * that the time has come. Only the clock counts, however it is set meanwhile: no intervals are added up.
  *
  * A root whose application is about to leave it alone waits in the same way: it would begin here, and again at the peer
- * that goes on with the job. */
+ * that goes on with the job. And detached jobs wait in a queue, without a process, while earlier ones get no slot. */
 #include <stdlib.h>
 
 #include "agent/alarm.h"
 #include "agent/blob.h"
+#include "agent/failover/state.h"
 #include "agent/jobs.h"
 #include "agent/failover/failover.h"
 #include "agent/loop.h"
@@ -16,6 +17,8 @@
 #include "base/clock.h"
 #include "core/failover/start.h"
 
+#define QUEUE_LOOK_NS (100 * PXI_MS)
+
 /* A root that waits. */
 typedef struct pxi_start {
     pxi_action run;
@@ -23,6 +26,7 @@ typedef struct pxi_start {
     uint64_t limit_ns; /* time that the job has from its beginning; 0 = any */
     /* time that its application has to close this peer after it has left the job alone */
     uint64_t leave_ns;
+    bool is_queued; /* its time has come */
     pxi_agent_alarm alarm;
 } pxi_start;
 
@@ -57,11 +61,25 @@ static uint64_t later_ns (uint64_t at_ns, uint64_t leave_ns)
     return at_ns > until_ns ? at_ns : until_ns;
 }
 
+static uint64_t stated_ns (const pxi_agent_job *job)
+{
+    return pxi_job_is_periodic (job->id) ? (uint32_t)job->id.number * PXI_SECOND
+           : job->spec                   ? pxi_spec_start_ns (job->spec)
+                                         : 0;
+}
+
+static bool must_queue (const pxi_agent *agent, const pxi_agent_job *job)
+{
+    return pxi_heap_holds (&agent->lasting->queue.node) ||
+           pxi_core_is_queued (agent->core, job->id);
+}
+
 bool pxi_starts_hold (pxi_agent *agent, pxi_agent_job *job, const pxi_action *run)
 {
     uint64_t leave_ns = job->root && !run->begun ? job->root->leave_ns : 0;
-    uint64_t at_ns =
-        later_ns (run->begun || !job->spec ? 0 : pxi_spec_start_ns (job->spec), leave_ns);
+    uint64_t at_ns = later_ns (run->begun ? 0 : stated_ns (job), leave_ns);
+    if (!at_ns && !run->begun && !job->root && must_queue (agent, job))
+        at_ns = pxi_clock_unix_ns ();
     uint64_t limit_ns = job->root ? job->root->timeout_ns : run->limit_ns;
     if (!at_ns && (run->begun || job->root))
         return false;
@@ -90,18 +108,9 @@ void pxi_starts_forget (pxi_agent *agent, pxi_agent_job *job)
 }
 
 /* Begin a root whose time has come. The core hears of the start before it hears of the run's end. */
-void pxi_starts_alarm (pxi_agent *agent, void *owner)
+static void begin_root (pxi_agent *agent, pxi_agent_job *job)
 {
-    pxi_agent_job *job = owner;
-    pxi_start *start = job->start;
-    if (!job->root) { /* its application has left the job */
-        start->at_ns = later_ns (start->at_ns, start->leave_ns);
-        start->leave_ns = 0;
-    }
-    if (wait_ns (start->at_ns)) {
-        set_alarm (agent, job);
-        return;
-    }
+    const pxi_start *start = job->start;
     pxi_action run = start->run;
     pxi_log (&agent->log, PX_LOG_INFO, "job", "the start time of a job has come");
     begins (agent, job, start->limit_ns);
@@ -113,6 +122,50 @@ void pxi_starts_alarm (pxi_agent *agent, void *owner)
     pxi_transport_hold (agent->transport, false);
     pxi_transport_flush (agent->transport);
     pxi_agent_act (agent, &run);
+}
+
+/* Begin the queued roots whose turn it is: by priority, and then in the order of their arrival. */
+static void look_at_queue (pxi_agent *agent, void *unused)
+{
+    pxi_agent_job *first = NULL;
+    bool any = false;
+    PXI_LIST_EACH_OF (pxi_agent_job, job, in_agent, &agent->all_jobs) {
+        if (!job->start || !job->start->is_queued)
+            continue;
+        any = true;
+        if ((!first || job->priority > first->priority) &&
+            !pxi_core_is_queued (agent->core, job->id))
+            first = job;
+    }
+    if (any)
+        pxi_agent_alarm_after (agent, &agent->lasting->queue, look_at_queue, agent,
+                               first ? 0 : QUEUE_LOOK_NS);
+    if (first)
+        begin_root (agent, first);
+}
+
+void pxi_starts_alarm (pxi_agent *agent, void *owner)
+{
+    pxi_agent_job *job = owner;
+    pxi_start *start = job->start;
+    if (!job->root) { /* its application has left the job */
+        start->at_ns = later_ns (start->at_ns, start->leave_ns);
+        start->leave_ns = 0;
+    }
+    if (wait_ns (start->at_ns)) {
+        set_alarm (agent, job);
+    } else if (pxi_periodic_is_missed (agent, job->id)) {
+        pxi_log (&agent->log, PX_LOG_WARNING, "job",
+                 "an occurrence of a periodic job is long overdue, and is skipped");
+        pxi_jobs_end (agent, job, PX_ETIMEOUT, "skipped: no host was there at its start time");
+    } else if (job->root || !must_queue (agent, job)) {
+        begin_root (agent, job);
+    } else {
+        start->is_queued = true;
+        if (!pxi_heap_holds (&agent->lasting->queue.node))
+            pxi_agent_alarm_after (agent, &agent->lasting->queue, look_at_queue, agent,
+                                   QUEUE_LOOK_NS);
+    }
 }
 
 bool pxi_starts_stop (pxi_agent *agent, const pxi_action *stop)

@@ -33,6 +33,7 @@ struct pxi_lasting {
     pxi_list records; /* roster.c */
     uint32_t n_records;
     pxi_agent_alarm follow; /* outcomes.c: ask how far jobs at other peers are */
+    pxi_agent_alarm queue;  /* starts.c: look at the roots that wait for their turn */
     uint64_t n_dropped;     /* retention.c: outcomes so far, */
     pxi_dropped_outcome dropped[PXI_FATES_MAX]; /* and a ring of the latest */
 };

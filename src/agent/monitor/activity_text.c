@@ -195,6 +195,7 @@ static json_t *write_job (const writer *to, const pxi_activity_job *job)
     return PXI_SET (json_object (), {"id", json_string (id)},
                     {"name", json_string (job->entry.name)},
                     {"submitter", json_string (job->entry.submitter.peer)},
+                    {"user", json_string (job->entry.terms.user)},
                     {"has", json_string (job->entry.has)}, {"age_ms", number (job->entry.age_ms)},
                     {"done", number (job->entry.done)}, {"known", number (job->entry.known)},
                     {"why", json_string (job->why)}, {"bystanders", json_string (job->bystanders)},

@@ -107,7 +107,7 @@ static void put_all (FILE *to, const pxi_agent_config *config)
              gnu_get_libc_version (), system.machine, config->name);
     put_system (to);
     put_attributes (to, config->attributes);
-    fputs (PXI_FACT_VALUES "\n", to);
+    fputs (PXI_FACT_VALUES "\n" PXI_FACT_PERIODIC "\n", to);
     if (config->executor)
         fputs (PXI_FACT_PROCESSES "\n", to);
     fputs ("features=", to);

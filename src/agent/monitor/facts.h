@@ -10,6 +10,8 @@
 #define PXI_FACT_VALUES "px-global=1"
 /* Peers that can give each slot a process of its own have this fact. */
 #define PXI_FACT_PROCESSES "px-processes=1"
+/* The fact of peers that repeat periodic jobs. */
+#define PXI_FACT_PERIODIC "px-every=1"
 
 /* Measure the host, and add the attributes of the configuration. Return the text, for the caller to free (); NULL = out
  * of memory: this host fits no need. All functions accept NULL. */

@@ -5,13 +5,13 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <jansson.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/agent.h"
 #include "agent/blob.h"
 #include "agent/device/bans.h"
 #include "agent/device/devices.h"
@@ -166,7 +166,8 @@ static json_t *make_job (pxi_agent *agent, const pxi_agent_job *job)
     if (pxi_starts_at_ns (job)) /* Unix time at which a waiting root starts */
         json_object_set_new (object, "start_ms", number (pxi_starts_at_ns (job) / PXI_MS));
     return PXI_SET (
-        object, {"slots", number (job->slots)}, {"active", number (job->active)},
+        object, {"user", json_string (job->user)}, {"suspended", number (job->n_suspended)},
+        {"slots", number (job->slots)}, {"active", number (job->active)},
         {"surplus", number (job->surplus)}, {"runs", number (n_runs)},
         {"bystanders", json_string (bystanders)},
         {"executor_pid", number (apart ? (uint64_t)executor->process->client->child.pid : 0)});
@@ -322,8 +323,18 @@ static json_t *make_devices (const pxi_agent *agent)
     return array;
 }
 
-/* A user who is not in /etc/passwd has a number for a name: other databases could make the loop wait. */
-static void read_identity (pxi_identity *to)
+static json_t *make_users (const pxi_user_usage *users, uint32_t n)
+{
+    json_t *array = json_array ();
+    for (const pxi_user_usage *user = users; user < users + n; user++)
+        json_array_append_new (array, PXI_SET (json_object (), {"user", json_string (user->name)},
+                                               {"running", number (user->look.n_active)},
+                                               {"suspended", number (user->look.n_suspended)},
+                                               {"slot_ms", number (user->look.used_ns / PXI_MS)}));
+    return array;
+}
+
+static void read_identity (const pxi_agent *agent, pxi_identity *to)
 {
     char boot[64] = "", host[sizeof to->host] = "";
     struct stat network = {0};
@@ -336,17 +347,7 @@ static void read_identity (pxi_identity *to)
     to->host_id = (pxi_digest_key (&digest) ^ network.st_ino) | UINT64_C (1) << 63;
     gethostname (host, sizeof host - 1);
     pxi_text_clean (to->host, sizeof to->host - 1, host, strcspn (host, "."));
-    snprintf (to->user, sizeof to->user, "%u", (unsigned)geteuid ());
-    FILE *users = fopen ("/etc/passwd", "re");
-    struct passwd entry, *found;
-    for (char line[1024]; users && fgetpwent_r (users, &entry, line, sizeof line, &found) == 0;) {
-        if (entry.pw_uid == geteuid ()) {
-            pxi_text_clean (to->user, sizeof to->user - 1, entry.pw_name, strlen (entry.pw_name));
-            break;
-        }
-    }
-    if (users)
-        fclose (users);
+    snprintf (to->user, sizeof to->user, "%s", pxi_agent_user (agent));
 }
 
 void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
@@ -355,7 +356,7 @@ void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
     uint64_t now_ns = pxi_clock_ns ();
     pxi_transport_count (agent->transport, &transport);
     if (!agent->look->identity.host_id)
-        read_identity (&agent->look->identity);
+        read_identity (agent, &agent->look->identity);
     *head = (pxi_report_head){
         .where = agent->look->identity,
         .shares_host = agent->shares_host,
@@ -370,6 +371,7 @@ void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
     memcpy (head->name, agent->name, sizeof head->name);
     snprintf (head->address, sizeof head->address, "%s", pxi_mail_address (agent));
     pxi_agent_read_stats (agent, &head->stats);
+    head->n_users = pxi_users_read (agent, head->users, PXI_USERS_TOLD);
     pxi_core_why (agent->core, now_ns, head->why, sizeof head->why);
 }
 
@@ -385,7 +387,8 @@ json_t *pxi_report_begin (const pxi_report_head *head)
         {"stats", make_stats (&head->stats)}, {"links", number (head->links)},
         {"why", json_string (head->why)}, {"host", json_string (head->where.host)},
         {"host_id", id_text (head->where.host_id)}, {"user", json_string (head->where.user)},
-        {"shares_host", json_boolean (head->shares_host)});
+        {"shares_host", json_boolean (head->shares_host)},
+        {"users", make_users (head->users, head->n_users)});
 }
 
 static json_t *make (pxi_agent *agent, bool is_alone)
@@ -418,10 +421,12 @@ static json_t *make_addresses (pxi_agent *agent)
 static json_t *make_roster (pxi_agent *agent, bool is_alone)
 {
     uint64_t n_left_out;
+    pxi_user_usage users[PXI_USERS_TOLD];
     json_t *roster = pxi_roster_report (agent, &n_left_out);
     return PXI_SET (json_object (), {"name", json_string (agent->name)},
                     {"id", id_text (agent->id)},
                     {"peers", is_alone ? json_array () : make_addresses (agent)},
+                    {"users", make_users (users, pxi_users_read (agent, users, PXI_USERS_TOLD))},
                     {"roster", roster}, {"roster_left_out", number (n_left_out)});
 }
 

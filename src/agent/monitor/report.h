@@ -8,6 +8,7 @@
 #include <peerexec/peer.h>
 
 #include "agent/types.h"
+#include "agent/users.h"
 #include "base/bytes.h"
 #include "core/core.h"
 
@@ -39,6 +40,8 @@ typedef struct pxi_report_head {
     pxi_identity where;
     uint64_t links;
     px_stats stats;
+    uint32_t n_users;
+    pxi_user_usage users[PXI_USERS_TOLD];
     char why[PX_WHY_SIZE];
 } pxi_report_head;
 

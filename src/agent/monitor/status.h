@@ -32,6 +32,7 @@ enum {
  *   name, id, incarnation, address, version, host_busy, draining, guest (booleans; a guest is there for jobs of its own
  *                only), slots, slots_used
  *   host, user, host_id (equal for the peers of one host), shares_host (its slots are the processors of that host)
+ *   users      [{user, running, suspended, slot_ms}]: the 32 who have had the most slot time here
  *   facts      {what jobs can need of the host (core/need.h): values, apart by blanks}
  *   stats      {each name of PX_STATS: number}
  *   sizes      {runs, subtasks, attempts, branches, leases, reservations, probes, jobs, takes}
@@ -61,7 +62,8 @@ enum {
  *   roster     [{id (26 digits: wire/id.h), name (module.task), submitter, since (Unix time in seconds; 0 = not known),
  *                done, known (subtasks), has (what this peer has: it "runs" the root, "keeps" the root, "works" for the
  *                job, knows that the job is "done", "failed" or "cancelled", or has "lost" the master that it worked
- *                for)}]
+ *                for), user, priority; if it is periodic: every, next, last (seconds), last_failed}]
+ *   users      as above
  *   roster_left_out  jobs for which there was no room
  *
  * An answer about the peer's activity has at most 64 KiB. It has name, id, incarnation, address, version, age_ms,
@@ -70,8 +72,8 @@ enum {
  *   slow       [{name, slowness_permille, rtt_ms}]: peers that are slow or far as seen from here; 0 = not in that way
  *   clock_ms   this peer's monotonic clock, which all times below are readings of
  *   kinds      [full names of tasks]: other lists name them by their index here, -1 = not known
- *   jobs       [{id, name, submitter, has (as above), age_ms, done, known (subtasks), why (it is not faster; "" = not
- *                known here), bystanders, points [{point, number in force}],
+ *   jobs       [{id, name, submitter, user, has (as above), age_ms, done, known (subtasks), why (it is not faster;
+ *                "" = not known here), bystanders, points [{point, number in force}],
  *                kinds [{kind, done, known, running, failed, mean_us}]}]
  *   jobs_cut   jobs for which there was no room
  *   lanes      for each slot, what it has done in the last five minutes, the oldest first: [[kind, job (its place in

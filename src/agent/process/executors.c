@@ -58,7 +58,8 @@ static void fill_config (pxi_agent_executor *executor, const pxi_spec *spec,
 static px_err open_process (pxi_agent_executor *executor, const pxi_executor_config *config,
                             pxi_bytes *spec, char *why)
 {
-    pxi_agent_process *process = pxi_processes_get (executor->agent, executor->module, why);
+    pxi_agent_process *process =
+        pxi_processes_get (executor->agent, executor->module, executor->job, why);
     if (!process)
         return PX_ESYSTEM;
     executor->sheet = pxi_sheets_lend (executor->agent, executor, process->client->sheet);

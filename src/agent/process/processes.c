@@ -14,6 +14,7 @@
 #include "agent/event_loop.h"
 #include "agent/monitor/monitor.h"
 #include "agent/loop.h"
+#include "agent/process/accounts.h"
 #include "agent/process/lines.h"
 #include "agent/process/printing.h"
 #include "agent/process/verdict.h"
@@ -45,8 +46,16 @@ static pxi_event unable (const pxi_module *module)
     return (pxi_event){.kind = PXI_EV_MODULE, .module = module->key, .flag = true};
 }
 
-static pxi_agent_process *start (pxi_agent *agent, const pxi_module *module, char *why)
+static pxi_agent_process *start (pxi_agent *agent, const pxi_module *module,
+                                 const pxi_unix_account *account, char *why)
 {
+    char home[PATH_MAX];
+    pxi_program program = agent->program;
+    if (account) {
+        pxi_accounts_home (agent, account, home);
+        program.rights.user = account->login;
+        program.rights.home = home;
+    }
     const uint64_t sizes[] = {agent->config.input_size_max, agent->config.result_size_max};
     uint64_t part_size_max = sizes[0] > sizes[1] ? sizes[0] : sizes[1];
     part_size_max = part_size_max > PXI_CHAIN_SIZE_MAX ? part_size_max : PXI_CHAIN_SIZE_MAX;
@@ -54,13 +63,13 @@ static pxi_agent_process *start (pxi_agent *agent, const pxi_module *module, cha
     pxi_agent_process *process = calloc (1, sizeof *process);
     if (!process)
         return NULL;
-    if (pxi_process_start (&agent->program, module, part_size_max, &process->client, why) !=
-        PX_OK) {
+    if (pxi_process_start (&program, module, part_size_max, &process->client, why) != PX_OK) {
         free (process);
         pxi_reasons_note (agent, agent->id, module->key, why, strlen (why));
         pxi_agent_step (agent, &failed);
         return NULL;
     }
+    process->account = account;
     process->pipe = (pxi_watch){.kind = PXI_WATCH_PIPE, .process = process};
     process->death = (pxi_watch){.kind = PXI_WATCH_DEATH, .process = process};
     pxi_list_add_last (&agent->all_processes, &process->in_agent);
@@ -88,26 +97,43 @@ static bool is_warm (const pxi_agent_process *process)
     return !process->dead && !process->executor && process->client->state == PXI_PROCESS_IDLE;
 }
 
-pxi_agent_process *pxi_processes_get (pxi_agent *agent, const pxi_module *module, char *why)
+static void end (pxi_agent *agent, pxi_agent_process *process)
 {
+    pxi_process_end (process->client);
+    pxi_agent_alarm_after (agent, &process->warm, pxi_processes_alarm, process, END_NS);
+}
+
+/* An account can go to the next user only once it has no process. */
+static void end_warm_of_others (pxi_agent *agent, const pxi_unix_account *account)
+{
+    PXI_LIST_EACH_OF (pxi_agent_process, other, in_agent, &agent->all_processes) {
+        if (is_warm (other) && other->account && other->account != account)
+            end (agent, other);
+    }
+}
+
+pxi_agent_process *pxi_processes_get (pxi_agent *agent, const pxi_module *module,
+                                      const struct pxi_agent_job *job, char *why)
+{
+    const pxi_unix_account *account = NULL;
+    if (agent->accounts && job && !(account = pxi_accounts_for_job (agent, job, why)))
+        return NULL;
     pxi_agent_process *process =
         PXI_LIST_FIND (pxi_agent_process, at, in_agent, &agent->all_processes,
-                       is_warm (at) && at->client->module == module &&
+                       is_warm (at) && at->client->module == module && at->account == account &&
                            are_same (&at->client->limits, &agent->program.limits));
-    if (!process)
-        return start (agent, module, why);
+    if (!process) {
+        process = start (agent, module, account, why);
+        if (account && !pxi_accounts_have_spare (agent))
+            end_warm_of_others (agent, account);
+        return process;
+    }
     pxi_agent_alarm_off (agent, &process->warm);
     process->last_words.size = 0; /* another job's, maybe of somebody else */
     return process;
 }
 
 /* ---- ending ---------------------------------------------------------------------------------- */
-
-static void end (pxi_agent *agent, pxi_agent_process *process)
-{
-    pxi_process_end (process->client);
-    pxi_agent_alarm_after (agent, &process->warm, pxi_processes_alarm, process, END_NS);
-}
 
 static void keep_warm (pxi_agent *agent, pxi_agent_process *process)
 {
@@ -123,7 +149,8 @@ void pxi_processes_put (pxi_agent *agent, pxi_agent_process *process)
         return;
     PXI_LIST_EACH_OF (const pxi_agent_process, other, in_agent, &agent->all_processes)
         n_warm += is_warm (other);
-    if (agent->ending || process->client->state != PXI_PROCESS_IDLE || n_warm > WARM_MAX)
+    if (agent->ending || (process->account && !pxi_accounts_have_spare (agent)) ||
+        process->client->state != PXI_PROCESS_IDLE || n_warm > WARM_MAX)
         end (agent, process);
     else
         keep_warm (agent, process);

@@ -36,13 +36,19 @@ typedef struct pxi_agent_process {
     pxi_last_words last_words;
     uint64_t printed_ns; /* when its output was last read */
     bool prints_often;   /* its output is read by the clock, not whenever there is some */
+    const struct pxi_unix_account *account; /* NULL = it has none of a user */
+    uint64_t suspended_ns; /* time since which tasks in it stand still; 0 = none does */
+    bool is_stopped;       /* by SIGSTOP */
     pxi_agent_alarm lines;
     pxi_agent_alarm warm;
     pxi_list in_agent;
 } pxi_agent_process;
 
-/* Return a process for a job of this module: a warm one, or a new one. NULL with `why`. */
-pxi_agent_process *pxi_processes_get (pxi_agent *agent, const pxi_module *module, char *why);
+struct pxi_agent_job;
+
+/* Return a process for this module: a warm one, or a new one. NULL with `why`. `job` is NULL if there is none yet. */
+pxi_agent_process *pxi_processes_get (pxi_agent *agent, const pxi_module *module,
+                                      const struct pxi_agent_job *job, char *why);
 /* The job of the process is over: keep it warm, or let it go. */
 void pxi_processes_put (pxi_agent *agent, pxi_agent_process *process);
 /* Notices are read at once only if the loop has waited for them, otherwise by pxi_processes_pass (). */

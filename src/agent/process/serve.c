@@ -204,6 +204,8 @@ static bool open_pool (exec_server *server, const pxi_frame *frame)
         .taken_max = PXI_PIPE_TAKEN_MAX,
         .bests = server->host.page ? pxi_verdict_bests (server->host.page) : NULL,
         .activity = activity,
+        .suspended_ns =
+            server->host.page ? &pxi_verdict_suspension (server->host.page)->total_ns : NULL,
         .n_lanes = n_lanes,
         .origin = server->origin,
         .notify = notify,

@@ -15,7 +15,12 @@
 
 /* Behind PXI_SHARED_PAGE_SIZE bytes there is a pxi_activity, unless the peer or the executor is of an earlier
  * release. */
-enum { PXI_VERDICT_OFFSET = 64, PXI_BESTS_OFFSET = 2048, PXI_SHARED_PAGE_SIZE = 4096 };
+enum {
+    PXI_VERDICT_OFFSET = 64,
+    PXI_SUSPENSION_OFFSET = 1984,
+    PXI_BESTS_OFFSET = 2048,
+    PXI_SHARED_PAGE_SIZE = 4096
+};
 
 typedef enum pxi_limit {
     PXI_LIMIT_NONE,
@@ -56,6 +61,16 @@ typedef struct pxi_shutdown {
 /* Return the evidence of this executor. px_exec has this function for modules since release 0.4. */
 const pxi_shutdown *px_exec_shutdown (void) __attribute__ ((weak, visibility ("default")));
 
+/* Tasks that stand still (agent/process/suspension.c). */
+typedef struct pxi_suspension {
+    _Atomic uint64_t total_ns;   /* time in which any did: time limits do not count it */
+    _Atomic uint32_t n_tasks;    /* that are to stand still now; set by the peer */
+    _Atomic uint32_t is_handled; /* set by a module that suspends its tasks itself */
+} pxi_suspension;
+
+/* px_exec has this function for modules since release 0.4. */
+pxi_suspension *px_exec_suspension (void) __attribute__ ((weak, visibility ("default")));
+
 typedef struct pxi_verdict {
     uint32_t out_of_memory; /* 1 = the kernel has killed it because memory ran out */
     uint32_t newer_code;    /* 1 = the processor does not know an instruction of its code */
@@ -69,6 +84,13 @@ static_assert (PXI_VERDICT_OFFSET + sizeof (pxi_verdict) <= PXI_BESTS_OFFSET, "f
 static inline pxi_shutdown *pxi_verdict_shutdown (px_executor_page *page)
 {
     return page ? &((pxi_verdict *)(void *)((char *)page + PXI_VERDICT_OFFSET))->shutdown : NULL;
+}
+
+static inline pxi_suspension *pxi_verdict_suspension (px_executor_page *page)
+{
+    static_assert (PXI_SUSPENSION_OFFSET + sizeof (pxi_suspension) <= PXI_BESTS_OFFSET,
+                   "fits the page");
+    return page ? (pxi_suspension *)(void *)((char *)page + PXI_SUSPENSION_OFFSET) : NULL;
 }
 
 /* Return the table of px_best () in the memory that an executor shares with its peer. */

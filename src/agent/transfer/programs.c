@@ -208,7 +208,7 @@ static void begin_executor (pxi_agent *agent, const char *path, const pxi_digest
         cannot (agent, key, why);
         return;
     }
-    const pxi_agent_process *process = pxi_processes_get (agent, brought->module, why);
+    const pxi_agent_process *process = pxi_processes_get (agent, brought->module, NULL, why);
     if (!process) /* pxi_processes_get () has told the core */
         pxi_log (&agent->log, PX_LOG_WARNING, "program", "%s", why);
 }

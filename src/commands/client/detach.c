@@ -233,7 +233,7 @@ static void open_list (struct kept *of)
     }
 }
 
-struct kept *kept_open (const void *result, size_t size)
+struct kept *kept_open (const void *result, size_t size, uint32_t occurrence_s)
 {
     const char *bytes = result;
     size_t magic = strlen (DETACHED_MAGIC);
@@ -251,6 +251,7 @@ struct kept *kept_open (const void *result, size_t size)
         kept_close (&made);
         return NULL;
     }
+    made->head.nonce += occurrence_s; /* each occurrence of a periodic job has its own list */
     open_list (made);
     if (chdir (made->directory.items[0]) == 0)
         return made;

@@ -290,6 +290,7 @@ static px_err submit (lane *to, px_job_options *options, const text *input, char
     snprintf (need, sizeof need, "name!=%s %s %s", px_peer_name (to->in->submitter),
               plan->need ? plan->need : "", to->need);
     px_job_options all = *options;
+    terms_apply (&plan->terms, &all);
     all.need = need;
     all.numbers = numbers;
     all.n_numbers = n;

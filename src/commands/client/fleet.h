@@ -17,6 +17,7 @@
 #include "commands/protocol/control.h"
 #include "commands/protocol/driven.h"
 #include "commands/protocol/place.h"
+#include "cli/terms.h"
 #include "commands/protocol/protocol.h"
 #include "commands/protocol/shell.h"
 #include "commands/input/sources.h"
@@ -33,7 +34,8 @@ typedef struct fleet_plan {
     uint64_t n_local;        /* peers that are started for this run */
     const char *const *join; /* NULL = none */
     const char *key, *cluster, *need; /* NULL = not given */
-    const command_place *place;       /* where commands start */
+    job_terms terms;
+    const command_place *place; /* where commands start */
     /* Called when the peers of this process are there, to change the plan. False: something is wrong, and was said. */
     bool (*prepare) (void *context, px_peer *submitter, struct fleet_plan *plan);
     void *context;

@@ -534,7 +534,8 @@ bool commands_are_kept (const void *result, size_t size)
 }
 
 /* Files that name the cluster are found before the directory changes. */
-int commands_attach (const void *result, size_t size, const commands_cluster *cluster)
+int commands_attach (const void *result, size_t size, uint32_t occurrence_s,
+                     const commands_cluster *cluster)
 {
     static struct run run = {.settings = {.is_attached = true}};
     static char key[PATH_MAX], file[PATH_MAX];
@@ -542,7 +543,7 @@ int commands_attach (const void *result, size_t size, const commands_cluster *cl
     bool has_file =
         cluster->cluster && strchr (cluster->cluster, '/') && realpath (cluster->cluster, file);
     int n, first;
-    run.kept = kept_open (result, size);
+    run.kept = kept_open (result, size, occurrence_s);
     char **options = run.kept ? kept_options (run.kept, &n) : NULL;
     if (!options ||
         settings_read (n, options, &run.settings, &run.limits, &run.log, &first) != OPTIONS_RUN)

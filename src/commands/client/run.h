@@ -25,6 +25,7 @@ typedef struct commands_cluster {
 bool commands_are_kept (const void *result, size_t size);
 /* Print the outputs of such a job, put its files in place, and run the commands that have no result. Return the exit
  * status. */
-int commands_attach (const void *result, size_t size, const commands_cluster *cluster);
+int commands_attach (const void *result, size_t size, uint32_t occurrence_s,
+                     const commands_cluster *cluster);
 
 #endif

@@ -93,6 +93,9 @@ static const option_entry ENTRIES[] = {
     {FLAG (
         "detach", AT (fleet.head.is_detached),
         "print the job's id and exit; 'peer-run --attach ID' later fetches the output and files")},
+    PRIORITY_ENTRY (AT (fleet.terms)),
+    AT_ENTRY (AT (fleet.terms)),
+    EVERY_ENTRY (AT (fleet.terms)),
     {TEXT (
         "load", AT (load), "N",
         "start no command on a host while N threads are running there; 100% = its number of CPUs")},
@@ -444,7 +447,9 @@ static bool is_right (struct settings *settings, control_limits *limits)
         return output_complain ("--detach",
                                 "does not go with --once: a peer that goes on with the job "
                                 "cannot know which commands have started");
-    return true;
+    if (settings->fleet.terms.at && !settings->fleet.head.is_detached)
+        return output_complain ("--at", "commands that start later need --detach or --every");
+    return terms_read (&settings->fleet.terms, false);
 }
 
 options_end settings_read (int argc, char **argv, struct settings *read, control_limits *limits,
@@ -457,6 +462,9 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
                               .is_attached = is_attached};
     options_end parsed = options_parse (&TABLE, argc, argv, true, read, first);
     read->tag = read->tagged && !read->tag ? "{}" : read->tag;
+    if (is_attached)
+        read->fleet.terms.at = read->fleet.terms.every = NULL;
+    read->fleet.head.is_detached |= read->fleet.terms.every != NULL;
     read->fleet.head.is_detached &= !is_attached;
     if (parsed != OPTIONS_RUN)
         return parsed;

@@ -179,7 +179,7 @@ void driver_look (struct run *in, uint32_t slots);
 /* Leave all commands to the cluster. `options` are the words of the command line in front of the command. */
 bool detach_all (struct run *in, char **options, int n_options);
 /* Read the result of such a job, and go to its directory. NULL: what is wrong was said. */
-struct kept *kept_open (const void *result, size_t size);
+struct kept *kept_open (const void *result, size_t size, uint32_t occurrence_s);
 void kept_close (struct kept **of);
 /* Return the options of the job, which are the kept's. */
 char **kept_options (const struct kept *of, int *n);

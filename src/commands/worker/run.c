@@ -158,11 +158,14 @@ static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t s
 {
     uint64_t streamed[2] = {0, 0};
     struct pollfd end = {.fd = child->fd, .events = POLLIN};
+    suspend_watch (of, child->pid);
     for (uint64_t left_ms = 1;
          attempt_poll (of, &end, 1, (int)left_ms) < 1 || !pxi_child_reap (child, death);) {
+        suspend_look (of);
         uint64_t now_ns = pxi_clock_ns (), until_ns = work_deadline_ns (of, of->request, start_ns);
         if (now_ns >= until_ns || px_task_cancelled (of->task) ||
             work_order (of->task).stop == COMMAND_END_ALL) {
+            suspend_unwatch (of);
             launch_end (of, child, &of->plan->ending, death);
             of->result.was_ended = true;
             return now_ns < until_ns;
@@ -172,6 +175,7 @@ static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t s
         for (int i = 0; outputs && i < 2; i++)
             work_stream (of->request->serial, outputs[i], i, 0, &streamed[i]);
     }
+    suspend_unwatch (of);
     pxi_child_close (child);
     return true;
 }
@@ -220,7 +224,7 @@ static bool run_program (work *of, char *const *words, const int streams[3])
         wait_for_others (of, streams[2]);
     }
     result->signal = death.signal;
-    result->run_ns = pxi_clock_ns () - start_ns;
+    result->run_ns = pxi_clock_ns () - start_ns - of->suspension.total_ns;
     of->is_lost = !vroot_is_aborted (of->root) && blame_shutdown (of, result, start_ns);
     return true;
 }

@@ -350,9 +350,10 @@ static bool wait_for_more (exchange *of, bool *has_died, end_kind *how)
     struct pollfd polled[] = {{.fd = with->pipes[OUTPUT], .events = POLLIN},
                               {.fd = with->child.fd, .events = POLLIN},
                               {.fd = sends ? with->pipes[INPUT] : -1, .events = POLLOUT}};
+    suspend_look (of->work);
     uint64_t now_ns = pxi_clock_ns (),
              until_ns = of->timeout_ns && with->n_answers
-                            ? of->start_ns + of->timeout_ns
+                            ? of->start_ns + of->work->suspension.total_ns + of->timeout_ns
                             : work_deadline_ns (of->work, of->request, of->start_ns),
              left_ms = until_ns > now_ns ? (until_ns - now_ns) / 1000000 + 1 : 0;
     int n = attempt_poll (of->work, polled, 3, left_ms < LOOK_MS ? (int)left_ms : LOOK_MS);
@@ -366,7 +367,7 @@ static bool wait_for_more (exchange *of, bool *has_died, end_kind *how)
                                    work_order (of->task).stop == COMMAND_END_ALL));
 }
 
-static end_kind converse (exchange *of)
+static end_kind send_and_receive (exchange *of)
 {
     end_kind how;
     bool has_died = false;
@@ -390,6 +391,14 @@ static end_kind converse (exchange *of)
             send_more (of);
     }
     return how == END_SILENT && is_unread (of) ? END_UNREAD : how;
+}
+
+static end_kind converse (exchange *of)
+{
+    suspend_watch (of->work, of->place->program->child.pid);
+    const end_kind how = send_and_receive (of);
+    suspend_unwatch (of->work);
+    return how;
 }
 
 /* ---- a task ----------------------------------------------------------------------------------- */
@@ -580,7 +589,7 @@ static void answer (exchange *of, command_result *result, text *to)
     of->start_ns = pxi_clock_ns ();
     result->start_ns = pxi_clock_unix_ns ();
     end_kind how = exchange_message (of, result);
-    result->run_ns = pxi_clock_ns () - began_ns;
+    result->run_ns = pxi_clock_ns () - began_ns - of->work->suspension.total_ns;
     store_drop_files (of->work, of->files, of->n_files);
     size_t size = how == END_ANSWERED ? in->size : 0;
     result->err = how == END_TOO_LARGE ? PX_ETOOBIG : check_size (of->task, to, size);

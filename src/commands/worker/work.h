@@ -39,6 +39,11 @@ typedef struct work {
     command_result result;
     bool is_lost; /* this host shuts down: the result does not count */
     text note;    /* of the result */
+    struct {
+        pid_t pid;                   /* of the program that works for it; 0 = none */
+        uint64_t since_ns, total_ns; /* that it stands still; since_ns 0 = it runs */
+        pxi_list in_running;
+    } suspension;
     /* attempt.c's own: */
     uint64_t attempt, beat_ns, n_beats;
     pxi_list in_claims; /* zero unless it has asked for the claim */
@@ -87,6 +92,12 @@ bool work_is_killed (px_task *task, uint64_t number);
 bool work_has_root (void);
 /* Return when the time of a command is up that has started at `start_ns`; UINT64_MAX = never. */
 uint64_t work_deadline_ns (const work *of, const command_request *request, uint64_t start_ns);
+
+/* suspend.c: from now on this program works for the task, and may be suspended by suspend_look (). */
+void suspend_watch (work *of, pid_t pid);
+void suspend_look (work *of);
+/* suspend.c: continue the program. suspension.total_ns stays. */
+void suspend_unwatch (work *of);
 
 /* run.c: the task. */
 px_err run (px_task *task, const void *input, size_t input_size);

@@ -124,6 +124,12 @@ void pxi_inherit_message (pxi_core *core, pxi_peer *from, const pxi_message *inh
 void pxi_inherit_wake_within (pxi_core *core, uint64_t ns);
 /* This peer leaves; with `at_once` it stops its roots. */
 void pxi_inherit_leave (pxi_core *core, bool at_once);
+/* Leave the roots of other peers' jobs to their heirs. */
+void pxi_inherit_hand_over (pxi_core *core);
+
+/* The job of a kept root has this outcome. If it is periodic, ask the driver for its next occurrence. */
+void pxi_periodic_ended (pxi_core *core, const pxi_kept_root *kept, uint64_t outcome);
+void pxi_periodic_keep (pxi_core *core, const pxi_event *event);
 
 /* Choose heirs for the root, replace those that are lost, and tell all of them what they lack. */
 void pxi_heir_tell_all (pxi_core *core, pxi_kept_root *kept);

@@ -121,6 +121,7 @@ static void hear_outcome (pxi_core *core, pxi_kept_root *kept, const pxi_known *
     if (kept->runs || kept->wanted)
         ACT (core, PXI_DO_OUTCOME, .job = kept->job, .blob = known->blob,
              .size_bytes = known->size_bytes);
+    pxi_periodic_ended (core, kept, known->blob);
     pxi_kept_write_end (core, kept);
     if (!kept->runs) {
         pxi_kept_free (core, kept);
@@ -177,9 +178,9 @@ static void take_over (pxi_core *core, pxi_kept_root *kept)
         pxi_inherit_wake_within (core, wait_ns);
         return;
     }
-    bool able = kept->has_root && !core->draining && pxi_worker_can (core, kept->spec.module) &&
-                !PXI_MUTANT (HEIR_NEVER);
-    pxi_job *job = able ? pxi_job_open (core, kept->job, kept->spec.module, kept->need) : NULL;
+    bool able = kept->has_root && !core->draining && !core->host_suspends &&
+                pxi_worker_can (core, kept->spec.module) && !PXI_MUTANT (HEIR_NEVER);
+    pxi_job *job = able ? pxi_job_open (core, &kept->spec, kept->need) : NULL;
     kept->runs = job && pxi_worker_root (core, job, &kept->spec);
     kept->number += kept->runs;
     kept->declines = !kept->runs;
@@ -303,6 +304,8 @@ bool pxi_inherit_ended (pxi_core *core, const pxi_run *root, const pxi_event *fi
     bool told = kept->over, lost = kept->handed_over || failed_here || !finished->outcome;
     if (told || lost)
         pxi_core_forget (core, finished->outcome);
+    else
+        pxi_periodic_ended (core, kept, finished->outcome);
     if (!told)
         pxi_request_settled (core, &(pxi_event){.subtask = kept->ask,
                                                 .result = lost ? PXI_RESULT_LOST : PXI_RESULT_OK,
@@ -337,6 +340,20 @@ void pxi_inherit_leave (pxi_core *core, bool at_once)
             stop_root (core, kept);
         if (!kept->runs)
             pxi_kept_free (core, kept);
+    }
+}
+
+void pxi_inherit_hand_over (pxi_core *core)
+{
+    PXI_LIST_EACH_OF (pxi_kept_root, kept, in_core, &core->lasting->roots) {
+        if (!kept->runs || kept->began_here || kept->yields || kept->over || kept->handed_over ||
+            !pxi_heir_count (kept))
+            continue;
+        SAY (core, "the host's owner stays -> an heir goes on with the root");
+        ask_no_more (core, kept);
+        kept->handed_over = true;
+        pxi_kept_write_end (core, kept);
+        stop_root (core, kept);
     }
 }
 

@@ -70,7 +70,8 @@ bool pxi_kept_set_root (pxi_core *core, pxi_kept_root *kept, const pxi_attempt *
                                .size_bytes = spec->size_bytes,
                                .blob = spec->blob,
                                .digest = spec->digest,
-                               .verify_ppm = spec->verify_ppm};
+                               .verify_ppm = spec->verify_ppm,
+                               .owner = spec->owner};
     kept->has_root = true;
     kept->n_copies = pxi_min (n_copies, PXI_COPIES_MAX);
     return true;

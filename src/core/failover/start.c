@@ -7,8 +7,16 @@
  * A root begins once. The peer that runs it then tells its heirs so, and an heir whose clock is behind does not wait
  * again. The time limit of a job counts from its beginning. */
 #include "core/failover/failover.h"
+#include "core/fit.h"
+#include "core/need.h"
+#include "core/shares.h"
 #include "core/slots.h"
 #include "core/state.h"
+
+enum {
+    STARVED_MAX = 2
+}; /* jobs of a user that have begun here and are ready for the next free slot */
+#define OPENING_NS (250 * PXI_MS) /* for a root to open its first branch */
 
 void pxi_start_set_limit (const pxi_core *core, pxi_kept_root *kept, uint64_t limit_ns)
 {
@@ -40,6 +48,7 @@ static void begins (pxi_core *core, pxi_run *root)
     pxi_kept_root *kept = pxi_kept_find (core, root->job->id);
     root->job->slots.sent += root->held;
     root->held = false;
+    root->started_ns = core->now_ns;
     if (!kept || kept->begun)
         return;
     SAY (core, "start of the job has come -> root begins, and its heirs hear that");
@@ -61,4 +70,31 @@ void pxi_start_event (pxi_core *core, const pxi_event *event)
     SAY (core, "start of the job has not come -> root waits");
     root->held = true;
     pxi_slots_unsent (core, root->job);
+}
+
+/* Return whether the root of a job has begun here, and nothing of the job runs anywhere. */
+static bool is_starved (const pxi_core *core, const pxi_job *job)
+{
+    const pxi_run *root = job->runs.root ? pxi_map_pointer (&core->runs, job->runs.root) : NULL;
+    return root && !root->held && job->away.n_attempts <= job->place.n_carried &&
+           (job->slots.taken < job->slots.sent || core->now_ns - root->started_ns < OPENING_NS ||
+            (!job->slots.active && job->place.surplus));
+}
+
+/* A root that begins costs two processes. So a long queue of detached jobs waits here, held back. */
+bool pxi_core_is_queued (const pxi_core *core, pxi_job_id id)
+{
+    const pxi_job_entry *entry = pxi_job_entry_find (&core->jobs, id);
+    const pxi_job *job = entry ? PXI_LIST_ENTRY (entry, const pxi_job, by_id) : NULL;
+    uint32_t n = 0;
+    if (!job)
+        return false;
+    const char *need = pxi_fit_need (job);
+    PXI_LIST_EACH_OF (const pxi_job, other, in_core, &core->all_jobs) {
+        const char *others = pxi_fit_need (other);
+        n += other != job && other->account->user == job->account->user &&
+             other->account->priority >= job->account->priority && is_starved (core, other) &&
+             (!others || pxi_need_includes (need ? need : "", others));
+    }
+    return n >= STARVED_MAX;
 }

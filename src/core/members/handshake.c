@@ -191,8 +191,10 @@ void pxi_handshake_came (pxi_core *core, pxi_peer *master, const pxi_message *me
     if (!reports)
         return;
     PXI_LIST_EACH_OF (const pxi_run, run, at_master, &master->runs) {
+        const uint64_t run_ns = pxi_above (core->now_ns - run->started_ns,
+                                           run->job->slots.suspended_ns - run->suspended_ns);
         if (n < n_most && !run->stopped)
-            reports[n++] = (pxi_report){run->spec.key, pxi_max (core->now_ns - run->started_ns, 1),
+            reports[n++] = (pxi_report){run->spec.key, pxi_max (run_ns, 1),
                                         run->progress + run->job->away.moved};
     }
     for (uint32_t i = 0; i < message->n_keys && n < n_most; i++) {

@@ -81,6 +81,8 @@ void cluster_count_slots (const struct cluster *cluster, uint64_t now_ms, uint64
                           uint64_t *used);
 /* Return a new object that says, by the names of peers, how they are slow. */
 json_t *cluster_slow (const struct cluster *cluster);
+/* Return a new array with the slot time of each user, on all peers that answer. */
+json_t *cluster_users (const struct cluster *cluster, uint64_t now_ms);
 /* Return why a peer does not answer, by its entry in the `peers` of another one. */
 const char *cluster_why_unreached (const json_t *peer);
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/failover/listing.h"
 #include "common/http/cluster.h"
 
 enum { CLOCK_JITTER_MS = 500 }; /* an answer may be late by this; then the clocks have not moved */
@@ -12,7 +13,8 @@ static const char *const kept[] = {
     "name",        "id",       "version",    "age_ms",    "host_busy",   "draining",
     "files_short", "slots",    "slots_used", "why",       "memory",      "jobs",
     "jobs_cut",    "failures", "gone",       "lanes_cut", "clock_ms",    "distribution_permille",
-    "guest",       "host",     "host_id",    "user",      "shares_host", "slow"};
+    "guest",       "host",     "host_id",    "user",      "shares_host", "slow",
+    "users"};
 
 bool cluster_init (struct cluster *cluster)
 {
@@ -203,4 +205,14 @@ void cluster_forget (struct cluster *cluster, uint64_t now_ms)
         cluster->hosts[n++] = at;
     }
     cluster->n_hosts = n;
+}
+
+json_t *cluster_users (const struct cluster *cluster, uint64_t now_ms)
+{
+    json_t *users = json_array ();
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        if (now_ms - cluster->hosts[i]->heard_ms <= silent_after_ms (cluster))
+            pxi_listing_add_users (&users, cluster->hosts[i]->told);
+    }
+    return users;
 }

@@ -82,7 +82,7 @@ static bool says (const json_t *object, const char *name)
 /* The peer that runs the root knows best; others fill in what it does not say. */
 static void join (json_t *job, const struct host *host, const json_t *told)
 {
-    static const char *const facts[] = {"name", "submitter", "age_ms", "done", "known"},
+    static const char *const facts[] = {"name", "submitter", "user", "age_ms", "done", "known"},
                              *const reasons[] = {"why", "bystanders"};
     int weight = weigh (text_of (told, "has"));
     bool counts_more = weight > (int)number_of (job, "weight");
@@ -103,7 +103,8 @@ static void join (json_t *job, const struct host *host, const json_t *told)
         json_object_set (job, "host", json_object_get (host->told, "name"));
     }
     if (!strcmp (text_of (told, "submitter"), text_of (host->told, "name"))) {
-        json_object_set (job, "user", json_object_get (host->told, "user"));
+        if (!says (job, "user")) /* its release names none */
+            json_object_set (job, "user", json_object_get (host->told, "user"));
         json_object_set (job, "from", json_object_get (host->told, "host"));
     }
     add_number (job, "peers",

@@ -5,7 +5,7 @@ cluster_src = files('failures.c', 'hosts.c', 'jobs.c', 'lanes.c', 'older.c', '..
 microhttpd_dep = dependency('libmicrohttpd', version: '>=0.9.74', required: get_option('http'))
 if microhttpd_dep.found()
   page_files = files('page/index.html', 'page/ask.js', 'page/hosts.js', 'page/icon.svg', 'page/jobs.js', 'page/lanes.js',
-    'page/page.css', 'page/page.js', 'page/tools.js')
+    'page/page.css', 'page/page.js', 'page/tools.js', 'page/users.js')
   page_embedded = custom_target('page', input: page_files, output: 'page_files.c',
     command: [import('python').find_installation(), files('embed.py'), '@OUTPUT@', '@INPUT@'])
   http_src = [cluster_src, files('answer.c', 'guard.c', 'metrics.c', 'server.c', 'snapshot.c', 'watch.c'), page_embedded]

@@ -76,6 +76,45 @@ static void write_info (FILE *to, const px_peer *peer)
     fputs ("\"} 1\n", to);
 }
 
+/* One metric of users or of jobs: Prometheus wants the lines of each together. */
+typedef struct usage_metric {
+    const char *name, *type, *text;
+    enum { USER_TIME, USER_RUNNING, USER_SUSPENDED, JOB_RUNNING } value;
+    FILE *to;
+} usage_metric;
+
+static void write_usage (void *context, const px_usage *usage)
+{
+    const usage_metric *metric = context;
+    if ((usage->job != NULL) != (metric->value == JOB_RUNNING))
+        return;
+    fprintf (metric->to, "%s{user=\"", metric->name);
+    write_label (metric->to, usage->user);
+    if (usage->job)
+        fprintf (metric->to, "\",id=\"%s", usage->job);
+    if (metric->value == USER_TIME)
+        fprintf (metric->to, "\"} %.6f\n", (double)usage->slot_ns / 1e9);
+    else
+        fprintf (metric->to, "\"} %u\n",
+                 metric->value == USER_SUSPENDED ? usage->suspended : usage->running);
+}
+
+static void write_users (FILE *to, px_peer *peer)
+{
+    usage_metric all[] = {{"peerexec_user_slot_seconds_total", "counter",
+                           "slot time of a user at this peer", USER_TIME, to},
+                          {"peerexec_user_tasks_running", "gauge",
+                           "tasks of a user that execute here now", USER_RUNNING, to},
+                          {"peerexec_user_tasks_suspended", "gauge",
+                           "tasks of a user that stand still here now", USER_SUSPENDED, to},
+                          {"peerexec_job_tasks_running", "gauge",
+                           "tasks of a job that execute here now", JOB_RUNNING, to}};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        write_head (to, all[i].name, all[i].type, all[i].text);
+        px_peer_usage (peer, write_usage, &all[i]);
+    }
+}
+
 static unsigned count_files (void)
 {
     unsigned n = 0;
@@ -131,6 +170,7 @@ char *metrics_write (px_peer *peer, size_t *size)
         memcpy (&value, (const char *)&values + stats[i].offset, sizeof value);
         write_stat (to, stats[i].name, stats[i].text, value);
     }
+    write_users (to, peer);
     write_process (to);
     bool written = !ferror (to);
     if (fclose (to) == 0 && written)

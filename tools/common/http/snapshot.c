@@ -192,6 +192,7 @@ static uint32_t add_hosts (json_t *to, const struct cluster *cluster, uint64_t n
     json_object_set_new (to, "failures_cut", json_integer (cluster->n_failures_cut));
     json_object_set (to, "failures", cluster->failures);
     json_object_set_new (to, "hosts", hosts);
+    json_object_set_new (to, "users", cluster_users (cluster, now_ms));
     return cluster->n_hosts > SHOWN_HOSTS_MAX ? cluster->n_hosts - SHOWN_HOSTS_MAX : 0;
 }
 

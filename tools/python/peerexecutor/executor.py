@@ -21,7 +21,7 @@ from .hosts import Hosts
 from .memo import Code
 from .pickles import Main, dumps
 from .scheduler import Rules
-from .settings import Options
+from .settings import Options, check
 from .sources import AUTHKEY, Script, Sources, find_guarded, find_main
 from .spool import LARGE, Shared, Spool, make_spool, remove
 from .subtasks import current_executor
@@ -79,6 +79,7 @@ class PeerExecutor(BaseExecutor):
     cluster        a cluster file, by its name or its path. None = the usual one
     ssh            logins to run on, as 'alice@lab1,lab2' or a list; they need only Python. ':' = this host
     launcher       a command in place of ssh, as 'docker exec -i {}'
+    priority       order among your own jobs, from -1000 to 1000: hosts run higher ones first
     progress       show a bar on standard error
     result_mib     the largest result. Above 64, other hosts need `peerd --result-mib`
     python         runs the functions. None = the one that runs this process
@@ -93,7 +94,8 @@ class PeerExecutor(BaseExecutor):
                  program: str = 'peer-run', python: Optional[str] = None,
                  environment: Optional[Mapping[str, str]] = None, import_main: bool = True,
                  max_tasks_per_child: Optional[int] = None, mp_context: object = None,
-                 ssh: Union[str, Iterable[str], None] = None, launcher: Optional[str] = None) -> None:
+                 ssh: Union[str, Iterable[str], None] = None, launcher: Optional[str] = None,
+                 priority: Optional[int] = None) -> None:
         if worker.current and worker.current.is_loading:
             raise RuntimeError("each worker runs the script again: put PeerExecutor behind if __name__ == '__main__':")
         if options and isinstance(options[0], int):
@@ -110,6 +112,7 @@ class PeerExecutor(BaseExecutor):
             raise FileNotFoundError(f'{program} is not in PATH: install peerexec, or name it with program=...')
         if ssh is not None and cluster is not None or launcher and ssh is None:
             raise ValueError('ssh does not go with cluster, and launcher needs ssh')
+        options = *options, *Options(**check({'priority': priority})).words()
         logins = None if ssh is None else Logins(found, ssh, launcher)
         self.release_hosts = weakref.finalize(self, logins.close if logins else lambda: None)
         self.release_hosts.atexit = False  # pending calls are awaited at exit; peer-up notices the exit itself

@@ -17,11 +17,13 @@ class Options(NamedTuple):
     retries: int = 0
     timeout: Optional[float] = None
     memoize: Union[bool, str] = False
+    priority: Optional[int] = None
 
     def words(self) -> tuple[str, ...]:
         """Return the options of the `peer-run` whose workers run such calls."""
         return (*('--cpus', str(self.cpus)) * (self.cpus > 1), *('--memory', str(self.memory)) * bool(self.memory),
-                *('--gpu',) * self.gpu, *('--need', str(self.need)) * bool(self.need), *('--once',) * self.once)
+                *('--gpu',) * self.gpu, *('--need', str(self.need)) * bool(self.need), *('--once',) * self.once,
+                *('--priority', str(self.priority)) * (self.priority is not None))
 
 
 DEFAULTS = Options()
@@ -36,6 +38,7 @@ RULES: dict[str, tuple[Callable[[Any], object], str]] = {
     'timeout': (lambda seconds: seconds is None or isinstance(seconds, (int, float)) and 0 < seconds < math.inf,
                 'a positive number of seconds, or None'),
     'memoize': (lambda key: isinstance(key, (bool, str)), "True, False, or the function's version as a string"),
+    'priority': (lambda n: n is None or type(n) is int and abs(n) <= 1000, 'a whole number from -1000 to 1000'),
 }
 
 
@@ -61,7 +64,8 @@ def options(**given: Any) -> Callable[[F], F]:
     retries  further attempts after an exception, a crash or a timeout
     timeout  seconds of running time, after which the worker is killed and the call raises TimeoutError
     memoize  keep the result on disk, and reuse it in later runs: True = as long as the script and its modules are
-             unchanged; a string = as long as this version is"""
+             unchanged; a string = as long as this version is
+    priority  order among your own jobs and calls, from -1000 to 1000: hosts run higher ones first"""
     def decorate(function: F) -> F:
         setattr(function, ATTRIBUTE, check({**getattr(function, ATTRIBUTE, {}), **given}))
         return function

@@ -64,7 +64,7 @@ const isHelper = (name = '') => name.startsWith ('command.') && name !== COMMAND
 
 const titleOf = (job) => isHelper (job.name) ? 'commands' : job.name || 'a job';
 
-const whose = (job) => job.user ? `${job.user} on ${job.from}` : job.submitter;
+const whose = (job) => job.user ? [job.user, job.from].filter (Boolean).join (' on ') : job.submitter;
 
 /* The root only waits for the others. A peer that tells no kinds still says how far the whole job is. */
 function kindsOf (job, data)

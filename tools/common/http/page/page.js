@@ -5,6 +5,7 @@ import { drawFailures, drawHosts } from './hosts.js';
 import { drawJobs } from './jobs.js';
 import { drawLanes } from './lanes.js';
 import { byId, count, duration, plural, setText } from './tools.js';
+import { drawUsers } from './users.js';
 
 const PATIENCE_MS = 5000; /* with the peer */
 const PAUSE_MS = 1000;    /* before the next try */
@@ -46,6 +47,7 @@ function draw ()
     drawFailures (data, clock);
     drawLanes (data, clock);
     drawJobs (data);
+    drawUsers (data);
     drawHosts (data, clock);
 }
 

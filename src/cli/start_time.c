@@ -1,6 +1,6 @@
 /* Local times are found by trying the offsets that hold a day before and a day after. So a time that is left out or
  * repeated when clocks are changed is recognised, whatever the reason of the change. */
-#include "common/start_time.h"
+#include "cli/start_time.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* peer-run --at: a time that people write, as Unix time. */
-#ifndef TOOLS_COMMON_START_TIME_H
-#define TOOLS_COMMON_START_TIME_H
+#ifndef PXI_CLI_START_TIME_H
+#define PXI_CLI_START_TIME_H
 
 #include <stdbool.h>
 #include <stdint.h>

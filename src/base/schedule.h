@@ -1,0 +1,32 @@
+/* The start times of a periodic job. All times are seconds of Unix time. */
+#ifndef PXI_BASE_SCHEDULE_H
+#define PXI_BASE_SCHEDULE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum { PXI_CLOCK_CHANGES_MAX = 20 }; /* ten years of daylight saving time */
+
+/* It travels as bytes, up to the last of its changes. Hosts then need no time zone database. */
+typedef struct pxi_schedule {
+    uint64_t limit_ns; /* time that each occurrence has; 0 = any */
+    uint32_t first_s, period_s;
+    /* Changes of the submitter's clocks: from `at_s` on, they are `shift_s` ahead of what they were at `first_s`. */
+    struct {
+        uint32_t at_s;
+        int32_t shift_s;
+    } changes[PXI_CLOCK_CHANGES_MAX];
+    uint32_t n_changes;
+} pxi_schedule;
+
+/* A period of whole days follows the local time of this process; any other one is a fixed interval. */
+pxi_schedule pxi_schedule_make (uint32_t first_s, uint32_t period_s);
+/* Return the first start after `after_s`; 0 = it is beyond the year 2106. If clocks skip the time of day, the job
+ * starts as much later as they have jumped. If they show it twice, it starts the first time. */
+uint32_t pxi_schedule_next (const pxi_schedule *schedule, uint64_t after_s);
+size_t pxi_schedule_size (const pxi_schedule *schedule);
+/* Complete a schedule whose first `size` bytes have arrived. False: they are malformed. */
+bool pxi_schedule_check (pxi_schedule *schedule, size_t size);
+
+#endif

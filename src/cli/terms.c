@@ -1,0 +1,38 @@
+/* The library checks these values too. Here a mistake is found before any peer is asked, and named by its option. */
+#include "cli/terms.h"
+
+#include "base/clock.h"
+#include "base/print.h"
+#include "cli/output.h"
+#include "cli/start_time.h"
+#include "cli/units.h"
+
+#define SECOND UINT64_C (1000000000)
+#define EVERY_MAX_NS (366 * 86400 * SECOND)
+
+bool terms_read (job_terms *terms, bool is_quiet)
+{
+    char why[START_TIME_WHY_SIZE], text[100];
+    const uint64_t now_ns = pxi_clock_unix_ns ();
+    if (terms->priority_text && !pxi_priority_read (terms->priority_text, &terms->priority))
+        return output_complain ("--priority", PXI_PRIORITY_WANTED);
+    if (terms->every && (!units_read_time (terms->every, &terms->every_ns) || !terms->every_ns ||
+                         terms->every_ns % SECOND || terms->every_ns > EVERY_MAX_NS))
+        return output_complain (
+            "--every", "expected whole seconds up to 366 days, such as 90s, 10m, 1h or 1d");
+    if (!terms->at)
+        return true;
+    if (!start_time_read (terms->at, now_ns, &terms->start_ns, why))
+        return output_complain ("--at", why);
+    start_time_print (terms->start_ns, now_ns, text, sizeof text);
+    if (!is_quiet)
+        output_tell ("peer-run: begins at %s\n", text);
+    return true;
+}
+
+void terms_apply (const job_terms *terms, px_job_options *options)
+{
+    options->priority = terms->priority;
+    options->start_ns = terms->start_ns;
+    options->every_ns = terms->every_ns;
+}
