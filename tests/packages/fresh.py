@@ -85,6 +85,16 @@ def makes_a_cluster(machine):
     yield 'can read it' not in said, 'peerd has nothing against the group', said
     done = machine.run('cat', file, user='bob')
     yield not right(done), 'others cannot read its key', says(done)
+    machine.run('useradd', '--create-home', '--groups', 'peerexec', 'carol')
+    script = (f'id -un; grep CapEff /proc/self/status; cat {file}; ls /var/lib/peerexec; '
+              'touch /var/cache/peerexec/programs/x')
+    both = [machine.run('env', f'SCRIPT={script}', 'peer-run', '--not-here', '--copy', '--', 'sh', '-c',
+                        'eval "$SCRIPT"', ':::', 'x',
+                        user=user) for user in ('alice', 'carol')]
+    yield (all(re.fullmatch(r'peerexec-\d+\nCapEff:\s+0+\n', done.stdout) and
+               done.stderr.count('Permission denied') == 3 for done in both)
+           and both[0].stdout != both[1].stdout), \
+        'each user has an account, which reaches neither key, state nor cache', ''.join(map(says, both))
 
 
 def upgrades(machine):
