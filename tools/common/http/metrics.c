@@ -81,13 +81,17 @@ typedef struct usage_metric {
     const char *name, *type, *text;
     enum { USER_TIME, USER_RUNNING, USER_SUSPENDED, JOB_RUNNING } value;
     FILE *to;
+    bool has_head;
 } usage_metric;
 
 static void write_usage (void *context, const px_usage *usage)
 {
-    const usage_metric *metric = context;
+    usage_metric *metric = context;
     if ((usage->job != NULL) != (metric->value == JOB_RUNNING))
         return;
+    if (!metric->has_head)
+        write_head (metric->to, metric->name, metric->type, metric->text);
+    metric->has_head = true;
     fprintf (metric->to, "%s{user=\"", metric->name);
     write_label (metric->to, usage->user);
     if (usage->job)
@@ -102,17 +106,15 @@ static void write_usage (void *context, const px_usage *usage)
 static void write_users (FILE *to, px_peer *peer)
 {
     usage_metric all[] = {{"peerexec_user_slot_seconds_total", "counter",
-                           "slot time of a user at this peer", USER_TIME, to},
+                           "slot time of a user at this peer", USER_TIME, to, false},
                           {"peerexec_user_tasks_running", "gauge",
-                           "tasks of a user that execute here now", USER_RUNNING, to},
+                           "tasks of a user that execute here now", USER_RUNNING, to, false},
                           {"peerexec_user_tasks_suspended", "gauge",
-                           "tasks of a user that stand still here now", USER_SUSPENDED, to},
+                           "tasks of a user that stand still here now", USER_SUSPENDED, to, false},
                           {"peerexec_job_tasks_running", "gauge",
-                           "tasks of a job that execute here now", JOB_RUNNING, to}};
-    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
-        write_head (to, all[i].name, all[i].type, all[i].text);
+                           "tasks of a job that execute here now", JOB_RUNNING, to, false}};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         px_peer_usage (peer, write_usage, &all[i]);
-    }
 }
 
 static unsigned count_files (void)
