@@ -118,8 +118,8 @@ static bool waits (pxi_core *core, pxi_subtask *subtask)
                                       waits_for_slot (core, subtask));
     if (is_patient && has_other_peer (core, subtask))
         return true;
-    if (!answers || may_try_here (core, subtask))
-        return waits_for_slot (core, subtask);
+    if (!answers || may_try_here (core, subtask)) /* a silent peer may answer again */
+        return (is_patient && subtask->job->unfit_here) || waits_for_slot (core, subtask);
     SAY (core, "s%llu finds no other peer -> may return to %s", SAY_ID (subtask->id),
          pxi_core_name (crashed_at));
     subtask->may_return = true;
