@@ -26,8 +26,8 @@ typedef struct pxi_account {
     pxi_user *user;
     pxi_job *job; /* NULL = the job has no run here */
     int32_t priority;
-    uint32_t n_references; /* the job, its reservations, and leases that came of these */
-    uint32_t n_claims, n_leased;
+    uint16_t n_references; /* the job, its reservations, and leases that came of these */
+    uint16_t n_claims, n_leased;
     bool nests; /* as pxi_job.nests, when the job was last here */
     pxi_lag lag;
 } pxi_account;

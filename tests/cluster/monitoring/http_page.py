@@ -110,6 +110,7 @@ def answer(number, names, hosts):
                        'slots': 2, 'slots_used': 1, 'age_ms': 10 ** 9, 'why': name, 'memory': memory,
                        'host': name, 'machine': name, 'slow': f'slow: {name}'}
                       for i, name in enumerate(hosts)],
+            'users': [{'user': name, 'running': 1, 'suspended': 1, 'slot_ms': 10 ** 9} for name in names[:3]],
             'unreached': [{'name': 'closed', 'address': NAME, 'why': NAME}],
             'gone': [{'name': name, 'address': name, 'heard_ms_ago': 99999} for name in names],
             'failures': [{'kind': i, 'peer': name, 'attempts': 2, 'message': name, 'at_ms': now_ms}
