@@ -75,12 +75,12 @@ typedef struct px_job_info {
     uint64_t subtasks_known;
     uint32_t n_heirs; /* peers that can go on with it if the one that runs it is lost */
     /* Since 0.4 */
-    int32_t priority;
-    char user[PX_USER_SIZE]; /* login name of the submitter; "" = not known */
     /* The schedule of a periodic job, in Unix time; 0 for other jobs and for occurrences that have ended. */
     uint64_t every_s, next_s;
     uint64_t last_s;         /* start time of the previous occurrence; 0 = there is none */
     px_job_state last_state; /* PX_JOB_DONE or PX_JOB_FAILED */
+    int32_t priority;
+    char user[PX_USER_SIZE]; /* login name of the submitter; "" = not known */
 } px_job_info;
 
 /** Receives one job. The struct lives for the call. */

@@ -50,14 +50,14 @@ static const released releases[] = {
     {"peer-bench devices", " size once "},
     {"peer-bench ranges", " what size stepped "},
     {0},
-    /* 0.2.0 */
+    /* 0.2.0. Its --at is left out: commands got it later, and must keep --a for --arg-file. */
     {"peerd",
      " announce cluster new-cluster add-key drop-old-keys programs commands attribute http "
      "http-token input-mib result-mib results-mib keep-results keep-results-mib keep-outcomes "
      "journal job-memory job-processes task-seconds task-files task-user confine log-file "},
     {"peer-run",
      " cluster want with also need verify input-mib result-mib stack-kib results-mib keep-results "
-     "keep-results-mib compute-again at copies detach attach result cancel output output-mib "},
+     "keep-results-mib compute-again copies detach attach result cancel output output-mib "},
     {"peer-run", /* -- COMMAND */
      " arg-file null delimiter colsep header max-args no-run-if-empty jobs not-here load memfree "
      "server packets shared return env pipe block keep-order tag tagstring results bar eta delay "
