@@ -191,7 +191,7 @@ def functions(today, builds, scratch):
         library = builds / release.name / 'build/src/libpeerexec.so'
         if library.exists():
             done = run('abidiff', '--no-added-syms', '--suppressions', suppressions, '--headers-dir1', release,
-                       '--headers-dir2', TODAY, library, today)
+                       '--headers-dir2', TODAY, library, today, timeout_s=300)
             yield done.returncode == 0, f'abidiff finds every function of {release.name}', done.stdout + done.stderr
 
 

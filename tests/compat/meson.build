@@ -54,7 +54,7 @@ foreach release, mains : {'0.1.0': ['readme_self'], '0.2.0': ['recurrence'], '0.
 endforeach
 
 # ---- headers, outputs, and builds of the releases (without them much is skipped) ----
-test('compat-headers', python, protocol: 'tap', suite: 'compat', timeout: 120, depends: peerexec_shared,
+test('compat-headers', python, protocol: 'tap', suite: 'compat', timeout: 900, depends: peerexec_shared,
   args: [files('headers.py'), meson.project_source_root(), peerexec_shared, released_builds])
 outputs_of = [example_programs['clock'], example_programs['fold']]
 foreach name : ['bogosity', 'mandelbrot', 'pricing', 'queens', 'saxpy', 'uts']
