@@ -86,15 +86,21 @@ def makes_a_cluster(machine):
     done = machine.run('cat', file, user='bob')
     yield not right(done), 'others cannot read its key', says(done)
     machine.run('useradd', '--create-home', '--groups', 'peerexec', 'carol')
-    script = (f'id -un; grep CapEff /proc/self/status; cat {file}; ls /var/lib/peerexec; '
-              'touch /var/cache/peerexec/programs/x')
-    both = [machine.run('env', f'SCRIPT={script}', 'peer-run', '--not-here', '--copy', '--', 'sh', '-c',
-                        'eval "$SCRIPT"', ':::', 'x',
-                        user=user) for user in ('alice', 'carol')]
-    yield (all(re.fullmatch(r'peerexec-\d+\nCapEff:\s+0+\n', done.stdout) and
-               done.stderr.count('Permission denied') == 3 for done in both)
-           and both[0].stdout != both[1].stdout), \
-        'each user has an account, which reaches neither key, state nor cache', ''.join(map(says, both))
+    yield from isolates(machine, file)
+
+
+def isolates(machine, key):
+    """peer-run keeps commands on its own host, so a task starts them at the service."""
+    shutil.copy(BUILD / 'tests/cluster/programs.so', machine.root / 'srv')
+    name = (machine.root / 'var/lib/peerexec/name').read_text().strip()
+    script = (f'exec 2>&1; id -un; grep CapEff /proc/self/status; cat {key}; ls /var/lib/peerexec; '
+              'touch /var/cache/peerexec/programs/x; true')
+    both = [machine.run('peer-run', '--slots', 1, '/srv/programs.so', 'there', f'{name} done {script}', user=user)
+            for user in ('alice', 'carol')]
+    wanted = r'(peerexec-\d+)\nCapEff:\s+0+\n(.*Permission denied\n){3}'
+    accounts = {found[1] for done in both if (found := re.match(wanted, done.stdout))}
+    yield len(accounts) == 2, 'each user has an account, which reaches neither key, state nor cache', \
+        ''.join(map(says, both))
 
 
 def upgrades(machine):

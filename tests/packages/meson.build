@@ -1,6 +1,6 @@
 # It takes minutes, most of them for installing what the packages need.
 if get_option('b_sanitize') == 'none' and not meson.is_cross_build()
-  test('packages', python, protocol: 'tap', suite: 'packages', timeout: 1800, is_parallel: false,
+  test('packages', python, protocol: 'tap', suite: 'packages', timeout: 1800, is_parallel: false, depends: cluster_programs,
     args: [files('fresh.py'), meson.project_source_root(), meson.project_build_root()])
   # The same with the README's builds on the fresh host: ninja first-hour
   run_target('first-hour',
