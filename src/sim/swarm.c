@@ -874,7 +874,8 @@ static void draw_shares (pxi_swarm *swarm, uint64_t seed)
     for (uint32_t i = 0; i < config->n_jobs; i++)
         swarm->jobs[i].owner =
             (pxi_job_owner){(uint32_t)between (&prng, 0, 3), (int32_t)between (&prng, 0, 1)};
-    for (pxi_fault *fault = swarm->faults; fault < swarm->faults + config->n_faults; fault++) {
+    for (uint32_t i = 0; i < config->n_faults; i++) {
+        pxi_fault *fault = &swarm->faults[i];
         if (fault->kind == PXI_FAULT_SLOW || fault->kind == PXI_FAULT_HOST_BUSY)
             fault->kind = PXI_FAULT_OWNER;
     }
