@@ -102,10 +102,13 @@ static void check_log (const text *log)
     }
     for (record_reader from = records_of (log->bytes, log->size); record_next (&from, &read);) {
         bool has_two = read.kind == RECORD_LINK || read.kind == RECORD_RENAME;
-        /* Changes to a cache are dropped, and a directory on the way to a secret may get another mode. */
+        /* Changes to a cache are dropped. A directory on the way to a secret may get another mode, and mkdir -p leaves
+         * it as it is. */
+        bool keeps = read.kind == RECORD_SET ||
+                     (read.kind == RECORD_MKDIR && (read.flags & MKDIR_IF_MISSING));
         if (read.kind < RECORD_WRITE || read.kind == RECORD_DATA ||
             strstr (read.path, "/__pycache__") ||
-            (read.kind == RECORD_SET && !strcmp (read.path + strlen (root), "/p/k")))
+            (keeps && !strcmp (read.path + strlen (root), "/p/k")))
             continue;
         check_path (read.path);
         if (has_two)
