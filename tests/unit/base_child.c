@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 
 #include "base/child.h"
+#include "base/compat.h"
 #include "emulated.h"
 
 TestSuite (children, .timeout = 20);
@@ -30,7 +31,7 @@ int __wrap_pxi_pidfd_signal (int fd, int signal)
 int __wrap_waitid (idtype_t kind, id_t id, siginfo_t *info, int how)
 {
     errno = refusal_to_wait;
-    return refusal_to_wait && kind == P_PIDFD ? -1 : __real_waitid (kind, id, info, how);
+    return refusal_to_wait && kind == PXI_P_PIDFD ? -1 : __real_waitid (kind, id, info, how);
 }
 
 int __wrap_kill (pid_t pid, int signal)
