@@ -96,6 +96,7 @@ def native(release):
     """The meson of Debian 11 is too old, so each system gets ours."""
     root = debian(release, release, TOOLS + LIBRARIES)
     shutil.copytree('/usr/lib/python3/dist-packages/mesonbuild', root / 'usr/local/bin/mesonbuild', dirs_exist_ok=True)
+    (root / 'etc/hosts').write_text('127.0.0.1 localhost\n')
     shutil.copy('/usr/bin/meson', root / 'usr/local/bin')
     yield report(run('unshare', '-m', 'sh', '-c', ENTER, 'sh', root, ROOT, 'sh', '-c', f'{SETUP} && {TEST.format(4)}',
                      'sh', '/build',
