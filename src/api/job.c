@@ -16,12 +16,12 @@
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/number.h"
+#include "base/schedule.h"
 #include "base/sized.h"
 #include "core/need.h"
 #include "exec/port.h"
 #include "module/values.h"
 
-#define EVERY_MAX_NS (366 * 86400 * PXI_SECOND)
 #define OUTPUT_SIZE_MAX (UINT64_C (64) << 20) /* by default */
 
 static px_err copy_options (const px_job_options *given, px_job_options *options)
@@ -222,8 +222,8 @@ static px_err submit_task (px_peer *peer, const char *task, const void *input, s
         return pxi_fail (PX_EINVAL, options->why,
                          "px_job_options.priority is %d: expected -%d to %d",
                          (int)options->priority, PXI_PRIORITY_MAX, PXI_PRIORITY_MAX);
-    if (options->every_ns &&
-        (!options->copies || options->every_ns % PXI_SECOND || options->every_ns > EVERY_MAX_NS))
+    if (options->every_ns && (!options->copies || options->every_ns % PXI_SECOND ||
+                              options->every_ns > PXI_PERIOD_MAX_NS))
         return pxi_fail (PX_EINVAL, options->why,
                          "px_job_options.every_ns needs copies, and whole seconds up to 366 days");
     if (options->talks && options->copies)

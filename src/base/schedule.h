@@ -7,8 +7,9 @@
 #include <stdint.h>
 
 enum { PXI_CLOCK_CHANGES_MAX = 20 }; /* ten years of daylight saving time */
+#define PXI_PERIOD_MAX_NS (UINT64_C (1000000000) * 86400 * 366)
 
-/* It travels as bytes, up to the last of its changes. Hosts then need no time zone database. */
+/* It is sent as bytes, up to the last of its changes. Hosts then need no time zone database. */
 typedef struct pxi_schedule {
     uint64_t limit_ns; /* time that each occurrence has; 0 = any */
     uint32_t first_s, period_s;

@@ -3,12 +3,12 @@
 
 #include "base/clock.h"
 #include "base/print.h"
+#include "base/schedule.h"
 #include "cli/output.h"
 #include "cli/start_time.h"
 #include "cli/units.h"
 
 #define SECOND UINT64_C (1000000000)
-#define EVERY_MAX_NS (366 * 86400 * SECOND)
 
 bool terms_read (job_terms *terms, bool is_quiet)
 {
@@ -17,7 +17,7 @@ bool terms_read (job_terms *terms, bool is_quiet)
     if (terms->priority_text && !pxi_priority_read (terms->priority_text, &terms->priority))
         return output_complain ("--priority", PXI_PRIORITY_WANTED);
     if (terms->every && (!units_read_time (terms->every, &terms->every_ns) || !terms->every_ns ||
-                         terms->every_ns % SECOND || terms->every_ns > EVERY_MAX_NS))
+                         terms->every_ns % SECOND || terms->every_ns > PXI_PERIOD_MAX_NS))
         return output_complain (
             "--every", "expected whole seconds up to 366 days, such as 90s, 10m, 1h or 1d");
     if (!terms->at)

@@ -20,7 +20,7 @@ uint32_t pxi_slots_free_soon (const pxi_core *core, const pxi_job *job);
 uint32_t pxi_slots_unheld (const pxi_core *core);
 /* The driver holds back a run of the job that it was given. */
 void pxi_slots_unsent (pxi_core *core, pxi_job *job);
-/* A run for this master has ended. Keep its slot for the job's next subtask if the job is owed slot time. */
+/* A run for this master has ended. Keep its slot for the job's next subtask if pxi_shares_is_owed () says so. */
 void pxi_slots_anticipate (pxi_core *core, pxi_peer *master, const pxi_job *job);
 
 #endif

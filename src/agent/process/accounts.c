@@ -34,8 +34,7 @@ enum {
 #define UNNAMED ':' /* begins the user of a job that names none; no login has it */
 
 typedef struct pxi_accounts {
-    pxi_cache
-        cache; /* folder "" = there is none: each job has its temporary directory as its home */
+    pxi_cache cache; /* if it has no directory, each job's temporary directory is its home */
     uint32_t n;
     pxi_unix_account all[ACCOUNTS_MAX];
 } pxi_accounts;
