@@ -177,6 +177,8 @@ void vroot_free (vroot **of)
     if (!freed)
         return;
     root_forget_processes (freed);
+    if (freed->written)
+        pxi_descriptor_close (freed->written_fd);
     tree_close (freed);
     catalog_clear (freed);
     if (freed->scratch[0] && rmdir (freed->scratch) != 0)
