@@ -145,8 +145,11 @@ bool pxi_turn_claim (pxi_turn *turn)
 
 /* ---- the thread that has the turn ------------------------------------------------------------ */
 
+/* A thread that was woken while the caller kept the turn never reaches begin (). So `woken` is cleared here too, or no
+ * later sender would ring. */
 bool pxi_turn_give (pxi_turn *turn)
 {
+    atomic_store (&turn->woken, false);
     atomic_store (&turn->busy, false);
     uint64_t due_ns = pxi_inbox_due_ns (&turn->inbox);
     if (!due_ns || atomic_load (&turn->news)) {

@@ -22,7 +22,7 @@ typedef struct pxi_turn {
     pthread_mutex_t lock; /* locked by the thread that has the turn */
     /* that thread will look for news and letters before it gives the turn up */
     atomic_bool busy;
-    atomic_bool woken; /* a thread has been woken for letters and has not taken the turn yet */
+    atomic_bool woken; /* a sender has rung since the turn was last taken or given up */
     atomic_bool news;  /* another thread has seen events that are not handled yet */
     pxi_inbox inbox;
     _Atomic uint64_t alarm_ns;    /* time for which the timer is set; UINT64_MAX = off */

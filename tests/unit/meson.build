@@ -24,6 +24,7 @@ wrapped = {
   'store': ['flock'],
   'flush': ['close'],
   'net': ['zmq_has', 'pxi_clock_ns', 'gnutls_record_send'],
+  'agent': ['pxi_inbox_due_ns'],
   'agent-port': ['px_deadline_ns'],
   'agent-devices': ['pxi_core_step'],
 }

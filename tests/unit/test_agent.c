@@ -127,6 +127,38 @@ Test (turn, who_has_it_is_told_of_what_others_have_seen)
     pxi_turn_fini (&turn);
 }
 
+static pxi_turn *interrupted; /* gets a letter during its next pxi_turn_give () */
+
+uint64_t __real_pxi_inbox_due_ns (const pxi_inbox *inbox);
+uint64_t __wrap_pxi_inbox_due_ns (const pxi_inbox *inbox);
+uint64_t __wrap_pxi_inbox_due_ns (const pxi_inbox *inbox)
+{
+    static pxi_letter letter;
+    if (interrupted) {
+        pxi_turn_post (interrupted, &letter, 0);
+        interrupted = NULL;
+    }
+    return __real_pxi_inbox_due_ns (inbox);
+}
+
+Test (turn, a_wake_up_that_the_holder_handles_does_not_suppress_the_next)
+{
+    pxi_turn turn = {0};
+    pxi_letter next;
+    cr_assert_eq (pxi_turn_init (&turn, &turn), PX_OK);
+    pxi_turn_start (&turn);
+    interrupted = &turn;
+    cr_assert_not (pxi_turn_give (&turn), "the holder sees the letter");
+    cr_assert_eq (wait_events (&turn), 1, "the sender has rung as well");
+    cr_assert_not (pxi_turn_take (&turn), "the woken thread leaves the work to the holder");
+    cr_assert (pxi_turn_has_news (&turn));
+    cr_assert_not_null (pxi_inbox_take (&turn.inbox));
+    cr_assert (pxi_turn_give (&turn));
+    pxi_turn_post (&turn, &next, 0);
+    cr_assert_eq (wait_events (&turn), 1, "the next letter wakes a thread");
+    pxi_turn_fini (&turn);
+}
+
 Test (turn, an_alarm_goes_off_once_at_the_earliest_time, .timeout = 20)
 {
     pxi_turn turn = {0};
