@@ -98,6 +98,14 @@ enum {
     SAW_LOCKED = 4,    /* it held a shared lock of fcntl () */
     SAW_FLOCKED = 8,   /* it held a shared lock of flock () */
     SAW_STRICT = 16,   /* it relied on the exact listing, as rmdir () does */
+    /* The name was missing, and the command may have used it as a lock. The commit does the same. */
+    SAW_TAKEN = 1 << 8,           /* it created the name exclusively, */
+    SAW_TAKEN_DIRECTORY = 1 << 9, /* as a directory, */
+    SAW_TAKEN_LOCKED = 1 << 10,   /* or as a file that it locked */
+};
+
+enum {
+    CHANGE_IS_SYNCED = 1 << 30 /* a flag of any change: the command called fsync () or the like */
 };
 
 enum {
@@ -117,6 +125,7 @@ enum {
     SET_MTIME = 2, /* the command chose this time */
     SET_WRITTEN =
         4, /* the time of its last write. All such times move so that the latest is the commit's */
+    SET_GROUP = 8, /* the group id is in `offset` */
 };
 
 typedef enum abort_cause {

@@ -409,6 +409,13 @@ static void on_fallocate (fuse_req_t request, fuse_ino_t number, int mode, off_t
                     mode & ~FALLOC_FL_KEEP_SIZE ? EOPNOTSUPP : content_resize (in, of, end));
 }
 
+static void on_fsync (fuse_req_t request, fuse_ino_t number, int only_data,
+                      struct fuse_file_info *file)
+{
+    root_of (request)->has_synced = true;
+    fuse.reply_err (request, 0);
+}
+
 static void on_flush (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
 {
     locks_release (root_of (request), node_of (request, number), file->lock_owner);
@@ -507,8 +514,7 @@ static void on_setxattr (fuse_req_t request, fuse_ino_t number, const char *key,
 
 /* ---- the session ------------------------------------------------------------------------------ */
 
-/* For calls that are missing here, such as fsync (), lseek () and copy_file_range (), the kernel has an exact
- * fallback. */
+/* For calls that are missing here, such as lseek () and copy_file_range (), the kernel has an exact fallback. */
 static const struct fuse_lowlevel_ops OPERATIONS = {.init = on_init,
                                                     .lookup = on_lookup,
                                                     .forget = on_forget,
@@ -526,6 +532,8 @@ static const struct fuse_lowlevel_ops OPERATIONS = {.init = on_init,
                                                     .read = on_read,
                                                     .write = on_write,
                                                     .flush = on_flush,
+                                                    .fsync = on_fsync,
+                                                    .fsyncdir = on_fsync,
                                                     .release = on_release,
                                                     .opendir = on_opendir,
                                                     .readdir = on_readdir,

@@ -44,6 +44,7 @@ int locks_call (vroot *in, node *file, uint64_t owner, bool is_whole, lock_call 
     if (range->l_type == F_WRLCK && !file->is_new && file->state.n_links)
         return root_abort_at (in, ABORT_LOCK, file, NULL);
     tree_observe (file, file->is_new ? 0 : is_whole ? SAW_FLOCKED : SAW_LOCKED);
+    file->is_locked = true;
     if (!own) {
         const holder made = {file, owner, content_scratch (in, file)};
         if (made.fd >= 0)

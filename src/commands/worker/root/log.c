@@ -63,7 +63,10 @@ static void flush (writer *by)
 
 static void add (writer *by, const record *added)
 {
-    record_add (&by->pending, added);
+    record flagged = *added;
+    if (by->root->has_synced && added->kind >= RECORD_WRITE)
+        flagged.flags |= CHANGE_IS_SYNCED;
+    record_add (&by->pending, &flagged);
     if (by->pending.size >= FLUSH_BYTES)
         flush (by);
 }
@@ -168,6 +171,49 @@ static void add_change (writer *by, const change *step)
     }
 }
 
+/* ---- names that may be locks ------------------------------------------------------------------ */
+
+/* Return the SAW_TAKEN flags of a change that creates a name; 0 = the change itself shows all that the commit needs. */
+static uint32_t taken_by (const change *step)
+{
+    const node *parent = step->parents[0], *made = step->node;
+    bool is_locked = step->kind == RECORD_WRITE && made->is_new && made->is_locked;
+    bool is_exclusive = step->kind == RECORD_WRITE ? step->flags & WRITE_EXCLUSIVE
+                        : step->kind == RECORD_MKDIR
+                            ? !(step->flags & MKDIR_IF_MISSING)
+                            : step->kind == RECORD_SYMLINK || step->kind == RECORD_LINK;
+    if ((!is_exclusive && !is_locked) || !parent->state.n_links)
+        return 0;
+    const name *entry = table_find (&parent->names, strrchr (step->path, '/') + 1);
+    if (!is_locked && entry && entry->node == made)
+        return 0;
+    return SAW_TAKEN | (is_locked ? SAW_TAKEN_LOCKED : 0) |
+           (step->kind == RECORD_MKDIR ? SAW_TAKEN_DIRECTORY : 0);
+}
+
+/* Return true if the command relies on the submitter lacking this path, or a directory above it. */
+static bool was_missing (const vroot *in, const char *path)
+{
+    char at[PATH_MAX];
+    const fact *known = NULL;
+    for (strcpy (at, path); *at && !(known = table_find (&in->facts, at));)
+        *strrchr (at, '/') = '\0';
+    return known && known->n_lookups && !known->state.mode;
+}
+
+static void add_taken (writer *by)
+{
+    table added = {0};
+    EACH_CHANGE (at, by->root) {
+        uint32_t taken = taken_by (at);
+        if (!taken || table_find (&added, at->path) || !was_missing (by->root, at->path))
+            continue;
+        table_get (&added, at->path, 0);
+        add (by, &(record){RECORD_SAW, taken, .path = at->path});
+    }
+    table_clear (&added);
+}
+
 /* ---- --return --------------------------------------------------------------------------------- */
 
 static void add_directories (writer *by, node *directory)
@@ -218,6 +264,7 @@ static void add_all (writer *by, char *const *returns)
     char path[PATH_MAX];
     vroot *in = by->root;
     vroot_add_reads (in, &by->pending);
+    add_taken (by);
     if (!returns) {
         find_needed (in);
         EACH_CHANGE (at, in)

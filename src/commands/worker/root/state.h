@@ -70,7 +70,8 @@ struct node {
     bool is_new, is_needed; /* in this transaction; see log.c */
     bool is_retired;        /* no name leads to it, and it is freed when the kernel forgets it */
     bool is_of_host, is_code;
-    bool is_read; /* it was opened for more than appending */
+    bool is_locked; /* the command has locked it */
+    bool is_read;   /* it was opened for more than appending */
     /* A regular file has its first `kept` bytes from the submitter, and the rest in its scratch file. */
     uint64_t kept;
     uint64_t cut,
@@ -105,6 +106,7 @@ struct vroot {
     int written_fd;
     int fuse, listener; /* descriptors; -1 = none */
     pid_t pid;          /* of the process group; 0 = none */
+    bool has_synced;    /* the command asked for durability in this transaction */
     bool is_aborted;
     abort_cause cause;
     char path[PATH_MAX]; /* of the abort */

@@ -508,6 +508,7 @@ static void clear_changes (vroot *in)
     }
     free (in->changes.bytes);
     in->changes = (text){0};
+    in->has_synced = false;
     table_clear (&in->inodes);
 }
 
