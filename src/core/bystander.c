@@ -63,6 +63,9 @@ static void note (pxi_job *job, const pxi_peer *peer, uint32_t cause)
         return;
     uint32_t before = at < job->bystanders->n ? job->bystanders->of[at].cause : 0;
     bool is_busy = cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE;
+    bool was_unable =
+        cause == PX_BYSTANDER_UNABLE || (before && job->bystanders->of[at].was_unable);
+    job->bystanders->of[at].was_unable = was_unable && cause != HELPED && before != HELPED;
     job->bystanders->n += at == job->bystanders->n;
     job->bystanders->of[at].peer = peer->record.id;
     job->bystanders->of[at].refuses = cause < OFFERED && !is_busy;
@@ -248,6 +251,10 @@ uint32_t pxi_core_bystanders (const pxi_core *core, uint64_t now_ns, pxi_job_id 
         if (peer->leaving || peer->gone)
             continue;
         uint32_t cause = cause_of (core, job, peer);
+        uint32_t at = entry_of (job, peer->record.id);
+        if ((!cause || cause == PX_BYSTANDER_BUSY) && at < job->bystanders->n &&
+            job->bystanders->of[at].was_unable)
+            cause = PX_BYSTANDER_UNABLE;
         bool is_full = cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE;
         if (is_full && pxi_pick_is_neighbour (core, peer) &&
             (!job->unfit_here || job->away.work_ns))

@@ -13,7 +13,8 @@ typedef struct pxi_job_bystanders {
     struct {
         uint64_t peer;
         uint32_t cause;
-        bool refuses; /* by its latest answer, although it may have helped before */
+        bool refuses;    /* by its latest answer, although it may have helped before */
+        bool was_unable; /* it has said so, and has not helped: a later offer proves nothing */
     } of[PXI_BYSTANDERS_MAX];
 } pxi_job_bystanders;
 

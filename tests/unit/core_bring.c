@@ -522,6 +522,9 @@ Test (bystander, stays_unable_although_it_offers_the_slot_of_the_task_that_said_
     answer (&rig, 11, PXI_OFFER, 0, 0);
     rig.now_ns += 100 * PXI_MS;
     cr_assert_eq (cause_of (&rig, 11), PX_BYSTANDER_UNABLE);
+    rig.now_ns += PXI_SECOND;
+    answer (&rig, 11, PXI_OFFER, 0, 0);
+    cr_assert_eq (cause_of (&rig, 11), PX_BYSTANDER_UNABLE, "also after its pause");
     rig_free (&rig);
 }
 
