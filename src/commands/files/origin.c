@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <grp.h>
 #include <pwd.h>
 #include <signal.h>
@@ -149,10 +150,38 @@ static void take_locale (origin *to)
     }
 }
 
-/* The last line of a zone's file is its rule. */
+enum { ZONE_SIZE_MAX = 8192 };
+
+static ssize_t read_zone (const char *path, char bytes[ZONE_SIZE_MAX])
+{
+    int fd = open (path, O_RDONLY | O_CLOEXEC);
+    ssize_t size = pxi_file_read (fd, bytes, ZONE_SIZE_MAX);
+    pxi_descriptor_close (fd);
+    return size;
+}
+
+/* Name a zone after the installed file with the same content, if there is one. Its rule alone would lose its history. */
+static void find_zone_name (origin *to, const char *path)
+{
+    char wanted[ZONE_SIZE_MAX], bytes[ZONE_SIZE_MAX];
+    glob_t all = {0};
+    struct stat status;
+    ssize_t size = read_zone (path, wanted);
+    to->zone[0] = '\0';
+    glob ("/usr/share/zoneinfo/[AEIP]*/{*,*/*}", GLOB_BRACE, NULL, &all);
+    for (size_t i = 0; i < all.gl_pathc && !to->zone[0]; i++) {
+        const char *other = all.gl_pathv[i];
+        if (lstat (other, &status) == 0 && status.st_size == size && !strstr (other, "UTC") &&
+            read_zone (other, bytes) == size && !memcmp (bytes, wanted, (size_t)size))
+            pxi_format (to->zone, sizeof to->zone, "%s", other + strlen ("/usr/share/zoneinfo/"));
+    }
+    globfree (&all);
+}
+
+/* In a container, /etc/localtime is often a link to UTC, with another zone mounted or copied over its target. */
 static void take_zone (origin *to)
 {
-    char path[PATH_MAX], real[PATH_MAX], end[NAME_MAX + 1] = "";
+    char path[PATH_MAX], real[PATH_MAX];
     const char *given = getenv ("TZ"), *name = given ? given + (*given == ':') : "/etc/localtime";
     pxi_format (path, sizeof path, "%s%s", *name == '/' ? "" : "/usr/share/zoneinfo/", name);
     const char *known = *name == '/' && realpath (path, real) ? strstr (real, "/zoneinfo/") : NULL;
@@ -160,17 +189,11 @@ static void take_zone (origin *to)
                 known          ? known + strlen ("/zoneinfo/")
                 : *name == '/' ? ""
                                : name);
-    int fd = open (path, O_RDONLY | O_CLOEXEC);
-    off_t size = fd < 0 ? 0 : lseek (fd, 0, SEEK_END), at = size > NAME_MAX ? size - NAME_MAX : 0;
-    ssize_t n = size > 0 ? pxi_file_read_at (fd, end, NAME_MAX, at) : 0;
-    const char *rule = n > 1 && end[n - 1] == '\n' ? memrchr (end, '\n', (size_t)n - 1) : NULL;
-    pxi_descriptor_close (fd);
-    if (rule)
-        end[n - 1] = '\0';
-    pxi_format (to->zone_rule, sizeof to->zone_rule, "%s",
-                rule                    ? rule + 1
-                : *name && *name != '/' ? name
-                                        : "UTC0");
+    if (!place_read_zone_rule (path, to->zone_rule, sizeof to->zone_rule))
+        pxi_format (to->zone_rule, sizeof to->zone_rule, "%s",
+                    *name && *name != '/' ? name : "UTC0");
+    else if (strcmp (to->zone_rule, "UTC0") && (!to->zone[0] || strstr (to->zone, "UTC")))
+        find_zone_name (to, path);
 }
 
 static bool take_variables (origin *to, const origin_plan *plan)

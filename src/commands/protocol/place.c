@@ -1,6 +1,8 @@
 #include "commands/protocol/place.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <locale.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
+#include "base/file.h"
 #include "commands/protocol/shell.h"
 
 /* The number of processes is left out: it counts those of a user, who is another one on each host. */
@@ -124,6 +128,20 @@ bool place_is_here (const command_place *of, char why[PX_WHY_SIZE])
     else
         return true;
     return false;
+}
+
+bool place_read_zone_rule (const char *path, char *rule, size_t size)
+{
+    char end[NAME_MAX];
+    int fd = open (path, O_RDONLY | O_CLOEXEC);
+    off_t whole = fd < 0 ? 0 : lseek (fd, 0, SEEK_END),
+          at = whole > NAME_MAX ? whole - NAME_MAX : 0;
+    ssize_t n = whole > 0 ? pxi_file_read_at (fd, end, NAME_MAX, at) : 0;
+    const char *before = n > 1 && end[n - 1] == '\n' ? memrchr (end, '\n', (size_t)n - 1) : NULL;
+    pxi_descriptor_close (fd);
+    if (before)
+        snprintf (rule, size, "%.*s", (int)(end + n - before - 2), before + 1);
+    return before != NULL;
 }
 
 bool place_has_locale (const char *name)

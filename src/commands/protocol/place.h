@@ -73,5 +73,7 @@ bool place_is_here (const command_place *of, char why[PX_WHY_SIZE]);
 bool place_shares_home (const command_place *of);
 /* Return true if this host has the locale. */
 bool place_has_locale (const char *name);
+/* Read the POSIX rule of a time zone, which is the last line of its file. False: it has none. */
+bool place_read_zone_rule (const char *path, char *rule, size_t size);
 
 #endif

@@ -65,13 +65,15 @@ static void put_path (variables *to, const char *users)
     free (path.bytes);
 }
 
-/* With a name that a host lacks, programs would silently take UTC. */
+/* With a name that a host lacks, programs would silently take UTC. In a container, the name may also stand for another
+ * zone, since a bind mount on /etc/localtime covers the target of that link. */
 static void put_zone (variables *to, const command_place *place)
 {
-    char path[PATH_MAX];
+    char path[PATH_MAX], rule[NAME_MAX + 1];
     pxi_format (path, sizeof path, "/usr/share/zoneinfo/%s", place->zone);
-    variables_set (to, "TZ",
-                   *place->zone && access (path, R_OK) == 0 ? place->zone : place->zone_rule);
+    bool has_name = *place->zone && place_read_zone_rule (path, rule, sizeof rule) &&
+                    !strcmp (rule, place->zone_rule);
+    variables_set (to, "TZ", has_name ? place->zone : place->zone_rule);
 }
 
 static void put_sent (variables *to, const work *of, bool has_locations)

@@ -157,6 +157,22 @@ def surroundings(scene):
     yield done.returncode == 255 and 'C.UTF-8' in done.stderr, 'a host without the locale runs no command', done
 
 
+def mounted_zones(scene):
+    """Berlin had no summer time in 1970, which its rule does not say."""
+    zones = pathlib.Path('/usr/share/zoneinfo')
+    if not (zones / 'Europe/Berlin').exists():
+        yield True, 'mounted time zones # SKIP no tzdata'
+        return
+    covered, here = f'mount --bind {zones}/Europe/Berlin {zones}/Etc/UTC', scene.here
+    command, mine = ('--', 'date +%H%Z -d @{}', ':::', 0, 180 * 86400), {'TZ': f':{zones}/Etc/UTC'}
+    scene.here = Masked(here, script=covered)
+    done = scene.there(*command, env=mine)
+    scene.here = here
+    yield done.stdout == '01CET\n01CET\n', 'a zone that is mounted over UTC holds remotely, with its history', done
+    done = scene.there(*command, env=mine, peer=scene.add('berlin', Masked(scene.lan.host(), script=covered)))
+    yield done.stdout == '00UTC\n00UTC\n', 'and one that is mounted on the remote host does not', done
+
+
 def absolute_paths(scene):
     out = scene.own / 'out'
     out.mkdir()
@@ -308,7 +324,7 @@ def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as stack, Lan() as lan:
         scene = Scene(pathlib.Path(directory), lan, stack)
-        parts = (hosts_that_cannot, other_failures, versions, surroundings, absolute_paths, ends, needs,
+        parts = (hosts_that_cannot, other_failures, versions, surroundings, mounted_zones, absolute_paths, ends, needs,
                  lines_as_they_come, detached, stored_results, without_a_key)
         tap.run(*(part(scene) for part in ([pipelines] if 'pipelines' in sys.argv else parts)))
     return tap.end()
