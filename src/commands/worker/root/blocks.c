@@ -33,6 +33,7 @@ enum {
     SWEEPS = 16,        /* on average, while CACHE_BYTES are added */
     AHEAD_MAX = BLOCKS_REPLY_MAX / BLOCK_BYTES,
     CHECKED_MAX = 1 << 17,
+    CHECKED_INPUTS_MAX = CACHE_BYTES / BLOCK_BYTES,
     STRIPES = 16,
     TOO_NEW_MS = 10,
     UNHASHED = 'x', /* begins the name of a block without a digest */
@@ -46,7 +47,8 @@ typedef struct checked {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows */
 static char cache[PATH_MAX];
-static table all_checked;
+static table checked_digests,
+    checked_inputs; /* each command brings new inputs, so fewer are kept */
 /* Held during a fetch, so that the commands of a host get a common file once. The last one is for prefetching. */
 static pthread_mutex_t fetching[STRIPES + 1]; /* zeros are PTHREAD_MUTEX_INITIALIZER */
 
@@ -150,10 +152,10 @@ static bool is_checked (const char *hex, const file_state *now, bool sets)
 {
     const checked state = {now->inode, now->mtime_ns};
     pthread_mutex_lock (&lock);
-    if (all_checked.n >= CHECKED_MAX)
-        table_clear (&all_checked);
-    checked *known =
-        sets ? table_get (&all_checked, hex, sizeof *known) : table_find (&all_checked, hex);
+    table *all = *hex == UNHASHED ? &checked_inputs : &checked_digests;
+    if (all->n >= (*hex == UNHASHED ? CHECKED_INPUTS_MAX : CHECKED_MAX))
+        table_clear (all);
+    checked *known = sets ? table_get (all, hex, sizeof *known) : table_find (all, hex);
     if (known && sets)
         *known = state;
     bool is_same = known && !memcmp (known, &state, sizeof state);
@@ -367,6 +369,28 @@ int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
     }
     pxi_descriptor_close (directory);
     return error;
+}
+
+void blocks_drop_consumed (vroot *in)
+{
+    char link[NAME_SIZE], hex[NAME_SIZE] = "";
+    int directory = -1;
+    if (in->is_aborted || in->plan.is_persistent)
+        return;
+    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
+        if (!(at->flags & FILE_IS_INPUT) || !at->fetched || (at->state.n_links && !at->has_change))
+            continue;
+        directory = directory < 0 ? open_cache (in) : directory;
+        for (uint64_t offset = 0; offset < at->base.size; offset += BLOCK_BYTES) {
+            name_link (in, &at->base, offset, link);
+            if (readlinkat (directory, link, hex, NAME_SIZE - 1) != NAME_SIZE - 1 ||
+                *hex != UNHASHED || strchr (hex, '/'))
+                continue;
+            unlinkat (directory, link, 0);
+            unlinkat (directory, hex, 0);
+        }
+    }
+    pxi_descriptor_close (directory);
 }
 
 void blocks_prefetch (vroot *in)

@@ -279,14 +279,30 @@ static void on_rename (fuse_req_t request, fuse_ino_t parent, const char *leaf,
 
 /* ---- directories ------------------------------------------------------------------------------ */
 
+/* The handle of an open directory. The kernel releases none after an abort, so the root keeps a list. */
+typedef struct listing {
+    pxi_list in_root;
+    text names;
+} listing;
+
+static void listing_free (listing *of)
+{
+    pxi_list_remove (&of->in_root);
+    free (of->names.bytes);
+    free (of);
+}
+
 static void on_opendir (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
 {
     bool may_read = node_of (request, number)->flags & FILE_MAY_READ;
-    file->fh = may_read ? (uintptr_t)calloc (1, sizeof (text)) : 0;
-    if (file->fh)
+    listing *made = may_read ? calloc (1, sizeof *made) : NULL;
+    if (made) {
+        pxi_list_add_last (&root_of (request)->listings, &made->in_root);
+        file->fh = (uintptr_t)made;
         fuse.reply_open (request, file);
-    else
+    } else {
         fuse.reply_err (request, may_read ? root_fail (root_of (request)) : EACCES);
+    }
 }
 
 /* The handle is the listing, and an offset is a position in it. */
@@ -294,7 +310,7 @@ static void on_readdir (fuse_req_t request, fuse_ino_t number, size_t size, off_
                         struct fuse_file_info *file)
 {
     vroot *in = root_of (request);
-    text *all = (text *)(uintptr_t)file->fh;
+    text *all = &((listing *)(uintptr_t)file->fh)->names;
     char *reply = malloc (size);
     size_t filled = 0;
     int error = reply ? 0 : root_fail (in);
@@ -322,9 +338,7 @@ static void on_readdir (fuse_req_t request, fuse_ino_t number, size_t size, off_
 
 static void on_releasedir (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
 {
-    text *all = (text *)(uintptr_t)file->fh;
-    free (all->bytes);
-    free (all);
+    listing_free ((listing *)(uintptr_t)file->fh);
     fuse.reply_err (request, 0);
 }
 
@@ -623,6 +637,8 @@ void fuse_end (vroot *in)
 {
     if (in->session)
         fuse.session_destroy (in->session); /* which closes the descriptor */
+    PXI_LIST_EACH_OF_SAFE (listing, at, in_root, &in->listings)
+        listing_free (at);
     free (in->buffer);
     in->session = NULL;
     in->buffer = NULL;

@@ -136,6 +136,7 @@ vroot *vroot_new (const vroot_plan *plan)
     *made = (vroot){.plan = *plan, .fuse = -1, .listener = -1};
     pxi_list_init (&made->nodes);
     pxi_list_init (&made->retired);
+    pxi_list_init (&made->listings);
     pxi_format (made->scratch, sizeof made->scratch, "%s/root-XXXXXX",
                 within && *within == '/' ? within : "/tmp");
     if (!mkdtemp (made->scratch))
@@ -179,6 +180,7 @@ void vroot_free (vroot **of)
     root_forget_processes (freed);
     if (freed->written)
         pxi_descriptor_close (freed->written_fd);
+    blocks_drop_consumed (freed);
     tree_close (freed);
     catalog_clear (freed);
     if (freed->scratch[0] && rmdir (freed->scratch) != 0)

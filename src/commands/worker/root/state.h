@@ -100,6 +100,7 @@ struct vroot {
     node *top;
     uint64_t n_nodes, device; /* of the start directory */
     text changes, locks;      /* arrays of `change`, and of what locks.c keeps */
+    pxi_list listings;        /* of open directories */
     struct fuse_session *session;
     void *buffer;        /* for a request of the kernel */
     const node *written; /* last, whose scratch file is still open; NULL = none */
@@ -144,6 +145,8 @@ void catalog_clear (vroot *in);
 /* Read bytes of a file as the submitter has it. */
 int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset);
 void blocks_prefetch (vroot *in);
+/* Remove the blocks of the inputs that the command has changed or removed: nothing will read them again. */
+void blocks_drop_consumed (vroot *in);
 
 /* ---- tree.c ----------------------------------------------------------------------------------- */
 
