@@ -11,7 +11,7 @@ commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'prot
 
 # Without peers, so that unit tests can use it.
 commands = static_library('pxcommands', 'protocol/causes.c',
-  'input/blocks.c', 'input/columns.c', 'input/sources.c', 'input/words.c',
+  'input/blocks.c', 'input/columns.c', 'input/dialect.c', 'input/references.c', 'input/sources.c', 'input/words.c',
   'files/commit.c', 'files/cursor.c', 'files/exports.c', 'files/facts.c', 'files/mentions.c', 'files/origin.c',
   'files/prefixes.c', 'files/recall.c', 'files/replay.c', 'files/serve.c',
   'cc/call.c', 'cc/client.c', 'cc/compiler.c',

@@ -10,6 +10,7 @@
 #include "base/cgroup.h"
 #include "commands/cc/client.h"
 #include "commands/cc/compiler.h"
+#include "commands/input/references.h"
 #include "commands/input/words.h"
 #include "commands/protocol/detached.h"
 #include "commands/protocol/programs.h"
@@ -175,14 +176,41 @@ static void measure_places (const char *const *words, const char *mark, sources_
     to->fill_places += !to->fill_places;
 }
 
+static void warn (char *warning)
+{
+    if (warning)
+        output_tell ("peer-run: warning: %s\n", warning);
+    free (warning);
+}
+
+/* Open the sources. The names that the command uses help to find the header of a table. */
+static sources *open_sources (const struct settings *settings, char *why)
+{
+    sources_plan plan = settings->from;
+    references names = {.mark = settings->mark, .is_plus = settings->is_plus};
+    if (plan.header) {
+        references_add_command (&names, plan.words, sources_n_command (plan.words));
+        if (settings->tag && strcmp (settings->tag, "{}"))
+            references_add_text (&names, settings->tag, REFERENCE_ARGUMENT);
+        references_add_text (&names, settings->results, REFERENCE_OUTPUT);
+        references_add_text (&names, settings->workdir, REFERENCE_OUTPUT);
+    }
+    plan.detects_separator = plan.csv && !settings->separator;
+    plan.references = &names;
+    plan.warn = warn;
+    sources *opened = names.failed ? NULL : sources_new (&plan, why);
+    references_fini (&names);
+    return opened;
+}
+
 static bool read_sources (struct run *in, const char *const *words)
 {
     struct settings *settings = &in->settings;
     char why[PX_WHY_SIZE] = "out of memory";
     sources_plan *plan = &settings->from;
-    in->columns = plan->csv             ? columns_new_csv (plan->csv)
-                  : settings->separator ? columns_new (settings->separator, why)
-                                        : NULL;
+    if (settings->separator && !plan->csv &&
+        !(in->columns = columns_new (settings->separator, why)))
+        return !run_complain ("--colsep", why);
     plan->words = words;
     plan->files = settings->files.items;
     plan->n_files = settings->files.n;
@@ -197,9 +225,7 @@ static bool read_sources (struct run *in, const char *const *words)
         fputs ("peer-run: type the inputs, one a line, and Ctrl-D at the end; or give them behind "
                ":::\n",
                stderr);
-    if ((settings->separator || plan->csv) && !in->columns)
-        return !run_complain ("--colsep", why);
-    in->sources = sources_new (plan, why);
+    in->sources = open_sources (settings, why);
     if (!in->sources)
         return !run_complain ("inputs", why);
     sources_spread (in->sources, settings->fleet.slots ? settings->fleet.slots : pxi_processors ());
@@ -262,13 +288,6 @@ static bool check_text (const struct run *in, const char *option, const char *gi
     sources_need_columns (in->sources, template_n_positions (read));
     template_free (&read);
     return true;
-}
-
-static void warn (char *warning)
-{
-    if (warning)
-        output_tell ("peer-run: warning: %s\n", warning);
-    free (warning);
 }
 
 /* Check every text in which inputs are replaced. `given` is the command as the user wrote it. */

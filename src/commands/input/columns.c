@@ -14,7 +14,6 @@
 
 struct columns {
     regex_t separator;
-    char csv; /* in its place; 0 = none */
 };
 
 /* Return the expression with tabs for \t, which regcomp () does not know. The caller frees it. */
@@ -60,17 +59,9 @@ columns *columns_new (const char *separator, char why[PX_WHY_SIZE])
     return NULL;
 }
 
-columns *columns_new_csv (char separator)
-{
-    columns *made = calloc (1, sizeof *made);
-    if (made)
-        made->csv = separator;
-    return made;
-}
-
 void columns_free (columns **of)
 {
-    if (*of && !(*of)->csv)
+    if (*of)
         regfree (&(*of)->separator);
     free (*of);
     *of = NULL;
@@ -125,32 +116,17 @@ static bool add_csv (char separator, const char *row, inputs *to, char *why)
     return is_whole;
 }
 
-static bool add_row (const columns *by, const char *row, inputs *to, char *why)
+bool columns_add (const columns *by, char csv, const char *row, inputs *to, char why[PX_WHY_SIZE])
 {
     regmatch_t found;
-    if (by->csv)
-        return add_csv (by->csv, row, to, why);
-    while (regexec (&by->separator, row, 1, &found, 0) == 0 && found.rm_eo > found.rm_so) {
+    if (csv)
+        return add_csv (csv, row, to, why);
+    while (by && regexec (&by->separator, row, 1, &found, 0) == 0 && found.rm_eo > found.rm_so) {
         if (!add (to, row, (size_t)found.rm_so, why))
             return false;
         row += found.rm_eo;
     }
     return add (to, row, strlen (row), why);
-}
-
-bool columns_split (const columns *by, inputs *split, char why[PX_WHY_SIZE])
-{
-    inputs made = {0};
-    bool is_whole = true;
-    for (size_t i = 0; i < split->n && is_whole; i++)
-        is_whole = add_row (by, split->items[i], &made, why);
-    if (!is_whole) {
-        inputs_free (&made);
-        return false;
-    }
-    inputs_free (split);
-    *split = made;
-    return true;
 }
 
 /* Return the form behind a name, "" to "/.", if `place` is "NAME/.}". NULL: it is not this name. */

@@ -14,11 +14,10 @@ typedef struct columns columns;
 
 /* `separator` is an extended regular expression, in which \t is a tab. NULL: `why` says what is wrong. */
 columns *columns_new (const char *separator, char why[PX_WHY_SIZE]);
-/* --csv: columns may stand in quotes, and keep their blanks. NULL: out of memory. */
-columns *columns_new_csv (char separator);
 void columns_free (columns **of);
-/* Replace each input by its columns. False: `why` says what is wrong. */
-bool columns_split (const columns *by, inputs *split, char why[PX_WHY_SIZE]);
+/* Append the columns of a row to `to`. If `csv` is not 0, it is the separator: columns may then stand in quotes, and
+ * keep their blanks. With neither `by` nor `csv`, the row is one column. False: `why` says what is wrong. */
+bool columns_add (const columns *by, char csv, const char *row, inputs *to, char why[PX_WHY_SIZE]);
 
 /* --header: the first input of each source is its name, or a row with names of columns. {NAME} is then the same as {1},
  * also as {NAME.}, {NAME/}, {NAME//} and {NAME/.}. */

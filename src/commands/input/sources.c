@@ -17,7 +17,10 @@
 #include "base/prng.h"
 #include "commands/input/blocks.h"
 #include "commands/input/columns.h"
+#include "commands/input/dialect.h"
+#include "commands/input/references.h"
 #include "commands/protocol/protocol.h"
+#include "commands/protocol/shell.h"
 
 #define MARK "\xEF\xBB\xBF" /* the byte-order mark, in UTF-8 */
 enum {
@@ -43,6 +46,10 @@ typedef struct source {
     uint64_t line;    /* of the last input; 0 = none was read */
     uint64_t n_inner; /* further lines of that input */
     bool crlf;        /* lines end with CR LF */
+    char csv;         /* its separator, as in sources_plan */
+    text peeked;      /* its first bytes, which were read to detect the dialect */
+    size_t n_reread;  /* of them */
+    uint64_t n_above; /* lines that were skipped above the table */
     bool linked;
     inputs seen;    /* --link: all so far */
     size_t n_again; /* and how many were given again */
@@ -65,6 +72,7 @@ struct sources {
     bool begun;
     size_t held_size, held_size_max; /* bytes of the inputs that are needed again */
     blocks *blocks;                  /* NULL = none */
+    source *peeking;                 /* the source whose dialect is being detected */
     inputs names;
     size_t n_columns; /* that each combination needs */
     bool is_loaded;   /* all combinations are in `loaded` */
@@ -121,6 +129,7 @@ static source *add_source (sources *all, bool linked, char *why)
     }
     source *added = &all->sources[all->n_sources++];
     added->linked = linked;
+    added->csv = all->plan.csv;
     if ((!linked && !all->plan.link) || !all->n_groups)
         all->groups[all->n_groups++].sources = added;
     all->groups[all->n_groups - 1].n_sources++;
@@ -174,14 +183,32 @@ static bool has_file (const sources *all, const char *what, char *why)
            fail (why, "%s come from one file, or from standard input", what);
 }
 
+static bool is_table (const sources *all)
+{
+    return all->plan.columns || all->plan.csv;
+}
+
+/* Replace the inputs of whole combinations by their columns. */
+static bool split_rows (const sources *all, inputs *rows, char *why)
+{
+    inputs made = {0};
+    bool is_whole = true;
+    for (size_t i = 0; i < rows->n && is_whole; i++)
+        is_whole = columns_add (all->plan.columns, all->sources[i % all->n_sources].csv,
+                                rows->items[i], &made, why);
+    inputs_free (rows);
+    *rows = made;
+    return is_whole;
+}
+
 size_t sources_n_sources (const sources *all)
 {
-    return all->plan.columns ? COLUMNS_MAX : all->n_sources;
+    return is_table (all) ? COLUMNS_MAX : all->n_sources;
 }
 
 size_t sources_n_inputs (const sources *all)
 {
-    if (all->plan.columns)
+    if (is_table (all))
         return COLUMNS_MAX;
     return all->blocks ? 0 : all->plan.take * all->n_sources;
 }
@@ -267,6 +294,18 @@ static int next_byte (list_file *of, FILE *file)
 
 /* ---- one source ------------------------------------------------------------------------------- */
 
+static int read_byte (const sources *all, source *from)
+{
+    if (from->n_reread < from->peeked.size)
+        return (unsigned char)from->peeked.bytes[from->n_reread++];
+    int byte = all->plan.raw ? getc_unlocked (from->file) : next_byte (&from->list, from->file);
+    if (from == all->peeking && byte != EOF) {
+        text_add (&from->peeked, &(char){(char)byte}, 1);
+        from->n_reread++;
+    }
+    return byte;
+}
+
 static sources_answer complain (const source *from, const char *what, char *why)
 {
     fail (why, "%s, line %llu: %s", from->name, (unsigned long long)from->line, what);
@@ -284,7 +323,7 @@ static char *clean (source *from, char *line, size_t *size, bool is_whole)
     bool cr = is_whole && *size && line[*size - 1] == '\r';
     if (first)
         from->crlf = cr;
-    if (cr && from->crlf)
+    if (cr && (from->crlf || from->csv))
         line[--*size] = '\0';
     return line;
 }
@@ -303,17 +342,16 @@ static sources_answer read_line (sources *all, source *from, const char **line, 
     size_t size = 0;
     uint64_t n_inner = 0;
     bool is_quoted = false, may_quote = true; /* a column of --csv */
-    while ((byte = all->plan.raw ? getc_unlocked (from->file)
-                                 : next_byte (&from->list, from->file)) != EOF &&
+    while ((byte = read_byte (all, from)) != EOF &&
            (byte != end || is_quoted || continues (all, size)) && size < sizeof all->line - 1) {
         n_inner += byte == end;
         if (byte == end && !is_quoted)
             continue;
         all->line[size++] = (char)byte;
-        bool is_quote = all->plan.csv && byte == '"' && (is_quoted || may_quote);
+        bool is_quote = from->csv && byte == '"' && (is_quoted || may_quote);
         bool is_mark = !from->line && size == MARK_SIZE && !memcmp (all->line, MARK, MARK_SIZE);
         is_quoted ^= is_quote;
-        may_quote = is_quote || is_mark || byte == all->plan.csv;
+        may_quote = is_quote || is_mark || byte == from->csv;
     }
     if (ferror (from->file)) {
         fail (why, "%s: %s", from->name, strerror (errno));
@@ -325,6 +363,9 @@ static sources_answer read_line (sources *all, source *from, const char **line, 
     from->n_inner = n_inner;
     all->line[size] = '\0';
     *line = all->plan.raw ? all->line : clean (from, all->line, &size, byte == end);
+    if (from->line == 1 && is_table (all) &&
+        (!strncmp (*line, "PK\3\4", 4) || !strncmp (*line, "\xD0\xCF\x11\xE0", 4)))
+        return complain (from, "is a workbook or an archive, not text. Save the sheet as CSV", why);
     if (byte == EOF && from->line == 1 && !all->plan.raw && memchr (*line, '\r', size))
         return complain (
             from,
@@ -344,19 +385,19 @@ static sources_answer read_line (sources *all, source *from, const char **line, 
 
 static sources_answer read_input (sources *all, source *from, char **input, char *why)
 {
-    const char *text = NULL;
+    const char *found = NULL;
     if (from->words) {
         if (!*from->words || separator_of (*from->words))
             return SOURCES_END;
-        text = *from->words++;
+        found = *from->words++;
         from->line++;
     } else {
-        sources_answer answer = read_line (all, from, &text, why);
+        sources_answer answer = read_line (all, from, &found, why);
         if (answer != SOURCES_MORE)
             return answer;
     }
     bool is_held = all->plan.link || from >= all->sources + all->groups[0].n_sources;
-    all->held_size += is_held && from->file ? strlen (text) + OVERHEAD_SIZE : 0;
+    all->held_size += is_held && from->file ? strlen (found) + OVERHEAD_SIZE : 0;
     if (all->held_size > all->held_size_max) {
         fail (why,
               "%s is over the limit of %zu MiB for inputs that are held in memory: make the "
@@ -364,11 +405,74 @@ static sources_answer read_input (sources *all, source *from, char **input, char
               from->name ? from->name : "a source", all->held_size_max >> 20);
         return SOURCES_FAILED;
     }
-    *input = strdup (text);
+    *input = strdup (found);
     if (*input)
         return SOURCES_MORE;
     fail (why, "%s", strerror (errno));
     return SOURCES_FAILED;
+}
+
+/* ---- the beginning of a table ----------------------------------------------------------------- */
+
+/* Go back to the first byte, and read `n` rows. Return the last one; NULL = none. */
+static const char *reread (sources *all, source *from, size_t n, char csv)
+{
+    char why[PX_WHY_SIZE]; /* an error recurs when the row is read as an input */
+    const char *line = NULL;
+    from->n_reread = 0;
+    from->line = from->n_inner = 0;
+    from->csv = csv;
+    while (n--) {
+        if (read_line (all, from, &line, why) != SOURCES_MORE)
+            return NULL;
+    }
+    return line;
+}
+
+static const char *peek (void *context, size_t row, char csv)
+{
+    sources *all = context;
+    return reread (all, all->peeking, row + 1, csv);
+}
+
+/* Find the separator of each file, and skip what stands above its table. */
+static bool detect_dialects (sources *all, char *why)
+{
+    if (!all->plan.references || all->blocks || all->plan.packets ||
+        !(all->plan.csv || all->plan.header))
+        return true;
+    for (source *from = all->sources; from < all->sources + all->n_sources; from++) {
+        char note[PX_WHY_SIZE];
+        dialect found = {.plan = &all->plan, .peek = peek, .context = all};
+        if (!from->file)
+            continue;
+        all->peeking = from;
+        const bool is_usable = dialect_detect (&found, note);
+        all->peeking = NULL;
+        if (!is_usable || from->peeked.failed)
+            return fail (why, "%s: %s", from->name, from->peeked.failed ? strerror (ENOMEM) : note);
+        reread (all, from, found.n_skipped, found.csv);
+        from->n_above = from->line + from->n_inner;
+        if (*note) {
+            pxi_format (why, PX_WHY_SIZE, "%s: %s", from->name, note);
+            all->plan.warn (strdup (why));
+        }
+    }
+    return true;
+}
+
+/* Names that were typed after ::: need no check, because the user sees them. */
+static bool check_names (const sources *all, char *why)
+{
+    bool is_typed = !is_table (all);
+    for (size_t i = 0; i < all->n_sources; i++)
+        is_typed &= !all->sources[i].file;
+    if (is_typed || !all->plan.references)
+        return true;
+    const bool is_usable = references_check (all->plan.references, &all->names, why);
+    if (is_usable && *why)
+        all->plan.warn (strdup (why));
+    return is_usable;
 }
 
 /* Take the first input of each source, which is its name. */
@@ -385,7 +489,7 @@ static bool read_names (sources *all, char *why)
             return false;
         all->names.n++;
     }
-    return !all->plan.columns || columns_split (all->plan.columns, &all->names, why);
+    return (!is_table (all) || split_rows (all, &all->names, why)) && check_names (all, why);
 }
 
 /* Prepare a source that is not read line by line. */
@@ -415,7 +519,7 @@ sources *sources_new (const sources_plan *plan, char why[PX_WHY_SIZE])
     if (plan->take > SOURCES_TAKE_MAX)
         fail (why, "a command gets at most %d inputs", SOURCES_TAKE_MAX);
     else if (add_all (all, plan, why) && begin_whole (all, plan, why) &&
-             (!plan->header || read_names (all, why)))
+             detect_dialects (all, why) && (!plan->header || read_names (all, why)))
         return all;
     sources_free (&all);
     return NULL;
@@ -599,7 +703,7 @@ static bool is_skipped (const sources *all, char *const *items, size_t n)
 void sources_need_columns (sources *all, size_t n)
 {
     size_t take = all->plan.take ? all->plan.take : 1;
-    if (all->plan.columns)
+    if (is_table (all))
         all->n_columns = pxi_max (all->n_columns, (n + take - 1) / take);
 }
 
@@ -609,7 +713,7 @@ static bool has_columns (const sources *all, char *why)
     inputs row = {0};
     if (all->n_columns <= all->n_sources)
         return true;
-    bool is_split = add_current (all, &row, why) && columns_split (all->plan.columns, &row, why);
+    bool is_split = add_current (all, &row, why) && split_rows (all, &row, why);
     size_t n = row.n;
     bool is_enough = is_split && (n >= all->n_columns || is_skipped (all, row.items, n));
     inputs_free (&row);
@@ -618,7 +722,7 @@ static bool has_columns (const sources *all, char *why)
     pxi_printer to = {why, PX_WHY_SIZE, 0};
     for (const group *in = all->groups; in < all->groups + all->n_groups; in++) {
         for (const source *from = in->sources; from < in->sources + in->n_sources; from++) {
-            uint64_t line = in->ended ? in->at + 1 + all->plan.header : from->line;
+            uint64_t line = in->ended ? in->at + 1 + from->n_above + all->plan.header : from->line;
             pxi_print (&to, "%s%s, %s %llu", from == all->sources ? "" : " with ",
                        from->name ? from->name : ":::", from->name ? "line" : "input",
                        (unsigned long long)line);
@@ -786,8 +890,7 @@ static sources_answer next_inputs (sources *all, inputs *next, char *why)
 sources_answer sources_next (sources *all, inputs *next, char why[PX_WHY_SIZE])
 {
     sources_answer answer = next_inputs (all, next, why);
-    if (answer != SOURCES_MORE || !all->plan.columns ||
-        columns_split (all->plan.columns, next, why))
+    if (answer != SOURCES_MORE || !is_table (all) || split_rows (all, next, why))
         return answer;
     inputs_free (next);
     return SOURCES_FAILED;
@@ -826,6 +929,7 @@ void sources_free (sources **all)
         if ((*all)->sources[i].file && (*all)->sources[i].file != stdin)
             fclose ((*all)->sources[i].file);
         inputs_free (&(*all)->sources[i].seen);
+        free ((*all)->sources[i].peeked.bytes);
     }
     for (size_t i = 0; i < SOURCES_MAX; i++) {
         group *of = &(*all)->groups[i];

@@ -46,9 +46,13 @@ typedef struct sources_plan {
     /* --pipe: the only source is a file that is cut into such blocks; 0 = not so */
     uint64_t block_size;
     uint64_t block_lines;          /* lines of each block; 0 = by size */
-    const struct columns *columns; /* each input has several; NULL = it is one */
+    const struct columns *columns; /* --colsep without --csv; NULL = none */
     bool header;                   /* the first input of each source names it, or its columns */
-    char csv;      /* --csv: the byte between columns; a line in quotes goes on. 0 = no such rule */
+    char csv; /* --csv: the byte between columns; a line in quotes goes on. 0 = no such rule */
+    bool detects_separator; /* `csv` is only the default */
+    /* the command's {NAME}s, used only by sources_new (); NULL = no dialect is detected */
+    const struct references *references;
+    void (*warn) (char *warning); /* frees its argument; needed with `references` */
     bool shuffles; /* --shuf: all combinations are read first, and come in random order */
     bool
         skips_blank; /* -r: the caller drops blank inputs, so they need no columns and do not count */

@@ -3,9 +3,13 @@
     commands_input.py BUILD_DIRECTORY [between_hosts]      writes TAP"""
 
 import codecs
+import csv
+import io
+import itertools
 import os
 import pathlib
 import pty
+import select
 import subprocess
 import sys
 import tempfile
@@ -15,6 +19,7 @@ import harness  # noqa: E402
 from harness import Lan, Tap, workers  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+CSV = '--csv', '--header', ':'
 
 
 def run(*arguments, **more):
@@ -151,6 +156,67 @@ def braces_with_header():
         yield done.stdout == wanted and not done.stderr, f'--header leaves other braces alone: {words[-1]}', done
 
 
+def on_table(table, *arguments):
+    return run('-k', *arguments, input=table if isinstance(table, bytes) else table.encode(), stdin=None)
+
+
+def spreadsheets():
+    """Every way of saving one table gives the same commands."""
+    rows = [['sample', 'dose'], ['a;n,n', '1,5'], ['', ''], ['b\t"ö"\n|', '2']]
+    titles = [], [['Trial of May, 2; final', '']], [['dose'], [], ['Two\nlines']], [['', '']]
+    encodings = itertools.cycle(('utf-8', 'utf-8-sig', 'utf-16'))
+    for separator, title, declares in itertools.product(',;\t|', titles, (False, True)):
+        saved, encoding = io.StringIO(), next(encodings)
+        saved.write(f'sep={separator}\n' * declares)
+        csv.writer(saved, delimiter=separator).writerows(title + rows)
+        done = on_table(saved.getvalue().encode(encoding), *CSV, '--', 'printf "<%s>" {dose} "{sample}"')
+        yield done.stdout.decode() == '<1,5><a;n,n><2><b\t"ö"\n|>' and not done.returncode, \
+            f'a table with {separator!r}, the title {title}, {"a" if declares else "no"} sep= line, in {encoding}', done
+    for table, arguments, wanted, warning in (
+            ('a;b\nx;1,5\n', [*CSV, '--', 'echo {2}'], '1,5', ''),
+            ('sep=;\nx;1,5\n', ['--csv', '--', 'echo {2}'], '1,5', ''),
+            ('x;y\n', ['--csv', '-C', ',', '--', 'echo {1}'], 'x;y', ''),
+            ('a;b,c\n1;2,3\n', [*CSV, '--', 'echo {a;b} {c}'], '1;2 3', ''),
+            ('No.;Dose (mg)\n1;2\n', [*CSV, '--', 'echo {No.} {Dose (mg)}'], '1 2', ''),
+            ('a;b\n1;2\n', [*CSV, '--', 'echo {b} {d}', ':::', 'c,d', '3,4', '::::', '-'], '2 4', ''),
+            ('T\na\tb\n1\t2\n', ['--header', ':', '-C', r'\t', '--', 'echo {b}'], '2', 'header is in row 2'),
+            ('T,\n1,2\n', [*CSV, '--', 'echo {2}'], '2', 'row 1 looks like a title'),
+            ('a,b\n1,2\n', [*CSV, '--', 'echo {a} {other}'], '1 {other}', '{other} is not a column'),
+            ('a;b\n1;2\n', [*CSV, '--', "x={b}; echo ${x} | awk '{print}' | { cat; }"], '2', ''),
+            ('a,b\nprint,2\n', [*CSV, '--', "echo {1} | awk '{print}'"], 'print', ''),
+            ('a,b\nx,2\n', [*CSV, '--', sys.executable, '-c', 'x = 3; print(f"{x}")'], '3', ''),
+            ('T\na;b\n1;2\n', [*CSV, '--', sys.executable, '-c', 'x = {b}; print(f"{x}")'], '2', 'row 2')):
+        done = on_table(table, *arguments)
+        yield done.stdout.decode() == f'{wanted}\n' and warning.encode() in done.stderr and \
+            bool(warning) == bool(done.stderr), f'{table!r} with {arguments[-1]}', done
+
+
+def unusable_tables():
+    for table, arguments, cause in (
+            ('a;b\n1;2\n', ['--header', ':', '-C', ',', '--', 'echo {a}'], "Use --csv --colsep ';'"),
+            ('"a","b"\n1,2\n', ['--header', ':', '-C', ',', '--', 'echo {a}'], 'Use --csv'),
+            ('a,b\n1,2\n', ['--header', ':', '--', 'echo {a}'], 'Use --csv'),
+            ('x;1,5\n', ['--csv', '--', 'echo {2}'], 'separated by semicolons'),
+            ('Date,today\na,b\n1,2\n', [*CSV, '--', 'echo {a}'], 'names are in row 2'),
+            ('A,b\n1,2\n', [*CSV, '--', 'echo {a} {b}'], 'but {A} is'),
+            ('a, b\n1, 2\n', [*CSV, '--', 'echo "{a} {b}"'], 'but { b} is'),
+            ('1,2\n3,4\n', [*CSV, '--', 'echo', '{a}'], 'The header has {1} {2}'),
+            ('a,b\n1,2\n', [*CSV, '--', 'sh', '-c', 'echo {a} >"/dev/null/{c d}"'], '{c d} is not a column'),
+            ('T\n\na;b\n1\n', [*CSV, '--', 'echo {b}'], 'line 4: has 1 column'),
+            ('PK\3\4\0', [*CSV, '--', 'echo {a}'], 'Save the sheet as CSV')):
+        done = on_table(table, *arguments)
+        yield done.returncode == 255 and not done.stdout and cause.encode() in done.stderr, \
+            f'{table!r} is refused: {cause}', done
+
+
+def table_from_open_pipe():
+    with harness.start(BUILD / 'tools/peer-run', *CSV, '--', "echo {b} | awk '{print}'", stdin=subprocess.PIPE,
+                       stdout=subprocess.PIPE) as running:
+        os.write(running.stdin.fileno(), b'Title\na;b\n1;2\n')
+        is_ready = select.select([running.stdout], [], [], harness.TIMEOUT_S)[0]
+        yield is_ready and os.read(running.stdout.fileno(), 9) == b'2\n', 'a row runs before the table ends', ''
+
+
 def gnu_options():
     """The outputs are those of GNU parallel."""
     for line, wanted in (
@@ -236,6 +302,7 @@ def main():
         scratch = pathlib.Path(directory)
         tap.run(blocks(), mistakes(), no_input(), terminal(), tables(), jobs(scratch), saved_lists(scratch))
         tap.run(missing_columns(), braces_with_header(), gnu_options(), shuffled_resume(scratch), workdir(scratch))
+        tap.run(spreadsheets(), unusable_tables(), table_from_open_pipe())
     return tap.end()
 
 
