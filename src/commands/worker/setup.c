@@ -80,7 +80,7 @@ static void put_sent (variables *to, const work *of, bool has_locations)
 {
     const command_place *place = &of->place;
     for (const char *const *variable = place->ambient; *variable; variable++) {
-        if (has_locations || !variable_is_location (*variable))
+        if ((has_locations || !variable_is_location (*variable)) && !variable_is (*variable, "TZ"))
             variables_put (to, *variable);
     }
     if (of->plan->is_call)
