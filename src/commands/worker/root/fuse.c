@@ -52,28 +52,45 @@ static struct {
     bool is_loaded;
 } fuse;
 
-static void load (void)
+/* Return true if the dynamic linker has failed for lack of descriptors or memory. It sets no errno. */
+static bool is_shortage (const char *error)
+{
+    return error && (strstr (error, strerror (EMFILE)) || strstr (error, strerror (ENOMEM)) ||
+                     strstr (error, "failed to map") || strstr (error, "out of memory"));
+}
+
+/* Return false if a later attempt may succeed where this one has failed. */
+static bool load (void)
 {
     static const char *const names[] = {"libpx-fuse3.so" /* of the bundle */, "libfuse3.so.3",
                                         "libfuse3.so.4"};
     void *library = NULL;
-    for (size_t i = 0; !library && i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; !library && i < sizeof names / sizeof *names; i++) {
         library = dlopen (names[i], RTLD_NOW | RTLD_LOCAL);
+        if (!library && is_shortage (dlerror ()))
+            return false;
+    }
     fuse.is_loaded = library != NULL;
 #define FIND(function)                                                                             \
     fuse.is_loaded =                                                                               \
         fuse.is_loaded && (*(void **)&fuse.function = dlsym (library, "fuse_" #function));
     FUNCTIONS (FIND)
     FIND (session_new)
+    return true;
 }
 
 bool vroot_is_installed (char why[PX_WHY_SIZE])
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once (&once, load);
-    if (!fuse.is_loaded)
-        pxi_format (why, PX_WHY_SIZE, COMMAND_LACKS_ROOT "install libfuse3");
-    return fuse.is_loaded;
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static bool is_known;
+    pthread_mutex_lock (&lock);
+    is_known = is_known || load ();
+    bool is_loaded = fuse.is_loaded;
+    if (!is_loaded)
+        strcpy (why, is_known ? COMMAND_LACKS_ROOT "install libfuse3"
+                              : "it is out of resources: it cannot load libfuse3");
+    pthread_mutex_unlock (&lock);
+    return is_loaded;
 }
 
 /* ---- nodes ------------------------------------------------------------------------------------ */
