@@ -37,6 +37,7 @@
 #include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
 #include "commands/worker/launch.h"
+#include "commands/worker/setup.h"
 #include "commands/worker/store.h"
 #include "wire/text.h"
 
@@ -635,9 +636,10 @@ static px_err add_log (work *from, text *results, size_t last)
 {
     command_result result, sizes = {0};
     outputs_set files = {.fds = {-1, -1, attempt_write_log (from)}};
-    px_err err = files.fds[2] < 0
-                     ? px_task_cannot (from->task, COMMAND_CANNOT_STORE, strerror (errno))
-                     : outputs_gather (&files, from->task, ROOM_KEPT, &sizes);
+    px_err err = files.fds[2] >= 0 ? outputs_gather (&files, from->task, ROOM_KEPT, &sizes)
+                 : from->plan->once
+                     ? px_task_fail (from->task, COMMAND_CANNOT_STORE, strerror (errno))
+                     : px_task_cannot (from->task, COMMAND_CANNOT_STORE, strerror (errno));
     char *log = err == PX_OK ? malloc (sizes.files_size + 1) : NULL;
     results->failed |= !log || !outputs_read (&files, log);
     if (!results->failed) {
@@ -652,18 +654,31 @@ static px_err add_log (work *from, text *results, size_t last)
     return err;
 }
 
+/* This host could not store the changes of a piece. Another host runs it, unless it may start only once. */
+static px_err fail_piece (work *from)
+{
+    const char *why = vroot_fault (from->root);
+    if (!from->plan->once)
+        return work_refuse_root (from);
+    setup_refuse (from, why);
+    return px_task_fail (from->task, "%s", why);
+}
+
 static px_err finish (work *from, place *in, text *results, size_t last, const remains *left)
 {
     reply_kind reply = REPLY_DONE;
     record_reader written = {0};
     bool has_log = in->root && !vroot_is_idle (in->root) && results->size;
     px_err err = has_log ? add_log (from, results, last) : PX_OK;
-    if (err == PX_OK && (err = results->failed ? PX_ENOMEM
-                                               : px_task_return (from->task, results->bytes,
-                                                                 results->size)) != PX_OK)
+    bool is_at_fault = *vroot_fault (in->root); /* writing the log may have filled the disk */
+    if (is_at_fault)
+        err = fail_piece (from);
+    else if (err == PX_OK && (err = results->failed ? PX_ENOMEM
+                                                    : px_task_return (from->task, results->bytes,
+                                                                      results->size)) != PX_OK)
         err = px_task_fail (from->task, "the answer has %zu bytes: %s", results->size,
                             px_err_text (err));
-    if (err == PX_OK)
+    if (err == PX_OK && !is_at_fault)
         err = attempt_finish (from, results->bytes, results->size, &reply, &written);
     bool counts = reply == REPLY_GO && !vroot_is_aborted (in->root);
     if (!counts && !left->values.failed)
@@ -727,11 +742,10 @@ static px_err answer_all (work *from, place *in)
         is_unfit |= result.fault == FAULT_SURE || vroot_is_aborted (in->root);
         at += request.block_size + request.files_size;
     }
-    bool is_at_fault = lacks_root || (*vroot_fault (in->root) && !from->plan->once);
-    px_err err = is_at_fault     ? work_refuse_root (from)
+    px_err err = lacks_root      ? work_refuse_root (from)
                  : from->is_lost ? PX_OK
                                  : finish (from, in, &results, last, &left);
-    if (is_at_fault)
+    if (lacks_root)
         discard (from, in);
     free (results.bytes);
     free (left.values.bytes);
