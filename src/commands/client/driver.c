@@ -1,16 +1,19 @@
 /* --control: a socket to the program that drives this run. It learns the size of the cluster, can kill commands, and
  * can have values fetched into the directory of --spool (protocol/driven.h). Threads read its lines, so that a fetch
- * waits neither for the loop nor for a slot. */
+ * waits neither for the loop nor for a slot. The outcome of each task goes to standard output (--completions). */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/number.h"
 #include "base/print.h"
+#include "cli/output.h"
 #include "commands/client/state.h"
 #include "commands/protocol/driven.h"
 
+#define FAILED_ON "this call, which ran on %s, has failed: "
 #define LOOK_NS UINT64_C (100000000) /* between two checks whether the run ends during a fetch */
 
 enum { LINE_SIZE = 256 };
@@ -112,4 +115,36 @@ void driver_look (struct run *in, uint32_t slots)
     uint32_t killed = atomic_exchange (&in->driver.killed, 0);
     if (killed)
         fleet_kill (in->fleet, killed);
+}
+
+static void explain_failure (const fleet_end *ended, const control_death *death, pxi_printer *to)
+{
+    const command_result *result = ended->result;
+    if (result->err != PX_OK)
+        pxi_print (to, FAILED_ON "%.*s", result->peer,
+                   (int)pxi_min (result->error_size, PX_WHY_SIZE), ended->errors);
+    else if (ended->verdict.answer != COMMIT_DONE)
+        pxi_print (to, FAILED_ON "%s", result->peer, ended->verdict.why);
+    else
+        pxi_print (to, "the process of this call has ended: exit code %d, signal %d",
+                   death->exit_code, death->signal);
+}
+
+void driver_complete (struct run *in, uint64_t number, const fleet_end *ended,
+                      const control_death *death)
+{
+    char why[2 * PX_WHY_SIZE];
+    bool has_failed = death->exit_code || death->signal;
+    if (has_failed)
+        explain_failure (ended, death, &(pxi_printer){why, sizeof why, 0});
+    const driven_completion head = {
+        .number = number,
+        .size = has_failed ? strlen (why) : ended->result->output_size,
+        .exit_code = death->exit_code,
+        .signal = death->signal,
+        .error = ended->verdict.answer == COMMIT_FAILED ? ended->verdict.error : 0};
+    fwrite (&head, sizeof head, 1, stdout);
+    fwrite (has_failed ? why : ended->output, 1, head.size, stdout);
+    if (!output_flush (stdout))
+        run_fail (in, "standard output");
 }

@@ -26,13 +26,22 @@ void ends_print (struct run *in)
         run_fail (in, "standard output");
 }
 
+/* Remove the standard output of an end, and keep its standard error. */
+static void drop_answer (fleet_end *of)
+{
+    ((command_result *)of->memory)->output_size = 0;
+    of->output = of->errors;
+}
+
 /* Keep what a command has printed in files, or print it when it is its turn. It is also printed if a file cannot be
- * written. */
+ * written. The files of --results and the answer of a persistent worker state that the work is done, so a command whose
+ * changes were not committed has neither. */
 static void keep_output (struct run *in, const struct command *ended, fleet_end *end)
 {
     uint32_t slot = end->result ? end->result->slot : 1;
     const template_values values = run_values (in, &ended->item, slot);
-    bool has_files = in->results && end->result;
+    bool is_committed = end->verdict.answer == COMMIT_DONE;
+    bool has_files = in->results && end->result && is_committed;
     if (has_files && results_add (in->results, &values, end)) {
         free (end->memory);
         return;
@@ -40,6 +49,8 @@ static void keep_output (struct run *in, const struct command *ended, fleet_end 
     if (has_files)
         run_fail (in, in->settings.results);
     bool has_begun = live_trim (ended, end);
+    if (end->result && in->settings.from.lines && (!is_committed || in->settings.completions))
+        drop_answer (end);
     if (!printer_add (in->printer, &values, end))
         exit (run_complain ("output", strerror (ENOMEM)));
     if (in->settings.heads && !has_begun)
@@ -212,6 +223,8 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
         tell_failure (in, command, result ? result->slot : 1, LATE, strlen (LATE));
     if (result && (result->fault == FAULT_HUNGRY || result->fault == FAULT_CROWDED))
         tell_memory (in, command, result);
+    if (result && in->settings.completions)
+        driver_complete (in, command->item.number, ended, death);
     if (!result || result->err == PX_OK) {
         keep_output (in, command, ended);
         return;

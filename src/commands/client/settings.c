@@ -113,6 +113,9 @@ static const option_entry ENTRIES[] = {
            "needs")},
     {NUMBER ("control", AT (control), "FD", 3, INT_MAX,
              "with --persistent: the socket through which the Python executor drives this run")},
+    {FLAG ("completions", AT (completions),
+           "with --control and --packets: print one record with the answer or the failure of each "
+           "task, and write no job log")},
     {TEXT ("shared", AT (shared), "DIR",
            "DIR is a shared file system that contains the current directory: run commands in "
            "place, and copy no files")},
@@ -429,6 +432,11 @@ static bool is_right (struct settings *settings, control_limits *limits)
         return output_complain ("--control", "needs --persistent, and does not work with --detach");
     if (settings->control && isfdtype ((int)settings->control, S_IFSOCK) != 1)
         return output_complain ("--control", "this descriptor is not an open socket");
+    if (settings->completions && !(settings->control && settings->from.packets))
+        return output_complain ("--completions", "needs --control and --packets");
+    if (settings
+            ->completions) /* all runs of a driver have the same options, and so the same file */
+        settings->joblog = NULL;
     if (settings->spool && !realpath (settings->spool, settings->spool_path))
         return output_complain (settings->spool, strerror (errno));
     if (login_options_are_given (&settings->logins) &&

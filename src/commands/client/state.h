@@ -173,6 +173,9 @@ bool driver_open (struct run *in);
 void driver_close (struct run *in);
 /* Report the number of slots, and pass on a request to kill. */
 void driver_look (struct run *in, uint32_t slots);
+/* Print the record of --completions for the final end of a task, which has a result. */
+void driver_complete (struct run *in, uint64_t number, const fleet_end *ended,
+                      const control_death *death);
 
 /* ---- detach.c --------------------------------------------------------------------------------- */
 

@@ -325,6 +325,7 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     pthread_mutex_unlock (&by->committing);
     if (found->answer != COMMIT_DONE) {
         found->cause = fault.cause;
+        found->error = fault.error;
         commit_explain (policy, &fault, true, &why);
     }
     pxi_format (found->why, sizeof found->why, "%s", why.size ? why.bytes : "");
@@ -345,9 +346,9 @@ static void take_log (desk *by, uint64_t serial, const void *files, size_t size,
         of->log = outputs_take (job, &large);
     int fd = of ? of->log : -1;
     void *mapped = fd >= 0 ? mmap (NULL, large.size, PROT_READ, MAP_PRIVATE, fd, 0) : MAP_FAILED;
-    *found = (desk_verdict){.answer = COMMIT_FAILED};
+    *found = (desk_verdict){.answer = COMMIT_FAILED, .error = is_large ? errno : ENOMEM};
     pxi_format (found->why, sizeof found->why, "its files cannot be received: %s",
-                strerror (is_large ? errno : ENOMEM));
+                strerror (found->error));
     if (of && (!is_large || mapped != MAP_FAILED))
         commit (by, of, is_large ? mapped : files, large.size, replays, found);
     if (mapped != MAP_FAILED)

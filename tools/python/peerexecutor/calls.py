@@ -4,7 +4,7 @@ import pickle
 from typing import TYPE_CHECKING, Any, Optional
 
 from .memo import Code
-from .messages import CALL, FILE, FILES_MAX, IS_ANCHORED, NOBODY, NUMBER, TASK, Input, Resumption
+from .messages import CALL, FILE, FILES_MAX, IS_ANCHORED, NOBODY, TASK, Input, Resumption
 from .settings import Options
 from .spool import LARGE, Shared
 from .transport import OWN_NAME
@@ -69,7 +69,7 @@ class Call:
         return not (self.arguments or self.delivered) or \
             all(handle.value.data is not None and len(handle.value.data) <= SMALL for handle in self.inputs)
 
-    def encode_head(self, number: int, is_anchored: bool, files: list[Shared[Any]], references: list[bytes]) -> bytes:
+    def encode_head(self, is_anchored: bool, files: list[Shared[Any]], references: list[bytes]) -> bytes:
         """Return the beginning of a request whose first call this is. `files` and `references` are of the inputs."""
         files = [*self.files, *files, *([self.spooled] if self.spooled and not self.resumption else [])]
         timeout = self.options.timeout
@@ -77,8 +77,7 @@ class Call:
         large = [FILE.pack(file.name.encode(), file is not self.spooled) for file in files if file.size >= LARGE]
         del large[FILES_MAX:]
         return b''.join([TASK.pack(self.worker, timeout_ns, len(references), IS_ANCHORED * is_anchored, len(large)),
-                         *references, *large, '\0'.join([OWN_NAME, *[file.name for file in files], '\0']).encode(),
-                         NUMBER.pack(number)])
+                         *references, *large, '\0'.join([OWN_NAME, *[file.name for file in files], '\0']).encode()])
 
     def encode(self, by_value: bool, barred: dict[str, str], inputs: list[Input]) -> bytes:
         body = b'' if self.resumption else self.pickle

@@ -23,10 +23,12 @@ STORE_FD, STORE_VARIABLE, FILE_PREFIX = 4, 'PEEREXEC_STORE', 'spool-'
 # worker; the sizes of the details and of the pickle.
 CALL = struct.Struct('<???II')
 # driven_answer: the worker, the px_data of the last result, whether any of these calls is suspended, and how many the
-# worker keeps in all. Then the request's number, and the worker's token and host.
-ANSWER = struct.Struct('<16s64sIIQ8s32s')
+# worker keeps in all. Then the worker's token and host.
+ANSWER = struct.Struct('<16s64sII8s32s')
 OUTCOME = struct.Struct('<BfII')  # the Status, the seconds, and the sizes of the details and of the pickle
-NUMBER = struct.Struct('<Q')      # of a request, in front of its calls
+# driven_completion, which peer-run prints once for each request, after the commit of its files: the request's number,
+# the size of the answer or the error message that follows, the exit code, the signal, and the errno of a failed commit.
+COMPLETION = struct.Struct('<QQiii4x')
 NO_VALUE = bytes(REFERENCE.size)
 
 ANY, ALL = -1, -2  # in place of the index of an awaited subtask

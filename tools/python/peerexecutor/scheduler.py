@@ -170,7 +170,7 @@ class Scheduler:
                 return self.failed(batch, error, False)
             if not parts:
                 # A speculative attempt that loses has its worker killed, and suspended calls would be lost with it.
-                parts.append(call.encode_head(lane.runner.n_sent + 1, self.n_suspended > 0, files, references))
+                parts.append(call.encode_head(self.n_suspended > 0, files, references))
                 by_value = any(file.by_value for file in (*call.files, *files))
             parts.append(call.encode(by_value, self.hosts.barred, inputs))
             lane.runner.has_cancelled |= call.is_killed
@@ -246,10 +246,10 @@ class Scheduler:
             self.close(call)
 
     def failed(self, batch: list[Call], error: BaseException, is_late: bool) -> None:
-        """Any call of a batch may have ended its worker, so each is sent again by itself."""
+        """Any call of a batch may have ended its worker or failed the commit, so each is sent again by itself."""
         self.count_out(batch)
         for call in reversed(batch):
-            if len(batch) > 1 and isinstance(error, ChildProcessError):
+            if len(batch) > 1 and isinstance(error, OSError):
                 call.is_alone = True
                 self.defer(call)
             else:

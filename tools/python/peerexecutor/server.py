@@ -21,7 +21,7 @@ from typing import Any, NamedTuple, NoReturn, Optional
 
 from . import store
 from .logs import Forwarder
-from .messages import (ANSWER, ANY, CALL, FILE, LENGTH, NO_VALUE, NOBODY, NUMBER, OUTCOME, REFERENCE, TASK,
+from .messages import (ANSWER, ANY, CALL, FILE, LENGTH, NO_VALUE, NOBODY, OUTCOME, REFERENCE, TASK,
                        AnswerDetails, RequestDetails, Status)
 from .pickles import Part, Pickled
 
@@ -71,7 +71,7 @@ class Server:
         self.has_answered, self.ready_at = False, 0.0
         self.n_calls = self.calls_max = self.result_max = 0
         self.batch: collections.deque[Request] = collections.deque()  # calls that have not been read
-        self.number, self.batch_at, self.call_at = 0, 0.0, 0.0        # of the batch; when it and its last call began
+        self.batch_at = self.call_at = 0.0                            # when the batch and its last call began
         self.parts: list[Part] = []                                   # of its answer so far
         self.size, self.has_suspended = 0, False
         self.own = threading.local()  # `frame` of each thread
@@ -102,8 +102,8 @@ class Server:
         _, timeout_ns, n_values, _, n_files = TASK.unpack_from(packet)
         begin = TASK.size + n_values * REFERENCE.size + n_files * FILE.size
         end = packet.index(b'\0\0', begin)
-        names, at = packet[begin:end].decode().split('\0'), end + 2 + NUMBER.size
-        self.number, self.batch_at = NUMBER.unpack_from(packet, end + 2)[0], time.monotonic()
+        names, at = packet[begin:end].decode().split('\0'), end + 2
+        self.batch_at = time.monotonic()
         while at < len(packet):
             by_value, is_spooled, stays, told, size = CALL.unpack_from(packet, at)
             at += CALL.size + told + size
@@ -136,7 +136,7 @@ class Server:
             return
         self.flush_prints()
         self.answers.write(LENGTH.pack(ANSWER.size + self.size) + ANSWER.pack(
-            NOBODY, reference, self.has_suspended, len(self.frames), self.number, self.token, self.host.encode()))
+            NOBODY, reference, self.has_suspended, len(self.frames), self.token, self.host.encode()))
         self.answers.writelines(self.parts)
         self.answers.flush()
         self.batch.clear()

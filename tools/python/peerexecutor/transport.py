@@ -8,7 +8,6 @@ import fcntl
 import itertools
 import os
 import pickle
-import re
 import select
 import socket
 import subprocess
@@ -22,7 +21,7 @@ from typing import Any, Callable, Optional, Protocol
 from . import logs
 from .interrupts import Sentinel
 from .loop import Loop, own_thread, start_thread
-from .messages import ANSWER, LENGTH, NO_VALUE, OUTCOME, Answer, AnswerDetails, name_of
+from .messages import ANSWER, COMPLETION, LENGTH, NO_VALUE, OUTCOME, Answer, AnswerDetails, name_of
 
 KILL_S = 0.15    # between two requests to kill a call, since peer-run takes ten in a second
 FETCHES_MAX = 3  # at once, so that a thread of peer-run is left for such requests
@@ -37,8 +36,6 @@ if top is sys:
     del sys.modules[spec.name.partition(".")[0]]
 sys.modules[spec.name + ".worker"].Worker().serve()'''
 NO_DETAILS = AnswerDetails()
-# The number, host, exit code and signal in a line of the job log, unless both are 0.
-FAILURE = re.compile(rb'(?m)^(\d+)\t([^\t]*)\t(?:[^\t]*\t){4}(?!0\t0\t)(-?\d+)\t(\d+)\t')
 Fetched = Callable[[str, str], None]  # gets 'fetched', 'lost' or 'failed', and the reason of a failure
 
 
@@ -83,20 +80,32 @@ def read_some(source: int) -> bytes:
     return b''
 
 
+def read_answers(view: memoryview, at: int, end: int) -> list[Answer]:
+    worker, reference, _, _, token, name = ANSWER.unpack_from(view, at)
+    at, host, answers = at + ANSWER.size, name.rstrip(b'\0').decode(), []
+    while at < end:
+        status, seconds, told, size = OUTCOME.unpack_from(view, at)
+        at += OUTCOME.size + told + size
+        details = pickle.loads(view[at - size - told:at - size]) if told else NO_DETAILS
+        answers.append(Answer(worker, NO_VALUE if at < end else reference, token, host, status, seconds, details,
+                              bytes(view[at - size:at])))
+    return answers
+
+
 class Runner:
     """Every call given to send () is completed, whenever and however the process exits. Any thread may construct a
     runner and ask was_killed (); all else happens in the event loop."""
 
     def __init__(self, command: list[str], program: list[str], cwd: str, environment: dict[str, str],
                  client: Client) -> None:
-        (self.ends, log), (errors, printed) = os.pipe(), open_errors(command)
+        errors, printed = open_errors(command)
         self.control, theirs = socket.socketpair()
         self.sentinel = Sentinel()
-        with theirs, open(log, 'wb'), open(printed, 'wb'):
+        with theirs, open(printed, 'wb'):
             self.process = subprocess.Popen(
-                [*command, '--line-buffer', '--control', str(theirs.fileno()), '--joblog', f'/dev/fd/{log}', '--',
-                 *program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=printed,
-                pass_fds=[log, theirs.fileno()], cwd=cwd, env=environment, bufsize=0)
+                [*command, '--line-buffer', '--control', str(theirs.fileno()), '--completions', '--', *program],
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=printed, pass_fds=[theirs.fileno()], cwd=cwd,
+                env=environment, bufsize=0)
         assert self.process.stdin and self.process.stdout
         self.input, self.output, self.client, self.loop = self.process.stdin, self.process.stdout, client, client.loop
         runners.add(self)
@@ -104,8 +113,8 @@ class Runner:
         for pipe in self.input, self.output:
             with contextlib.suppress(OSError):
                 fcntl.fcntl(pipe, getattr(fcntl, 'F_SETPIPE_SZ', 1031), CHUNK)
-        self.n_sent, self.n_open = 0, 3  # requests; its output, its job log and its standard error
-        self.unwritten, self.unread, self.unlogged = bytearray(), bytearray(), b''
+        self.n_sent, self.n_open = 0, 2  # requests; its output and its standard error
+        self.unwritten, self.unread = bytearray(), bytearray()
         self.running: dict[int, list[Any]] = {}  # calls, by the number of their request
         self.fetches: dict[str, Fetched] = {}  # by the name of the value
         self.further: collections.deque[tuple[bytes, Fetched]] = collections.deque()  # fetches that wait
@@ -115,7 +124,6 @@ class Runner:
         self.has_cancelled = False            # calls may be among the running ones
         self.decoder = codecs.getincrementaldecoder('utf-8')('replace')
         self.loop.post(self.loop.watch, self.output.fileno(), select.POLLIN, self.receive)
-        self.loop.post(self.loop.watch, self.ends, select.POLLIN, self.read_log)
         start_thread(self.listen, errors)
 
     def was_killed(self) -> bool:
@@ -127,7 +135,7 @@ class Runner:
     # ---- requests ----
 
     def send(self, calls: list[Any], packet: bytes) -> None:
-        """The packet has the number n_sent + 1. Without calls, its answer is ignored."""
+        """Without calls, the packet's answer is ignored."""
         self.n_sent += 1
         if calls:
             self.running[self.n_sent] = calls
@@ -175,38 +183,17 @@ class Runner:
         unread, at = self.unread, 0
         unread += chunk
         with memoryview(unread) as view:
-            while at + LENGTH.size <= len(view) and \
-                    (end := at + LENGTH.size + LENGTH.unpack_from(view, at)[0]) <= len(view):
-                if end - at >= LENGTH.size + ANSWER.size:
-                    self.take_answer(view, at + LENGTH.size, end)
-                at = end
+            while (begin := at + COMPLETION.size) <= len(view):
+                number, size, code, signal, error = COMPLETION.unpack_from(view, at)
+                if begin + size > len(view):
+                    break
+                at, calls = begin + size, self.running.pop(number, None)
+                if calls and (code or signal):
+                    why = str(view[begin:at], errors='replace')
+                    self.client.failed(calls, OSError(error, why) if error else ChildProcessError(why), code == -1)
+                elif calls:
+                    self.client.answered(calls, read_answers(view, begin + LENGTH.size, at))
         del unread[:at]
-
-    def take_answer(self, view: memoryview, at: int, end: int) -> None:
-        worker, reference, _, _, number, token, name = ANSWER.unpack_from(view, at)
-        at, host, answers = at + ANSWER.size, name.rstrip(b'\0').decode(), []
-        while at < end:
-            status, seconds, told, size = OUTCOME.unpack_from(view, at)
-            at += OUTCOME.size + told + size
-            details = pickle.loads(view[at - size - told:at - size]) if told else NO_DETAILS
-            answers.append(Answer(worker, NO_VALUE if at < end else reference, token, host, status, seconds, details,
-                                  bytes(view[at - size:at])))
-        if calls := self.running.pop(number, None):
-            self.client.answered(calls, answers)
-
-    def read_log(self) -> None:
-        """Read the job log: a process that ended has no answer."""
-        if not (chunk := os.read(self.ends, CHUNK)):
-            self.loop.watch(self.ends, 0, self.read_log)
-            os.close(self.ends)
-            return self.count_closed()
-        lines, _, self.unlogged = (self.unlogged + chunk).rpartition(b'\n')
-        for number, host, code, signal in FAILURE.findall(lines):
-            why = f'this call has failed on {host.decode(errors="replace")}: see the message of peer-run on ' \
-                'standard error' if code == b'255' else \
-                f'the process of this call has ended: exit code {int(code)}, signal {int(signal)}'
-            if calls := self.running.pop(int(number), None):
-                self.client.failed(calls, ChildProcessError(why), code == b'-1')
 
     def take_line(self, line: str) -> None:
         word, name, rest = (line.split(' ', 2) + ['', ''])[:3]
