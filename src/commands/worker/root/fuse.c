@@ -23,7 +23,8 @@
 #include "commands/worker/root/state.h"
 
 #define LONG_S 1e9
-enum { REQUEST_BYTES = (1 << 20) + 4096, BLOCK_SHOWN = 1 << 16, UNKNOWN_INODE = -1 };
+enum { WRITE_BYTES = 1 << 20, REQUEST_BYTES = WRITE_BYTES + 4096 };
+enum { BLOCK_SHOWN = 1 << 16, UNKNOWN_INODE = -1 };
 
 /* ---- the library ------------------------------------------------------------------------------ */
 
@@ -105,6 +106,13 @@ static node *node_of (fuse_req_t request, fuse_ino_t number)
     return number == FUSE_ROOT_ID ? root_of (request)->top : (node *)(uintptr_t)number;
 }
 
+/* Return the request as the kernel sent it. Releases of libfuse with one soname disagree on the bit fields of
+ * fuse_file_info after `keep_cache`, so those are never used. */
+static const struct fuse_in_header *head_of (fuse_req_t request)
+{
+    return root_of (request)->buffer;
+}
+
 static struct timespec time_of (int64_t ns)
 {
     const int64_t second = 1000000000, seconds = ns / second - (ns % second < 0);
@@ -156,6 +164,7 @@ static void reply_entry (fuse_req_t request, int error, node *of, bool is_final)
 
 static void on_init (void *context, struct fuse_conn_info *connection)
 {
+    connection->max_write = WRITE_BYTES; /* the default is 256 pages, whatever their size */
     connection->want =
         connection->capable & (FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS |
                                FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_ASYNC_READ | FUSE_CAP_IOCTL_DIR);
@@ -396,12 +405,12 @@ static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_inf
     if ((file->flags & O_APPEND) && (file->flags & O_ACCMODE) == O_RDWR)
         tree_observe (of, 0);
     of->n_open++;
-    file->keep_cache = true;
-#if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 11)
+    enum { NO_FLUSH = 1 << 5 /* kernels before 5.16 ignore it */ };
     /* A flush only releases locks, and those of a file that nobody may change never conflict. */
-    file->noflush = !(of->flags & (FILE_WRITES | FILE_IS_CACHE));
-#endif
-    fuse.reply_open (request, file);
+    const struct fuse_open_out reply = {
+        .open_flags =
+            FOPEN_KEEP_CACHE | (of->flags & (FILE_WRITES | FILE_IS_CACHE) ? 0 : NO_FLUSH)};
+    fuse.reply_buf (request, (const char *)&reply, sizeof reply);
 }
 
 static void on_read (fuse_req_t request, fuse_ino_t number, size_t size, off_t offset,
@@ -457,10 +466,11 @@ static void on_release (fuse_req_t request, fuse_ino_t number, struct fuse_file_
 {
     vroot *in = root_of (request);
     node *of = node_of (request, number);
+    const struct fuse_release_in *sent = (const void *)(head_of (request) + 1);
     if (!--of->n_open)
         locks_release (in, of, LOCKS_ANY_OWNER);
-    else if (file->flock_release)
-        locks_release (in, of, file->lock_owner);
+    else if (sent->release_flags & FUSE_RELEASE_FLOCK_UNLOCK)
+        locks_release (in, of, sent->lock_owner);
     if (!of->n_open && !of->state.n_links)
         content_drop (in, of);
     fuse.reply_err (request, 0);
