@@ -36,7 +36,8 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c',
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',
   input: [px_command_src, files('worker/attempt.h', 'worker/copy.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
-    'protocol/detached.h', 'protocol/driven.h', 'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
+    'protocol/detached.h', 'protocol/driven.h', 'protocol/outage.h',
+    'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
     'protocol/plus.c', 'protocol/programs.c', 'protocol/protocol.h', 'protocol/questions.h', 'protocol/records.c',
     'protocol/records.h', 'protocol/shell.c', 'protocol/template.c', 'protocol/template.h', 'protocol/variables.c')],
   command: [find_program('python3'), files('../../packaging/interface.py'), '@OUTPUT@', '@INPUT@'])

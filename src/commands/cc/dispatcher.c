@@ -102,10 +102,10 @@ static void tell_stay (dispatcher *by, const client *call, unsigned cause, const
     text_push (&by->lines, why);
 }
 
-static void leave_out (dispatcher *by, const char *host, const char *why)
+static void leave_out (dispatcher *by, const char *host, const char *why, bool is_transient)
 {
     char line[PX_WHY_SIZE];
-    if (hosts_leave_out (by->hosts, host, why, line))
+    if (hosts_leave_out (by->hosts, host, why, is_transient, line))
         text_push (&by->lines, line);
 }
 
@@ -152,7 +152,7 @@ static void take_bystanders (dispatcher *by, px_job *job)
     for (size_t i = 0; i < n && i < HOSTS_MAX; i++) {
         const char *why = all[i].cause == PX_BYSTANDER_SILENT ? NULL : causes_explain (&all[i]);
         if (why || all[i].cause == PX_BYSTANDER_UNFIT)
-            leave_out (by, all[i].peer_name, why);
+            leave_out (by, all[i].peer_name, why, false);
     }
 }
 
@@ -162,7 +162,7 @@ static const command_result *result_of (const px_outcome *outcome)
     command_result head;
     const char *at = outcome->bytes;
     return outcome->code == PX_OK && at && outputs_next (at, at + outcome->bytes_size, &head) &&
-                   !head.err &&
+                   (!head.err || (head.flags & RESULT_HOST_PAUSES)) &&
                    !(head.flags & (RESULT_LARGE_OUTPUT | RESULT_LARGE_ERRORS | RESULT_LARGE_FILES |
                                    RESULT_IS_RECEIPT))
                ? outcome->bytes
@@ -186,7 +186,10 @@ static void take_result (dispatcher *by, client *call, const command_result *res
     const char *log = (const char *)result + size;
     bool has_log = call->sent.serial != 0, is_aborted = result->flags & RESULT_IS_ABORTED;
     pxi_format (host, sizeof host, "%.*s", PX_NAME_SIZE_MAX, result->peer);
-    if (has_log && request_has_escaped (&by->maker, &call->sent, log, result->files_size)) {
+    if (result->flags & RESULT_HOST_PAUSES) {
+        causes_last_words (result, call->failure);
+        leave_out (by, host, call->failure, true);
+    } else if (has_log && request_has_escaped (&by->maker, &call->sent, log, result->files_size)) {
         call->stays = call->n_starts >= STARTS_MAX;
         if (call->stays)
             tell_stay (by, call, TOLD_OBSTACLE, "its headers are links to files of the system");
@@ -219,7 +222,7 @@ static void take_end (dispatcher *by, client *call, uint32_t status)
     by->longest_ns = pxi_max (by->longest_ns, px_now_ns () - call->here_ns);
     pxi_format (why, sizeof why, "commands fail there, and not here: %s", call->failure);
     if (!status && call->failed_at[0] && hosts_count (by->hosts, call->failed_at, false))
-        leave_out (by, call->failed_at, why);
+        leave_out (by, call->failed_at, why, false);
 }
 
 static void hear (dispatcher *by, client *call)

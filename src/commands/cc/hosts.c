@@ -54,16 +54,20 @@ void hosts_look (hosts *of)
     of->slots_here = of->slots_given ? of->slots_given : beside ? beside : pxi_processors ();
 }
 
-bool hosts_leave_out (hosts *of, const char *name, const char *why, char line[PX_WHY_SIZE])
+bool hosts_leave_out (hosts *of, const char *name, const char *why, bool is_transient,
+                      char line[PX_WHY_SIZE])
 {
     call_host *host = find (of, name);
     if (!host)
         return false;
     bool is_news = why && !host->is_told;
-    host->out_ns = px_deadline_ns (OUT_NS);
+    if (is_transient)
+        outage_note (&host->outage, px_now_ns ());
+    host->out_ns = is_transient ? host->outage.until_ns : px_deadline_ns (OUT_NS);
     host->is_told |= is_news;
     if (is_news)
-        causes_print (line, PX_WHY_SIZE, name, "is not used", why);
+        causes_print (line, PX_WHY_SIZE, name,
+                      is_transient ? "is paused, and will be tried again" : "is not used", why);
     hosts_look (of);
     return is_news;
 }
@@ -73,5 +77,7 @@ bool hosts_count (hosts *of, const char *name, bool has_succeeded)
     call_host *host = find (of, name);
     if (host)
         host->n_failed = has_succeeded ? 0 : host->n_failed + 1;
+    if (host && has_succeeded)
+        host->outage = (outage){0};
     return host && host->n_failed >= FAILED_MAX;
 }

@@ -4,6 +4,7 @@
 
 #include <peerexec/job.h>
 
+#include "commands/protocol/outage.h"
 #include "core/need.h"
 
 enum { HOSTS_MAX = 1024 };
@@ -12,6 +13,7 @@ typedef struct call_host {
     char name[PX_NAME_SIZE_MAX + 1];
     uint64_t out_ns;   /* it gets no calls until then */
     uint32_t n_failed; /* calls in a row that failed there, and not here */
+    outage outage;
     bool is_told;
 } call_host;
 
@@ -29,7 +31,8 @@ typedef struct hosts {
 
 void hosts_look (hosts *of);
 /* Leave a host out for a while. Return true if people are to read `line`, which happens once for each host. */
-bool hosts_leave_out (hosts *of, const char *name, const char *why, char line[PX_WHY_SIZE]);
+bool hosts_leave_out (hosts *of, const char *name, const char *why, bool is_transient,
+                      char line[PX_WHY_SIZE]);
 /* Note whether a host has done a call that succeeds here. Return true if it has failed too often. */
 bool hosts_count (hosts *of, const char *name, bool has_succeeded);
 

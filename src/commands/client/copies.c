@@ -80,8 +80,6 @@ bool copies_notice (struct run *in, const fleet_end *ended)
     const command_result *result = ended->result;
     const fleet_plan *plan = &in->settings.fleet;
     bool asks = result->flags & RESULT_WANTS_COPIES;
-    if (result->flags & RESULT_SHARES_HOME)
-        return true;
     if ((!asks && !(result->flags & RESULT_WAS_COPIED)) || in->copies.is_wanted ||
         plan->head.must_copy)
         return asks;

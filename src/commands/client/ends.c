@@ -259,6 +259,16 @@ static command_fault read_fault (const fleet_end *ended, char why[LIMITS_WHY_SIZ
     return is_hosts ? fault : FAULT_NONE;
 }
 
+static void note_pause (struct run *in, const char *host, const char *why)
+{
+    char line[PX_WHY_SIZE];
+    if (!verdicts_pause (&in->verdicts, host, why, px_now_ns ()))
+        return;
+    causes_print (line, sizeof line, host, "is paused, and will be tried again", why);
+    report_hide (in->report);
+    output_tell ("peer-run: warning: %s\n", line);
+}
+
 static bool may_start_again (const struct run *in, const struct command *command,
                              const command_result *result)
 {
@@ -331,7 +341,10 @@ static bool doubt (struct run *in, struct command *command, fleet_end *ended)
                            .status = command_status (result->exit_code, result->signal),
                            .fault = read_fault (ended, why),
                            .why = why,
+                           .is_transient = result->flags & RESULT_HOST_PAUSES,
                            .may_move = may_start_again (in, command, result)};
+    if (judged.is_transient)
+        note_pause (in, result->peer, why);
     int lane = lane_for_trial (in, command, result, judged.fault);
     judged.may_try = lane != 0;
     if (lane && !judged.fault && in->settings.has_tries) {
@@ -357,13 +370,18 @@ static bool doubt (struct run *in, struct command *command, fleet_end *ended)
 
 /* ---- all ends --------------------------------------------------------------------------------- */
 
-/* The command has not started, since its host is over a limit or has no room for it, or since it is not its turn. */
-static void take_back (struct run *in, const struct command *command, fleet_end *unstarted)
+/* The command has not started, since its host is over a limit or has no room for it, or since it is not its turn.
+ * After a transient fault of the host, it may have run without effect. */
+static void take_back (struct run *in, struct command *command, fleet_end *unstarted)
 {
     char why[LIMITS_WHY_SIZE];
     const char *host = name_of_host (in, command, unstarted->result);
     snprintf (why, sizeof why, "%.*s", (int)unstarted->result->error_size, unstarted->errors);
-    if (!copies_notice (in, unstarted) && *why) {
+    if (unstarted->result->flags & RESULT_HOST_PAUSES) {
+        note_pause (in, unstarted->result->peer, why);
+        command->has_moved = true;
+        command->n_wasted += unstarted->result->run_ns != 0;
+    } else if (!copies_notice (in, unstarted) && *why) {
         report_limit (in->report, host, why);
         snprintf (in->limit, sizeof in->limit, "%.*s: %s", PX_NAME_SIZE_MAX,
                   strcmp (host, ":") ? host : "this host", why);

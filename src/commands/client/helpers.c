@@ -33,24 +33,26 @@ static const char *explain (const struct run *in, const px_bystander *peer)
 /* Tell of a host at which commands have ended. Return true if it was barred, and write why. */
 static bool tell_judged (const verdict_host *host, char why[PX_BYSTANDER_WHY_SIZE])
 {
-    if (host->is_broken)
-        pxi_format (why, PX_BYSTANDER_WHY_SIZE, "%s", host->why);
+    bool is_out = host->is_broken || host->outage.pause_ns;
+    if (is_out)
+        pxi_format (why, PX_BYSTANDER_WHY_SIZE, "%s",
+                    host->is_broken ? host->why : host->transient);
     else
         pxi_format (why, PX_BYSTANDER_WHY_SIZE,
                     "%" PRIu64
                     " command%s failed on it with exit code %d, and ran again locally%s%s",
                     host->n_redone, host->n_redone == 1 ? "" : "s", host->redone_status,
                     host->why[0] ? ": " : "", host->why);
-    if (host->is_broken || host->redone_status)
+    if (is_out || host->redone_status)
         tell (host->name,
               !host->n_successes ? "was not used"
-              : host->is_broken  ? "was excluded"
+              : is_out           ? "was excluded"
                                  : "was used in part",
               why);
     else if (host->differs[0])
         output_tell ("peer-run: %s has another version of %s; --same-programs leaves it out\n",
                      host->name, host->differs);
-    return !host->n_successes && (host->is_broken || host->redone_status);
+    return !host->n_successes && (is_out || host->redone_status);
 }
 
 static bool was_judged (const verdicts *in, const char *peer)

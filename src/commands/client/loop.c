@@ -47,13 +47,24 @@ static void add_note (text *to, char kind, const char *note)
     text_push (to, note);
 }
 
-/* Without a command, each input is one, and names variables of its own. */
-static void add_notes (struct run *in, const inputs *with, text *to)
+/* Return true if a command must stay away from a host with an outage, which other commands keep trying. It may be the
+ * cause itself, with files that are too large for that host. */
+static bool avoids (const struct run *in, const struct command *sent, const verdict_host *host)
 {
+    bool has_fallback = in->local.slots && !in->settings.fleet.need;
+    return (sent->has_moved && host->outage.is_long) ||
+           (sent->n_wasted > 1 && has_fallback && host->transient[0]);
+}
+
+/* Without a command, each input is one, and names variables of its own. */
+static void add_notes (struct run *in, const struct command *sent, text *to)
+{
+    const inputs *with = &sent->item.inputs;
     variables named = {0};
     uint64_t now_ns = in->verdicts.n ? px_now_ns () : 0;
     for (size_t i = 0; i < in->verdicts.n; i++) {
-        if (verdicts_bar (&in->verdicts.hosts[i], now_ns))
+        if (verdicts_bar (&in->verdicts.hosts[i], now_ns) ||
+            avoids (in, sent, &in->verdicts.hosts[i]))
             add_note (to, NOTE_BARRED, in->verdicts.hosts[i].name);
     }
     for (size_t i = 0; i < with->n && !in->shape.words[0]; i++)
@@ -148,7 +159,7 @@ void loop_send (struct run *in, struct command *sent)
     if (sent->has_started &&
         !(sent->before.result && !sent->was_kept && sent->before.serial == sent->serial))
         fleet_forget (in->fleet, sent->serial);
-    add_notes (in, command.inputs, &notes);
+    add_notes (in, sent, &notes);
     command.notes = &notes;
     command.lane = sent->lane;
     if (copies_attach (in, sent, &command)) {
@@ -215,20 +226,25 @@ static void tell_waits (struct run *in)
                             : "hosts that can run them are busy, paused by their owners, or lost");
 }
 
+static bool is_given_up (const verdict_host *host)
+{
+    return host->is_broken || host->outage.is_long;
+}
+
 static bool is_broken (const void *context, const char *peer)
 {
     const verdicts *known = context;
     size_t i = 0;
     while (i < known->n && strcmp (known->hosts[i].name, peer))
         i++;
-    return i < known->n && known->hosts[i].is_broken;
+    return i < known->n && is_given_up (&known->hosts[i]);
 }
 
 /* Hosts that have helped before would be waited for much longer. */
 static void look_for_any (struct run *in)
 {
     size_t i = 0;
-    while (i < in->verdicts.n && !in->verdicts.hosts[i].is_broken)
+    while (i < in->verdicts.n && !is_given_up (&in->verdicts.hosts[i]))
         i++;
     if (i == in->verdicts.n || fleet_has_hosts (in->fleet, is_broken, &in->verdicts))
         return;

@@ -36,6 +36,7 @@ struct command {
     bool has_started;
     bool is_away; /* that start has not ended */
     uint32_t n_conflicts;
+    uint32_t n_wasted;    /* runs that transient faults of hosts have ended */
     uint64_t input_bytes; /* of the files that it names as inputs, if there are other hosts */
     bool was_sent_home;   /* since a remote host cannot run it */
     bool is_announced;    /* by -t, and it has not run since */

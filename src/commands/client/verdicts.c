@@ -46,6 +46,9 @@ verdict verdicts_judge (verdicts *in, const verdict_case *ended, uint64_t now_ns
     if (!host)
         return VERDICT_FINAL;
     state known = host->states[ended->status & 255];
+    if (ended->is_transient)
+        return ended->may_try ? VERDICT_HERE : ended->may_move ? VERDICT_MOVE : VERDICT_FINAL;
+    host->outage = (outage){0};
     bool is_doubt = ended->fault == FAULT_MAYBE && known != STATE_FINAL;
     if (ended->fault == FAULT_SURE || (is_doubt && (!ended->may_try || known == STATE_REDONE))) {
         explain (host, ended->why);
@@ -59,6 +62,17 @@ verdict verdicts_judge (verdicts *in, const verdict_case *ended, uint64_t now_ns
         return begin_trial (host, ended, now_ns);
     host->n_redone += known == STATE_REDONE;
     return known == STATE_REDONE ? VERDICT_HERE : VERDICT_WAIT;
+}
+
+bool verdicts_pause (verdicts *in, const char *name, const char *why, uint64_t now_ns)
+{
+    verdict_host *host = verdicts_host (in, name);
+    if (!host)
+        return false;
+    bool is_first = !host->transient[0];
+    snprintf (host->transient, sizeof host->transient, "%s", why);
+    outage_note (&host->outage, now_ns);
+    return is_first;
 }
 
 void verdicts_tried (verdicts *in, const char *name, int status, int status_here)

@@ -3,7 +3,9 @@
  *
  * A host that surely is at fault is barred: it gets no more commands. Of other failures, the first one of each host and
  * exit status is tried here. If it fails here in the same way, such failures of that host are final. If not, they all
- * run again here, and the host is barred as long as it has had no success. */
+ * run again here, and the host is barred as long as it has had no success.
+ *
+ * A transient fault bars no host: the host itself pauses (protocol/outage.h). */
 #ifndef PXI_COMMANDS_CLIENT_VERDICTS_H
 #define PXI_COMMANDS_CLIENT_VERDICTS_H
 
@@ -12,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "commands/protocol/outage.h"
 #include "commands/protocol/protocol.h"
 
 typedef enum verdict {
@@ -27,6 +30,7 @@ typedef struct verdict_case {
     int status;          /* as a shell has it; 0 = success */
     command_fault fault; /* FAULT_NONE, FAULT_SURE or FAULT_MAYBE */
     const char *why;     /* for people: the fault, or else the command's last words */
+    bool is_transient;   /* the fault is */
     bool may_move;       /* the command may start again */
     bool may_try;        /* it may do so here */
 } verdict_case;
@@ -36,12 +40,14 @@ typedef struct verdict_host {
     char why[LIMITS_WHY_SIZE];  /* of its fault, or of its first failure that was no command's */
     char differs[NAME_MAX + 1]; /* a program that has another version there; "" = none */
     uint64_t n_successes, n_redone;
-    bool is_broken;      /* it is at fault */
-    int redone_status;   /* of the first failure that was no command's; 0 = none */
-    uint32_t n_trials;   /* that have not ended */
-    uint32_t n_doubts;   /* those among them that may show a fault */
-    uint64_t trial_ns;   /* when the first of them began */
-    uint8_t states[256]; /* by exit status */
+    outage outage;
+    char transient[LIMITS_WHY_SIZE]; /* its last transient fault; "" = it had none */
+    bool is_broken;                  /* it is at fault */
+    int redone_status;               /* of the first failure that was no command's; 0 = none */
+    uint32_t n_trials;               /* that have not ended */
+    uint32_t n_doubts;               /* those among them that may show a fault */
+    uint64_t trial_ns;               /* when the first of them began */
+    uint8_t states[256];             /* by exit status */
 } verdict_host;
 
 /* Zeros: nothing is known. */
@@ -53,6 +59,8 @@ typedef struct verdicts {
 /* Return what is known of a host. NULL: out of memory. */
 verdict_host *verdicts_host (verdicts *in, const char *name);
 verdict verdicts_judge (verdicts *in, const verdict_case *ended, uint64_t now_ns);
+/* Count a transient fault. Return true if it is the host's first one. */
+bool verdicts_pause (verdicts *in, const char *name, const char *why, uint64_t now_ns);
 /* A trial has ended here with this status; -1 = it could not start. */
 void verdicts_tried (verdicts *in, const char *host, int status, int status_here);
 /* A host that has only failed so far would take all commands during a long trial. So it is barred meanwhile. */

@@ -45,6 +45,7 @@ typedef struct ticket {
     bool is_own;       /* the claimant is a slot of this process, so its pid is unique */
     uint64_t lost_ns;  /* by the desk's clock: when the claimant counts as lost */
     uint64_t quiet_ns; /* when a heartbeat is overdue */
+    uint64_t runner, runner_lost_ns; /* the oldest living attempt, and when it counts as lost */
 } ticket;
 
 struct desk {
@@ -55,6 +56,7 @@ struct desk {
     pthread_mutex_t lock; /* protects what follows, and the tickets */
     pxi_map by_serial;
     pxi_list tickets;
+    table modes;  /* the file_mode of each host, as a byte */
     text waiting; /* an array of questions */
     uint64_t now_ns, ticked_ns;
     uint64_t turn, turn_ns;
@@ -186,8 +188,15 @@ static int decide_claim (const desk *in, const ticket *of)
 /* Return a reply_kind, or WAITS. */
 static int decide (desk *in, ticket *of, const question_head *head, const char *peer)
 {
-    if (!of || of->is_done || in->is_closing || head->kind > QUESTION_FINISH)
+    if (!of || of->is_done || in->is_closing || head->kind > QUESTION_ALONE)
         return REPLY_DONE;
+    bool is_oldest = of->runner == head->attempt || in->now_ns >= of->runner_lost_ns;
+    if (head->kind == QUESTION_ALONE)
+        return is_oldest ? REPLY_GO : REPLY_BACK;
+    if (is_oldest) {
+        of->runner = head->attempt;
+        of->runner_lost_ns = in->now_ns + SILENT_NS;
+    }
     bool is_own = in->plan.own_peer && !strcmp (peer, in->plan.own_peer);
     if (head->kind == QUESTION_CLAIM && of->claimant && of->claimant < head->attempt && is_own &&
         of->is_own && (uint32_t)of->pid == head->pid)
@@ -223,7 +232,7 @@ static reply_kind carry_out (desk *in, ticket *of, question_kind kind, const cha
             text_add (to, of->written.bytes, of->written.size);
         return REPLY_GO;
     }
-    if (kind == QUESTION_CLAIM || (kind == QUESTION_ALIVE && !size))
+    if (kind == QUESTION_CLAIM || kind == QUESTION_ALONE || (kind == QUESTION_ALIVE && !size))
         return REPLY_GO;
     const exports *policy = policy_of (in, of);
     to->failed |= !policy;
@@ -240,6 +249,20 @@ static reply_kind carry_out (desk *in, ticket *of, question_kind kind, const cha
     return REPLY_CONFLICT;
 }
 
+/* The submitter keeps the mode, because a host may run several executor processes for one run. */
+static void answer_mode (desk *in, px_question *asked)
+{
+    uint8_t reply[sizeof (reply_head) + 1];
+    pthread_mutex_lock (&in->lock);
+    uint8_t *mode = table_get (&in->modes, asked->peer_name, sizeof *mode);
+    if (mode && *mode == FILE_MODE_NONE)
+        *mode = ((const uint8_t *)asked->bytes)[sizeof (question_head)];
+    memcpy (reply, &(reply_head){mode ? REPLY_GO : REPLY_BACK, 0}, sizeof (reply_head));
+    reply[sizeof (reply_head)] = mode ? *mode : FILE_MODE_NONE;
+    pthread_mutex_unlock (&in->lock);
+    px_question_answer (&asked, reply, sizeof reply);
+}
+
 /* Without memory for the records, the worker takes the files for changed, and the command runs again. */
 static void answer (desk *in, px_question *asked)
 {
@@ -247,6 +270,10 @@ static void answer (desk *in, px_question *asked)
     reply_head reply = {REPLY_DONE, 0};
     text bytes = {0};
     memcpy (&head, asked->bytes, pxi_min (asked->size, sizeof head));
+    if (head.kind == QUESTION_MODE && asked->size > sizeof head) {
+        answer_mode (in, asked);
+        return;
+    }
     pthread_mutex_lock (&in->lock);
     ticket *of = asked->size >= sizeof head && head.attempt ? acquire (in, head.serial) : NULL;
     int kind = decide (in, of, &head, asked->peer_name);
@@ -403,6 +430,7 @@ void desk_close (desk **of)
     desk_tick (closed, 0);
     PXI_LIST_EACH_OF_SAFE (ticket, at, in_desk, &closed->tickets)
         desk_remove (closed, at->told.serial);
+    table_clear (&closed->modes);
     pxi_map_fini (&closed->by_serial);
     free (closed);
     *of = NULL;

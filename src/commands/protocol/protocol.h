@@ -145,14 +145,14 @@ typedef struct command_request {
 } command_request;
 
 enum {
-    RESULT_LARGE_OUTPUT = 1,  /* a px_file stands in place of standard output, */
-    RESULT_LARGE_ERRORS = 2,  /* of standard error, */
-    RESULT_LARGE_FILES = 4,   /* or of the log */
-    RESULT_IS_RECEIPT = 8,    /* nothing follows: the submitter got the result as a question */
-    RESULT_HAD_ROOT = 16,     /* the command ran in a virtual root, */
-    RESULT_IS_ABORTED = 32,   /* which killed it */
-    RESULT_WAS_COPIED = 64,   /* the command ran in copy mode */
-    RESULT_SHARES_HOME = 256, /* it did not start, and the host will run the next one in place */
+    RESULT_LARGE_OUTPUT = 1,      /* a px_file stands in place of standard output, */
+    RESULT_LARGE_ERRORS = 2,      /* of standard error, */
+    RESULT_LARGE_FILES = 4,       /* or of the log */
+    RESULT_IS_RECEIPT = 8,        /* nothing follows: the submitter got the result as a question */
+    RESULT_HAD_ROOT = 16,         /* the command ran in a virtual root, */
+    RESULT_IS_ABORTED = 32,       /* which killed it */
+    RESULT_WAS_COPIED = 64,       /* the command ran in copy mode */
+    RESULT_HOST_PAUSES = 1 << 12, /* its fault is transient: see protocol/outage.h */
     RESULT_WANTS_COPIES =
         128, /* it has not started, since it lacks snapshots. Standard error has the cure */
 };

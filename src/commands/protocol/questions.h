@@ -17,7 +17,17 @@ typedef enum question_kind {
     QUESTION_LOOK,   /* requests follow, and the reply has facts */
     QUESTION_ALIVE,  /* a heartbeat; the read set so far may follow */
     QUESTION_FINISH, /* the results follow */
+    QUESTION_MODE, /* a byte with the file_mode that the host would choose follows. The reply has the one that holds */
+    QUESTION_ALONE, /* REPLY_GO: no other attempt runs the command, so giving it back loses no work */
 } question_kind;
+
+/* How the commands on a remote host get their files. The first choice of a host holds for the whole run. */
+typedef enum file_mode {
+    FILE_MODE_NONE,
+    FILE_MODE_ROOT,
+    FILE_MODE_COPY,
+    FILE_MODE_SHARED
+} file_mode;
 
 typedef struct question_head {
     uint32_t kind, pid; /* of the process that runs the task */

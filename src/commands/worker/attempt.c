@@ -51,12 +51,34 @@ static reply_kind ask (work *of, question_kind kind, const void *bytes, size_t s
     return (reply_kind)reply.kind;
 }
 
-bool attempt_can_have_root (const work *of, char why[PX_WHY_SIZE])
+/* A call of peer-cc is a job of its own and has no other mode, so a probe would only cost time. */
+vroot_support attempt_probe_root (const work *of, char why[PX_WHY_SIZE])
 {
-    if (px_task_ask || of->plan->is_detached)
-        return vroot_is_installed (why);
-    pxi_format (why, PX_WHY_SIZE, COMMAND_LACKS_ROOT "upgrade peerd to 0.4.0");
-    return false;
+    if (!px_task_ask && !of->plan->is_detached) {
+        pxi_format (why, PX_WHY_SIZE, COMMAND_LACKS_ROOT "upgrade peerd to 0.4.0");
+        return VROOT_UNSUPPORTED;
+    }
+    if (!vroot_is_installed (why))
+        return vroot_is_lacking (why) ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
+    return of->plan->is_call ? VROOT_SUPPORTED : vroot_probe (&of->place, why);
+}
+
+bool attempt_agree_on_mode (work *of, file_mode *mode)
+{
+    record_reader reply;
+    if (!px_task_ask || !of->plan->has_desk || of->plan->is_call)
+        return true;
+    if (ask (of, QUESTION_MODE, &(uint8_t){(uint8_t)*mode}, 1, &reply) != REPLY_GO ||
+        reply.at == reply.end)
+        return false;
+    *mode = (file_mode)reply.at[0];
+    return true;
+}
+
+bool attempt_has_twin (work *of)
+{
+    return px_task_ask && of->plan->has_desk &&
+           ask (of, QUESTION_ALONE, NULL, 0, NULL) == REPLY_BACK;
 }
 
 /* False: another attempt of this process is at the same command. */

@@ -5,9 +5,12 @@
 #include "commands/protocol/questions.h"
 #include "commands/worker/work.h"
 
-/* Return true if this peer can run commands of the job in a virtual root, as far as that is known before the first one.
- * Otherwise write what it lacks. */
-bool attempt_can_have_root (const work *of, char why[PX_WHY_SIZE]);
+/* Find out whether this peer can run commands of the job in a virtual root. If not, write why. */
+vroot_support attempt_probe_root (const work *of, char why[PX_WHY_SIZE]);
+/* Replace the mode that this host would choose by the one that holds for the run. False: there was no reply. */
+bool attempt_agree_on_mode (work *of, file_mode *mode);
+/* Return true if this attempt is a speculative one, and an earlier one still runs. */
+bool attempt_has_twin (work *of);
 /* Wait until the command may start in place. */
 reply_kind attempt_claim (work *of);
 /* Let the next attempt of this process claim the command. Call it when the task ends. */

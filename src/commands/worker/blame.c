@@ -158,14 +158,19 @@ void blame_host (work *of, int errors_fd)
     if (of->result.is_like_here || of->result.fault || of->result.exit_code < 0)
         return;
     read_ends (errors_fd, errors);
-    if (*vroot_fault (of->root))
+    bool is_transient = *vroot_fault (of->root);
+    if (is_transient)
         blame_note (of, FAULT_SURE, "%s", vroot_fault (of->root));
     else if (status == 128 + SIGILL)
         blame_note (of, FAULT_MAYBE, "its processor lacks an instruction (signal 4)");
     for (size_t i = 0; i < sizeof disk_errors / sizeof *disk_errors; i++) {
-        if (status && !of->result.fault && strstr (errors, pxi_error_english (disk_errors[i])))
-            blame_note (of, FAULT_MAYBE, "its disk: %s", pxi_error_english (disk_errors[i]));
+        if (!status || of->result.fault || !strstr (errors, pxi_error_english (disk_errors[i])))
+            continue;
+        blame_note (of, FAULT_MAYBE, "its disk: %s", pxi_error_english (disk_errors[i]));
+        is_transient = !of->root && outage_is_shortage (disk_errors[i]);
     }
+    if (is_transient && of->note.size)
+        setup_pause (of, of->note.bytes);
     if (!of->result.fault && *errors)
         look_for_names (of, errors, status);
 }

@@ -228,8 +228,7 @@ static px_err fetch (copy_tree *in, px_task *task, record *offered, int *fd)
     if (in->is_persistent && offered->path[1])
         return PX_OK; /* no log needs the old content */
     offered->bytes = file.size ? map (in, *fd, file.size, PROT_READ) : "";
-    return offered->bytes ? PX_OK
-                          : px_task_cannot (task, "cannot map a file: %s", strerror (errno));
+    return offered->bytes ? PX_OK : PX_EFULL;
 }
 
 /* A persistent worker keeps a spooled file as long as tasks name it, and it is the same. */
@@ -273,7 +272,7 @@ px_err copy_unpack (copy_tree *into, px_task *task, const void *snapshot, size_t
             if (has_content && content.kind == RECORD_OFFERED)
                 err = fetch (into, task, &content, &fd);
             if (err == PX_OK && !put (into, &file, has_content ? &content : NULL, fd))
-                err = px_task_cannot (task, "cannot copy %s: %s", file.path, strerror (errno));
+                err = PX_EFULL;
         }
         pxi_descriptor_close (fd);
     }

@@ -27,7 +27,7 @@ const char *copy_root (const copy_tree *of);
 
 /* Unpack a snapshot. A path that an earlier snapshot had is skipped, so the newest comes first. The bytes must stay
  * until copy_collect (). Return PX_OK or the task's error. PX_ESTALE: an offered file has changed, and copy_collect ()
- * reports a conflict. */
+ * reports a conflict. PX_EFULL: this host cannot store a file, and errno says why. */
 px_err copy_unpack (copy_tree *into, px_task *task, const void *snapshot, size_t size);
 /* Return true after such a PX_ESTALE. `of` may be NULL. */
 bool copy_is_stale (const copy_tree *of);

@@ -174,14 +174,20 @@ static int start (pxi_child *child, launch *plan)
 {
     int error = 0;
     vroot *root = plan->of->root;
-    pid_t pid =
-        root ? vroot_fork (root, plan->streams, plan->of->store, &error) : start_in_place (plan);
+    pid_t pid = root ? vroot_fork (root, plan->streams, plan->of->store, child, &error)
+                     : start_in_place (plan);
     if (pid == 0)
         vroot_exit (become (plan));
-    error = !root ? plan->error : pid < 0 ? LAUNCH_NO_ROOT : error;
+    error = !root ? plan->error : pid < 0 ? LAUNCH_HOST_FAULT : error;
     if (pid > 0 && error)
         waitpid (pid, NULL, 0);
-    return error ? error : pxi_child_adopt (child, pid);
+    if (pid > 0 && error && root)
+        pxi_child_close (child);
+    if (outage_is_shortage (error) && !plan->of->result.is_like_here) {
+        plan->of->error = error;
+        return LAUNCH_HOST_FAULT;
+    }
+    return error || root ? error : pxi_child_adopt (child, pid);
 }
 
 /* Return true if the words are /bin/sh and a command that the user has written as one string, for bash. */

@@ -5,10 +5,12 @@
 #include "base/child.h"
 #include "commands/worker/work.h"
 
-enum { LAUNCH_NO_ROOT = -1 /* this host cannot make the virtual root: see vroot_fault () */ };
+enum {
+    LAUNCH_HOST_FAULT = -1 /* this host cannot start the command now: call work_give_back () */
+};
 
 /* Start the program that the first word names, in a process group of its own. `streams` become its standard input
- * (-1 = none), output and error. Return 0, an errno, or LAUNCH_NO_ROOT. */
+ * (-1 = none), output and error. Return 0, an errno, or LAUNCH_HOST_FAULT. */
 int launch_start (pxi_child *child, work *of, char *const *words, const int streams[3]);
 /* End the program and all others of its group, reap it, and close it. */
 void launch_end (work *of, pxi_child *child, const command_ending *ending, pxi_child_death *death);

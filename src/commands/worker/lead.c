@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/number.h"
 #include "commands/protocol/detached.h"
+#include "commands/protocol/outage.h"
 #include "commands/worker/spooled.h"
 #include "commands/worker/work.h"
 
@@ -182,6 +183,8 @@ typedef struct entry {
 typedef struct host {
     char name[PX_NAME_SIZE_MAX + 1];
     bool has_succeeded, is_barred;
+    uint32_t mode; /* RESULT_HAD_ROOT or RESULT_WAS_COPIED, of its first result */
+    outage outage;
 } host;
 
 typedef struct root {
@@ -228,8 +231,9 @@ static px_err start (root *in, entry *command)
     text_add (&piece, command->piece, front);
     for (uint32_t i = 0; i < in->n_hosts; i++) {
         const char kind = NOTE_BARRED;
-        text_add (&piece, &kind, in->hosts[i].is_barred);
-        if (in->hosts[i].is_barred)
+        bool avoids = in->hosts[i].is_barred || in->hosts[i].outage.is_long;
+        text_add (&piece, &kind, avoids);
+        if (avoids)
             text_push (&piece, in->hosts[i].name);
     }
     text_add (&piece, "\0\0\0\0\0\0\0", -piece.size % 8);
@@ -297,6 +301,18 @@ static bool take_result (root *in, entry *of, const command_result *result)
 {
     int status = command_status (result->exit_code, result->signal);
     host *where = host_of (in, result->peer);
+    uint32_t mode = result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED);
+    where->mode = where->mode ? where->mode : mode;
+    /* No submitter keeps the file mode of a host, so a restarted executor may have chosen another one. */
+    if (mode && mode != where->mode) {
+        where->is_barred = true;
+        return true;
+    }
+    if (result->flags & RESULT_HOST_PAUSES) {
+        outage_note (&where->outage, pxi_clock_ns ());
+        in->ended_ns = where->outage.is_long ? in->ended_ns : pxi_clock_ns ();
+        return true;
+    }
     if (result->err == PX_EAGAIN)
         return !result->fault || pxi_clock_ns () - in->ended_ns < PATIENCE_NS;
     in->ended_ns = pxi_clock_ns ();
@@ -309,6 +325,7 @@ static bool take_result (root *in, entry *of, const command_result *result)
         return false; /* no other host has more files */
     if (!status && !result->fault) {
         where->has_succeeded = true;
+        where->outage = (outage){0};
         count_success (in, result->run_ns);
     } else if (status && (!in->limits.tries || ++of->n_tries < in->limits.tries)) {
         return true;

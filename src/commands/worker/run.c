@@ -198,7 +198,7 @@ static void wait_for_others (work *of, int errors)
             of->result.peer);
 }
 
-/* Return false if this host cannot make the virtual root. */
+/* Return false if this host cannot start the program now. */
 static bool run_program (work *of, char *const *words, const int streams[3])
 {
     command_result *result = &of->result;
@@ -209,7 +209,7 @@ static bool run_program (work *of, char *const *words, const int streams[3])
     uint64_t start_ns = pxi_clock_ns ();
     int error = launch_start (&child, of, words, streams);
     pid_t pid = child.pid;
-    if (error == LAUNCH_NO_ROOT)
+    if (error == LAUNCH_HOST_FAULT)
         return false;
     if (error) {
         bool is_shell = error == ENOENT && *of->place.shell && !strcmp (words[0], "/bin/sh");
@@ -290,8 +290,8 @@ static px_err return_unstarted (work *of, const char *why)
     return attempt_finish (of, bytes, command_result_size (result), NULL, NULL);
 }
 
-/* This host runs no command of the job. The peer of a detached root takes its own subtasks whatever they say, so it
- * gives them back, and not too quickly. */
+/* This host runs no command of the job, at least for now. The peer of a detached root takes its own subtasks
+ * whatever they say, so it gives them back, and not too quickly. */
 static px_err refuse (work *of, const char *why)
 {
     of->note.size = 0;
@@ -338,20 +338,33 @@ static void show_failure (const work *of, char *const *words)
 
 static px_err ask_for_copies (work *of, const char *why)
 {
-    bool has_cure = !strncmp (why, COMMAND_LACKS_ROOT, strlen (COMMAND_LACKS_ROOT));
     of->note.size = 0;
-    of->result.flags = place_shares_home (&of->place) ? RESULT_SHARES_HOME : RESULT_WANTS_COPIES;
-    return return_unstarted (of, has_cure ? why + strlen (COMMAND_LACKS_ROOT) : "");
+    of->result.flags = RESULT_WANTS_COPIES;
+    return return_unstarted (of, vroot_is_lacking (why) ? why + strlen (COMMAND_LACKS_ROOT) : "");
 }
 
-px_err work_refuse_root (work *of)
+/* The result keeps the time that the command has run in vain. Unlike a refusal, it would end other attempts. */
+static px_err pause_host (work *of, const char *why)
+{
+    command_result *result = &of->result;
+    of->note.size = result->output_size = result->files_size = result->flags = 0;
+    result->exit_code = result->signal = 0;
+    result->fault = FAULT_SURE;
+    setup_pause (of, why);
+    return attempt_has_twin (of) ? refuse (of, why) : return_unstarted (of, why);
+}
+
+/* A run does not wait for a host that is misconfigured from the start. */
+px_err work_give_back (work *of, int error)
 {
     char why[PX_WHY_SIZE];
-    if (of->root)
-        pxi_format (why, sizeof why, "%s", vroot_fault (of->root));
-    else
-        pxi_format (why, sizeof why, COMMAND_CANNOT_STORE, strerror (errno));
-    return setup_refuse (of, why) ? refuse (of, why) : ask_for_copies (of, why);
+    const char *fault = vroot_fault (of->root);
+    if (*fault)
+        return (of->plan->is_call && vroot_is_lacking (fault) ? refuse : pause_host) (of, fault);
+    vroot_explain (error, why);
+    return outage_is_shortage (error) || of->setup->has_run || of->result.run_ns
+               ? pause_host (of, why)
+               : refuse (of, why);
 }
 
 /* An aborted command was killed by this host, which is no failure of its own. */
@@ -360,18 +373,25 @@ static px_err finish (work *of, char *const *words, const int streams[3])
     for (int i = 1; i < 3 && of->copy && !of->plan->streams; i++)
         copy_restore_paths (of->copy, streams[i]);
     int log = of->root || of->copy ? attempt_write_log (of) : -1;
+    bool may_repeat = (of->root || of->copy) && !of->plan->once && !of->result.was_ended;
+    if (may_repeat && (*vroot_fault (of->root) || (log < 0 && outage_is_shortage (errno)))) {
+        pxi_descriptor_close (log);
+        return work_give_back (of, errno);
+    }
     if ((of->root || of->copy) && log < 0 && !*vroot_fault (of->root))
         return px_task_fail (of->task, "the files of a command cannot be read: %s",
                              strerror (errno));
     show_failure (of, words);
-    blame_host (of, streams[2]);
     of->result.flags = of->root ? RESULT_HAD_ROOT : of->copy ? RESULT_WAS_COPIED : 0;
+    blame_host (of, streams[2]);
     if (vroot_is_aborted (of->root) || copy_is_stale (of->copy)) {
         of->result.flags |= RESULT_IS_ABORTED;
         of->result.exit_code = EXIT_ABORTED;
         of->result.signal = 0;
     }
     px_err err = return_all (of, streams + 1, log);
+    if (err == PX_ESYSTEM && may_repeat && !of->err && outage_is_shortage (errno))
+        err = work_give_back (of, errno);
     pxi_descriptor_close (log);
     return err;
 }
@@ -382,9 +402,11 @@ static px_err run_copied (work *of, char *const *words, const int streams[3])
     px_err err = work_unpack (of, of->request, (const char *)of->request + of->size);
     if (err == PX_OK)
         err = copy_unpack (of->copy, of->task, of->place.files, of->place.files_size);
-    if (err == PX_OK)
-        run_program (of, words, streams);
-    if ((err == PX_OK && !of->is_lost) || copy_is_stale (of->copy))
+    if (err == PX_EFULL)
+        err = work_give_back (of, errno);
+    else if (err == PX_OK && !run_program (of, words, streams))
+        err = work_give_back (of, of->error);
+    else if ((err == PX_OK && !of->is_lost) || copy_is_stale (of->copy))
         err = finish (of, words, streams);
     copy_free (&of->copy);
     return err;
@@ -399,13 +421,17 @@ static px_err run_one (work *of)
         err =
             px_task_fail (of->task, "want a command_plan and a command_request with their strings");
     else if (!open_streams (of, streams))
-        err = px_task_fail (of->task, "no file for input and output: %s", strerror (errno));
+        err = !of->result.is_like_here
+                  ? work_give_back (of, errno)
+                  : px_task_fail (of->task, "no file for input and output: %s", strerror (errno));
     else if (of->is_copied)
         err = run_copied (of, words, streams);
     else if (!*of->place.folder && attempt_open_root (of) != REPLY_GO)
         err = attempt_leave (of);
-    else if ((!*of->place.folder && !of->root) || !run_program (of, words, streams))
-        err = work_refuse_root (of);
+    else if (!*of->place.folder && !of->root)
+        err = work_give_back (of, errno);
+    else if (!run_program (of, words, streams))
+        err = work_give_back (of, of->error);
     else if (!of->is_lost)
         err = finish (of, words, streams);
     vroot_free (&of->root);
@@ -418,6 +444,8 @@ static px_err run_one (work *of)
 static px_err run_command (work *of)
 {
     px_err err = of->plan->server ? server_answer (of) : run_one (of);
+    if (err == PX_OK && !of->result.fault)
+        setup_recover (of);
     return of->is_lost ? lose (of) : err;
 }
 
@@ -467,7 +495,10 @@ static bool wait_for_room (work *of, reservation *reserved, char *why)
 static px_err run_in_turn (work *of, reservation *reserved)
 {
     char why[PX_WHY_SIZE];
-    if (!setup_allows (of, why))
+    setup_answer answer = setup_admit (of, why);
+    if (answer == SETUP_FAULT)
+        return of->err ? of->err : pause_host (of, why);
+    if (answer == SETUP_REFUSES)
         return refuse (of, why);
     if (of->plan->needs_gpu && !reserve_count_gpus (of))
         return refuse (of, COMMAND_LACKS

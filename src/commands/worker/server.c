@@ -106,7 +106,7 @@ typedef struct exchange {
     const char *files; /* driven_file of each that was fetched for it */
     size_t n_files;
     size_t seen; /* bytes of the answer that have no newline */
-    bool is_packet, lacks_root;
+    bool is_packet, has_host_fault;
     bool is_begun; /* the program has read some of the message, or will print nothing */
     bool is_deaf;  /* it has closed its standard input */
     uint64_t start_ns;
@@ -158,8 +158,9 @@ static int start (place *in, char *const *words, work *of)
     int theirs[2];
     program *started = calloc (1, sizeof *started);
     if (!started || !open_pipes (started->pipes, theirs)) {
+        of->error = errno;
         free (started);
-        return errno;
+        return of->result.is_like_here ? of->error : LAUNCH_HOST_FAULT;
     }
     const int streams[] = {theirs[INPUT], theirs[OUTPUT], in->errors};
     snprintf (started->name, sizeof started->name, "%s", words[0]);
@@ -467,7 +468,7 @@ static end_kind exchange_message (exchange *of, command_result *result)
     end_kind how;
     do {
         int error = prepare (of);
-        of->lacks_root = error == LAUNCH_NO_ROOT;
+        of->has_host_fault = error == LAUNCH_HOST_FAULT;
         if (error) {
             result->exit_code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
             return END_SILENT;
@@ -631,15 +632,13 @@ static void discard (work *from, place *in)
     from->copy = NULL;
 }
 
-/* Add the log to the last result, which begins at `last`. */
+/* Add the log to the last result, which begins at `last`. PX_EFULL: it cannot be written, and errno says why. */
 static px_err add_log (work *from, text *results, size_t last)
 {
     command_result result, sizes = {0};
     outputs_set files = {.fds = {-1, -1, attempt_write_log (from)}};
-    px_err err = files.fds[2] >= 0 ? outputs_gather (&files, from->task, ROOM_KEPT, &sizes)
-                 : from->plan->once
-                     ? px_task_fail (from->task, COMMAND_CANNOT_STORE, strerror (errno))
-                     : px_task_cannot (from->task, COMMAND_CANNOT_STORE, strerror (errno));
+    px_err err =
+        files.fds[2] >= 0 ? outputs_gather (&files, from->task, ROOM_KEPT, &sizes) : PX_EFULL;
     char *log = err == PX_OK ? malloc (sizes.files_size + 1) : NULL;
     results->failed |= !log || !outputs_read (&files, log);
     if (!results->failed) {
@@ -655,13 +654,15 @@ static px_err add_log (work *from, text *results, size_t last)
 }
 
 /* This host could not store the changes of a piece. Another host runs it, unless it may start only once. */
-static px_err fail_piece (work *from)
+static px_err fail_piece (work *from, int error)
 {
-    const char *why = vroot_fault (from->root);
+    char why[PX_WHY_SIZE];
     if (!from->plan->once)
-        return work_refuse_root (from);
-    setup_refuse (from, why);
-    return px_task_fail (from->task, "%s", why);
+        return work_give_back (from, error);
+    vroot_explain (error, why);
+    const char *fault = *vroot_fault (from->root) ? vroot_fault (from->root) : why;
+    setup_pause (from, fault);
+    return px_task_fail (from->task, "%s", fault);
 }
 
 static px_err finish (work *from, place *in, text *results, size_t last, const remains *left)
@@ -670,9 +671,10 @@ static px_err finish (work *from, place *in, text *results, size_t last, const r
     record_reader written = {0};
     bool has_log = in->root && !vroot_is_idle (in->root) && results->size;
     px_err err = has_log ? add_log (from, results, last) : PX_OK;
-    bool is_at_fault = *vroot_fault (in->root); /* writing the log may have filled the disk */
+    bool is_at_fault =
+        err == PX_EFULL || *vroot_fault (in->root); /* writing the log may have filled the disk */
     if (is_at_fault)
-        err = fail_piece (from);
+        err = fail_piece (from, errno);
     else if (err == PX_OK && (err = results->failed ? PX_ENOMEM
                                                     : px_task_return (from->task, results->bytes,
                                                                       results->size)) != PX_OK)
@@ -715,8 +717,9 @@ static px_err answer_all (work *from, place *in)
     text results = {0};
     remains left = {0};
     size_t last = 0;
-    bool is_unfit = false, lacks_root = false; /* this host, so further tasks go back */
-    while (!lacks_root && !from->is_lost && at < end && read_request (&at, end, &request)) {
+    uint64_t run_ns = 0;
+    bool is_unfit = false, has_host_fault = false; /* this host, so further tasks go back */
+    while (!has_host_fault && !from->is_lost && at < end && read_request (&at, end, &request)) {
         command_result result = from->result;
         exchange of = {.work = from,
                        .task = from->task,
@@ -736,16 +739,18 @@ static px_err answer_all (work *from, place *in)
             answer (&of, &result, &results);
         if (!is_unfit && vroot_is_aborted (in->root) && !results.failed)
             last = give_back (&results, last);
-        lacks_root = of.lacks_root;
+        has_host_fault = of.has_host_fault;
+        run_ns += has_host_fault ? 0 : result.run_ns;
         from->is_lost = of.start_ns && !vroot_is_aborted (in->root) &&
                         blame_shutdown (from, &result, of.start_ns);
         is_unfit |= result.fault == FAULT_SURE || vroot_is_aborted (in->root);
         at += request.block_size + request.files_size;
     }
-    px_err err = lacks_root      ? work_refuse_root (from)
+    from->result.run_ns = run_ns;
+    px_err err = has_host_fault  ? work_give_back (from, from->error)
                  : from->is_lost ? PX_OK
                                  : finish (from, in, &results, last, &left);
-    if (lacks_root)
+    if (has_host_fault)
         discard (from, in);
     free (results.bytes);
     free (left.values.bytes);
@@ -766,9 +771,11 @@ static px_err answer_copied (work *from, place *in)
         err = copy_unpack (from->copy, from->task, from->place.files, from->place.files_size);
     in->copy = from->copy;
     in->nonce = from->plan->nonce;
-    if (err != PX_OK)
-        discard (from, in);
-    return err == PX_OK ? answer_all (from, in) : err;
+    if (err == PX_OK)
+        return answer_all (from, in);
+    err = err == PX_EFULL ? work_give_back (from, errno) : err;
+    discard (from, in);
+    return err;
 }
 
 bool server_has_suspended (uint32_t slot)
@@ -783,10 +790,12 @@ px_err server_answer (work *from)
     if (strcmp (program_invocation_short_name, "px_exec") != 0) /* nobody would end the programs */
         return px_task_cannot (task, "programs stay only where tasks have processes of their own");
     if (!open_place (in))
-        return px_task_fail (task, "no file for standard error: %s", strerror (errno));
+        return !from->result.is_like_here
+                   ? work_give_back (from, errno)
+                   : px_task_fail (task, "no file for standard error: %s", strerror (errno));
     from->root = in->root;
-    /* This process had another job before, or has gone over to copy mode. */
-    if ((in->root || in->copy) && (in->nonce != from->plan->nonce || (in->root && from->is_copied)))
+    /* This process had another job before. */
+    if ((in->root || in->copy) && in->nonce != from->plan->nonce)
         discard (from, in);
     if (from->is_copied)
         return answer_copied (from, in);
@@ -796,5 +805,5 @@ px_err server_answer (work *from)
         return attempt_leave (from);
     in->root = from->root;
     in->nonce = from->plan->nonce;
-    return in->root ? answer_all (from, in) : work_refuse_root (from);
+    return in->root ? answer_all (from, in) : work_give_back (from, errno);
 }

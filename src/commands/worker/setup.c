@@ -15,6 +15,7 @@
 
 #include <peerexec/ask.h>
 
+#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/print.h"
 #include "commands/cc/call.h"
@@ -301,47 +302,83 @@ static bool has_directory (const work *of, char why[PX_WHY_SIZE])
             status.st_ino == of->place.from.inode);
 }
 
-bool setup_allows (work *of, char why[PX_WHY_SIZE])
+/* Choose the file mode of a remote host, once. False: that is not possible now, and `why` says why. */
+static bool choose_mode (work *of, char why[PX_WHY_SIZE])
 {
-    const char *own = px_task_peer_name (of->task);
-    char no_root[PX_WHY_SIZE] = "";
-    bool is_remote = !*of->place.folder;
-    if (!is_remote && !*of->place.home && !has_directory (of, why))
-        return false;
-    if (is_remote && !of->plan->must_copy && !attempt_can_have_root (of, no_root) &&
-        !of->plan->may_copy) {
-        memcpy (why, no_root, PX_WHY_SIZE);
-        return false;
+    setup *in = of->setup;
+    file_mode mode = FILE_MODE_COPY;
+    if (!of->plan->must_copy) {
+        vroot_support support = attempt_probe_root (of, why);
+        if (support == VROOT_UNKNOWN)
+            return false;
+        mode = support == VROOT_SUPPORTED       ? FILE_MODE_ROOT
+               : !of->plan->may_copy            ? FILE_MODE_NONE
+               : place_shares_home (&of->place) ? FILE_MODE_SHARED
+                                                : FILE_MODE_COPY;
+        if (!attempt_agree_on_mode (of, &mode)) {
+            pxi_format (why, PX_WHY_SIZE, "it gets no answer from peer-run");
+            return false;
+        }
+        if (mode == FILE_MODE_ROOT && support != VROOT_SUPPORTED)
+            return false;
     }
-    pthread_mutex_lock (&lock);
-    if (is_remote && (*no_root || *of->setup->no_root) && place_shares_home (&of->place)) {
-        of->place.folder = of->place.home;
-        is_remote = false;
-    }
-    if (!of->setup->has_looked && !of->setup->is_own)
-        look_for_programs (of);
-    of->setup->has_looked = true;
-    memcpy (why, of->setup->refusal, PX_WHY_SIZE);
-    if (!*no_root)
-        memcpy (no_root, of->setup->no_root, PX_WHY_SIZE);
-    pthread_mutex_unlock (&lock);
-    for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_BARRED, 0}, note));) {
-        if (!strcmp (note, own))
-            snprintf (why, PX_WHY_SIZE, "commands have failed there, and not elsewhere");
-    }
-    if (*why)
-        return false;
-    of->is_copied = is_remote && (of->plan->must_copy || *no_root);
-    memcpy (why, no_root, PX_WHY_SIZE);
+    in->has_mode = true;
+    in->mode = mode;
+    strcpy (mode == FILE_MODE_NONE ? in->refusal : in->no_root, why);
     return true;
 }
 
-bool setup_refuse (work *of, const char *why)
+/* The lock is held. */
+static setup_answer admit (work *of, char why[PX_WHY_SIZE])
 {
-    bool copies =
-        of->plan->may_copy && !strncmp (why, COMMAND_LACKS_ROOT, strlen (COMMAND_LACKS_ROOT));
+    setup *in = of->setup;
+    bool is_remote = !*of->place.folder;
+    strcpy (why, pxi_clock_ns () < in->outage.until_ns ? in->fault : in->refusal);
+    if (*why)
+        return SETUP_REFUSES;
+    if (is_remote && !in->has_mode && !choose_mode (of, why))
+        return SETUP_FAULT;
+    if (in->mode == FILE_MODE_SHARED)
+        of->place.folder = of->place.home;
+    of->is_copied = in->mode == FILE_MODE_COPY;
+    if (!in->has_looked && !in->is_own)
+        look_for_programs (of);
+    in->has_looked = true;
+    strcpy (why, *in->refusal ? in->refusal : in->no_root);
+    return *in->refusal ? SETUP_REFUSES : SETUP_READY;
+}
+
+setup_answer setup_admit (work *of, char why[PX_WHY_SIZE])
+{
+    if (*of->place.folder && !*of->place.home && !has_directory (of, why))
+        return SETUP_REFUSES;
+    for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_BARRED, 0}, note));) {
+        if (!strcmp (note, px_task_peer_name (of->task))) {
+            snprintf (why, PX_WHY_SIZE, "commands have failed there, and not elsewhere");
+            return SETUP_REFUSES;
+        }
+    }
     pthread_mutex_lock (&lock);
-    pxi_format (copies ? of->setup->no_root : of->setup->refusal, PX_WHY_SIZE, "%s", why);
+    setup_answer answer = admit (of, why);
     pthread_mutex_unlock (&lock);
-    return !copies;
+    return answer;
+}
+
+/* The dispatcher of peer-cc times the pause, since each call is a job of its own. */
+void setup_pause (work *of, const char *why)
+{
+    of->result.flags |= RESULT_HOST_PAUSES;
+    pthread_mutex_lock (&lock);
+    pxi_format (of->setup->fault, PX_WHY_SIZE, "%s", why);
+    if (!of->plan->is_call)
+        outage_note (&of->setup->outage, pxi_clock_ns ());
+    pthread_mutex_unlock (&lock);
+}
+
+void setup_recover (work *of)
+{
+    of->setup->has_run = true;
+    pthread_mutex_lock (&lock);
+    of->setup->outage.pause_ns = 0;
+    pthread_mutex_unlock (&lock);
 }

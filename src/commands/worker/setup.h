@@ -6,6 +6,8 @@
 #include <stdatomic.h>
 #include <sys/resource.h>
 
+#include "commands/protocol/outage.h"
+#include "commands/protocol/questions.h"
 #include "commands/worker/work.h"
 
 struct setup {
@@ -19,14 +21,18 @@ struct setup {
     sigset_t ignored;           /* signals that commands would inherit as ignored */
     char refusal[PX_WHY_SIZE];  /* why this host runs no commands; "" = it does */
     char differs[NAME_MAX + 1]; /* a program that has another version here; "" = none */
-    char no_root
-        [PX_WHY_SIZE]; /* why a virtual root has failed, if copy mode takes its place; "" = none has */
-    atomic_uint n_running;   /* commands of the job */
-    atomic_uint running_max; /* that fit into --job-memory together; 0 = not known */
+    atomic_uint n_running;      /* commands of the job */
+    atomic_uint running_max;    /* that fit into --job-memory together; 0 = not known */
+    atomic_bool has_run;        /* a command has ended without a fault of this host */
     /* setup.c's own: */
     uint64_t nonce;
     uint32_t n_users;
-    bool has_looked; /* for the programs */
+    bool has_mode;
+    file_mode mode;
+    char no_root[PX_WHY_SIZE]; /* why the mode is not FILE_MODE_ROOT */
+    outage outage;
+    char fault[PX_WHY_SIZE]; /* the last one of the outage */
+    bool has_looked;         /* for the programs */
     struct setup *next;
 };
 
@@ -35,10 +41,19 @@ bool setup_take (work *of);
 /* Give the command the variables of its job, of its notes, and its own numbers. False: out of memory. */
 bool setup_list_environment (work *of);
 void setup_release (setup *of);
-/* Return true if this host may run commands of the job, and decide on copy mode. `why` says why it may not, or else why
- * it has no virtual root. */
-bool setup_allows (work *of, char why[PX_WHY_SIZE]);
-/* Have this host run no further commands of the job. Return false if it goes on in copy mode instead. */
-bool setup_refuse (work *of, const char *why);
+
+typedef enum setup_answer {
+    SETUP_READY,
+    SETUP_REFUSES,
+    SETUP_FAULT /* a transient one */
+} setup_answer;
+
+/* Decide whether this host runs the command, and in which file mode. `why` says why it does not, or else why it has no
+ * virtual root. */
+setup_answer setup_admit (work *of, char why[PX_WHY_SIZE]);
+/* Refuse the commands of the job for a while, after a transient fault. The command's result reports that. */
+void setup_pause (work *of, const char *why);
+/* Note that a command has ended without a fault of this host. */
+void setup_recover (work *of);
 
 #endif

@@ -163,7 +163,7 @@ char **work_returns (const work *of)
 px_err work_unpack (work *of, const command_request *request, const char *end)
 {
     if (!of->copy && !(of->copy = copy_new (of->plan->server != COMMAND_ENDS)))
-        return px_task_cannot (of->task, COMMAND_CANNOT_STORE, strerror (errno));
+        return PX_EFULL;
     return copy_unpack (of->copy, of->task, end - request->files_size, request->files_size);
 }
 

@@ -37,6 +37,7 @@ typedef struct work {
     driven_task driven;             /* the head of the request; zero unless the plan is driven */
     int store;                      /* commands/worker/store.h; 0 = none */
     command_result result;
+    int error;    /* the errno of LAUNCH_HOST_FAULT, if the virtual root has no fault */
     bool is_lost; /* this host shuts down: the result does not count */
     text note;    /* of the result */
     struct {
@@ -104,8 +105,9 @@ px_err run (px_task *task, const void *input, size_t input_size);
 /* run.c: print the whole lines that an output has gained, for peer-run. The output begins at `base` in the file, and
  * `*at` bytes of it are printed. */
 void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *at);
-/* run.c: give the command back, since this host cannot make its virtual root. Without of->root, errno says why. */
-px_err work_refuse_root (work *of);
+/* run.c: give the command back after a fault of this host, and pause. The fault is that of of->root, or else the errno
+ * `error`. */
+px_err work_give_back (work *of, int error);
 /* server.c: have the program of this slot answer all requests, one after the other. The task returns their results. */
 px_err server_answer (work *of);
 /* server.c: return true if the program of this slot keeps suspended tasks. */

@@ -22,6 +22,7 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "commands/protocol/driven.h"
+#include "commands/protocol/outage.h"
 #include "commands/protocol/paths.h"
 #include "commands/protocol/protocol.h"
 #include "commands/worker/root/state.h"
@@ -88,7 +89,7 @@ typedef enum step {
     STEP_DEVICE,
     STEP_MOUNT,
     STEP_BIND,
-    STEP_FILTER,
+    STEP_FILTER, /* the last one before the program, always reported */
     STEP_PROGRAM
 } step;
 
@@ -185,21 +186,23 @@ static bool bind_served (const char *path, int fd)
                          errno == ENOENT || errno == ENOTDIR;
 }
 
-/* Put the submitter's entry in front of the host's, unless the host has the same. */
-static void bind_entry (const char *path, const char *line, const char *scratch)
+/* Put the submitter's entry in front of the host's, unless the host has the same. False: a resource is exhausted. */
+static bool bind_entry (const char *path, const char *line, const char *scratch)
 {
     char copy[PATH_MAX], first[1024] = "";
+    errno = 0;
     int from = *line ? open (path, O_RDONLY | O_CLOEXEC) : -1;
     if (from >= 0 && read (from, first, sizeof first - 1) > 0 &&
         !strncmp (first, line, strlen (line)))
         from = pxi_descriptor_close (from);
     pxi_format (copy, sizeof copy, "%s%s", scratch, strrchr (path, '/'));
     int fd = from >= 0 ? open (copy, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644) : -1;
-    if (fd >= 0 && pxi_file_write (fd, line, strlen (line)) &&
-        pxi_file_copy (from, 0, PXI_FILE_REST, fd))
-        mount (copy, path + 1, NULL, MS_BIND, NULL);
+    bool is_bound = fd >= 0 && pxi_file_write (fd, line, strlen (line)) &&
+                    pxi_file_copy (from, 0, PXI_FILE_REST, fd) &&
+                    mount (copy, path + 1, NULL, MS_BIND, NULL) == 0;
     pxi_descriptor_close (from);
     pxi_descriptor_close (fd);
+    return is_bound || !outage_is_shortage (errno);
 }
 
 /* The current directory is the file system's root. The submitter's paths are opened before the host's hide them. */
@@ -218,8 +221,8 @@ static bool bind_all (vroot *in)
         is_bound = bind_host (*path);
     for (const char *const *path = place->software; is_bound && path && *path; path++)
         is_bound = bind_host (*path);
-    bind_entry ("/etc/passwd", place->user, in->scratch);
-    bind_entry ("/etc/group", place->group, in->scratch);
+    is_bound = is_bound && bind_entry ("/etc/passwd", place->user, in->scratch) &&
+               bind_entry ("/etc/group", place->group, in->scratch);
     for (size_t i = 0; is_bound && i < n; i++)
         is_bound = bind_served (served[i], fds[i]);
     return is_bound;
@@ -248,14 +251,38 @@ static void watch_owners (uint32_t user, uint32_t group)
     const struct sock_fprog program = {sizeof code / sizeof *code, code};
     int fd = (int)syscall (SYS_seccomp, SECCOMP_SET_MODE_FILTER,
                            PXI_SECCOMP_NEW_LISTENER | PXI_SECCOMP_SPEC_ALLOW, &program);
-    if (fd >= 0)
-        send_report (STEP_FILTER, 0, fd);
+    demand (STEP_BIND, send_report (STEP_FILTER, 0, fd));
+}
+
+/* Return the device of a new FUSE mount in new namespaces. */
+static int mount_fuse (const place_process *from, const char *point)
+{
+    char options[128];
+    demand (STEP_NAMESPACE, separate (from));
+    int device = open ("/dev/fuse", O_RDWR | O_CLOEXEC);
+    demand (STEP_DEVICE, device >= 0);
+    pxi_format (options, sizeof options, "fd=%d,rootmode=40000,user_id=%u,group_id=%u", device,
+                (unsigned)from->host.user, (unsigned)from->group);
+    demand (STEP_MOUNT, mount ("peerexec", point, "fuse", MS_NOSUID | MS_NODEV, options) == 0);
+    return device;
+}
+
+/* Take the privileged steps of enter (). The mount point is any directory, so that no disk space is needed. */
+static _Noreturn void probe (const place_process *from, int socket)
+{
+    if (dup2 (socket, SOCKET) < 0)
+        _exit (EXIT_NOT_STARTED);
+    pxi_close_from (SOCKET + 1);
+    mount_fuse (from, "/dev");
+    demand (STEP_MOUNT,
+            mount ("/etc", "/etc", NULL, MS_BIND | MS_REC, NULL) == 0 && chroot ("/") == 0);
+    vroot_exit (0);
 }
 
 /* Descriptors of other commands are closed first: their readers wait for the last close. */
 static void enter (vroot *in, const int streams[3], int store, int socket)
 {
-    char options[128], point[PATH_MAX];
+    char point[PATH_MAX];
     const place_process *from = &in->plan.place->from;
     int input = streams[0] < 0 ? open ("/dev/null", O_RDONLY) : streams[0];
     int moved = fcntl (socket, F_DUPFD_CLOEXEC, DRIVEN_STORE_FD + 1),
@@ -265,14 +292,9 @@ static void enter (vroot *in, const int streams[3], int store, int socket)
         !driven_pass_store (store) || dup3 (moved, SOCKET, O_CLOEXEC) < 0)
         _exit (EXIT_NOT_STARTED);
     pxi_close_from (last + 1);
-    demand (STEP_NAMESPACE, separate (from));
-    int device = open ("/dev/fuse", O_RDWR | O_CLOEXEC);
-    demand (STEP_DEVICE, device >= 0);
-    pxi_format (options, sizeof options, "fd=%d,rootmode=40000,user_id=%u,group_id=%u", device,
-                (unsigned)from->host.user, (unsigned)from->group);
     pxi_format (point, sizeof point, "%s/root", in->scratch);
     demand (STEP_BIND, mkdir (point, S_IRWXU) == 0 || errno == EEXIST);
-    demand (STEP_MOUNT, mount ("peerexec", point, "fuse", MS_NOSUID | MS_NODEV, options) == 0);
+    int device = mount_fuse (from, point);
     demand (STEP_BIND, send_report (STEP_MOUNT, 0, device) && chdir (point) == 0 && bind_all (in) &&
                            mount (".", "/", NULL, MS_MOVE, NULL) == 0 && chroot (".") == 0);
     watch_owners ((uint32_t)from->host.user, (uint32_t)from->group);
@@ -280,25 +302,98 @@ static void enter (vroot *in, const int streams[3], int store, int socket)
 
 /* ---- in the parent ---------------------------------------------------------------------------- */
 
-static void explain (vroot *in, const report *failed)
+/* Return true if an administrator has set the limit of a kind of namespace to 0. */
+static bool are_namespaces_off (void)
 {
-    const char *cure = failed->step == STEP_DEVICE
+    static const char *const kinds[] = {"user", "mnt", "ipc", NULL};
+    char path[64], digit = '1';
+    for (const char *const *kind = kinds; *kind && digit != '0'; kind++) {
+        pxi_format (path, sizeof path, "/proc/sys/user/max_%s_namespaces", *kind);
+        int fd = open (path, O_RDONLY | O_CLOEXEC);
+        pxi_file_read (fd, &digit, 1);
+        pxi_descriptor_close (fd);
+    }
+    return digit == '0';
+}
+
+/* Return true if the kernel or its policy has refused namespaces or FUSE. Any other failure may be transient. */
+static bool is_refusal (const report *failed)
+{
+    int error = failed->error;
+    if (failed->step == STEP_NAMESPACE && error == ENOSPC)
+        return are_namespaces_off ();
+    return failed->step <= STEP_MOUNT && (error == EPERM || error == EACCES || error == ENOSYS ||
+                                          error == EINVAL || error == ENOENT || error == ENODEV ||
+                                          error == ENXIO || error == EROFS || error == EOPNOTSUPP);
+}
+
+/* Explain the last report of a child and the signal that ended it. A seccomp filter may refuse a call with SIGSYS. */
+static void explain (const report *last, int signal, char why[PX_WHY_SIZE])
+{
+    const char *cure = last->step == STEP_DEVICE
                            ? "allow /dev/fuse (Docker: --device /dev/fuse)"
                            : "allow user namespaces (Docker: --security-opt seccomp=unconfined and "
                              "apparmor=unconfined; Ubuntu: AppArmor "
                              "profile; no peerd --confine)";
-    if (failed->step == STEP_BIND)
-        pxi_format (in->fault, sizeof in->fault,
-                    COMMAND_LACKS_ROOT "cannot mount its directories: %s",
-                    strerror (failed->error));
+    if (is_refusal (last) || signal == SIGSYS)
+        pxi_format (why, PX_WHY_SIZE, COMMAND_LACKS_ROOT "%s", cure);
     else
-        pxi_format (in->fault, sizeof in->fault, COMMAND_LACKS_ROOT "%s", cure);
+        pxi_format (why, PX_WHY_SIZE, "it cannot create a virtual root: %s",
+                    last->error ? strerror (last->error) : "the process died");
+}
+
+/* Wait for a child. Return the signal that ended it; 0 = none. */
+static int reap (pid_t pid)
+{
+    int status = 0;
+    while (pid > 0 && waitpid (pid, &status, 0) < 0 && errno == EINTR)
+        continue;
+    return WIFSIGNALED (status) ? WTERMSIG (status) : 0;
+}
+
+/* Fork as fork () does, with all signals blocked in the child. Each process gets its end of a socket pair. */
+static pid_t fork_connected (int *socket)
+{
+    sigset_t all, before;
+    int ends[2];
+    *socket = -1;
+    if (socketpair (AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
+        return -1;
+    sigfillset (&all);
+    pthread_sigmask (SIG_SETMASK, &all, &before);
+    pid_t pid = fork ();
+    if (pid)
+        pthread_sigmask (SIG_SETMASK, &before, NULL);
+    *socket = ends[!pid];
+    pxi_descriptor_close (ends[!!pid]);
+    return pid;
+}
+
+bool vroot_is_lacking (const char *why)
+{
+    return !strncmp (why, COMMAND_LACKS_ROOT, strlen (COMMAND_LACKS_ROOT));
+}
+
+vroot_support vroot_probe (const command_place *place, char why[PX_WHY_SIZE])
+{
+    int socket;
+    pid_t pid = fork_connected (&socket);
+    if (pid == 0)
+        probe (&place->from, socket);
+    report last = {STEP_BIND, pid < 0 ? errno : 0};
+    int signal = reap (pid);
+    recv (socket, &last, sizeof last, MSG_DONTWAIT);
+    pxi_descriptor_close (socket);
+    if (last.step == STEP_PROGRAM)
+        return VROOT_SUPPORTED;
+    explain (&last, signal, why);
+    return vroot_is_lacking (why) ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
 }
 
 /* Serve the child until it has executed its program. Return its last report. */
 static report hear_child (vroot *in, int socket)
 {
-    for (report last = {STEP_NAMESPACE, ECHILD};;) {
+    for (report last = {STEP_BIND, 0};;) {
         report told;
         pxi_attachment room;
         struct iovec part = {&told, sizeof told};
@@ -311,16 +406,18 @@ static report hear_child (vroot *in, int socket)
         last = told;
         if (told.step == STEP_FILTER)
             in->listener = pxi_attached (&header);
-        if (told.step == STEP_MOUNT && !told.error &&
-            ((in->fuse = pxi_attached (&header)) < 0 || !fuse_begin (in)))
+        errno = EMFILE; /* if the kernel has dropped the descriptor */
+        if ((header.msg_flags & MSG_CTRUNC) ||
+            (told.step == STEP_MOUNT && !told.error &&
+             ((in->fuse = pxi_attached (&header)) < 0 || !fuse_begin (in))))
             root_fail (in);
     }
 }
 
-pid_t vroot_fork (vroot *of, const int streams[3], int store, int *error)
+/* The child is adopted before it is served: a failed adoption waits for its death, which open files would block. */
+pid_t vroot_fork (vroot *of, const int streams[3], int store, pxi_child *child, int *error)
 {
-    sigset_t all, before;
-    int ends[2] = {-1, -1};
+    int socket;
     size_t n_served = 0;
     root_forget_processes (of);
     for (size_t i = 0; i < of->served.size; i++)
@@ -329,31 +426,29 @@ pid_t vroot_fork (vroot *of, const int streams[3], int store, int *error)
         vroot_abort (of, ABORT_UNSUPPORTED, of->served.bytes);
         of->served.size = 0;
     }
-    sigfillset (&all);
-    pthread_sigmask (SIG_SETMASK, &all, &before);
-    pid_t pid = socketpair (AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0 ? fork () : -1;
+    pid_t pid = fork_connected (&socket);
     if (pid == 0) {
-        enter (of, streams, store, ends[1]);
+        enter (of, streams, store, socket);
         return 0;
     }
-    report last = {STEP_BIND, errno};
-    pthread_sigmask (SIG_SETMASK, &before, NULL);
-    pxi_descriptor_close (ends[1]);
-    if (pid > 0) {
+    report last = {STEP_BIND, pid < 0 ? errno : pxi_child_adopt (child, pid)};
+    if (!last.error) {
         setpgid (pid, pid);
         of->pid = pid;
         if (of->is_aborted)
             kill (pid, SIGKILL);
-        last = hear_child (of, ends[0]);
+        last = hear_child (of, socket);
     }
-    pxi_descriptor_close (ends[0]);
+    pxi_descriptor_close (socket);
     *error = last.step == STEP_PROGRAM ? last.error : 0;
-    if (pid > 0 && (!last.error || *error || of->is_aborted))
+    if (of->pid && (last.step >= STEP_FILTER || (of->is_aborted && !*of->fault)))
         return pid;
     fuse_end (of);
-    if (pid > 0)
-        waitpid (pid, NULL, 0);
+    int signal = reap (of->pid);
+    if (of->pid)
+        pxi_child_close (child);
     of->pid = 0;
-    explain (of, &last);
+    if (!*of->fault)
+        explain (&last, signal, of->fault);
     return -1;
 }

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/print.h"
+#include "commands/protocol/outage.h"
 #include "commands/protocol/protocol.h"
 #include "commands/worker/root/state.h"
 
@@ -44,12 +45,20 @@ int root_abort_at (vroot *in, abort_cause cause, const node *at, const char *lea
     return EIO;
 }
 
+void vroot_explain (int error, char why[PX_WHY_SIZE])
+{
+    if (error == ENOSPC || error == EDQUOT)
+        pxi_format (why, PX_WHY_SIZE, "its disk is full");
+    else if (outage_is_shortage (error))
+        pxi_format (why, PX_WHY_SIZE, "it is out of resources: %s", strerror (error));
+    else
+        pxi_format (why, PX_WHY_SIZE, COMMAND_CANNOT_STORE, strerror (error));
+}
+
 int root_fail (vroot *in)
 {
-    if (!in->is_aborted && (errno == ENOSPC || errno == EDQUOT))
-        pxi_format (in->fault, sizeof in->fault, "its disk is full");
-    else if (!in->is_aborted)
-        pxi_format (in->fault, sizeof in->fault, COMMAND_CANNOT_STORE, strerror (errno));
+    if (!in->is_aborted)
+        vroot_explain (errno, in->fault);
     vroot_abort (in, ABORT_UNSUPPORTED, "/");
     return EIO;
 }

@@ -11,6 +11,7 @@
 #include <poll.h>
 #include <sys/types.h>
 
+#include "base/child.h"
 #include "commands/protocol/place.h"
 #include "commands/protocol/records.h"
 
@@ -29,6 +30,13 @@ typedef struct vroot_plan {
 
 /* Return true if this host has libfuse3. Otherwise write what it lacks, with the cure. */
 bool vroot_is_installed (char why[PX_WHY_SIZE]);
+/* Return true if a reason says that the host does not support virtual roots, as opposed to a transient fault. */
+bool vroot_is_lacking (const char *why);
+
+typedef enum vroot_support { VROOT_SUPPORTED, VROOT_UNSUPPORTED, VROOT_UNKNOWN } vroot_support;
+
+/* Try the namespaces and a FUSE mount in a child process. If that fails, write why. */
+vroot_support vroot_probe (const command_place *place, char why[PX_WHY_SIZE]);
 /* Add the requests that every virtual root needs at its start. */
 void vroot_add_requests (const command_place *place, text *to);
 
@@ -43,8 +51,9 @@ void vroot_learn (vroot *of, record_reader facts, int64_t now_ns);
 /* Fork a process in a process group of its own. The child gets 0 inside the root, with these standard streams (-1 =
  * /dev/null) and all signals blocked, and earlier processes lose the root; it executes a program, or calls
  * vroot_exit (). The parent then gets its pid, and *error is 0 or what the child gave to vroot_exit (). -1: this host
- * cannot make the root, and vroot_fault () says why. `store` is as for driven_pass_store (). */
-pid_t vroot_fork (vroot *of, const int streams[3], int store, int *error);
+ * cannot make the root, and vroot_fault () says why. `store` is as for driven_pass_store (). The parent
+ * adopts the process as `child`. */
+pid_t vroot_fork (vroot *of, const int streams[3], int store, pxi_child *child, int *error);
 _Noreturn void vroot_exit (int error);
 /* Wait as poll () does for at most three descriptors, and serve the file system meanwhile. `of` may be NULL. */
 int vroot_poll (vroot *of, struct pollfd *fds, nfds_t n, int timeout_ms);
@@ -56,6 +65,9 @@ void vroot_abort (vroot *of, abort_cause cause, const char *path);
 bool vroot_is_aborted (const vroot *of);
 /* Return what is wrong with this host, such as a full disk, as a phrase about it; "" = nothing. */
 const char *vroot_fault (const vroot *of);
+
+/* Write the phrase for an errno with which this host has failed to store or serve files. */
+void vroot_explain (int error, char why[PX_WHY_SIZE]);
 
 /* Add the read set so far. */
 void vroot_add_reads (vroot *of, text *to);
