@@ -76,6 +76,44 @@ with config('peerexec', options=OPTIONS):
 with config('peerexec', options=OPTIONS, inner_max_num_threads=2):
     check('inner_max_num_threads', each(os.getenv, ['MKL_NUM_THREADS']), ['2'])
 '''
+MEMMAP = CONFIG + '''import logging.handlers, numpy, tempfile, types
+logging.root.addHandler(warnings := logging.handlers.BufferingHandler(99))
+VIEWS = {'all': lambda a: a, 'a slice': lambda a: a[2:5], 'reversed steps': lambda a: a[::-2, 7:1:-3],
+         'transposed': lambda a: a.T[1:4], 'a plain array': numpy.asarray,
+         'a field': lambda a: a.reshape(-1, order='A').view('i4,i4')['f1'][5:9],
+         'as_strided': lambda a: numpy.lib.stride_tricks.as_strided(a, (3, 2), (40, 8))}
+def add(array, index):
+    array[index] += index + 1
+    getattr(array, 'flush', int)()
+def loop(function, items):
+    return Parallel(n_jobs=2, max_nbytes=100)(delayed(function)(*item) for item in items)
+def create(file='out', **more):
+    return numpy.memmap(file, 'i8', 'w+', **{'shape': 3, **more})
+with config('peerexec', options=OPTIONS):
+    for order in 'CF':
+        for name, view in VIEWS.items():
+            ours, serial = create(shape=(6, 8), offset=5000, order=order), numpy.zeros((6, 8), 'i8', order)
+            loop(add, [(view(ours), index) for index in range(3)])
+            for index in range(3):
+                add(view(serial), index)
+            check(f'a memmap is filled: {name}, order {order}', ours.tolist(), serial.tolist())
+    ours = create()
+    loop(lambda box, i: add(box['a'][0].array, i), [({'a': [types.SimpleNamespace(array=ours)]}, i) for i in range(3)])
+    loop(lambda i: add(ours, i), zip(range(3)))
+    check('in containers, and as a global variable', numpy.fromfile('out', 'i8').tolist(), [2, 4, 6])
+    with tempfile.TemporaryFile() as file:
+        arrays = create(file), create('old'), os.remove('old') or create('old'), os.remove('old') or create('old')
+    loop(add, [(array, 1) for array in arrays])
+    check('in files without a name', [array.tolist() for array in arrays], [[0, 2, 0]] * 4)
+    count = loop(lambda _: len(os.listdir('/proc/self/fd')), [[[ours[1:] for _ in range(200)]]])[0]
+    check('views share a descriptor', count < 100)
+    others = numpy.memmap('out', 'i8', 'r'), numpy.memmap('out', 'i8', 'c'), ours.copy()
+    loop(add, [(array, 0) for array in others[1:]])
+    check('copies do not change the file', ours.tolist(), [2, 4, 6])
+    is_remote = '--not-here' in OPTIONS
+    check('and run anywhere', [place != host() for place in loop(host, zip(others))], [is_remote] * 3)
+    check('one warning, if other hosts are unused', len(warnings.buffer), int(is_remote))
+'''
 SKLEARN = '''from sklearn import datasets, linear_model, model_selection
 ''' + CONFIG + '''x, y = datasets.make_regression(200, 5, noise=9, random_state=1)
 near = host()
@@ -151,6 +189,7 @@ def run_script(library, text, build, home, options, host=None):
 
 def on_one_host(build, scratch):
     yield from run_script('joblib', JOBLIB, build, scratch / 'home', ['--cluster', 'none', '-j', 3])
+    yield from run_script('numpy', MEMMAP, build, scratch / 'home', ['--cluster', 'none'])
 
 
 def between_hosts(build, scratch):
@@ -162,6 +201,7 @@ def between_hosts(build, scratch):
         near, far = lan.host(), harness.Masked(lan.host(), home)
         with harness.workers(build, scratch, [far], '--key', key) as peers:
             options = ['--key', key, '--join', peers[0].address, *harness.remote_options()]
+            yield from run_script('numpy', MEMMAP, build, home, ['--not-here', *options], near)
             yield from run_script('sklearn', SKLEARN, build, home, options, near)
             yield from run_script('dask', DASK, build, home, options, near)
 

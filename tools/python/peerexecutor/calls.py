@@ -29,6 +29,7 @@ class Call:
     is_cancelled = is_killed = False       # after it had begun; its worker is to be killed
     is_alone = False                       # it has been in a batch that failed
     is_local = False                       # it runs on this host only
+    memmaps: list[Any] = []                # that it may write to; their files stay open as long as they exist
     n_awaited = 0                          # inputs that are not ready
     n_failures = n_restarts = 0
     weight = 0                             # in the window

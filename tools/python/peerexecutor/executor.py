@@ -226,6 +226,8 @@ class PeerExecutor(BaseExecutor):
         call = Call(self.code, files, pickled.by_value, kind, options, is_chunk(fn))
         if pickled.awaited:
             call.arguments = [future.as_input(self.names) for future in pickled.awaited]
+        if pickled.memmaps:  # recomputing a resident result would write to them again
+            call.memmaps, call.is_local, call.is_wanted = pickled.memmaps, True, True
         if pickled.size >= LARGE:
             self.dispatcher.wait_for_spool()
             call.spooled = self.files.add(pickled)

@@ -47,7 +47,7 @@ class Hosts:
         self.slots: set[object] = set()
         self.reported: set[str] = set()
         self.reports_restarts = reports_restarts
-        self.has_reported_loss = False
+        self.has_reported_loss = self.has_reported_memmap = False
 
     def meet(self, token: bytes, host: str, slot: object) -> None:
         """A second worker in a slot has replaced the first."""
@@ -65,6 +65,13 @@ class Hosts:
             self.has_reported_loss = True
             log.warning('peerexecutor: a large result was lost with its worker on %s, and is computed again; further '
                         'losses are not reported', host)
+
+    def note_memmap(self, filename: object) -> None:
+        if not self.has_reported_memmap:
+            self.has_reported_memmap = True
+            log.warning('peerexecutor: calls that get a writable memmap (%s) run on this host only, even with '
+                        "--not-here or --need: to use other hosts, open it with mode='r' and return the results",
+                        filename or 'a file without a name')
 
     def judge(self, host: str, suspicion: str, trace: str) -> None:
         """A call that failed on that host has run here, with this traceback."""

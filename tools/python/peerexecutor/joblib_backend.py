@@ -10,11 +10,13 @@ from joblib import register_parallel_backend  # type: ignore
 from joblib._parallel_backends import (AutoBatchingMixin, FallbackToBackend, ParallelBackendBase,  # type: ignore
                                        SequentialBackend)
 
-from . import worker
+from . import memmaps, worker
 from .cluster import cluster_options, count_slots
 from .outcomes import AsyncResult, Callback
+from .pickles import Main
 from .pool import Pool
 
+NAMES = Main(None, memmaps.reduce)  # workers do not run the script
 lock = threading.RLock()  # protects `idle`, and the pool of each backend
 idle: list[tuple[object, Pool]] = []  # the last pool and its key; the next Parallel reuses its workers
 
@@ -87,12 +89,14 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
                 key, pool = idle.pop() if idle else (None, None)
                 fits = key == self.key
                 self.pool = pool if pool and fits and not pool.dispatcher.is_closed else Pool(**self.settings)
+                self.pool.executor.names = NAMES
             return self.pool
 
     def share(self, pool: Pool, value: Any) -> Any:
         """Send a large array once, and let workers map it read-only, as joblib's own process backends do."""
         if self.share_above is None or type(value) is not getattr(sys.modules.get('numpy'), 'ndarray', None) or \
-                value.nbytes <= self.share_above or value.dtype.hasobject or not value.flags.forc:
+                value.nbytes <= self.share_above or value.dtype.hasobject or not value.flags.forc or \
+                memmaps.find_memmap(value) is not None:
             return value
         key, shared = id(value), self.shared
         if key not in shared:

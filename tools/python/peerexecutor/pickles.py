@@ -21,12 +21,14 @@ class Pickled(NamedTuple):
     by_value: bool
     shared: list[Any]   # instances of Shared
     awaited: list[Any]  # futures, which the pickle names by their index here
+    memmaps: list[Any] = []  # those that are passed by reference
 
 
 class Main:
     """Knows which functions and classes of __main__ a worker finds by their names."""
 
-    def __init__(self, guarded: Optional[frozenset[str]]) -> None:
+    def __init__(self, guarded: Optional[frozenset[str]], reduce: Optional[Callable[[Any], Any]] = None) -> None:
+        self.reduce = reduce    # a reducer_override for other objects
         self.guarded = guarded  # names that only the submitter defines; None = all, as in a session
         self.cloud: Optional[Callable[..., pickle.Pickler]] = None
 
@@ -45,14 +47,16 @@ class Main:
         def reducer_override(_: object, value: Any) -> Any:
             if self.owns(value) and not self.is_in_workers(value):
                 raise pickle.PicklingError(f'workers cannot import {value.__qualname__}')
-            return NotImplemented
-        if self.guarded == frozenset():
+            return self.reduce(value) if self.reduce else NotImplemented
+        if self.guarded == frozenset() and not self.reduce:
             return pickle.Pickler
         return type('Pickler', (pickle.Pickler,), {'reducer_override': reducer_override})
 
     def cloud_pickler(self) -> Optional[Callable[..., pickle.Pickler]]:
         """cloudpickle would send all of __main__ by value, with copies of the submitter's globals."""
         def reducer_override(pickler: Any, value: Any) -> Any:
+            if self.reduce and (reduced := self.reduce(value)) is not NotImplemented:
+                return reduced
             is_named = self.owns(value) and self.is_in_workers(value)
             return NotImplemented if is_named else base.reducer_override(pickler, value)
         if not self.cloud and (cloudpickle := find_cloudpickle()):
@@ -65,8 +69,8 @@ WHOLE = Main(frozenset())
 
 
 class Pickling(threading.local):
-    named: Optional[tuple[list[Any], list[Any]]] = None  # the shared objects and the futures in the present pickle
-    load: Any = None                                     # returns the value of such a future, by its index
+    named: Optional[tuple[list[Any], ...]] = None  # the shared objects, futures and memmaps in the present pickle
+    load: Any = None                               # returns the value of such a future, by its index
 
 
 pickling = Pickling()
@@ -82,21 +86,21 @@ def dump(value: Any, pickler: Callable[..., pickle.Pickler], by_value: bool) -> 
     frames = Frames()
     buffers: list[pickle.PickleBuffer] = []
     outer = pickling.named
-    shared, awaited = pickling.named = [], []
+    shared, awaited, memmaps = pickling.named = [], [], []
     try:
         pickler(frames, 5, buffer_callback=buffers.append).dump(value)
     finally:
         pickling.named = outer
     if len(frames) == 1 and not buffers:
         size = len(frames[0])
-        return Pickled([PLAIN.pack(1, size), frames[0]], PLAIN.size + size, by_value, shared, awaited)
+        return Pickled([PLAIN.pack(1, size), frames[0]], PLAIN.size + size, by_value, shared, awaited, memmaps)
     first, pieces = sum(map(len, frames)), [buffer.raw() for buffer in buffers]
     parts: list[Part] = [struct.pack(f'>{len(pieces) + 2}Q', len(pieces) + 1, first, *map(len, pieces)), *frames]
     size = len(parts[0]) + first
     for piece in pieces:
         parts += bytes(-size % ALIGNMENT), piece
         size += -size % ALIGNMENT + len(piece)
-    return Pickled(parts, size, by_value, shared, awaited)
+    return Pickled(parts, size, by_value, shared, awaited, memmaps)
 
 
 def refer_to(future: object) -> tuple[Callable[[int], Any], tuple[int]]:

@@ -162,6 +162,8 @@ class Scheduler:
     def send(self, batch: list[Call], lane: Lane) -> None:
         parts: list[bytes] = []
         by_value = False
+        if batch[0].memmaps and (self.rules.is_bound or batch[0].lanes.main.runner.n_hosts > 1):
+            self.hosts.note_memmap(batch[0].memmaps[0].filename)
         for call in batch:
             try:
                 inputs, files, references = NO_INPUTS if not call.inputs else \
@@ -347,6 +349,7 @@ class Scheduler:
         if call.spooled and call.future:
             self.n_unspooled += call.spooled.size
         call.files, call.pickle, call.spooled, call.arguments, call.children = [], b'', None, [], None
+        call.memmaps = []
         self.report(call)
 
     def report(self, call: Call, _: Optional[Handle] = None) -> None:
