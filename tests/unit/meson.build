@@ -77,7 +77,7 @@ units = {
   'agent': {'sources': ['test_agent.c', 'agent_arena.c', 'agent_bystanders.c', 'agent_deaths.c', 'agent_frame.c',
       'agent_listing.c', 'agent_marks.c'], 'needs': [agent_dep, jansson_dep], 'timeout': 60},
   'agent-port': {'sources': ['agent_outcomes.c', 'agent_port.c', 'agent_starts.c', 'agent_stories.c', 'agent_rig.c',
-      'agent_told.c', 'told.c'], 'needs': [agent_dep], 'define': {'TEST_STORIES': stories / 'agent'}},
+      'agent_told.c', 'told.c'], 'needs': [agent_dep], 'define': {'TEST_STORIES': stories / 'agent'}, 'env': stored},
   'agent-process': {'sources': ['agent_process.c', 'agent_programs.c', 'process_rig.c', exec_linker_src], 'needs': [agent_dep],
     'headers': [tools_inc], 'define': {'TEST_EXECUTOR': px_exec.full_path(), 'TEST_MODULES': test_modules_dir,
       'TEST_PROGRAMS': test_programs_dir}, 'depends': [px_exec, px_program, test_modules, test_programs], 'timeout': 120},
