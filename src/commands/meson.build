@@ -18,18 +18,18 @@ commands = static_library('pxcommands', 'protocol/causes.c',
   'client/joblog.c', 'client/verdicts.c', include_directories: commands_inc)
 commands_dep = declare_dependency(link_with: [commands, commands_shared, base_lib], dependencies: nettle_dep,
   include_directories: src_inc)
-commands_run_src = files('files/desk.c', 'files/snapshot.c', 'files/version1.c', 'client/copies.c',
+commands_run_src = files('files/desk.c', 'files/inbox.c', 'files/snapshot.c', 'files/version1.c', 'client/copies.c',
   'client/detach.c', 'client/ends.c', 'client/fleet.c', 'client/helpers.c',
   'client/driver.c',
   'client/live.c', 'client/loop.c', 'client/payoff.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
   'client/settings.c', 'client/sharing.c')
 commands_dispatch_src = files('cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c', 'cc/request.c', 'cc/toolchain.c',
-  'files/desk.c')
+  'files/desk.c', 'files/inbox.c')
 
 px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c',
   'worker/launch.c', 'worker/lead.c', 'worker/limits.c',
   'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/spooled.c',
-  'worker/store.c', 'worker/suspend.c', 'worker/work.c',
+  'worker/store.c', 'worker/suspend.c', 'worker/upload.c', 'worker/work.c',
   'worker/root/blocks.c', 'worker/root/catalog.c', 'worker/root/content.c', 'worker/root/fuse.c', 'worker/root/locks.c',
   'worker/root/log.c', 'worker/root/mount.c', 'worker/root/root.c', 'worker/root/tree.c')
 

@@ -1,14 +1,10 @@
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
-#include "base/descriptor.h"
 #include "base/print.h"
 #include "cli/output.h"
 #include "commands/client/state.h"
 #include "commands/protocol/driven.h"
-#include "commands/protocol/outputs.h"
 
 /* ---- sending ---------------------------------------------------------------------------------- */
 
@@ -164,30 +160,27 @@ void copies_commit (struct run *in, struct command *command, fleet_end *ended)
 {
     const command_result *result = ended->result;
     bool is_large = result->flags & RESULT_LARGE_FILES;
-    px_file large = {.size = result->files_size};
-    if (ended->is_decided || !large.size || !in->sharing.exports ||
+    if (ended->is_decided || !result->files_size || !in->sharing.exports ||
         !(command->is_kept || result->flags & RESULT_WAS_COPIED))
         return;
-    if (is_large)
-        memcpy (&large, ended->files, sizeof large);
-    int fd = is_large ? outputs_take (ended->job, &large) : -1;
-    void *mapped = fd >= 0 ? mmap (NULL, large.size, PROT_READ, MAP_PRIVATE, fd, 0) : MAP_FAILED;
     ended->is_decided = true;
-    ended->verdict = (desk_verdict){.answer = COMMIT_FAILED};
-    pxi_format (ended->verdict.why, sizeof ended->verdict.why, "its files cannot be read: %s",
-                is_large ? strerror (errno) : "they are damaged, or memory ran out");
-    if (!is_large || mapped != MAP_FAILED)
+    ended->verdict =
+        (desk_verdict){.answer = COMMIT_FAILED,
+                       .why = "its files cannot be read: they are damaged, or memory ran out"};
+    upload *log = is_large ? desk_take_log (fleet_desk (in->fleet), ended->serial, ended->files,
+                                            ended->job, &ended->verdict)
+                           : NULL;
+    if (!is_large || log)
         commit (in, command, ended,
-                (commit_plan){NULL, is_large ? mapped : ended->files, large.size,
-                              in->sharing.is_ordered},
+                (commit_plan){.log = log ? log->bytes : ended->files,
+                              .size = log ? log->size : result->files_size,
+                              .is_ordered = in->sharing.is_ordered},
                 &ended->verdict);
+    upload_free (&log);
     commit_answer answer = ended->verdict.answer;
     if (command->is_kept && !in->copies.has_told &&
         (answer == COMMIT_CONFLICT || answer == COMMIT_ABORT))
         tell_again (in, command, &ended->verdict);
-    if (mapped != MAP_FAILED)
-        munmap (mapped, large.size);
-    pxi_descriptor_close (fd);
 }
 
 void copies_close (copies *of)

@@ -264,7 +264,7 @@ static void make_input (fleet *of)
     const fleet_plan *plan = &of->plan;
     command_plan head = plan->head;
     head.spares_host = spares_host (of, plan);
-    head.has_desk = of->desk != NULL;
+    head.has_desk = of->desk && plan->exports;
     /* With --spool, the packets name the files that a task needs. */
     head.may_copy = may_copy (plan) || (plan->place->spool && *plan->place->spool);
     head.has_fallback = of->local_peer && !head.once;
@@ -530,7 +530,7 @@ static void add_results (const lane *from, const char *at, const char *end,
         if (to->desk && to->plan.head.server)
             desk_remove (to->desk, told.serial);
         for (uint32_t i = 0; i < (is_piece ? COMMAND_BATCH_MAX : 1); i++, told.serial++) {
-            command_result *result = outputs_receive (from->job, &told, at + sizeof told);
+            command_result *result = desk_receive (to->desk, from->job, &told, at + sizeof told);
             if (!result)
                 fail ("output");
             fleet_end added = fleet_end_of (result);
@@ -729,7 +729,8 @@ static bool begin (fleet *made)
                                made->local_peer ? plan->slots : 0,
                                plan->is_ordered,
                                plan->head.server != COMMAND_ENDS};
-    if (plan->exports && !plan->head.is_detached && !(made->desk = desk_open (&answers)))
+    bool needs_desk = plan->exports || !plan->head.server; /* if only for large outputs */
+    if (needs_desk && !plan->head.is_detached && !(made->desk = desk_open (&answers)))
         return output_complain ("threads", strerror (errno));
     make_input (made);
     px_err err = plan->head.is_detached ? PX_OK : open_lane (made, "", why);
@@ -778,6 +779,11 @@ void fleet_close (fleet **of)
     free (closed->input.bytes);
     free (closed->collected.bytes);
     free (closed);
+}
+
+desk *fleet_desk (const fleet *of)
+{
+    return of->desk;
 }
 
 px_peer *fleet_peer (const fleet *of)

@@ -87,6 +87,8 @@ void fleet_read_cluster (fleet_plan *plan);
 /* NULL: what is wrong was said on standard error. */
 fleet *fleet_open (const fleet_plan *plan);
 void fleet_close (fleet **of);
+/* NULL = there is none. */
+desk *fleet_desk (const fleet *of);
 /* Return the peer that offers files to the commands. */
 px_peer *fleet_peer (const fleet *of);
 /* Return how many commands can run at once on all hosts that are known now. */

@@ -5,12 +5,10 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include <peerexec/ask.h>
 
 #include "base/clock.h"
-#include "base/descriptor.h"
 #include "base/list.h"
 #include "base/map.h"
 #include "base/number.h"
@@ -27,7 +25,9 @@
 #define OWN_SILENT_NS                                                                              \
     (60 * QUESTION_ALIVE_NS) /* or one of this process's slots, which is more likely slow */
 #define TURN_NS (300 * MS)   /* for the command whose turn it is to start somewhere */
+#define SENDER_NS (10 * QUESTION_ALIVE_NS) /* without a chunk, until other senders get their turn */
 
+enum { SENDERS_MAX = 32 /* at once: each needs a descriptor, and memory for a chunk */ };
 enum { THREADS = 4, TICKETS_MAX = 1 << 20, LISTS = 4, WAITS = -1 /* in place of a reply_kind */ };
 
 typedef struct ticket {
@@ -35,9 +35,11 @@ typedef struct ticket {
     desk_ticket told;
     text strings; /* of told.names */
     size_t n_strings[LISTS];
-    exports *policy; /* made at its first use */
-    int log;         /* a large one that was taken from its job; -1 = none */
-    text written;    /* facts for the reply to a persistent worker */
+    exports *policy;           /* made at its first use */
+    pthread_mutex_t receiving; /* protects the inbox */
+    inbox outputs;
+    upload *log;  /* a large one between its validation and its commit */
+    text written; /* facts for the reply to a persistent worker */
     uint32_t n_users;
     bool is_done;
     uint64_t claimant; /* the attempt that runs in place; 0 = none */
@@ -46,6 +48,9 @@ typedef struct ticket {
     uint64_t lost_ns;  /* by the desk's clock: when the claimant counts as lost */
     uint64_t quiet_ns; /* when a heartbeat is overdue */
     uint64_t runner, runner_lost_ns; /* the oldest living attempt, and when it counts as lost */
+    desk_progress progress;
+    uint64_t added_ns, expected_ns; /* the latter: when its outputs are overdue */
+    uint64_t sender, sender_ns;     /* the attempt that may send chunks, and until when */
 } ticket;
 
 struct desk {
@@ -60,6 +65,7 @@ struct desk {
     text waiting; /* an array of questions */
     uint64_t now_ns, ticked_ns;
     uint64_t turn, turn_ns;
+    uint64_t senders[SENDERS_MAX]; /* serial numbers plus 1 of the tickets that got a sender last */
     bool is_closing;
 };
 
@@ -73,12 +79,13 @@ bool desk_add (desk *to, const desk_ticket *added)
     ticket *made = malloc (sizeof *made);
     if (!made)
         return false;
-    *made = (ticket){.told = *added, .log = -1, .n_users = 1};
+    *made = (ticket){.told = *added, .receiving = PTHREAD_MUTEX_INITIALIZER, .n_users = 1};
     for (int i = 0; i < LISTS; i++) {
         while (lists[i] && lists[i][made->n_strings[i]])
             text_push (&made->strings, lists[i][made->n_strings[i]++]);
     }
     pthread_mutex_lock (&to->lock);
+    made->added_ns = to->now_ns;
     bool is_added =
         !made->strings.failed && pxi_map_put_pointer (&to->by_serial, added->serial, made);
     if (is_added)
@@ -99,7 +106,8 @@ static void release (desk *in, ticket *of)
     if (!is_last)
         return;
     exports_free (&of->policy);
-    pxi_descriptor_close (of->log);
+    inbox_clear (&of->outputs);
+    upload_free (&of->log);
     free (of->written.bytes);
     free (of->strings.bytes);
     free (of);
@@ -114,6 +122,14 @@ static ticket *acquire (desk *in, uint64_t serial)
     return found;
 }
 
+static ticket *find (desk *in, uint64_t serial)
+{
+    pthread_mutex_lock (&in->lock);
+    ticket *found = acquire (in, serial);
+    pthread_mutex_unlock (&in->lock);
+    return found;
+}
+
 void desk_remove (desk *from, uint64_t serial)
 {
     pthread_mutex_lock (&from->lock);
@@ -124,7 +140,7 @@ void desk_remove (desk *from, uint64_t serial)
     release (from, removed);
 }
 
-/* Commands that run in place need no policy. NULL: out of memory. */
+/* Commands that run in place need no policy. NULL: out of memory, or no files are served. */
 static const exports *policy_of (desk *in, ticket *of)
 {
     const char *at = of->strings.size ? of->strings.bytes : "", *end = at + of->strings.size;
@@ -132,7 +148,7 @@ static const exports *policy_of (desk *in, ticket *of)
     pthread_mutex_lock (&in->lock);
     exports *policy = of->policy;
     pthread_mutex_unlock (&in->lock);
-    if (policy)
+    if (policy || !of->told.job)
         return policy;
     bool is_whole = true;
     for (int i = 0; i < LISTS; i++)
@@ -185,6 +201,40 @@ static int decide_claim (const desk *in, const ticket *of)
     return n_claims < in->plan.claims_max ? REPLY_GO : WAITS;
 }
 
+static bool has_sender (const desk *in, const ticket *of)
+{
+    return of && !of->is_done && in->now_ns < of->sender_ns;
+}
+
+/* One attempt of a command sends at a time, so that the disk needs room for its output only once. */
+static int decide_chunk (desk *in, ticket *of, uint64_t attempt)
+{
+    if (!has_sender (in, of)) {
+        size_t i = 0;
+        while (i < SENDERS_MAX &&
+               has_sender (in, pxi_map_pointer (&in->by_serial, in->senders[i] - 1)))
+            i++;
+        if (i == SENDERS_MAX)
+            return WAITS;
+        in->senders[i] = of->told.serial + 1;
+    } else if (of->sender != attempt && of->claimant != attempt) {
+        return WAITS;
+    }
+    of->sender = attempt;
+    of->sender_ns = in->now_ns + SENDER_NS;
+    return REPLY_GO;
+}
+
+/* A worker sends no heartbeats while it collects files, which may take as long as the command took to write them. */
+static void note_progress (const desk *in, ticket *of, question_kind kind, const char *peer)
+{
+    if (!of->claimant && kind != QUESTION_FINISH) /* which may return an unstarted command */
+        pxi_format (of->progress.peer, sizeof of->progress.peer, "%s", peer);
+    if (kind == QUESTION_ENDED || kind == QUESTION_CHUNK)
+        of->expected_ns =
+            in->now_ns + SENDER_NS + (kind == QUESTION_ENDED ? in->now_ns - of->added_ns : 0);
+}
+
 /* Return a reply_kind, or WAITS. */
 static int decide (desk *in, ticket *of, const question_head *head, const char *peer)
 {
@@ -215,16 +265,49 @@ static int decide (desk *in, ticket *of, const question_head *head, const char *
     of->lost_ns = in->now_ns + (is_own ? OWN_SILENT_NS : SILENT_NS);
     of->quiet_ns = in->now_ns + QUESTION_ALIVE_NS + TURN_NS;
     of->is_done = head->kind == QUESTION_FINISH;
-    return REPLY_GO;
+    note_progress (in, of, (question_kind)head->kind, peer);
+    return head->kind == QUESTION_CHUNK ? decide_chunk (in, of, head->attempt) : REPLY_GO;
 }
 
 /* ---- answering -------------------------------------------------------------------------------- */
 
+/* A malformed chunk gets a reply without an offset, which fails its task. */
+static void take_chunk (desk *in, ticket *of, uint64_t attempt, const char *bytes, size_t size,
+                        text *to)
+{
+    chunk_head head;
+    record chunk;
+    if (size < sizeof head)
+        return;
+    memcpy (&head, bytes, sizeof head);
+    record_reader from = records_of (bytes + sizeof head, size - sizeof head);
+    if (head.which >= OUTPUTS || !record_next (&from, &chunk))
+        return;
+    const exports *policy = NULL;
+    if (head.which == OUTPUT_LOG) {
+        policy = policy_of (in, of);
+        pthread_mutex_lock (&in->lock);
+        pxi_format (of->progress.file, sizeof of->progress.file, "%s",
+                    strrchr (chunk.path, '/') + 1);
+        of->progress.size = head.size;
+        pthread_mutex_unlock (&in->lock);
+    }
+    pthread_mutex_lock (&of->receiving);
+    uint64_t next = inbox_add (&of->outputs, policy, attempt, &head, &chunk);
+    pthread_mutex_unlock (&of->receiving);
+    record_add (to, &(record){RECORD_DATA, .offset = next, .path = "/"});
+}
+
 /* Return the reply to a question that was granted, and add its records. */
-static reply_kind carry_out (desk *in, ticket *of, question_kind kind, const char *bytes,
+static reply_kind carry_out (desk *in, ticket *of, const question_head *head, const char *bytes,
                              size_t size, text *to)
 {
     commit_fault fault = {0};
+    question_kind kind = (question_kind)head->kind;
+    if (kind == QUESTION_CHUNK) {
+        take_chunk (in, of, head->attempt, bytes, size, to);
+        return REPLY_GO;
+    }
     if (kind == QUESTION_FINISH) {
         if (!in->plan.finish || !in->plan.finish (in->plan.context, of->told.serial, bytes, size))
             return REPLY_CONFLICT;
@@ -232,7 +315,8 @@ static reply_kind carry_out (desk *in, ticket *of, question_kind kind, const cha
             text_add (to, of->written.bytes, of->written.size);
         return REPLY_GO;
     }
-    if (kind == QUESTION_CLAIM || kind == QUESTION_ALONE || (kind == QUESTION_ALIVE && !size))
+    if (kind == QUESTION_CLAIM || kind == QUESTION_ENDED || kind == QUESTION_ALONE ||
+        (kind == QUESTION_ALIVE && !size))
         return REPLY_GO;
     const exports *policy = policy_of (in, of);
     to->failed |= !policy;
@@ -282,11 +366,11 @@ static void answer (desk *in, px_question *asked)
     bool waits = kind == WAITS && !in->waiting.failed;
     pthread_mutex_unlock (&in->lock);
     text_add (&bytes, (const char *)&reply, sizeof reply);
-    reply.kind = kind == REPLY_GO ? carry_out (in, of, (question_kind)head.kind,
-                                               (const char *)asked->bytes + sizeof head,
-                                               asked->size - sizeof head, &bytes)
-                 : kind == WAITS  ? REPLY_BACK
-                                  : (reply_kind)kind;
+    reply.kind = kind == REPLY_GO
+                     ? carry_out (in, of, &head, (const char *)asked->bytes + sizeof head,
+                                  asked->size - sizeof head, &bytes)
+                 : kind == WAITS ? REPLY_BACK
+                                 : (reply_kind)kind;
     reply.now_ns = (int64_t)pxi_clock_unix_ns ();
     if (!bytes.failed)
         memcpy (bytes.bytes, &reply, sizeof reply);
@@ -319,6 +403,92 @@ void desk_tick (desk *of, uint64_t turn)
     for (size_t i = 0; i < waiting.size / sizeof (px_question *); i++)
         answer (of, ((px_question **)(void *)waiting.bytes)[i]);
     free (waiting.bytes);
+}
+
+desk_progress desk_progress_of (desk *of, uint64_t serial)
+{
+    desk_progress found = {0};
+    if (!of)
+        return found;
+    pthread_mutex_lock (&of->lock);
+    const ticket *asked = pxi_map_pointer (&of->by_serial, serial);
+    if (asked) {
+        found = asked->progress;
+        found.is_in_place = asked->claimant || asked->told.is_local || !asked->told.job;
+        found.is_expected = asked->is_done ? asked->n_users > 1 : of->now_ns < asked->expected_ns;
+    }
+    pthread_mutex_unlock (&of->lock);
+    return found;
+}
+
+/* ---- large outputs ---------------------------------------------------------------------------- */
+
+/* `of` may be NULL. The log is taken last, and what other attempts have sent is dropped then. NULL: errno says why. */
+static upload *take_output (ticket *of, uint64_t which, const void *reference, px_job *job)
+{
+    px_file file;
+    memcpy (&file, reference, sizeof file);
+    if (!of)
+        return inbox_take (&(inbox){0}, which, &file, job);
+    pthread_mutex_lock (&of->receiving);
+    upload *taken = inbox_take (&of->outputs, which, &file, job);
+    if (taken && which == OUTPUT_LOG)
+        inbox_clear (&of->outputs);
+    pthread_mutex_unlock (&of->receiving);
+    return taken;
+}
+
+command_result *desk_receive (desk *by, px_job *job, const command_result *told, const char *more)
+{
+    const uint64_t sizes[OUTPUTS] = {told->output_size, told->error_size,
+                                     told->files_size + told->note_size};
+    upload *large[OUTPUTS] = {NULL};
+    command_result head = *told;
+    int error = 0;
+    for (unsigned i = 0; i < OUTPUT_LOG && !error; i++) {
+        if (!(told->flags & (uint32_t)RESULT_LARGE_OUTPUT << i))
+            continue;
+        ticket *of = by ? find (by, told->serial) : NULL;
+        large[i] = take_output (of, i, more + i * sizes[0], job);
+        error = large[i] ? large[i]->error : errno;
+        *(i ? &head.error_size : &head.output_size) = large[i] ? large[i]->size : 0;
+        if (of)
+            release (by, of);
+    }
+    command_result *result = error ? NULL : malloc (command_result_size (&head));
+    char *to = result ? mempcpy (result, &head, sizeof head) : NULL;
+    for (int i = 0; to && i < OUTPUTS; more += sizes[i++]) {
+        if (large[i])
+            upload_move (large[i], to);
+        else
+            memcpy (to, more, sizes[i]);
+        to += large[i] ? large[i]->size : sizes[i];
+    }
+    upload_free (&large[0]);
+    upload_free (&large[1]);
+    errno = error ? error : ENOMEM;
+    return result;
+}
+
+static void fail_receiving (desk_verdict *found, const char *path, int error)
+{
+    *found = (desk_verdict){.answer = COMMIT_FAILED, .error = error};
+    pxi_format (found->why, sizeof found->why, "its files cannot be received: %.300s%s%s", path,
+                *path ? ": " : "", strerror (error));
+}
+
+upload *desk_take_log (desk *from, uint64_t serial, const void *files, px_job *job,
+                       desk_verdict *found)
+{
+    ticket *of = find (from, serial);
+    upload *log = take_output (of, OUTPUT_LOG, files, job);
+    if (!log || log->error) {
+        fail_receiving (found, log && log->path && log->path[1] ? log->path : "",
+                        log ? log->error : errno);
+        upload_free (&log);
+    }
+    release (from, of);
+    return log;
 }
 
 /* ---- commits ---------------------------------------------------------------------------------- */
@@ -362,24 +532,18 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
 static void take_log (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
                       px_job *job, bool replays, desk_verdict *found)
 {
-    px_file large = {.size = size};
-    pthread_mutex_lock (&by->lock);
-    ticket *of = acquire (by, serial);
-    pthread_mutex_unlock (&by->lock);
-    errno = EINVAL;
-    if (is_large && size == sizeof large)
-        memcpy (&large, files, size);
-    if (of && is_large && of->log < 0)
-        of->log = outputs_take (job, &large);
-    int fd = of ? of->log : -1;
-    void *mapped = fd >= 0 ? mmap (NULL, large.size, PROT_READ, MAP_PRIVATE, fd, 0) : MAP_FAILED;
-    *found = (desk_verdict){.answer = COMMIT_FAILED, .error = is_large ? errno : ENOMEM};
-    pxi_format (found->why, sizeof found->why, "its files cannot be received: %s",
-                strerror (found->error));
-    if (of && (!is_large || mapped != MAP_FAILED))
-        commit (by, of, is_large ? mapped : files, large.size, replays, found);
-    if (mapped != MAP_FAILED)
-        munmap (mapped, large.size);
+    ticket *of = find (by, serial);
+    fail_receiving (found, "", ENOMEM);
+    if (!of)
+        return;
+    if (is_large && !of->log)
+        of->log = desk_take_log (by, serial, files, job, found);
+    if (of->log)
+        commit (by, of, of->log->bytes, of->log->size, replays, found);
+    else if (!is_large)
+        commit (by, of, files, size, replays, found);
+    if (replays || found->answer != COMMIT_DONE)
+        upload_free (&of->log);
     release (by, of);
 }
 

@@ -1,5 +1,5 @@
 /* The submitter's side of protocol/questions.h. Threads of the desk answer the questions of attempts: they serve files,
- * grant claims, and decide which result of a command counts. Any thread may call these functions.
+ * grant claims, receive large outputs, and decide which result of a command counts. Any thread may call these functions.
  *
  * The desk knows each start of a command, or each piece for a persistent worker, by a ticket with its serial number. */
 #ifndef PXI_COMMANDS_FILES_DESK_H
@@ -8,7 +8,9 @@
 #include <peerexec/job.h>
 
 #include "commands/files/commit.h"
+#include "commands/files/inbox.h"
 #include "commands/files/recall.h"
+#include "commands/protocol/protocol.h"
 
 typedef struct desk desk;
 
@@ -27,7 +29,8 @@ typedef struct desk_plan {
 
 typedef struct desk_ticket {
     uint64_t serial, number;
-    const exports *job; /* both outlive the ticket and the questions that are being answered */
+    /* Both outlive the ticket and the questions that are being answered. NULL = no files are served. */
+    const exports *job;
     recall *earlier;
     exports_names names; /* they are copied */
     bool is_local;       /* only this host may run it */
@@ -41,6 +44,16 @@ typedef struct desk_verdict {
     char why[400]; /* for the user, with the cure; "" if it is done */
 } desk_verdict;
 
+/* What the desk has heard of a command. */
+typedef struct desk_progress {
+    bool is_in_place;
+    bool is_expected; /* it has ended, and its outputs are not overdue */
+    char peer[PX_NAME_SIZE_MAX +
+              1];  /* of its last attempt that was not in place; "" = none is known */
+    char file[64]; /* base name of the file that the last chunk was for; "" = none */
+    uint64_t size; /* of its large log; 0 = none is known */
+} desk_progress;
+
 /* NULL: errno says why. */
 desk *desk_open (const desk_plan *plan);
 /* Stop answering. Call this before the peer is closed. */
@@ -53,7 +66,15 @@ void desk_remove (desk *from, uint64_t serial);
 /* Answer the questions that no longer have to wait. Call this several times a second, and when the turn has changed.
  * `turn` is the number of the first command that is not committed; 0 = none may start. */
 void desk_tick (desk *of, uint64_t turn);
-/* Commit the log in the files of a result: its bytes, or with `is_large` a px_file that was delivered to `job`. */
+/* `of` may be NULL. */
+desk_progress desk_progress_of (desk *of, uint64_t serial);
+/* Return a result in a block of its own, followed by both outputs, its files and its note, which are at `more`. A large
+ * log stays a px_file. `by` may be NULL. NULL: errno says why. */
+command_result *desk_receive (desk *by, px_job *job, const command_result *told, const char *more);
+/* Take the large log whose px_file is at `files`. NULL: `found` says why. */
+upload *desk_take_log (desk *from, uint64_t serial, const void *files, px_job *job,
+                       desk_verdict *found);
+/* Commit the log in the files of a result of `job`: its bytes, or with `is_large` a px_file. */
 void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
                   px_job *job, desk_verdict *found);
 /* The same without changing anything. The log can be committed later. */

@@ -12,10 +12,14 @@
 #include <stdint.h>
 
 typedef enum question_kind {
-    QUESTION_CLAIM,  /* may this attempt start in place? */
-    QUESTION_BEGIN,  /* may it start in a virtual root? Requests follow, and the reply has facts */
-    QUESTION_LOOK,   /* requests follow, and the reply has facts */
-    QUESTION_ALIVE,  /* a heartbeat; the read set so far may follow */
+    QUESTION_CLAIM, /* may this attempt start in place? */
+    QUESTION_BEGIN, /* may it start in a virtual root? Requests follow, and the reply has facts */
+    QUESTION_LOOK,  /* requests follow, and the reply has facts */
+    QUESTION_ALIVE, /* a heartbeat; the read set so far may follow */
+    QUESTION_ENDED, /* the command has ended, and collecting its files may take long */
+    /* A part of a large output: a chunk_head follows, and a RECORD_DATA with the path of the file that most of its bytes
+     * are for. The reply has a RECORD_DATA with the offset that is wanted next. */
+    QUESTION_CHUNK,
     QUESTION_FINISH, /* the results follow */
     QUESTION_MODE, /* a byte with the file_mode that the host would choose follows. The reply has the one that holds */
     QUESTION_ALONE, /* REPLY_GO: no other attempt runs the command, so giving it back loses no work */
@@ -35,7 +39,18 @@ typedef struct question_head {
     uint64_t attempt;   /* not 0: the monotonic time of its claim, or else random */
 } question_head;
 
-/* While another attempt has the claim, or earlier commands come first, the reply waits. */
+typedef struct chunk_head {
+    uint64_t which; /* index of the output, as in protocol/outputs.h */
+    uint64_t size;  /* of the whole output */
+} chunk_head;
+
+enum {
+    CHUNK_UNIT =
+        1 << 16, /* offsets are multiples of the largest page size, so that chunks can be mapped */
+    CHUNK_MAX = 4 << 20,
+};
+
+/* While another attempt has the claim or sends chunks, or earlier commands come first, the reply waits. */
 typedef enum reply_kind {
     REPLY_GO, /* to a FINISH: the result was taken, and a persistent worker's log was committed. Facts
                    about the files that it wrote follow */

@@ -22,23 +22,23 @@ enum { BEATS_PER_VALIDATION = 4, LOOK_CLAIMS_NS = 2000000 };
 static pxi_list claims = {&claims, &claims};
 static pthread_mutex_t claims_lock = PTHREAD_MUTEX_INITIALIZER;
 
-/* `records` may be NULL. A submitter that is lost wants nothing any more. */
-static reply_kind ask (work *of, question_kind kind, const void *bytes, size_t size,
-                       record_reader *records)
+void attempt_begin_question (work *of, question_kind kind, text *question)
 {
-    text question = {0};
-    const void *answer;
-    size_t answer_size = 0;
-    reply_head reply = {REPLY_DONE, 0};
     if (!of->attempt)
         of->attempt = pxi_mix64 (pxi_clock_unix_ns () ^ px_task_peer_id (of->task)) | 1;
     const question_head head = {kind, (uint32_t)getpid (), of->request->serial, of->attempt};
-    text_add (&question, (const char *)&head, sizeof head);
-    text_add (&question, size ? bytes : "", size);
-    px_err err = question.failed
-                     ? PX_ENOMEM
-                     : px_task_ask (of->task, question.bytes, question.size, &answer, &answer_size);
-    free (question.bytes);
+    question->size = 0;
+    text_add (question, (const char *)&head, sizeof head);
+}
+
+reply_kind attempt_ask (work *of, const text *question, record_reader *records)
+{
+    const void *answer;
+    size_t answer_size = 0;
+    reply_head reply = {REPLY_DONE, 0};
+    px_err err = question->failed ? PX_ENOMEM
+                                  : px_task_ask (of->task, question->bytes, question->size, &answer,
+                                                 &answer_size);
     of->err = of->err ? of->err : err;
     bool has_reply = err == PX_OK && answer_size >= sizeof reply;
     if (has_reply)
@@ -49,6 +49,17 @@ static reply_kind ask (work *of, question_kind kind, const void *bytes, size_t s
                       : records_of ("", 0);
     of->submitter_ns = reply.now_ns;
     return (reply_kind)reply.kind;
+}
+
+static reply_kind ask (work *of, question_kind kind, const void *bytes, size_t size,
+                       record_reader *records)
+{
+    text question = {0};
+    attempt_begin_question (of, kind, &question);
+    text_add (&question, size ? bytes : "", size);
+    reply_kind reply = attempt_ask (of, &question, records);
+    free (question.bytes);
+    return reply;
 }
 
 /* A call of peer-cc is a job of its own and has no other mode, so a probe would only cost time. */
@@ -161,7 +172,7 @@ static void beat (work *of)
     text reads = {0};
     record_reader cause;
     record changed = {.path = "/"};
-    if (of->root && !(++of->n_beats % BEATS_PER_VALIDATION))
+    if (!(++of->n_beats % BEATS_PER_VALIDATION) && of->root)
         vroot_add_reads (of->root, &reads);
     if (ask (of, QUESTION_ALIVE, reads.bytes, reads.size, &cause) == REPLY_CONFLICT && of->root) {
         record_next (&cause, &changed);
@@ -182,11 +193,20 @@ int attempt_poll (work *of, struct pollfd *fds, nfds_t n, int timeout_ms)
     return vroot_poll (of->root, fds, n, timeout_ms);
 }
 
+void attempt_announce_end (work *of)
+{
+    if (of->plan->has_desk && !of->plan->is_call && px_task_ask && !of->err)
+        ask (of, QUESTION_ENDED, NULL, 0, NULL);
+}
+
 /* The file is on the disk, since it has all that the command wrote. */
 int attempt_write_log (work *of)
 {
     char path[PATH_MAX];
     const char *within = getenv ("TMPDIR");
+    /* A short command has written little, and saves the round trip. */
+    if (of->n_beats || work_order (of->task).stop)
+        attempt_announce_end (of);
     char **returns = *of->place.returns ? work_returns (of) : NULL;
     pxi_format (path, sizeof path, "%s/log-XXXXXX", within && *within ? within : "/tmp");
     int fd = returns || !*of->place.returns ? mkostemp (path, O_CLOEXEC) : -1;

@@ -11,6 +11,10 @@ vroot_support attempt_probe_root (const work *of, char why[PX_WHY_SIZE]);
 bool attempt_agree_on_mode (work *of, file_mode *mode);
 /* Return true if this attempt is a speculative one, and an earlier one still runs. */
 bool attempt_has_twin (work *of);
+/* Empty `question`, and add its head. */
+void attempt_begin_question (work *of, question_kind kind, text *question);
+/* Send a question, and wait for the reply. `records` may be NULL. A submitter that is lost wants nothing any more. */
+reply_kind attempt_ask (work *of, const text *question, record_reader *records);
 /* Wait until the command may start in place. */
 reply_kind attempt_claim (work *of);
 /* Let the next attempt of this process claim the command. Call it when the task ends. */
@@ -20,6 +24,8 @@ void attempt_end (work *of);
 reply_kind attempt_open_root (work *of);
 /* Wait as poll () does, serve the virtual root meanwhile, and send heartbeats. */
 int attempt_poll (work *of, struct pollfd *fds, nfds_t n, int timeout_ms);
+/* Tell the submitter that the command has ended, so that it waits for the files even after Ctrl-C. */
+void attempt_announce_end (work *of);
 /* Return a file with the log of the virtual root, or of the copy. -1: errno says why there is none. */
 int attempt_write_log (work *of);
 /* Hand in the results that the task has made. The task then returns a receipt in their place. `reply` may be NULL. */

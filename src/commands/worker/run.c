@@ -20,7 +20,6 @@
 #include "base/file.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "commands/protocol/outputs.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
 #include "commands/worker/launch.h"
@@ -28,6 +27,7 @@
 #include "commands/worker/reserve.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/store.h"
+#include "commands/worker/upload.h"
 
 #pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
 
@@ -184,6 +184,9 @@ static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t s
 static void wait_for_others (work *of, int errors)
 {
     uint64_t until_ns = pxi_clock_ns () + LINGER_NS;
+    if (!vroot_has_processes (of->root))
+        return;
+    attempt_announce_end (of);
     while (vroot_has_processes (of->root) && !px_task_cancelled (of->task) &&
            pxi_clock_ns () < until_ns)
         attempt_poll (of, NULL, 0, 1);
@@ -234,7 +237,7 @@ static bool run_program (work *of, char *const *words, const int streams[3])
 static px_err make_result (work *of, outputs_set *printed, uint64_t inside_max, void **bytes)
 {
     command_result *result = &of->result;
-    px_err err = outputs_gather (printed, of->task, inside_max, result);
+    px_err err = upload_outputs (printed, of, inside_max, result);
     return err == PX_OK ? px_task_result (of->task, command_result_size (result), bytes) : err;
 }
 

@@ -33,12 +33,12 @@
 #include "base/child.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
-#include "commands/protocol/outputs.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
 #include "commands/worker/launch.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/store.h"
+#include "commands/worker/upload.h"
 #include "wire/text.h"
 
 enum {
@@ -637,8 +637,7 @@ static px_err add_log (work *from, text *results, size_t last)
 {
     command_result result, sizes = {0};
     outputs_set files = {.fds = {-1, -1, attempt_write_log (from)}};
-    px_err err =
-        files.fds[2] >= 0 ? outputs_gather (&files, from->task, ROOM_KEPT, &sizes) : PX_EFULL;
+    px_err err = files.fds[2] >= 0 ? upload_outputs (&files, from, ROOM_KEPT, &sizes) : PX_EFULL;
     char *log = err == PX_OK ? malloc (sizes.files_size + 1) : NULL;
     results->failed |= !log || !outputs_read (&files, log);
     if (!results->failed) {

@@ -1,0 +1,245 @@
+#include "commands/files/inbox.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/number.h"
+#include "base/print.h"
+#include "commands/files/rules.h"
+#include "commands/protocol/outputs.h"
+
+static const char *temporary_directory (void)
+{
+    const char *set = getenv ("TMPDIR");
+    return set && *set ? set : "/tmp";
+}
+
+/* ---- the file system of a chunk --------------------------------------------------------------- */
+
+static int open_unlinked (const char *directory)
+{
+    char path[PATH_MAX + 32];
+    pxi_format (path, sizeof path, "%s/.peer-run-XXXXXX", directory);
+    int fd = mkostemp (path, O_CLOEXEC);
+    return fd >= 0 && unlink (path) != 0 ? pxi_descriptor_close (fd) : fd;
+}
+
+/* Open an unnamed file on the file system of a canonical directory. NFS has no O_TMPFILE, and lists an unlinked file
+ * until it is closed, which would disturb commands and commits. So such a file is made in the highest directory of that
+ * file system that takes it. */
+static int open_unnamed (const char *directory, dev_t device)
+{
+    char parent[PATH_MAX];
+    struct stat status;
+    int fd = open (directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (fd >= 0)
+        return fd;
+    path_parent (directory, parent);
+    if (directory[1] && stat (parent, &status) == 0 && status.st_dev == device)
+        fd = open_unnamed (parent, device);
+    return fd >= 0 ? fd : open_unlinked (directory);
+}
+
+/* Write the nearest existing directory above `path`, and return its device. The worker is not trusted, so that is the
+ * start directory unless the command may write there. */
+static dev_t find_directory (const exports *command, const char *path, char directory[PATH_MAX])
+{
+    cursor at = {0};
+    const char *name;
+    struct stat status = {0};
+    strcpy (directory, path);
+    while (directory[1] && cursor_parent (&at, directory, &name) < 0)
+        path_parent (directory, directory);
+    cursor_close (&at);
+    if (directory[1] && (rules_judge (command, directory, 0) & (ALLOWS_WRITE | ALLOWS_CREATE)))
+        path_parent (directory, directory);
+    else
+        strcpy (directory, exports_directory (command));
+    return stat (directory, &status) == 0 ? status.st_dev : 0;
+}
+
+/* NFS may report a full disk only when the file is closed. */
+static bool close_file (upload *of)
+{
+    bool is_written = of->fd < 0 || close (of->fd) == 0;
+    of->fd = -1;
+    return is_written;
+}
+
+/* A writable file may be on a file system where the user can create none. */
+static bool choose_file (upload *of, const exports *command, const char *path)
+{
+    char directory[PATH_MAX];
+    dev_t device = find_directory (command, path, directory);
+    if (of->fd >= 0 && device == of->device)
+        return true;
+    if (!close_file (of))
+        return false;
+    of->device = device;
+    of->fd_size = 0;
+    of->fd = open_unnamed (directory, device);
+    if (of->fd < 0)
+        of->fd = open_unlinked (temporary_directory ());
+    return of->fd >= 0;
+}
+
+/* ---- uploads ---------------------------------------------------------------------------------- */
+
+/* The commit can free the blocks of a shared mapping, but some FUSE file systems only have private ones. */
+static bool map_file (char *at, size_t size, int fd, off_t offset)
+{
+    return mmap (at, size, PROT_READ | PROT_WRITE, MAP_FIXED | MAP_SHARED, fd, offset) == at ||
+           mmap (at, size, PROT_READ, MAP_FIXED | MAP_PRIVATE, fd, offset) == at;
+}
+
+/* Give up the bytes because of errno. */
+static void lose (upload *of)
+{
+    of->error = errno;
+    of->received = of->size;
+    if (of->bytes)
+        munmap (of->bytes, of->size);
+    of->bytes = NULL;
+}
+
+static upload *upload_new (uint64_t size, int protection)
+{
+    upload *made = malloc (sizeof *made);
+    if (!made)
+        return NULL;
+    *made = (upload){.size = size, .fd = -1};
+    errno = EFBIG;
+    void *bytes = size <= SIZE_MAX / 4
+                      ? mmap (NULL, size, protection, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
+                      : MAP_FAILED;
+    if (bytes == MAP_FAILED)
+        lose (made);
+    else
+        made->bytes = bytes;
+    return made;
+}
+
+/* A log is written with write (), since a store to a mapping reports a full disk by SIGBUS. The kernel merges the
+ * mappings of consecutive chunks. */
+static bool store (upload *in, const exports *command, const record *chunk)
+{
+    char *at = in->bytes + in->received;
+    errno = EBADMSG;
+    if (chunk->size > in->size - in->received || in->received % CHUNK_UNIT)
+        return false;
+    in->received += chunk->size;
+    if (in->which != OUTPUT_LOG) {
+        memcpy (at, chunk->bytes, chunk->size);
+        return true;
+    }
+    free (in->path);
+    in->path = strdup (chunk->path);
+    errno = ENOMEM;
+    if (!command || !choose_file (in, command, chunk->path) ||
+        !pxi_file_write (in->fd, chunk->bytes, chunk->size) ||
+        !map_file (at, chunk->size, in->fd, in->fd_size))
+        return false;
+    in->fd_size += (off_t)chunk->size;
+    return true;
+}
+
+void upload_move (upload *from, char *to)
+{
+    for (uint64_t at = 0; at < from->size; at += CHUNK_MAX) {
+        size_t size = pxi_min (from->size - at, CHUNK_MAX);
+        memcpy (to + at, from->bytes + at, size);
+        madvise (from->bytes + at, size, MADV_DONTNEED);
+    }
+}
+
+void upload_free (upload **of)
+{
+    if (!*of)
+        return;
+    lose (*of);
+    pxi_descriptor_close ((*of)->fd);
+    free ((*of)->path);
+    free (*of);
+    *of = NULL;
+}
+
+/* ---- the inbox -------------------------------------------------------------------------------- */
+
+static upload **find (inbox *in, uint64_t attempt, uint64_t which)
+{
+    upload **at = &in->first;
+    while (*at && ((*at)->attempt != attempt || (*at)->which != which))
+        at = &(*at)->next;
+    return at;
+}
+
+static void drop_first (inbox *of)
+{
+    upload *dropped = of->first;
+    of->first = dropped->next;
+    upload_free (&dropped);
+}
+
+uint64_t inbox_add (inbox *to, const exports *command, uint64_t attempt, const chunk_head *head,
+                    const record *chunk)
+{
+    upload *in = *find (to, attempt, head->which);
+    if (!in) {
+        if (to->first && to->first->received < to->first->size)
+            drop_first (to);
+        in =
+            upload_new (head->size, head->which == OUTPUT_LOG ? PROT_NONE : PROT_READ | PROT_WRITE);
+        if (!in)
+            return head->size;
+        in->attempt = attempt;
+        in->which = head->which;
+        in->next = to->first;
+        to->first = in;
+    }
+    if (in->received < in->size && chunk->offset == in->received && !store (in, command, chunk))
+        lose (in);
+    if (in->received == in->size && !close_file (in) && !in->error)
+        lose (in);
+    return in->received;
+}
+
+/* The file has a name only until it is open. */
+static upload *take_delivered (px_job *job, const px_file *file)
+{
+    char path[PATH_MAX];
+    pxi_format (path, sizeof path, "%s/peer-run-XXXXXX", temporary_directory ());
+    int made = mkostemp (path, O_CLOEXEC);
+    if (made < 0)
+        return NULL;
+    close (made);
+    px_err err = px_job_take_file (job, file, path, NULL);
+    errno = err == PX_ESYSTEM ? ENOSPC : ESTALE;
+    int fd = err == PX_OK ? open (path, O_RDONLY | O_CLOEXEC) : -1;
+    upload *taken = fd >= 0 ? upload_new (file->size, PROT_NONE) : NULL;
+    if (taken && !taken->error && !map_file (taken->bytes, file->size, fd, 0))
+        lose (taken);
+    int error = errno;
+    unlink (path);
+    pxi_descriptor_close (fd);
+    errno = error;
+    return taken;
+}
+
+upload *inbox_take (inbox *from, uint64_t which, const px_file *file, px_job *job)
+{
+    upload **at = find (from, file->peer, which), *taken = *at;
+    if (!taken || taken->received < taken->size || taken->size != file->size)
+        return take_delivered (job, file);
+    *at = taken->next;
+    return taken;
+}
+
+void inbox_clear (inbox *of)
+{
+    while (of->first)
+        drop_first (of);
+}
