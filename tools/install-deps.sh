@@ -29,7 +29,7 @@ packages_test="ccache libcriterion-dev iproute2 gnuplot-nox g++ make python3-clo
 packages_check="clang libclang-rt-14-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
     abigail-tools pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
     mmdebstrap openssh-client nftables lld patchelf cmake git sqlite3 samtools python3-joblib python3-dask
-    parallel rsync"
+    python3-numpy parallel rsync"
 
 # These packages start services, so only CI installs them. Without them, the tests of ssh and Slurm are skipped.
 packages_servers="openssh-server slurmctld slurmd slurm-client munge"

@@ -149,6 +149,7 @@ scripts = {
   'commands-elsewhere': [['commands/elsewhere.py'], 120, [cluster_work, peerd, peer_run, px_command, px_exec]],
   'commands-files': [['commands/files.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-transactions': [['commands/transactions.py'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-completions': [['commands/completions.py'], 300, [peerd, peer_run, px_command, px_exec]],
   'commands-programs': [['commands/transactions.py', 'programs'], 300, [peerd, peer_run, px_command, px_exec]],
   'commands-calls': [['commands/calls.py'], 120, [peerd, peer_cc, peer_run, px_command, px_exec]],
   'commands-software': [['commands/software.py'], 120, [cluster_deny, peerd, peer_run, px_command, px_exec]],

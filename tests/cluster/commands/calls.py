@@ -200,6 +200,22 @@ def here(site):
                (has_waited, code, errors, wanted[:3])), f'runs here: {" ".join(words)}'
 
 
+def full_disk(site):
+    """After a failed commit, the local compiler reports the error."""
+    (site.work / 'src/large.c').write_text('char large[100000] = {1};\n')
+    (small := site.work / 'small').mkdir()
+    harness.run('mount', '-t', 'tmpfs', '-o', 'size=16k', 'none', small, check=True)
+    with site.worker('far'), site.busy() as free:
+        process = site.call('gcc', '-c', 'src/large.c', '-o', 'small/large.o')
+        wait_until_asked(process)
+        site.call('gcc', '-c', 'src/run.c', '-o', 'behind').communicate(timeout=harness.TIMEOUT_S)
+        free()
+        code, _, errors, _ = site.end(process)
+    left = os.listdir(small)
+    harness.run('umount', '-l', small)
+    yield (code == 1 and 'No space' in errors and not left, (code, errors, left)), 'a failed commit is no success'
+
+
 def wait_until_asked(process):
     """A client that sleeps and has a socket has sent its request."""
     def has_asked():
@@ -269,6 +285,7 @@ def all_cases(site):
     with site.worker('plain', enter=['unshare', '--user', '--map-user=1000', '--map-group=1000']), site.busy():
         yield site.compare(*SAME[0]), 'a peerd that is not root'
     yield from here(site)
+    yield from full_disk(site)
     assembler = pathlib.Path(shutil.which('as', path='/usr/bin')).resolve()
     yield unfit(site, 'other', 'this version of as', script=f'mount --bind /bin/true {assembler}'), 'another as'
     yield unfit(site, 'closed', 'a virtual root: allow user namespaces', '--confine'), 'a host without one'
