@@ -146,6 +146,7 @@ scripts = {
   'commands-once-between-hosts': [['commands/once.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-bulk': [['commands/bulk.py'], 300, [peerd, peer_run, px_command, px_exec]],
   'commands-copy-mode': [['commands/copy_mode.py'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-long-runs': [['commands/long_runs.py'], 300, [peerd, peer_run, px_command, px_exec]],
   'commands-elsewhere': [['commands/elsewhere.py'], 120, [cluster_work, peerd, peer_run, px_command, px_exec]],
   'commands-files': [['commands/files.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-transactions': [['commands/transactions.py'], 120, [peerd, peer_run, px_command, px_exec]],
