@@ -13,7 +13,7 @@ commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'prot
 commands = static_library('pxcommands', 'protocol/causes.c',
   'input/blocks.c', 'input/columns.c', 'input/dialect.c', 'input/references.c', 'input/sources.c', 'input/words.c',
   'files/commit.c', 'files/cursor.c', 'files/exports.c', 'files/facts.c', 'files/mentions.c', 'files/origin.c',
-  'files/prefixes.c', 'files/recall.c', 'files/replay.c', 'files/serve.c',
+  'files/prefixes.c', 'files/recall.c', 'files/replay.c', 'files/serve.c', 'files/stamps.c',
   'cc/call.c', 'cc/client.c', 'cc/compiler.c',
   'client/joblog.c', 'client/verdicts.c', include_directories: commands_inc)
 commands_dep = declare_dependency(link_with: [commands, commands_shared, base_lib], dependencies: nettle_dep,
@@ -31,7 +31,8 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c',
   'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/spooled.c',
   'worker/store.c', 'worker/suspend.c', 'worker/upload.c', 'worker/work.c',
   'worker/root/blocks.c', 'worker/root/catalog.c', 'worker/root/content.c', 'worker/root/fuse.c', 'worker/root/locks.c',
-  'worker/root/log.c', 'worker/root/mount.c', 'worker/root/root.c', 'worker/root/tree.c')
+  'worker/root/log.c', 'worker/root/mount.c', 'worker/root/proxy.c', 'worker/root/root.c', 'worker/root/tree.c',
+  'worker/root/writeback.c')
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',

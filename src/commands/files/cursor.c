@@ -50,7 +50,10 @@ int cursor_open (cursor *at, const char *path, int flags, mode_t mode)
     const char *name;
     int parent = cursor_parent (at, path, &name);
     flags |= O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
-    return parent < 0 ? -1 : openat (parent, name, flags, mode);
+    int fd = parent < 0 ? -1 : openat (parent, name, flags, mode);
+    if (fd < 0 && errno == EWOULDBLOCK) /* wait for the end of a lease, such as that of stamps.c */
+        fd = openat (parent, name, flags & ~O_NONBLOCK, mode);
+    return fd;
 }
 
 bool cursor_forbids (cursor *at, bool is_foreign)

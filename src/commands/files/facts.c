@@ -110,8 +110,10 @@ fact facts_look (facts *of, const char *path)
     bool is_there = parent >= 0 && fstatat (parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
     if (!is_there && errno != ENOENT && errno != ENOTDIR)
         return hidden;
+    uint32_t verdict = rules_judge (of->command, path, is_there ? status.st_mode : 0);
+    if (is_there && S_ISREG (status.st_mode) && (verdict & ALLOWS_READ) && !of->is_prefetching)
+        is_there = stamps_revalidate (&of->disk, &of->at, path, &status);
     fact found = {.state = is_there ? file_state_of (&status) : (file_state){0}};
-    uint32_t verdict = rules_judge (of->command, path, found.state.mode);
     if ((verdict & IS_NEVER) || (is_there && is_withheld (of, path, verdict, &found.state)))
         return hidden;
     found.flags =
@@ -129,6 +131,9 @@ fact facts_look (facts *of, const char *path)
     found.flags |= changes_of (of, path, verdict, &found);
     if (S_ISREG (status.st_mode) && rules_at (of->command, path) & RULE_INPUT)
         found.flags |= FILE_IS_INPUT;
+    if (S_ISREG (status.st_mode) && (verdict & (ALLOWS_WRITE | IS_CACHE)) == ALLOWS_WRITE &&
+        stamps_are_racy (&of->disk, &of->at, path, &found.state, found.flags & FILE_IS_OWNED))
+        found.flags |= FILE_IS_RACY;
     return found;
 }
 
@@ -180,6 +185,9 @@ int facts_open (facts *of, const char *path, const file_state *then, uint32_t *w
     int fd = *why ? -1 : cursor_open (&of->at, path, O_RDONLY, 0);
     if (!*why && fd < 0)
         *why = errno == ENOENT ? BLOCK_CHANGED : BLOCK_REFUSED;
+    else if (!*why && !(now.flags & (FILE_IS_RACY | FILE_IS_CACHE)) &&
+             !stamps_protect (&of->disk, fd, path, then))
+        *why = BLOCK_REFUSED;
     else if (!*why && !still_holds (fd, then))
         *why = BLOCK_CHANGED;
     return *why ? pxi_descriptor_close (fd) : fd;
@@ -205,6 +213,19 @@ uint32_t facts_read (facts *of, const char *path, const file_state *then, uint64
     if (why)
         to->size = before;
     return why ? why : to->failed ? BLOCK_REFUSED : 0;
+}
+
+bool facts_content_holds (facts *of, const record *saw)
+{
+    if (!saw->size)
+        return true;
+    const fact now = facts_look (of, saw->path);
+    bool is_same = (now.flags & FILE_READS) && S_ISREG (now.state.mode) &&
+                   file_state_holds (&saw->state, &now.state);
+    int fd = is_same ? cursor_open (&of->at, saw->path, O_RDONLY, 0) : -1;
+    bool holds = fd >= 0 && stamps_verify (fd, saw);
+    pxi_descriptor_close (fd);
+    return holds;
 }
 
 /* ---- adding ----------------------------------------------------------------------------------- */

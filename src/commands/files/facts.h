@@ -6,6 +6,7 @@
 #include "commands/files/cursor.h"
 #include "commands/files/exports.h"
 #include "commands/files/recall.h"
+#include "commands/files/stamps.h"
 #include "commands/protocol/table.h"
 
 /* ---- the policy ------------------------------------------------------------------------------- */
@@ -34,6 +35,8 @@ typedef struct facts {
     text *to;
     table added; /* of fact, by canonical path */
     cursor at;
+    stamps disk;
+    bool is_prefetching;   /* attributes that NFS has cached are good enough */
     char target[PATH_MAX]; /* of the last symbolic link that facts_look () found */
 } facts;
 
@@ -55,6 +58,8 @@ int facts_open (facts *of, const char *path, const file_state *then, uint32_t *w
 /* Append `size` bytes from `offset` of such a file to `to`. Return 0, or one of BLOCK_ and append nothing. */
 uint32_t facts_read (facts *of, const char *path, const file_state *then, uint64_t offset,
                      uint64_t size, text *to);
+/* Return true if a file has the checksums of a RECORD_SAW, or the record has none. */
+bool facts_content_holds (facts *of, const record *saw);
 
 /* The following calls add each record only once, and return items of `added`, whose canonical path is table_key (). */
 

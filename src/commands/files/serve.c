@@ -54,11 +54,13 @@ static void add_siblings (facts *of, const char *path, size_t n_max)
         facts_add_listing (of, parent, SIZE_MAX, &listing);
     for (size_t i = 0; i < listing.size; i += 2 + strlen (listing.bytes + i + 1))
         n++;
+    of->is_prefetching = true;
     for (size_t i = 0; n <= n_max && i < listing.size; i += 2 + strlen (listing.bytes + i + 1)) {
         const char *name = listing.bytes + i + 1;
         if (pxi_format (sibling, sizeof sibling, "%s/%s", at[1] ? at : "", name) < PATH_MAX)
             facts_add_entry (of, sibling, 0);
     }
+    of->is_prefetching = false;
     if (n && (n <= n_max || n_max > SIBLINGS_MAX))
         parent->has_siblings = true;
     free (listing.bytes);

@@ -42,7 +42,8 @@ typedef enum record_kind {
     RECORD_SERVED, /* a path in a directory of the host that must show the submitter's file */
     RECORD_DISK,   /* bytes: a disk_state of the start directory */
 
-    /* The log, part 1: the read set. */
+    /* The log, part 1: the read set. A RECORD_SAW may have bytes: for each block of the file, the pxi_checksum () that it
+     * must still have, or 0. */
     RECORD_SAW,         /* `state` must still hold. flags: SAW_ */
     RECORD_SAW_LISTING, /* `offset` is listing_sum (). flags: SAW_STRICT */
     RECORD_ABORT,       /* the virtual root cannot present this path. flags: an abort_cause */
@@ -83,6 +84,7 @@ enum {
     FILE_IS_NAMED =
         1 << 11, /* in a snapshot: copy mode redirects words that begin with this path */
     FILE_IS_INPUT = 1 << 12, /* of this command: other files are unlikely to have its content */
+    FILE_IS_RACY = 1 << 13,  /* its content can change while its state holds (files/stamps.h) */
 };
 
 enum {

@@ -9,14 +9,17 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <peerexec/file.h>
 
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "base/digest.h"
 #include "base/file.h"
 #include "base/flush.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "cli/scratch.h"
 #include "commands/protocol/table.h"
@@ -37,7 +40,7 @@ typedef struct item {
     uint64_t names;      /* of a directory: listing_sum () of what was unpacked into it */
     bool is_settled;     /* no older snapshot has a say */
     bool is_missed;      /* it was missing, and another command may create it */
-    bool is_named, was_read, is_wanted;
+    bool is_named, is_racy, was_read, is_wanted;
 } item;
 
 typedef struct mapping {
@@ -200,6 +203,7 @@ static bool put (copy_tree *in, const record *file, const record *content, int s
         return true;
     }
     made->sent = file->state;
+    made->is_racy = content && file->flags & FILE_IS_RACY;
     full_path (in, file->path, full);
     bool is_put = content ? put_file (in, made, full, content, source)
                   : S_ISLNK (mode)
@@ -336,6 +340,30 @@ void copy_restore_paths (const copy_tree *in, int fd)
 
 /* ---- the log ---------------------------------------------------------------------------------- */
 
+/* Return true if a file begins with the content that was unpacked. */
+static bool keeps_content (const item *of, int fd)
+{
+    size_t size = of->put.size;
+    char *bytes =
+        of->now.size < size ? MAP_FAILED : mmap (NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
+    bool keeps = bytes != MAP_FAILED && !memcmp (bytes, of->content, size);
+    if (bytes != MAP_FAILED)
+        munmap (bytes, size);
+    return keeps;
+}
+
+/* In a file system without a disk, stores through a mapping may leave the times unchanged. Set them then. */
+static void find_stores (const copy_tree *in, item *of, const char *full)
+{
+    if (major (of->now.device) || !of->now.size || (in->has_atime && !of->was_read) ||
+        !file_state_holds (&of->put, &of->now))
+        return;
+    int fd = open (full, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (!keeps_content (of, fd))
+        of->now.mtime_ns = of->now.ctime_ns = (int64_t)pxi_clock_unix_ns ();
+    pxi_descriptor_close (fd);
+}
+
 /* Find the state of every name after the command. Sockets and FIFOs end with the command. */
 static bool look_at_all (copy_tree *in, char *const *returns)
 {
@@ -356,6 +384,8 @@ static bool look_at_all (copy_tree *in, char *const *returns)
         mode_t needed = kind == FTS_D ? 0700 : kind == FTS_F ? 0400 : 0;
         if (~of->now.mode & needed)
             chmod (found->fts_path, (of->now.mode & 0777) | needed);
+        if (kind == FTS_F)
+            find_stores (in, of, found->fts_path);
         bool is_wanted = !returns;
         for (char *const *pattern = returns; !is_wanted && *pattern; pattern++)
             is_wanted = !fnmatch (*pattern, path, FNM_PATHNAME | FNM_LEADING_DIR);
@@ -383,11 +413,8 @@ static change change_of (const item *of, int fd)
         return REPLACED;
     if (!size || !of->now.size)
         return of->now.size ? CHANGED : size ? OVERWRITTEN : ATTRIBUTES;
-    char first = 0, *bytes = of->now.size < size ? MAP_FAILED
-                                                 : mmap (NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
-    bool is_prefix = bytes != MAP_FAILED && !memcmp (bytes, of->content, size);
-    if (bytes != MAP_FAILED)
-        munmap (bytes, size);
+    char first = 0;
+    bool is_prefix = keeps_content (of, fd);
     bool was_truncated = of->witness && pread (fd, &first, 1, 0) == 1 && *of->witness == first;
     if (was_truncated && *of->witness == (char)(*of->content ^ 1))
         return CHANGED; /* the witness cannot tell */
@@ -413,9 +440,15 @@ static void add_reads (const copy_tree *in, const item *of, change how, text *to
     bool is_blind = how == APPENDED || (in->has_atime && how <= OVERWRITTEN) ||
                     (how == UNCHANGED && !S_ISREG (of->put.mode));
 
-    if (of->was_read || of->is_missed || !is_blind)
-        record_add (to, &(record){RECORD_SAW, .path = path, .state = of->sent,
-                                  .flags = S_ISREG (of->sent.mode) ? SAW_CONTENT : 0});
+    if (of->was_read || of->is_missed || !is_blind) {
+        uint64_t size = of->put.size, n = of->is_racy ? (size + BLOCK_BYTES - 1) / BLOCK_BYTES : 0;
+        record_add_head (to, &(record){RECORD_SAW, S_ISREG (of->sent.mode) ? SAW_CONTENT : 0, 0,
+                                       of->sent, path, NULL, n * sizeof n});
+        for (uint64_t at = 0; n--; at += BLOCK_BYTES) {
+            uint64_t sum = pxi_checksum (of->content + at, pxi_min (size - at, BLOCK_BYTES));
+            text_add (to, (const char *)&sum, sizeof sum);
+        }
+    }
     if (how == REPLACED && S_ISDIR (of->put.mode))
         record_add (to, &(record){RECORD_SAW_LISTING, SAW_STRICT, of->names, .path = path});
 }

@@ -313,11 +313,22 @@ static void want (batch *in, const char *path, const file_state *file, uint64_t 
     record_add (&in->requests, &(record){RECORD_WANT_BLOCK, flags, offset, *file, path, NULL, 0});
 }
 
+/* Return the state under which a file is cached. The blocks of a racy file may be stale, so they are kept apart, and a
+ * command that cannot run again shares none. The number of links tells them apart, since the submitter ignores it. */
+static file_state key_of (const vroot *in, file_state state, uint32_t flags, uint64_t number)
+{
+    if (flags & FILE_IS_RACY)
+        state.n_links = in->plan.is_once
+                            ? (uint32_t)(pxi_checksum (in->scratch, strlen (in->scratch)) + number)
+                            : UINT32_MAX;
+    return state;
+}
+
 /* While a file is read from front to back, each fetch takes twice as many blocks as the one before. */
-static int fetch_block (vroot *in, int directory, node *file, uint64_t offset)
+static int fetch_block (vroot *in, int directory, node *file, const file_state *base,
+                        uint64_t offset)
 {
     batch next = {.waits = true, .is_input = file->flags & FILE_IS_INPUT};
-    const file_state *base = &file->base;
     file->n_ahead = offset && offset == file->fetched ? pxi_min (2 * file->n_ahead, AHEAD_MAX) : 1;
     file->fetched = pxi_min (offset + file->n_ahead * BLOCK_BYTES, base->size);
     for (uint64_t at = offset; at < file->fetched; at += BLOCK_BYTES) {
@@ -337,22 +348,45 @@ static int fetch_block (vroot *in, int directory, node *file, uint64_t offset)
 
 static int open_at (vroot *in, int directory, node *file, uint64_t offset)
 {
-    int fd = open_linked (in, directory, &file->base, offset);
+    const file_state key = key_of (in, file->base, file->flags, file->number);
+    int fd = open_linked (in, directory, &key, offset);
     if (fd >= 0)
         return fd;
     pthread_mutex_t *stripe = &fetching[file->base.inode % STRIPES];
     pthread_mutex_lock (stripe);
-    fd = open_linked (in, directory, &file->base, offset);
+    fd = open_linked (in, directory, &key, offset);
     if (fd < 0)
-        fd = fetch_block (in, directory, file, offset);
+        fd = fetch_block (in, directory, file, &key, offset);
     pthread_mutex_unlock (stripe);
     return fd;
+}
+
+void blocks_set_sum (vroot *in, node *file, uint64_t offset, uint64_t sum)
+{
+    size_t at = offset / BLOCK_BYTES * sizeof sum;
+    while (file->sums.size <= at && !file->sums.failed)
+        text_add (&file->sums, (const char *)&(uint64_t){0}, sizeof sum);
+    if (file->sums.failed)
+        root_fail (in);
+    else
+        memcpy (file->sums.bytes + at, &sum, sizeof sum);
+}
+
+static bool needs_sum (const node *file, uint64_t offset)
+{
+    const uint64_t *all = (const void *)file->sums.bytes, i = offset / BLOCK_BYTES;
+    return (file->flags & FILE_IS_RACY) && (i >= file->sums.size / sizeof *all || !all[i]);
 }
 
 int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
 {
     if (file->fact && file->fact->bytes) {
         memcpy (to, file->fact->bytes + offset, size);
+        for (uint64_t at = offset - offset % BLOCK_BYTES; at < offset + size; at += BLOCK_BYTES) {
+            if (needs_sum (file, at))
+                blocks_set_sum (in, file, at,
+                                pxi_checksum (file->fact->bytes + at, size_at (&file->base, at)));
+        }
         return 0;
     }
     if (!in->plan.ask)
@@ -365,6 +399,8 @@ int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
         errno = EIO;
         if (fd < 0 || pxi_file_read_at (fd, to, n, (off_t)within) != (ssize_t)n)
             error = root_fail (in);
+        else if (needs_sum (file, offset))
+            blocks_set_sum (in, file, offset, pxi_checksum_file (fd));
         pxi_descriptor_close (fd);
     }
     pxi_descriptor_close (directory);
@@ -400,14 +436,16 @@ void blocks_prefetch (vroot *in)
     int directory = -1;
     pthread_mutex_lock (&fetching[STRIPES]);
     TABLE_EACH (fact, at, &in->facts) {
-        if (!(at->flags & FILE_IS_HOT) || at->bytes || !S_ISREG (at->state.mode))
+        if (!(at->flags & FILE_IS_HOT) || at->bytes || !S_ISREG (at->state.mode) ||
+            (in->plan.is_once && (at->flags & FILE_IS_RACY)))
             continue;
+        const file_state key = key_of (in, at->state, at->flags, 0);
         directory = directory < 0 ? open_cache (in) : directory;
         for (uint64_t offset = 0; offset < at->state.size && size < PREFETCH_BYTES;
              offset += BLOCK_BYTES) {
-            if (is_cached (in, directory, &at->state, offset))
+            if (is_cached (in, directory, &key, offset))
                 continue;
-            want (&hot, table_key (at), &at->state, offset, WANT_DIGEST);
+            want (&hot, table_key (at), &key, offset, WANT_DIGEST);
             size += size_at (&at->state, offset);
         }
     }

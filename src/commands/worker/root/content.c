@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/descriptor.h"
+#include "base/digest.h"
 #include "base/file.h"
 #include "base/number.h"
 #include "base/print.h"
@@ -14,6 +15,9 @@
 
 enum { OPEN_FOR_EXEC = 040 /* the kernel's __FMODE_EXEC */ };
 enum { FILES_PER_DIRECTORY = 512 /* some file systems search a directory from its start */ };
+enum {
+    EXTENTS_MAX = 1 << 16 /* of a file in a log; more are joined with the bytes between them */
+};
 
 static void name_scratch (const vroot *in, const node *of, char path[PATH_MAX])
 {
@@ -156,19 +160,82 @@ static int copy_up (vroot *in, node *file, int fd, uint64_t offset)
     return error;
 }
 
+static int by_begin (const void *one, const void *other)
+{
+    uint64_t left = ((const extent *)one)->begin, right = ((const extent *)other)->begin;
+    return (left > right) - (left < right);
+}
+
+size_t content_merge_extents (node *file)
+{
+    extent *all = (void *)file->extents.bytes;
+    size_t n = file->extents.size / sizeof *all;
+    if (n < 2)
+        return n;
+    qsort (all, n, sizeof *all, by_begin);
+    do {
+        size_t last = 0;
+        for (size_t i = 1; i < n; i++) {
+            if (all[i].begin <= all[last].end + file->gap)
+                all[last].end = pxi_max (all[last].end, all[i].end);
+            else
+                all[++last] = all[i];
+        }
+        n = last + 1;
+        file->gap = n > EXTENTS_MAX ? 8 * (file->gap + 1) : file->gap;
+    } while (n > EXTENTS_MAX);
+    file->extents.size = n * sizeof *all;
+    return n;
+}
+
+static void add_extent (node *file, uint64_t begin, uint64_t end)
+{
+    text *all = &file->extents;
+    extent *last = all->size ? (extent *)(void *)(all->bytes + all->size) - 1 : NULL;
+    if (last && begin >= last->begin && begin <= last->end + file->gap)
+        last->end = pxi_max (last->end, end);
+    else
+        text_add (all, (const char *)&(extent){begin, end}, sizeof *last);
+    if (all->size > 2 * EXTENTS_MAX * sizeof *last)
+        content_merge_extents (file);
+}
+
+/* The kernel writes whole pages of a mapping. Other processes may store into the same pages on the submitter, even
+ * during the commit, so only the bytes that differ count as written. Such a store may not show in the file's state. */
+static int add_stores (vroot *in, node *file, const char *pages, size_t size, uint64_t offset)
+{
+    char *old = malloc (size + 1);
+    int error = old ? content_read (in, file, old, &size, offset) : root_fail (in);
+    for (size_t at = 0; old && !error && at < size; at++) {
+        size_t begin = at;
+        while (at < size && old[at] != pages[at])
+            at++;
+        if (at > begin)
+            add_extent (file, offset + begin, offset + at);
+    }
+    free (old);
+    file->flags |= FILE_IS_RACY;
+    return error;
+}
+
 int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64_t offset,
-                   bool appends)
+                   write_kind kind)
 {
     int error = touch (in, file), fd = error ? -1 : open_written (in, file);
     if (fd < 0)
         return EIO;
     file->has_scratch = true;
-    file->only_appends &= appends && offset == file->state.size;
+    file->only_appends &= kind == WRITING_AT_END && offset == file->state.size;
     if (!file->only_appends && file->cut)
         tree_observe (file, 0);
     if (offset < file->kept)
-        error = copy_up (in, file, fd, offset);
-    if (!error && !pxi_file_write_at (fd, bytes, size, (off_t)offset))
+        error = copy_up (in, file, fd, offset - offset % BLOCK_BYTES);
+    if (!error && kind == WRITING_PAGES && offset < file->cut)
+        error = add_stores (in, file, bytes, size, offset);
+    else
+        add_extent (file, offset, offset + size);
+    errno = ENOMEM;
+    if (!error && (file->extents.failed || !pxi_file_write_at (fd, bytes, size, (off_t)offset)))
         error = root_fail (in);
     file->dirty = pxi_min (file->dirty, offset);
     file->state.size = pxi_max (file->state.size, offset + size);
@@ -189,4 +256,25 @@ int content_resize (vroot *in, node *file, uint64_t size)
     file->kept = pxi_min (file->kept, size);
     file->state.size = size;
     return in->is_aborted ? EIO : 0;
+}
+
+/* A block that still begins on the submitter was only appended to or cut, and gets no checksum. */
+void content_renew_sums (vroot *in, node *file)
+{
+    if (!(file->flags & FILE_IS_RACY) || !file->is_read)
+        return;
+    char *block = malloc (BLOCK_BYTES);
+    if (file->cut != NOWHERE || file->state.size > file->base.size)
+        add_extent (file, pxi_min (file->cut, file->base.size), file->state.size);
+    size_t n = content_merge_extents (file);
+    const extent *all = (const void *)file->extents.bytes;
+    for (uint64_t i = 0, at = 0; i < n; i++) {
+        for (at = pxi_max (at, all[i].begin - all[i].begin % BLOCK_BYTES); at < all[i].end;
+             at += BLOCK_BYTES) {
+            size_t size = BLOCK_BYTES;
+            bool is_known = block && at >= file->kept && !content_read (in, file, block, &size, at);
+            blocks_set_sum (in, file, at, is_known ? pxi_checksum (block, size) : 0);
+        }
+    }
+    free (block);
 }

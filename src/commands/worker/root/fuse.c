@@ -113,6 +113,11 @@ static const struct fuse_in_header *head_of (fuse_req_t request)
     return root_of (request)->buffer;
 }
 
+static bool is_of_proxy (fuse_req_t request)
+{
+    return head_of (request)->pid && (pid_t)head_of (request)->pid == root_of (request)->proxy;
+}
+
 static struct timespec time_of (int64_t ns)
 {
     const int64_t second = 1000000000, seconds = ns / second - (ns % second < 0);
@@ -175,9 +180,11 @@ static void on_init (void *context, struct fuse_conn_info *connection)
 
 static void on_lookup (fuse_req_t request, fuse_ino_t parent, const char *leaf)
 {
-    node *found = NULL;
+    node *found = is_of_proxy (request) ? writeback_find (root_of (request), leaf) : NULL;
     bool is_final = false;
-    int error = tree_lookup (root_of (request), node_of (request, parent), leaf, &found, &is_final);
+    int error =
+        found ? 0
+              : tree_lookup (root_of (request), node_of (request, parent), leaf, &found, &is_final);
     reply_entry (request, error, found, is_final);
 }
 
@@ -370,6 +377,15 @@ static void on_releasedir (fuse_req_t request, fuse_ino_t number, struct fuse_fi
 
 /* ---- files ------------------------------------------------------------------------------------ */
 
+/* Count an open file, and return its handle: whether it can be mapped for writing. */
+static bool count_open (node *of, int flags)
+{
+    bool is_mappable = (flags & O_ACCMODE) == O_RDWR;
+    of->n_open++;
+    of->n_mappable += is_mappable;
+    return is_mappable;
+}
+
 static void on_create (fuse_req_t request, fuse_ino_t parent, const char *leaf, mode_t mode,
                        struct fuse_file_info *file)
 {
@@ -386,7 +402,7 @@ static void on_create (fuse_req_t request, fuse_ino_t parent, const char *leaf, 
     struct fuse_entry_param entry =
         entry_of (in, made, !in->plan.is_persistent && !made->only_appends);
     entry.attr_timeout = made->only_appends ? 0 : LONG_S;
-    made->n_open++;
+    file->fh = count_open (made, file->flags);
     file->keep_cache = true;
     fuse.reply_create (request, &entry, file);
 }
@@ -395,7 +411,7 @@ static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_inf
 {
     vroot *in = root_of (request);
     node *of = node_of (request, number);
-    int error = content_open (in, of, file->flags);
+    int error = is_of_proxy (request) ? 0 : content_open (in, of, file->flags);
     if (error) {
         fuse.reply_err (request, error);
         return;
@@ -404,10 +420,10 @@ static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_inf
         fuse.lowlevel_notify_inval_inode (in->session, number, -1, 0);
     if ((file->flags & O_APPEND) && (file->flags & O_ACCMODE) == O_RDWR)
         tree_observe (of, 0);
-    of->n_open++;
     enum { NO_FLUSH = 1 << 5 /* kernels before 5.16 ignore it */ };
     /* A flush only releases locks, and those of a file that nobody may change never conflict. */
     const struct fuse_open_out reply = {
+        .fh = count_open (of, file->flags),
         .open_flags =
             FOPEN_KEEP_CACHE | (of->flags & (FILE_WRITES | FILE_IS_CACHE) ? 0 : NO_FLUSH)};
     fuse.reply_buf (request, (const char *)&reply, sizeof reply);
@@ -430,8 +446,11 @@ static void on_read (fuse_req_t request, fuse_ino_t number, size_t size, off_t o
 static void on_write (fuse_req_t request, fuse_ino_t number, const char *bytes, size_t size,
                       off_t offset, struct fuse_file_info *file)
 {
+    write_kind kind = file->writepage          ? WRITING_PAGES
+                      : file->flags & O_APPEND ? WRITING_AT_END
+                                               : WRITING_BYTES;
     int error = content_write (root_of (request), node_of (request, number), bytes, size,
-                               (uint64_t)offset, file->flags & O_APPEND);
+                               (uint64_t)offset, kind);
     if (error)
         fuse.reply_err (request, error);
     else
@@ -452,7 +471,7 @@ static void on_fallocate (fuse_req_t request, fuse_ino_t number, int mode, off_t
 static void on_fsync (fuse_req_t request, fuse_ino_t number, int only_data,
                       struct fuse_file_info *file)
 {
-    root_of (request)->has_synced = true;
+    root_of (request)->has_synced |= !is_of_proxy (request);
     fuse.reply_err (request, 0);
 }
 
@@ -467,6 +486,7 @@ static void on_release (fuse_req_t request, fuse_ino_t number, struct fuse_file_
     vroot *in = root_of (request);
     node *of = node_of (request, number);
     const struct fuse_release_in *sent = (const void *)(head_of (request) + 1);
+    of->n_mappable -= sent->fh != 0;
     if (!--of->n_open)
         locks_release (in, of, LOCKS_ANY_OWNER);
     else if (sent->release_flags & FUSE_RELEASE_FLOCK_UNLOCK)

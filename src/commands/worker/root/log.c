@@ -30,15 +30,16 @@ void vroot_add_reads (vroot *of, text *to)
                                   listing_sum (at->listing.bytes, at->listing.size), .path = path});
     }
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (tree_is_held (at))
-            record_add (to, &(record){RECORD_SAW, 0, 0, at->base, at->origin, NULL, 0});
+        if (tree_is_held (at) || (at->sums.size && at->origin && at->fact && at->fact->n_lookups))
+            record_add (to, &(record){RECORD_SAW, 0, 0, at->base, at->origin, at->sums.bytes,
+                                      at->sums.size});
     }
 }
 
 bool vroot_is_idle (const vroot *of)
 {
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (tree_is_held (at))
+        if (tree_is_held (at) || writeback_is_due (at))
             return false;
     }
     return !of->is_aborted && !of->facts.n && !of->changes.size;
@@ -72,19 +73,37 @@ static void add (writer *by, const record *added)
 }
 
 /* Holes are left out. */
-static void add_data (writer *by, node *file, uint64_t from)
+static void add_extent (writer *by, int fd, const extent *written)
 {
-    int fd = file->has_scratch && from < file->state.size ? content_scratch (by->root, file) : -1;
-    off_t at = (off_t)from, end;
-    by->has_failed |= by->root->is_aborted;
-    while (fd >= 0 && !by->has_failed && (at = lseek (fd, at, SEEK_DATA)) >= 0 &&
-           (end = lseek (fd, at, SEEK_HOLE)) > at) {
-        record_add_head (&by->pending, &(record){RECORD_DATA, .offset = (uint64_t)at, .path = "/",
-                                                 .size = (uint64_t)(end - at)});
+    char few[4096];
+    off_t at = (off_t)written->begin, end;
+    record data = {RECORD_DATA,    0,
+                   written->begin, .path = "/",
+                   .bytes = few,   .size = written->end - written->begin};
+    if (data.size <= sizeof few &&
+        pxi_file_read_at (fd, few, data.size, at) == (ssize_t)data.size) {
+        add (by, &data);
+        return;
+    }
+    while (!by->has_failed && (at = lseek (fd, at, SEEK_DATA)) >= 0 &&
+           (uint64_t)at < written->end && (end = lseek (fd, at, SEEK_HOLE)) > at) {
+        data.offset = (uint64_t)at;
+        data.size = pxi_min ((uint64_t)end, written->end) - data.offset;
+        record_add_head (&by->pending, &data);
         flush (by);
-        by->has_failed = by->has_failed || !pxi_file_copy (fd, at, end - at, by->fd);
+        by->has_failed = by->has_failed || !pxi_file_copy (fd, at, (off_t)data.size, by->fd);
         at = end;
     }
+}
+
+static void add_data (writer *by, node *file)
+{
+    size_t n = content_merge_extents (file);
+    const extent *all = (const void *)file->extents.bytes;
+    int fd = file->has_scratch && n ? content_scratch (by->root, file) : -1;
+    by->has_failed |= by->root->is_aborted;
+    for (size_t i = 0; fd >= 0 && i < n; i++)
+        add_extent (by, fd, &all[i]);
     pxi_descriptor_close (fd);
 }
 
@@ -113,7 +132,7 @@ static void add_write (writer *by, const change *step)
                        step->path,
                        NULL,
                        0});
-    add_data (by, file, file->dirty);
+    add_data (by, file);
 }
 
 static bool is_kept (const node *of)
@@ -289,6 +308,7 @@ static void add_all (writer *by, char *const *returns)
 bool vroot_write_log (vroot *of, char *const *returns, int fd)
 {
     writer by = {.root = of, .fd = fd};
+    writeback_run (of);
     if (!of->is_aborted)
         add_all (&by, returns);
     if (by.has_failed)

@@ -297,6 +297,8 @@ static void enter (vroot *in, const int streams[3], int store, int socket)
     int device = mount_fuse (from, point);
     demand (STEP_BIND, send_report (STEP_MOUNT, 0, device) && chdir (point) == 0 && bind_all (in) &&
                            mount (".", "/", NULL, MS_MOVE, NULL) == 0 && chroot (".") == 0);
+    int top = open ("/", O_PATH | O_CLOEXEC);
+    demand (STEP_BIND, top >= 0 && send_report (STEP_BIND, 0, top));
     watch_owners ((uint32_t)from->host.user, (uint32_t)from->group);
 }
 
@@ -404,6 +406,8 @@ static report hear_child (vroot *in, int socket)
         if (recvmsg (socket, &header, MSG_CMSG_CLOEXEC) != sizeof told)
             return last;
         last = told;
+        if (told.step == STEP_BIND && !told.error)
+            in->mount = pxi_attached (&header);
         if (told.step == STEP_FILTER)
             in->listener = pxi_attached (&header);
         errno = EMFILE; /* if the kernel has dropped the descriptor */

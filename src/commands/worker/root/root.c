@@ -130,10 +130,11 @@ void root_forget_processes (vroot *in)
 {
     fuse_end (in);
     in->listener = pxi_descriptor_close (in->listener);
+    in->mount = pxi_descriptor_close (in->mount);
     in->pid = 0;
     locks_release (in, NULL, LOCKS_ANY_OWNER);
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
-        at->n_kernel = at->n_open = 0;
+        at->n_kernel = at->n_open = at->n_mappable = 0;
 }
 
 vroot *vroot_new (const vroot_plan *plan)
@@ -142,7 +143,7 @@ vroot *vroot_new (const vroot_plan *plan)
     vroot *made = calloc (1, sizeof *made);
     if (!made)
         return NULL;
-    *made = (vroot){.plan = *plan, .fuse = -1, .listener = -1};
+    *made = (vroot){.plan = *plan, .fuse = -1, .listener = -1, .mount = -1};
     pxi_list_init (&made->nodes);
     pxi_list_init (&made->retired);
     pxi_list_init (&made->listings);

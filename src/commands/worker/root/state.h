@@ -6,6 +6,8 @@
  *     content.c   reading and writing regular files
  *     locks.c     file locks among the processes of the command
  *     fuse.c      requests of the kernel
+ *     writeback.c the dirty pages of mapped files
+ *     proxy.c     a thread for calls that wait for this file system
  *     log.c       the read set and the changes, as records
  *     mount.c     namespaces and mounts
  *     root.c      the life of a root
@@ -49,15 +51,19 @@ typedef struct name {
     bool is_stale;   /* it is left from an earlier transaction */
 } name;
 
+typedef struct extent {
+    uint64_t begin, end;
+} extent;
+
 /* An inode. Its address is its number for the kernel. */
 struct node {
     pxi_list in_root;
-    uint64_t number;   /* names its file in the scratch directory */
-    uint64_t n_kernel; /* references of the kernel */
-    uint32_t n_open;
-    file_state state; /* as the command sees it; n_links 0 = removed */
-    uint32_t flags;   /* FILE_ */
-    node *parent;     /* with `leaf`, one of its names; NULL = none is known */
+    uint64_t number;             /* names its file in the scratch directory */
+    uint64_t n_kernel;           /* references of the kernel */
+    uint32_t n_open, n_mappable; /* open files, and those of them that are read and written */
+    file_state state;            /* as the command sees it; n_links 0 = removed */
+    uint32_t flags;              /* FILE_ */
+    node *parent;                /* with `leaf`, one of its names; NULL = none is known */
     char *leaf;
     char *origin;           /* its path on the submitter; NULL = new */
     file_state base;        /* its state there */
@@ -77,6 +83,9 @@ struct node {
     uint64_t cut,
         dirty; /* lowest size that it was truncated to, and lowest offset written; or NOWHERE */
     bool has_scratch, has_change, only_appends;
+    text extents;              /* an array of the bytes that were written */
+    uint64_t gap;              /* the largest between two extents that are merged */
+    text sums;                 /* of a racy file, as in RECORD_SAW */
     uint64_t fetched, n_ahead; /* the end of the last blocks that were fetched, and their number */
     bool skips_digests;        /* the cache had none of those blocks under another name */
 };
@@ -105,9 +114,11 @@ struct vroot {
     void *buffer;        /* for a request of the kernel */
     const node *written; /* last, whose scratch file is still open; NULL = none */
     int written_fd;
-    int fuse, listener; /* descriptors; -1 = none */
-    pid_t pid;          /* of the process group; 0 = none */
-    bool has_synced;    /* the command asked for durability in this transaction */
+    int fuse, listener;  /* descriptors; -1 = none */
+    int mount;           /* a descriptor of the top directory; -1 = none */
+    _Atomic pid_t proxy; /* the thread of proxy.c; 0 = none */
+    pid_t pid;           /* of the process group; 0 = none */
+    bool has_synced;     /* the command asked for durability in this transaction */
     bool is_aborted;
     abort_cause cause;
     char path[PATH_MAX]; /* of the abort */
@@ -144,6 +155,8 @@ void catalog_clear (vroot *in);
 
 /* Read bytes of a file as the submitter has it. */
 int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset);
+/* Set the checksum that the block at `offset` of a racy file must have at the commit. */
+void blocks_set_sum (vroot *in, node *file, uint64_t offset, uint64_t sum);
 void blocks_prefetch (vroot *in);
 /* Remove the blocks of the inputs that the command has changed or removed: nothing will read them again. */
 void blocks_drop_consumed (vroot *in);
@@ -184,9 +197,33 @@ void content_drop (vroot *in, node *of);
 int content_open (vroot *in, node *file, int flags);
 /* Read up to *size bytes, and set *size to their number. */
 int content_read (vroot *in, node *file, char *to, size_t *size, uint64_t offset);
+typedef enum write_kind {
+    WRITING_BYTES,
+    WRITING_AT_END,
+    WRITING_PAGES /* of a mapping */
+} write_kind;
 int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64_t offset,
-                   bool appends);
+                   write_kind kind);
 int content_resize (vroot *in, node *file, uint64_t size);
+/* Sort and merge the extents of a file, and return their number. */
+size_t content_merge_extents (node *file);
+/* Update the checksums of a file whose changes were committed, before it gets its new base. */
+void content_renew_sums (vroot *in, node *file);
+
+/* ---- writeback.c ------------------------------------------------------------------------------ */
+
+/* Return the node that the proxy thread looks up; NULL = none. */
+node *writeback_find (const vroot *in, const char *leaf);
+/* Return true if the kernel may have dirty pages of a file. */
+bool writeback_is_due (const node *of);
+void writeback_run (vroot *in);
+
+/* ---- proxy.c ---------------------------------------------------------------------------------- */
+
+/* Return 0 or an errno. `mount` is the top directory, and no other descriptor is valid. */
+typedef int proxy_fn (void *context, int mount);
+/* Make a call in another thread, and serve the file system until it returns. False: the command was aborted. */
+bool proxy_run (vroot *in, proxy_fn *call, void *context);
 
 /* ---- locks.c ---------------------------------------------------------------------------------- */
 

@@ -48,6 +48,8 @@ static void node_free (node *of)
     free (of->leaf);
     free (of->origin);
     free (of->target);
+    free (of->extents.bytes);
+    free (of->sums.bytes);
     free (of);
 }
 
@@ -537,8 +539,8 @@ static bool stays (const node *of)
 /* A persistent worker may read an open file from the kernel's cache. Loaded code stays as it was. */
 bool tree_is_held (const node *of)
 {
-    return of->n_open && of->is_read && of->origin && !of->fact && !of->is_code &&
-           S_ISREG (of->state.mode) && of->state.n_links && of->base.inode &&
+    return (of->n_open || of->has_change) && of->is_read && of->origin && !of->fact &&
+           !of->is_code && S_ISREG (of->state.mode) && of->state.n_links && of->base.inode &&
            !(of->flags & FILE_IS_CACHE);
 }
 
@@ -572,13 +574,17 @@ static void rebase_node (vroot *in, node *of, record_reader written)
             root_fail (in);
     }
     for (record told; takes_state && of->origin && record_next (&written, &told);) {
-        if (!strcmp (told.path, of->origin))
-            of->base = told.state;
+        if (strcmp (told.path, of->origin))
+            continue;
+        of->flags |= told.flags & FILE_IS_RACY;
+        content_renew_sums (in, of);
+        of->base = told.state;
     }
     of->fact = of->tentative = of->overwritten = NULL;
     of->is_new = of->is_needed = of->has_change = false;
     of->only_appends = true;
     of->cut = of->dirty = NOWHERE;
+    of->gap = of->extents.size = 0;
     of->sets = 0;
 }
 
