@@ -275,7 +275,9 @@ def filled(byte):
 
 
 def values_in(directory):
-    return [path for path in pathlib.Path(directory).rglob('[0-9a-f]' * 16)]
+    """Unlike rglob (), os.walk () skips a directory that is removed meanwhile."""
+    paths = (pathlib.Path(parent, name) for parent, _, names in os.walk(directory) for name in names)
+    return [path for path in paths if path.match('[0-9a-f]' * 16)]
 
 
 def resident(here, scratch):
