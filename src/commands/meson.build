@@ -5,6 +5,7 @@ sodium_dep = dependency('libsodium', version: '>=1.0.18')
 # 3.3.0 accepts a file system that is already mounted (/dev/fd/N).
 fuse_dep = dependency('fuse3', version: '>=3.3.0', include_type: 'system').partial_dependency(compile_args: true)
 commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'protocol/outputs.c', 'protocol/paths.c',
+  'protocol/permissions.c',
   'protocol/place.c', 'protocol/plus.c', 'protocol/programs.c', 'protocol/records.c', 'protocol/shell.c', 'protocol/table.c',
   'protocol/template.c', 'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
   include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
@@ -32,7 +33,7 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c',
   'worker/store.c', 'worker/suspend.c', 'worker/upload.c', 'worker/work.c',
   'worker/root/blocks.c', 'worker/root/catalog.c', 'worker/root/content.c', 'worker/root/fuse.c', 'worker/root/locks.c',
   'worker/root/log.c', 'worker/root/mount.c', 'worker/root/proxy.c', 'worker/root/root.c', 'worker/root/tree.c',
-  'worker/root/writeback.c')
+  'worker/root/acls.c', 'worker/root/groups.c', 'worker/root/writeback.c')
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',
@@ -40,5 +41,6 @@ command_interface = custom_target('command-interface', output: 'command_interfac
     'protocol/detached.h', 'protocol/driven.h', 'protocol/outage.h',
     'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
     'protocol/plus.c', 'protocol/programs.c', 'protocol/protocol.h', 'protocol/questions.h', 'protocol/records.c',
+    'protocol/permissions.c', 'protocol/permissions.h',
     'protocol/records.h', 'protocol/shell.c', 'protocol/template.c', 'protocol/template.h', 'protocol/variables.c')],
   command: [find_program('python3'), files('../../packaging/interface.py'), '@OUTPUT@', '@INPUT@'])

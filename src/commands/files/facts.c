@@ -11,6 +11,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "commands/files/rules.h"
+#include "commands/protocol/permissions.h"
 
 enum { GIT_CONFIG_MAX = 1 << 16, PIECE_SIZE = 1 << 15 };
 
@@ -74,15 +75,28 @@ static uint32_t permissions_of (uid_t user, int parent, const char *name, const 
            (mode & S_IXUSR ? FILE_MAY_EXECUTE : 0);
 }
 
-static bool has_xattrs (const char *path)
+static uint64_t owner_of (uid_t user, const struct stat *status)
+{
+    uint64_t owner = !user && status->st_uid ? OWNER_OTHER_USER : 0;
+    if (status->st_gid == getegid ())
+        return owner;
+    return owner | status->st_gid | OWNER_OTHER_GROUP |
+           (user && !group_member (status->st_gid) ? OWNER_NOT_MEMBER : 0);
+}
+
+/* Return FILE_HAS_XATTRS and FILE_HAS_ACL. */
+static uint32_t xattrs_of (const char *path)
 {
     char names[1024];
+    uint32_t flags = 0;
     ssize_t size = llistxattr (path, names, sizeof names);
     for (ssize_t at = 0; at < size; at += (ssize_t)strlen (names + at) + 1) {
-        if (strncmp (names + at, "security.", strlen ("security.")))
-            return true;
+        if (!strcmp (names + at, ACL_ACCESS) || !strcmp (names + at, ACL_DEFAULT))
+            flags |= FILE_HAS_ACL;
+        else if (strncmp (names + at, "security.", strlen ("security.")))
+            flags |= FILE_HAS_XATTRS;
     }
-    return size < 0 && errno == ERANGE;
+    return size < 0 && errno == ERANGE ? FILE_HAS_XATTRS | FILE_HAS_ACL : flags;
 }
 
 /* Root keeps the setuid bit of a file that it writes, so such a file is not writable. */
@@ -97,8 +111,10 @@ static uint32_t changes_of (facts *of, const char *path, uint32_t verdict, const
     if ((verdict & ALLOWS_NEW_NAMES) && S_ISDIR (mode) && statvfs (path, &disk) == 0 &&
         !(disk.f_flag & ST_RDONLY))
         flags |= FILE_TAKES_NEW;
-    /* Software is spared this second system call. */
-    return flags | ((verdict & ALLOWS_WRITE) && has_xattrs (path) ? FILE_HAS_XATTRS : 0);
+    /* Read-only files are spared this system call. Any directory may get a file that the command names. */
+    if ((verdict & ALLOWS_WRITE) && !S_ISLNK (mode))
+        return flags | xattrs_of (path);
+    return flags | (S_ISDIR (mode) ? xattrs_of (path) & FILE_HAS_ACL : 0);
 }
 
 fact facts_look (facts *of, const char *path)
@@ -128,6 +144,7 @@ fact facts_look (facts *of, const char *path)
         return hidden;
     of->target[size] = '\0';
     found.flags |= permissions_of (of->command->job->user, parent, name, &status);
+    found.owner = owner_of (of->command->job->user, &status);
     found.flags |= changes_of (of, path, verdict, &found);
     if (S_ISREG (status.st_mode) && rules_at (of->command, path) & RULE_INPUT)
         found.flags |= FILE_IS_INPUT;
@@ -230,6 +247,28 @@ bool facts_content_holds (facts *of, const record *saw)
 
 /* ---- adding ----------------------------------------------------------------------------------- */
 
+/* A file whose ACL is too large is hidden, so that commands which use it run locally. */
+void facts_write (facts *of, const char *path, const fact *file, uint32_t flags)
+{
+    text acls = {0};
+    record made = {RECORD_FILE,
+                   file->flags | flags,
+                   file->owner,
+                   file->state,
+                   path,
+                   of->target,
+                   S_ISLNK (file->state.mode) ? strlen (of->target) : 0};
+    if ((file->flags & FILE_HAS_ACL) && !permissions_add_acls (&acls, path))
+        made.flags = FILE_IS_HIDDEN;
+    if (made.flags & FILE_HAS_ACL) {
+        made.bytes = acls.bytes;
+        made.size = acls.size;
+    }
+    record_add (of->to, &made);
+    of->to->failed |= acls.failed;
+    free (acls.bytes);
+}
+
 fact *facts_add_entry (facts *of, const char *path, uint32_t hot)
 {
     size_t n_before = of->added.n;
@@ -241,8 +280,7 @@ fact *facts_add_entry (facts *of, const char *path, uint32_t hot)
     *item = facts_look (of, path);
     if (S_ISREG (item->state.mode) && item->state.size <= HOT_BYTES_MAX)
         item->flags |= hot;
-    record_add (of->to, &(record){RECORD_FILE, item->flags, 0, item->state, path, of->target,
-                                  S_ISLNK (item->state.mode) ? strlen (of->target) : 0});
+    facts_write (of, path, item, 0);
     return item;
 }
 
@@ -300,10 +338,9 @@ uint32_t facts_add_content (facts *of, fact *file)
     if (file->has_content)
         return 0;
     size_t before = of->to->size;
-    record added = {RECORD_FILE, file->flags, .state = file->state, .path = table_key (file)};
-    record_add (of->to, &added);
-    added = (record){RECORD_CONTENT, .state = file->state, .path = added.path,
-                     .size = file->state.size};
+    facts_write (of, table_key (file), file, 0);
+    const record added = {RECORD_CONTENT, .state = file->state, .path = table_key (file),
+                          .size = file->state.size};
     record_add_head (of->to, &added);
     uint32_t why = facts_read (of, added.path, &file->state, 0, added.size, of->to);
     if (why)

@@ -43,6 +43,7 @@ typedef struct facts {
 typedef struct fact {
     file_state state;
     uint32_t flags; /* FILE_ */
+    uint64_t owner; /* as in permissions.h */
     bool is_listed, has_content, has_siblings;
 } fact;
 
@@ -60,6 +61,8 @@ uint32_t facts_read (facts *of, const char *path, const file_state *then, uint64
                      uint64_t size, text *to);
 /* Return true if a file has the checksums of a RECORD_SAW, or the record has none. */
 bool facts_content_holds (facts *of, const record *saw);
+/* Add a RECORD_FILE with further flags. A symbolic link must be the last one that facts_look () found. */
+void facts_write (facts *of, const char *path, const fact *file, uint32_t flags);
 
 /* The following calls add each record only once, and return items of `added`, whose canonical path is table_key (). */
 

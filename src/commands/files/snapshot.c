@@ -366,10 +366,7 @@ static bool add_fact (snapshot *to, fact *found)
         return fail (to, path, strerror (EACCES));
     if (S_ISLNK (found->state.mode))
         *found = facts_look (&to->facts, path);
-    record_add (&to->records,
-                &(record){RECORD_FILE, found->flags | (marks & IS_NAMED ? FILE_IS_NAMED : 0), 0,
-                          found->state, path, to->facts.target,
-                          S_ISLNK (found->state.mode) ? strlen (to->facts.target) : 0});
+    facts_write (&to->facts, path, found, marks & IS_NAMED ? FILE_IS_NAMED : 0);
     found->has_content = fd >= 0;
     bool is_added = fd < 0 || add_content (to, path, &found->state, fd);
     pxi_descriptor_close (fd);

@@ -33,7 +33,7 @@ typedef enum record_kind {
     RECORD_WANT_BLOCK,   /* at `offset` of the file in `state`. flags: WANT_DIGEST */
 
     /* Facts from the submitter. */
-    RECORD_FILE,    /* `state` and FILE_ flags. bytes: the target of a symbolic link */
+    RECORD_FILE, /* `state`, FILE_ flags, and the ownership in `offset`. bytes: a link's target */
     RECORD_LISTING, /* bytes: for each name except . and .., its d_type, the name and a NUL byte */
     RECORD_CONTENT, /* bytes: a whole file, after its RECORD_FILE */
     RECORD_OFFERED, /* bytes: a px_file with the content of a file, after its RECORD_FILE; only in copy mode */
@@ -77,7 +77,7 @@ enum {
     FILE_MAY_WRITE = 1 << 5,
     FILE_MAY_EXECUTE = 1 << 6,
     FILE_IS_OWNED = 1 << 7,   /* that user may change its mode and times */
-    FILE_HAS_XATTRS = 1 << 8, /* other than security.* */
+    FILE_HAS_XATTRS = 1 << 8, /* other than security.* and ACLs */
     FILE_IS_CACHE =
         1 << 9, /* in __pycache__ or --spool: not validated, and changes may be dropped */
     FILE_IS_HOT = 1 << 10, /* earlier commands read its content: prefetch it */
@@ -85,6 +85,7 @@ enum {
         1 << 11, /* in a snapshot: copy mode redirects words that begin with this path */
     FILE_IS_INPUT = 1 << 12, /* of this command: other files are unlikely to have its content */
     FILE_IS_RACY = 1 << 13,  /* its content can change while its state holds (files/stamps.h) */
+    FILE_HAS_ACL = 1 << 14,  /* the bytes of its RECORD_FILE are its ACLs (permissions.h) */
 };
 
 enum {
@@ -135,7 +136,7 @@ typedef enum abort_cause {
     ABORT_NOT_WRITABLE,
     ABORT_SPECIAL,     /* a socket, FIFO or device */
     ABORT_LOCK,        /* an exclusive lock on an existing file, or a wait for a lock */
-    ABORT_OWNER,       /* chown () to another user or group */
+    ABORT_OWNER,       /* an owner, group or ACL that cannot be reproduced */
     ABORT_UNSUPPORTED, /* extended attributes, and other operations that are not implemented */
     ABORT_BACKGROUND,  /* a process outlived the command */
     ABORT_NOT_IN_SNAPSHOT,

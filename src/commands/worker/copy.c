@@ -10,6 +10,7 @@
 #include <sys/mman.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <peerexec/file.h>
@@ -22,6 +23,7 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "cli/scratch.h"
+#include "commands/protocol/permissions.h"
 #include "commands/protocol/table.h"
 
 #define SPOOLED_NS UINT64_C (10000000000) /* a spooled file stays so long after a task named it */
@@ -33,6 +35,8 @@ typedef struct item {
     file_state put;  /* of the copy, before the command */
     file_state now;  /* after the command */
     const char *content;
+    permissions had, gets; /* on the submitter, before and after the commit */
+    bool lacks_defaults;   /* this host could not give a directory its default ACL */
     /* A private mapping of the first page, with one byte changed. Truncation discards such a page, so it tells
      * appending from rewriting. */
     volatile char *witness;
@@ -50,11 +54,15 @@ typedef struct mapping {
 
 struct copy_tree {
     scratch root;
-    table items;          /* by the submitter's path, parents first */
+    table items; /* by the submitter's path, parents first */
+    table acls;
+    bool has_permissions; /* some file has an ACL, or another owner or group */
     text mappings;        /* of fetched files, and witnesses */
     char stale[PATH_MAX]; /* an offered file that has changed; "" = none */
 
     bool is_persistent;
+    uid_t user; /* of new files */
+    gid_t group;
     int64_t start_ns; /* by the clock of the file system */
     bool has_atime;   /* reading a file shows in its access time */
 };
@@ -74,6 +82,9 @@ copy_tree *copy_new (bool is_persistent)
         free (made);
         return NULL;
     }
+    removexattr (pattern, ACL_DEFAULT); /* that of TMPDIR */
+    made->user = status.st_uid;
+    made->group = status.st_gid;
     made->is_persistent = is_persistent;
     made->start_ns = file_state_of (&status).ctime_ns;
     made->has_atime = statvfs (pattern, &disk) == 0 && !(disk.f_flag & ST_NOATIME);
@@ -95,6 +106,7 @@ void copy_free (copy_tree **of)
     unmap_all (*of);
     scratch_remove (&(*of)->root);
     table_clear (&(*of)->items);
+    table_clear (&(*of)->acls);
     free ((*of)->mappings.bytes);
     free (*of);
     *of = NULL;
@@ -177,6 +189,20 @@ static bool put_link (const copy_tree *in, const record *link, const char *full)
     return symlink (target, full) == 0;
 }
 
+/* The copy of a default ACL names no users or groups. It only gives new files their modes. */
+static bool put_directory (item *made, const char *full)
+{
+    if (mkdir (full, 0700) != 0)
+        return false;
+    if (made->had.defaults) {
+        acl plain = acl_with_mode (NULL, acl_mode (made->had.defaults));
+        made->lacks_defaults = setxattr (full, ACL_DEFAULT, ACL_VALUE (&plain), plain.size, 0) != 0;
+    } else {
+        removexattr (full, ACL_DEFAULT);
+    }
+    return chmod (full, (made->sent.mode & 03777) | 0700) == 0;
+}
+
 /* Return true if a name is still to be unpacked. Its directory must be one, so no link is followed. */
 static bool is_vacant (const copy_tree *in, const char *path)
 {
@@ -203,12 +229,16 @@ static bool put (copy_tree *in, const record *file, const record *content, int s
         return true;
     }
     made->sent = file->state;
+    if (!permissions_read (&in->acls, file, &made->had))
+        return false;
+    made->lacks_defaults = file->flags & FILE_IS_HIDDEN;
+    in->has_permissions |=
+        file->flags & FILE_HAS_ACL || permissions_chown (0, made->had.owner) || mode & S_ISGID;
     made->is_racy = content && file->flags & FILE_IS_RACY;
     full_path (in, file->path, full);
-    bool is_put = content ? put_file (in, made, full, content, source)
-                  : S_ISLNK (mode)
-                      ? put_link (in, file, full)
-                      : mkdir (full, 0700) == 0 && chmod (full, (mode & 0777) | 0700) == 0;
+    bool is_put = content          ? put_file (in, made, full, content, source)
+                  : S_ISLNK (mode) ? put_link (in, file, full)
+                                   : put_directory (made, full);
     if (!is_put || lstat (full, &status) != 0)
         return false;
     made->put = file_state_of (&status);
@@ -496,6 +526,64 @@ static void add_attributes (const copy_tree *in, const item *of, change how, tex
         record_add (to, &(record){RECORD_SET, flags, .path = table_key (of), .state = *now});
 }
 
+/* Return true if the command may have moved or copied `old` with its attributes, or replaced it, to make `made`. */
+static bool may_stem_from (const copy_tree *in, const item *made, const item *old)
+{
+    const int64_t ns = made->now.mtime_ns, old_ns = old->put.mtime_ns;
+    bool is_moved = made->now.inode == old->put.inode,
+         is_dated = (ns == old_ns || ns == old_ns - old_ns % 1000000000) &&
+                    (ns < in->start_ns || ns != made->now.ctime_ns);
+    return !((made->now.mode ^ old->put.mode) & S_IFMT) && (made == old || is_moved || is_dated);
+}
+
+/* Return true if the command has given a file an owner, a group or an ACL. */
+static bool has_own_permissions (const copy_tree *in, const item *of)
+{
+    char full[FULL_SIZE];
+    struct stat status;
+    acl found;
+    if (lstat (full_path (in, table_key (of), full), &status) != 0 || status.st_uid != in->user ||
+        (status.st_gid != in->group && status.st_gid != getegid ()) ||
+        lgetxattr (full, ACL_ACCESS, NULL, 0) > ACL_PLAIN_SIZE)
+        return true;
+    if (!S_ISDIR (status.st_mode) || of->lacks_defaults)
+        return false;
+    ssize_t size = lgetxattr (full, ACL_DEFAULT, ACL_VALUE (&found), ACL_SIZE_MAX);
+    found.size = (uint32_t)size;
+    return of->gets.defaults
+               ? size != ACL_PLAIN_SIZE || acl_mode (&found) != acl_mode (of->gets.defaults)
+               : size > 0;
+}
+
+/* The copies have neither the groups nor the ACLs of their originals. Return true if the commit still gives a file
+ * those of a local run. Its directory has been examined before. */
+static bool keeps_permissions (const copy_tree *in, item *of)
+{
+    const item *parent = parent_of (in, table_key (of));
+    bool is_new = (of->put.mode ^ of->now.mode) & S_IFMT ||
+                  (!S_ISDIR (of->now.mode) && of->put.inode != of->now.inode);
+    of->gets = is_new && parent
+                   ? permissions_inherit (&parent->gets, parent->now.mode, of->now.mode)
+                   : of->had;
+    if (!of->now.mode || !of->is_wanted ||
+        (!S_ISDIR (of->now.mode) && file_state_holds (&of->put, &of->now)))
+        return true;
+    if ((is_new && parent && parent->lacks_defaults) || has_own_permissions (in, of))
+        return false;
+    if (!in->has_permissions || (!is_new && S_ISDIR (of->now.mode)))
+        return true;
+    TABLE_EACH (const item, old, &in->items) {
+        if (may_stem_from (in, of, old) &&
+            ((of->now.inode == old->put.inode
+                  ? old->had.owner
+                  : permissions_chown (of->gets.owner, old->had.owner)) != of->gets.owner ||
+             !acl_matches (of->gets.access, old->had.access) ||
+             !acl_equals (of->gets.defaults, old->had.defaults)))
+            return false;
+    }
+    return true;
+}
+
 /* The parts of a log. The last two are written in reverse, so that a directory follows its files. */
 typedef enum part { READS, CHANGES, REMOVALS, SETTINGS } part;
 
@@ -533,6 +621,11 @@ bool copy_collect (copy_tree *from, char *const *returns, int log)
     for (item *at = NULL; all && !*from->stale && (at = table_next (&from->items, at));) {
         at->is_wanted |= !returns;
         all[n++] = at;
+        if (is_done && !keeps_permissions (from, at)) {
+            record_add (&records, &(record){RECORD_ABORT, ABORT_OWNER, .path = table_key (at)});
+            n = 0;
+            break;
+        }
     }
     for (const part *which = parts; which < parts + 4; which++) {
         for (size_t i = 0; is_done && i < n; i++)

@@ -41,6 +41,8 @@ static bool learn (vroot *in, const record *told)
         known->is_known = true;
         known->state = told->state;
         known->flags = told->flags;
+        if (!permissions_read (&in->acls, told, &known->permissions))
+            return false;
     }
     bool has_bytes = told->kind == RECORD_FILE
                          ? S_ISLNK (told->state.mode)
@@ -99,6 +101,7 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
     } else if (!found->is_known && assumed && !is_missing) {
         found->state = assumed->state;
         found->flags = assumed->flags;
+        found->permissions = assumed->permissions;
     } else if (!found->is_known && !in->plan.ask && above->listing.bytes && !is_missing) {
         vroot_abort (in, ABORT_NOT_IN_SNAPSHOT, path);
     } else if (!found->is_known && (is_missing || !in->plan.ask)) {

@@ -121,6 +121,8 @@ int content_open (vroot *in, node *file, int flags)
     if ((flags & O_TRUNC) && looked)
         detach (file, looked);
     file->is_read |= (flags & (O_ACCMODE | O_APPEND)) != (O_WRONLY | O_APPEND);
+    if (!writes && !(flags & OPEN_FOR_EXEC) && !is_library (file->leaf))
+        groups_open (in, file);
     file->is_code |= (flags & OPEN_FOR_EXEC) || is_library (file->leaf);
     return flags & O_TRUNC ? content_resize (in, file, 0) : writes ? begin_change (in, file) : 0;
 }

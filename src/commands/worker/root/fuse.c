@@ -43,7 +43,8 @@ enum { BLOCK_SHOWN = 1 << 16, UNKNOWN_INODE = -1 };
     X (reply_readlink)                                                                             \
     X (reply_statfs)                                                                               \
     X (reply_write)                                                                                \
-    X (reply_xattr) X (req_userdata) X (session_destroy) X (session_mount) X (session_process_buf)
+    X (reply_xattr)                                                                                \
+    X (req_ctx) X (req_userdata) X (session_destroy) X (session_mount) X (session_process_buf)
 
 static struct {
 #define DECLARE(function) __typeof__ (fuse_##function) *function;
@@ -125,14 +126,25 @@ static struct timespec time_of (int64_t ns)
 }
 
 /* All files seem to be on one device, so only those of one device can keep their inode numbers. */
+uint64_t fuse_inode (const vroot *in, const node *of)
+{
+    const file_state *state = &of->state;
+    return !state->inode ? of->number | UINT64_C (1) << 62
+           : state->device == in->device
+               ? state->inode
+               : pxi_mix64 (pxi_mix64 (state->device) ^ state->inode) >> 2 | UINT64_C (1) << 61;
+}
+
+void fuse_invalidate (vroot *in, const node *of)
+{
+    if (in->session)
+        fuse.lowlevel_notify_inval_inode (in->session, (uintptr_t)of, -1, 0);
+}
+
 static struct stat status_of (const vroot *in, const node *of)
 {
     const file_state *state = &of->state;
-    return (struct stat){.st_ino = !state->inode ? of->number | UINT64_C (1) << 62
-                                   : state->device == in->device
-                                       ? state->inode
-                                       : pxi_mix64 (pxi_mix64 (state->device) ^ state->inode) >> 2 |
-                                             UINT64_C (1) << 61,
+    return (struct stat){.st_ino = fuse_inode (in, of),
                          .st_mode = state->mode,
                          .st_nlink = state->n_links,
                          .st_uid = (uid_t)in->plan.place->from.host.user,
@@ -171,7 +183,7 @@ static void on_init (void *context, struct fuse_conn_info *connection)
 {
     connection->max_write = WRITE_BYTES; /* the default is 256 pages, whatever their size */
     connection->want =
-        connection->capable & (FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS |
+        connection->capable & (FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_DONT_MASK |
                                FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_ASYNC_READ | FUSE_CAP_IOCTL_DIR);
 #ifdef FUSE_CAP_CACHE_SYMLINKS /* the target of a node never changes */
     connection->want |= connection->capable & FUSE_CAP_CACHE_SYMLINKS;
@@ -214,8 +226,8 @@ static void on_setattr (fuse_req_t request, fuse_ino_t number, struct stat *want
     node *of = node_of (request, number);
     int error = of->is_retired ? ESTALE : 0;
     const int64_t mtime_ns = file_state_of (wanted).mtime_ns;
-    if (!error && (which & (FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)) && !of->is_new)
-        error = root_abort_at (in, ABORT_OWNER, of, NULL);
+    if (!error && (which & (FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)))
+        error = groups_chown (in, of, which & FUSE_SET_ATTR_GID);
     if (!error && (which & FUSE_SET_ATTR_MODE))
         error = tree_set_mode (in, of, wanted->st_mode);
     if (!error && (which & FUSE_SET_ATTR_SIZE))
@@ -259,6 +271,13 @@ static void on_statfs (fuse_req_t request, fuse_ino_t number)
 
 /* ---- names ------------------------------------------------------------------------------------ */
 
+/* Return the mode of a new file. A default ACL takes the place of the umask. */
+static mode_t mask (fuse_req_t request, fuse_ino_t parent, mode_t mode)
+{
+    const acl *defaults = node_of (request, parent)->permissions.defaults;
+    return mode & ~(0777 & (defaults ? ~acl_mode (defaults) : fuse.req_ctx (request)->umask));
+}
+
 static void make (fuse_req_t request, fuse_ino_t parent, const char *leaf, mode_t mode,
                   const char *target)
 {
@@ -273,12 +292,12 @@ static void make (fuse_req_t request, fuse_ino_t parent, const char *leaf, mode_
 static void on_mknod (fuse_req_t request, fuse_ino_t parent, const char *leaf, mode_t mode,
                       dev_t device)
 {
-    make (request, parent, leaf, mode, NULL);
+    make (request, parent, leaf, mask (request, parent, mode), NULL);
 }
 
 static void on_mkdir (fuse_req_t request, fuse_ino_t parent, const char *leaf, mode_t mode)
 {
-    make (request, parent, leaf, S_IFDIR | (mode & 07777), NULL);
+    make (request, parent, leaf, S_IFDIR | mask (request, parent, mode & 07777), NULL);
 }
 
 static void on_symlink (fuse_req_t request, const char *target, fuse_ino_t parent, const char *leaf)
@@ -394,7 +413,8 @@ static void on_create (fuse_req_t request, fuse_ino_t parent, const char *leaf, 
     node *directory = node_of (request, parent);
     int error = mode & (S_ISUID | S_ISGID)
                     ? root_abort_at (in, ABORT_UNSUPPORTED, directory, leaf)
-                    : tree_make (in, directory, leaf, mode, NULL, file->flags, &made);
+                    : tree_make (in, directory, leaf, mask (request, parent, mode), NULL,
+                                 file->flags, &made);
     if (error) {
         fuse.reply_err (request, error);
         return;
@@ -417,7 +437,7 @@ static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_inf
         return;
     }
     if (file->flags & O_APPEND) /* so that a look at the size comes to on_getattr () */
-        fuse.lowlevel_notify_inval_inode (in->session, number, -1, 0);
+        fuse_invalidate (in, of);
     if ((file->flags & O_APPEND) && (file->flags & O_ACCMODE) == O_RDWR)
         tree_observe (of, 0);
     enum { NO_FLUSH = 1 << 5 /* kernels before 5.16 ignore it */ };
@@ -554,20 +574,24 @@ static void on_removexattr (fuse_req_t request, fuse_ino_t number, const char *k
 
 static void on_listxattr (fuse_req_t request, fuse_ino_t number, size_t size)
 {
+    static const char both[] = ACL_ACCESS "\0" ACL_DEFAULT;
+    const permissions *has = &node_of (request, number)->permissions;
+    size_t n = (has->access ? sizeof ACL_ACCESS : 0) + (has->defaults ? sizeof ACL_DEFAULT : 0);
     if (check_xattrs (request, number, ""))
         fuse.reply_err (request, EIO);
-    else if (size)
-        fuse.reply_buf (request, NULL, 0);
+    else if (!size)
+        fuse.reply_xattr (request, n);
+    else if (size < n)
+        fuse.reply_err (request, ERANGE);
     else
-        fuse.reply_xattr (request, 0);
+        fuse.reply_buf (request, has->access ? both : both + sizeof ACL_ACCESS, n);
 }
 
 /* `cp -p` and `sed -i` first try to set a plain mode as an ACL of three entries, and then call chmod (). */
 static void on_setxattr (fuse_req_t request, fuse_ino_t number, const char *key, const char *value,
                          size_t size, int flags)
 {
-    enum { PLAIN_ACL_SIZE = 4 + 3 * 8 };
-    fuse.reply_err (request, !strcmp (key, "system.posix_acl_access") && size <= PLAIN_ACL_SIZE
+    fuse.reply_err (request, !strcmp (key, ACL_ACCESS) && size <= ACL_PLAIN_SIZE
                                  ? EOPNOTSUPP
                                  : root_abort_at (root_of (request), ABORT_UNSUPPORTED,
                                                   node_of (request, number), NULL));
@@ -630,6 +654,7 @@ bool fuse_begin (vroot *in)
 
 static void process (vroot *in, size_t size)
 {
+    in->caller = ((const struct fuse_in_header *)in->buffer)->pid;
     fuse.session_process_buf (in->session, &(struct fuse_buf){.size = size, .mem = in->buffer});
 }
 

@@ -165,6 +165,13 @@ static void add_time (writer *by, const node *of, const char *path)
              &(record){RECORD_SET, of->sets, 0, {.mtime_ns = of->state.mtime_ns}, path, NULL, 0});
 }
 
+static void add_group (writer *by, const node *of, const char *path)
+{
+    uint64_t owner = of->permissions.owner;
+    add (by, &(record){RECORD_SET, SET_GROUP,
+                       owner ? (uint32_t)owner : by->root->plan.place->from.group, .path = path});
+}
+
 static void add_change (writer *by, const change *step)
 {
     char path[PATH_MAX];
@@ -176,6 +183,8 @@ static void add_change (writer *by, const change *step)
                                .path = step->path});
     } else if (step->kind == RECORD_WRITE) {
         add_write (by, step);
+    } else if (step->kind == RECORD_SET && step->flags == SET_GROUP) {
+        add_group (by, step->node, step->path);
     } else if (step->kind != RECORD_SET || step->flags) {
         add (by, &(record){step->kind,
                            step->flags,
@@ -235,6 +244,25 @@ static void add_taken (writer *by)
 
 /* ---- --return --------------------------------------------------------------------------------- */
 
+/* A returned file is created at its final path, or written into the file that is there. Abort unless that gives it its
+ * permissions, or only its group is left to set. */
+static void add_permissions (writer *by, const node *of, const char *path)
+{
+    const fact *old = table_find (&by->root->facts, path);
+    const permissions *has = &of->permissions,
+                      gets = old && old->state.mode && !of->target
+                                 ? old->permissions
+                                 : permissions_inherit (&of->parent->permissions,
+                                                        of->parent->state.mode, of->state.mode);
+    if (!acl_matches (has->access, gets.access) || !acl_equals (has->defaults, gets.defaults) ||
+        (has->owner != gets.owner &&
+         (!S_ISREG (of->state.mode) ||
+          ((has->owner | gets.owner) & (OWNER_NOT_MEMBER | OWNER_OTHER_USER)))))
+        vroot_abort (by->root, ABORT_OWNER, path);
+    else if (has->owner != gets.owner)
+        add_group (by, of, path);
+}
+
 static void add_directories (writer *by, node *directory)
 {
     char path[PATH_MAX];
@@ -249,6 +277,7 @@ static void add_directories (writer *by, node *directory)
                        path,
                        NULL,
                        0});
+    add_permissions (by, directory, path);
 }
 
 static bool is_returned (char *const *patterns, const char *path)
@@ -273,6 +302,7 @@ static void add_returned (writer *by, node *of, const char *path)
         add_change (by, &(change){of->target ? RECORD_SYMLINK : RECORD_WRITE,
                                   of->target ? 0 : WRITE_CREATES, of->state.mode, of,
                                   .path = (char *)(uintptr_t)path});
+        add_permissions (by, of, path);
     }
 }
 
@@ -292,11 +322,12 @@ static void add_all (writer *by, char *const *returns)
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
         mode_t mode = at->state.mode;
         bool is_special = at->is_new && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode);
-        if ((!returns && !at->sets && !is_special) || !tree_path (in, at, NULL, path) ||
+        bool is_sure = groups_are_sure (at);
+        if ((!returns && !at->sets && !is_special && is_sure) || !tree_path (in, at, NULL, path) ||
             (returns && !is_returned (returns, path)))
             continue;
-        if (is_special)
-            vroot_abort (in, ABORT_SPECIAL, path);
+        if (is_special || !is_sure)
+            vroot_abort (in, is_special ? ABORT_SPECIAL : ABORT_OWNER, path);
         if (returns)
             add_returned (by, at, path);
         add_time (by, at, path);

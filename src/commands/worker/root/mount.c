@@ -235,12 +235,19 @@ static bool bind_all (vroot *in)
     IF (SYS_##call, 0, 8), LOAD (args[first]), IF (UINT32_MAX, 1, 0), IF (user, 0, 4),             \
         LOAD (args[(first) + 1]), IF (UINT32_MAX, 1, 0), IF (group, 0, 1),                         \
         END (SECCOMP_RET_ALLOW), END (PXI_SECCOMP_ASK)
+#define XATTRS(call)                                                                               \
+    IF (SYS_##call, 2, 0), IF (SYS_l##call, 1, 0), IF (SYS_f##call, 0, 1), END (for_xattrs)
 
 /* The kernel refuses chown () to an id that the namespace lacks before the file system hears of it. A filter reports
- * such calls. Without one, the command gets EINVAL, and a failure runs again on the submitter. */
+ * such calls. Without one, the command gets EINVAL, and a failure runs again on the submitter. The filter also reports the
+ * calls of acls.c, if the kernel can resume them. */
 static void watch_owners (uint32_t user, uint32_t group)
 {
+    uint32_t for_xattrs = root_has_linux ("5.5") ? PXI_SECCOMP_ASK : SECCOMP_RET_ALLOW;
     struct sock_filter code[] = {LOAD (nr),
+                                 XATTRS (getxattr),
+                                 XATTRS (setxattr),
+                                 XATTRS (removexattr),
                                  OWNERS (fchownat, 2),
                                  OWNERS (fchown, 1),
 #ifdef SYS_chown
@@ -408,6 +415,8 @@ static report hear_child (vroot *in, int socket)
         last = told;
         if (told.step == STEP_BIND && !told.error)
             in->mount = pxi_attached (&header);
+        in->serves_acls |=
+            told.step == STEP_FILTER && header.msg_controllen && root_has_linux ("5.5");
         if (told.step == STEP_FILTER)
             in->listener = pxi_attached (&header);
         errno = EMFILE; /* if the kernel has dropped the descriptor */

@@ -63,6 +63,12 @@ int root_fail (vroot *in)
     return EIO;
 }
 
+bool root_has_linux (const char *version)
+{
+    struct utsname system;
+    return uname (&system) == 0 && strverscmp (system.release, version) >= 0;
+}
+
 int64_t root_now_ns (const vroot *in)
 {
     return (int64_t)pxi_clock_unix_ns () + in->skew_ns;
@@ -97,10 +103,10 @@ int vroot_poll (vroot *of, struct pollfd *fds, nfds_t n, int timeout_ms)
         if (poll (all, n + 2, (int)((until_ns - now_ns + 999999) / 1000000)) < 0)
             return -1;
         if (all[n + 1].revents & POLLIN)
-            vroot_abort (of, ABORT_OWNER, "/");
-        if (all[n + 1].revents) /* or its last process has ended */
+            acls_serve (of);
+        else if (all[n + 1].revents) /* its last process has ended */
             of->listener = pxi_descriptor_close (of->listener);
-        if (all[n].revents)
+        if (all[n].revents && of->session)
             fuse_serve (of);
         for (nfds_t i = 0; i < n; i++)
             n_ready += (fds[i].revents = all[i].revents) != 0;
@@ -112,13 +118,11 @@ int vroot_poll (vroot *of, struct pollfd *fds, nfds_t n, int timeout_ms)
  * processes which have left the group. */
 bool vroot_has_processes (vroot *of)
 {
-    struct utsname system;
     if (!of || of->is_aborted || !of->pid)
         return false;
     struct pollfd users = {.fd = of->listener};
     if (kill (-of->pid, 0) == 0 ||
-        (of->listener >= 0 && uname (&system) == 0 && strverscmp (system.release, "5.8") >= 0 &&
-         !poll (&users, 1, 0)))
+        (of->listener >= 0 && root_has_linux ("5.8") && !poll (&users, 1, 0)))
         return true;
     of->pid = 0; /* the number is free for other processes */
     return false;
@@ -193,6 +197,7 @@ void vroot_free (vroot **of)
     blocks_drop_consumed (freed);
     tree_close (freed);
     catalog_clear (freed);
+    table_clear (&freed->acls);
     if (freed->scratch[0] && rmdir (freed->scratch) != 0)
         nftw (freed->scratch, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS);
     free (freed->served.bytes);

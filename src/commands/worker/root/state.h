@@ -5,6 +5,8 @@
  *     tree.c      nodes and names: the file system as the command has changed it
  *     content.c   reading and writing regular files
  *     locks.c     file locks among the processes of the command
+ *     groups.c    the groups of the files that the command writes
+ *     acls.c      system calls on ACLs
  *     fuse.c      requests of the kernel
  *     writeback.c the dirty pages of mapped files
  *     proxy.c     a thread for calls that wait for this file system
@@ -20,6 +22,7 @@
 #include <limits.h>
 
 #include "base/list.h"
+#include "commands/protocol/permissions.h"
 #include "commands/protocol/table.h"
 #include "commands/worker/root/root.h"
 
@@ -29,6 +32,7 @@
 typedef struct fact {
     bool is_known, is_used;
     file_state state;
+    permissions permissions;
     uint32_t flags;    /* FILE_ */
     char *bytes;       /* the target of a link, or the content of a file; NULL = not known */
     text listing;      /* bytes NULL = not known */
@@ -55,6 +59,22 @@ typedef struct extent {
     uint64_t begin, end;
 } extent;
 
+/* What groups.c knows about a file in this transaction. */
+typedef struct provenance {
+    uint32_t creator, remover; /* processes; 0 = none */
+    const node *source;        /* what the creator had opened last; NULL = nothing */
+    bool is_dated;             /* the creator gave it the source's mtime */
+    bool is_assumed;           /* its group is only right if a chown () meant the source's */
+    bool is_doubtful;          /* it may be a copy that lacks the ownership of its original */
+} provenance;
+
+enum { OPENED_MAX = 64 };
+
+typedef struct opening {
+    uint32_t pid;
+    const node *file;
+} opening;
+
 /* An inode. Its address is its number for the kernel. */
 struct node {
     pxi_list in_root;
@@ -63,7 +83,9 @@ struct node {
     uint32_t n_open, n_mappable; /* open files, and those of them that are read and written */
     file_state state;            /* as the command sees it; n_links 0 = removed */
     uint32_t flags;              /* FILE_ */
-    node *parent;                /* with `leaf`, one of its names; NULL = none is known */
+    permissions permissions;
+    provenance provenance;
+    node *parent; /* with `leaf`, one of its names; NULL = none is known */
     char *leaf;
     char *origin;           /* its path on the submitter; NULL = new */
     file_state base;        /* its state there */
@@ -104,7 +126,12 @@ struct vroot {
     int64_t skew_ns; /* the submitter's clock minus this host's */
     disk_state disk;
     text served; /* paths of RECORD_SERVED, each with a NUL byte */
-    table facts, inodes;
+    table facts, inodes, acls;
+    uint32_t caller;            /* the process of the kernel's present request */
+    opening opened[OPENED_MAX]; /* by pid: the file that it last opened for reading */
+    uint64_t owner;             /* of all files so far, if there are any, and they are not mixed */
+    bool serves_acls;           /* the seccomp filter reports calls on ACLs */
+    bool has_owner, has_mixed_owners;
     pxi_list nodes, retired;
     node *top;
     uint64_t n_nodes, device; /* of the start directory */
@@ -137,6 +164,8 @@ int root_abort_at (vroot *in, abort_cause cause, const node *at, const char *lea
 int root_fail (vroot *in);
 /* Drop the mount, and all that its processes had open. The files stay. */
 void root_forget_processes (vroot *in);
+/* Return true if the kernel has at least this version. */
+bool root_has_linux (const char *version);
 int64_t root_now_ns (const vroot *in);
 /* Ask the submitter. False: the command was aborted. */
 bool root_ask (vroot *in, const text *requests, record_reader *reply);
@@ -210,6 +239,24 @@ size_t content_merge_extents (node *file);
 /* Update the checksums of a file whose changes were committed, before it gets its new base. */
 void content_renew_sums (vroot *in, node *file);
 
+/* ---- groups.c --------------------------------------------------------------------------------- */
+
+/* Note that the caller has looked up, opened for reading, or created a file, or has set its mtime or mode. */
+void groups_see (vroot *in, const node *file);
+void groups_open (vroot *in, node *file);
+void groups_create (vroot *in, node *made);
+void groups_set_time (const vroot *in, node *file);
+void groups_set_mode (node *file);
+/* Serve a chown () to the ids that all files seem to have. */
+int groups_chown (vroot *in, node *file, bool sets_group);
+/* Return true if a file ends up with the ownership that a local run gives it. */
+bool groups_are_sure (const node *file);
+
+/* ---- acls.c ----------------------------------------------------------------------------------- */
+
+/* Answer the system call that waits at in->listener. */
+void acls_serve (vroot *in);
+
 /* ---- writeback.c ------------------------------------------------------------------------------ */
 
 /* Return the node that the proxy thread looks up; NULL = none. */
@@ -243,6 +290,10 @@ bool fuse_begin (vroot *in);
 /* Answer one request, if one waits. */
 void fuse_serve (vroot *in);
 void fuse_end (vroot *in);
+/* Return the inode number that the command sees. */
+uint64_t fuse_inode (const vroot *in, const node *of);
+/* Have the kernel drop the attributes that it has cached. */
+void fuse_invalidate (vroot *in, const node *of);
 
 /* ---- mount.c ---------------------------------------------------------------------------------- */
 

@@ -141,8 +141,11 @@ static node *node_of_fact (vroot *in, fact *known)
         return *shared;
     node *made = node_new (in, state, known->flags, table_key (known),
                            S_ISLNK (state->mode) ? known->bytes : NULL);
-    if (made)
+    if (made) {
         made->fact = known;
+        made->permissions = known->permissions;
+        groups_see (in, made);
+    }
     if (made && !made->state.n_links)
         made->state.n_links = 1; /* some file systems count none */
     if (shared)
@@ -307,6 +310,8 @@ static int open_name (vroot *in, node *parent, const char *leaf, name **entry, c
 static void set_name (vroot *in, node *parent, name *entry, node *now)
 {
     node *old = entry->node;
+    if (old && !old->provenance.remover)
+        old->provenance.remover = in->caller;
     if (old && old->parent == parent && !strcmp (old->leaf, table_key (entry)))
         place_node (old, NULL, NULL);
     if (now && (!now->parent || S_ISDIR (now->state.mode)))
@@ -353,6 +358,8 @@ int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const cha
     if (!(*made =
               node_new (in, &state, FILE_OF_COMMAND | rights_of (in, mode) | cached, NULL, target)))
         return EIO;
+    (*made)->permissions = permissions_inherit (&parent->permissions, parent->state.mode, mode);
+    groups_create (in, *made);
     fact *missing = entry->fact;
     bool is_blind = !(flags & O_EXCL) && (flags & (O_TRUNC | O_APPEND));
     bool is_shared = S_ISDIR (mode) && in->plan.is_once;
@@ -474,11 +481,17 @@ int tree_set_mode (vroot *in, node *of, mode_t mode)
     bool locks_out = of->names.n && !(rights_of (in, S_IFDIR | mode) & FILE_MAY_EXECUTE);
     if (locks_out || (S_ISREG (of->state.mode) && (mode & (S_ISUID | S_ISGID))))
         return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
+    /* Where acls.c gets no calls, this may be the fallback of a program that could not copy an ACL. */
+    if (in->acls.n && !in->serves_acls)
+        return root_abort_at (in, ABORT_OWNER, of, NULL);
     int error = open_attributes (in, of, FILE_IS_OWNED);
     if (error)
         return error;
     of->state.mode = (of->state.mode & S_IFMT) | (mode & 07777);
     of->flags = (of->flags & ~(uint32_t)FILE_MAY) | rights_of (in, of->state.mode);
+    if (of->permissions.owner & OWNER_NOT_MEMBER)
+        of->state.mode &= ~(mode_t)S_ISGID;
+    groups_set_mode (of);
     return tree_change (in, of, RECORD_SET, SET_MODE);
 }
 
@@ -491,6 +504,8 @@ int tree_set_time (vroot *in, node *of, const int64_t *mtime_ns)
         return root_abort_at (in, ABORT_OWNER, of, NULL);
     of->state.mtime_ns = mtime_ns ? *mtime_ns : of->state.ctime_ns;
     of->sets = mtime_ns ? SET_MTIME : SET_WRITTEN;
+    if (mtime_ns)
+        groups_set_time (in, of);
     return tree_change (in, of, RECORD_SET, 0);
 }
 
@@ -511,6 +526,7 @@ static void clear_changes (vroot *in)
     free (in->changes.bytes);
     in->changes = (text){0};
     in->has_synced = false;
+    memset (in->opened, 0, sizeof in->opened);
     table_clear (&in->inodes);
 }
 
@@ -583,6 +599,7 @@ static void rebase_node (vroot *in, node *of, record_reader written)
     of->fact = of->tentative = of->overwritten = NULL;
     of->is_new = of->is_needed = of->has_change = false;
     of->only_appends = true;
+    of->provenance = (provenance){0};
     of->cut = of->dirty = NOWHERE;
     of->gap = of->extents.size = 0;
     of->sets = 0;

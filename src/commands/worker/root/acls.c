@@ -1,0 +1,195 @@
+/* The system calls that read and write POSIX ACLs. In a user namespace, the kernel refuses them before FUSE sees them,
+ * and programs such as `sed -i` then silently drop the ACL. So the seccomp filter of mount.c reports all calls on
+ * extended attributes, and those on ACLs are answered here. A change that is more than a chmod () aborts. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+
+#include "base/compat.h"
+#include "base/print.h"
+#include "commands/worker/root/state.h"
+
+enum { LINKS_MAX = 40, FOR_KERNEL = INT_MIN /* in place of a result */ };
+
+static const struct call {
+    int number;
+    enum { GETS, SETS, REMOVES } action;
+    enum { BY_PATH, BY_LINK, BY_DESCRIPTOR } by;
+} CALLS[] = {{SYS_getxattr, GETS, BY_PATH},
+             {SYS_lgetxattr, GETS, BY_LINK},
+             {SYS_fgetxattr, GETS, BY_DESCRIPTOR},
+             {SYS_setxattr, SETS, BY_PATH},
+             {SYS_lsetxattr, SETS, BY_LINK},
+             {SYS_fsetxattr, SETS, BY_DESCRIPTOR},
+             {SYS_removexattr, REMOVES, BY_PATH},
+             {SYS_lremovexattr, REMOVES, BY_LINK},
+             {SYS_fremovexattr, REMOVES, BY_DESCRIPTOR}};
+
+typedef struct request {
+    pxi_seccomp_question asked;
+    const struct call *call;
+    char key[sizeof ACL_DEFAULT], path[PATH_MAX];
+    acl value;
+    bool is_copied;
+} request;
+
+/* ---- the caller's memory, which may be mapped from the virtual root ---------------------------- */
+
+/* Copy from or to the address in an argument, at most to the end of its mapping. Return the number of bytes, or -1. */
+static ssize_t copy (const request *of, int argument, void *bytes, size_t size, bool writes)
+{
+    const struct iovec here = {bytes, size},
+                       there = {(void *)(uintptr_t)of->asked.arguments[argument], size};
+    return (writes ? process_vm_writev : process_vm_readv) ((pid_t)of->asked.pid, &here, 1, &there,
+                                                            1, 0);
+}
+
+static int read_arguments (void *context, int mount)
+{
+    request *of = context;
+    uint64_t size = of->call->action == SETS ? of->asked.arguments[3] : 0;
+    of->value.size = (uint32_t)size;
+    of->is_copied =
+        copy (of, 1, of->key, sizeof of->key, false) > 0 &&
+        (of->call->by == BY_DESCRIPTOR || copy (of, 0, of->path, PATH_MAX - 1, false) > 0) &&
+        size <= ACL_SIZE_MAX && copy (of, 2, ACL_VALUE (&of->value), size, false) == (ssize_t)size;
+    return 0;
+}
+
+static int write_value (void *context, int mount)
+{
+    request *of = context;
+    of->is_copied = copy (of, 2, ACL_VALUE (&of->value), of->value.size, true) == of->value.size;
+    return 0;
+}
+
+/* ---- finding the file ------------------------------------------------------------------------- */
+
+/* Return the node of a descriptor or of AT_FDCWD. NULL: it is not in this file system. Without a sync, statx () makes no
+ * request. Current directories are mostly old nodes, and open files new ones. */
+static node *node_of_descriptor (vroot *in, const request *of, int fd)
+{
+    char path[64];
+    struct statx top, found;
+    if (fd == AT_FDCWD)
+        pxi_format (path, sizeof path, "/proc/%u/cwd", of->asked.pid);
+    else
+        pxi_format (path, sizeof path, "/proc/%u/fd/%d", of->asked.pid, fd);
+    if (statx (in->mount, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &top) != 0 ||
+        statx (AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &found) != 0 ||
+        top.stx_dev_major != found.stx_dev_major || top.stx_dev_minor != found.stx_dev_minor)
+        return NULL;
+    for (pxi_list *ends[] = {in->nodes.previous, in->nodes.next}; ends[0] != &in->nodes;
+         ends[0] = ends[0]->previous, ends[1] = ends[1]->next) {
+        for (int i = 0; i < 2; i++) {
+            node *at = PXI_LIST_ENTRY (ends[i], node, in_root);
+            if (fuse_inode (in, at) == found.stx_ino)
+                return at;
+        }
+    }
+    return in->top;
+}
+
+/* Resolve a path as the kernel does. NULL: that fails, or leads to a file of the host. */
+static node *walk (vroot *in, node *at, const char *path, bool follows, int *n_links)
+{
+    char leaf[NAME_MAX + 2];
+    bool unused;
+    for (at = *path == '/' ? in->top : at; at && *(path += strspn (path, "/"));) {
+        node *parent = at;
+        size_t size = strcspn (path, "/");
+        pxi_format (leaf, sizeof leaf, "%.*s", (int)size, path);
+        path += size;
+        if (!S_ISDIR (parent->state.mode))
+            return NULL;
+        if (!strcmp (leaf, ".."))
+            at = parent == in->top ? parent : parent->parent;
+        else if (strcmp (leaf, ".") && tree_lookup (in, parent, leaf, &at, &unused))
+            return NULL;
+        if (at && at->is_of_host && at != in->top &&
+            mount_host_part (in, at->origin) == HOST_ITSELF &&
+            (strcmp (at->origin, "/dev") || strncmp (path, "/shm", strlen ("/shm"))))
+            return NULL;
+        if (at && at->target && (follows || *path))
+            at = ++*n_links > LINKS_MAX ? NULL : walk (in, parent, at->target, true, n_links);
+    }
+    return at;
+}
+
+/* These calls take no directory descriptor, so programs name one through /proc. */
+static node *find_file (vroot *in, const request *of)
+{
+    int fd = of->call->by == BY_DESCRIPTOR ? (int)of->asked.arguments[0] : AT_FDCWD, n_links = 0,
+        size = 0;
+    const char *path = of->path;
+    if (sscanf (path, "/proc/self/fd/%d%n", &fd, &size) == 1)
+        path += size + (path[size] == '/');
+    return walk (in, node_of_descriptor (in, of, fd), path, of->call->by == BY_PATH, &n_links);
+}
+
+/* ---- answering -------------------------------------------------------------------------------- */
+
+/* The following functions return the result of the call, or a negative errno. */
+
+static int get (vroot *in, request *of, const node *file, bool is_default)
+{
+    const acl *found = is_default ? file->permissions.defaults : file->permissions.access;
+    uint64_t room = of->asked.arguments[3];
+    if (!found || (room && room < found->size))
+        return found ? -ERANGE : -ENODATA;
+    of->value = is_default ? *found : acl_with_mode (found, file->state.mode);
+    return !room || (proxy_run (in, write_value, of) && of->is_copied) ? (int)found->size : -EFAULT;
+}
+
+static int set (vroot *in, const request *of, node *file, bool is_default)
+{
+    const acl *wanted = of->value.size > sizeof of->value.version ? &of->value : NULL;
+    if (is_default ? !acl_equals (wanted, file->permissions.defaults)
+                   : !acl_matches (wanted, file->permissions.access))
+        return -root_abort_at (in, ABORT_OWNER, file, NULL);
+    if (is_default || !wanted)
+        return file->flags & FILE_IS_OWNED ? 0 : -EPERM;
+    int error = tree_set_mode (in, file, (file->state.mode & 07000) | acl_mode (wanted));
+    fuse_invalidate (in, file);
+    return -error;
+}
+
+/* While no file has an ACL, the kernel's refusal is as good as the truth, unless the call may add one. */
+static int answer (vroot *in, request *of)
+{
+    bool may_add = of->call->action == SETS &&
+                   (of->call->by != BY_DESCRIPTOR || of->asked.arguments[3] > ACL_PLAIN_SIZE);
+    if (!in->acls.n && !may_add)
+        return FOR_KERNEL;
+    if (!proxy_run (in, read_arguments, of) || !of->is_copied)
+        return -root_abort_at (in, ABORT_UNSUPPORTED, in->top, NULL);
+    bool is_default = !strncmp (of->key, ACL_DEFAULT, sizeof of->key);
+    node *file =
+        is_default || !strncmp (of->key, ACL_ACCESS, sizeof of->key) ? find_file (in, of) : NULL;
+    if (!file || file->target)
+        return FOR_KERNEL;
+    tree_observe (file, 0);
+    return of->call->action == GETS ? get (in, of, file, is_default)
+                                    : set (in, of, file, is_default);
+}
+
+void acls_serve (vroot *in)
+{
+    request made = {0};
+    if (ioctl (in->listener, PXI_SECCOMP_RECEIVE, &made.asked) != 0)
+        return; /* the caller was interrupted */
+    for (size_t i = 0; i < sizeof CALLS / sizeof *CALLS; i++)
+        made.call = CALLS[i].number == made.asked.call ? &CALLS[i] : made.call;
+    int result = made.call ? answer (in, &made) : -root_abort_at (in, ABORT_OWNER, in->top, NULL);
+    pxi_seccomp_answer reply = {.id = made.asked.id};
+    if (result == FOR_KERNEL)
+        reply.flags = PXI_SECCOMP_CONTINUE;
+    else if (result < 0)
+        reply.error = result;
+    else
+        reply.value = result;
+    ioctl (in->listener, PXI_SECCOMP_SEND, &reply);
+}

@@ -1,0 +1,131 @@
+/* The groups of the files that a command writes. Its user namespace has one user and one group, and all files seem to
+ * be theirs. So a program that preserves the ownership of a file either calls chown () with these ids, as `sed -i` and
+ * gzip do, or finds that needless, as `cp -p` does.
+ *
+ * A chown () is reproduced if the new file evidently stands for the one that its process had just opened, its source:
+ * it gets the source's mtime, or the process removes the source. In other cases in which a local run might give a file
+ * another ownership, the command aborts. */
+#include <string.h>
+
+#include "commands/worker/root/state.h"
+
+enum { SEARCHED_MAX = 1 << 14 /* nodes; beyond that, assume the worst */ };
+
+static bool is_exported (const node *of)
+{
+    return (of->flags & FILE_READS) && !(of->flags & FILE_IS_CACHE);
+}
+
+static bool would_change (const node *file, uint64_t wanted)
+{
+    return permissions_chown (file->permissions.owner, wanted) != file->permissions.owner;
+}
+
+void groups_see (vroot *in, const node *file)
+{
+    uint64_t owner = file->permissions.owner;
+    if (!is_exported (file) || (owner & OWNER_NOT_MEMBER))
+        return;
+    in->has_mixed_owners |= in->has_owner && in->owner != owner;
+    in->has_owner = true;
+    in->owner = owner;
+}
+
+/* Return true if some file that the command has seen has an ownership that would change this file's. */
+static bool may_differ (const vroot *in, const node *file)
+{
+    return in->has_mixed_owners || (in->has_owner && would_change (file, in->owner));
+}
+
+void groups_open (vroot *in, node *file)
+{
+    in->opened[in->caller % OPENED_MAX] = (opening){in->caller, file};
+}
+
+void groups_create (vroot *in, node *made)
+{
+    const opening *last = &in->opened[in->caller % OPENED_MAX];
+    made->provenance = (provenance){.creator = in->caller};
+    if (last->pid == in->caller && S_ISREG (made->state.mode))
+        made->provenance.source = last->file;
+    groups_see (in, made);
+}
+
+/* Return true if one file may be a copy of another with its attributes. */
+static bool is_like (const node *file, const node *other)
+{
+    if (!other || other == file || !is_exported (other) ||
+        ((file->state.mode ^ other->state.mode) & S_IFMT))
+        return false;
+    return file->target && other->target
+               ? !strcmp (file->target, other->target)
+               : file->sets == SET_MTIME && file->state.mtime_ns == other->state.mtime_ns;
+}
+
+typedef enum likeness { LIKE_NONE, LIKE_SAME_OWNER, LIKE_OTHER_OWNER } likeness;
+
+static likeness find_like (const vroot *in, const node *file)
+{
+    size_t n = 0;
+    likeness found = LIKE_NONE;
+    const node *source = file->provenance.source;
+    if (is_like (file, source))
+        return would_change (file, source->permissions.owner) ? LIKE_OTHER_OWNER : LIKE_SAME_OWNER;
+    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
+        if (++n > SEARCHED_MAX ||
+            (is_like (file, at) && would_change (file, at->permissions.owner)))
+            return LIKE_OTHER_OWNER;
+        found = is_like (file, at) ? LIKE_SAME_OWNER : found;
+    }
+    return found;
+}
+
+/* The chown () of gzip is still to come, so the abort waits for the log. */
+void groups_set_time (const vroot *in, node *file)
+{
+    provenance *of = &file->provenance;
+    of->is_dated |= of->creator == in->caller && is_like (file, of->source);
+    of->is_doubtful |= of->is_dated && of->source->provenance.is_doubtful;
+    of->is_doubtful |= may_differ (in, file) && find_like (in, file) == LIKE_OTHER_OWNER;
+}
+
+void groups_set_mode (node *file)
+{
+    const node *source = file->provenance.source;
+    file->provenance.is_doubtful |= source && source->n_open &&
+                                    source->state.size == file->state.size &&
+                                    would_change (file, source->permissions.owner);
+}
+
+int groups_chown (vroot *in, node *file, bool sets_group)
+{
+    provenance *of = &file->provenance;
+    const node *source = of->source;
+    uint64_t *owner = &file->permissions.owner;
+    bool is_creator = file->is_new && of->creator == in->caller;
+    if (!is_creator || !source || !(file->n_open || source->n_open)) {
+        bool is_void =
+            (!sets_group && in->plan.place->from.host.user) ||
+            (!*owner && !may_differ (in, file)) ||
+            (is_creator && !S_ISREG (file->state.mode) && find_like (in, file) == LIKE_SAME_OWNER);
+        return file->is_new && is_void ? 0 : root_abort_at (in, ABORT_OWNER, file, NULL);
+    }
+    uint64_t wanted = source->permissions.owner;
+    if (wanted & OWNER_OTHER_USER)
+        return root_abort_at (in, ABORT_OWNER, file, NULL);
+    if (!sets_group)
+        return 0;
+    of->is_doubtful = source->provenance.is_doubtful;
+    of->is_assumed |= *owner || would_change (file, wanted);
+    if (!would_change (file, wanted))
+        return 0;
+    *owner = wanted;
+    return tree_change (in, file, RECORD_SET, SET_GROUP);
+}
+
+bool groups_are_sure (const node *file)
+{
+    const provenance *of = &file->provenance;
+    return !of->is_doubtful &&
+           (!of->is_assumed || of->is_dated || of->source->provenance.remover == of->creator);
+}
