@@ -59,6 +59,25 @@ Test (commands_verdicts, a_host_at_fault_is_barred_in_spite_of_its_successes)
     cr_expect (is_barred ("a", 0));
 }
 
+Test (commands_verdicts, transient_faults_double_the_pause_until_a_success)
+{
+    const uint64_t second = 1000000000;
+    const struct {
+        uint64_t at_s, until_s;
+        bool is_long;
+    } faults[] = {{0, 1, false},  {0, 1, false},  {40, 42, false}, {42, 46, false},
+                  {46, 54, true}, {54, 70, true}, {70, 86, true}};
+    const outage *found = &verdicts_host (&known, "a")->outage;
+    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
+        cr_expect_eq (verdicts_pause (&known, "a", "full", faults[i].at_s * second), i == 0);
+        cr_expect_eq (found->until_ns, faults[i].until_s * second, "fault %zu", i);
+        cr_expect_eq (found->is_long, faults[i].is_long, "fault %zu", i);
+        cr_expect_not (is_barred ("a", faults[i].at_s));
+    }
+    judge ("a", 0, FAULT_NONE);
+    cr_expect (!found->is_long && !found->pause_ns);
+}
+
 Test (commands_verdicts, a_fault_that_this_host_has_too_is_the_commands)
 {
     cr_expect (judge ("a", 132, FAULT_MAYBE) == VERDICT_TRIAL && is_barred ("a", 0));

@@ -22,9 +22,11 @@ typedef struct outage {
 static inline void outage_note (outage *of, uint64_t now_ns)
 {
     of->since_ns = of->pause_ns ? of->since_ns : now_ns;
-    of->is_long = now_ns - of->since_ns >= OUTAGE_LONG_NS;
     if (now_ns < of->until_ns)
         return;
+    /* Time alone is not enough: a long command may meet two brief faults. */
+    of->is_long =
+        now_ns - of->since_ns >= OUTAGE_LONG_NS && of->pause_ns >= 4 * OUTAGE_PAUSE_MIN_NS;
     if (of->pause_ns < OUTAGE_PAUSE_MAX_NS)
         of->pause_ns = of->pause_ns ? 2 * of->pause_ns : OUTAGE_PAUSE_MIN_NS;
     of->until_ns = now_ns + of->pause_ns;

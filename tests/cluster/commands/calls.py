@@ -237,6 +237,23 @@ def unfit(site, name, says, *options, **more):
     return code == 0 and f'{name} is not used: it lacks {says}' in said, said
 
 
+def full_remote_disk(site):
+    """The local slot is taken, so the second call can only end on the remote host."""
+    disk = site.scratch / 'disk'
+    disk.mkdir()
+    script = f'mount -t tmpfs -o size=4m none {disk} && export TMPDIR={disk}'
+    with site.worker('full', script=script), site.busy() as free:
+        there = 'nsenter', '-t', site.peer.process.pid, '-m'
+        harness.run(*there, 'cp', '/dev/zero', disk / 'filler')
+        first = site.call(*SAME[0])
+        said = first.stderr.readline()
+        harness.run(*there, 'rm', disk / 'filler')
+        codes = [site.end(site.call(*SAME[0]))[0]]
+        free()
+        codes.append(site.end(first)[0])
+    return codes == [0, 0] and 'full is paused, and will be tried again' in said, (codes, said)
+
+
 def frozen(site):
     with site.worker('far'), site.busy() as free:
         site.compare(*SAME[0])
@@ -289,6 +306,7 @@ def all_cases(site):
     assembler = pathlib.Path(shutil.which('as', path='/usr/bin')).resolve()
     yield unfit(site, 'other', 'this version of as', script=f'mount --bind /bin/true {assembler}'), 'another as'
     yield unfit(site, 'closed', 'a virtual root: allow user namespaces', '--confine'), 'a host without one'
+    yield full_remote_disk(site), 'a host is used again after its disk was full'
     yield from frozen(site)
     yield from shared(site)
     yield from wrong(site)

@@ -158,6 +158,16 @@ def full_disk(site):
             (site.start / f'out-{name}').read_text() == 'data\n', f'{name} wait until the only host has room', done
 
 
+def detached(site):
+    """The first attempt fills the disk. It marks that in /dev, which is the host's own."""
+    site.on_far('mount -t tmpfs none /dev/pts')
+    site.begin('--detach', '--', 'if mkdir /dev/pts/tried 2>&-; then head -c 5M /dev/zero > {}; fi; ls /dev/pts',
+               ':::', 'out')
+    site.begin('--attach', site.end()[1].strip())
+    done = site.end()
+    yield done == (0, 'tried\n', ''), 'a detached job tries its only host again', done
+
+
 def begin_modes(site):
     """A persistent worker keeps its executor alive. It ends after each answer, so each needs a new mount."""
     (site.start / 'unnamed').touch()
@@ -206,7 +216,7 @@ def main():
     tap = Tap()
     with Lan() as lan:
         here = lan.host()
-        for part in (gzip, failures, full_disk, no_descriptors, keeps_root, keeps_copy_mode):
+        for part in (gzip, failures, full_disk, detached, no_descriptors, keeps_root, keeps_copy_mode):
             if part.__name__ in sys.argv or not sys.argv[2:]:
                 with contextlib.ExitStack() as stack:
                     tap.run(part(Site(lan, here, stack)))
