@@ -59,6 +59,24 @@ typedef struct px_question {
 PX_API px_err px_task_ask (px_task *task, const void *bytes, size_t size, const void **answer,
                            size_t *answer_size);
 
+/* Provide the next question, which must stay valid until the next call. Return 0 if there are no more. */
+typedef int px_ask_next_fn (void *context, const void **bytes, size_t *size);
+/* Take an answer, which is valid only during the call. */
+typedef void px_ask_answer_fn (void *context, const void *answer, size_t size);
+
+enum { PX_ASK_AHEAD_MAX = 16 };
+
+/** Send a series of questions, with up to `n_ahead` of them unanswered at a time, and wait for all answers. Use this to
+ *  stream data to the application without waiting a round trip for each part. The application may get the questions
+ *  in any order, but `take` gets the answers in the order of the questions. After an error, neither function is called
+ *  again. This function is a weak symbol: with the library of a release before 0.5.0, its address is NULL.
+ *  Ownership: The library copies each question.
+ *  Errors:    PX_EINVAL if `n_ahead` is 0 or exceeds PX_ASK_AHEAD_MAX. Otherwise as for px_task_ask ().
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.5 */
+PX_API px_err px_task_ask_pipelined (px_task *task, unsigned n_ahead, px_ask_next_fn *next,
+                                     px_ask_answer_fn *take, void *context) __attribute__ ((weak));
+
 /** Wait for the next question from any job of this peer. Questions of jobs that have ended are skipped. However, a job
  *  may end just as this call returns. Keep each job's context valid until all threads that handle questions have
  *  finished using it.

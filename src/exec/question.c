@@ -1,5 +1,5 @@
 /* The task's side of peerexec/ask.h. The agent passes the question on, and answers exactly once. The task keeps its
- * slot meanwhile, so a peer has at most one question for each slot.
+ * slot meanwhile, so a peer has at most PX_ASK_AHEAD_MAX questions for each slot.
  *
  * Threads: waiters are under pool->lock; each lies on the stack of its task. */
 #include <peerexec/ask.h>
@@ -31,30 +31,23 @@ void pxi_question_answered (pxi_pool *pool, pxi_cmd_answer *answer)
     pthread_cond_signal (&found->answered);
 }
 
-/* Send the question, whose reference is taken, and wait. The reference of *answer is the caller's. */
-static px_err exchange (const px_task *task, pxi_bytes *question, pxi_bytes **answer)
+/* Wait for the answer, whose reference is the caller's, unless it is not wanted. */
+static px_err await (const px_task *task, waiter *own, bool is_wanted)
 {
     pxi_pool *pool = task->fiber->pool;
-    waiter own = {0};
-    bool is_cancelled = false;
-    pxi_wait_init_condition (&own.answered);
     pthread_mutex_lock (&pool->lock);
-    own.answer.token = pool->config.id_base + ++pool->next_id;
-    pxi_list_add_last (&pool->questions, &own.in_pool);
-    pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own.answer.token, .bytes = question));
-    while (!own.is_answered && !is_cancelled) {
-        pxi_wait (&pool->lock, &own.answered, pxi_clock_ns () + LOOK_NS);
+    while (!own->is_answered && is_wanted) {
+        pxi_wait (&pool->lock, &own->answered, pxi_clock_ns () + LOOK_NS);
         pthread_mutex_unlock (&pool->lock);
-        is_cancelled = px_task_cancelled (task);
+        is_wanted = !px_task_cancelled (task);
         pthread_mutex_lock (&pool->lock);
     }
-    if (!own.is_answered)
-        pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own.answer.token));
-    pxi_list_remove (&own.in_pool);
+    if (!own->is_answered)
+        pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own->answer.token));
+    pxi_list_remove (&own->in_pool);
     pthread_mutex_unlock (&pool->lock);
-    pthread_cond_destroy (&own.answered);
-    *answer = own.answer.bytes;
-    return is_cancelled ? PX_ECANCELLED : (px_err)own.answer.err;
+    pthread_cond_destroy (&own->answered);
+    return is_wanted ? (px_err)own->answer.err : PX_ECANCELLED;
 }
 
 static px_err fail (px_task *task, px_err err)
@@ -72,28 +65,78 @@ static px_err fail (px_task *task, px_err err)
     return err;
 }
 
-px_err px_task_ask (px_task *task, const void *bytes, size_t size, const void **answer,
-                    size_t *answer_size)
+/* After PX_OK, await () must follow. */
+static px_err send_question (px_task *task, const void *bytes, size_t size, waiter *own)
 {
-    if (!task || (size && !bytes) || !answer || !answer_size)
-        return PX_EINVAL;
-    pxi_task_check_thread (task);
+    pxi_pool *pool = task->fiber->pool;
     pxi_fiber_bind (task->fiber); /* another application would answer differently */
     if (px_task_cancelled (task))
         return PX_ECANCELLED;
-    if (!task->fiber->pool->config.has_questions)
+    if (!pool->config.has_questions)
         return fail (task, PX_ESTATE);
     if (size > PXI_QUESTION_SIZE_MAX)
         return fail (task, PX_ETOOBIG);
-    pxi_trouble *trouble = pxi_task_trouble (task);
-    pxi_bytes *question = trouble ? pxi_bytes_copy (bytes, size) : NULL;
+    pxi_bytes *question = pxi_task_trouble (task) ? pxi_bytes_copy (bytes, size) : NULL;
     if (!question)
         return PX_ENOMEM;
+    *own = (waiter){0};
+    pxi_wait_init_condition (&own->answered);
+    pthread_mutex_lock (&pool->lock);
+    own->answer.token = pool->config.id_base + ++pool->next_id;
+    pxi_list_add_last (&pool->questions, &own->in_pool);
+    pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own->answer.token, .bytes = question));
+    pthread_mutex_unlock (&pool->lock);
+    return PX_OK;
+}
+
+px_err px_task_ask (px_task *task, const void *bytes, size_t size, const void **answer,
+                    size_t *answer_size)
+{
+    waiter own;
+    if (!task || (size && !bytes) || !answer || !answer_size)
+        return PX_EINVAL;
+    pxi_task_check_thread (task);
+    px_err err = send_question (task, bytes, size, &own);
+    if (err != PX_OK)
+        return err;
+    pxi_trouble *trouble = pxi_task_trouble (task);
     pxi_bytes_release (trouble->answer); /* only now: the question may be a part of it */
-    px_err err = exchange (task, question, &trouble->answer);
+    err = await (task, &own, true);
+    trouble->answer = own.answer.bytes;
     if (err != PX_OK)
         return fail (task, err);
     *answer = pxi_bytes_data (trouble->answer);
     *answer_size = pxi_bytes_size (trouble->answer);
     return PX_OK;
+}
+
+px_err px_task_ask_pipelined (px_task *task, unsigned n_ahead, px_ask_next_fn *next,
+                              px_ask_answer_fn *take, void *context)
+{
+    waiter ring[PX_ASK_AHEAD_MAX];
+    size_t n_sent = 0, n_done = 0;
+    px_err err = PX_OK;
+    if (!task || !n_ahead || n_ahead > PX_ASK_AHEAD_MAX || !next || !take)
+        return PX_EINVAL;
+    pxi_task_check_thread (task);
+    for (bool has_more = true;;) {
+        const void *bytes = NULL;
+        size_t size = 0;
+        while (err == PX_OK && has_more && n_sent - n_done < n_ahead &&
+               (has_more = next (context, &bytes, &size))) {
+            err = size && !bytes ? PX_EINVAL
+                                 : send_question (task, bytes, size, &ring[n_sent % n_ahead]);
+            n_sent += err == PX_OK;
+        }
+        if (n_done == n_sent)
+            return err;
+        waiter *oldest = &ring[n_done++ % n_ahead];
+        px_err found = await (task, oldest, err == PX_OK);
+        if (found == PX_OK)
+            take (context, pxi_bytes_data (oldest->answer.bytes),
+                  pxi_bytes_size (oldest->answer.bytes));
+        else if (err == PX_OK)
+            err = fail (task, found);
+        pxi_bytes_release (oldest->answer.bytes);
+    }
 }

@@ -16,7 +16,7 @@
 #include "agent/transfer/state.h"
 #include "base/thread.h"
 
-/* Each slot has one question at most. Beyond this number, askers repeat theirs until there is room. */
+/* Each slot has only a few questions. Beyond this number, askers repeat theirs until there is room. */
 enum { QUESTIONS_MAX = 1 << 16 };
 
 typedef struct pxi_question {

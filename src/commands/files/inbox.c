@@ -80,7 +80,6 @@ static bool choose_file (upload *of, const exports *command, const char *path)
     if (!close_file (of))
         return false;
     of->device = device;
-    of->fd_size = 0;
     of->fd = open_unnamed (directory, device);
     if (of->fd < 0)
         of->fd = open_unlinked (temporary_directory ());
@@ -125,25 +124,31 @@ static upload *upload_new (uint64_t size, int protection)
 
 /* A log is written with write (), since a store to a mapping reports a full disk by SIGBUS. The kernel merges the
  * mappings of consecutive chunks. */
-static bool store (upload *in, const exports *command, const record *chunk)
+static bool store_in_file (upload *in, const exports *command, const record *chunk)
 {
-    char *at = in->bytes + in->received;
-    errno = EBADMSG;
-    if (chunk->size > in->size - in->received || in->received % CHUNK_UNIT)
-        return false;
-    in->received += chunk->size;
-    if (in->which != OUTPUT_LOG) {
-        memcpy (at, chunk->bytes, chunk->size);
-        return true;
-    }
     free (in->path);
     in->path = strdup (chunk->path);
     errno = ENOMEM;
-    if (!command || !choose_file (in, command, chunk->path) ||
-        !pxi_file_write (in->fd, chunk->bytes, chunk->size) ||
-        !map_file (at, chunk->size, in->fd, in->fd_size))
+    return command && choose_file (in, command, chunk->path) &&
+           pxi_file_write_at (in->fd, chunk->bytes, chunk->size, (off_t)chunk->offset) &&
+           map_file (in->bytes + chunk->offset, chunk->size, in->fd, (off_t)chunk->offset);
+}
+
+static bool store (upload *in, const exports *command, const record *chunk)
+{
+    uint64_t end = chunk->offset + chunk->size;
+    errno = EBADMSG;
+    if (end > in->size || chunk->offset % CHUNK_UNIT || (end < in->size && end % CHUNK_UNIT) ||
+        (!in->has_unit && !(in->has_unit = calloc (in->size / CHUNK_UNIT + 1, sizeof (bool)))))
         return false;
-    in->fd_size += (off_t)chunk->size;
+    if (in->which != OUTPUT_LOG)
+        memcpy (in->bytes + chunk->offset, chunk->bytes, chunk->size);
+    else if (!store_in_file (in, command, chunk))
+        return false;
+    for (uint64_t at = chunk->offset; at < end; at += CHUNK_UNIT)
+        in->has_unit[at / CHUNK_UNIT] = true;
+    while (in->received < in->size && in->has_unit[in->received / CHUNK_UNIT])
+        in->received = pxi_min (in->received + CHUNK_UNIT, in->size);
     return true;
 }
 
@@ -162,6 +167,7 @@ void upload_free (upload **of)
         return;
     lose (*of);
     pxi_descriptor_close ((*of)->fd);
+    free ((*of)->has_unit);
     free ((*of)->path);
     free (*of);
     *of = NULL;
@@ -200,7 +206,7 @@ uint64_t inbox_add (inbox *to, const exports *command, uint64_t attempt, const c
         in->next = to->first;
         to->first = in;
     }
-    if (in->received < in->size && chunk->offset == in->received && !store (in, command, chunk))
+    if (in->received < in->size && !store (in, command, chunk))
         lose (in);
     if (in->received == in->size && !close_file (in) && !in->error)
         lose (in);

@@ -17,10 +17,11 @@ typedef struct upload {
     char *path; /* of the file that the last chunk was for; NULL = none */
     /* inbox.c's own: */
     struct upload *next;
-    uint64_t attempt, which, received;
-    int fd; /* that takes the next chunk for `device`; -1 = none */
+    uint64_t attempt, which;
+    uint64_t received; /* bytes without a gap */
+    bool *has_unit;    /* for each CHUNK_UNIT */
+    int fd;            /* that takes the next chunk for `device`; -1 = none */
     dev_t device;
-    off_t fd_size;
 } upload;
 
 /* Zeros: empty. Only the first upload can be incomplete, and only that one holds a descriptor. */
@@ -28,7 +29,7 @@ typedef struct inbox {
     upload *first;
 } inbox;
 
-/* Store a chunk, and return the offset of the chunk that is wanted next. A repeated chunk changes nothing. A chunk of
+/* Store a chunk, and return the first offset that is missing. Chunks may come twice, or in any order. A chunk of
  * another output drops the incomplete one, which then has to start again. After a failure, the rest is not wanted.
  * `command` may be NULL. */
 uint64_t inbox_add (inbox *to, const exports *command, uint64_t attempt, const chunk_head *head,

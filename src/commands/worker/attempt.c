@@ -31,14 +31,20 @@ void attempt_begin_question (work *of, question_kind kind, text *question)
     text_add (question, (const char *)&head, sizeof head);
 }
 
-reply_kind attempt_ask (work *of, const text *question, record_reader *records)
+/* `records` may be NULL. A submitter that is lost wants nothing any more. */
+static reply_kind ask (work *of, question_kind kind, const void *bytes, size_t size,
+                       record_reader *records)
 {
+    text question = {0};
     const void *answer;
     size_t answer_size = 0;
     reply_head reply = {REPLY_DONE, 0};
-    px_err err = question->failed ? PX_ENOMEM
-                                  : px_task_ask (of->task, question->bytes, question->size, &answer,
-                                                 &answer_size);
+    attempt_begin_question (of, kind, &question);
+    text_add (&question, size ? bytes : "", size);
+    px_err err = question.failed
+                     ? PX_ENOMEM
+                     : px_task_ask (of->task, question.bytes, question.size, &answer, &answer_size);
+    free (question.bytes);
     of->err = of->err ? of->err : err;
     bool has_reply = err == PX_OK && answer_size >= sizeof reply;
     if (has_reply)
@@ -49,17 +55,6 @@ reply_kind attempt_ask (work *of, const text *question, record_reader *records)
                       : records_of ("", 0);
     of->submitter_ns = reply.now_ns;
     return (reply_kind)reply.kind;
-}
-
-static reply_kind ask (work *of, question_kind kind, const void *bytes, size_t size,
-                       record_reader *records)
-{
-    text question = {0};
-    attempt_begin_question (of, kind, &question);
-    text_add (&question, size ? bytes : "", size);
-    reply_kind reply = attempt_ask (of, &question, records);
-    free (question.bytes);
-    return reply;
 }
 
 /* A call of peer-cc is a job of its own and has no other mode, so a probe would only cost time. */

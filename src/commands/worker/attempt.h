@@ -13,8 +13,6 @@ bool attempt_agree_on_mode (work *of, file_mode *mode);
 bool attempt_has_twin (work *of);
 /* Empty `question`, and add its head. */
 void attempt_begin_question (work *of, question_kind kind, text *question);
-/* Send a question, and wait for the reply. `records` may be NULL. A submitter that is lost wants nothing any more. */
-reply_kind attempt_ask (work *of, const text *question, record_reader *records);
 /* Wait until the command may start in place. */
 reply_kind attempt_claim (work *of);
 /* Let the next attempt of this process claim the command. Call it when the task ends. */

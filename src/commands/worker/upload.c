@@ -6,14 +6,22 @@
 #include <sys/mman.h>
 
 #include <peerexec/ask.h>
+#include <peerexec/typed.h>
 
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/worker/attempt.h"
+#include "core/limits.h"
 
 #pragma weak px_task_ask /* releases up to 0.3.0 lack it */
+
+enum {
+    CHUNKS_AHEAD = 6,
+    PIPELINED_MAX =
+        PXI_PART_BYTES - CHUNK_UNIT, /* a question of one frame is not copied on arrival */
+};
 
 /* A position in a log. */
 typedef struct scan {
@@ -43,13 +51,6 @@ static const char *find_destination (scan *at, const char *begin, const char *en
     return best;
 }
 
-/* Return the size of a chunk that takes about as long as the time between heartbeats, which chunks stand in for. */
-static uint64_t next_size (uint64_t size, uint64_t took_ns)
-{
-    uint64_t fitting = size * QUESTION_ALIVE_NS / (took_ns + 1) / CHUNK_UNIT * CHUNK_UNIT;
-    return pxi_max (CHUNK_UNIT, pxi_min (fitting, pxi_min (16 * size, CHUNK_MAX)));
-}
-
 /* Append bytes of a file. False: errno says why. */
 static bool add_bytes (text *to, int fd, uint64_t offset, size_t size)
 {
@@ -62,37 +63,87 @@ static bool add_bytes (text *to, int fd, uint64_t offset, size_t size)
     return pxi_file_read_at (fd, grown + to->size - size, size, (off_t)offset) == (ssize_t)size;
 }
 
-/* `log` maps the file if that is a log, and is NULL otherwise. After REPLY_DONE the result will get the same reply, so
- * the rest is not needed. */
-static px_err send_chunks (work *by, int fd, const chunk_head *head, const char *log,
-                           text *question)
+/* One output on its way. */
+typedef struct sender {
+    work *by;
+    int fd;
+    chunk_head head;
+    const char *log; /* the mapped file if it is a log; else NULL */
+    scan in_log;
+    text question;
+    uint64_t sent, missing; /* offsets: of the next chunk, and the first that the submitter lacks */
+    uint64_t begun_ns;
+    px_err err;
+} sender;
+
+/* Chunks stand in for heartbeats, so those on their way should take no longer than the time between two. */
+static uint64_t next_size (const sender *of)
 {
-    const scan start = {records_of (log, log ? head->size : 0), "/"};
-    scan in_log = start;
-    for (uint64_t at = 0, size = CHUNK_UNIT; at < head->size;) {
-        record_reader answer;
-        uint64_t begin_ns = pxi_clock_ns ();
-        record chunk = {RECORD_DATA, .offset = at, .size = pxi_min (size, head->size - at)};
-        in_log = at ? in_log : start;
-        chunk.path = log ? find_destination (&in_log, log + at, log + at + chunk.size) : "/";
-        attempt_begin_question (by, QUESTION_CHUNK, question);
-        text_add (question, (const char *)head, sizeof *head);
-        record_add_head (question, &chunk);
-        if (!add_bytes (question, fd, at, chunk.size))
-            return px_task_fail (by->task, "the output cannot be read: %s", strerror (errno));
-        if (attempt_ask (by, question, &answer) == REPLY_DONE)
-            return by->err;
-        if (!record_next (&answer, &chunk))
-            return PX_ENOMEM;
-        at = chunk.offset;
-        size = next_size (size, pxi_clock_ns () - begin_ns);
+    uint64_t per_beat = of->missing / ((pxi_clock_ns () - of->begun_ns) / PXI_MS + 1) *
+                        (QUESTION_ALIVE_NS / PXI_MS);
+    uint64_t size = px_task_ask_pipelined ? pxi_min (per_beat / CHUNKS_AHEAD, PIPELINED_MAX)
+                                          : pxi_min (per_beat, CHUNK_MAX);
+    size = pxi_min (size, 4 * of->missing); /* the first bytes say little about the rate */
+    return pxi_min (pxi_max (size / CHUNK_UNIT, 1) * CHUNK_UNIT, of->head.size - of->sent);
+}
+
+static int next_chunk (void *context, const void **bytes, size_t *size)
+{
+    sender *of = context;
+    record chunk = {RECORD_DATA, .offset = of->sent, .path = "/", .size = next_size (of)};
+    if (!chunk.size || of->missing >= of->head.size || of->err)
+        return 0;
+    of->sent += chunk.size;
+    if (of->log)
+        chunk.path = find_destination (&of->in_log, of->log + chunk.offset, of->log + of->sent);
+    attempt_begin_question (of->by, QUESTION_CHUNK, &of->question);
+    text_add (&of->question, (const char *)&of->head, sizeof of->head);
+    record_add_head (&of->question, &chunk);
+    if (of->question.failed || !add_bytes (&of->question, of->fd, chunk.offset, chunk.size))
+        of->err = px_task_fail (of->by->task, "the output cannot be read: %s", strerror (errno));
+    *bytes = of->question.bytes;
+    *size = of->question.size;
+    return !of->err;
+}
+
+/* After REPLY_DONE the result will get the same reply, so the rest is not needed. */
+static void take_reply (void *context, const void *answer, size_t size)
+{
+    sender *of = context;
+    reply_head reply = {REPLY_BACK, 0};
+    record wanted;
+    record_reader rest = records_of (answer, size);
+    if (size >= sizeof reply) {
+        memcpy (&reply, answer, sizeof reply);
+        rest.at += sizeof reply;
     }
-    return PX_OK;
+    if (reply.kind == REPLY_DONE)
+        of->missing = of->head.size;
+    else if (record_next (&rest, &wanted))
+        of->missing = pxi_max (of->missing, wanted.offset);
+    else
+        of->err = PX_ENOMEM;
+}
+
+/* Send all chunks once. The first one goes alone, since it may have to wait for its turn. */
+static px_err send_chunks (sender *of)
+{
+    const void *bytes, *answer;
+    size_t size;
+    of->in_log = (scan){records_of (of->log, of->log ? of->head.size : 0), "/"};
+    of->sent = of->missing = 0;
+    while ((!of->sent || !px_task_ask_pipelined) && next_chunk (of, &bytes, &size)) {
+        PX_TRY (px_task_ask (of->by->task, bytes, size, &answer, &size));
+        of->begun_ns = of->missing ? of->begun_ns : pxi_clock_ns ();
+        take_reply (of, answer, size);
+    }
+    if (px_task_ask_pipelined)
+        PX_TRY (px_task_ask_pipelined (of->by->task, CHUNKS_AHEAD, next_chunk, take_reply, of));
+    return of->err;
 }
 
 static px_err send_output (work *by, int fd, const chunk_head *head, px_file *sent)
 {
-    text question = {0};
     if (!px_task_ask) {
         char path[32];
         pxi_format (path, sizeof path, "/proc/self/fd/%d", fd);
@@ -103,8 +154,12 @@ static px_err send_output (work *by, int fd, const chunk_head *head, px_file *se
     if (log == MAP_FAILED)
         return px_task_fail (by->task, "the files of a command cannot be read: %s",
                              strerror (errno));
-    px_err err = send_chunks (by, fd, head, log, &question);
-    free (question.bytes);
+    sender own = {.by = by, .fd = fd, .head = *head, .log = log};
+    px_err err = PX_OK;
+    while (err == PX_OK &&
+           own.missing < head->size) /* again if another attempt took over meanwhile */
+        err = send_chunks (&own);
+    free (own.question.bytes);
     if (log)
         munmap (log, head->size);
     if (err == PX_OK)

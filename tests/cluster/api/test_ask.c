@@ -122,6 +122,38 @@ Test (ask, is_answered_wherever_the_task_runs)
     everywhere (answered);
 }
 
+static void echo (px_question *question)
+{
+    cr_assert_eq (px_question_answer (&question, question->bytes, question->size), PX_OK);
+}
+
+static void pipelined (test_cluster *cluster)
+{
+    const ask_order order = {.n = 3, .depth = 2};
+    px_job *job = submit (cluster, "work.ask_series", &order, &context);
+    px_question *first = take (cluster);
+    echo (take (cluster));
+    expect_no_question (cluster);
+    echo (first);
+    echo (take (cluster));
+    expect (job, PX_OK);
+
+    job = submit (cluster, "work.ask_series", &order, &context);
+    first = take (cluster);
+    px_question *second = take (cluster);
+    px_question_answer (&first, "", 128 * MIB + 1);
+    expect (job, PX_ETOOBIG);
+    echo (second);
+    expect (
+        submit (cluster, "work.ask_series", &(ask_order){.depth = PX_ASK_AHEAD_MAX + 1}, &context),
+        PX_EINVAL);
+}
+
+Test (ask, keeps_the_order_of_pipelined_answers_and_stops_at_an_error)
+{
+    everywhere (pipelined);
+}
+
 static void refused (test_cluster *cluster)
 {
     expect (submit (cluster, "work.ask_below", &small, NULL), PX_ESTATE);

@@ -36,7 +36,37 @@ static px_err ask (px_task *task, const void *input, size_t input_size)
 }
 PX_TASK (ask)
 
-/* The same by one subtask, `depth` levels below this one. */
+typedef struct series {
+    uint64_t n, n_asked, n_right;
+} series;
+
+static int next_number (void *context, const void **bytes, size_t *size)
+{
+    series *of = context;
+    *bytes = &of->n_asked;
+    *size = sizeof of->n_asked;
+    return ++of->n_asked <= of->n;
+}
+
+static void take_number (void *context, const void *answer, size_t size)
+{
+    series *of = context;
+    of->n_right += size == sizeof (uint64_t) && *(const uint64_t *)answer == of->n_right + 1;
+}
+
+/* Ask the numbers from 1 to `n`, `depth` at a time, and expect each one back. */
+static px_err ask_series (px_task *task, const void *input, size_t input_size)
+{
+    const ask_order *order = input;
+    series own = {.n = order->n};
+    px_err err =
+        px_task_ask_pipelined (task, (unsigned)order->depth, next_number, take_number, &own);
+    uint64_t result = err == PX_OK && own.n_right != own.n ? PX_EMALFORMED : err;
+    return px_task_return (task, &result, sizeof result);
+}
+PX_TASK (ask_series)
+
+/* Run ask () in one subtask, `depth` levels below this one. */
 static px_err ask_below (px_task *task, const void *input, size_t input_size)
 {
     ask_order order;
