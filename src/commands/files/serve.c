@@ -43,6 +43,7 @@ void serve_start (const exports *command, recall *earlier, text *to)
     facts_close (&of);
 }
 
+/* A few misses do not pay for a huge listing: with one command for each of its files, that takes quadratic time. */
 static void add_siblings (facts *of, const char *path, size_t n_max)
 {
     char at[PATH_MAX], sibling[PATH_MAX];
@@ -51,7 +52,7 @@ static void add_siblings (facts *of, const char *path, size_t n_max)
     path_parent (path, at);
     fact *parent = facts_add_entry (of, at, 0);
     if (parent && !parent->has_siblings && (!parent->is_listed || n_max > SIBLINGS_MAX))
-        facts_add_listing (of, parent, SIZE_MAX, &listing);
+        facts_add_listing (of, parent, n_max > SIBLINGS_MAX ? SIZE_MAX : HOT_NAMES_MAX, &listing);
     for (size_t i = 0; i < listing.size; i += 2 + strlen (listing.bytes + i + 1))
         n++;
     of->is_prefetching = true;
