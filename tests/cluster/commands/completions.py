@@ -1,4 +1,5 @@
-"""A result is reported only after its commit: for commands, persistent workers and Python calls.
+"""A result is reported only after its commit: for commands, persistent workers and Python calls. A persistent
+worker does not grow from commit to commit.
 
     completions.py BUILD_DIRECTORY      writes TAP; skipped without namespaces or FUSE
 
@@ -59,6 +60,26 @@ if __name__ == '__main__':
     with Pool(options=OPTIONS) as pool:
         check('Pool.map raises the error', attempt(pool.map, save, [LARGE]), 'ENOSPC')
 '''
+LONG_RUN = '''NAMES = [[f'tree/{part}/{number:0200}' for number in range(550)] for part in range(10)]
+def enter():
+    global held
+    os.makedirs('tree/own/inner'), os.chdir('tree/own')
+    held = open('inner/held', 'wb', 0)
+def visit(part):
+    for name in NAMES[part]:
+        os.stat(f'../../{name}'), os.stat(f'../../{name}.txt')
+    held.write(b'%d' % part), save(1, f'saved-{part}')
+    return int(open(f'/proc/{os.getppid()}/statm').read().split()[1]) * os.sysconf('SC_PAGESIZE')
+if __name__ == '__main__':
+    for name in sum(NAMES, []):
+        os.makedirs(name), open(f'{name}.txt', 'w').close()
+    with PeerExecutor(*OPTIONS) as executor:
+        executor.submit(enter).result()
+        sizes = [executor.submit(visit, part).result() for part in range(10)]
+    check('a host does not keep all names that its worker has used', sizes[-1] - sizes[3] < 3 << 20 or sizes, True)
+    check('but its directory and its open files', (open('tree/own/inner/held').read(), len(os.listdir('tree/own'))),
+          ('0123456789', 11))
+'''
 # The first size fits on the host, but not a second time in the log.
 FULL_HOST = '''if __name__ == '__main__':
     for size in 3 << 20, 6 << 20:
@@ -80,6 +101,7 @@ class Site:
         self.user = harness.user_at(lan.host(), scratch / 'home')
         self.user['env'].update(PATH=f'{BUILD}/tools:/usr/bin:/bin', PYTHONPATH=str(PACKAGES))
         self.mount(self.work / 'small', '64k')
+        self.mount(self.work / 'tree', '1m')
         harness.run(BUILD / 'tools/peerd', '--new-key', scratch / 'key')
         self.options = ['--key', scratch / 'key']
         self.options += '--join', self.add_worker('far', '1g').address
@@ -142,7 +164,7 @@ def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory, Lan() as lan, contextlib.ExitStack() as stack:
         site = Site(pathlib.Path(directory), lan, stack)
-        tap.run(commands(site), site.run_script(FAILED_COMMITS), full_host(site))
+        tap.run(commands(site), site.run_script(FAILED_COMMITS), site.run_script(LONG_RUN), full_host(site))
     return tap.end()
 
 

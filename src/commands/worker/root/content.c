@@ -67,6 +67,16 @@ void content_drop (vroot *in, node *of)
     of->has_scratch = false;
 }
 
+void content_prune (const vroot *in)
+{
+    char path[PATH_MAX];
+    for (node at = {.number = in->n_pruned}; at.number < in->n_nodes;
+         at.number += FILES_PER_DIRECTORY) {
+        name_scratch (in, &at, path);
+        rmdir (dirname (path));
+    }
+}
+
 /* The step of the log comes at the open (), when the file is sure to be writable. It gets the final content. It never
  * creates a file that is gone by then: the command might not have, or with another mode. */
 static int begin_change (vroot *in, node *file)

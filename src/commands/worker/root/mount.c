@@ -378,6 +378,38 @@ static pid_t fork_connected (int *socket)
     return pid;
 }
 
+static bool join_namespace (pid_t of, const char *kind)
+{
+    char path[64];
+    pxi_format (path, sizeof path, "/proc/%d/ns/%s", (int)of, kind);
+    return setns (open (path, O_RDONLY | O_CLOEXEC), 0) == 0;
+}
+
+/* A remount drops the unused dentries of a file system. Only a process with one thread can join its user namespace.
+ * The child must hold no /dev/fuse, or it could wait forever for its own answer. */
+static _Noreturn void remount (const vroot *in, int socket)
+{
+    if (dup2 (in->mount, STDIN_FILENO) < 0 || dup2 (socket, STDOUT_FILENO) < 0)
+        _exit (EXIT_FAILURE);
+    pxi_close_from (STDOUT_FILENO + 1);
+    _exit (!join_namespace (in->pid, "user") || !join_namespace (in->pid, "mnt") ||
+           fchdir (STDIN_FILENO) != 0 ||
+           mount (NULL, ".", NULL, MS_REMOUNT | MS_NOSUID | MS_NODEV, NULL) != 0);
+}
+
+void mount_prune (vroot *in)
+{
+    int socket = -1;
+    pid_t pid = in->session && in->pid ? fork_connected (&socket) : -1;
+    if (pid == 0)
+        remount (in, socket);
+    while (pid > 0 &&
+           vroot_poll (in, &(struct pollfd){.fd = socket, .events = POLLIN}, 1, LOOK_MS) < 1)
+        continue;
+    reap (pid);
+    pxi_descriptor_close (socket);
+}
+
 bool vroot_is_lacking (const char *why)
 {
     return !strncmp (why, COMMAND_LACKS_ROOT, strlen (COMMAND_LACKS_ROOT));

@@ -139,6 +139,8 @@ void root_forget_processes (vroot *in)
     locks_release (in, NULL, LOCKS_ANY_OWNER);
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
         at->n_kernel = at->n_open = at->n_mappable = 0;
+    PXI_LIST_EACH_OF_SAFE (node, at, in_root, &in->retired)
+        tree_forget (at, at->n_kernel);
 }
 
 vroot *vroot_new (const vroot_plan *plan)
@@ -163,9 +165,17 @@ vroot *vroot_new (const vroot_plan *plan)
     return NULL;
 }
 
+/* A node lives as long as the kernel caches its name, and each commit visits all directories. So a persistent worker
+ * would grow and slow down with every file that it has ever used. */
 void vroot_continue (vroot *of, const vroot_plan *plan)
 {
+    enum { NODES_PER_PRUNING = 1024 };
     of->plan = *plan;
+    if (of->n_nodes - of->n_pruned < NODES_PER_PRUNING)
+        return;
+    mount_prune (of);
+    content_prune (of);
+    of->n_pruned = of->n_nodes;
 }
 
 void vroot_learn (vroot *of, record_reader facts, int64_t now_ns)

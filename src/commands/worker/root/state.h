@@ -96,6 +96,7 @@ struct node {
     table names;            /* of a directory */
     uint32_t sets;          /* SET_MTIME or SET_WRITTEN, for the end of the log */
     bool is_new, is_needed; /* in this transaction; see log.c */
+    bool stays;             /* in the next transaction */
     bool is_retired;        /* no name leads to it, and it is freed when the kernel forgets it */
     bool is_of_host, is_code;
     bool is_locked; /* the command has locked it */
@@ -134,6 +135,7 @@ struct vroot {
     bool has_owner, has_mixed_owners;
     pxi_list nodes, retired;
     node *top;
+    uint64_t n_pruned;        /* n_nodes when the caches were last pruned */
     uint64_t n_nodes, device; /* of the start directory */
     text changes, locks;      /* arrays of `change`, and of what locks.c keeps */
     pxi_list listings;        /* of open directories */
@@ -223,6 +225,8 @@ void tree_forget (node *of, uint64_t n);
 /* Return the descriptor of a node's scratch file, or -1 after an abort. */
 int content_scratch (vroot *in, node *of);
 void content_drop (vroot *in, node *of);
+/* Remove the empty scratch directories of the nodes after in->n_pruned. */
+void content_prune (const vroot *in);
 int content_open (vroot *in, node *file, int flags);
 /* Read up to *size bytes, and set *size to their number. */
 int content_read (vroot *in, node *file, char *to, size_t *size, uint64_t offset);
@@ -301,5 +305,7 @@ typedef enum host_part { HOST_NONE, HOST_ABOVE, HOST_BELOW, HOST_ITSELF } host_p
 
 /* Return whether this path shows the host's own file, or lies above or below such a path. */
 host_part mount_host_part (const vroot *in, const char *path);
+/* Have the kernel forget the nodes that no process uses. If that fails, it forgets them when memory is short. */
+void mount_prune (vroot *in);
 
 #endif

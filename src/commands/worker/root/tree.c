@@ -546,10 +546,15 @@ void tree_forget (node *of, uint64_t n)
         node_free (of);
 }
 
-/* Directories stay, since processes may be in them, and so do mount points and open files. */
-static bool stays (const node *of)
+/* Directories that the kernel knows stay, since processes may be in them. So do mount points, open files, and the
+ * ancestors of all these. */
+static void mark_staying (vroot *in)
 {
-    return S_ISDIR (of->state.mode) || of->is_of_host || of->n_open;
+    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
+        bool is_used = (S_ISDIR (at->state.mode) && at->n_kernel) || at->is_of_host || at->n_open;
+        for (node *kept = at; is_used && kept && !kept->stays; kept = kept->parent)
+            kept->stays = true;
+    }
 }
 
 /* A persistent worker may read an open file from the kernel's cache. Loaded code stays as it was. */
@@ -577,7 +582,7 @@ static void rebase_node (vroot *in, node *of, record_reader written)
     table old = of->names;
     of->names = (table){0};
     TABLE_EACH (name, at, &old) {
-        name *kept = at->node && stays (at->node)
+        name *kept = at->node && at->node->stays
                          ? table_get (&of->names, table_key (at), sizeof *kept)
                          : NULL;
         if (kept)
@@ -609,17 +614,21 @@ void vroot_rebase (vroot *of, record_reader written)
 {
     if (!of->facts.n && !of->changes.size)
         return;
+    mark_staying (of);
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (stays (at))
+        if (at->stays)
             rebase_node (of, at, written);
     }
     PXI_LIST_EACH_OF_SAFE (node, at, in_root, &of->nodes) {
-        if (stays (at))
+        if (at->stays) {
+            at->stays = false;
             continue;
+        }
         content_drop (of, at);
         pxi_list_remove (&at->in_root);
         pxi_list_add_last (&of->retired, &at->in_root);
         at->fact = at->tentative = at->overwritten = NULL;
+        at->parent = NULL;
         at->is_retired = true;
         tree_forget (at, 0);
     }
