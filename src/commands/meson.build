@@ -14,7 +14,9 @@ commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'prot
 commands = static_library('pxcommands', 'protocol/causes.c',
   'input/blocks.c', 'input/columns.c', 'input/dialect.c', 'input/references.c', 'input/sources.c', 'input/words.c',
   'files/commit.c', 'files/cursor.c', 'files/exports.c', 'files/facts.c', 'files/mentions.c', 'files/origin.c',
-  'files/prefixes.c', 'files/recall.c', 'files/replay.c', 'files/serve.c', 'files/stamps.c',
+  'files/prefixes.c', 'files/recall.c', 'files/serve.c', 'files/stamps.c',
+  'files/commit/area.c', 'files/commit/model.c', 'files/commit/order.c', 'files/commit/patch.c', 'files/commit/publish.c',
+  'files/commit/reads.c', 'files/commit/recover.c', 'files/commit/redo.c', 'files/commit/stage.c', 'files/commit/steps.c',
   'cc/call.c', 'cc/client.c', 'cc/compiler.c',
   'client/joblog.c', 'client/verdicts.c', include_directories: commands_inc)
 commands_dep = declare_dependency(link_with: [commands, commands_shared, base_lib], dependencies: nettle_dep,

@@ -38,7 +38,8 @@ endif
 # ---- the requests and logs of a worker; compiled once more, so that the fuzzer sees their branches ----
 if get_option('fuzz')
   fuzz_records_src = []
-  foreach name : ['protocol/records', 'files/commit', 'files/cursor', 'files/exports', 'files/facts', 'files/serve']
+  foreach name : ['protocol/records', 'files/commit', 'files/commit/model', 'files/commit/reads',
+      'files/cursor', 'files/exports', 'files/facts', 'files/serve']
     fuzz_records_src += meson.project_source_root() / 'src/commands' / name + '.c'
   endforeach
   executable('fuzz-records', 'records.c', 'fuzz.c', fuzz_records_src, include_directories: test_inc,

@@ -95,7 +95,8 @@ static void check_log (const text *log)
     commit_fault fault = {0};
     text phrase = {0};
     record read;
-    if (commit_validate (&(commit_plan){command, log->bytes, log->size, log->size & 1}, &fault)) {
+    if (commit_validate (
+            &(commit_plan){command, log->bytes, log->size, .is_ordered = log->size & 1}, &fault)) {
         commit_explain (command, &fault, true, &phrase);
         free (phrase.bytes);
         return;

@@ -73,7 +73,7 @@ static commit_answer run (void)
 {
     if (!tree_command)
         tree_begin_command ((exports_names){0});
-    const commit_plan plan = {tree_command, changes.bytes, changes.size, is_ordered};
+    const commit_plan plan = {tree_command, changes.bytes, changes.size, .is_ordered = is_ordered};
     commit_answer checked = commit_validate (&plan, &fault), answer = commit_run (&plan, &fault);
     cr_expect_eq (checked, answer == COMMIT_FAILED ? COMMIT_DONE : answer);
     free (changes.bytes);

@@ -104,6 +104,7 @@ static void run_once (void (*test) (void))
     cr_assert (mkdtemp (made) && realpath (made, root));
     cr_assert (!mkdir (tree_path ("/home"), 0755) && !mkdir (tree_path (""), 0755));
     setenv ("XDG_CACHE_HOME", tree_path ("/cache"), 1);
+    setenv ("XDG_STATE_HOME", tree_path ("/state"), 1);
     cr_assert (tree_shell (
         "mkdir -p .git/hooks keys sub ../.ssh ../.gnupg ../.aws ../.config/peerexec ../other "
         "$T/data $T/spool;"

@@ -17,6 +17,7 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "commands/cc/compiler.h"
+#include "commands/files/commit.h"
 #include "commands/protocol/programs.h"
 #include "commands/protocol/protocol.h"
 #include "cli/executor.h"
@@ -309,7 +310,7 @@ int call_compile (const char *const *words, const call_cluster *cluster)
     const origin_plan place = {.names = names, .n_names = 1};
     const call_plan plan = {compiler_compiles (words) ? CALL_COMPILE : CALL_HERE, words, &from,
                             *cluster};
-    int status = origin_open (&from, &place) ? call_run (&plan) : -1;
+    int status = commit_recover (say) && origin_open (&from, &place) ? call_run (&plan) : -1;
     origin_close (&from);
     return status;
 }

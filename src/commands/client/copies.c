@@ -119,7 +119,7 @@ static void commit (struct run *in, struct command *command, const fleet_end *en
     bool is_converted =
         command->is_kept && kept_convert (in->kept, command, ended, &converted, &named);
     if (is_converted)
-        plan = (commit_plan){NULL, converted.bytes, converted.size, plan.is_ordered};
+        plan = (commit_plan){NULL, converted.bytes, converted.size, .is_ordered = plan.is_ordered};
     exports *policy =
         sharing_name (&in->sharing, in->template, &values, &memory, &names) && !converted.failed
             ? policy_of (in, names, &named)
@@ -128,7 +128,7 @@ static void commit (struct run *in, struct command *command, const fleet_end *en
     if (policy && ended->result->flags & RESULT_HAD_ROOT)
         recall_learn (in->sharing.earlier, policy, plan.log, plan.size);
     if (policy && snapshot_relax (policy, names.words, plan.log, plan.size, &relaxed))
-        plan = (commit_plan){policy, relaxed.bytes, relaxed.size, plan.is_ordered};
+        plan = (commit_plan){policy, relaxed.bytes, relaxed.size, .is_ordered = plan.is_ordered};
     if (policy && (found->answer = commit_run (&plan, &fault)) != COMMIT_DONE) {
         found->cause = fault.cause;
         commit_explain (policy, &fault, true, &why);

@@ -524,6 +524,11 @@ static int clean (struct run *in, int code)
     return code;
 }
 
+static void tell_recovery (const char *message)
+{
+    output_tell ("peer-run: %s\n", message);
+}
+
 int commands_run (int argc, char **argv)
 {
     static struct run run;
@@ -531,9 +536,9 @@ int commands_run (int argc, char **argv)
     options_end read = settings_read (argc, argv, &run.settings, &run.limits, &run.log, &first);
     if (read == OPTIONS_SHOWN)
         return 0;
-    if (read != OPTIONS_RUN || !read_sources (&run, (const char *const *)argv + first) ||
-        !open_outputs (&run) || !check_texts (&run, (const char *const *)argv + first) ||
-        !open_queue (&run))
+    if (read != OPTIONS_RUN || (!run.settings.dry_run && !commit_recover (tell_recovery)) ||
+        !read_sources (&run, (const char *const *)argv + first) || !open_outputs (&run) ||
+        !check_texts (&run, (const char *const *)argv + first) || !open_queue (&run))
         return clean (&run, EXIT_OTHER);
     if (run.settings.dry_run)
         return clean (&run, dry_run (&run));
@@ -562,6 +567,8 @@ int commands_attach (const void *result, size_t size, uint32_t occurrence_s,
     bool has_file =
         cluster->cluster && strchr (cluster->cluster, '/') && realpath (cluster->cluster, file);
     int n, first;
+    if (!commit_recover (tell_recovery))
+        return EXIT_OTHER;
     run.kept = kept_open (result, size, occurrence_s);
     char **options = run.kept ? kept_options (run.kept, &n) : NULL;
     if (!options ||

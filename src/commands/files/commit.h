@@ -1,5 +1,6 @@
-/* The commit of a remote command: check its log against the export policy, validate its read set, and replay its
- * changes. The log comes from a worker, which is not trusted. */
+/* The commit of a remote command: check its log against the export policy, stage its new content, validate its read set,
+ * and publish its changes, all or nothing. The log comes from a worker, which is not trusted. commit/state.h describes
+ * the method. */
 #ifndef PXI_COMMANDS_FILES_COMMIT_H
 #define PXI_COMMANDS_FILES_COMMIT_H
 
@@ -11,26 +12,50 @@ typedef enum commit_answer {
     COMMIT_DONE,
     COMMIT_CONFLICT, /* nothing was changed, and the command may run again on any host */
     COMMIT_ABORT,    /* nothing was changed, and the command can only run locally */
-    COMMIT_FAILED, /* the replay stopped at an error, such as a full disk; the command is not repeated */
+    COMMIT_FAILED,   /* an error, such as a full disk; the command is not repeated */
 } commit_answer;
+
+/* The state of the files after COMMIT_FAILED. */
+typedef enum commit_extent {
+    COMMIT_UNCHANGED,
+    COMMIT_PENDING, /* the redo record remains for commit_recover () */
+    COMMIT_PARTIAL, /* a change was impossible; the others were made, but nothing more was removed */
+} commit_extent;
 
 typedef struct commit_fault {
     abort_cause cause; /* of an abort; ABORT_CHANGED for a conflict */
     int error;         /* errno of a failure */
     char path[PATH_MAX];
+    commit_extent extent;
 } commit_fault;
+
+/* Bytes that a commit appends to a file in the same transaction, as a record that it has happened. The append is left out
+ * if it fails, or if the log changes nothing. */
+typedef struct commit_receipt {
+    const char *path; /* canonical; NULL = none */
+    const void *bytes;
+    size_t size;
+} commit_receipt;
 
 typedef struct commit_plan {
     const exports *command;
     const void *log;
     size_t size;
     bool is_ordered; /* listings are validated too */
+    bool
+        is_consumed; /* the log is a writable shared mapping, whose data is freed as it is staged */
+    commit_receipt receipt;
 } commit_plan;
 
 /* Check and validate a log, but change nothing. Any thread. */
 commit_answer commit_validate (const commit_plan *plan, commit_fault *fault);
-/* The same, and then replay the log. One thread at a time. */
+/* The same, and make its changes. One thread at a time. */
 commit_answer commit_run (const commit_plan *plan, commit_fault *fault);
+/* Wait until no commit is publishing, and make later ones fail. A signal handler may call this before the process ends. */
+void commit_stop (void);
+/* Complete or roll back the commits of this user that were interrupted. `warn` gets the messages for the
+ * user. Return false if a commit that concerns the current directory remains unfinished. */
+bool commit_recover (void (*warn) (const char *message));
 /* Add a phrase for the user that says what the command did, as in "it uses ~/.gitconfig, which is not exported". With
  * `with_cure`, add the option that lets remote hosts run it, if there is one. */
 void commit_explain (const exports *command, const commit_fault *fault, bool with_cure, text *to);

@@ -325,8 +325,8 @@ static reply_kind carry_out (desk *in, ticket *of, const question_head *head, co
     if (policy && kind != QUESTION_ALIVE)
         serve_requests (policy, bytes, size, to);
     if (!policy || kind != QUESTION_ALIVE ||
-        commit_validate (&(commit_plan){policy, bytes, size, in->plan.is_ordered}, &fault) !=
-            COMMIT_CONFLICT)
+        commit_validate (&(commit_plan){policy, bytes, size, .is_ordered = in->plan.is_ordered},
+                         &fault) != COMMIT_CONFLICT)
         return REPLY_GO;
     record_add (to, &(record){RECORD_ABORT, ABORT_CHANGED,
                               .path = record_path_is_valid (fault.path) ? fault.path : "/"});
@@ -515,7 +515,7 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     if (of->told.earlier)
         recall_learn (of->told.earlier, policy, log, size);
     pthread_mutex_lock (&by->committing);
-    const commit_plan plan = {policy, log, size, by->plan.is_ordered};
+    const commit_plan plan = {policy, log, size, .is_ordered = by->plan.is_ordered};
     found->answer = replays ? commit_run (&plan, &fault) : commit_validate (&plan, &fault);
     if (found->answer == COMMIT_DONE && by->plan.is_persistent)
         add_written (policy, log, size, &of->written);

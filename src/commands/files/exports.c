@@ -179,6 +179,11 @@ static void apply (standing *to, const char *name, bool is_directory, uint32_t a
     to->is_cache |= (own & RULE_CACHE) || !strcmp (name, "__pycache__");
 }
 
+bool rules_is_redo (const char *name)
+{
+    return !strncasecmp (name + (*name == '.'), RULES_REDO, strlen (RULES_REDO));
+}
+
 uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
 {
     const table *in[2] = {&of->job->rules, of == of->job ? NULL : &of->rules};
@@ -193,7 +198,7 @@ uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
         *end = '\0';
         above = own;
         own = find_rules (in, at);
-        if ((own & RULE_NEVER) ||
+        if ((own & RULE_NEVER) || rules_is_redo (name) ||
             (*name == '.' && (!strcasecmp (name, ".ssh") || !strcasecmp (name, ".gnupg"))))
             return IS_NEVER | IS_BARRED;
         if (is_last && (above & RULE_TAKES_NEW) && !now.writes && !S_ISDIR (mode) &&

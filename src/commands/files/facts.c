@@ -164,7 +164,8 @@ long facts_list (facts *of, const char *path, size_t names_max, text *listing)
         return pxi_descriptor_close (fd);
     const struct dirent *entry;
     while (n <= names_max && (errno = 0, entry = readdir (all))) {
-        if (!strcmp (entry->d_name, ".") || !strcmp (entry->d_name, ".."))
+        if (!strcmp (entry->d_name, ".") || !strcmp (entry->d_name, "..") ||
+            rules_is_redo (entry->d_name))
             continue;
         text_add (listing, (const char *)&entry->d_type, 1);
         text_push (listing, entry->d_name);

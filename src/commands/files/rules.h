@@ -54,8 +54,13 @@ enum {
     IS_CACHE = 1 << 7,
 };
 
+/* Names that begin with this, or with a dot and this, hold the redo records and the staged files of commits. */
+#define RULES_REDO "peerexec-redo"
+
 /* exports.c */
 
+/* Return true for such a name. It is neither exported nor listed. */
+bool rules_is_redo (const char *name);
 /* Return the ALLOWS_ and IS_ flags of a canonical path, whose file has `mode`. */
 uint32_t rules_judge (const exports *of, const char *path, mode_t mode);
 /* Return the RULE_ flags of exactly this path. */
