@@ -66,6 +66,8 @@ units = {
     'needs': [commands_dep, store_dep, base_dep, jansson_dep]},
   'commands-exports': {'sources': ['commands_commit.c', 'commands_exports.c', 'commands_tree.c'],
     'needs': [commands_dep, base_dep], 'timeout': 60},
+  'commands-crash': {'sources': ['commands_crash.c', 'commands_logs.c', 'commands_tree.c', 'intercept.c'],
+    'needs': [commands_dep, base_dep], 'env': stored, 'timeout': 600},
   'store': {'sources': ['store_cache.c', 'store_journal.c', 'store_profile.c', 'store_limits.c', 'store_records.c',
       'store_results.c', 'store_spill.c', 'store_stock.c'], 'needs': [store_dep, czmq_dep], 'env': stored},
   'flush': {'sources': ['flush.c'],

@@ -1,0 +1,413 @@
+/* A commit is all or nothing, whatever happens at any of its system calls: an error, the death of the process, or the step
+ * of a local command. PX_TEST_SEEDS=N tries N generated logs, from PX_TEST_SEED on. */
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/print.h"
+#include "base/prng.h"
+#include "commands/files/commit/redo.h"
+#include "commands_logs.h"
+#include "commands_tree.h"
+#include "intercept.h"
+
+#ifdef __OPTIMIZE__
+enum { SEEDS = 6 };
+#else
+enum { SEEDS = 1 }; /* a fork takes long under a sanitizer */
+#endif
+enum {
+    NEVER = INT32_MAX,
+    EXTENT = 4 /* times the commit_extent, plus the answer, is a child's result */
+};
+
+typedef struct fault_plan {
+    const char *name;
+    int fate;
+    bool lasts;         /* all further calls fail, too */
+    bool hits_recovery; /* a first recovery meets a fault as well */
+    bool is_edited;     /* the user changes a file before the recovery */
+} fault_plan;
+
+static text changes;
+static fault_plan fault;
+static int fault_at, n_calls;
+static bool is_like_nfs;
+static void (*observe) (const intercepted *call); /* NULL = nothing */
+
+/* ---- running ---------------------------------------------------------------------------------- */
+
+static int decide (const intercepted *call)
+{
+    n_calls = call->index + 1;
+    if (observe)
+        observe (call);
+    if (fault.fate && (call->index == fault_at || (fault.lasts && call->index > fault_at)))
+        return fault.fate;
+    if (is_like_nfs && call->number == SYS_openat && (call->arguments[2] & O_TMPFILE) == O_TMPFILE)
+        return EOPNOTSUPP;
+    if (is_like_nfs && ((call->number == SYS_renameat2 && call->arguments[4]) ||
+                        (call->number == SYS_fcntl && call->arguments[1] == F_SETLEASE)))
+        return EINVAL;
+    return call->number == SYS_fsync || call->number == SYS_fdatasync ? FATE_SKIP : FATE_RUN;
+}
+
+static int commit (void)
+{
+    commit_fault why;
+    commit_answer answer =
+        commit_run (&(commit_plan){tree_command, .log = changes.bytes, .size = changes.size}, &why);
+    return (int)answer + EXTENT * (int)why.extent;
+}
+
+static void ignore (const char *message)
+{
+}
+
+static int recover (void)
+{
+    return !commit_recover (ignore);
+}
+
+static int run (int (*function) (void), int at)
+{
+    fault_at = at;
+    int result = intercept (function, decide);
+    if (result == INTERCEPT_UNAVAILABLE)
+        cr_skip_test ("seccomp user notification is not available");
+    return result;
+}
+
+/* Work in an empty directory. The child and its supervisor take turns, so one CPU is fastest. */
+static void begin (void)
+{
+    cpu_set_t one;
+    CPU_ZERO (&one);
+    CPU_SET (sched_getcpu (), &one);
+    sched_setaffinity (0, sizeof one, &one);
+    redo_identify (&(redo_head){0});
+    tree_begin_command ((exports_names){0});
+    cr_assert (mkdir (tree_path ("work"), 0755) == 0 && chdir (tree_path ("work")) == 0);
+    changes.size = 0;
+    fault = (fault_plan){0};
+    observe = NULL;
+    is_like_nfs = false;
+}
+
+/* Recovery also reads records in /tmp and /var/tmp, where it would meet those of other tests. */
+static void isolate (void)
+{
+    if (unshare (CLONE_NEWNS) == 0 && mount (NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0)
+        cr_assert (mount ("none", "/tmp", "tmpfs", 0, NULL) == 0 &&
+                   mount ("none", "/var/tmp", "tmpfs", 0, NULL) == 0);
+}
+
+TestSuite (commands_crash, .init = isolate);
+
+static bool is_tree (const char *directory, const char *expected)
+{
+    char *now = logs_describe (directory);
+    bool is_equal = !strcmp (now, expected);
+    free (now);
+    return is_equal;
+}
+
+static uint64_t setting (const char *name, uint64_t usual)
+{
+    const char *value = getenv (name);
+    return value ? strtoull (value, NULL, 10) : usual;
+}
+
+/* ---- generated logs --------------------------------------------------------------------------- */
+
+static char *old_tree, *new_tree;
+
+static void generate (uint64_t seed)
+{
+    free (old_tree);
+    free (new_tree);
+    logs_reset ();
+    old_tree = logs_describe (".");
+    changes.size = 0;
+    logs_generate (seed, &changes);
+    new_tree = logs_describe (".");
+    is_like_nfs = seed % 3 == 2;
+    logs_reset ();
+}
+
+#define DEMAND(condition)                                                                          \
+    cr_assert (condition, "seed %d, %s at call %d, result %d: %s\nold:\n%snew:\n%snow:\n%s",       \
+               (int)seed, fault.name ? fault.name : "no fault", at, result, #condition, old_tree,  \
+               new_tree, logs_describe ("."))
+
+/* Return false if the commit has fewer calls. */
+static bool try_fault (uint64_t seed, int at)
+{
+    static const int fates[] = {FATE_KILL, FATE_KILL, ENOSPC, EIO};
+    const fault_plan planned = fault;
+    uint64_t choice = pxi_mix64 (seed << 32 | (uint64_t)at);
+    logs_reset ();
+    int result = run (commit, at);
+    if (n_calls <= at)
+        return false;
+    bool is_edited = fault.is_edited && logs_edit (choice);
+    if (fault.hits_recovery) {
+        fault.fate = fates[choice % 4];
+        run (recover, (int)(choice / 4 % 120));
+        fault = planned;
+    }
+    DEMAND (run (recover, NEVER) == 0);
+    if (is_edited)
+        DEMAND (logs_has_edit ());
+    else if (result == COMMIT_DONE)
+        DEMAND (is_tree (".", new_tree));
+    else if (result != INTERCEPT_KILLED && result / EXTENT == COMMIT_UNCHANGED)
+        DEMAND (is_tree (".", old_tree));
+    else
+        DEMAND (is_tree (".", old_tree) || is_tree (".", new_tree));
+    DEMAND (is_tree (tree_path ("/state/peerexec-redo"), ""));
+    return true;
+}
+
+TreeTest (commands_crash, a_commit_equals_a_local_run)
+{
+    const int at = NEVER;
+    begin ();
+    for (uint64_t seed = setting ("PX_TEST_SEED", 1), n = 100 * setting ("PX_TEST_SEEDS", SEEDS);
+         n--; seed++) {
+        generate (seed);
+        int result = run (commit, at);
+        DEMAND (result == COMMIT_DONE && is_tree (".", new_tree));
+        DEMAND (is_tree (tree_path ("/state/peerexec-redo"), ""));
+    }
+}
+
+/* Root and the ordinary user get different logs. */
+TreeTest (commands_crash, after_a_fault_at_any_call_the_tree_is_old_or_new)
+{
+    static const fault_plan plans[] = {
+        {"ENOSPC", .fate = ENOSPC},
+        {"EIO", .fate = EIO},
+        {"lasting EIO", EIO, .lasts = true},
+        {"kill", .fate = FATE_KILL},
+        {"kill, and a fault in recovery", FATE_KILL, .hits_recovery = true},
+        {"kill, and an edit", FATE_KILL, .is_edited = true}};
+    uint64_t n_seeds = setting ("PX_TEST_SEEDS", SEEDS),
+             first = setting ("PX_TEST_SEED", geteuid () ? 1 + n_seeds : 1);
+    int n_faults = 0;
+    begin ();
+    for (uint64_t seed = first; seed < first + n_seeds; seed++) {
+        generate (seed);
+        for (size_t i = 0; i < sizeof plans / sizeof *plans; i++) {
+            fault = plans[i];
+            for (int at = 0; try_fault (seed, at); at++)
+                n_faults++;
+        }
+    }
+    cr_assert (n_faults > 100);
+    cr_log_info ("%d faults in %d logs", n_faults, (int)n_seeds);
+}
+
+/* ---- local commands --------------------------------------------------------------------------- */
+
+static void add (record_kind kind, const char *name, uint32_t flags, const char *content)
+{
+    char path[PATH_MAX];
+    size_t size = content ? strlen (content) : 0;
+    pxi_format (path, sizeof path, "work/%s", name);
+    record_add (&changes,
+                &(record){kind, flags, 0,
+                          kind == RECORD_SAW ? tree_state (path) : (file_state){0755, .size = size},
+                          .path = tree_path (path)});
+    if (content)
+        record_add (&changes, &(record){RECORD_DATA, .path = "/", .bytes = content, .size = size});
+}
+
+static void append (const char *name, const char *line)
+{
+    FILE *file = fopen (name, "a");
+    cr_assert (file && fputs (line, file) >= 0 && fclose (file) == 0);
+}
+
+static off_t size_of (const char *name)
+{
+    struct stat status;
+    return lstat (name, &status) == 0 ? status.st_size : -1;
+}
+
+static void start_over (void)
+{
+    logs_remove_all (".");
+    changes.size = 0;
+}
+
+static uint32_t lock_kind; /* SAW_TAKEN flags */
+static bool has_counted;
+
+/* The counter is the size of a file. */
+static void count_under_lock (const intercepted *call)
+{
+    if (call->index != fault_at)
+        return;
+    bool is_flock = lock_kind & SAW_TAKEN_LOCKED;
+    int fd = open ("lock", O_RDWR | O_CREAT | (is_flock ? 0 : O_EXCL), 0644);
+    if ((has_counted = fd >= 0 && pxi_file_lock (fd, LOCK_EX | LOCK_NB) == PXI_LOCK_DONE))
+        append ("count", "+");
+    cr_assert (fd < 0 || (close (fd) == 0 && (is_flock || unlink ("lock") == 0)));
+}
+
+TreeTest (commands_crash, a_counter_under_a_lock_stays_exact)
+{
+    static const uint32_t kinds[] = {0, SAW_TAKEN_DIRECTORY, SAW_TAKEN_LOCKED, SAW_TAKEN_LOCKED};
+    begin ();
+    observe = count_under_lock;
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        int n_done = 0;
+        for (int at = 0; !at || at < n_calls; at++) {
+            start_over ();
+            append ("count", "");
+            add (RECORD_SAW, "count", SAW_CONTENT, NULL);
+            add (RECORD_SAW, "lock", SAW_TAKEN | (lock_kind = kinds[i]), NULL);
+            add (RECORD_WRITE, "part", WRITE_CREATES | WRITE_TRUNCATES, "x");
+            if (i == 3) /* the lock file stays */
+                add (RECORD_WRITE, "lock", WRITE_CREATES, NULL);
+            add (RECORD_WRITE, "count", WRITE_TRUNCATES, "+");
+            int result = run (commit, at);
+            n_done += result == COMMIT_DONE;
+            cr_assert (result == COMMIT_DONE || (result == COMMIT_CONFLICT && has_counted));
+            cr_assert_eq (size_of ("count"), has_counted + !result, "lock %zu, call %d", i, at);
+            cr_assert_eq (size_of ("part"), result ? -1 : 1);
+        }
+        cr_assert (n_done);
+    }
+}
+
+static void claim_and_write (const intercepted *call)
+{
+    if (call->index != fault_at)
+        return;
+    has_counted = lock_kind && mkdir ("claim", 0755) == 0;
+    append ("list", "local\n");
+    append ("out", "");
+}
+
+TreeTest (commands_crash, a_claim_has_one_winner_and_blind_writes_never_conflict)
+{
+    begin ();
+    observe = claim_and_write;
+    for (lock_kind = 0; lock_kind < 2; lock_kind++) {
+        for (int at = 0; !at || at < n_calls; at++) {
+            start_over ();
+            add (RECORD_WRITE, "out", WRITE_CREATES | WRITE_TRUNCATES, "x");
+            add (RECORD_WRITE, "list", WRITE_CREATES | WRITE_APPENDS, "far\n");
+            add (RECORD_MKDIR, "claim", 0, NULL);
+            cr_assert_eq (run (commit, at), has_counted ? COMMIT_CONFLICT : COMMIT_DONE, "call %d",
+                          at);
+            cr_assert_eq (size_of ("list"), has_counted ? 6 : 10, "call %d", at);
+            cr_assert (has_counted || size_of ("out") == 1, "call %d", at);
+        }
+    }
+}
+
+static void list_all (const intercepted *call)
+{
+    char *names = logs_describe (tree_path ("/home"));
+    cr_assert (!strstr (names, "redo"), "%s", names);
+    cr_assert (size_of ("done") < 0 || (size_of ("old") == 3 && size_of ("new") == 3));
+    cr_assert (size_of ("new") == -1 || size_of ("new") == 3);
+    free (names);
+}
+
+TreeTest (commands_crash, a_listing_shows_no_staged_file_and_no_early_marker)
+{
+    begin ();
+    append ("old", "x");
+    add (RECORD_WRITE, "new", WRITE_CREATES | WRITE_TRUNCATES, "new");
+    add (RECORD_WRITE, "old", WRITE_TRUNCATES, "new");
+    add (RECORD_WRITE, "done", WRITE_CREATES, NULL);
+    observe = list_all;
+    cr_assert (run (commit, NEVER) == COMMIT_DONE && size_of ("done") == 0);
+}
+
+/* ---- syncs and recovery ----------------------------------------------------------------------- */
+
+static int n_syncs[3]; /* before the output appears, before the input changes, and afterwards */
+
+static void count_syncs (const intercepted *call)
+{
+    if (call->number == SYS_fsync || call->number == SYS_fdatasync)
+        n_syncs[(size_of ("out") > 0) + (size_of ("in") != 5)]++;
+}
+
+TreeTest (commands_crash, it_syncs_if_the_command_did_or_if_it_overwrites_in_place)
+{
+    begin ();
+    observe = count_syncs;
+    for (int i = 0; i < 4; i++) {
+        start_over ();
+        append ("in", "input");
+        int reader = i == 3 ? open ("in", O_RDONLY) : -1;
+        uint64_t inode = tree_state ("work/in").inode;
+        add (RECORD_WRITE, "out", WRITE_CREATES | (i == 1 ? CHANGE_IS_SYNCED : 0), "x");
+        add (i < 2 ? RECORD_REMOVE : RECORD_WRITE, "in", i < 2 ? 0 : WRITE_TRUNCATES, NULL);
+        memset (n_syncs, 0, sizeof n_syncs);
+        cr_assert_eq (run (commit, NEVER), COMMIT_DONE);
+        for (int k = 0; k < 3; k++)
+            cr_assert_eq (n_syncs[k] > 0, i % 2, "case %d, phase %d", i, k);
+        cr_assert (reader < 0 || (tree_state ("work/in").inode == inode && close (reader) == 0));
+    }
+}
+
+static void kill_after_first (const intercepted *call)
+{
+    fault_at = size_of ("first") < 0 ? call->index : NEVER;
+}
+
+static text messages;
+
+static void collect (const char *message)
+{
+    text_put (&messages, message);
+}
+
+TreeTest (commands_crash, recovery_keeps_what_the_user_has_changed)
+{
+    static const char *const rows[][3] = {
+        {"true", "[ \"$(cat report twin)\" = NEWNEW ] && [ ! -e in ]", "completed the changes"},
+        {"printf mine >report", "[ \"$(cat report report.peerexec-new twin)\" = mineNEWNEW ]",
+         "report.peerexec-new"},
+        {"printf mine >twin", "[ \"$(cat linked linked.peerexec-new)\" = mineNEW ]",
+         "linked.peerexec-new"},
+        {"printf mine >in", "[ \"$(cat in report)\" = mineNEW ]", "in has changed"},
+        {"rm out", "[ \"$(cat in)\" = old ]", "out is missing"},
+        {"for r in $T/state/*/*; do truncate -s -1 $r; done", "[ \"$(cat in report)\" = oldold ]",
+         "is damaged"}};
+    char line[200];
+    begin ();
+    observe = kill_after_first;
+    fault.fate = FATE_KILL;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        start_over ();
+        cr_assert (
+            tree_shell ("cd work; printf old | tee first report linked >in; ln linked twin"));
+        add (RECORD_WRITE, "out", WRITE_CREATES, "x");
+        add (RECORD_REMOVE, "first", 0, NULL);
+        add (RECORD_WRITE, "report", WRITE_TRUNCATES, "NEW");
+        add (RECORD_WRITE, "linked", WRITE_TRUNCATES, "NEW");
+        add (RECORD_REMOVE, "in", 0, NULL);
+        cr_assert_eq (run (commit, NEVER), INTERCEPT_KILLED);
+        messages.size = 0;
+        for (int k = 0; k < 2; k++) {
+            pxi_format (line, sizeof line, "cd work; %s", rows[i][k]);
+            cr_assert (tree_shell (line) && commit_recover (collect), "%s", line);
+        }
+        cr_assert (messages.size && strstr (messages.bytes, rows[i][2]), "%s", messages.bytes);
+    }
+}
