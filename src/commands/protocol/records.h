@@ -42,8 +42,8 @@ typedef enum record_kind {
     RECORD_SERVED, /* a path in a directory of the host that must show the submitter's file */
     RECORD_DISK,   /* bytes: a disk_state of the start directory */
 
-    /* The log, part 1: the read set. A RECORD_SAW may have bytes: for each block of the file, the pxi_checksum () that it
-     * must still have, or 0. */
+    /* The log, part 1: the read set. A RECORD_SAW may have bytes: for each block of the file, the pxi_checksum () that
+     * it must still have, or 0. */
     RECORD_SAW,         /* `state` must still hold. flags: SAW_ */
     RECORD_SAW_LISTING, /* `offset` is listing_sum (). flags: SAW_STRICT */
     RECORD_ABORT,       /* the virtual root cannot present this path. flags: an abort_cause */

@@ -68,8 +68,8 @@ static int write_value (void *context, int mount)
 
 /* ---- finding the file ------------------------------------------------------------------------- */
 
-/* Return the node of a descriptor or of AT_FDCWD. NULL: it is not in this file system. Without a sync, statx () makes no
- * request. Current directories are mostly old nodes, and open files new ones. */
+/* Return the node of a descriptor or of AT_FDCWD. NULL: it is not in this file system. Without a sync, statx () makes
+ * no request. Current directories are mostly old nodes, and open files new ones. */
 static node *node_of_descriptor (vroot *in, const request *of, int fd)
 {
     char path[64];

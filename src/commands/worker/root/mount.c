@@ -239,8 +239,8 @@ static bool bind_all (vroot *in)
     IF (SYS_##call, 2, 0), IF (SYS_l##call, 1, 0), IF (SYS_f##call, 0, 1), END (for_xattrs)
 
 /* The kernel refuses chown () to an id that the namespace lacks before the file system hears of it. A filter reports
- * such calls. Without one, the command gets EINVAL, and a failure runs again on the submitter. The filter also reports the
- * calls of acls.c, if the kernel can resume them. */
+ * such calls. Without one, the command gets EINVAL, and a failure runs again on the submitter. The filter also
+ * reports the calls of acls.c, if the kernel can resume them. */
 static void watch_owners (uint32_t user, uint32_t group)
 {
     uint32_t for_xattrs = root_has_linux ("5.5") ? PXI_SECCOMP_ASK : SECCOMP_RET_ALLOW;

@@ -59,7 +59,7 @@ typedef struct extent {
     uint64_t begin, end;
 } extent;
 
-/* What groups.c knows about a file in this transaction. */
+/* The evidence for a file's group in this transaction; see groups.c. */
 typedef struct provenance {
     uint32_t creator, remover; /* processes; 0 = none */
     const node *source;        /* what the creator had opened last; NULL = nothing */
