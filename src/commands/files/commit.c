@@ -138,7 +138,7 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
         [ABORT_NOT_WRITABLE] = {"it changes ", ", which remote commands may not change"},
         [ABORT_SPECIAL] = {"it uses ", ", which is a socket, FIFO or device"},
         [ABORT_LOCK] = {"it locks ", ""},
-        [ABORT_OWNER] = {"it changes the owner of ", ""},
+        [ABORT_OWNER] = {"it changes the owner, group or ACL of ", ""},
         [ABORT_UNSUPPORTED] = {"it uses an operation on ", " that only works locally"},
         [ABORT_BACKGROUND] = {"it leaves a process running in the background", NULL},
         [ABORT_NOT_IN_SNAPSHOT] = {"it uses ", ", which was not sent with the job"},

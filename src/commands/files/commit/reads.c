@@ -30,7 +30,8 @@ static commit_answer check_saw (transaction *in, const record *saw)
     bool only_appends = (saw->flags & (SAW_EMPTINESS | SAW_CONTENT)) == SAW_EMPTINESS;
     bool holds = only_appends ? (!now.state.mode || S_ISREG (now.state.mode)) &&
                                     !now.state.size == !(saw->state.mode && saw->state.size)
-                              : file_state_holds (&saw->state, &now.state);
+                              : file_state_holds (&saw->state, &now.state) &&
+                                    facts_content_holds (&in->facts, saw);
     if ((!holds || (now.flags & FILE_IS_HIDDEN)) && !(now.flags & FILE_IS_CACHE))
         return transaction_refuse (in, ABORT_CHANGED, saw->path);
     return COMMIT_DONE;
