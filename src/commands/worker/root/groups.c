@@ -89,12 +89,13 @@ void groups_set_time (const vroot *in, node *file)
     of->is_doubtful |= may_differ (in, file) && find_like (in, file) == LIKE_OTHER_OWNER;
 }
 
+/* `perl -i` and `cp --preserve=ownership` keep no mtime, so their chmod () is the only sign of a copy. */
 void groups_set_mode (node *file)
 {
     const node *source = file->provenance.source;
-    file->provenance.is_doubtful |= source && source->n_open &&
-                                    source->state.size == file->state.size &&
-                                    would_change (file, source->permissions.owner);
+    if (source && would_change (file, source->permissions.owner))
+        file->provenance.is_doubtful |= source->state.mode == file->state.mode ||
+                                        (source->n_open && source->state.size == file->state.size);
 }
 
 int groups_chown (vroot *in, node *file, bool sets_group)
