@@ -126,6 +126,7 @@ struct pxi_transport {
     uint32_t n_moving; /* counted on */
     uint64_t looked_ns;
     pxi_transport_stats stats;
+    uint64_t counted_bytes; /* bytes_received at the last pxi_transport_count () */
 };
 
 /* ---- wake.c ---- */

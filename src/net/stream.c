@@ -371,6 +371,7 @@ void pxi_stream_count (const pxi_stream *stream, pxi_transport_stats *stats)
 {
     stats->bytes_spared += stream->spared;
     PXI_LIST_EACH_OF (const pxi_stream_link, link, in_stream, &stream->links) {
+        stats->bytes_received += pxi_assembly_arrival (&link->assembly).got_bytes;
         stats->links += link->address.kind && link->state == PXI_LINK_OPEN;
     }
 }

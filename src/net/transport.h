@@ -143,8 +143,8 @@ void pxi_transport_reset (pxi_transport *transport);
 /* Look whether links over ZeroMQ move a large message. Call it before peers are judged by their silence. */
 void pxi_transport_look (pxi_transport *transport);
 
-/* Count what went through the transport since it was made. */
-void pxi_transport_count (const pxi_transport *transport, pxi_transport_stats *stats);
+/* Count what went through the transport since it was made, including large messages as far as they have come. */
+void pxi_transport_count (pxi_transport *transport, pxi_transport_stats *stats);
 
 /* Entries of a list of addresses to join, such as a cluster file: four for each peer of a full view. */
 enum { PXI_LISTED_MAX = 4096 };

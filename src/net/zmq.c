@@ -689,9 +689,15 @@ int pxi_transport_fd (const pxi_transport *transport)
     return transport->epoll;
 }
 
-void pxi_transport_count (const pxi_transport *transport, pxi_transport_stats *stats)
+void pxi_transport_count (pxi_transport *transport, pxi_transport_stats *stats)
 {
     *stats = transport->stats;
     stats->files_short = transport->full_ns && pxi_clock_ns () - transport->full_ns < FULL_FOR_NS;
     pxi_stream_count (transport->stream, stats);
+    if (stats->bytes_received <
+        transport->counted_bytes) { /* a large message was dropped halfway */
+        transport->stats.bytes_received += transport->counted_bytes - stats->bytes_received;
+        stats->bytes_received = transport->counted_bytes;
+    }
+    transport->counted_bytes = stats->bytes_received;
 }
