@@ -22,10 +22,10 @@ commands = static_library('pxcommands', 'protocol/causes.c',
 commands_dep = declare_dependency(link_with: [commands, commands_shared, base_lib], dependencies: nettle_dep,
   include_directories: src_inc)
 commands_run_src = files('files/desk.c', 'files/inbox.c', 'files/snapshot.c', 'files/version1.c', 'client/copies.c',
-  'client/detach.c', 'client/ends.c', 'client/fleet.c', 'client/helpers.c',
+  'client/backups.c', 'client/detach.c', 'client/ends.c', 'client/fleet.c', 'client/helpers.c',
   'client/driver.c',
   'client/live.c', 'client/loop.c', 'client/payoff.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
-  'client/settings.c', 'client/sharing.c')
+  'client/settings.c', 'client/sharing.c', 'client/stopping.c')
 commands_dispatch_src = files('cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c', 'cc/request.c', 'cc/toolchain.c',
   'files/desk.c', 'files/inbox.c')
 

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -361,12 +362,30 @@ static void wait_for_news (dispatcher *by, int listener)
         accept_one (by, listener);
 }
 
+static void die (int number)
+{
+    commit_stop ();
+    signal (number, SIG_DFL);
+    raise (number);
+}
+
+/* The committing thread blocks signals, but any other thread could take one and kill the process. */
+static void expect_signals (void)
+{
+    static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+        if (signal (numbers[i], die) == SIG_IGN)
+            signal (numbers[i], SIG_IGN);
+    }
+}
+
 void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_alone)
 {
     const desk_plan plan = {.peer = with->peer};
     dispatcher own = {.hosts = with,
                       .maker = {.desk = desk_open (&plan), .secrets = secrets},
                       .alone_ns = is_alone ? 0 : px_deadline_ns (ALONE_NS)};
+    expect_signals ();
     pxi_list_init (&own.clients);
     if (!own.maker.desk)
         dispatcher_refuse (listener, strerror (errno));

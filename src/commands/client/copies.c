@@ -1,5 +1,6 @@
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include "base/print.h"
 #include "cli/output.h"
@@ -108,16 +109,22 @@ static exports *policy_of (const struct run *in, exports_names names, text *name
     return made;
 }
 
+static bool had_snapshot (const struct command *command, const fleet_end *ended)
+{
+    return command->is_kept || ended->result->flags & RESULT_WAS_COPIED;
+}
+
 static void commit (struct run *in, struct command *command, const fleet_end *ended,
                     commit_plan plan, desk_verdict *found)
 {
     sharing_names memory;
     exports_names names = {0};
     commit_fault fault = {0};
+    uint64_t entry;
     text converted = {0}, named = {0}, relaxed = {0}, why = {0};
     const template_values values = run_values (in, &command->item, 1);
     bool is_converted =
-        command->is_kept && kept_convert (in->kept, command, ended, &converted, &named);
+        command->is_kept && kept_convert (in->kept, command->item.number, &converted, &named);
     if (is_converted)
         plan = (commit_plan){NULL, converted.bytes, converted.size, .is_ordered = plan.is_ordered};
     exports *policy =
@@ -127,8 +134,14 @@ static void commit (struct run *in, struct command *command, const fleet_end *en
     plan.command = policy;
     if (policy && ended->result->flags & RESULT_HAD_ROOT)
         recall_learn (in->sharing.earlier, policy, plan.log, plan.size);
-    if (policy && snapshot_relax (policy, names.words, plan.log, plan.size, &relaxed))
+    if (policy && had_snapshot (command, ended) &&
+        snapshot_relax (policy, names.words, plan.log, plan.size, &relaxed)) {
+        if (plan.is_consumed)
+            madvise ((void *)(uintptr_t)plan.log, plan.size, MADV_REMOVE);
         plan = (commit_plan){policy, relaxed.bytes, relaxed.size, .is_ordered = plan.is_ordered};
+    }
+    if (in->kept)
+        plan.receipt = kept_receipt (in->kept, command, ended->result, &entry);
     if (policy && (found->answer = commit_run (&plan, &fault)) != COMMIT_DONE) {
         found->cause = fault.cause;
         commit_explain (policy, &fault, true, &why);
@@ -161,7 +174,7 @@ void copies_commit (struct run *in, struct command *command, fleet_end *ended)
     const command_result *result = ended->result;
     bool is_large = result->flags & RESULT_LARGE_FILES;
     if (ended->is_decided || !result->files_size || !in->sharing.exports ||
-        !(command->is_kept || result->flags & RESULT_WAS_COPIED))
+        !(in->kept || had_snapshot (command, ended)))
         return;
     ended->is_decided = true;
     ended->verdict =
@@ -174,7 +187,8 @@ void copies_commit (struct run *in, struct command *command, fleet_end *ended)
         commit (in, command, ended,
                 (commit_plan){.log = log ? log->bytes : ended->files,
                               .size = log ? log->size : result->files_size,
-                              .is_ordered = in->sharing.is_ordered},
+                              .is_ordered = in->sharing.is_ordered,
+                              .is_consumed = is_large},
                 &ended->verdict);
     upload_free (&log);
     commit_answer answer = ended->verdict.answer;

@@ -23,6 +23,7 @@
 #include "base/prng.h"
 #include "commands/protocol/detached.h"
 #include "commands/files/version1.h"
+#include "commands/client/backups.h"
 #include "commands/client/state.h"
 #include "cli/output.h"
 #include "store/cache.h"
@@ -32,7 +33,8 @@ typedef struct memo_head {
 } memo_head;
 
 typedef struct memo_command {
-    uint64_t number, unused;
+    uint64_t number;
+    uint64_t submitted_ns; /* Unix time; 0 = a release before 0.5.0 has submitted the command */
 } memo_command;
 
 /* ---- --detach --------------------------------------------------------------------------------- */
@@ -47,10 +49,10 @@ static void add_strings (text *to, char *const *strings, size_t n)
     free (all.bytes);
 }
 
-static void add_command (text *to, const struct command *added)
+static void add_command (text *to, const struct command *added, uint64_t submitted_ns)
 {
     const inputs *with = &added->item.inputs;
-    block_add (to, &(memo_command){added->item.number, 0}, sizeof (memo_command));
+    block_add (to, &(memo_command){added->item.number, submitted_ns}, sizeof (memo_command));
     add_strings (to, with->items, with->n);
     block_add (to, with->block, with->block_size);
 }
@@ -60,8 +62,9 @@ bool detach_all (struct run *in, char **options, int n_options)
     text memo = {0};
     char home[PATH_MAX], *directory = getcwd (home, sizeof home);
     struct command next = {0};
-    const memo_head head = {pxi_mix64 (pxi_clock_unix_ns () ^ (uint64_t)getpid () << 40),
-                            in->shape.n_inputs, in->shape.n_sources};
+    const uint64_t now_ns = pxi_clock_unix_ns ();
+    const memo_head head = {pxi_mix64 (now_ns ^ (uint64_t)getpid () << 40), in->shape.n_inputs,
+                            in->shape.n_sources};
     if (!directory)
         return output_complain ("current directory", strerror (errno));
     block_add (&memo, &head, sizeof head);
@@ -73,7 +76,7 @@ bool detach_all (struct run *in, char **options, int n_options)
     while (!in->failed && memo.size + fleet_collected (in->fleet) <= DETACHED_SIZE_MAX &&
            run_next_item (in, &next.item) == QUEUE_ITEM) {
         loop_send (in, &next);
-        add_command (&memo, &next);
+        add_command (&memo, &next, now_ns);
         ends_forget (&next);
     }
     const text *common = in->copies.common ? snapshot_records (in->copies.common) : NULL;
@@ -110,9 +113,12 @@ struct kept {
     version1_manifest shared;
     kept_command *commands; /* by number */
     size_t n;
-    int list;                /* in the cache; -1 = there is none */
+    int list; /* in the cache; -1 = there is none */
+    char list_path[PATH_MAX + 32];
     bool is_list_incomplete; /* writing it has failed */
     bool has_told;
+    uint64_t submitted_ns; /* 0 = not known */
+    backups *backups;
 };
 
 /* The bytes that are left to read. */
@@ -158,6 +164,7 @@ static bool read_command (reader *from, struct kept *to)
     if (!all || !read_struct (from, &head, sizeof head) ||
         head.number <= (to->n ? all[to->n - 1].item.number : 0))
         return false;
+    to->submitted_ns = head.submitted_ns;
     kept_command *read = &all[to->n++];
     *read = (kept_command){.item = {.number = head.number}};
     inputs *with = &read->item.inputs;
@@ -212,15 +219,32 @@ static kept_command *find (const struct kept *in, uint64_t number)
     return in->n ? bsearch (&number, in->commands, in->n, sizeof *in->commands, by_number) : NULL;
 }
 
-/* The list has twice the number of each command, and one more if it has run at --attach. */
-static void open_list (struct kept *of)
+/* All zero: the cluster has kept none. */
+static command_result result_of (const kept_command *of)
 {
-    char why[PX_WHY_SIZE], path[PATH_MAX + 32];
-    pxi_cache cache;
-    if (pxi_cache_open_folder (&cache, NULL, "attached", why) != PX_OK)
-        return;
-    snprintf (path, sizeof path, "%s/%016" PRIx64, cache.folder, of->head.nonce);
-    of->list = open (path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    command_result head = {0};
+    if (of->result)
+        memcpy (&head, of->result, sizeof head);
+    return head;
+}
+
+/* Earlier releases did not store the time, so the first start of a command stands in for it. */
+static int64_t find_submission (const struct kept *of)
+{
+    uint64_t first_ns = pxi_clock_unix_ns ();
+    for (const kept_command *at = of->commands; at < of->commands + of->n; at++) {
+        const command_result head = result_of (at);
+        if (head.start_ns && head.start_ns < first_ns)
+            first_ns = head.start_ns;
+    }
+    return (int64_t)(of->submitted_ns ? of->submitted_ns : first_ns);
+}
+
+/* The list has twice the number of each command, and one more if it has run at --attach. */
+static void open_list (struct kept *of, const char *directory, uint64_t name)
+{
+    snprintf (of->list_path, sizeof of->list_path, "%s/%016" PRIx64, directory, name);
+    of->list = open (of->list_path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (of->list >= 0)
         pxi_file_lock (of->list, LOCK_EX); /* one --attach at a time */
     for (uint64_t noted;
@@ -231,6 +255,20 @@ static void open_list (struct kept *of)
             found->ran_later = noted % 2;
         }
     }
+}
+
+/* Each occurrence of a periodic job has its own list. False: out of memory. */
+static bool open_records (struct kept *of, uint32_t occurrence_s)
+{
+    char why[PX_WHY_SIZE], directory[PATH_MAX];
+    pxi_cache cache;
+    if (pxi_cache_open_folder (&cache, NULL, "attached", why) != PX_OK ||
+        !realpath (cache.folder, directory))
+        *directory = '\0';
+    of->backups = backups_open (of->head.nonce, find_submission (of), directory);
+    if (*directory)
+        open_list (of, directory, of->head.nonce + occurrence_s);
+    return of->backups != NULL;
 }
 
 struct kept *kept_open (const void *result, size_t size, uint32_t occurrence_s)
@@ -246,13 +284,12 @@ struct kept *kept_open (const void *result, size_t size, uint32_t occurrence_s)
     struct kept *made = calloc (1, sizeof *made);
     if (made)
         *made = (struct kept){.is_version1 = is_version1, .list = -1};
-    if (!made || !read_all ((reader){bytes + magic, bytes + size}, made)) {
+    if (!made || !read_all ((reader){bytes + magic, bytes + size}, made) ||
+        !open_records (made, occurrence_s)) {
         output_complain ("--attach", "the result of these commands is damaged, or memory ran out");
         kept_close (&made);
         return NULL;
     }
-    made->head.nonce += occurrence_s; /* each occurrence of a periodic job has its own list */
-    open_list (made);
     if (chdir (made->directory.items[0]) == 0)
         return made;
     output_tell ("peer-run: %s: %s: files come to the current directory\n",
@@ -262,12 +299,13 @@ struct kept *kept_open (const void *result, size_t size, uint32_t occurrence_s)
     return made;
 }
 
-void kept_close (struct kept **of)
+bool kept_close (struct kept **of)
 {
     struct kept *closed = *of;
     *of = NULL;
     if (!closed)
-        return;
+        return true;
+    bool is_done = backups_close (&closed->backups);
     for (size_t i = 0; i < closed->n; i++) {
         inputs_free (&closed->commands[i].item.inputs);
     }
@@ -278,6 +316,7 @@ void kept_close (struct kept **of)
     pxi_descriptor_close (closed->list);
     free (closed->commands);
     free (closed);
+    return is_done;
 }
 
 char **kept_options (const struct kept *of, int *n)
@@ -326,15 +365,19 @@ bool kept_take (struct kept *of, struct command *command, fleet_end *ended)
     return true;
 }
 
-bool kept_convert (const struct kept *of, const struct command *command, const fleet_end *ended,
-                   text *log, text *named)
+static record_reader files_of (const kept_command *of)
 {
-    const version1_command old = {".",
-                                  find (of, command->item.number)->files,
-                                  of->shared,
-                                  ended->files,
-                                  ended->result->files_size,
-                                  ended->result->start_ns};
+    const command_result head = result_of (of);
+    return records_of (of->result + sizeof head + head.output_size + head.error_size,
+                       head.files_size);
+}
+
+bool kept_convert (const struct kept *of, uint64_t number, text *log, text *named)
+{
+    const kept_command *found = find (of, number);
+    const command_result head = result_of (found);
+    const version1_command old = {
+        ".", found->files, of->shared, files_of (found).at, head.files_size, head.start_ns};
     if (of->is_version1)
         log->failed = !version1_convert (&old, log, named);
     else if (*of->moved_to)
@@ -343,18 +386,54 @@ bool kept_convert (const struct kept *of, const struct command *command, const f
     return of->is_version1 || *of->moved_to;
 }
 
-/* A command that has failed here, too, is told again as the cluster has kept it. */
+bool kept_back_up (struct kept *of)
+{
+    bool is_safe = true;
+    for (const kept_command *at = of->commands; is_safe && at < of->commands + of->n; at++) {
+        text log = {0}, named = {0};
+        if (at->was_attached || !result_of (at).files_size)
+            continue;
+        is_safe = backups_add_log (of->backups, kept_convert (of, at->item.number, &log, &named)
+                                                    ? records_of (log.bytes, log.size)
+                                                    : files_of (at));
+        free (log.bytes);
+        free (named.bytes);
+    }
+    return is_safe;
+}
+
+void kept_prepare_rerun (struct kept *of)
+{
+    backups_add_directory (of->backups);
+}
+
+/* Return the entry of the list for this end of a command; 0 = none, and it runs again at the next --attach. A command
+ * that has failed here, too, is told again as the cluster has kept it. */
+static uint64_t entry_of (const struct kept *in, const struct command *command, bool has_failed)
+{
+    const command_result kept = result_of (find (in, command->item.number));
+    if (in->list < 0 || command->was_attached || in->is_list_incomplete ||
+        (has_failed && !command->is_kept &&
+         ((!kept.exit_code && !kept.signal) || kept.flags & RESULT_IS_ABORTED)))
+        return 0;
+    return 2 * command->item.number + (!command->is_kept && !has_failed);
+}
+
+/* A command that fails now may have further tries. */
+commit_receipt kept_receipt (const struct kept *of, const struct command *command,
+                             const command_result *result, uint64_t *entry)
+{
+    *entry = command->is_kept || (!result->exit_code && !result->signal)
+                 ? entry_of (of, command, false)
+                 : 0;
+    return (commit_receipt){*entry ? of->list_path : NULL, entry, sizeof *entry};
+}
+
+/* A commit without changes has no receipt, and an entry may be in the list twice. */
 void kept_settle (struct kept *of, const struct command *command, bool has_failed)
 {
-    const kept_command *found = find (of, command->item.number);
-    command_result kept = {0};
-    if (found->result)
-        memcpy (&kept, found->result, sizeof kept);
-    if (has_failed && !command->is_kept &&
-        ((!kept.exit_code && !kept.signal) || kept.flags & RESULT_IS_ABORTED))
-        return; /* it runs again at the next --attach */
-    uint64_t noted = 2 * command->item.number + (!command->is_kept && !has_failed);
-    if (of->list < 0 || command->was_attached || of->is_list_incomplete)
+    uint64_t noted = entry_of (of, command, has_failed);
+    if (!noted)
         return;
     of->is_list_incomplete =
         !pxi_file_write (of->list, &noted, sizeof noted) || !pxi_file_flush (of->list);

@@ -217,7 +217,7 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
     bool is_logged = result || !in->settings.fleet.head.is_driven;
     if (in->log && is_logged && !(command->was_attached && in->settings.appends))
         write_log (in, command, death, result);
-    if (in->kept && result)
+    if (in->kept && result && ended->verdict.answer == COMMIT_DONE)
         kept_settle (in->kept, command, death->exit_code || death->signal);
     if (death->exit_code < 0)
         tell_failure (in, command, result ? result->slot : 1, LATE, strlen (LATE));
@@ -466,6 +466,7 @@ void ends_take (struct run *in, struct command *command, fleet_end *ended)
 {
     const command_result *result = ended->result;
     if (result && result->err == PX_EAGAIN) {
+        stopping_tell_discarded (in, command, true);
         take_back (in, command, ended);
         return;
     }
@@ -600,6 +601,8 @@ void ends_take_all (struct run *in)
     {
         fleet_end ended = at->is_held ? at->held : (fleet_end){0};
         bool is_dropped = at->is_early || !(at->is_held || at->is_away);
+        if (at->is_away)
+            stopping_tell_discarded (in, at, false);
         at->is_held = at->is_early = at->is_away = false;
         if (at->item.number && !in->has_no_hosts && !is_dropped)
             count (in, at, &ended);

@@ -16,7 +16,6 @@
 #define LIVE_NS (20 * MS)     /* between two looks at lines of --line-buffer */
 #define WAITS_NS (10000 * MS) /* until people hear that commands wait */
 #define LIMIT_NS (3000 * MS)  /* a host that is over a limit says so more often */
-#define ENDS_NS (1000 * MS)   /* for the end of a command to arrive, after its last signal */
 
 /* ---- beginnings ------------------------------------------------------------------------------- */
 
@@ -202,6 +201,8 @@ static void begin (struct run *in, struct command *begun, bool is_new)
         free (line);
     }
     begun->is_announced = true;
+    if (in->kept && in->sharing.exports)
+        kept_prepare_rerun (in->kept);
     if (run_open_fleet (in))
         loop_send (in, begun);
 }
@@ -318,13 +319,6 @@ static bool is_over (const struct run *in)
     return in->has_no_hosts || (in->fleet && fleet_is_over (in->fleet));
 }
 
-/* A command whose host is frozen or lost never tells its end. */
-static void cancel_if_due (struct run *in)
-{
-    if (in->cancel_ns && px_now_ns () >= in->cancel_ns)
-        fleet_cancel (in->fleet);
-}
-
 static void wait_for_end (struct run *in, uint64_t until_ns)
 {
     fleet_end ended;
@@ -338,7 +332,6 @@ static void wait_for_end (struct run *in, uint64_t until_ns)
         look_for_any (in);
         tell_waits (in);
         tell_timeout (in);
-        cancel_if_due (in);
     }
     uint64_t look_ns = is_live ? px_deadline_ns (LIVE_NS) : in->look_ns;
     until_ns = until_ns && until_ns < look_ns ? until_ns : look_ns;
@@ -374,48 +367,12 @@ static void start_next (struct run *in)
         control_no_more (in->control);
 }
 
-/* Have all commands end by --termseq, and give them their time. */
-static void end_all (struct run *in)
-{
-    const command_ending *ending = &in->settings.fleet.head.ending;
-    if (in->cancel_ns)
-        return;
-    in->cancel_ns = px_deadline_ns (ENDS_NS);
-    for (uint32_t i = 0; i < ending->n; i++)
-        in->cancel_ns += ending->steps[i].wait_ms * MS;
-    in->order.stop = COMMAND_END_ALL;
-    give_order (in);
-}
-
-enum { SIGNALS = 3 };
-static const int signals[SIGNALS] = {SIGHUP, SIGINT, SIGTERM};
-static struct sigaction before[SIGNALS]; /* how each was handled */
-volatile sig_atomic_t loop_interrupted;
-
-static void note_signal (int number)
-{
-    loop_interrupted = number;
-    for (int i = 0; i < SIGNALS; i++) {
-        if (signals[i] == number)
-            sigaction (number, &before[i], NULL);
-    }
-}
-
-/* The first signal ends the commands of all hosts. The second one ends this process, as it would have before. */
-static void expect_signals (void)
-{
-    const struct sigaction noted = {.sa_handler = note_signal, .sa_flags = SA_RESTART};
-    for (int i = 0; i < SIGNALS; i++) {
-        if (sigaction (signals[i], NULL, &before[i]) == 0 && before[i].sa_handler != SIG_IGN)
-            sigaction (signals[i], &noted, NULL);
-    }
-}
-
 static control_step next_step (struct run *in)
 {
     if (loop_interrupted)
         control_halt_now (in->control);
     ends_take_due (in);
+    stopping_look (in);
     return control_next (in->control, px_now_ns ());
 }
 
@@ -426,7 +383,7 @@ void loop_run (struct run *in)
     in->is_alone = fleet_is_alone (&in->settings.fleet);
     if (in->fleet)
         look_for_hosts (in);
-    expect_signals ();
+    stopping_expect_signals (in);
     while ((step = next_step (in)).act != CONTROL_DONE && !is_over (in)) {
         if (step.act == CONTROL_START)
             start_next (in);
@@ -435,7 +392,7 @@ void loop_run (struct run *in)
         else if (step.act == CONTROL_WAIT)
             wait_for_end (in, step.until_ns);
         else
-            end_all (in);
+            stopping_begin (in);
     }
     in->settings.in_order = false; /* commands that were to be repeated hold nothing back */
     ends_print (in);

@@ -514,13 +514,13 @@ static int clean (struct run *in, int code)
     free (in->tag);
     free (in->to);
     free (in->workdir);
-    kept_close (&in->kept);
+    if (!kept_close (&in->kept))
+        code = EXIT_OTHER;
     if (is_free) {
         sources_free (&in->sources);
         columns_free (&in->columns);
     }
-    if (loop_interrupted)
-        raise (loop_interrupted);
+    stopping_exit ();
     return code;
 }
 
@@ -579,6 +579,7 @@ int commands_attach (const void *result, size_t size, uint32_t occurrence_s,
     run.settings.fleet.cluster = has_file ? file : cluster->cluster;
     run.limits.delay_ns = 0; /* hosts keep it for commands that still run */
     kept_shape (run.kept, &run.shape);
-    bool is_ready = open_outputs (&run) && open_queue (&run) && prepare (&run);
+    bool is_ready =
+        open_outputs (&run) && open_queue (&run) && prepare (&run) && kept_back_up (run.kept);
     return clean (&run, is_ready ? run_all (&run) : EXIT_OTHER);
 }

@@ -99,6 +99,10 @@ struct run {
     char limit[LIMITS_WHY_SIZE + PX_NAME_SIZE_MAX + 3];
     command_order order; /* the last one */
     uint64_t cancel_ns;  /* when commands that were told to end have had their time; 0 = never */
+    struct {
+        uint64_t tell_ns; /* when to say that the run waits for files; UINT64_MAX = it was said */
+        uint64_t n_bytes, counted_ns; /* that the peer had received, and when; 0 = never */
+    } stopping;
     window window;
     pxi_up up; /* the hosts of -S */
     payoff payoff;
@@ -131,13 +135,27 @@ queue_answer run_next_item (struct run *in, queue_item *next);
 
 /* ---- loop.c ----------------------------------------------------------------------------------- */
 
-extern volatile sig_atomic_t loop_interrupted; /* by this signal; 0 = by none */
-
 /* Hand a command to the fleet, with its files and notes. */
 void loop_send (struct run *in, struct command *sent);
 void loop_run (struct run *in);
 /* Return the lowest number of a command that runs, or will start again; UINT64_MAX = none does. */
 uint64_t loop_first (const struct run *in);
+
+/* ---- stopping.c ------------------------------------------------------------------------------- */
+
+extern volatile sig_atomic_t loop_interrupted; /* by this signal; 0 = by none */
+
+/* From now on, a first signal only sets loop_interrupted. A second one kills the process, but never while it publishes
+ * the files of a command. */
+void stopping_expect_signals (const struct run *in);
+/* Have all commands end by --termseq, and give them their time. */
+void stopping_begin (struct run *in);
+/* Cancel the commands once they have had their time, unless outputs are still arriving. */
+void stopping_look (struct run *in);
+/* Name a command whose files will not arrive. `is_returned`: some host has returned it unstarted. */
+void stopping_tell_discarded (struct run *in, const struct command *command, bool is_returned);
+/* Die by the signal that has interrupted the run, if any. */
+void stopping_exit (void);
 
 /* ---- ends.c ----------------------------------------------------------------------------------- */
 
@@ -184,7 +202,8 @@ void driver_complete (struct run *in, uint64_t number, const fleet_end *ended,
 bool detach_all (struct run *in, char **options, int n_options);
 /* Read the result of such a job, and go to its directory. NULL: what is wrong was said. */
 struct kept *kept_open (const void *result, size_t size, uint32_t occurrence_s);
-void kept_close (struct kept **of);
+/* False: a backup could not be put in place, which was said. */
+bool kept_close (struct kept **of);
 /* Return the options of the job, which are the kept's. */
 char **kept_options (const struct kept *of, int *n);
 /* Give the run the shape of the job. */
@@ -195,8 +214,14 @@ bool kept_queue (struct kept *of, queue *to);
 bool kept_take (struct kept *of, struct command *command, fleet_end *ended);
 /* Return true if the files of such an end need converting, and write their log, which may fail: they have version 1,
  * as for version1_convert (), or the directory of the job is gone. */
-bool kept_convert (const struct kept *of, const struct command *command, const fleet_end *ended,
-                   text *log, text *named);
+bool kept_convert (const struct kept *of, uint64_t number, text *log, text *named);
+/* Save the user's versions of the files that the kept ends change (backups.h). False: what is wrong was said. */
+bool kept_back_up (struct kept *of);
+/* The same before a command runs during --attach. */
+void kept_prepare_rerun (struct kept *of);
+/* Return the receipt with which the commit of a result does the work of kept_settle (). It points to `entry`. */
+commit_receipt kept_receipt (const struct kept *of, const struct command *command,
+                             const command_result *result, uint64_t *entry);
 /* Note that the files of a command are in place, so that a further --attach does not add them again. */
 void kept_settle (struct kept *of, const struct command *command, bool has_failed);
 

@@ -481,7 +481,9 @@ upload *desk_take_log (desk *from, uint64_t serial, const void *files, px_job *j
                        desk_verdict *found)
 {
     ticket *of = find (from, serial);
-    upload *log = take_output (of, OUTPUT_LOG, files, job);
+    upload *log = of && of->log ? of->log : take_output (of, OUTPUT_LOG, files, job);
+    if (of)
+        of->log = NULL;
     if (!log || log->error) {
         fail_receiving (found, log && log->path && log->path[1] ? log->path : "",
                         log ? log->error : errno);
@@ -515,7 +517,8 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     if (of->told.earlier)
         recall_learn (of->told.earlier, policy, log, size);
     pthread_mutex_lock (&by->committing);
-    const commit_plan plan = {policy, log, size, .is_ordered = by->plan.is_ordered};
+    const commit_plan plan = {policy, log, size, .is_ordered = by->plan.is_ordered,
+                              .is_consumed = of->log != NULL};
     found->answer = replays ? commit_run (&plan, &fault) : commit_validate (&plan, &fault);
     if (found->answer == COMMIT_DONE && by->plan.is_persistent)
         add_written (policy, log, size, &of->written);
@@ -536,7 +539,7 @@ static void take_log (desk *by, uint64_t serial, const void *files, size_t size,
     fail_receiving (found, "", ENOMEM);
     if (!of)
         return;
-    if (is_large && !of->log)
+    if (is_large)
         of->log = desk_take_log (by, serial, files, job, found);
     if (of->log)
         commit (by, of, of->log->bytes, of->log->size, replays, found);

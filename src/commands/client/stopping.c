@@ -1,0 +1,204 @@
+/* A run that stops early, by a signal or by --halt now. Commands get their time to end, and the run then lasts as long as
+ * their outputs arrive. Files that are given up are named. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/number.h"
+#include "base/print.h"
+#include "cli/output.h"
+#include "commands/client/state.h"
+#include "core/limits.h"
+#include "wire/text.h"
+
+#define ENDS_NS PXI_SECOND        /* for the end of a command to arrive, after its last signal */
+#define QUIET_NS (3 * PXI_SECOND) /* without progress, after which nothing more is expected */
+#define TELL_NS (500 * PXI_MS)    /* until the user learns what the run waits for */
+#define DISCARDED "peer-run: discarded the uncommitted files of "
+
+enum {
+    PROGRESS_BYTES = 16 << 10, /* within QUIET_NS: more than heartbeats and gossip */
+    DETAILS_MAX = 5,           /* commands in a list; further ones only have their numbers */
+    LIST_SIZE = 8 * RUNNING_MAX,
+};
+
+/* ---- signals ---------------------------------------------------------------------------------- */
+
+volatile sig_atomic_t loop_interrupted;
+
+/* The handler may run on any thread, so it prints one list while the loop writes the other. */
+static char lists[2][LIST_SIZE];
+static const char *_Atomic pending = "";
+
+/* A reader that takes no more output must not keep the process alive. */
+static void tell_pending (void)
+{
+    const char *list = pending;
+    if (!*list)
+        return;
+    signal (SIGALRM, SIG_DFL);
+    alarm (1);
+    pxi_file_write (STDERR_FILENO, DISCARDED, strlen (DISCARDED));
+    pxi_file_write (STDERR_FILENO, list, strlen (list));
+    pxi_file_write (STDERR_FILENO, "\n", 1);
+}
+
+/* A closing terminal sends SIGHUP and SIGTERM together, so only the same signal counts as a second one. */
+static void take_signal (int number)
+{
+    static atomic_uint seen = 1U << SIGQUIT;
+    loop_interrupted = number;
+    if (!(atomic_fetch_or (&seen, 1U << number) >> number & 1))
+        return;
+    commit_stop ();
+    tell_pending ();
+    signal (number, SIG_DFL);
+    raise (number);
+}
+
+void stopping_expect_signals (const struct run *in)
+{
+    static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+    struct sigaction before, taken = {.sa_handler = take_signal, .sa_flags = SA_RESTART};
+    pending = in->sharing.exports && !in->kept ? "all remote commands" : "";
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+        if (sigaction (numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
+            sigaction (numbers[i], &taken, NULL);
+    }
+}
+
+void stopping_exit (void)
+{
+    pending = "";
+    if (loop_interrupted)
+        take_signal (loop_interrupted);
+}
+
+/* ---- files on their way ----------------------------------------------------------------------- */
+
+static desk_progress progress_of (const struct run *in, const struct command *command)
+{
+    return desk_progress_of (in->fleet ? fleet_desk (in->fleet) : NULL, command->serial);
+}
+
+/* Return true if a remote host may have files of a command that would be committed. The desk may hear nothing of a
+ * command in copy mode. With -j 1, a serial loop would not have started the later commands. A driver reports on its
+ * calls itself. */
+static bool has_files (const struct run *in, const struct command *command,
+                       const desk_progress *heard)
+{
+    return !heard->is_in_place && (*heard->peer || command->snapshot) &&
+           !in->settings.fleet.head.is_driven &&
+           (!in->sharing.is_ordered || command->item.number == in->turn);
+}
+
+static void describe (const struct run *in, const struct command *command,
+                      const desk_progress *heard, pxi_printer *to)
+{
+    char *line = run_line (in, &command->item, 1);
+    pxi_print (to, "command %" PRIu64 " (%.200s)%s%s", command->item.number, line,
+               *heard->peer ? " on " : "", heard->peer);
+    if (*heard->file)
+        pxi_print (to, ", %.1f MB including %s", (double)heard->size / 1e6, heard->file);
+    free (line);
+}
+
+/* Update the list of the commands whose files have not arrived. Return true if the desk expects outputs. */
+static bool list_pending (const struct run *in)
+{
+    static char raw[LIST_SIZE];
+    char *list = lists[pending == lists[0]];
+    pxi_printer to = {raw, sizeof raw, 0};
+    bool expects = false;
+    size_t n = 0;
+    *raw = '\0';
+    EACH_COMMAND (at, in)
+    {
+        if (!at->is_away)
+            continue;
+        const desk_progress heard = progress_of (in, at);
+        expects |= heard.is_expected;
+        if (!has_files (in, at, &heard))
+            continue;
+        pxi_print (&to, "%s",
+                   !n                 ? ""
+                   : n < DETAILS_MAX  ? "; "
+                   : n == DETAILS_MAX ? "; also "
+                                      : ", ");
+        if (n++ < DETAILS_MAX)
+            describe (in, at, &heard, &to);
+        else
+            pxi_print (&to, "%" PRIu64, at->item.number);
+    }
+    pxi_text_clean (list, LIST_SIZE - 1, raw, strlen (raw));
+    pending = list;
+    return expects;
+}
+
+/* The count of the peer includes results that are still on their way, and the files of peers before 0.4.0. */
+static bool is_receiving (struct run *in, uint64_t now_ns)
+{
+    px_stats stats = {.size = sizeof stats};
+    px_peer_stats (fleet_peer (in->fleet), &stats);
+    bool has_grown =
+        in->stopping.counted_ns && stats.bytes_received >= in->stopping.n_bytes + PROGRESS_BYTES;
+    if (has_grown || !in->stopping.counted_ns || now_ns - in->stopping.counted_ns > QUIET_NS) {
+        in->stopping.n_bytes = stats.bytes_received;
+        in->stopping.counted_ns = now_ns;
+    }
+    return has_grown;
+}
+
+void stopping_begin (struct run *in)
+{
+    const command_ending *ending = &in->settings.fleet.head.ending;
+    if (in->cancel_ns)
+        return;
+    in->cancel_ns = px_deadline_ns (ENDS_NS);
+    for (uint32_t i = 0; i < ending->n; i++)
+        in->cancel_ns += ending->steps[i].wait_ms * PXI_MS;
+    in->stopping.tell_ns = px_deadline_ns (TELL_NS);
+    in->order.stop = COMMAND_END_ALL;
+    if (!in->fleet)
+        return;
+    stopping_look (in);
+    fleet_order (in->fleet, &in->order);
+}
+
+void stopping_look (struct run *in)
+{
+    if (!in->order.stop || !in->fleet)
+        return;
+    uint64_t now_ns = px_now_ns ();
+    bool expects = list_pending (in), receives = is_receiving (in, now_ns);
+    /* A frozen or lost host never reports the end of its commands, and is soon declared dead. */
+    if ((!expects && !receives) || !fleet_runs (in->fleet)) {
+        if (now_ns >= in->cancel_ns)
+            fleet_cancel (in->fleet);
+        return;
+    }
+    in->cancel_ns = pxi_max (in->cancel_ns, now_ns + QUIET_NS);
+    if (!*pending || now_ns < in->stopping.tell_ns)
+        return;
+    in->stopping.tell_ns = UINT64_MAX;
+    report_hide (in->report);
+    output_tell ("peer-run: waiting for files that are still arriving; %s discards those of %s\n",
+                 loop_interrupted == SIGINT ? "a second Ctrl-C"
+                 : loop_interrupted         ? "a second signal"
+                                            : "pressing Ctrl-C twice",
+                 pending);
+}
+
+void stopping_tell_discarded (struct run *in, const struct command *command, bool is_returned)
+{
+    char line[PX_WHY_SIZE];
+    const desk_progress heard = progress_of (in, command);
+    if (!in->order.stop || !has_files (in, command, &heard) || (is_returned && !*heard.peer))
+        return;
+    describe (in, command, &heard, &(pxi_printer){line, sizeof line, 0});
+    report_hide (in->report);
+    output_tell (DISCARDED "%s: the host has stopped sending\n", line);
+}
