@@ -53,7 +53,7 @@ template <class T> class table
     static void write (detail::writer &to, const void *value)
     {
         auto *const tables = std::exchange (to.tables, nullptr);
-        to (*static_cast<const T *> (value));
+        detail::save_whole<T> (to, *static_cast<const T *> (value));
         to.tables = tables;
     }
     static std::shared_ptr<const void> read (detail::reader &from)

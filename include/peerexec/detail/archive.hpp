@@ -8,6 +8,7 @@
 #include <iterator>
 #include <new>
 #include <peerexec/detail/addresses.hpp>
+#include <peerexec/detail/slicing.hpp>
 #include <string>
 #include <vector>
 
@@ -56,6 +57,7 @@ class writer : public archive<writer, false>
     size_t room = 0;
     std::vector<table_ref> *tables =
         nullptr; /* receives those that the values refer to; nullptr = none may */
+    derived_parts derived;
 
     template <class T> void raw (const T *values, size_t n)
     {
@@ -92,6 +94,7 @@ class reader : public archive<reader, true>
     std::string_view rest;
     /* Returns the table of this index; empty = there are none. */
     std::function<const void *(const table_type *, size_t)> find_table;
+    derived_parts derived;
 
     reader (const void *bytes, size_t size) : rest (static_cast<const char *> (bytes), size)
     {
@@ -305,6 +308,42 @@ void transfer ([[maybe_unused]] Archive &archive, [[maybe_unused]] T &value)
         transfer_members (archive, value);
     } else {
         (void)sizeof (refusal<T>);
+    }
+    if constexpr (of == kind::member || of == kind::adaptor || of == kind::container)
+        archive.derived.note (value);
+}
+
+/* Return whether a value of `size` bytes is complete after it has been written, and read as a `Received`. */
+template <class Received, class T>
+__attribute__ ((noinline)) bool survives (const T &value, size_t size)
+{
+    std::string bytes (size, 0), sent, received;
+    std::vector<table_ref> tables;
+    writer to;
+    to.to = bytes.data ();
+    to.room = size;
+    to.tables = &tables;
+    to.derived.bytes = &sent;
+    to (value);
+    reader from (bytes.data (), size);
+    from.find_table = [&] (const table_type *, size_t at) { return tables.at (at).get_value (); };
+    from.derived.bytes = &received;
+    (void)detail::load<Received> (from);
+    return sent == received;
+}
+
+/* Count or write a value that another host reads as a `Received`. Counting throws `sliced` if a part would be lost. */
+template <class Received, class T> void save_whole (writer &to, const T &value)
+{
+    [[maybe_unused]] const size_t begin = to.size;
+    if (detail::is_derived (value, false))
+        throw sliced ();
+    to.derived.is_at_risk = false;
+    to (value);
+    if constexpr (kind_of<Received> () >= kind::member && kind_of<Received> () < kind::pointer &&
+                  std::is_default_constructible_v<Received>) {
+        if (!to.to && to.derived.is_at_risk && !detail::survives<Received> (value, to.size - begin))
+            throw sliced ();
     }
 }
 } // namespace detail

@@ -149,7 +149,10 @@ template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>>
         std::vector<table_ref> tables;
         writer parts, inlined, broadcast;
         parts.tables = &tables;
-        of (input).parts.use (parts);
+        of (input).parts.use ([&] (const F &function, const Args &...arguments) {
+            detail::save_whole<F> (parts, function);
+            (detail::save_whole<typename shipped_as<Args>::type> (parts, arguments), ...);
+        });
         uint64_t key = 0;
         for (const table_ref &one : tables)
             key = (key * 0x9e3779b97f4a7c15 + one.value) * 31 + one.type;
@@ -171,6 +174,9 @@ template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>>
             write_tables (parts, tables);
         of (input).parts.use (parts);
         return parts.size == parts.room ? nullptr : "a value has changed while it was serialized";
+    } catch (const sliced &) {
+        return "an object of a derived class would be sliced to its base class: pass it as the "
+               "derived class, and give that class its own serialize ()";
     } catch (const std::invalid_argument &) {
         return "its function or arguments seem to contain a pointer: capture or pass values";
     } catch (...) {
@@ -194,7 +200,7 @@ template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>>
             const Result value = apply (all);
             writer to;
             void *room;
-            to (value);
+            detail::save_whole<Result> (to, value);
             to.room = std::exchange (to.size, 0);
             if (px_task_result (task, to.room, &room) != PX_OK)
                 return PX_OK;

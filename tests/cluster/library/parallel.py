@@ -36,6 +36,9 @@ def messages():
     done = run(PARALLEL, 'large', '--px-input-mib', 1, '--px-result-mib', 1, *HELPED)
     yield done.stdout == 'ok large values\n' and 'its arguments are too large' in done.stderr, \
         'calls with values beyond the limits run locally, with a warning', done
+    done = run(PARALLEL, 'derived', '--px-not-here', *HELPED)
+    yield done.returncode == 0 and done.stdout.count('ok ') == 12 and 'sliced to its base class' in done.stderr, \
+        'only calls whose objects would be sliced run locally, with a warning', done
     done = run(PARALLEL, 'global', *HELPED)
     yield 'add PX_GLOBAL (factor)' in done.stderr, 'a forgotten global variable is named', done
     done = run(PARALLEL, 'uncaught')

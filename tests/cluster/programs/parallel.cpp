@@ -293,6 +293,121 @@ static void tables ()
     });
 }
 
+/* ---- derived classes ---- */
+
+struct model {
+    int n = 1;
+    virtual ~model () = default;
+    virtual int value () const
+    {
+        return n;
+    }
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (n);
+    }
+};
+
+struct doubled final : model {
+    int value () const override
+    {
+        return 2 * n;
+    }
+};
+
+/* It inherits serialize (), and its member lies in the tail padding of the base class. */
+struct shifted : model {
+    int shift = 0;
+    int value () const override
+    {
+        return n + shift;
+    }
+};
+
+struct complete : shifted {
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (static_cast<model &> (*this), shift);
+    }
+};
+
+struct holder {
+    bool restores_type = false;
+    std::shared_ptr<model> held;
+    int value () const
+    {
+        return held->value ();
+    }
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (restores_type);
+        if (Archive::is_loading::value)
+            held.reset (restores_type ? new doubled : new model);
+        archive (*held);
+    }
+};
+
+struct weighted : std::vector<int> {
+    int weight = 0;
+    int value () const
+    {
+        return weight;
+    }
+};
+
+template <class T> static std::pair<int, pid_t> value_of (int, const T &object)
+{
+    return {object.value (), slow_pid ()};
+}
+
+/* Expect that all calls have returned 2, and that they ran remotely if `is_shipped`. */
+static void all_two (const char *name, bool is_shipped,
+                     const std::vector<std::pair<int, pid_t>> &all)
+{
+    bool good = true;
+    for (const auto &[value, pid] : all)
+        good &= value == 2 && (pid != getpid ()) == is_shipped;
+    expect (good, name);
+}
+
+template <class T> static void passes (const char *name, bool is_shipped, const T &object)
+{
+    all_two (name, is_shipped, px::for_each (0, 2, value_of<T>, object));
+}
+
+/* With --px-not-here, every call that can be shipped runs remotely. */
+static void derived_classes ()
+{
+    const doubled twice;
+    const model &base = twice;
+    complete more;
+    weighted list;
+    more.shift = 1;
+    list.weight = 2;
+    passes ("a reference to the base class", false, base);
+    passes ("the derived class itself", true, twice);
+    passes ("a member that an inherited serialize () omits", false, shifted (more));
+    passes ("a serialize () that includes its base class", true, more);
+    passes ("a member of a class derived from a container", false, list);
+    more.shift = 0;
+    more.n = 2;
+    passes ("an omitted member with its default value", true, shifted (more));
+    passes ("an object of the base class", true, model (more));
+    const auto table = px::broadcast (base);
+    all_two ("captured broadcast data", false,
+             px::for_each (0, 2, [table] (int i) { return value_of (i, *table); }));
+    for (const bool restores : {false, true}) {
+        const auto make = [restores] {
+            return std::make_pair (holder{restores, std::make_shared<doubled> ()}, getpid ());
+        };
+        const auto [made, pid] = px::spawn (make).get ();
+        all_two ("a smart pointer in a result", restores, {{made.value (), pid}});
+        all_two ("a smart pointer in an item", restores,
+                 px::map (std::vector<holder> (2, made),
+                          [] (const holder &one) { return value_of (0, one); }));
+    }
+}
+
 /* ---- failures ---- */
 
 struct own_error {
@@ -357,6 +472,8 @@ static int run (px_peer *, int, char **argv)
         const auto text = [] (int) { return slow_pid (), std::string (2 << 20, 'x'); };
         expect (px::map (px::for_each (0, 12, text), size) == std::vector<size_t> (12, 2 << 20),
                 "large values");
+    } else if (what == "derived") {
+        derived_classes ();
     } else if (what == "global") {
         factor = 2;
         px::for_each (0, 12, scaled);
