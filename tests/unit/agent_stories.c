@@ -803,6 +803,29 @@ static void flush_records (uint64_t run)
     send ((pxi_message){.kind = PXI_RESULT, .results = &returned, .n_results = 1}, 1);
 }
 
+/* Records of THEM: they ran a subtask of ours, and one of theirs ran at OTHER. */
+static void receive_records (pxi_job_id job)
+{
+    static pxi_trace_batch batch;
+    batch = (pxi_trace_batch){.job = job, .n_left_out = 4, .n = 2};
+    batch.records[0] = (pxi_traced){.master = ME,
+                                    .worker = THEM,
+                                    .key = {51, 1},
+                                    .begin_ns = 100,
+                                    .end_ns = 300,
+                                    .worker_name = "them"};
+    batch.records[1] = (pxi_traced){.master = THEM,
+                                    .worker = OTHER,
+                                    .key = {1, 1},
+                                    .begin_ns = 150,
+                                    .end_ns = 250,
+                                    .task = 2,
+                                    .sent = true,
+                                    .worker_name = "other"};
+    pxi_bytes *frame = pxi_codec_encode_status (PXI_TRACE, THEM, 0);
+    pxi_mail_received (rig.agent, LINK, (pxi_bytes *[]){frame, pxi_trace_encode (&batch)}, 2);
+}
+
 static void traced (void)
 {
     receive ((pxi_message){.kind = PXI_LEAVE}, NULL, 0);
@@ -837,6 +860,25 @@ static void traced (void)
     receiver = THEM;
     pxi_tracing_settle (rig.agent, 34, 1);
     flush_records (2);
+    tell_step ("A probe times out, and is accepted late: only the attempt that ran has records.");
+    const pxi_attempt late[2] = {attempt_of (51, 1), attempt_of (36, 1)};
+    send ((pxi_message){.kind = PXI_PROBE,
+                        .probe = 5,
+                        .job = theirs,
+                        .n_slots = 1,
+                        .has_inline = true,
+                        .attempts = late,
+                        .n_attempts = 2},
+          1);
+    pxi_tracing_settle (rig.agent, 51, 1);
+    send ((pxi_message){.kind = PXI_CANCEL, .keys = &late[1].key, .n_keys = 1}, 1);
+    receive ((pxi_message){.kind = PXI_OFFER,
+                           .probe = 5,
+                           .job = theirs,
+                           .accepted = true,
+                           .duration_ns = PXI_SECOND},
+             NULL, 0);
+    receive_records (theirs);
     tell_step ("One is answered, one cancelled; one is still away when the job closes.");
     pxi_attempt attempts[3];
     for (uint32_t i = 0; i < 3; i++)
@@ -850,29 +892,6 @@ static void traced (void)
     does ((pxi_action){.kind = PXI_DO_STOP, .run = 3});
     finish (3, PXI_RESULT_FAILED, (pxi_outcome){PX_ECANCELLED, NULL, NULL});
     close_job (theirs);
-}
-
-/* Records of THEM: they ran a subtask of ours, and one of theirs ran at OTHER. */
-static void receive_records (pxi_job_id job)
-{
-    static pxi_trace_batch batch;
-    batch = (pxi_trace_batch){.job = job, .n_left_out = 4, .n = 2};
-    batch.records[0] = (pxi_traced){.master = ME,
-                                    .worker = THEM,
-                                    .key = {51, 1},
-                                    .begin_ns = 100,
-                                    .end_ns = 300,
-                                    .worker_name = "them"};
-    batch.records[1] = (pxi_traced){.master = THEM,
-                                    .worker = OTHER,
-                                    .key = {1, 1},
-                                    .begin_ns = 150,
-                                    .end_ns = 250,
-                                    .task = 2,
-                                    .sent = true,
-                                    .worker_name = "other"};
-    pxi_bytes *frame = pxi_codec_encode_status (PXI_TRACE, THEM, 0);
-    pxi_mail_received (rig.agent, LINK, (pxi_bytes *[]){frame, pxi_trace_encode (&batch)}, 2);
 }
 
 static void tell_trace (pxi_root *root)

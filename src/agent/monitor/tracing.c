@@ -33,7 +33,8 @@ enum {
 typedef struct tracing_sent {
     struct pxi_tracing *tracing;
     pxi_traced record;
-    uint64_t probe; /* the probe that carried the attempt; 0 = the worker has accepted it */
+    uint64_t probe;   /* the probe that carried the attempt; 0 = the worker has accepted it */
+    bool is_given_up; /* before its probe was answered; the record has its end already */
     pxi_list in_job;
 } tracing_sent;
 
@@ -142,8 +143,10 @@ static void sent_free (pxi_agent *agent, tracing_sent *sent)
 
 static void sent_ended (pxi_agent *agent, tracing_sent *sent, uint32_t end)
 {
-    sent->record.end = (uint8_t)end;
-    sent->record.end_ns = pxi_clock_ns ();
+    if (!sent->is_given_up) {
+        sent->record.end = (uint8_t)end;
+        sent->record.end_ns = pxi_clock_ns ();
+    }
     add (agent, sent->tracing, &sent->record);
     sent_free (agent, sent);
 }
@@ -164,10 +167,11 @@ static void note_sent (pxi_agent *agent, pxi_tracing *tracing, const pxi_message
         }
         sent->tracing = tracing;
         pxi_list_add_last (&tracing->sent, &sent->in_job);
-    } else if (sent->record.worker == worker) {
+    } else if (sent->record.worker == worker && !sent->probe) {
         return;
     }
     sent->probe = message->probe;
+    sent->is_given_up = false;
     sent->record = (pxi_traced){.master = agent->id,
                                 .worker = worker,
                                 .key = attempt->key,
@@ -187,11 +191,20 @@ static void given_up (pxi_agent *agent, tracing_sent *sent, uint32_t end)
         sent_ended (agent, sent, end);
 }
 
+/* A slow worker may still accept a probe that was given up for lack of an answer, so its attempts are kept. Such an
+ * attempt leaves a record when the worker's record shows that it has run. */
 static void key_given_up (pxi_agent *agent, pxi_key key, uint32_t end)
 {
     tracing_sent *sent = find_sent (agent, key);
-    if (sent)
-        given_up (agent, sent, end);
+    if (!sent || sent->is_given_up)
+        return;
+    if (sent->probe) {
+        sent->is_given_up = true;
+        sent->record.end = (uint8_t)end;
+        sent->record.end_ns = pxi_clock_ns ();
+    } else {
+        sent_ended (agent, sent, end);
+    }
 }
 
 void pxi_tracing_sends (pxi_agent *agent, const pxi_action *action)
@@ -213,19 +226,16 @@ void pxi_tracing_sends (pxi_agent *agent, const pxi_action *action)
         key_given_up (agent, message->keys[i], PXI_TRACED_CANCELLED);
 }
 
-/* Note that the worker has accepted the attempt in this probe. The latest probes are answered first. */
-static void taken_up (pxi_agent *agent, const pxi_message *message)
+/* Note that the worker has accepted or refused all attempts of a probe. */
+static void probe_answered (pxi_agent *agent, pxi_tracing *tracing, const pxi_message *answer)
 {
-    const pxi_agent_job *job = pxi_jobs_find (agent, message->job);
-    if (!job || !job->tracing)
-        return;
-    pxi_list *head = &job->tracing->sent;
-    for (pxi_list *link = head->previous; link != head; link = link->previous) {
-        tracing_sent *sent = PXI_LIST_ENTRY (link, tracing_sent, in_job);
-        if (sent->probe != message->probe || sent->record.worker != message->from)
+    PXI_LIST_EACH_OF_SAFE (tracing_sent, sent, in_job, &tracing->sent) {
+        if (sent->probe != answer->probe || sent->record.worker != answer->from)
             continue;
-        sent->probe = 0;
-        return;
+        if (answer->kind != PXI_OFFER || !answer->accepted)
+            sent_free (agent, sent);
+        else if (!sent->is_given_up)
+            sent->probe = 0;
     }
 }
 
@@ -233,11 +243,15 @@ void pxi_tracing_hears (pxi_agent *agent, const pxi_message *message)
 {
     if (!agent->look->n_tracing)
         return;
-    if (message->kind == PXI_OFFER && message->probe && message->accepted)
-        taken_up (agent, message);
+    bool is_answer =
+        message->kind == PXI_OFFER || message->kind == PXI_BUSY || message->kind == PXI_CANNOT;
+    PXI_LIST_EACH_OF (pxi_agent_job, job, in_agent, &agent->all_jobs) {
+        if (is_answer && message->probe && job->tracing)
+            probe_answered (agent, job->tracing, message);
+    }
     for (uint32_t i = 0; i < message->n_results; i++) {
         tracing_sent *sent = find_sent (agent, message->results[i].key);
-        if (sent && sent->record.worker == message->from)
+        if (sent && !sent->is_given_up && sent->record.worker == message->from)
             sent_ended (agent, sent, (uint32_t)message->results[i].result);
     }
 }
@@ -295,8 +309,13 @@ static pxi_root *find_late (pxi_agent *agent, pxi_job_id id)
 
 static void take_batch (pxi_agent *agent, pxi_tracing *tracing, const pxi_trace_batch *batch)
 {
-    for (uint32_t i = 0; i < batch->n; i++)
-        add (agent, tracing, &batch->records[i]);
+    for (uint32_t i = 0; i < batch->n; i++) {
+        const pxi_traced *record = &batch->records[i];
+        tracing_sent *sent = record->master == agent->id ? find_sent (agent, record->key) : NULL;
+        if (sent && sent->is_given_up && sent->record.worker == record->worker)
+            sent_ended (agent, sent, sent->record.end);
+        add (agent, tracing, record);
+    }
     add_left_out (tracing, batch->n_left_out);
     if (tracing->n_pending >= PXI_TRACE_BATCH_MAX)
         pass_on (agent, tracing, NULL);

@@ -179,7 +179,9 @@ def look_at_trace(trace, n_results):
 
 
 def cluster(scratch):
-    with Peerd(BUILD, scratch, 'a') as first, Peerd(BUILD, scratch, 'b', '--join', first.address):
+    # A job does not wait for the loser of a speculative race, so the trace could lack the loser's record.
+    with Peerd(BUILD, scratch, 'a', '--no-speculation') as first, \
+            Peerd(BUILD, scratch, 'b', '--no-speculation', '--join', first.address):
         summary, trace = scratch / 'summary.json', scratch / 'trace.json'
         done = run('peer-run', '--join', first.address, '--json', summary, '--trace', trace, MODULE, 'tree', '-g 2')
         yield (done.returncode == 0 and done.stdout == COUNTS, done.stderr), 'peer-run --join: exact'
