@@ -8,6 +8,9 @@
  * Results are taken on the owner's stack. Of what devices did, the first chunk of each and one of SAMPLE_EVERY are
  * done again in part, in C: where they differ, all that this device did is done again by others.
  *
+ * If the kernel requires a work-group size, the plan's granule consists of whole groups. Every chunk, in C or on a
+ * device, therefore starts at a group boundary, counted from the start of the range. So does every sample.
+ *
  * A reduced output has one element for each chunk, which are folded when all are done, in the order of their indices:
  * so a device that turns out wrong has left nothing in a total. Where chunks begin and end depends on who was
  * fast, and with it the last bits of a sum; its order does not. */
@@ -22,6 +25,7 @@
 #include "base/print.h"
 #include "base/prng.h"
 #include "base/sized.h"
+#include "device/group.h"
 #include "device/range.h"
 #include "exec/branch.h"
 #include "exec/pool.h"
@@ -52,6 +56,7 @@ typedef struct range_run {
     void *copies[PX_ARGS_MAX];
     px_task *task;
     uint64_t begin, end;
+    uint64_t group_items; /* work items at whose multiples chunks start */
     const void *common;
     pxi_range_view common_view;
     uint64_t folded_size;                /* of one of each reduced output, aligned */
@@ -305,6 +310,7 @@ static bool are_same (range_run *run, const range_result *result, uint64_t first
     uint64_t begin = result->begin + first * each, end = begin + n * each;
     pxi_range_view view;
     end = end < result->end ? end : result->end;
+    n = pxi_range_items (run->def, end - begin);
     if (!pxi_range_result_layout (run->def, begin, end, 1, &view))
         return true;
     char *c = malloc (view.size);
@@ -339,17 +345,38 @@ static bool is_sampled (range_run *run, const pxi_who *who)
     return run->sampled[i].n++ % SAMPLE_EVERY == 0;
 }
 
-/* One work item, which tells how many more there is time for. */
-static bool is_believed (range_run *run, const range_result *result, char why[PX_WHY_SIZE])
+/* Return the work items that are compared together. The items of a group may pool their partial results, also in a
+ * kernel that accepts any group size. */
+static uint64_t sample_items (const range_run *run)
 {
-    uint64_t n_items = pxi_range_items (run->def, result->end - result->begin);
+    const char *source = run->def->source;
+    bool may_pool = run->folded_size && source && strstr (source, "barrier");
+    return run->group_items == 1 && may_pool ? PXI_GROUP_DEFAULT : run->group_items;
+}
+
+/* Compare one work group, and then as many more as there is time for. */
+static bool is_sample_right (range_run *run, const range_result *result, char why[PX_WHY_SIZE])
+{
+    uint64_t each = sample_items (run);
+    uint64_t n_groups = (pxi_range_items (run->def, result->end - result->begin) + each - 1) / each;
     uint64_t began_ns = pxi_clock_ns (), chance = pxi_mix64 (result->begin);
-    if (!are_same (run, result, chance % n_items, 1, why))
+    if (!are_same (run, result, chance % n_groups * each, each, why))
         return false;
     uint64_t took_ns = pxi_clock_ns () - began_ns;
     uint64_t more = took_ns < SAMPLE_NS ? SAMPLE_NS / (took_ns + 1) : 0;
-    more = more < n_items ? more : n_items;
-    return !more || are_same (run, result, pxi_mix64 (chance) % (n_items - more + 1), more, why);
+    more = more < n_groups ? more : n_groups;
+    return !more || are_same (run, result, pxi_mix64 (chance) % (n_groups - more + 1) * each,
+                              more * each, why);
+}
+
+/* An incomplete last group is always compared, because its padding work items can change the results of the others. */
+static bool is_believed (range_run *run, const range_result *result, char why[PX_WHY_SIZE])
+{
+    uint64_t n_items = pxi_range_items (run->def, result->end - result->begin);
+    uint64_t n_rest = n_items % run->group_items;
+    if (n_rest && !are_same (run, result, n_items - n_rest, n_rest, why))
+        return false;
+    return !is_sampled (run, &result->who) || is_sample_right (run, result, why);
 }
 
 /* Look up the peer's name in the run's account, which lists all peers that have worked for the run. */
@@ -405,11 +432,11 @@ static void take_parts_of (range_run *run, const range_result *result, char *fol
 
 /* Where this stack has no room for the implementation, another result is looked at. A pool that runs only roots
  * compares, too: few indices are computed for it. */
-static bool to_compare (range_run *run, const pxi_who *who)
+static bool to_compare (const range_run *run, const pxi_who *who)
 {
     const pxi_stack *stack = run->task->fiber->stack;
     const char *here = __builtin_frame_address (0);
-    return who->device && here > stack->low + stack->size / 2 && is_sampled (run, who);
+    return who->device && here > stack->low + stack->size / 2;
 }
 
 static px_err take_result (range_run *run, const pxi_item *item, range_result *result, char *folded)
@@ -601,10 +628,10 @@ static bool is_whole (const range_run *run, uint64_t n, uint64_t size)
     return true;
 }
 
-/* Whole work items; aligned slices, and lines of their own, where there are enough for that. */
-static uint64_t granule_for (const range_run *run, uint64_t least)
+/* Whole groups of `n_items` work items; aligned slices, and lines of their own, where there are enough for that. */
+static uint64_t granule_for (const range_run *run, uint64_t n_items, uint64_t least)
 {
-    uint64_t n = run->end - run->begin, each = run->def->items_elements, granule = each;
+    uint64_t n = run->end - run->begin, each = n_items * run->def->items_elements, granule = each;
     if (least > each)
         granule = least > UINT64_MAX - each ? least : (least + each - 1) / each * each;
     while (!is_whole (run, granule, LINE) && granule <= n / (2 * GRANULES_MIN))
@@ -671,7 +698,13 @@ static px_err prepare (range_run *run, const px_bind *binds, uint64_t least)
     pxi_list_init (&range->in_pool);
     memcpy (run->binds, binds, def->n_args * sizeof *binds);
     measure_bytes (run);
-    pxi_cut_init (&range->cut, run->begin, run->end, granule_for (run, least));
+    run->group_items =
+        def->source ? pxi_group_items (def->source, strlen (def->source), def->options, def->kernel)
+                    : 1;
+    if (!run->group_items)
+        return PX_ENOMEM;
+    pxi_cut_init (&range->cut, run->begin, run->end, granule_for (run, run->group_items, least));
+    range->cut.plan.trial_unit = granule_for (run, 1, least);
     return copy_overlapping (run);
 }
 

@@ -326,8 +326,10 @@ Test (device, a_required_work_group_size_is_used_for_any_number_of_items)
 Test (device, a_required_work_group_size_that_cannot_be_launched_is_named)
 {
     need_device ();
-    static const char *const cases[][2] = {{"-DX=8 -DY=8", "reqd_work_group_size (8, 8, 1)"},
-                                           {"-DX=8192 -DY=1", "reqd_work_group_size (8192, 1, 1)"}};
+    static const char *const cases[][2] = {
+        {"-DX=8 -DY=8", "reqd_work_group_size (8, 8, 1)"},
+        {"-DX=8192 -DY=1", "reqd_work_group_size (8192, 1, 1)"},
+        {"-DX=3*sizeof(int) -DY=1", "write reqd_work_group_size (12, 1, 1)"}};
     struct device_rig rig = rig_new (TEST_CACHE, 0);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         pxi_device_completion completion = run_grouped (&rig, cases[i][0], 64);

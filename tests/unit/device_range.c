@@ -5,6 +5,7 @@
 
 #include <peerexec/peer.h>
 
+#include "device/group.h"
 #include "device/range.h"
 
 static void add (void *total, const void *part, size_t size)
@@ -180,4 +181,40 @@ Test (range, results_are_the_same_within_their_tolerance)
     cr_assert_eq (pxi_range_compare (&pairs, a, b, 16), UINT64_MAX);
     static const px_arg bytes = {PX_ARG_OUT, 8, 1, PX_NUMBER_BYTES, 9, 9, NULL};
     cr_assert_eq (pxi_range_compare (&bytes, a, b, 40), 3);
+}
+
+#define SIZED(size) "__attribute__ ((reqd_work_group_size (" size ", 1, 1)))"
+#define KERNEL(size) "kernel " SIZED (size) " void k (int n) { n = 7; }\n"
+
+Test (device_group, the_required_size_is_read_from_the_source)
+{
+    static const struct {
+        const char *source, *options;
+        uint64_t n_items;
+    } cases[] = {
+        {"kernel void k () {}", NULL, 1},
+        {KERNEL ("48"), NULL, 48},
+        {KERNEL ("0x30u /* , */"), "", 48},
+        {KERNEL ("(1 << 2 + 1) * 7 - 9 / 2 % 3 >> 1"), "", 27},
+        {KERNEL ("n * B"), "-w -Dn=6 -D B=(2+3)", 30},
+        {"# define A 2 + \\\n 3 // 9\n#define B A * 4\n" KERNEL ("B"), "", 14},
+        {"enum { A = 2 + 3, B = A * 4 };" KERNEL ("B"), "", 20},
+        {"#ifdef GPU\n#define A 64\n#else\n#define A 48\n#endif\n" KERNEL ("A"), "", 192},
+        {"#define TILED " SIZED ("24") "\nvoid f () {} TILED kernel void k () {}", "", 24},
+        {"kernel " SIZED ("7") " void other () {}" KERNEL ("48"), "", 48},
+        {"kernel void k () " SIZED ("12") "; kernel void k () {}", "", 12},
+        {"// " KERNEL ("7") "kernel void k () { printf (\"" SIZED ("5") "\"); }", "", 1},
+        {KERNEL ("sizeof (int16)"), "", PXI_GROUP_UNKNOWN},
+        {KERNEL ("1 / 0"), "", PXI_GROUP_UNKNOWN},
+        {KERNEL ("4294967296 * 4294967296 + 3"), "", PXI_GROUP_UNKNOWN},
+        {"#define A A A\n" KERNEL ("A"), "-D", PXI_GROUP_UNKNOWN},
+        {"enum { A = A };" KERNEL ("A"), "", PXI_GROUP_UNKNOWN},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const char *source = cases[i].source, *options = cases[i].options;
+        cr_expect_eq (pxi_group_items (source, strlen (source), options, "k"), cases[i].n_items,
+                      "%s", source);
+        for (size_t size = 0; source[size]; size++)
+            cr_expect_gt (pxi_group_items (source, size, options, "k"), 0, "truncated: %s", source);
+    }
 }

@@ -117,6 +117,32 @@ static px_err askew (px_task *task, const void *input, size_t input_size)
     return err != PX_OK ? err : px_task_return (task, &n_wrong, sizeof n_wrong);
 }
 
+enum { GROUP = 48 * ITEM, N_TILED = 40 * GROUP + 3 * ITEM + 1 }; /* indices */
+
+static _Atomic uint64_t n_split; /* calls of the C function on a part of a work group */
+
+static bool is_whole_groups (uint64_t begin, uint64_t end)
+{
+    return (begin - 100) % GROUP == 0 && ((end - 100) % GROUP == 0 || end - 100 == N_TILED);
+}
+
+static px_err tiles_c (px_task *task, const px_chunk *chunk)
+{
+    atomic_fetch_add (&n_split, !is_whole_groups (chunk->begin, chunk->end));
+    return squares_c (task, chunk);
+}
+
+static px_err all_tiles (px_task *task, const void *input, size_t input_size)
+{
+    uint64_t n_wrong;
+    px_range_def def = *PX_RANGE (squares);
+    def.run = tiles_c;
+    def.source = "kernel __attribute__ ((reqd_work_group_size (48, 1, 1))) void squares (...) {}";
+    px_err err = squares_over (task, &def, N_TILED, 0, &n_wrong);
+    n_wrong += atomic_load (&n_split);
+    return err != PX_OK ? err : px_task_return (task, &n_wrong, sizeof n_wrong);
+}
+
 /* ---- an input that is written to --------------------------------------------------------------- */
 
 static px_err twice_c (px_task *task, const px_chunk *chunk)
@@ -209,12 +235,14 @@ enum {
     CANCELS,
     LASTS,
     ALL_LAST,
+    ALL_TILES,
     N_TASKS
 };
-static const char *const names[] = {"squares", "all_squares", "askew",   "twice", "in_place",
-                                    "fails",   "some_fail",   "cancels", "lasts", "all_last"};
-static px_task_fn *const functions[] = {squares, all_squares, askew,   twice, in_place,
-                                        fails,   some_fail,   cancels, lasts, all_last};
+static const char *const names[] = {"squares",  "all_squares", "askew",     "twice",
+                                    "in_place", "fails",       "some_fail", "cancels",
+                                    "lasts",    "all_last",    "all_tiles"};
+static px_task_fn *const functions[] = {squares,   all_squares, askew, twice,    in_place, fails,
+                                        some_fail, cancels,     lasts, all_last, all_tiles};
 
 static struct rig_tasks rig_tasks (void)
 {
@@ -490,6 +518,33 @@ Test (exec_ranges, go_to_slots_of_other_peers_and_to_two_devices_at_once)
         }
         cr_assert_gt (n, before, "who asks gets some while nobody has any");
     }
+    expect_right (rig);
+    rig_free (rig);
+}
+
+/* The device starts when only a few groups are left. It is wrong in the incomplete last group, which no sample covers,
+ * so a slot repeats all of its chunks. */
+Test (exec_ranges, are_split_and_compared_in_whole_work_groups)
+{
+    struct rig *rig = with_devices (1);
+    start (rig, ALL_TILES, 0);
+    wait_range (rig);
+    pxi_notice remote = take_for (rig, 77, 0, 1);
+    complete_taken (rig, &remote, 77, 0, RIGHT);
+    remote = take_for (rig, 77, 0, 1);
+    pxi_notice taken = take_for (rig, HERE, DEVICE, 1);
+    complete_taken (rig, &remote, 77, 0, RIGHT);
+    for (;; taken = take_for (rig, HERE, DEVICE, 1)) {
+        uint64_t ends[2];
+        cr_assert_eq (taken.taken.n, 1);
+        memcpy (ends, pxi_bytes_data (taken.taken.inputs[0]), sizeof ends);
+        cr_assert (is_whole_groups (ends[0], ends[1]));
+        bool is_last = ends[1] == 100 + N_TILED;
+        complete_taken (rig, &taken, HERE, DEVICE, is_last ? WRONG_SUM : RIGHT);
+        if (is_last)
+            break;
+    }
+    use (rig, PXI_RANK_YES);
     expect_right (rig);
     rig_free (rig);
 }

@@ -124,7 +124,7 @@ void pxi_plan_init (pxi_plan *plan, uint64_t begin, uint64_t end, uint64_t granu
     memset (plan, 0, sizeof *plan);
     plan->next = begin;
     plan->end = end;
-    plan->granule = granule ? granule : 1;
+    plan->trial_unit = plan->granule = granule ? granule : 1;
     plan->n_undone = end - begin;
 }
 
@@ -230,7 +230,7 @@ static bool any_is_known (const pxi_plan *plan)
 static uint64_t trial_size (const pxi_plan *plan, uint64_t n_left)
 {
     uint64_t n = n_left / TRIAL_PARTS;
-    if (n_left / plan->granule < TRIAL_MIN && any_is_known (plan))
+    if (n_left / plan->trial_unit < TRIAL_MIN && any_is_known (plan))
         return 0;
     return n > plan->granule ? n / plan->granule * plan->granule : plan->granule;
 }

@@ -77,7 +77,9 @@ typedef struct pxi_chunk_given {
 typedef struct pxi_plan {
     uint64_t next, end; /* what nobody has taken yet */
     uint64_t granule;   /* chunks are multiples of it, but for the last */
-    uint64_t n_undone;  /* items without a result */
+    /* items by which the cost of a trial is judged: the granule, or fewer if a device computes a granule in parallel */
+    uint64_t trial_unit;
+    uint64_t n_undone; /* items without a result */
     bool begun;
     uint64_t begun_ns; /* somebody has asked first */
     uint32_t n_takers, n_returned;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/descriptor.h"
+#include "device/group.h"
 #include "device/helper/state.h"
 
 typedef struct build_words {
@@ -149,9 +150,9 @@ static void choose_local_size (pxi_helper_program *program, const char *name, si
 {
     char why[256];
     program->has_required_size = required[0] != 0;
-    program->local_size = required[0]                       ? required[0]
-                          : largest < PXI_HELPER_LOCAL_SIZE ? largest
-                                                            : PXI_HELPER_LOCAL_SIZE;
+    program->local_size = required[0]                   ? required[0]
+                          : largest < PXI_GROUP_DEFAULT ? largest
+                                                        : PXI_GROUP_DEFAULT;
     if (required[0] <= largest && required[1] <= 1 && required[2] <= 1)
         return;
     snprintf (why, sizeof why,
@@ -180,6 +181,23 @@ static void take_kernel (pxi_helper *helper, pxi_helper_program *program, const 
         reject (program, name, pxi_opencl_text (code));
 }
 
+/* Refuse a kernel whose work groups the master's chunks would split. */
+static void check_alignment (pxi_helper_program *program, const pxi_bytes *text,
+                             const build_words *words)
+{
+    char why[256];
+    uint64_t n_items = pxi_group_items (pxi_bytes_data (text), pxi_bytes_size (text),
+                                        words->options, words->kernel);
+    if (n_items && n_items % program->local_size == 0)
+        return;
+    snprintf (
+        why, sizeof why,
+        "the work-group size cannot be read from the source, so chunks would split work groups: "
+        "write reqd_work_group_size (%zu, 1, 1) in the kernel's source string",
+        program->local_size);
+    reject (program, words->kernel, n_items ? why : px_err_text (PX_ENOMEM));
+}
+
 static bool build (pxi_helper *helper, pxi_helper_program *program, const pxi_bytes *text,
                    const build_words *words)
 {
@@ -193,6 +211,8 @@ static bool build (pxi_helper *helper, pxi_helper_program *program, const pxi_by
     pxi_descriptor_close (lock);
     if (program->err == PX_OK)
         take_kernel (helper, program, words->kernel);
+    if (program->err == PX_OK && program->has_required_size)
+        check_alignment (program, text, words);
     return cached;
 }
 

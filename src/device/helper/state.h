@@ -10,9 +10,6 @@
 
 enum {
     PXI_HELPER_QUEUES = 2, /* while one computes, the other copies */
-    /* items of a work group where device and kernel allow it. PoCL compiles each new size anew, so there are two: this
-     * one, and 1 for what is left */
-    PXI_HELPER_LOCAL_SIZE = 256,
 };
 
 typedef struct pxi_helper_program {

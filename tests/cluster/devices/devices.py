@@ -101,6 +101,10 @@ def on_devices(host):
             good, detail, _ = until(lambda _, task=task: done_of(peer, task), host, task, LARGE,
                                     200000 if task == 'sampled' else LARGE, '--join', peer.address)
             yield good, f'{task}: as in C, with a peer that has a device, which does some of it', detail
+        for task in ('tiled', 'pooled'):
+            good, detail, _ = until(lambda _, task=task: done_of(peer, task) > 2 or is_barred(peer, task), host, task,
+                                    SMALL, SMALL, '--join', peer.address)
+            yield good and not is_barred(peer, task), f'{task}: a reduction within work groups is not banned', detail
         shown = harness.run(TOOLS / 'peer-top', '--once', '--join', peer.address).stdout
         yield device['name'] in shown and re.search(r'kernels\.mixed +\d+ chunks, \S+ items/s', shown), \
             'peer-top shows the device and its rates', shown

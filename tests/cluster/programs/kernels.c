@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <peerexec/peerexec.h>
 
@@ -112,6 +113,32 @@ static const char endless_cl[] =
            "i");
 PX_RANGE_TASK (endless, mixed_c, mixed_args, endless_cl, "mixed", 3)
 
+/* The C version is slow, so that the scheduler prefers the device. */
+static px_err slow_c (px_task *task, const px_chunk *chunk)
+{
+    usleep ((useconds_t)(10 * chunk->n));
+    return mixed_c (task, chunk);
+}
+
+/* The first work item of a group reports the sum of the whole group. */
+#define POOLED(attribute)                                                                          \
+    MIXED ("", "i")                                                                                \
+    "kernel " attribute " void pooled (global const uint *x, global uint *y,\n"                    \
+    "    global const uint *table, uint a, ulong begin, ulong count, global ulong *sum)\n"         \
+    "{\n"                                                                                          \
+    "    mixed (x, y, table, a, begin, count, sum);\n"                                             \
+    "    barrier (CLK_GLOBAL_MEM_FENCE);\n"                                                        \
+    "    for (size_t i = 1; !get_local_id (0) && i < get_local_size (0); i++) {\n"                 \
+    "        sum[get_global_id (0)] += sum[get_global_id (0) + i];\n"                              \
+    "        sum[get_global_id (0) + i] = 0;\n"                                                    \
+    "    }\n"                                                                                      \
+    "}\n"
+static const char pooled_cl[] = POOLED ("");
+PX_RANGE_TASK (pooled, slow_c, mixed_args, pooled_cl, "pooled", 3)
+
+static const char tiled_cl[] = POOLED ("__attribute__ ((reqd_work_group_size (TILE, 1, 1)))");
+PX_RANGE_TASK_AT (tiled, slow_c, mixed_args, tiled_cl, "pooled", "-DTILE=48", 3, "tiled.cl", 1)
+
 static uint64_t count_wrong (uint64_t begin, uint64_t n, const uint32_t *x, const uint32_t *y,
                              const uint32_t *table, uint32_t a, uint64_t sum)
 {
@@ -140,8 +167,11 @@ static px_err run (px_task *task, const px_range_def *def, uint64_t n)
                        PX_BIND_NONE,
                        PX_BIND_NONE,
                        PX_BIND_OUT (&sum, sizeof sum)};
+    px_range_options options = PX_RANGE_OPTIONS_INIT;
+    options.least =
+        def == PX_RANGE (pooled) ? 3 * 256 : 0; /* so that its first chunk has a whole group */
     px_err err =
-        x && y ? px_range_branch (task, "kernels.range", def, begin, begin + n, binds, 7, NULL)
+        x && y ? px_range_branch (task, "kernels.range", def, begin, begin + n, binds, 7, &options)
                : PX_ENOMEM;
     uint64_t n_wrong = err == PX_OK ? count_wrong (begin, n, x, y, table, a, sum) : 0;
     free (x);
@@ -157,6 +187,8 @@ static px_err run (px_task *task, const px_range_def *def, uint64_t n)
     PX_TASK (all_##name)
 
 ROOT (mixed)
+ROOT (pooled)
+ROOT (tiled)
 ROOT (liar)
 ROOT (talks)
 ROOT (broken)
