@@ -599,7 +599,9 @@ static bool add_part (const copy_tree *in, const item *of, part which, text *to,
     if (which == READS && (of->is_settled || how != UNCHANGED))
         add_reads (in, of, how, to);
     else if (which == REMOVALS && how == REPLACED && of->put.mode)
-        record_add (to, &(record){RECORD_REMOVE, S_ISDIR (of->put.mode) ? REMOVE_DIRECTORY : 0,
+        /* The command may have synced its output before it removed its input. */
+        record_add (to, &(record){RECORD_REMOVE,
+                                  S_ISDIR (of->put.mode) ? REMOVE_DIRECTORY : CHANGE_IS_SYNCED,
                                   .path = table_key (of)});
     else if (which == CHANGES && how != UNCHANGED && of->now.mode)
         is_added = add_change (in, of, how, fd, to, log);

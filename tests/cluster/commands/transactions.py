@@ -7,6 +7,7 @@ import contextlib
 import fcntl
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -221,6 +222,52 @@ def programs(site):
             tree(site.work) == wanted, f'{name} gives the same on a host with an empty home', (here, done)
 
 
+def full_disks(site):
+    site.begin('full')
+    harness.run('mount', '-t', 'tmpfs', '-o', 'size=1m,nr_inodes=40', 'none', site.work, check=True)
+    harness.run('sh', '-c', 'seq 30000 | tee table > linked; ln linked twin; echo 1 > list', cwd=site.work, check=True)
+    before = tree(site.work)
+    for command in ('cp table old && paste old old old old old > table && rm old', 'seq 80000 > linked',
+                    'seq 80000 >> list', 'rm table; mkdir $(seq 50)'):
+        done = site.remote(f'echo 2 >> list; touch begun; {command}')
+        yield done.returncode == 255 and 'No space left on device; no file was changed' in done.stderr and \
+            tree(site.work) == before, f'a full disk changes nothing: {command}', done
+    done = site.remote('seq 5 > table; seq 40000 > linked; echo 2 >> list')
+    yield done.returncode == 0 and sorted(os.listdir(site.work)) == ['linked', 'list', 'table', 'twin'] and \
+        (site.work / 'twin').read_text().endswith('\n40000\n'), 'a commit on another disk than the home', done
+
+
+def traced(site, command, *options):
+    """Run a remote command, and return the outcome and the system calls that strace selects in the submitter."""
+    calls = site.scratch / 'calls'
+    done = harness.run('strace', '-o', calls, *options, *site.words('--not-here', '--', f': {{}}; {command}', ':::', 1),
+                       cwd=site.work, **site.user)
+    return done, calls.read_text()
+
+
+def precautions(site):
+    """The commit takes the locks of the command, syncs if it did, and survives the death of peer-run."""
+    step = 'n=$(cat count); echo $((n + 1)) > count'
+    locks = {'mkdir': f'mkdir lock; {step}; rmdir lock', 'exclusive': f'(set -C; : > lock); {step}; rm lock',
+             'symlink': f'ln -s me lock; {step}; rm lock', 'flock': f'exec 9> lock; flock 9; {step}; rm lock'}
+    for name, command in locks.items():
+        site.begin(f'lock-{name}', count='0')
+        done, calls = traced(site, command, '-e', 'trace=mkdirat,openat,unlinkat,/^rename')
+        yield re.search(r'(?s)"lock".*rename[^\n]*"count".*unlinkat[^\n]*"lock"', calls) and \
+            os.listdir(site.work) == ['count'], f'the commit holds the lock: {name}', done
+    for i, sync in enumerate(('true', 'sync out', 'sync', 'dd if=in of=out oflag=sync')):
+        site.begin(f'sync-{i}', **{'in': 'data'})
+        done, calls = traced(site, f'cp in out; {sync}; rm in', '-e', 'trace=fsync,unlinkat')
+        yield os.listdir(site.work) == ['out'] and ('fsync' in calls.partition('"in"')[0]) == bool(i), \
+            f'the commit syncs if the command did: {sync}', (done, calls)
+    site.begin('killed', a='1', b='1', list='old\n')
+    killed, _ = traced(site, 'echo new >> list; rm a; sed -i s/1/2/ b', '-P', site.work,
+                       '-e', 'inject=unlinkat:signal=KILL')
+    done = site.remote('ls; cat list b')
+    yield killed.returncode == -signal.SIGKILL and done.stdout == 'b\nlist\nold\nnew\n2' and \
+        'completed the changes' in done.stderr, 'the next run completes an interrupted commit', (killed, done)
+
+
 def main():
     harness.enter_own_network()
     harness.need_virtual_root()
@@ -233,7 +280,8 @@ def main():
         stack.callback(harness.run, 'umount', '-l', directory)
         site = Site(pathlib.Path(directory), lan, stack)
         site.add_worker('far')
-        parts = [programs] if 'programs' in sys.argv[2:] else [environment, aborts, conflicts, in_order, without_root]
+        parts = [programs] if 'programs' in sys.argv[2:] else [environment, aborts, conflicts, in_order, full_disks,
+                                                               precautions, without_root]
         tap.run(*(part(site) for part in parts))
     return tap.end()
 

@@ -183,7 +183,11 @@ void acls_serve (vroot *in)
         return; /* the caller was interrupted */
     for (size_t i = 0; i < sizeof CALLS / sizeof *CALLS; i++)
         made.call = CALLS[i].number == made.asked.call ? &CALLS[i] : made.call;
-    int result = made.call ? answer (in, &made) : -root_abort_at (in, ABORT_OWNER, in->top, NULL);
+    bool syncs = made.asked.call == SYS_sync || made.asked.call == SYS_syncfs;
+    in->has_synced |= syncs;
+    int result = syncs       ? 0
+                 : made.call ? answer (in, &made)
+                             : -root_abort_at (in, ABORT_OWNER, in->top, NULL);
     pxi_seccomp_answer reply = {.id = made.asked.id};
     if (result == FOR_KERNEL)
         reply.flags = PXI_SECCOMP_CONTINUE;

@@ -240,11 +240,14 @@ static bool bind_all (vroot *in)
 
 /* The kernel refuses chown () to an id that the namespace lacks before the file system hears of it. A filter reports
  * such calls. Without one, the command gets EINVAL, and a failure runs again on the submitter. The filter also
- * reports the calls of acls.c, if the kernel can resume them. */
+ * reports sync (), which never reaches a FUSE server, and the calls of acls.c, if the kernel can resume them. */
 static void watch_owners (uint32_t user, uint32_t group)
 {
     uint32_t for_xattrs = root_has_linux ("5.5") ? PXI_SECCOMP_ASK : SECCOMP_RET_ALLOW;
     struct sock_filter code[] = {LOAD (nr),
+                                 IF (SYS_sync, 1, 0),
+                                 IF (SYS_syncfs, 0, 1),
+                                 END (PXI_SECCOMP_ASK),
                                  XATTRS (getxattr),
                                  XATTRS (setxattr),
                                  XATTRS (removexattr),
