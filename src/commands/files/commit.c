@@ -67,15 +67,23 @@ void descriptors_close (text *all)
 
 /* ---- committing ------------------------------------------------------------------------------- */
 
+static bool add_receipt (transaction *in, const commit_receipt *receipt)
+{
+    stamp now;
+    stamp_read (in, receipt->path, &now);
+    const redo_step append = {STEP_APPEND,
+                              STEP_IS_INLINE | STEP_IS_OPTIONAL,
+                              .mode = S_IRUSR | S_IWUSR,
+                              .n_bytes = (uint32_t)receipt->size,
+                              .offset = now.size,
+                              .size = receipt->size};
+    return transaction_add (in, &(step){append, .path = receipt->path, .bytes = receipt->bytes});
+}
+
 static commit_answer stage (transaction *in)
 {
-    const commit_receipt *receipt = &in->plan->receipt;
-    const step last = {{STEP_APPEND, STEP_IS_INLINE | STEP_IS_OPTIONAL, .mode = S_IRUSR | S_IWUSR,
-                        .n_bytes = (uint32_t)receipt->size, .size = receipt->size},
-                       .path = receipt->path,
-                       .bytes = receipt->bytes};
     order_steps (in);
-    if (receipt->path && n_steps_of (in) && !transaction_add (in, &last))
+    if (in->plan->receipt.path && n_steps_of (in) && !add_receipt (in, &in->plan->receipt))
         return transaction_fail (in, "/");
     return stage_all (in);
 }
