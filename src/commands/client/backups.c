@@ -45,6 +45,20 @@ static const char *stamp_of (const file_state *file, char stamp[STAMP_SIZE + 1])
     return stamp;
 }
 
+static bool has_stamp (const backups *in, const file_state *file)
+{
+    char stamp[STAMP_SIZE + 1];
+    return table_find (&in->written, stamp_of (file, stamp)) != NULL;
+}
+
+/* A stamp that cannot be written only costs a needless backup. */
+static void add_stamp (backups *to, const file_state *file)
+{
+    char stamp[STAMP_SIZE + 1];
+    if (!has_stamp (to, file) && table_get (&to->written, stamp_of (file, stamp), 1))
+        pxi_file_write (to->written_fd, stamp, STAMP_SIZE);
+}
+
 static file_state state_at (const char *path)
 {
     struct stat status;
@@ -73,6 +87,32 @@ static bool copy_file (int from, int directory, const char *name)
 
 /* ---- before commands change files ------------------------------------------------------------- */
 
+static void stamp_if_equal (backups *in, const char *path, const record *data)
+{
+    const file_state now = state_at (path);
+    if (!S_ISREG (now.mode) || now.size != data->size || has_stamp (in, &now))
+        return;
+    int fd = open (path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    pxi_bytes *content = fd >= 0 ? pxi_file_bytes (fd, data->size, 0) : NULL;
+    if (content && !memcmp (pxi_bytes_data (content), data->bytes, data->size))
+        add_stamp (in, &now);
+    pxi_bytes_release (content);
+    pxi_descriptor_close (fd);
+}
+
+void backups_note_committed (backups *in, record_reader log)
+{
+    const char *path = "/";
+    for (record change, data = {.bytes = ""}; record_next (&log, &change);) {
+        if (change.kind == RECORD_DATA)
+            data = change;
+        else
+            path = change.path;
+        if (change.kind == RECORD_DATA || change.kind == RECORD_RENAME)
+            stamp_if_equal (in, path, &data);
+    }
+}
+
 /* False: errno says why. */
 static bool save (backups *to, const char *path)
 {
@@ -94,11 +134,10 @@ static bool save (backups *to, const char *path)
  * its ctime, too. */
 static bool watch (backups *in, const char *path, const file_state *now)
 {
-    char stamp[STAMP_SIZE + 1];
     if (table_find (&in->paths, path))
         return false;
-    bool is_users = S_ISREG (now->mode) && now->ctime_ns >= in->submitted_ns &&
-                    !table_find (&in->written, stamp_of (now, stamp));
+    bool is_users =
+        S_ISREG (now->mode) && now->ctime_ns >= in->submitted_ns && !has_stamp (in, now);
     watched *added = table_get (&in->paths, path, sizeof *added);
     if (added)
         *added = (watched){now->ctime_ns, is_users};
@@ -253,15 +292,12 @@ static void settle_copy (backups *of, const char *name)
     pxi_descriptor_close (copy);
 }
 
-/* A stamp that cannot be written only costs a needless backup. */
 static void note_written (backups *in, const char *path, const file_state *now)
 {
-    char stamp[STAMP_SIZE + 1];
     const watched *before = table_find (&in->paths, path);
-    if ((before ? !before->is_users && now->ctime_ns != before->ctime_ns
-                : now->ctime_ns >= in->opened_ns) &&
-        !table_find (&in->written, stamp_of (now, stamp)) && table_get (&in->written, stamp, 1))
-        pxi_file_write (in->written_fd, stamp, STAMP_SIZE);
+    if (before ? !before->is_users && now->ctime_ns != before->ctime_ns
+               : now->ctime_ns >= in->opened_ns)
+        add_stamp (in, now);
 }
 
 bool backups_close (backups **of)

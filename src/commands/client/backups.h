@@ -14,6 +14,9 @@ typedef struct backups backups;
 /* Wait until no other --attach of the job runs. `submitted_ns` is Unix time. The stamps are in the directory `cache`;
  * "" = there is none. NULL: out of memory. */
 backups *backups_open (uint64_t job, int64_t submitted_ns, const char *cache);
+/* Recognise by their content the files that a committed log has written, since a killed --attach leaves no stamps. Call
+ * this before the following functions. */
+void backups_note_committed (backups *in, record_reader log);
 /* Copy the user's versions of the files that a log overwrites, moves or removes. False: an error was printed. */
 bool backups_add_log (backups *to, record_reader log);
 /* Copy the changed files below the current directory, within limits, since a command that runs now may write any file.

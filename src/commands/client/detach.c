@@ -389,6 +389,10 @@ bool kept_convert (const struct kept *of, uint64_t number, text *log, text *name
 bool kept_back_up (struct kept *of)
 {
     bool is_safe = true;
+    for (const kept_command *at = of->commands; at < of->commands + of->n; at++) {
+        if (at->was_attached && at->result && !of->is_version1)
+            backups_note_committed (of->backups, files_of (at));
+    }
     for (const kept_command *at = of->commands; is_safe && at < of->commands + of->n; at++) {
         text log = {0}, named = {0};
         if (at->was_attached || !result_of (at).files_size)

@@ -104,6 +104,12 @@ def attach(site):
     yield done.stdout.split() == '255 0 a b c 300000 last list ra rb rc'.split(), \
         'after a full disk, a second --attach commits the rest, and takes no file of the first for the user\'s', done
 
+    done = site.shell('''id=$("$@" --detach -- 'echo {} >last; echo {} >>list' ::: $(seq 10)); echo mine >last
+        "$@" --attach $id &
+        until [ -s list ] || [ ! -e /proc/$!/fd/1 ]; do :; done; kill -KILL $!; wait
+        "$@" --attach $id; sort -n list; cat last.*''')
+    yield done.stdout.split() == [*map(str, range(1, 11)), 'mine'], 'after a kill, nothing is appended twice', done
+
     # The stored form of a copy, as an --attach leaves it when it is killed.
     found = attached(':', 'echo {} >report', '''"$@" --attach $id
         stamps=$(ls -t ~/.cache/peerexec/attached/*.written-1 | head -n 1)
@@ -118,6 +124,9 @@ def interrupts(site):
     def read_notice(process):
         return next((line for line in process.stderr if 'a second Ctrl-C discards' in line), '')
 
+    done = site.shell('''echo | "$@" --not-here --persistent -- 'read l; touch $(seq 500); echo ok; cat' &
+        while [ -e /proc/$!/fd/1 ]; do [ ! -e 1 ] || kill $!; done; wait; ls | wc -l''')
+    yield done.stdout.split()[-1] == '500', 'repeated signals do not interrupt a commit on another thread', done
     shaped = harness.run(*'tc qdisc add dev eth0 root tbf rate 2mbit burst 16k latency 50ms'.split(), host=site.there)
     if shaped.returncode:
         yield True, f'files arrive after Ctrl-C # SKIP no slow link: {shaped.stderr.strip()}'
