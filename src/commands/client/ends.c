@@ -465,8 +465,9 @@ static void release_all (struct run *in)
 void ends_take (struct run *in, struct command *command, fleet_end *ended)
 {
     const command_result *result = ended->result;
+    if (result && result->err != PX_OK)
+        stopping_tell_discarded (in, command, result->err == PX_EAGAIN);
     if (result && result->err == PX_EAGAIN) {
-        stopping_tell_discarded (in, command, true);
         take_back (in, command, ended);
         return;
     }
