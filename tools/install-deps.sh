@@ -25,11 +25,12 @@ packages_test="ccache libcriterion-dev iproute2 tzdata gnuplot-nox g++ make pyth
 # clang with its sanitizers and fuzzer; linters; checks of man pages, completion and the binary interface; two
 # OpenCL implementations and their loader; a rival for peer-bench; a browser for the dashboard; a fresh Debian for the
 # packages; another linker, and an editor of ELF files; programs that run in a virtual root; libraries that use the
-# Python executor; GNU parallel and rsync, for the examples of the manual.
+# Python executor; GNU parallel and rsync, for the examples of the manual; ACLs, and a file system that caches
+# attributes.
 packages_check="clang libclang-rt-14-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
     abigail-tools pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
     mmdebstrap openssh-client nftables lld patchelf cmake git sqlite3 samtools python3-joblib python3-dask
-    python3-numpy parallel rsync"
+    python3-numpy parallel rsync acl bindfs"
 
 # These packages start services, so only CI installs them. Without them, the tests of ssh and Slurm are skipped.
 packages_servers="openssh-server slurmctld slurmd slurm-client munge"

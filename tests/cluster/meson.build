@@ -89,6 +89,7 @@ if microhttpd_dep.found()
     args: [files('monitoring/http_page.py'), meson.project_source_root(), meson.project_build_root()], depends: http_needs)
 endif
 
+cluster_large_pages = shared_module('large_pages', 'programs/large_pages.c', name_prefix: '')
 cluster_wrong_clock = shared_module('wrong_clock', 'programs/wrong_clock.c', name_prefix: '')
 
 # ---- subtasks that start at most once ----
@@ -151,6 +152,7 @@ scripts = {
   'commands-files': [['commands/files.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-transactions': [['commands/transactions.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-completions': [['commands/completions.py'], 300, [peerd, peer_run, px_command, px_exec]],
+  'commands-metadata': [['commands/metadata.py'], 120, [cluster_large_pages, peerd, peer_run, px_command, px_exec]],
   'commands-programs': [['commands/transactions.py', 'programs'], 300, [peerd, peer_run, px_command, px_exec]],
   'commands-calls': [['commands/calls.py'], 120, [peerd, peer_cc, peer_run, px_command, px_exec]],
   'commands-software': [['commands/software.py'], 120, [cluster_deny, peerd, peer_run, px_command, px_exec]],

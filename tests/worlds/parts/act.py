@@ -6,6 +6,7 @@
 Files that keep () opens stay open between the answers of a worker."""
 
 import fcntl
+import functools
 import mmap
 import os
 import sys
@@ -71,6 +72,18 @@ def mapped(fd, word=None):
         if word:
             memory[len(memory) // 2] = 48 + word % 10
         return zlib.crc32(memory)
+
+
+@functools.cache
+def keep_mapped(path):
+    return mmap.mmap(keep(path, os.O_RDWR), 0)
+
+
+def count_mapped(path, offset):
+    """Increment a byte through a mapping that stays."""
+    memory = keep_mapped(path)
+    memory[offset] = (memory[offset] + 1) % 256
+    return memory[offset]
 
 
 def answer(calls, a, b):

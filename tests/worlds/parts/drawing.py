@@ -74,7 +74,8 @@ LOCKS = 'flock(H[@H],LOCK_EX|LOCK_NB)', 'lockf(H[@H],LOCK_EX,9,@N)'
 APPENDS = 'write(keep("shared/log",O_WRONLY|O_APPEND),b"{#}\\n")', 'read(keep("shared/fixed",O_RDONLY),@N,@N)'
 KEEPS = (*APPENDS, 'read(keep("shared/log",O_RDONLY),999,0)', 'count(keep("shared/count",O_RDWR))',
          'read(keep("shared/count",O_RDONLY),9,0)', 'use(0,"shared/count",O_RDWR);count(H[0]);close(0)',
-         'show(stat("shared/log"))', 'truncate("shared/log",@D)', 'pwrite(keep("shared/a",O_WRONLY),text(3,@D),@D)')
+         'show(stat("shared/log"))', 'truncate("shared/log",@D)', 'pwrite(keep("shared/a",O_WRONLY),text(3,@D),@D)',
+         'count_mapped("shared/fixed",@D)')
 
 # Persistent workers that break the protocol: what they print before, for each line, and how many lines they answer.
 GREETINGS = '', '', '', 'echo ready >&2; ', 'sleep 0.02; ', 'echo ready; ', 'printf "> "; '

@@ -32,6 +32,8 @@ PINNED = {
     'a persistent worker sees changes to files that it wrote and keeps open': world(
         worker('count(keep("shared/count",O_RDWR))'),
         worker('write(keep("shared/log",O_WRONLY|O_APPEND),b"{#}\\n")', 'read(keep("shared/log",O_RDONLY),999,0)')),
+    'a persistent worker commits its stores into a file that stays mapped': world(
+        worker('count_mapped("shared/fixed",1)', 'count_mapped("shared/fixed",9000)')),
     'the abort of a request does not fail the others of its batch': world(
         {**worker('0'), 'has_ledger': False,
          'requests': [['0' if n % 50 else 'use(0,A,O_RDWR);lockf(H[0],LOCK_EX)', 'a', 'a'] for n in range(1, 400)]}),
