@@ -21,7 +21,7 @@ typedef enum question_kind {
      * are for. The reply has a RECORD_DATA with the first offset that is missing. */
     QUESTION_CHUNK,
     QUESTION_FINISH, /* the results follow */
-    QUESTION_MODE, /* a byte with the file_mode that the host would choose follows. The reply has the one that holds */
+    QUESTION_MODE, /* the host's choice of a file_mode follows, as a byte. The reply has the one that holds */
     QUESTION_ALONE, /* REPLY_GO: no other attempt runs the command, so giving it back loses no work */
 } question_kind;
 

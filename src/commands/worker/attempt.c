@@ -71,7 +71,7 @@ vroot_support attempt_probe_root (const work *of, char why[PX_WHY_SIZE])
 
 bool attempt_agree_on_mode (work *of, file_mode *mode)
 {
-    record_reader reply;
+    record_reader reply = {0};
     if (!px_task_ask || !of->plan->has_desk || of->plan->is_call)
         return true;
     if (ask (of, QUESTION_MODE, &(uint8_t){(uint8_t)*mode}, 1, &reply) != REPLY_GO ||

@@ -182,7 +182,7 @@ def no_descriptors(site):
         for pid in executors:
             with contextlib.suppress(ProcessLookupError):
                 resource.prlimit(pid, resource.RLIMIT_NOFILE, (soft, 1024))
-    limit(16)
+    limit(8)
     site.send(2)
     site.hear(PAUSED)
     limit(1024)
