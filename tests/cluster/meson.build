@@ -145,6 +145,7 @@ scripts = {
   'commands-between-hosts': [['commands/hosts.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-once': [['commands/once.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-once-between-hosts': [['commands/once.py', 'between_hosts'], 120, [peerd, peer_run, px_command, px_exec]],
+  'commands-arrival': [['commands/arrival.py'], 300, [peerd, peer_run, px_command, px_exec]],
   'commands-bulk': [['commands/bulk.py'], 300, [peerd, peer_run, px_command, px_exec]],
   'commands-copy-mode': [['commands/copy_mode.py'], 120, [peerd, peer_run, px_command, px_exec]],
   'commands-long-runs': [['commands/long_runs.py'], 300, [peerd, peer_run, px_command, px_exec]],

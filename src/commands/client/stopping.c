@@ -1,5 +1,5 @@
-/* A run that stops early, by a signal or by --halt now. Commands get their time to end, and the run then lasts as long as
- * their outputs arrive. Files that are given up are named. */
+/* A run that stops early, by a signal or by --halt now. Commands get their time to end, and the run then lasts as long
+ * as their outputs arrive. Files that are given up are named. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,6 @@
 /* The submitter's side of protocol/questions.h. Threads of the desk answer the questions of attempts: they serve files,
- * grant claims, receive large outputs, and decide which result of a command counts. Any thread may call these functions.
+ * grant claims, receive large outputs, and decide which result of a command counts. Any thread may call these
+ * functions.
  *
  * The desk knows each start of a command, or each piece for a persistent worker, by a ticket with its serial number. */
 #ifndef PXI_COMMANDS_FILES_DESK_H

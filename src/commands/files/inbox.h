@@ -1,6 +1,6 @@
-/* The large outputs of one command, as the submitter receives them in chunks (protocol/questions.h). Standard output and
- * error are kept in memory. Each chunk of a log is kept in an unnamed file on the file system that its data is for, so
- * neither the cache directory nor TMPDIR needs room, and a crash leaves nothing behind. One thread at a time. */
+/* The large outputs of one command, as the submitter receives them in chunks (protocol/questions.h). Standard output
+ * and error are kept in memory. Each chunk of a log is kept in an unnamed file on the file system that its data is for,
+ * so neither the cache directory nor TMPDIR needs room, and a crash leaves nothing behind. One thread at a time. */
 #ifndef PXI_COMMANDS_FILES_INBOX_H
 #define PXI_COMMANDS_FILES_INBOX_H
 

@@ -17,8 +17,8 @@ typedef enum question_kind {
     QUESTION_LOOK,  /* requests follow, and the reply has facts */
     QUESTION_ALIVE, /* a heartbeat; the read set so far may follow */
     QUESTION_ENDED, /* the command has ended, and collecting its files may take long */
-    /* A part of a large output: a chunk_head follows, and a RECORD_DATA with the path of the file that most of its bytes
-     * are for. The reply has a RECORD_DATA with the first offset that is missing. */
+    /* A part of a large output: a chunk_head follows, and a RECORD_DATA with the path of the file that most of its
+     * bytes are for. The reply has a RECORD_DATA with the first offset that is missing. */
     QUESTION_CHUNK,
     QUESTION_FINISH, /* the results follow */
     QUESTION_MODE, /* the host's choice of a file_mode follows, as a byte. The reply has the one that holds */

@@ -97,9 +97,9 @@ def attach(site):
         'so are those that a command replaces or removes when it runs again', found
     yield not list(site.home.glob('.local/state/peerexec-attach-1/*')), 'no copy is left elsewhere'
 
-    done = site.shell('''disk $PWD 1m; cd $PWD
+    done = site.shell('''disk $PWD 4m; cd $PWD; head -c 3M /dev/zero >filler
         id=$("$@" --detach -- 'echo {} >>list; echo {} >last; seq 100000 >r{}' ::: a b c)
-        "$@" --attach $id; echo $?; mount -o remount,size=9m $PWD; "$@" --attach $id; echo $?
+        "$@" --attach $id; echo $?; rm filler; "$@" --attach $id; echo $?
         sort list; cat r? | wc -l; ls -A''')
     yield done.stdout.split() == '255 0 a b c 300000 last list ra rb rc'.split(), \
         'after a full disk, a second --attach commits the rest, and takes no file of the first for the user\'s', done
