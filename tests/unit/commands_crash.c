@@ -1,5 +1,5 @@
-/* A commit is all or nothing, whatever happens at any of its system calls: an error, the death of the process, or the step
- * of a local command. PX_TEST_SEEDS=N tries N generated logs, from PX_TEST_SEED on. */
+/* A commit is all or nothing, whatever happens at any of its system calls: an error, the death of the process, or the
+ * step of a local command. PX_TEST_SEEDS=N tries N generated logs, from PX_TEST_SEED on. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -18,10 +18,10 @@
 #include "commands_tree.h"
 #include "intercept.h"
 
-#ifdef __OPTIMIZE__
-enum { SEEDS = 6 };
+#ifdef __clang__
+enum { SEEDS = 1 }; /* the sanitizers' build, in which a fork takes long */
 #else
-enum { SEEDS = 1 }; /* a fork takes long under a sanitizer */
+enum { SEEDS = 3 };
 #endif
 enum {
     NEVER = INT32_MAX,
@@ -47,7 +47,10 @@ static void (*observe) (const intercepted *call); /* NULL = nothing */
 static int decide (const intercepted *call)
 {
     n_calls = call->index + 1;
-    if (observe)
+    /* Opening a file would wait for the end of its lease, and so for this call. */
+    bool ends_lease = call->number == SYS_fcntl && call->arguments[1] == F_SETLEASE &&
+                      call->arguments[2] == F_UNLCK;
+    if (observe && !ends_lease)
         observe (call);
     if (fault.fate && (call->index == fault_at || (fault.lasts && call->index > fault_at)))
         return fault.fate;
@@ -101,9 +104,21 @@ static void begin (void)
     is_like_nfs = false;
 }
 
-/* Recovery also reads records in /tmp and /var/tmp, where it would meet those of other tests. */
+static char stored[4096]; /* the sample of a redo record */
+static size_t stored_size;
+
+/* Recovery also reads records in /tmp and /var/tmp, where it would meet those of other tests. The source tree may be in
+ * one of them, so the sample is read first. */
 static void isolate (void)
 {
+    char path[PATH_MAX];
+    pxi_format (path, sizeof path, "%s/redo-1",
+                getenv ("TESTS_STORED") ? getenv ("TESTS_STORED") : "tests/compat/stored");
+    FILE *file = fopen (path, "r");
+    if (file) {
+        stored_size = fread (stored, 1, sizeof stored, file);
+        fclose (file);
+    }
     if (unshare (CLONE_NEWNS) == 0 && mount (NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0)
         cr_assert (mount ("none", "/tmp", "tmpfs", 0, NULL) == 0 &&
                    mount ("none", "/var/tmp", "tmpfs", 0, NULL) == 0);
@@ -163,7 +178,7 @@ static bool try_fault (uint64_t seed, int at)
         run (recover, (int)(choice / 4 % 120));
         fault = planned;
     }
-    DEMAND (run (recover, NEVER) == 0);
+    DEMAND (commit_recover (ignore));
     if (is_edited)
         DEMAND (logs_has_edit ());
     else if (result == COMMIT_DONE)
@@ -183,7 +198,7 @@ TreeTest (commands_crash, a_commit_equals_a_local_run)
     for (uint64_t seed = setting ("PX_TEST_SEED", 1), n = 100 * setting ("PX_TEST_SEEDS", SEEDS);
          n--; seed++) {
         generate (seed);
-        int result = run (commit, at);
+        int result = is_like_nfs ? run (commit, at) : commit ();
         DEMAND (result == COMMIT_DONE && is_tree (".", new_tree));
         DEMAND (is_tree (tree_path ("/state/peerexec-redo"), ""));
     }
@@ -242,14 +257,16 @@ static off_t size_of (const char *name)
     return lstat (name, &status) == 0 ? status.st_size : -1;
 }
 
+static bool has_counted; /* the local command got its lock or its claim */
+
 static void start_over (void)
 {
+    has_counted = false;
     logs_remove_all (".");
     changes.size = 0;
 }
 
 static uint32_t lock_kind; /* SAW_TAKEN flags */
-static bool has_counted;
 
 /* The counter is the size of a file. */
 static void count_under_lock (const intercepted *call)
@@ -410,4 +427,31 @@ TreeTest (commands_crash, recovery_keeps_what_the_user_has_changed)
         }
         cr_assert (messages.size && strstr (messages.bytes, rows[i][2]), "%s", messages.bytes);
     }
+}
+
+/* The sample was written by a commit that was killed at its second step. */
+TreeTest (commands_crash, a_record_of_version_1_is_read)
+{
+    char line[PATH_MAX];
+    redo sample = {0};
+    redo_step entry;
+    text all = {0};
+    const char *path, *bytes;
+    cr_assert (pxi_file_put (tree_path ("record"), stored, stored_size, PXI_FILE_USUAL));
+    cr_assert (redo_load (&sample, tree_path ("record")) && redo_is_intact (&sample));
+    cr_assert (!memcmp (sample.head.magic, REDO_MAGIC, sizeof sample.head.magic));
+    cr_assert (sample.head.flags == REDO_IS_COMMITTED && sample.head.n_done == 1);
+    static const step_kind kinds[] = {ENTRY_DIRECTORY, STEP_PLACE, STEP_REMOVE,
+                                      STEP_APPEND,     STEP_PLACE, ENTRY_AREA};
+    for (size_t at = 0, i = 0; redo_next (&sample, &at, &entry, &path, &bytes); i++) {
+        cr_assert (i < sizeof kinds / sizeof *kinds && entry.kind == kinds[i]);
+        pxi_format (line, sizeof line, "%.6s %d>%d%s%.*s;", strrchr (path, '/') + 1,
+                    (int)entry.before.size, (int)entry.size,
+                    entry.flags & STEP_IS_EARLY ? " early" : "", (int)entry.n_bytes, bytes);
+        text_put (&all, line);
+    }
+    cr_assert_str_eq (all.bytes,
+                      "work 0>0;new 0>4 early;in 4>0;list 4>5line\n;report 4>2;.peere 0>0;");
+    redo_close (&sample);
+    free (all.bytes);
 }

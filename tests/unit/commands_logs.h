@@ -9,7 +9,8 @@
 void logs_reset (void);
 /* Run the command of a seed, and add its log. */
 void logs_generate (uint64_t seed, text *log);
-/* Return a line for each name below a directory, with its mode, links, chosen time and a checksum. The caller frees it. */
+/* Return a line for each name below a directory, with its mode, links, chosen time and a checksum. The caller frees
+ * it. */
 char *logs_describe (const char *directory);
 /* Append a marker to one of the regular files in the current directory, if there is any, and return true. */
 bool logs_edit (uint64_t choice);

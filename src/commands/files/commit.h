@@ -1,6 +1,6 @@
-/* The commit of a remote command: check its log against the export policy, stage its new content, validate its read set,
- * and publish its changes, all or nothing. The log comes from a worker, which is not trusted. commit/state.h describes
- * the method. */
+/* The commit of a remote command: check its log against the export policy, stage its new content, validate its read
+ * set, and publish its changes, all or nothing. The log comes from a worker, which is not trusted. commit/state.h
+ * describes the method. */
 #ifndef PXI_COMMANDS_FILES_COMMIT_H
 #define PXI_COMMANDS_FILES_COMMIT_H
 
@@ -29,8 +29,8 @@ typedef struct commit_fault {
     commit_extent extent;
 } commit_fault;
 
-/* Bytes that a commit appends to a file in the same transaction, as a record that it has happened. The append is left out
- * if it fails, or if the log changes nothing. */
+/* Bytes that a commit appends to a file in the same transaction, as a record that it has happened. The append is left
+ * out if it fails, or if the log changes nothing. */
 typedef struct commit_receipt {
     const char *path; /* canonical; NULL = none */
     const void *bytes;
@@ -51,7 +51,8 @@ typedef struct commit_plan {
 commit_answer commit_validate (const commit_plan *plan, commit_fault *fault);
 /* The same, and make its changes. One thread at a time. */
 commit_answer commit_run (const commit_plan *plan, commit_fault *fault);
-/* Wait until no commit is publishing, and make later ones fail. A signal handler may call this before the process ends. */
+/* Wait until no commit is publishing, and make later ones fail. A signal handler may call this before the process
+ * ends. */
 void commit_stop (void);
 /* Complete or roll back the commits of this user that were interrupted. `warn` gets the messages for the
  * user. Return false if a commit that concerns the current directory remains unfinished. */

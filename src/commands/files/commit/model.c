@@ -2,7 +2,8 @@
  * it would reach, after all renames and links before it.
  *
  * Changes to existing files and to directories become steps as they are. A new file gets one step for each name that it
- * has in the end, with its final content and attributes. So writing a temporary file and renaming it is a single step. */
+ * has in the end, with its final content and attributes. So writing a temporary file and renaming it is a single
+ * step. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <time.h>

@@ -1,5 +1,6 @@
-/* The order of steps. It is that of the log, so a marker file appears after the data that it announces. But a name that the
- * command created exclusively may be a claim on a piece of work: it is taken before any step that cannot be undone. */
+/* The order of steps. It is that of the log, so a marker file appears after the data that it announces. But a name that
+ * the command created exclusively may be a claim on a piece of work: it is taken before any step that cannot be
+ * undone. */
 #include "commands/files/commit/state.h"
 
 /* Return true if a late step so far decides what this name is, or where it is. */

@@ -1,4 +1,5 @@
-/* Changes to a file in place: appends, and patches of a file whose inode must stay. Both can be repeated after a crash. */
+/* Changes to a file in place: appends, and patches of a file whose inode must stay. Both can be repeated after a
+ * crash. */
 #include <sys/mman.h>
 
 #include "base/flush.h"

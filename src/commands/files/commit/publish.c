@@ -1,5 +1,5 @@
-/* Publishing: the phases of a staged commit, as state.h describes them. The redo record counts each step, so recovery is in
- * doubt about one step only. A durable commit also syncs, so that the same holds after a power failure. */
+/* Publishing: the phases of a staged commit, as state.h describes them. The redo record counts each step, so recovery
+ * is in doubt about one step only. A durable commit also syncs, so that the same holds after a power failure. */
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>

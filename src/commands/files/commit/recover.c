@@ -1,5 +1,5 @@
-/* Recovery: finish the commits whose redo records have no owner. Any time may have passed, so each step first checks that
- * its file is still the version that the commit meant. Recovery never destroys another version. */
+/* Recovery: finish the commits whose redo records have no owner. Any time may have passed, so each step first checks
+ * that its file is still the version that the commit meant. Recovery never destroys another version. */
 #include "commands/files/commit/state.h"
 
 /* Print a message, in which each % stands for the next of two paths. `error` 0 = none follows. */

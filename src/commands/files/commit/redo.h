@@ -1,5 +1,5 @@
-/* The redo record of a commit: a file that lists its steps and its progress. The committing process holds a lock on it, so
- * a record that can be locked belongs to a commit that has ended without removing it.
+/* The redo record of a commit: a file that lists its steps and its progress. The committing process holds a lock on it,
+ * so a record that can be locked belongs to a commit that has ended without removing it.
  *
  *     file    redo_head, then entries
  *     entry   redo_step, a path with its NUL byte, then n_bytes bytes

@@ -1,5 +1,5 @@
-/* Staging: write all new content to the file system of its destination, and reserve the space that changes in place will
- * need. None of the user's files changes here, so a full disk does no harm. */
+/* Staging: write all new content to the file system of its destination, and reserve the space that changes in place
+ * will need. None of the user's files changes here, so a full disk does no harm. */
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -135,8 +135,8 @@ static bool write_all (transaction *in, const step *of, int fd, uint64_t filled)
 
 /* ---- staged files ----------------------------------------------------------------------------- */
 
-/* The log may make a directory writable first, and a writable file may be in a directory that is not. Data for a change in
- * place can be on any file system. */
+/* The log may make a directory writable first, and a writable file may be in a directory that is not. Data for a change
+ * in place can be on any file system. */
 static int create_near (transaction *in, const step *of, bool *is_unnamed)
 {
     char records[PATH_MAX], real[PATH_MAX];
@@ -254,8 +254,8 @@ static bool have_same_xattrs (int a, int b)
     return flistxattr (b, NULL, 0) == size;
 }
 
-/* The kernel grants a write lease only if no other descriptor or mapping of the file exists. If the file is opened before
- * the lease ends, this process gets a signal: SIGURG is ignored by default. */
+/* The kernel grants a write lease only if no other descriptor or mapping of the file exists. If the file is opened
+ * before the lease ends, this process gets a signal: SIGURG is ignored by default. */
 static bool is_unused (int fd)
 {
     return fcntl (fd, F_SETSIG, SIGURG) == 0 && fcntl (fd, F_SETLEASE, F_WRLCK) == 0 &&
@@ -269,8 +269,8 @@ static bool unname (const transaction *in, const step *of, bool is_unnamed)
     return is_unnamed || (area_find (in, of, path) && unlink (path) == 0);
 }
 
-/* Return a staged file that nothing but its inode number tells from the file that the command rewrote. -1: there is none,
- * so the inode must stay. */
+/* Return a staged file that nothing but its inode number tells from the file that the command rewrote. -1: there is
+ * none, so the inode must stay. */
 static int create_substitute (transaction *in, const step *of, bool *is_unnamed)
 {
     const node *file = of->file;
@@ -296,8 +296,8 @@ static int create_substitute (transaction *in, const step *of, bool *is_unnamed)
 
 /* ---- changes in place ------------------------------------------------------------------------- */
 
-/* Occupy space on the file system of a step until the late steps begin. fallocate () on the user's file would change its
- * time even if the commit then failed. */
+/* Occupy space on the file system of a step until the late steps begin. fallocate () on the user's file would change
+ * its time even if the commit then failed. */
 static bool reserve (transaction *in, const step *of, uint64_t size)
 {
     const int *all = (const void *)in->reserves.bytes;
@@ -355,8 +355,8 @@ static bool finish_inline (transaction *in, step *of, int fd, bool is_written)
     return is_written;
 }
 
-/* The old bytes are staged too. They show which bytes the command changed, and let recovery tell a half-written file from
- * one that the user has edited. */
+/* The old bytes are staged too. They show which bytes the command changed, and let recovery tell a half-written file
+ * from one that the user has edited. */
 static bool stage_in_place (transaction *in, step *of, uint64_t n_kept)
 {
     redo_step *is = &of->is;

@@ -16,8 +16,8 @@
  * 2. *Early* steps create missing names. They may fail for lack of space, or lose a race, but they can be undone.
  * 3. *Late* steps replace, overwrite, append and remove. They cannot be undone, but they can be repeated.
  *
- * The commit point lies between 2 and 3, where the redo record is marked as committed. Recovery undoes the early steps of
- * an unmarked record, and redoes the late steps of a marked one. A single atomic step needs no record.
+ * The commit point lies between 2 and 3, where the redo record is marked as committed. Recovery undoes the early steps
+ * of an unmarked record, and redoes the late steps of a marked one. A single atomic step needs no record.
  *
  * Functions that return false or -1 leave the cause in errno. */
 #ifndef PXI_COMMANDS_FILES_COMMIT_STATE_H
@@ -204,8 +204,8 @@ int patch_is_torn (transaction *in, const step *of, const stamp *now);
 
 /* ---- recover.c -------------------------------------------------------------------------------- */
 
-/* Apply a late step in recovery, unless it is done. False with EEXIST: the user has changed its file. `is_uncertain`: the
- * dead process may have begun the step. */
+/* Apply a late step in recovery, unless it is done. False with EEXIST: the user has changed its file. `is_uncertain`:
+ * the dead process may have begun the step. */
 bool recover_step (transaction *in, step *of, bool is_uncertain);
 /* Report a step that failed with `error`. `kept` is as from step_keep (). */
 void recover_note_skipped (transaction *in, const step *of, int error, const char *kept);

@@ -1,5 +1,5 @@
-/* The system calls of each kind of step. No step follows a symbolic link, and none replaces a name that it expects to be
- * missing unless a local run would. */
+/* The system calls of each kind of step. No step follows a symbolic link, and none replaces a name that it expects to
+ * be missing unless a local run would. */
 #include <stdio.h>
 
 #include "base/flush.h"
