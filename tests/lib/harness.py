@@ -176,7 +176,7 @@ def user_at(host, home):
     """A user with an empty home on a host: what start () and run () take."""
     home.mkdir(exist_ok=True)
     environment = {**ENVIRONMENT, 'HOME': str(home)}
-    for name in ('XDG_CACHE_HOME', 'XDG_CONFIG_HOME', 'CACHE_DIRECTORY'):
+    for name in ('XDG_CACHE_HOME', 'XDG_CONFIG_HOME', 'XDG_STATE_HOME', 'CACHE_DIRECTORY'):
         environment.pop(name, None)
     return {'host': host, 'env': environment}
 

@@ -47,6 +47,7 @@ class Cluster:
         self.user = self.at(lan.host(), 'submitter', {'home': 'there', **world, 'uid': 0})
         self.environment = self.user['env']
         self.environment.update(HOME=str(self.home), TMPDIR=str(self.home / 'tmp'), PWD=str(self.start),
+                                XDG_STATE_HOME=str(scratch / 'state'),
                                 XDG_CACHE_HOME=str(scratch / 'submitter'), PATH=f'{scratch}/user/bin:/usr/bin:/bin')
         self.places = [self.at(lan.host(), f'home{number}', peer, scratch / 'user')
                        for number, peer in enumerate(self.drawn)]
