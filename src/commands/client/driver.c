@@ -142,7 +142,8 @@ void driver_complete (struct run *in, uint64_t number, const fleet_end *ended,
         .size = has_failed ? strlen (why) : ended->result->output_size,
         .exit_code = death->exit_code,
         .signal = death->signal,
-        .error = ended->verdict.answer == COMMIT_FAILED ? ended->verdict.error : 0};
+        .error = ended->verdict.answer == COMMIT_FAILED ? ended->verdict.error : 0,
+        .has_effects = ended->verdict.extent != COMMIT_UNCHANGED};
     fwrite (&head, sizeof head, 1, stdout);
     fwrite (has_failed ? why : ended->output, 1, head.size, stdout);
     if (!output_flush (stdout))

@@ -526,6 +526,7 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     if (found->answer != COMMIT_DONE) {
         found->cause = fault.cause;
         found->error = fault.error;
+        found->extent = fault.extent;
         commit_explain (policy, &fault, true, &why);
     }
     pxi_format (found->why, sizeof found->why, "%s", why.size ? why.bytes : "");

@@ -41,7 +41,8 @@ typedef struct desk_ticket {
 typedef struct desk_verdict {
     commit_answer answer;
     abort_cause cause;
-    int error;     /* errno of COMMIT_FAILED */
+    int error; /* errno of COMMIT_FAILED */
+    commit_extent extent;
     char why[400]; /* for the user, with the cure; "" if it is done */
 } desk_verdict;
 

@@ -77,7 +77,7 @@ typedef struct driven_completion {
     uint64_t size;             /* bytes that follow */
     int32_t exit_code, signal; /* as in the job log; both 0 = the answer follows */
     int32_t error;             /* errno of a failed commit; 0 = none */
-    uint32_t reserved;
+    uint32_t has_effects; /* 1 = that commit has changed files, so the task must not run again */
 } driven_completion;
 
 /* Return the size of the values and files of a task. */

@@ -17,7 +17,7 @@ from harness import Lan, Masked, Peerd, Tap  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PACKAGES = pathlib.Path(__file__).resolve().parents[3] / 'tools/python'
-PRELUDE = '''import concurrent.futures, errno, os, pathlib, sys
+PRELUDE = '''import concurrent.futures, errno, os, pathlib, shutil, subprocess, sys
 from peerexecutor import PeerExecutor, Pool, current_executor
 OPTIONS, LARGE = sys.argv[1:], 100_000
 def check(name, found, wanted):
@@ -36,6 +36,11 @@ FAILED_COMMITS = '''def note(number):
         save(LARGE)
     with open('notes', 'a') as notes:
         print(number, file=notes)
+def note_and_overwrite(number):
+    with open('more-notes', 'a') as notes:
+        print(number, file=notes)
+    if number == 200:
+        save(5, 'running')
 def parent(own, childs):
     save(own)
     return [attempt(current_executor().submit(save, childs, 'small/child').result)]
@@ -51,6 +56,11 @@ if __name__ == '__main__':
         found = [attempt(future.result) for future in [executor.submit(note, number) for number in range(300)]]
         check('only one call of a batch fails', {i: error for i, error in enumerate(found) if error}, {200: 'ENOSPC'})
         check('and each other one is committed once', sorted(map(int, open('notes'))), [*range(200), *range(201, 300)])
+        with subprocess.Popen([shutil.copy('/bin/cat', './running')], stdin=subprocess.PIPE):
+            found = [attempt(call.result) for call in [executor.submit(note_and_overwrite, i) for i in range(300)]]
+        check('a batch whose commit stops halfway does not run again',
+              (found[200], sorted(map(int, open('more-notes'))), os.path.getsize('running.peerexec-new')),
+              ('ETXTBSY', [*range(300)], 5))
         os.symlink('small', 'place')
         memoizer = executor.with_options(memoize=True)
         found = [attempt(memoizer.submit(save, LARGE, 'place/kept').result)]

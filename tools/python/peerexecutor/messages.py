@@ -27,8 +27,9 @@ CALL = struct.Struct('<???II')
 ANSWER = struct.Struct('<16s64sII8s32s')
 OUTCOME = struct.Struct('<BfII')  # the Status, the seconds, and the sizes of the details and of the pickle
 # driven_completion, which peer-run prints once for each request, after the commit of its files: the request's number,
-# the size of the answer or the error message that follows, the exit code, the signal, and the errno of a failed commit.
-COMPLETION = struct.Struct('<QQiii4x')
+# the size of the answer or the error message that follows, the exit code, the signal, the errno of a failed commit, and
+# whether that commit has changed files.
+COMPLETION = struct.Struct('<QQiiiI')
 NO_VALUE = bytes(REFERENCE.size)
 
 ANY, ALL = -1, -2  # in place of the index of an awaited subtask

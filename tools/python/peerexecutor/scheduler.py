@@ -247,11 +247,12 @@ class Scheduler:
             self.values.keep(call.value, call, lane.runner, answer)
             self.close(call)
 
-    def failed(self, batch: list[Call], error: BaseException, is_late: bool) -> None:
-        """Any call of a batch may have ended its worker or failed the commit, so each is sent again by itself."""
+    def failed(self, batch: list[Call], error: BaseException, is_late: bool, has_effects: bool = False) -> None:
+        """Any call of a batch may have ended its worker or failed the commit, so each is sent again by itself.
+        That would repeat the changes of a commit which stopped halfway."""
         self.count_out(batch)
         for call in reversed(batch):
-            if len(batch) > 1 and isinstance(error, OSError):
+            if len(batch) > 1 and isinstance(error, OSError) and not has_effects:
                 call.is_alone = True
                 self.defer(call)
             else:

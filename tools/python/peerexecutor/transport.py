@@ -45,7 +45,7 @@ class Client(Protocol):
     records: logs.Receiver
 
     def answered(self, calls: list[Any], answers: list[Answer]) -> None: ...
-    def failed(self, calls: list[Any], error: BaseException, is_late: bool) -> None: ...
+    def failed(self, calls: list[Any], error: BaseException, is_late: bool, has_effects: bool = False) -> None: ...
 
 
 runners: 'weakref.WeakSet[Runner]' = weakref.WeakSet()
@@ -184,13 +184,14 @@ class Runner:
         unread += chunk
         with memoryview(unread) as view:
             while (begin := at + COMPLETION.size) <= len(view):
-                number, size, code, signal, error = COMPLETION.unpack_from(view, at)
+                number, size, code, signal, error, has_effects = COMPLETION.unpack_from(view, at)
                 if begin + size > len(view):
                     break
                 at, calls = begin + size, self.running.pop(number, None)
                 if calls and (code or signal):
                     why = str(view[begin:at], errors='replace')
-                    self.client.failed(calls, OSError(error, why) if error else ChildProcessError(why), code == -1)
+                    self.client.failed(calls, OSError(error, why) if error else ChildProcessError(why), code == -1,
+                                       bool(has_effects))
                 elif calls:
                     self.client.answered(calls, read_answers(view, begin + LENGTH.size, at))
         del unread[:at]
