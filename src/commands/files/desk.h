@@ -46,7 +46,7 @@ typedef struct desk_verdict {
     char why[400]; /* for the user, with the cure; "" if it is done */
 } desk_verdict;
 
-/* What the desk has heard of a command. */
+/* The progress of a command, as far as its questions show it. */
 typedef struct desk_progress {
     bool is_in_place;
     bool is_expected; /* it has ended, and its outputs are not overdue */
