@@ -160,7 +160,7 @@ static ssize_t read_zone (const char *path, char bytes[ZONE_SIZE_MAX])
     return size;
 }
 
-/* Name a zone after the installed file with the same content, if there is one. Its rule alone would lose its history. */
+/* Name a zone after the installed file with the same content, if any. Its rule alone would lose its history. */
 static void find_zone_name (origin *to, const char *path)
 {
     char wanted[ZONE_SIZE_MAX], bytes[ZONE_SIZE_MAX];

@@ -176,16 +176,14 @@ def begin_modes(site):
 
 
 def no_descriptors(site):
-    first, executors = begin_modes(site), site.executors()
-
-    def limit(soft):
-        for pid in executors:
-            with contextlib.suppress(ProcessLookupError):
-                resource.prlimit(pid, resource.RLIMIT_NOFILE, (soft, 1024))
-    limit(8)
+    """An executor would raise its soft limit. Only a new process gets the old hard limit back."""
+    first = begin_modes(site)
+    for pid in site.executors():
+        with contextlib.suppress(ProcessLookupError):
+            resource.prlimit(pid, resource.RLIMIT_NOFILE, (8, 8))
     site.send(2)
     site.hear(PAUSED)
-    limit(1024)
+    harness.signal_all(site.executors(), signal.SIGKILL)
     code, output, said = done = site.end()
     yield (code, first + output) == (0, 'root\nroot\n') and 'open files' in said, 'EMFILE only pauses a host', done
 
