@@ -138,8 +138,8 @@ px_err pxi_spec_set_start (pxi_bytes **bytes, uint64_t start_ns, char *why)
     return add_point (bytes, name, 1, why);
 }
 
-static px_err add_bytes (pxi_bytes **bytes, const char *prefix, const void *values, size_t size,
-                         char *why)
+static px_err add_bytes (pxi_bytes **bytes, const char *prefix, int32_t number, const void *values,
+                         size_t size, char *why)
 {
     char name[PXI_POINT_SIZE_MAX + 1];
     const uint8_t *at = values;
@@ -154,14 +154,14 @@ static px_err add_bytes (pxi_bytes **bytes, const char *prefix, const void *valu
         for (size_t i = 0; i < n; i++)
             *to++ = (char)(at[i] ^ absent);
         *to = '\0';
-        err = add_point (bytes, name, 1, why);
+        err = add_point (bytes, name, number, why);
     }
     return err;
 }
 
 px_err pxi_spec_set_values (pxi_bytes **bytes, const void *values, size_t size, char *why)
 {
-    return add_bytes (bytes, VALUES, values, size, why);
+    return add_bytes (bytes, VALUES, 1, values, size, why);
 }
 
 px_err pxi_spec_set_owner (pxi_bytes **bytes, const char *user, int32_t priority, char *why)
@@ -173,7 +173,9 @@ px_err pxi_spec_set_owner (pxi_bytes **bytes, const char *user, int32_t priority
 
 px_err pxi_spec_set_schedule (pxi_bytes **bytes, const pxi_schedule *schedule, char *why)
 {
-    px_err err = add_bytes (bytes, SCHEDULE, schedule, pxi_schedule_size (schedule), why);
+    uint8_t encoded[PXI_SCHEDULE_SIZE_MAX];
+    const size_t size = pxi_schedule_encode (schedule, encoded);
+    px_err err = add_bytes (bytes, SCHEDULE, PXI_SCHEDULE_VERSION, encoded, size, why);
     return err == PX_OK ? add_point (bytes, LAST "0000000000", 1, why) : err;
 }
 
@@ -385,11 +387,15 @@ pxi_job_owner pxi_spec_owner (const pxi_bytes *bytes, char *user)
 bool pxi_spec_schedule (const pxi_bytes *bytes, pxi_schedule *schedule)
 {
     char name[PXI_POINT_SIZE_MAX + 1];
-    int32_t number;
+    uint8_t encoded[PXI_SCHEDULE_SIZE_MAX + 1]; /* one more, to detect excess bytes */
+    int32_t version;
     uint32_t size = 0;
-    for (spec_reader reader = points_of (bytes); seek_point (&reader, SCHEDULE, &number, name);)
-        take_bytes (name, SCHEDULE, schedule, &size, sizeof *schedule);
-    return pxi_schedule_check (schedule, size);
+    for (spec_reader reader = points_of (bytes); seek_point (&reader, SCHEDULE, &version, name);) {
+        if (version != PXI_SCHEDULE_VERSION)
+            return false;
+        take_bytes (name, SCHEDULE, encoded, &size, sizeof encoded);
+    }
+    return pxi_schedule_decode (encoded, size, schedule);
 }
 
 /* Return the digits of the point "px:last:", which have no NUL behind them; NULL = there are none. */

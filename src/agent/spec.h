@@ -14,7 +14,8 @@
  * points that have the values of variables that travel (PX_GLOBAL), in order. A byte follows that does not occur in
  * this part of the values, and then the part, each byte combined with that one by exclusive or. So none is NUL.
  * "px:user:" and a name is the user who has submitted the job, and its number is the priority plus PXI_PRIORITY_MAX.
- * A periodic job has its pxi_schedule in points "px:rep:", encoded as values are, and "px:last:" with 8 and 2
+ * A periodic job has its schedule (base/schedule.h) in points "px:rep:", escaped as values are. Their number is the
+ * version of the schedule's encoding. The job also has "px:last:" with 8 and 2
  * hexadecimal digits for the start and the code of the previous occurrence. Further such points are defined below. */
 #ifndef PXI_AGENT_SPEC_H
 #define PXI_AGENT_SPEC_H

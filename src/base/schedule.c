@@ -58,20 +58,48 @@ uint32_t pxi_schedule_next (const pxi_schedule *schedule, uint64_t after_s)
     return at_s <= UINT32_MAX ? (uint32_t)at_s : 0;
 }
 
-size_t pxi_schedule_size (const pxi_schedule *schedule)
+static void put (uint8_t **at, uint64_t value, size_t size)
 {
-    return offsetof (pxi_schedule, changes) + schedule->n_changes * sizeof *schedule->changes;
+    for (size_t i = 0; i < size; i++)
+        *(*at)++ = (uint8_t)(value >> 8 * i);
 }
 
-bool pxi_schedule_check (pxi_schedule *schedule, size_t size)
+size_t pxi_schedule_encode (const pxi_schedule *schedule, uint8_t to[PXI_SCHEDULE_SIZE_MAX])
 {
-    if (size < offsetof (pxi_schedule, changes) || size > offsetof (pxi_schedule, n_changes))
+    uint8_t *at = to;
+    put (&at, schedule->limit_ns, 8);
+    put (&at, schedule->first_s, 4);
+    put (&at, schedule->period_s, 4);
+    for (uint32_t i = 0; i < schedule->n_changes; i++) {
+        put (&at, schedule->changes[i].at_s, 4);
+        put (&at, (uint32_t)schedule->changes[i].shift_s, 4);
+    }
+    return (size_t)(at - to);
+}
+
+static uint64_t get (const uint8_t **at, size_t size)
+{
+    uint64_t value = 0;
+    for (size_t i = 0; i < size; i++)
+        value |= (uint64_t)(*at)[i] << 8 * i;
+    *at += size;
+    return value;
+}
+
+bool pxi_schedule_decode (const uint8_t *bytes, size_t size, pxi_schedule *schedule)
+{
+    enum { HEAD_SIZE = 16, CHANGE_SIZE = 8 };
+    if (size < HEAD_SIZE || size > PXI_SCHEDULE_SIZE_MAX || (size - HEAD_SIZE) % CHANGE_SIZE)
         return false;
-    schedule->n_changes =
-        (uint32_t)((size - offsetof (pxi_schedule, changes)) / sizeof *schedule->changes);
-    bool is_valid = pxi_schedule_size (schedule) == size && schedule->period_s &&
-                    (!schedule->n_changes || schedule->period_s % DAY_S == 0);
-    for (uint32_t i = 0; i < schedule->n_changes; i++)
+    schedule->limit_ns = get (&bytes, 8);
+    schedule->first_s = (uint32_t)get (&bytes, 4);
+    schedule->period_s = (uint32_t)get (&bytes, 4);
+    schedule->n_changes = (uint32_t)((size - HEAD_SIZE) / CHANGE_SIZE);
+    bool is_valid = schedule->period_s && (!schedule->n_changes || schedule->period_s % DAY_S == 0);
+    for (uint32_t i = 0; i < schedule->n_changes; i++) {
+        schedule->changes[i].at_s = (uint32_t)get (&bytes, 4);
+        schedule->changes[i].shift_s = (int32_t)(uint32_t)get (&bytes, 4);
         is_valid &= schedule->changes[i].shift_s >= -DAY_S && schedule->changes[i].shift_s <= DAY_S;
+    }
     return is_valid;
 }

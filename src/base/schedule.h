@@ -1,4 +1,9 @@
-/* The start times of a periodic job. All times are seconds of Unix time. */
+/* The start times of a periodic job. All times are seconds of Unix time.
+ *
+ * Schedules are sent to peers and stored in journals. Version 1 of their encoding, little-endian:
+ *     u64 limit_ns | u32 first_s | u32 period_s | for each change: u32 at_s | i32 shift_s
+ * The version is stored beside these bytes (agent/spec.h). Release 0.4.0 writes 1 there but does not check it, so a
+ * later version must be kept from its peers by a constraint of the job. */
 #ifndef PXI_BASE_SCHEDULE_H
 #define PXI_BASE_SCHEDULE_H
 
@@ -7,9 +12,10 @@
 #include <stdint.h>
 
 enum { PXI_CLOCK_CHANGES_MAX = 20 }; /* ten years of daylight saving time */
+enum { PXI_SCHEDULE_VERSION = 1, PXI_SCHEDULE_SIZE_MAX = 16 + 8 * PXI_CLOCK_CHANGES_MAX };
 #define PXI_PERIOD_MAX_NS (UINT64_C (1000000000) * 86400 * 366)
 
-/* It is sent as bytes, up to the last of its changes. Hosts then need no time zone database. */
+/* It lists the changes of the clocks, so hosts need no time zone database. */
 typedef struct pxi_schedule {
     uint64_t limit_ns; /* time that each occurrence has; 0 = any */
     uint32_t first_s, period_s;
@@ -26,8 +32,9 @@ pxi_schedule pxi_schedule_make (uint32_t first_s, uint32_t period_s);
 /* Return the first start after `after_s`; 0 = it is beyond the year 2106. If clocks skip the time of day, the job
  * starts as much later as they have jumped. If they show it twice, it starts the first time. */
 uint32_t pxi_schedule_next (const pxi_schedule *schedule, uint64_t after_s);
-size_t pxi_schedule_size (const pxi_schedule *schedule);
-/* Complete a schedule whose first `size` bytes have arrived. False: they are malformed. */
-bool pxi_schedule_check (pxi_schedule *schedule, size_t size);
+/* Write the encoding of PXI_SCHEDULE_VERSION, and return its size. */
+size_t pxi_schedule_encode (const pxi_schedule *schedule, uint8_t to[PXI_SCHEDULE_SIZE_MAX]);
+/* Return false if the bytes are malformed. */
+bool pxi_schedule_decode (const uint8_t *bytes, size_t size, pxi_schedule *schedule);
 
 #endif

@@ -1,5 +1,8 @@
 /* Roots of jobs with a start time. */
 #include <criterion/criterion.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "agent/blob.h"
 #include "agent/jobs.h"
@@ -80,4 +83,40 @@ Test (agent_starts, end_as_cancelled_if_they_are_stopped)
     forget (finished->event.blob);
     forget (input);
     rig_close ();
+}
+
+/* Return the specification that release 0.4.0 journalled for --every 1d --at '2036-01-01 05:00' --timeout 60 in Berlin. */
+static pxi_bytes *stored_series (void)
+{
+    char path[4096], bytes[1024];
+    snprintf (path, sizeof path, "%s/schedule-1", getenv ("TESTS_STORED"));
+    FILE *file = fopen (path, "rb");
+    cr_assert_not_null (file, "%s", path);
+    const size_t size = fread (bytes, 1, sizeof bytes, file);
+    fclose (file);
+    return pxi_bytes_copy (bytes, size);
+}
+
+Test (agent_starts, read_and_write_schedules_as_release_0_4_0)
+{
+    enum { FIRST_S = 2082772800, DAY_S = 86400 };
+    pxi_schedule schedule;
+    pxi_bytes *stored = stored_series (), *written;
+    cr_assert (pxi_spec_schedule (stored, &schedule));
+    cr_expect_eq (schedule.limit_ns, 60 * PXI_SECOND);
+    cr_expect_eq (pxi_schedule_next (&schedule, 0), FIRST_S);
+    cr_expect_eq (pxi_schedule_next (&schedule, FIRST_S + 180 * DAY_S),
+                  FIRST_S + 181 * DAY_S - 3600);
+    cr_assert_eq (pxi_spec_encode (&(px_job_options)PX_JOB_OPTIONS_INIT, 0, false, &written, NULL),
+                  PX_OK);
+    const size_t head_size = pxi_bytes_size (written);
+    cr_assert_eq (pxi_spec_set_schedule (&written, &schedule, NULL), PX_OK);
+    uint8_t *version =
+        memmem (pxi_bytes_data (stored), pxi_bytes_size (stored),
+                (char *)pxi_bytes_data (written) + head_size, pxi_bytes_size (written) - head_size);
+    cr_assert_not_null (version, "the same bytes are written");
+    *version = PXI_SCHEDULE_VERSION + 1;
+    cr_expect_not (pxi_spec_schedule (stored, &schedule), "an unknown version is refused");
+    pxi_bytes_release (stored);
+    pxi_bytes_release (written);
 }

@@ -57,9 +57,13 @@ Test (schedule, other_periods_are_fixed_and_skip_what_has_passed)
 Test (schedule, malformed_ones_are_refused)
 {
     pxi_schedule daily = in_berlin (MARCH_27, DAY);
-    const size_t size = pxi_schedule_size (&daily);
-    cr_expect (pxi_schedule_check (&daily, size));
-    cr_expect (!pxi_schedule_check (&daily, size - 1));
+    pxi_schedule read;
+    uint8_t bytes[PXI_SCHEDULE_SIZE_MAX + 8] = {0};
+    const size_t size = pxi_schedule_encode (&daily, bytes);
+    cr_expect (pxi_schedule_decode (bytes, size, &read));
+    cr_expect (!pxi_schedule_decode (bytes, size - 1, &read));
+    cr_expect (!pxi_schedule_decode (bytes, 8, &read));
+    cr_expect (!pxi_schedule_decode (bytes, sizeof bytes, &read));
     daily.period_s = 0;
-    cr_expect (!pxi_schedule_check (&daily, size));
+    cr_expect (!pxi_schedule_decode (bytes, pxi_schedule_encode (&daily, bytes), &read));
 }
