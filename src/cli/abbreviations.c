@@ -81,6 +81,22 @@ static const released releases[] = {
      "group termseq print-command dryrun tmpdir will-cite "},
     {"peer-cc", " join key cluster need jobs help version "},
     {0},
+    /* 0.4.0 */
+    {"peerd",
+     " desktop hand-back-after share preempt-after keep-outcomes-mib idle-exit task-group "},
+    {"peer-run", " sshlogin sshloginfile launcher priority at every replicas "},
+    {"peer-run", /* -- COMMAND */
+     " multiple max-lines shuf plus quote workdir wd nice gpu slf persistent control copy "
+     "linebuffer ungroup progress halt-on-error no-notice gnu citation "},
+    {"peer-jobs", " users "},
+    {"peer-tune", " ignore-output "},
+    {"peer-up",
+     " ssh sshloginfile launcher slurm max idle-exit slots cluster stop attached help version "},
+    {"peer-bench", " in-process no-key "},
+    {"peer-bench metg", " work hosts "},
+    {"peer-bench slots", " each tasks task-ms hosts "},
+    {"peer-bench rivals", " rival "},
+    {0},
 };
 
 /* Return the number of the release in which an option came, from 0. Options of no release have the highest one. */

@@ -2,9 +2,9 @@
 
     command_lines.py BUILD_DIRECTORY RELEASED      writes TAP
 
-released/command_lines.txt has the lines with their output. If released.sh has built release 0.3.0 in RELEASED, the
-lines also run with that release, which proves that the expected output is the release's, and the release's Python file
-runs with today's tools."""
+The files of LINES have the lines with their output. If released.sh has built the releases in RELEASED, the lines also
+run with their release, which proves that the expected output is the release's, and each release's Python executor runs
+with today's tools."""
 
 import contextlib
 import os
@@ -18,12 +18,13 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 import harness  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
-TODAY, RELEASE = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[2]).resolve() / '0.3.0'
+TODAY, RELEASED = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[2]).resolve()
+LINES = {'0.3.0': 'command_lines.txt', '0.4.0': 'command_lines-0.4.0.txt'}
 
 
-def sessions():
+def sessions(releases):
     """Yield lists of [command, output]."""
-    for block in (HERE / 'released/command_lines.txt').read_text().split('\n\n'):
+    for block in '\n'.join((HERE / 'released' / LINES[name]).read_text() for name in releases).split('\n\n'):
         steps = []
         for line in block.splitlines():
             if line.startswith('$ '):
@@ -34,11 +35,11 @@ def sessions():
 
 
 def executor_of(source):
-    """A release has a single file, and today's source a package."""
+    """The executor is a single file up to 0.3.0, and then a package."""
     return next(path for name in ('tools', 'examples') for path in (source / name / 'python').glob('peerexecutor*'))
 
 
-def replay(what, build, executor, in_cluster=False, only=''):
+def replay(what, build, executor, releases=LINES, in_cluster=False, only=''):
     with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as stack:
         home = pathlib.Path(directory)
         environment = harness.user_at(None, home)['env']
@@ -46,10 +47,10 @@ def replay(what, build, executor, in_cluster=False, only=''):
         if in_cluster:
             stack.enter_context(harness.Peerd(build, home, 'worker', '--new-cluster', '--listen', 'tcp://127.0.0.1:*',
                                               modules=(), slots=2, env=environment))
-        for number, steps in enumerate(sessions()):
+        for number, steps in enumerate(sessions(releases)):
             folder = shutil.copytree(HERE / 'released/user', home / str(number))
             (shutil.copytree if executor.is_dir() else shutil.copy)(executor, folder / executor.name)
-            for command, wanted in (step for step in steps if only in step[0]):
+            for command, wanted in (step for step in steps if step[0].startswith(only)):
                 done = harness.run('sh', '-c', command, cwd=folder, env=environment)
                 yield done.stdout == wanted, f'{what}: {command.replace("#", "")}', f'wanted {wanted!r}\n{done}'
         harness.signal_all(harness.dispatchers(), signal.SIGTERM)
@@ -58,10 +59,11 @@ def replay(what, build, executor, in_cluster=False, only=''):
 def main():
     tap, executor = harness.Tap(), executor_of(HERE.parents[1])
     tap.run(replay('alone', TODAY, executor), replay('in a cluster', TODAY, executor, in_cluster=True))
-    if (RELEASE / 'built').exists():
-        executor = executor_of(RELEASE / 'source')
-        tap.run(replay('release 0.3.0', RELEASE / 'build', executor),
-                replay('Python file of 0.3.0', TODAY, executor, in_cluster=True, only='calls.py'))
+    for count, name in enumerate(LINES, 1):
+        if (RELEASED / name / 'built').exists():
+            executor = executor_of(RELEASED / name / 'source')
+            tap.run(replay(f'release {name}', RELEASED / name / 'build', executor, [name]),
+                    replay(f'executor of {name}', TODAY, executor, [*LINES][:count], in_cluster=True, only='python3'))
     return tap.end()
 
 

@@ -49,7 +49,7 @@ def fields_of(body):
 
 
 def structs(text):
-    found = re.findall(r'struct (px_\w+) \{(.*?)\}', text, re.S)
+    found = re.findall(r'struct (?:__attribute__ \(\(\w+\)\) )?(px_\w+) \{(.*?)\}', text, re.S)
     return {name: list(fields_of(body)) for name, body in found}
 
 
@@ -169,6 +169,8 @@ def compile_sources():
             yield done.returncode == 0, f'{len(sources)} released sources compile with {compiler}', done.stderr
     done = run('g++', '-std=c++11', *flags, '-x', 'c++', HERE / 'examples/app.c', HERE / 'examples/collatz.cpp')
     yield done.returncode == 0, 'and two as C++', done.stderr
+    done = run('g++', '-std=c++17', *flags, HERE / 'examples/mergesort.cpp', HERE / 'examples/wordcount.cpp')
+    yield done.returncode == 0, 'and those for the C++17 headers', done.stderr
 
 
 SUPPRESSED = f'''[suppress_type]

@@ -27,10 +27,11 @@ def lines_of(*command):
 
 def main():
     version, source, build, shim = sys.argv[1:]
-    headers = KEPT / version / 'peerexec'
-    headers.mkdir(parents=True, exist_ok=True)
-    for path in (pathlib.Path(source) / 'include/peerexec').glob('*.h*'):
-        (headers / path.name).write_text(without_comments(path.read_text()))
+    include = pathlib.Path(source) / 'include'
+    for path in include.rglob('*.h*'):
+        kept = KEPT / version / path.relative_to(include)
+        kept.parent.mkdir(parents=True, exist_ok=True)
+        kept.write_text(without_comments(path.read_text()))
     symbols = subprocess.run(['nm', '-D', '--defined-only', '--format=just-symbols', f'{build}/src/libpeerexec.so'],
                              check=True, stdout=subprocess.PIPE, text=True).stdout.split()
     (KEPT / 'symbols.txt').write_text(''.join(f'{name}\n' for name in sorted(symbols) if name.startswith('px_')))

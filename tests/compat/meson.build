@@ -21,7 +21,7 @@ endif
 options_shim = shared_module('options_shim', 'options_shim.c', name_prefix: '')
 test('compat-options', python, protocol: 'tap', suite: 'compat', timeout: 60,
   args: [files('options.py'), meson.project_build_root(), options_shim],
-  depends: [peerd, peer_run, peer_cc, peer_jobs, peer_top, peer_sim, peer_tune, peer_figures, peer_bench])
+  depends: [peerd, peer_run, peer_cc, peer_jobs, peer_top, peer_sim, peer_tune, peer_figures, peer_bench, peer_up])
 
 # ---- the library as it will be when public structs have more fields ----
 grown_headers = []
@@ -41,7 +41,8 @@ test('compat-program-newer', newer_program, protocol: 'tap', suite: 'compat', ti
 
 # ---- programs and modules that were compiled with the headers of a release ----
 released_mains = [] # those of px_main ()
-foreach release, mains : {'0.1.0': ['readme_self'], '0.2.0': ['recurrence'], '0.3.0': ['pictures', 'squares']}
+foreach release, mains : {'0.1.0': ['readme_self'], '0.2.0': ['recurrence'], '0.3.0': ['pictures', 'squares'],
+                          '0.4.0': ['kmeans', 'words-0.4.0']}
   released = {'include_directories': include_directories('released' / release, 'released/examples'),
     'link_with': peerexec_shared, 'c_args': ['-w'], 'build_by_default': false}
   foreach main : mains
@@ -51,6 +52,10 @@ foreach release, mains : {'0.1.0': ['readme_self'], '0.2.0': ['recurrence'], '0.
   test('compat-program-' + release, program, protocol: 'tap', suite: 'compat', timeout: 120)
   test('compat-program-' + release + '-later', program, protocol: 'tap', suite: 'compat', timeout: 120,
     env: ['LD_PRELOAD=' + grown_library.full_path()], depends: grown_library)
+endforeach
+foreach main : has_cpp ? ['mergesort', 'wordcount'] : []
+  released_mains += executable(main, 'released/examples' / main + '.cpp', include_directories: 'released/0.4.0',
+    link_with: peerexec_shared, cpp_args: ['-w', '-g0'], override_options: ['optimization=0'], build_by_default: false)
 endforeach
 
 # ---- headers, outputs, and builds of the releases (without them much is skipped) ----
@@ -66,8 +71,11 @@ test('compat-outputs', python, protocol: 'tap', suite: 'compat', timeout: 300,
             px_command, px_device, px_exec, px_program, outputs_of])
 test('compat-command-lines', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('command_lines.py'), meson.project_build_root(), released_builds],
-  depends: [peerd, peer_cc, peer_run, peer_top, px_command, px_exec])
+  depends: [peerd, peer_cc, peer_run, peer_top, peer_up, px_command, px_exec])
+test('compat-remote', python, protocol: 'tap', suite: 'compat', timeout: 300,
+  args: [files('remote.py'), meson.project_build_root(), released_builds],
+  depends: [peerd, peer_jobs, peer_run, px_command, px_exec])
 test('compat-together', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('together.py'), meson.project_build_root(), released_builds],
   depends: [peerd, peer_run, peer_top, px_command, px_exec, px_program, released_mains, example_modules['queens'],
-            example_modules['trip'], example_modules['uts']])
+            example_modules['trip'], example_modules['uts'], grown_library, peer_up])

@@ -576,6 +576,119 @@ static void look_at_0_3_0 (px_peer *peer)
 }
 #endif
 
+/* ---- what release 0.4.0 added ----------------------------------------------------------------- */
+
+#ifdef PX_VALUE_TASK
+PX_VALUE_TASK (forked, uint64_t, uint64_t)
+
+static uint64_t forked (px_scope *scope, uint64_t n)
+{
+    if (n < 2)
+        return n;
+    PX_SUBTASK (forked) first = PX_FORK (scope, forked, n - 1);
+    uint64_t second = forked (scope, n - 2);
+    return PX_JOIN (scope, forked, first) + second;
+}
+
+PX_TYPED_TASK (leaves, uint64_t, uint64_t)
+
+static px_err leaves (px_task *task, const uint64_t *depth, uint64_t *result)
+{
+    uint64_t below = *depth - 1, more = 0;
+    PX_SUBTASK (leaves) first;
+    *result = 1;
+    if (!*depth)
+        return PX_OK;
+    PX_TRY (PX_SPAWN (task, leaves, below, &first));
+    PX_TRY (leaves (task, &below, result));
+    PX_TRY (PX_SYNC (task, &first, &more));
+    *result += more;
+    return PX_OK;
+}
+
+typedef struct series {
+    PX_ARRAY (int) values;
+} series;
+
+PX_ARRAY_TASK (reverse, series, series)
+
+static px_err reverse (px_task *task, const series *in, series *out)
+{
+    PX_TRY (PX_ARRAY_NEW (out->values, in->values.n));
+    for (size_t i = 0; i < in->values.n; i++)
+        out->values.items[i] = in->values.items[in->values.n - 1 - i];
+    return PX_OK;
+}
+
+/* Return the application's answer, by way of a published file. */
+static px_err publish_answer (px_task *task, const void *input, size_t input_size)
+{
+    const void *answer;
+    size_t size;
+    px_data data = px_data_anchor (0);
+    char copied[3];
+    PX_TRY (px_task_ask (task, input, input_size, &answer, &size));
+    FILE *file = size == sizeof copied ? tmpfile () : NULL;
+    if (!file)
+        return PX_ESYSTEM;
+    px_err err = write (fileno (file), answer, size) < 0
+                     ? PX_ESYSTEM
+                     : px_task_publish (task, fileno (file), &data);
+    fclose (file);
+    PX_TRY (err);
+    PX_TRY (px_data_copy (task, &data, 1, copied));
+    px_task_unpublish (task, &data);
+    return px_task_return (task, copied, sizeof copied);
+}
+PX_TASK (publish_answer)
+
+static void add_usage (void *total_ns, const px_usage *usage)
+{
+    *(uint64_t *)total_ns += usage->job ? 0 : usage->slot_ns;
+}
+
+static void look_at_questions (px_peer *peer)
+{
+    px_job_options options = PX_JOB_OPTIONS_INIT;
+    px_question *question = NULL;
+    px_outcome outcome;
+    px_job *job = NULL;
+    options.question_context = &options;
+    options.priority = 1;
+    check (px_job_submit (peer, "program.publish_answer", "?", 1, &options, &job) == PX_OK &&
+               px_peer_question (peer, px_deadline_ns (60 * SECOND), &question) == PX_OK &&
+               question->context == &options && question->size == 1 &&
+               px_question_answer (&question, "yes", 3) == PX_OK &&
+               px_job_wait (job, px_deadline_ns (60 * SECOND), &outcome) == PX_OK &&
+               outcome.code == PX_OK && memcmp (outcome.bytes, "yes", 3) == 0,
+           "questions and published files");
+    px_job_free (&job);
+    px_peer_questions_end (peer);
+}
+
+static void look_at_0_4_0 (px_peer *peer)
+{
+    uint64_t result = 0, used_ns = 0;
+    int values[] = {1, 2, 3};
+    series in = {PX_ARRAY_OF (values, 3)}, out = {0};
+    check (px_has_rows (), "the library has version 1 of the inline spawn layout");
+    check (PX_RUN (peer, forked, 30, &result) == PX_OK && result == 832040, "inline fork and join");
+    check (PX_RUN (peer, leaves, 18, &result) == PX_OK && result == 1 << 18,
+           "inline spawn and sync");
+    check (PX_RUN (peer, reverse, in, &out) == PX_OK && out.values.n == 3 &&
+               out.values.items[0] == 3,
+           "arrays");
+    PX_ARRAY_FREE (out.values);
+    look_at_questions (peer);
+    check (px_peer_usage (peer, add_usage, &used_ns) == PX_OK && used_ns, "px_peer_usage ()");
+}
+#else
+static void look_at_0_4_0 (px_peer *peer)
+{
+    (void)peer;
+}
+#endif
+
 int main (void)
 {
     static const char *const names[OTHERS + 1] = {"other0", "other1", "other2", "other3"};
@@ -594,6 +707,7 @@ int main (void)
            "the limit of a declared cost");
     look_at_0_2_0 (peer);
     look_at_0_3_0 (peer);
+    look_at_0_4_0 (peer);
     for (int i = 0; i <= OTHERS; i++)
         px_peer_close (&others[i], 0);
     px_peer_close (&peer, 0);

@@ -20,7 +20,7 @@ build ()
         return
     fi
     if ! git -C "$root" cat-file -e "$commit^{commit}" 2>/dev/null; then
-        echo "release $1 ($commit) is not in the history here" >&2
+        echo "release ${to##*/} ($commit) is not in the history here" >&2
         exit 77
     fi
     rm -rf "$to"
@@ -35,3 +35,4 @@ build ()
 build 0.1.0 d2300d7fbc45f94329b86233e531598a0cbc3eab
 build 0.2.0 e616c4c64ddd1235c7d695f8cd1455bda9bfc1a5
 build 0.3.0 72aac0ea9a44465a48478b96cc1bce6c46831663 tools/peer-cc tools/px_dispatch
+build 0.4.0 024304c866ee6387a626c35b8222266050dc7d2a tools/peer-cc tools/px_dispatch tools/peer-up tools/peer-jobs

@@ -6,6 +6,7 @@ Each version works for jobs of the others: loops, trees, and commands with files
 releases run with today's library. What they have stored opens."""
 
 import json
+import os
 import pathlib
 import shutil
 import socket
@@ -18,8 +19,8 @@ import harness  # noqa: E402
 from harness import ENVIRONMENT, Peerd, Tap, run, top, wait_for  # noqa: E402
 
 TODAY = pathlib.Path(sys.argv[1]).resolve()
-RELEASES = [pathlib.Path(sys.argv[2]).resolve() / name / 'build' for name in ('0.1.0', '0.2.0', '0.3.0')]
-FIRST, SECOND, THIRD = RELEASES
+RELEASES = [pathlib.Path(sys.argv[2]).resolve() / name / 'build' for name in ('0.1.0', '0.2.0', '0.3.0', '0.4.0')]
+FIRST, SECOND, THIRD, FOURTH = RELEASES
 FILES = pathlib.Path(__file__).parent / 'released/files'
 MODULE = FIRST / 'examples/bogosity.so'  # one file for all: peers exchange tasks of the same one only
 LOOP = 33, '--width 32 --depth 1 --sleep 20'
@@ -74,7 +75,7 @@ def run_commands(build, scratch, *options):
     """Commands that another version runs, with files that go there and come back."""
     def attempt():
         folder = pathlib.Path(tempfile.mkdtemp(dir=scratch))
-        inputs = [f'input{number}' for number in range(8)]
+        inputs = [f'input{number}' for number in range(12)]
         for name in [*inputs, 'prices']:
             (folder / name).write_text(f'{name}\n')
         done = run(build / 'tools/peer-run', *options, '--not-here', '-k', '--with', 'prices', '--json', 'summary',
@@ -83,9 +84,9 @@ def run_commands(build, scratch, *options):
             all((folder / f'{name}.out').read_text() == f'{name}\nprices\n' for name in inputs)
         peers = json.loads((folder / 'summary').read_text())['peers'] if good else []
         return good, {peer['peer'] for peer in peers}, done
-    good, workers, done = harness.until_placed(attempt, lambda found: found[0], lambda found: len(found[1]) > 2)
+    good, workers, done = harness.until_placed(attempt, lambda found: found[0], lambda found: len(found[1]) > 3)
     yield good, f'commands of {named(build)} have their files', done
-    yield workers == {'0.2.0', '0.3.0', 'today'}, 'at peers of all versions that run commands', workers
+    yield workers == {'0.2.0', '0.3.0', '0.4.0', 'today'}, 'at peers of all versions that run commands', workers
     done = run(build / 'tools/peer-run', *options, '--not-here', '-k', '--server', '--', sys.executable, '-c', DOUBLES,
                ':::', *range(20))
     yield done.stdout.split() == [str(2 * n) for n in range(20)], 'and programs that stay', done
@@ -100,8 +101,9 @@ def cluster(scratch):
     with Peerd(SECOND, scratch, '0.2.0', '--new-cluster', '--cluster', key, '--listen', address, **here) as second, \
             Peerd(FIRST, scratch, '0.1.0', '--key', key, '--join', second.address, **here) as first, \
             Peerd(THIRD, scratch, '0.3.0', '--key', key, '--join', first.address, **here) as third, \
+            Peerd(FOURTH, scratch, '0.4.0', '--key', key, '--join', first.address, **here) as fourth, \
             Peerd(TODAY, scratch, 'today', '--key', key, '--join', first.address, **here) as today:
-        wait_for(lambda: [peer['stats']['peers_known'] for peer in top(TODAY, first.address, '--key', key)] == [3] * 4)
+        wait_for(lambda: [peer['stats']['peers_known'] for peer in top(TODAY, first.address, '--key', key)] == [4] * 5)
         for build in builds:
             for what, loop in (('a loop', LOOP), ('a tree', TREE)):
                 good, why = submit_shared(build, scratch, '--key', key, '--join', first.address, loop=loop,
@@ -109,9 +111,9 @@ def cluster(scratch):
                 yield good, f'{what}: submitted at {named(build)}, shared with all', why
             told = {found['name'] for found in top(build, first.address, '--key', key)}
             yield told == set(map(named, builds)), f'all answer peer-top of {named(build)}', told
-        for build in (SECOND, THIRD, TODAY):
+        for build in builds[1:]:
             yield from run_commands(build, scratch, '--key', key, '--join', first.address)
-        told = refusals(first, second, third, today)
+        told = refusals(first, second, third, fourth, today)
         yield not told, 'there was no message that anybody refused', told
 
 
@@ -198,6 +200,25 @@ def px_main_of_0_3_0(scratch):
     yield done.stdout == '49\n', 'PX_PROGRAM_INIT () prepares an executor process', done
 
 
+def px_main_of_0_4_0(scratch):
+    """Steps, shuffles and the C++17 headers, whose inline code reads the library's structs."""
+    text, alone = scratch / 'text', ('--px-cluster', 'none', '--px-slots', 2)
+    text.write_text(''.join(f'{n * n % 7} common words\n' * (n % 5) for n in range(3000)))
+    more = '--px-local', 1, '--px-want', 1, '--px-not-here', '--px-priority', 1, '--px-profile', 'none', '--px-report'
+    grown = dict(ENVIRONMENT, LD_PRELOAD=str(TODAY / 'tests/compat/libgrown.so'))
+    for name, *words in ('kmeans', 3, 1000), ('words-0.4.0', text), ('mergesort', 100000), ('wordcount',):
+        done = [run(TODAY / 'tests/compat' / name, *alone, *options, *words, env=environment, input=text.read_text(),
+                    stdin=None)
+                for environment, options in ((with_library(FOURTH), ()), (ENVIRONMENT, more), (grown, ()))]
+        yield done[0].stdout and all((one.returncode, one.stdout) == (0, done[0].stdout) for one in done), \
+            f"{name} of 0.4.0 prints the same with today's library, and with larger structs", done
+    (scratch / 'logins').write_text('localhost\n')
+    for options in ('--px-ssh', 'localhost', '--px-tune'), ('--px-sshloginfile', scratch / 'logins'):
+        done = run(TODAY / 'tests/compat/mergesort', '--px-launcher', 'env NAME={}', *options, 100000,
+                   env=dict(harness.user_at(None, scratch / 'home')['env'], PATH=f'{TODAY}/tools:{os.environ["PATH"]}'))
+        yield done.stdout == '100000 numbers are sorted\n', f'px_main () with {options[0]}', done
+
+
 def journals(release, scratch):
     """All peers of a release are killed at once. Those of today go on with their job."""
     def begin(build):
@@ -228,11 +249,11 @@ def logs(release, scratch):
     yield found == ['a\n', 'b\n', 'again: c\n'], f'results of {named(release)} are not computed again', found
 
 
-def service_files(scratch):
+def service_files(release, scratch):
     """The service keeps its name and its dashboard token through an upgrade."""
     state, found = scratch / 'state', []
     state.mkdir()
-    for build in THIRD, TODAY:
+    for build in release, TODAY:
         ready = state / f'{named(build)}.ready'
         peer = harness.start(build / 'tools/peerd', '--cluster', 'none', '--http', '127.0.0.1:*', '--ready-file', ready,
                              env=dict(ENVIRONMENT, STATE_DIRECTORY=str(state)), stderr=subprocess.DEVNULL)
@@ -241,10 +262,10 @@ def service_files(scratch):
         peer.terminate()
         peer.wait(timeout=harness.TIMEOUT_S)
     yield found[0] == found[1] and (state / 'name').read_text() == f'{found[0][0]}\n', \
-        'the name and the token of a service of 0.3.0 stay', found
+        f'the name and the token of a service of {named(release)} stay', found
 
 
-def attached(scratch):
+def attached(release, scratch):
     """A result's files are applied once, whichever version attached first."""
     folder, key = scratch / 'attached', scratch / 'attached.key'
     folder.mkdir()
@@ -252,11 +273,12 @@ def attached(scratch):
     run(TODAY / 'tools/peerd', '--new-key', key)
     with Peerd(TODAY, scratch, 'keeper', '--key', key, modules=(), env=harness.without_programs(scratch)) as peer:
         options = '--key', key, '--join', peer.address
-        job = run(THIRD / 'tools/peer-run', *options, '--detach', '--', 'echo {}; echo {} >>table', ':::', 'a', **here)
+        job = run(release / 'tools/peer-run', *options, '--detach', '--', 'echo {}; echo {} >>table', ':::', 'a',
+                  **here)
         done = [run(build / 'tools/peer-run', *options, '--attach', job.stdout.strip(), **here)
-                for build in (THIRD, TODAY)]
+                for build in (release, TODAY)]
     yield [one.stdout for one in done] == ['a\n'] * 2 and (folder / 'table').read_text() == 'a\n', \
-        'after --attach of 0.3.0, that of today appends nothing again', (job, done)
+        f'after --attach of {named(release)}, that of today appends nothing again', (job, done)
 
 
 def scripts(scratch):
@@ -295,11 +317,13 @@ def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
-        parts = cluster, needs, programs, modules, px_main, px_main_of_0_2_0, px_main_of_0_3_0, service_files, \
-            attached, scripts, files
+        parts = cluster, needs, programs, modules, px_main, px_main_of_0_2_0, px_main_of_0_3_0, px_main_of_0_4_0, \
+            scripts, files
         tap.run(*(part(scratch) for part in parts))
         tap.run(*(part(release, pathlib.Path(tempfile.mkdtemp(dir=scratch)))
-                  for release in (SECOND, THIRD) for part in (journals, logs)))
+                  for release in RELEASES[1:] for part in (journals, logs)))
+        tap.run(*(part(release, pathlib.Path(tempfile.mkdtemp(dir=scratch)))
+                  for release in RELEASES[2:] for part in (service_files, attached)))
     return tap.end()
 
 

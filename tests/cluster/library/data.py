@@ -226,12 +226,12 @@ def released(hosts, builds):
         yield 'has a release that takes no programs' in said, 'one of 0.1.0 is named as no help', said
         yield {*sum(cluster.marks('use').values(), [])} <= {'here', 'w0'}, 'neither gets a subtask with data', \
             cluster.detail(said)
-    with Cluster(hosts, builds=[BUILD, builds[2]]) as cluster:
+    with Cluster(hosts, builds=[BUILD, *builds[2:4]]) as cluster:
         job = cluster.made('plain')
         held = {peer.name: cluster.status(peer)['stats']['data_bytes'] for peer in cluster.peers}
         said = cluster.end(job)
-        yield is_right(said) and held['w1'] > 0, 'a peer of 0.3.0 holds resident results that others read', \
-            (held, cluster.detail(said))
+        yield is_right(said) and held['w1'] > 0 and held['w2'] > 0, \
+            'peers of 0.3.0 and 0.4.0 hold resident results that others read', (held, cluster.detail(said))
 
 
 def main():

@@ -3,8 +3,7 @@
     keys.py BUILD_DIRECTORY [RELEASED] [--rounds N]      writes TAP
 
 Users run jobs all the time, some with an older copy of the file. No job may fail or be wrong. With builds of the
-releases (tests/compat/released.sh makes them) one of the peers is of 0.2.0, and a further one of 0.1.0, which knows one
-key.
+releases (tests/compat/released.sh makes them) there is a peer of each release. That of 0.1.0 knows only one key.
 
 How much slower a job is that runs during the whole change is reported, from N pairs of runs."""
 
@@ -22,7 +21,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
 from harness import Lan, Peerd, Tap, run, top, wait_for  # noqa: E402
 
-N_HOSTS = 3
+N_HOSTS = 4  # more than the releases after 0.1.0, so that one host runs today's build
 PORT = 7000
 SHORT = 17, '--width 16 --depth 1 --sleep 20'
 LONG = 4801, '--width 4800 --depth 1 --sleep 20'  # it also sees old connections end
