@@ -85,7 +85,7 @@ Test (agent_starts, end_as_cancelled_if_they_are_stopped)
     rig_close ();
 }
 
-/* Return the specification that release 0.4.0 journalled for --every 1d --at '2036-01-01 05:00' --timeout 60 in Berlin. */
+/* Return the specification that 0.4.0 stored for --every 1d --at '2036-01-01 05:00' --timeout 60 in Berlin. */
 static pxi_bytes *stored_series (void)
 {
     char path[4096], bytes[1024];

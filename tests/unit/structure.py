@@ -242,9 +242,10 @@ def library_shows_what_px_api_marks(project):
     shown = set()
     for line in run('nm', '-D', '--defined-only', str(project.shared())).splitlines():
         shown.add(line.split()[-1].split('@')[0])
+    variables = set()
     for path in project.headers:
-        shown -= set(re.findall(r'^extern PX_API __thread .*\b(px_\w+);', read(path), re.M))
-    for name in sorted(shown - set(project.api) - released(project)):
+        variables |= set(re.findall(r'^extern PX_API __thread .*\b(px_\w+);', read(path), re.M))
+    for name in sorted(shown - variables - set(project.api) - released(project)):
         yield '%s is exported, but no public header marks it PX_API' % name
     for name in sorted(set(project.api) - shown):
         yield '%s is declared in %s, but not exported' % (name, project.api[name][0])

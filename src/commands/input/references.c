@@ -70,7 +70,7 @@ static bool is_program (const char *word, const char *const *names)
     return *names;
 }
 
-/* What the previous words of a command say about the next one. */
+/* The context that the previous words of a command give to the next one. */
 typedef struct word_context {
     unsigned depth;
     bool has_shell, is_script;

@@ -32,7 +32,7 @@ void references_add_text (references *to, const char *value, reference_use use);
 size_t references_count (const references *all, const inputs *row);
 /* Return the name outside code with the highest use that is missing from `header`; NULL = none. */
 const reference *references_missing (const references *all, const inputs *header);
-/* Return false if a name must be meant as a column, and is missing from `header`. Otherwise `why` is a warning or "". */
+/* Return false if a name must be meant as a column, but is not in `header`. Otherwise `why` is a warning or "". */
 bool references_check (const references *all, const inputs *header, char why[PX_WHY_SIZE]);
 void references_fini (references *all);
 
