@@ -82,21 +82,20 @@ bool stamps_are_racy (stamps *with, cursor *at, const char *path, const file_sta
     return is_racy;
 }
 
-/* A read lease is refused while the file is open or mapped for writing. A writer that arrives during the lease causes a
- * signal: SIGURG is ignored, whereas SIGIO would kill this process. */
-static bool has_no_writer (int fd)
+/* An open () during the lease causes a signal: SIGURG is ignored, whereas SIGIO would kill this process. */
+bool stamps_can_lease (int fd, int type)
 {
-    return fcntl (fd, F_SETSIG, SIGURG) == 0 && fcntl (fd, F_SETLEASE, F_RDLCK) == 0 &&
+    return fcntl (fd, F_SETSIG, SIGURG) == 0 && fcntl (fd, F_SETLEASE, type) == 0 &&
            fcntl (fd, F_SETLEASE, F_UNLCK) == 0;
 }
 
 bool stamps_protect (stamps *with, int fd, const char *path, const file_state *state)
 {
     enum { ALL = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER };
-    bool is_done =
-        type_of (with, path, state->device) == OVERLAYFS_SUPER_MAGIC
-            ? map_extents (fd, FIEMAP_FLAG_SYNC)
-            : (may_be_dirty (state) && has_no_writer (fd)) || sync_file_range (fd, 0, 0, ALL) == 0;
+    bool is_done = type_of (with, path, state->device) == OVERLAYFS_SUPER_MAGIC
+                       ? map_extents (fd, FIEMAP_FLAG_SYNC)
+                       : (may_be_dirty (state) && stamps_can_lease (fd, F_RDLCK)) ||
+                             sync_file_range (fd, 0, 0, ALL) == 0;
     return is_done || errno != EIO;
 }
 

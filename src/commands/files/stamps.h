@@ -25,5 +25,8 @@ bool stamps_are_racy (stamps *with, cursor *at, const char *path, const file_sta
 bool stamps_protect (stamps *with, int fd, const char *path, const file_state *state);
 /* Return true if a file has the checksums of a RECORD_SAW. If not, update its ctime, which invalidates all caches. */
 bool stamps_verify (int fd, const record *saw);
+/* Take a lease and give it back. F_RDLCK is granted only if the file is not open or mapped for writing, and F_WRLCK
+ * only if it has no other descriptor or mapping at all. */
+bool stamps_can_lease (int fd, int type);
 
 #endif

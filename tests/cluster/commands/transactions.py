@@ -235,6 +235,9 @@ def full_disks(site):
     done = site.remote('seq 5 > table; seq 40000 > linked; echo 2 >> list')
     yield done.returncode == 0 and sorted(os.listdir(site.work)) == ['linked', 'list', 'table', 'twin'] and \
         (site.work / 'twin').read_text().endswith('\n40000\n'), 'a commit on another disk than the home', done
+    (site.work / 'large').write_bytes(b'.' * 600000)
+    done = site.remote('for at in 0 599999; do printf x | dd of=large bs=1 seek=$at conv=notrunc; done')
+    yield (site.work / 'large').read_bytes() == b'x' + b'.' * 599998 + b'x', 'a small change needs little room', done
 
 
 def traced(site, command, *options):

@@ -163,13 +163,22 @@ typedef struct chunk {
     char new[CHUNK_SIZE], old[CHUNK_SIZE], now[CHUNK_SIZE];
 } chunk;
 
-/* Read the next chunk that is not a hole in both files. Its size is 0 at the end. */
+/* Return true if the present content of the file matters. It may be unreadable otherwise. */
+static bool compares (const redo_step *is)
+{
+    return is->old_size || !(is->flags & STEP_IS_WHOLE);
+}
+
+/* Read the next chunk in which the patch may change something. Its size is 0 at the end. */
 static bool read_chunk (const redo_step *is, int staged, int fd, chunk *to)
 {
     uint64_t at = to->at + to->size;
-    if (at < is->size)
-        at = pxi_min (find_data (staged, at, is->size),
-                      find_data (fd, is->offset + at, is->offset + is->size) - is->offset);
+    if (at < is->size) {
+        uint64_t old = is->flags & STEP_IS_WHOLE
+                           ? find_data (fd, at, is->size)
+                           : find_data (staged, is->size + at, 2 * is->size) - is->size;
+        at = pxi_min (find_data (staged, at, is->size), old);
+    }
     to->at = at;
     to->size = pxi_min (is->size - at, CHUNK_SIZE);
     size_t n_old = pxi_min (to->size, pxi_above (is->old_size, at));
@@ -177,7 +186,7 @@ static bool read_chunk (const redo_step *is, int staged, int fd, chunk *to)
     memset (to->now, 0, to->size);
     return read_whole (staged, to->new, to->size, at) &&
            read_whole (staged, to->old, n_old, is->size + at) &&
-           (!is->old_size ||
+           (!compares (is) ||
             pxi_file_read_at (fd, to->now, to->size, (off_t)(is->offset + at)) >= 0);
 }
 
@@ -185,7 +194,7 @@ static bool read_chunk (const redo_step *is, int staged, int fd, chunk *to)
  * command may be filling another part of the file. */
 static bool write_chunk (const redo_step *is, int fd, chunk *from)
 {
-    if (!is->old_size)
+    if (!compares (is))
         return pxi_file_write_at (fd, from->new, from->size, (off_t)(is->offset + from->at));
     if (!(is->flags & STEP_IS_WHOLE) && memcmp (from->old, from->now, from->size)) {
         for (size_t i = 0; i < from->size; i++)
@@ -212,7 +221,7 @@ bool patch_apply (transaction *in, const step *of, const char *path)
     chunk *part = calloc (1, sizeof *part);
     int staged = part ? area_open (in, of) : -1;
     int fd =
-        staged < 0 ? -1 : open_target (in, of, path, is->old_size ? O_RDWR : O_WRONLY, &status);
+        staged < 0 ? -1 : open_target (in, of, path, compares (is) ? O_RDWR : O_WRONLY, &status);
     bool is_done = fd >= 0 && (!(is->flags & STEP_RESIZES) || status.st_size < end ||
                                ftruncate (fd, end) == 0);
     in->has_destroyed |= is_done;
@@ -239,11 +248,12 @@ int patch_is_torn (transaction *in, const step *of, const stamp *now)
         is_torn = fd < 0 ? -1 : 1;
     while (is_torn > 0 && part->at + part->size < is->size) {
         if (!read_chunk (is, staged, fd, part) ||
-            (!is->old_size &&
+            (!compares (is) &&
              pxi_file_read_at (fd, part->now, part->size, (off_t)(is->offset + part->at)) < 0))
             is_torn = -1;
         for (size_t i = 0; is_torn > 0 && i < part->size; i++)
-            is_torn = part->now[i] == part->old[i] || part->now[i] == part->new[i];
+            is_torn = part->now[i] == part->old[i] || part->now[i] == part->new[i] ||
+                      (!(is->flags & STEP_IS_WHOLE) && part->old[i] == part->new[i]);
     }
     pxi_descriptor_close (staged);
     pxi_descriptor_close (fd);

@@ -1,6 +1,5 @@
 /* Staging: write all new content to the file system of its destination, and reserve the space that changes in place
  * will need. None of the user's files changes here, so a full disk does no harm. */
-#include <signal.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/statvfs.h>
@@ -50,7 +49,7 @@ static bool next_piece (walk *on, record *piece)
     return false;
 }
 
-/* Find the range of an existing file that changes. Return the number of its old bytes that may remain in that range. */
+/* Find the range of an existing file that changes. Return the lowest size that the file has had. */
 static uint64_t measure (step *of)
 {
     uint64_t size = of->file->state.size, kept = size, from = size, to = 0, n_written = 0;
@@ -77,9 +76,7 @@ static uint64_t measure (step *of)
     of->is.offset = pxi_min (from, kept);
     of->is.size = pxi_above (resizes ? size : to, of->is.offset);
     of->is.kind = resizes || !only_appends ? STEP_PATCH : n_written ? STEP_APPEND : STEP_NONE;
-    return on.n_begun == 1 && n_written == of->is.size
-               ? 0
-               : pxi_min (kept - of->is.offset, of->is.size);
+    return kept;
 }
 
 /* A large log is a mapped file. Its pages are given up as they are staged, so its size costs no memory. */
@@ -108,10 +105,10 @@ static bool write_piece (transaction *in, int fd, const record *piece, uint64_t 
     return true;
 }
 
-/* Apply the writes of a file to a staged file, which starts at the step's offset and has `filled` bytes. */
-static bool write_all (transaction *in, const step *of, int fd, uint64_t filled)
+/* Apply the writes of a file to a staged file, which starts at the step's offset. */
+static bool write_all (transaction *in, const step *of, int fd)
 {
-    uint64_t from = of->is.offset, size = of->file->state.size;
+    uint64_t from = of->is.offset, size = of->file->state.size, filled = 0;
     record piece;
     for (walk on = {.file = of->file}; next_write (&on);) {
         bool truncates = on.write.flags & WRITE_TRUNCATES;
@@ -191,7 +188,7 @@ static bool stage_file (transaction *in, step *of, int fd, bool is_unnamed)
     struct stat status;
     times_of (file->mtime_ns, times);
     bool is_written =
-        fd >= 0 && write_all (in, of, fd, 0) &&
+        fd >= 0 && write_all (in, of, fd) &&
         (!(file->sets & SET_GROUP) || fchown (fd, (uid_t)-1, file->group) == 0) &&
         is_set (fchmod (fd, file->mode & 01777)) &&
         (!(file->sets & (SET_MTIME | SET_WRITTEN)) || is_set (futimens (fd, times))) &&
@@ -254,14 +251,6 @@ static bool have_same_xattrs (int a, int b)
     return flistxattr (b, NULL, 0) == size;
 }
 
-/* The kernel grants a write lease only if no other descriptor or mapping of the file exists. If the file is opened
- * before the lease ends, this process gets a signal: SIGURG is ignored by default. */
-static bool is_unused (int fd)
-{
-    return fcntl (fd, F_SETSIG, SIGURG) == 0 && fcntl (fd, F_SETLEASE, F_WRLCK) == 0 &&
-           fcntl (fd, F_SETLEASE, F_UNLCK) == 0;
-}
-
 /* Drop a staged file that turns out not to be needed under its step's name. */
 static bool unname (const transaction *in, const step *of, bool is_unnamed)
 {
@@ -282,7 +271,7 @@ static int create_substitute (transaction *in, const step *of, bool *is_unnamed)
     int original = cursor_open (&in->facts.at, table_key (file), O_RDONLY, 0), fd = -1;
     if (original >= 0 && statx (original, "", AT_EMPTY_PATH, STATX_BASIC_STATS, &old) == 0 &&
         old.stx_nlink == 1 && !(old.stx_attributes & (STATX_ATTR_MOUNT_ROOT | STATX_ATTR_NODUMP)) &&
-        is_unused (original))
+        stamps_can_lease (original, F_WRLCK))
         fd = area_create (in, of, table_key (file->parent), is_unnamed);
     if (fd >= 0 && (fstat (fd, &staged) != 0 || staged.st_dev != file->state.device ||
                     staged.st_uid != old.stx_uid || staged.st_gid != old.stx_gid ||
@@ -325,6 +314,7 @@ static bool reserve_growth (transaction *in, const step *of, int original)
     struct statvfs disk;
     record piece;
     uint64_t size = of->file->state.size, end = size, growth = 0;
+    uint64_t last = 0; /* the end of the previous write, in blocks */
     if (statvfs (table_key (of->file), &disk) != 0)
         return errno == ENOENT;
     uint64_t block = pxi_max (disk.f_frsize, 1), allocated = (size + block - 1) / block * block;
@@ -336,7 +326,9 @@ static bool reserve_growth (transaction *in, const step *of, int original)
                 from < size && original >= 0 ? lseek (original, (off_t)from, SEEK_HOLE) : -1;
             uint64_t first =
                 hole >= 0 && (uint64_t)hole < size ? (uint64_t)hole : pxi_max (from, allocated);
-            growth += pxi_above ((to + block - 1) / block, first / block) * block;
+            uint64_t begin = first / block + (first / block + 1 == last);
+            last = (to + block - 1) / block;
+            growth += pxi_above (last, begin) * block;
             end = pxi_max (end, to);
         }
     }
@@ -355,9 +347,26 @@ static bool finish_inline (transaction *in, step *of, int fd, bool is_written)
     return is_written;
 }
 
-/* The old bytes are staged too. They show which bytes the command changed, and let recovery tell a half-written file
- * from one that the user has edited. */
-static bool stage_in_place (transaction *in, step *of, uint64_t n_kept)
+/* Stage the old bytes that the command has overwritten, or has cut off at `kept`. They show which bytes it changed, and
+ * let recovery tell a half-written file from an edited one. Untouched ranges are holes among both the old and the
+ * new. */
+static bool write_old (const step *of, int original, uint64_t kept, int fd)
+{
+    const redo_step *is = &of->is;
+    uint64_t shift = is->size - is->offset;
+    record piece;
+    for (walk on = {.file = of->file}; next_write (&on);) {
+        while (!(on.write.flags & WRITE_APPENDS) && next_piece (&on, &piece)) {
+            uint64_t size = pxi_min (piece.size, pxi_above (kept, piece.offset));
+            if (!patch_copy (original, piece.offset, size, fd, piece.offset + shift))
+                return false;
+        }
+    }
+    return patch_copy (original, kept, pxi_above (is->offset + is->old_size, kept), fd,
+                       kept + shift);
+}
+
+static bool stage_in_place (transaction *in, step *of, uint64_t kept)
 {
     redo_step *is = &of->is;
     bool is_unnamed = false;
@@ -365,7 +374,7 @@ static bool stage_in_place (transaction *in, step *of, uint64_t n_kept)
     int original =
         is->old_size ? cursor_open (&in->facts.at, table_key (of->file), O_RDONLY, 0) : -1;
     if (is->old_size && original < 0) {
-        if (n_kept || errno != EACCES)
+        if (kept || errno != EACCES)
             return false;
         is->old_size = 0;
     }
@@ -373,9 +382,7 @@ static bool stage_in_place (transaction *in, step *of, uint64_t n_kept)
     int fd = !reserve_growth (in, of, original) ? -1
              : is_inline                        ? pxi_descriptor_memory ("staged")
                                                 : create_near (in, of, &is_unnamed);
-    bool is_written = fd >= 0 && patch_copy (original, is->offset, n_kept, fd, 0) &&
-                      write_all (in, of, fd, n_kept) &&
-                      patch_copy (original, is->offset, is->old_size, fd, is->size) &&
+    bool is_written = fd >= 0 && write_all (in, of, fd) && write_old (of, original, kept, fd) &&
                       (is_inline || ftruncate (fd, (off_t)(is->size + is->old_size)) == 0);
     pxi_descriptor_close (original);
     return is_inline ? finish_inline (in, of, fd, is_written)
@@ -401,7 +408,7 @@ static bool make_durable (transaction *in, const step *next)
 static bool stage_change (transaction *in, step *of)
 {
     bool is_unnamed = false;
-    uint64_t n_kept = measure (of);
+    uint64_t kept = measure (of);
     if (of->is.kind == STEP_NONE)
         return true;
     int fd = create_substitute (in, of, &is_unnamed);
@@ -411,7 +418,7 @@ static bool stage_change (transaction *in, step *of)
         return of->file->is_rewritten = stage_file (in, of, fd, is_unnamed);
     }
     bool overwrites = of->is.offset < of->file->state.size && !(of->is.flags & STEP_IS_OPTIONAL);
-    return (!overwrites || make_durable (in, of)) && stage_in_place (in, of, n_kept);
+    return (!overwrites || make_durable (in, of)) && stage_in_place (in, of, kept);
 }
 
 commit_answer stage_all (transaction *in)

@@ -237,7 +237,7 @@ bool step_undo (transaction *in, const step *undone)
 /* ---- keeping both versions -------------------------------------------------------------------- */
 
 /* The new version of a patched file is the present file with the patch applied. */
-static bool copy_version (transaction *in, step *of, const char *path)
+static bool copy_version (transaction *in, const step *of, const char *path)
 {
     bool is_patch = of->is.kind == STEP_PATCH,
          is_whole = is_patch && (of->is.flags & STEP_IS_WHOLE);
@@ -251,11 +251,7 @@ static bool copy_version (transaction *in, step *of, const char *path)
     bool is_copied = is_whole || (from >= 0 ? pxi_file_copy (from, 0, PXI_FILE_REST, fd)
                                             : is_patch && errno == ENOENT);
     pxi_descriptor_close (from);
-    uint32_t flags = of->is.flags;
-    of->is.flags |= STEP_IS_WHOLE; /* none of the user's bytes stay within the patch */
-    is_copied = pxi_file_close (fd, is_copied) && (!is_patch || patch_apply (in, of, path));
-    of->is.flags = flags;
-    if (is_copied)
+    if (pxi_file_close (fd, is_copied) && (!is_patch || patch_apply (in, of, path)))
         return true;
     int error = errno;
     remove_name (in, path, S_IFREG);
