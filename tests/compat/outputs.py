@@ -89,7 +89,8 @@ def of_busy_peers(scratch, wanted):
             unreached = wait_for(lambda: Web(first).cluster()['unreached'])
             seen |= {f'peerd /api/v1/cluster: {key}' for key in keys_of(unreached, 'unreached')}
             peer.end()
-        run(TOOLS / 'peer-run', '--join', first.address, '--every', 1, *SLEEPS[:2], '--width 1 --depth 1')
+        for when in ('--at', '+1h'), ('--every', 1):  # the first job always waits, and the second has a last run
+            run(TOOLS / 'peer-run', '--join', first.address, *when, *SLEEPS[:2], '--width 1 --depth 1')
         jobs = []
         while not jobs or (not wanted <= seen and time.monotonic() < until):
             if not jobs or all(job.poll() is not None for job in jobs):
