@@ -90,7 +90,7 @@ def of_busy_peers(scratch, wanted):
             seen |= {f'peerd /api/v1/cluster: {key}' for key in keys_of(unreached, 'unreached')}
             peer.end()
         for when in ('--at', '+1h'), ('--every', 1):  # the first job always waits, and the second has a last run
-            run(TOOLS / 'peer-run', '--join', first.address, *when, *SLEEPS[:2], '--width 1 --depth 1')
+            run(TOOLS / 'peer-run', '--join', first.address, '--detach', *when, *SLEEPS[:2], '--width 1 --depth 1')
         jobs = []
         while not jobs or (not wanted <= seen and time.monotonic() < until):
             if not jobs or all(job.poll() is not None for job in jobs):
