@@ -152,6 +152,7 @@ CASES = (
     ('cp -a team/d team/e; gzip team/early; sed -i.bak s/1/2/ team/mate; getfacl -cn team team/a own listed', (), True),
     ('sed -i s/1/2/ shared own; gzip -k shared; chmod 660 listed; cp -p foreign/a a; echo > foreign/b', (), True),
     ('echo > team/x; mv team/x x; echo > y; mv y own team; mkdir z; mv z team; echo > team/z/f', (), True),
+    ('mkdir d; seq 3000 > d/f; cp -a d e && cp -al d h && fallocate -p -o 9 -l 5000 e/f && cksum e/f', (), True),
     ('cp $(command -v sed) .; ./sed -i s/1/2/ team/a', (), True),
     ('gzip -k shared; echo > team/new', ('--return', '*.gz', '--return', 'team/new'), True),
     ('echo > x; mv x team/new', ('--return', 'team/new'), False),

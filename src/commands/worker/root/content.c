@@ -254,6 +254,24 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
     return error;
 }
 
+/* Blocks of zeros are left alone, so the holes that `cp` punches into a sparse copy stay holes. */
+int content_zero (vroot *in, node *file, uint64_t offset, uint64_t end)
+{
+    char *bytes = malloc (BLOCK_BYTES);
+    if (!bytes)
+        return root_fail (in);
+    int error = 0;
+    end = pxi_min (end, file->state.size);
+    for (size_t n; !error && offset < end; offset += n) {
+        n = pxi_min (end - offset, BLOCK_BYTES);
+        error = content_read (in, file, bytes, &n, offset);
+        if (!error && (*bytes || memcmp (bytes, bytes + 1, n - 1)))
+            error = content_write (in, file, memset (bytes, 0, n), n, offset, WRITING_BYTES);
+    }
+    free (bytes);
+    return error;
+}
+
 int content_resize (vroot *in, node *file, uint64_t size)
 {
     int error = touch (in, file);

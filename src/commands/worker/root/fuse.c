@@ -482,10 +482,15 @@ static void on_fallocate (fuse_req_t request, fuse_ino_t number, int mode, off_t
 {
     vroot *in = root_of (request);
     node *of = node_of (request, number);
+    enum { ZEROES = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE };
     uint64_t end = (uint64_t)offset + (uint64_t)size;
-    end = mode || end < of->state.size ? of->state.size : end; /* the time changes in any case */
-    fuse.reply_err (request,
-                    mode & ~FALLOC_FL_KEEP_SIZE ? EOPNOTSUPP : content_resize (in, of, end));
+    int error = mode & ~(FALLOC_FL_KEEP_SIZE | ZEROES)
+                    ? root_abort_at (in, ABORT_UNSUPPORTED, of, NULL)
+                : mode & ZEROES ? content_zero (in, of, (uint64_t)offset, end)
+                                : 0;
+    if ((mode & FALLOC_FL_KEEP_SIZE) || end < of->state.size)
+        end = of->state.size; /* the time changes in any case */
+    fuse.reply_err (request, error ? error : content_resize (in, of, end));
 }
 
 static void on_fsync (fuse_req_t request, fuse_ino_t number, int only_data,

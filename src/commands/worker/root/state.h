@@ -237,6 +237,8 @@ typedef enum write_kind {
 } write_kind;
 int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64_t offset,
                    write_kind kind);
+/* Overwrite a range with zeros, as far as the file reaches. */
+int content_zero (vroot *in, node *file, uint64_t offset, uint64_t end);
 int content_resize (vroot *in, node *file, uint64_t size);
 /* Sort and merge the extents of a file, and return their number. */
 size_t content_merge_extents (node *file);

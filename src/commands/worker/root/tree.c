@@ -500,8 +500,8 @@ int tree_set_time (vroot *in, node *of, const int64_t *mtime_ns)
     int error = open_attributes (in, of, mtime_ns ? FILE_IS_OWNED : FILE_IS_OWNED | FILE_MAY_WRITE);
     if (error)
         return error;
-    if (!(of->flags & FILE_IS_OWNED)) /* the replay could not set the time */
-        return root_abort_at (in, ABORT_OWNER, of, NULL);
+    if (!(of->flags & FILE_IS_OWNED)) /* the commit could not set the time */
+        return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
     of->state.mtime_ns = mtime_ns ? *mtime_ns : of->state.ctime_ns;
     of->sets = mtime_ns ? SET_MTIME : SET_WRITTEN;
     if (mtime_ns)
