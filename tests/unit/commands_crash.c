@@ -403,6 +403,9 @@ TreeTest (commands_crash, recovery_keeps_what_the_user_has_changed)
         {"printf mine >twin", "[ \"$(cat linked linked.peerexec-new)\" = mineNEW ]",
          "linked.peerexec-new"},
         {"printf mine >in", "[ \"$(cat in report)\" = mineNEW ]", "in has changed"},
+        {"until [ -n \"$(find report -cnewer .)\" ]; do chmod 600 report; done",
+         "[ $(stat -c %a report) = 600 ]", "report.peerexec-new"},
+        {"rmdir d", "[ \"$(cat d/new)\" = x ]", "d is gone"},
         {"rm out", "[ \"$(cat in)\" = old ]", "out is missing"},
         {"for r in $T/state/*/*; do truncate -s -1 $r; done", "[ \"$(cat in report)\" = oldold ]",
          "is damaged"}};
@@ -412,12 +415,13 @@ TreeTest (commands_crash, recovery_keeps_what_the_user_has_changed)
     fault.fate = FATE_KILL;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         start_over ();
-        cr_assert (
-            tree_shell ("cd work; printf old | tee first report linked >in; ln linked twin"));
+        cr_assert (tree_shell (
+            "cd work; printf old | tee first report linked >in; ln linked twin; mkdir d"));
         add (RECORD_WRITE, "out", WRITE_CREATES, "x");
         add (RECORD_REMOVE, "first", 0, NULL);
         add (RECORD_WRITE, "report", WRITE_TRUNCATES, "NEW");
         add (RECORD_WRITE, "linked", WRITE_TRUNCATES, "NEW");
+        add (RECORD_WRITE, "d/new", WRITE_CREATES, "x");
         add (RECORD_REMOVE, "in", 0, NULL);
         cr_assert_eq (run (commit, NEVER), INTERCEPT_KILLED);
         messages.size = 0;

@@ -175,6 +175,10 @@ static void give_name (transaction *in, step *made, node *file, step_kind kind)
 {
     slot *name = made->to;
     made->file = file;
+    const node *old = name->file;
+    if (old->state.n_links == 1 && !old->is_moved && !old->sets && !old->writes.size &&
+        is_staged (file))
+        made->is.ctime_ns = old->state.ctime_ns;
     made->replaced = vacate (in, name);
     made->is.kind = is_staged (file) ? STEP_PLACE : kind;
     made->is.mode = file->mode;

@@ -64,15 +64,30 @@ static int has_content (const transaction *in, const step *of)
     return (uint64_t)status.st_size == of->is.size + of->is.old_size;
 }
 
+/* If the user has moved an output directory away, its remaining files stay together. */
+static bool restore_directory (transaction *in, const char *path)
+{
+    char directory[PATH_MAX];
+    const char *name;
+    if (cursor_parent (&in->facts.at, path, &name) >= 0 || errno != ENOENT)
+        return true;
+    path_parent (path, directory);
+    note (in, "% is gone, and is created again for the remaining files of its command", directory,
+          NULL, 0);
+    return pxi_folder_make (directory, S_IRWXU, S_IRWXU);
+}
+
 bool recover_step (transaction *in, step *of, bool is_uncertain)
 {
     const redo_step *is = &of->is;
     bool has_two = is->kind == STEP_LINK || is->kind == STEP_RENAME;
-    stamp now, source = {0};
+    file_state state;
+    stamp source = {0};
     int is_staged = has_content (in, of);
-    if (is_staged < 0 || !stamp_read (in, of->path, &now) ||
+    if (is_staged < 0 || !step_read_state (in, of->path, &state) ||
         (has_two && !stamp_read (in, of->bytes, &source)))
         return false;
+    const stamp now = stamp_of (&state);
     bool has_arrived = now.inode && now.inode == is->after.inode;
     if (!is_staged || (is->kind == STEP_PLACE && has_arrived)) {
         if (!has_arrived && !is_uncertain)
@@ -90,6 +105,11 @@ bool recover_step (transaction *in, step *of, bool is_uncertain)
                (!now.inode && is->kind != STEP_PATCH);
     if (!fits && is_uncertain && is->kind == STEP_PATCH &&
         (fits = patch_is_torn (in, of, &now)) < 0)
+        return false;
+    /* A new file would not have the permissions that the user has given the old one. */
+    if (is->kind == STEP_PLACE && now.inode && is->ctime_ns && is->ctime_ns != state.ctime_ns)
+        fits = false;
+    if (is->kind == STEP_PLACE && !restore_directory (in, of->path))
         return false;
     errno = EEXIST;
     return fits && (!has_two || source.inode == is->after.inode) && step_apply (in, of);

@@ -59,7 +59,11 @@ typedef struct redo_step {
     uint32_t kind, flags;       /* step_kind, and STEP_ flags */
     uint32_t sets, mode, group; /* SET_ flags and their values; the mode includes the file type */
     uint32_t n_bytes;
-    int64_t mtime_ns;
+    union {
+        int64_t mtime_ns; /* of a STEP_SET */
+        int64_t
+            ctime_ns; /* of the file that a STEP_PLACE replaces; 0 = other steps may change it */
+    };
     uint64_t offset, size, old_size; /* of the staged content */
     stamp before, after;             /* the file that has the step's name */
 } redo_step;

@@ -415,6 +415,7 @@ static bool stage_change (transaction *in, step *of)
     if (fd >= 0) {
         of->is.kind = STEP_PLACE;
         of->is.before = stamp_of (&of->file->state);
+        of->is.ctime_ns = of->file->state.ctime_ns;
         return of->file->is_rewritten = stage_file (in, of, fd, is_unnamed);
     }
     bool overwrites = of->is.offset < of->file->state.size && !(of->is.flags & STEP_IS_OPTIONAL);

@@ -181,7 +181,8 @@ bool publish_end (transaction *in, bool is_finished);
 
 stamp stamp_of (const file_state *state);
 bool stamp_matches (const stamp *expected, const stamp *now);
-/* Read the stamp of a name, which may be missing. */
+/* Read the state or the stamp of a name, which may be missing. */
+bool step_read_state (transaction *in, const char *path, file_state *now);
 bool stamp_read (transaction *in, const char *path, stamp *now);
 void times_of (int64_t mtime_ns, struct timespec times[2]);
 

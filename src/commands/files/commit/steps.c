@@ -26,7 +26,7 @@ bool stamp_matches (const stamp *expected, const stamp *now)
             (expected->size == now->size && expected->mtime_ns == now->mtime_ns));
 }
 
-static bool read_state (transaction *in, const char *path, file_state *now)
+bool step_read_state (transaction *in, const char *path, file_state *now)
 {
     const char *name;
     struct stat status;
@@ -39,7 +39,7 @@ static bool read_state (transaction *in, const char *path, file_state *now)
 bool stamp_read (transaction *in, const char *path, stamp *now)
 {
     file_state state;
-    bool is_read = read_state (in, path, &state);
+    bool is_read = step_read_state (in, path, &state);
     *now = stamp_of (&state);
     return is_read;
 }
@@ -223,7 +223,7 @@ bool step_apply (transaction *in, step *applied)
 bool step_undo (transaction *in, const step *undone)
 {
     file_state state;
-    if (!read_state (in, undone->path, &state))
+    if (!step_read_state (in, undone->path, &state))
         return false;
     const stamp now = stamp_of (&state);
     bool is_own = undone->is.kind == STEP_HOLD
