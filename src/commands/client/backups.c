@@ -33,6 +33,7 @@ struct backups {
     int fd, written_fd; /* of the directory, and of the stamps; -1 = missing */
     int64_t submitted_ns, opened_ns;
     table written, paths; /* by stamp; of watched */
+    table replaced;       /* directories that are not those which the job saw */
     unsigned n_copies;
     bool has_searched, has_warned, has_failed;
     uint64_t searched_bytes;
@@ -130,14 +131,31 @@ static bool save (backups *to, const char *path)
            (fsync (to->fd) == 0 || errno == EINVAL);
 }
 
+/* Moving a directory changes only its own ctime, and not that of its files. */
+static void note_if_replaced (backups *in, const record *saw)
+{
+    const file_state now = state_at (saw->path);
+    if (S_ISDIR (now.mode) && now.inode != saw->state.inode && now.ctime_ns >= in->submitted_ns)
+        table_get (&in->replaced, saw->path, 0);
+}
+
+static bool is_below_replaced (const backups *in, const char *path)
+{
+    char at[PATH_MAX];
+    for (strcpy (at, path); *at && !table_find (&in->replaced, at);)
+        *strrchr (at, '/') = '\0';
+    return *at;
+}
+
 /* Return true if a path is seen for the first time, and has a version from the user. Moving a file into place changes
  * its ctime, too. */
 static bool watch (backups *in, const char *path, const file_state *now)
 {
     if (table_find (&in->paths, path))
         return false;
-    bool is_users =
-        S_ISREG (now->mode) && now->ctime_ns >= in->submitted_ns && !has_stamp (in, now);
+    bool is_users = S_ISREG (now->mode) &&
+                    (now->ctime_ns >= in->submitted_ns || is_below_replaced (in, path)) &&
+                    !has_stamp (in, now);
     watched *added = table_get (&in->paths, path, sizeof *added);
     if (added)
         *added = (watched){now->ctime_ns, is_users};
@@ -197,6 +215,8 @@ static void add_path (backups *to, const char *named)
 bool backups_add_log (backups *to, record_reader log)
 {
     for (record change; record_next (&log, &change);) {
+        if (change.kind == RECORD_SAW)
+            note_if_replaced (to, &change);
         if (change.kind == RECORD_RENAME)
             add_path (to, change.bytes);
         if (change.kind == RECORD_RENAME || change.kind == RECORD_REMOVE ||
@@ -326,6 +346,7 @@ bool backups_close (backups **of)
     pxi_descriptor_close (closed->fd);
     table_clear (&closed->written);
     table_clear (&closed->paths);
+    table_clear (&closed->replaced);
     free (closed);
     *of = NULL;
     return is_done;
