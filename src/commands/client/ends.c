@@ -147,6 +147,8 @@ static void tell_uncommitted (struct run *in, const struct command *failed, cons
 
 static void commit_files (struct run *in, struct command *command, fleet_end *ended)
 {
+    if (ended->result->files_size && !ended->is_decided)
+        stopping_expect_commit ();
     copies_commit (in, command, ended);
     fleet_commit (in->fleet, ended);
 }

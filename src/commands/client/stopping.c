@@ -33,6 +33,9 @@ volatile sig_atomic_t loop_interrupted;
 static char lists[2][LIST_SIZE];
 static const char *_Atomic pending = "";
 
+static atomic_bool is_committing;
+static atomic_int deferred; /* the signal that kills the process after that commit; 0 = none */
+
 /* A reader that takes no more output must not keep the process alive. */
 static void tell_pending (void)
 {
@@ -53,6 +56,8 @@ static void take_signal (int number)
     loop_interrupted = number;
     if (!(atomic_fetch_or (&seen, 1U << number) >> number & 1))
         return;
+    if (is_committing && !atomic_exchange (&deferred, number) && is_committing)
+        return;
     commit_stop ();
     tell_pending ();
     signal (number, SIG_DFL);
@@ -70,9 +75,15 @@ void stopping_expect_signals (const struct run *in)
     }
 }
 
+void stopping_expect_commit (void)
+{
+    is_committing = true;
+}
+
 void stopping_exit (void)
 {
     pending = "";
+    is_committing = false;
     if (loop_interrupted)
         take_signal (loop_interrupted);
 }
@@ -170,6 +181,11 @@ void stopping_begin (struct run *in)
 
 void stopping_look (struct run *in)
 {
+    is_committing = false;
+    if (deferred) {
+        list_pending (in);
+        take_signal (deferred);
+    }
     if (!in->order.stop || !in->fleet)
         return;
     uint64_t now_ns = px_now_ns ();

@@ -95,6 +95,8 @@ def attach(site):
     yield found[0] == {'input': 'changed\n', 'renamed': 'changed\n', 'renamed.before-attach': 'mine\n',
                        'new.before-attach': 'mine\n', 'a.log.before-attach': 'mine\n'}, \
         'so are those that a command replaces or removes when it runs again', found
+    found = attached('mkdir draft; echo mine >draft/x', 'mkdir -p out; echo {} >out/x', 'mv draft out')
+    yield found[0] == {'out/x': '1\n', 'out/x.before-attach': 'mine\n'}, 'and those of a moved directory', found
     yield not list(site.home.glob('.local/state/peerexec-attach-1/*')), 'no copy is left elsewhere'
 
     done = site.shell('''disk $PWD 4m; cd $PWD; head -c 3M /dev/zero >filler
@@ -127,6 +129,10 @@ def interrupts(site):
     done = site.shell('''echo | "$@" --not-here --persistent -- 'read l; touch $(seq 500); echo ok; cat' &
         while [ -e /proc/$!/fd/1 ]; do [ ! -e 1 ] || kill $!; done; wait; ls | wc -l''')
     yield done.stdout.split()[-1] == '500', 'repeated signals do not interrupt a commit on another thread', done
+    done = site.shell('''strace -o /dev/null -e inject=linkat:signal=QUIT:when=1 \\
+        prlimit --core=0 env --default-signal=QUIT "$@" --not-here -- touch ::: made; echo $?; ls''')
+    yield done.stdout.split() == ['131', 'made'] and 'discarded' not in done.stderr, \
+        'a command whose commit a fatal signal meets is not called discarded', done
     shaped = harness.run(*'tc qdisc add dev eth0 root tbf rate 2mbit burst 16k latency 50ms'.split(), host=site.there)
     if shaped.returncode:
         yield True, f'files arrive after Ctrl-C # SKIP no slow link: {shaped.stderr.strip()}'
