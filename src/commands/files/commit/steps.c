@@ -13,10 +13,9 @@ enum { KEPT_MAX = 1000 /* versions beside one file */ };
 
 stamp stamp_of (const file_state *state)
 {
-    return !state->mode ? (stamp){0}
-           : S_ISDIR (state->mode)
-               ? (stamp){.inode = STAMP_ANY}
-               : (stamp){pxi_max (state->inode, 1), state->size, state->mtime_ns};
+    if (!state->mode || S_ISDIR (state->mode))
+        return (stamp){.inode = state->mode ? STAMP_ANY : 0};
+    return (stamp){pxi_max (state->inode, 1), state->size, state->mtime_ns};
 }
 
 bool stamp_matches (const stamp *expected, const stamp *now)
