@@ -117,7 +117,7 @@ static uint32_t changes_of (facts *of, const char *path, uint32_t verdict, const
     return flags | (S_ISDIR (mode) ? xattrs_of (path) & FILE_HAS_ACL : 0);
 }
 
-fact facts_look (facts *of, const char *path)
+static fact look (facts *of, const char *path, bool with_rights)
 {
     const fact hidden = {.flags = FILE_IS_HIDDEN};
     const char *name;
@@ -134,6 +134,8 @@ fact facts_look (facts *of, const char *path)
         return hidden;
     found.flags =
         (verdict & ALLOWS_READ ? FILE_READS : 0) | (verdict & IS_CACHE ? FILE_IS_CACHE : 0);
+    if (!with_rights)
+        return found;
     if (!is_there) {
         if ((verdict & ALLOWS_CREATE) && (parent < 0 || !cursor_forbids (&of->at, false)))
             found.flags |= FILE_WRITES;
@@ -152,6 +154,16 @@ fact facts_look (facts *of, const char *path)
         stamps_are_racy (&of->disk, &of->at, path, &found.state, found.flags & FILE_IS_OWNED))
         found.flags |= FILE_IS_RACY;
     return found;
+}
+
+fact facts_look (facts *of, const char *path)
+{
+    return look (of, path, true);
+}
+
+fact facts_state (facts *of, const char *path)
+{
+    return look (of, path, false);
 }
 
 long facts_list (facts *of, const char *path, size_t names_max, text *listing)
@@ -237,7 +249,7 @@ bool facts_content_holds (facts *of, const record *saw)
 {
     if (!saw->size)
         return true;
-    const fact now = facts_look (of, saw->path);
+    const fact now = facts_state (of, saw->path);
     bool is_same = (now.flags & FILE_READS) && S_ISREG (now.state.mode) &&
                    file_state_holds (&saw->state, &now.state);
     int fd = is_same ? cursor_open (&of->at, saw->path, O_RDONLY, 0) : -1;

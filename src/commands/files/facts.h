@@ -51,6 +51,8 @@ void facts_close (facts *of);
 
 /* Return the present state of a canonical path, and add nothing. */
 fact facts_look (facts *of, const char *path);
+/* The same with fewer system calls, and of the flags only FILE_IS_HIDDEN, FILE_READS and FILE_IS_CACHE. */
+fact facts_state (facts *of, const char *path);
 /* Append the listing of a canonical path to `listing`, in the format of RECORD_LISTING, and return the number of its
  * names. -1: it is not exported, cannot be read, or has more than `names_max` names. */
 long facts_list (facts *of, const char *path, size_t names_max, text *listing);

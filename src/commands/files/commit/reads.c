@@ -3,7 +3,7 @@
 
 static commit_answer take_locks (transaction *in, const record *saw)
 {
-    const fact now = facts_look (&in->facts, saw->path);
+    const fact now = facts_state (&in->facts, saw->path);
     bool is_file = S_ISREG (now.state.mode) || S_ISDIR (now.state.mode);
     if (!is_file || !(now.flags & FILE_READS))
         return transaction_refuse (in, is_file ? ABORT_NOT_EXPORTED : ABORT_CHANGED, saw->path);
@@ -26,7 +26,7 @@ static commit_answer check_saw (transaction *in, const record *saw)
     const node *known = saw->state.mode ? NULL : table_find (&in->nodes, saw->path);
     if (answer || (known && known->is_held))
         return answer;
-    const fact now = facts_look (&in->facts, saw->path);
+    const fact now = facts_state (&in->facts, saw->path);
     bool only_appends = (saw->flags & (SAW_EMPTINESS | SAW_CONTENT)) == SAW_EMPTINESS;
     bool holds = only_appends ? (!now.state.mode || S_ISREG (now.state.mode)) &&
                                     !now.state.size == !(saw->state.mode && saw->state.size)

@@ -19,11 +19,15 @@ enum {
     EXTENTS_MAX = 1 << 16 /* of a file in a log; more are joined with the bytes between them */
 };
 
+/* Most commands write few files, and need no subdirectory. */
 static void name_scratch (const vroot *in, const node *of, char path[PATH_MAX])
 {
-    pxi_format (path, PATH_MAX, "%s/%llx/%llx", in->scratch,
-                (unsigned long long)of->number / FILES_PER_DIRECTORY,
-                (unsigned long long)of->number);
+    unsigned long long number = of->number;
+    if (number < FILES_PER_DIRECTORY)
+        pxi_format (path, PATH_MAX, "%s/file-%llx", in->scratch, number);
+    else
+        pxi_format (path, PATH_MAX, "%s/%llx/%llx", in->scratch, number / FILES_PER_DIRECTORY,
+                    number);
 }
 
 int content_scratch (vroot *in, node *of)
@@ -70,7 +74,7 @@ void content_drop (vroot *in, node *of)
 void content_prune (const vroot *in)
 {
     char path[PATH_MAX];
-    for (node at = {.number = in->n_pruned}; at.number < in->n_nodes;
+    for (node at = {.number = pxi_max (in->n_pruned, FILES_PER_DIRECTORY)}; at.number < in->n_nodes;
          at.number += FILES_PER_DIRECTORY) {
         name_scratch (in, &at, path);
         rmdir (dirname (path));
