@@ -433,6 +433,28 @@ TreeTest (commands_crash, recovery_keeps_what_the_user_has_changed)
     }
 }
 
+static void kill_after_output (const intercepted *call)
+{
+    fault_at = size_of ("out") < 0 ? NEVER : call->index;
+}
+
+TreeTest (commands_crash, an_output_is_undone_only_while_its_input_exists)
+{
+    begin ();
+    observe = kill_after_output;
+    fault.fate = FATE_KILL;
+    for (int is_removed = 0; is_removed < 2; is_removed++) {
+        start_over ();
+        append ("in", "data");
+        add (RECORD_SAW, "in", SAW_CONTENT, NULL);
+        add (RECORD_WRITE, "out", WRITE_CREATES, "x");
+        add (RECORD_REMOVE, "in", 0, NULL);
+        cr_assert_eq (run (commit, NEVER), INTERCEPT_KILLED);
+        cr_assert ((!is_removed || unlink ("in") == 0) && commit_recover (ignore));
+        cr_assert_eq (size_of ("out"), is_removed ? 1 : -1);
+    }
+}
+
 /* The sample was written by a commit that was killed at its second step. */
 TreeTest (commands_crash, a_record_of_version_1_is_read)
 {

@@ -107,6 +107,7 @@ void logs_reset (void)
     cr_assert (mkdir ("d", 0755) == 0 && mkdir ("d/e", 0755) == 0 &&
                symlink ("nowhere", "d/b") == 0);
     put ("a", O_CREAT, noise, 100);
+    put ("list", O_CREAT, noise, 10);
     put ("b", O_CREAT, noise + 1, LARGE / 2);
     put ("d/a", O_CREAT, noise + 2, 5000);
     cr_assert (link ("b", "twin") == 0 && link ("d/a", "twin2") == 0);
@@ -165,7 +166,7 @@ static bool try_write (record change, text *log)
                                      WRITE_CREATES | WRITE_TRUNCATES,
                                      WRITE_CREATES | WRITE_APPENDS,
                                      WRITE_CREATES | WRITE_EXCLUSIVE};
-    uint32_t flags = change.flags |= PICK (kinds);
+    uint32_t flags = change.flags |= change.flags & WRITE_APPENDS ? 0 : PICK (kinds);
     int fd =
         open (change.path,
               O_WRONLY | O_NOFOLLOW | (flags & WRITE_CREATES ? O_CREAT : 0) |
@@ -236,6 +237,10 @@ void logs_generate (uint64_t seed, text *log)
     uint32_t flags = draw (4) ? 0 : CHANGE_IS_SYNCED;
     for (uint64_t n = 1 + draw (CHANGES_MAX); n;)
         n -= try_change (flags, log);
+    spell ("list", path);
+    if (seed % 2) /* appends are rare otherwise, and the hardest change to repeat */
+        try_write ((record){RECORD_WRITE, flags | WRITE_CREATES | WRITE_APPENDS, .path = path},
+                   log);
     draw_path (path);
     const struct timespec times[2] = {{0}, {.tv_sec = (time_t)draw (CHOSEN_MAX_S)}};
     if (utimensat (AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW) == 0)

@@ -78,6 +78,20 @@ static bool is_atomic (const transaction *in)
     return !*in->redo.path;
 }
 
+/* Recovery may remove the outputs of a command only while they can be computed again. */
+static void add_inputs (transaction *in)
+{
+    record saw;
+    for (record_reader from = records_of (in->plan->log, in->plan->size);
+         record_next (&from, &saw);) {
+        if (saw.kind == RECORD_SAW && (saw.flags & SAW_CONTENT) &&
+            (rules_judge (in->plan->command, saw.path, 0) & (ALLOWS_WRITE | IS_CACHE)) ==
+                ALLOWS_WRITE)
+            redo_add (&in->redo, &(redo_step){ENTRY_INPUT, .before = stamp_of (&saw.state)},
+                      saw.path, NULL);
+    }
+}
+
 static commit_answer write_record (transaction *in)
 {
     if (is_atomic (in))
@@ -87,6 +101,8 @@ static commit_answer write_record (transaction *in)
     EACH_STEP (at, in)
         redo_add (&in->redo, &at->is, at->path, at->bytes);
     bool has_early = steps_of (in)->is.flags & STEP_IS_EARLY;
+    if (has_early)
+        add_inputs (in);
     return redo_save (&in->redo) && note_name (in, in->redo.path) &&
                    (!has_early || !is_durable (in) || advance (in, 0, true))
                ? COMMIT_DONE

@@ -169,11 +169,39 @@ static bool roll_forward (transaction *in)
     return true;
 }
 
+/* Set *lost to an input of the command that has changed or is gone; NULL = none has. */
+static bool check_inputs (transaction *in, const char **lost)
+{
+    redo_step entry;
+    const char *bytes;
+    stamp now;
+    for (size_t at = 0; redo_next (&in->redo, &at, &entry, lost, &bytes);) {
+        if (entry.kind != ENTRY_INPUT)
+            continue;
+        if (!stamp_read (in, *lost, &now))
+            return false;
+        if (!stamp_matches (&entry.before, &now))
+            return true;
+    }
+    *lost = NULL;
+    return true;
+}
+
 /* After a power failure, an unsynced record may be that of a commit which went on, and has removed its inputs. */
 static bool roll_back (transaction *in)
 {
-    if (!n_steps_of (in) || (!in->redo.head.n_done && !in->has_rebooted))
-        return publish_undo (in);
+    const char *lost;
+    if (!n_steps_of (in))
+        return true;
+    if (!check_inputs (in, &lost))
+        return false;
+    if (lost) {
+        note (in,
+              "the changes of a command in % are incomplete; its new files are kept, because its "
+              "input % has changed",
+              in->directory, lost, 0);
+        return true;
+    }
     if (in->has_rebooted && !(in->redo.head.flags & REDO_IS_DURABLE)) {
         note (in, "the changes of a command in % may be incomplete, because its host was restarted",
               in->directory, NULL, 0);
@@ -199,7 +227,7 @@ static bool read_entries (transaction *in, redo_step *directory)
             in->directory = read.path;
         } else if (read.is.kind == ENTRY_AREA) {
             text_push (&in->areas, read.path);
-        } else {
+        } else if (read.is.kind != ENTRY_INPUT) {
             transaction_add (in, &read);
         }
     }

@@ -40,6 +40,7 @@ typedef enum step_kind {
     /* Entries that are not steps. */
     ENTRY_DIRECTORY, /* of the job; `before` has its inode, and `offset` the id of its file system */
     ENTRY_AREA, /* a directory with staged files, named by the indexes of their steps; or one such file */
+    ENTRY_INPUT, /* a file of the user that the command read, in the version `before` */
     ENTRY_KINDS
 } step_kind;
 
