@@ -203,7 +203,8 @@ def main():
         os.execvp('unshare', ['unshare', '-m', sys.executable, *sys.argv])
     tap = Tap()
     os.umask(0o022)
-    with tempfile.TemporaryDirectory() as directory, Lan() as lan, contextlib.ExitStack() as stack:
+    # TMPDIR may be closed to other users.
+    with tempfile.TemporaryDirectory(dir='/tmp') as directory, Lan() as lan, contextlib.ExitStack() as stack:
         os.chmod(directory, 0o755)
         site = Site(pathlib.Path(directory), lan, stack)
         tap.run(*(part(site) for part in (mappings, cached_attributes, permissions)
