@@ -1,4 +1,4 @@
-/* The validation and the replay of a remote command's log, which may lie. */
+/* The validation and the commit of a remote command's log, which may lie. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
