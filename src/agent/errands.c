@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent/loop.h"
+#include "base/delay.h"
 #include "base/thread.h"
 
 enum { PAUSE_MS = 1 };
@@ -74,6 +75,7 @@ static void *run (void *argument)
         }
         errands->first = errand->next;
         pthread_mutex_unlock (&errands->lock);
+        PXI_DELAY ("errand.start");
         errand->work (errand);
         pthread_mutex_lock (&errands->lock);
         append (&errands->done_first, &errands->done_last, errand);

@@ -9,6 +9,7 @@
 #include <stddef.h>
 
 #include "base/clock.h"
+#include "base/delay.h"
 
 void pxi_inbox_init (pxi_inbox *inbox)
 {
@@ -23,6 +24,7 @@ void pxi_inbox_push (pxi_inbox *inbox, pxi_letter *letter, uint64_t due_ns)
     do {
         letter->next = next;
     } while (!atomic_compare_exchange_weak (&inbox->newest, &next, letter));
+    PXI_DELAY ("inbox.pushed");
     uint64_t before_ns = atomic_load (&inbox->due_ns);
     while (due_ns < before_ns && !atomic_compare_exchange_weak (&inbox->due_ns, &before_ns, due_ns))
         continue;
@@ -43,6 +45,7 @@ pxi_letter *pxi_inbox_take (pxi_inbox *inbox)
 pxi_letter *pxi_inbox_take_all (pxi_inbox *inbox)
 {
     atomic_store (&inbox->due_ns, UINT64_MAX);
+    PXI_DELAY ("inbox.take");
     pxi_letter *newest = atomic_exchange (&inbox->newest, NULL);
     pxi_letter *oldest = NULL;
     while (newest) {

@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "base/compat.h"
+#include "base/delay.h"
 #include "base/descriptor.h"
 #include "core/limits.h"
 #include "exec/port.h"
@@ -74,6 +75,7 @@ static int wait_ms (const pxi_turn *turn, struct epoll_event *events, int n_max,
 
 void pxi_turn_ring (const pxi_turn *turn)
 {
+    PXI_DELAY ("turn.ring");
     touch (turn->bell);
 }
 
@@ -109,6 +111,7 @@ void pxi_turn_post (pxi_turn *turn, pxi_letter *letter, uint64_t wait_ns)
 {
     uint64_t due_ns = wait_ns && wait_ns != PXI_NOTE_MINE ? pxi_clock_ns () + wait_ns : 0;
     pxi_inbox_push (&turn->inbox, letter, due_ns);
+    PXI_DELAY ("turn.posted");
     if (wait_ns == PXI_NOTE_MINE || atomic_load (&turn->busy))
         return;
     if (due_ns)
@@ -151,11 +154,13 @@ bool pxi_turn_give (pxi_turn *turn)
 {
     atomic_store (&turn->woken, false);
     atomic_store (&turn->busy, false);
+    PXI_DELAY ("turn.give");
     uint64_t due_ns = pxi_inbox_due_ns (&turn->inbox);
     if (!due_ns || atomic_load (&turn->news)) {
         atomic_store (&turn->busy, true);
         return false;
     }
+    PXI_DELAY ("turn.unlock");
     pxi_turn_alarm (turn, due_ns);
     pthread_mutex_unlock (&turn->lock);
     return true;
@@ -241,6 +246,7 @@ int pxi_turn_wait (pxi_turn *turn, uint64_t until_ns, struct epoll_event *events
 /* If the holder is busy, the caller leaves the events to it. Waiting could take long: the holder may be preempted. */
 bool pxi_turn_take (pxi_turn *turn)
 {
+    PXI_DELAY ("turn.take");
     atomic_store (&turn->news, true);
     if (pthread_mutex_trylock (&turn->lock) != 0) {
         if (atomic_load (&turn->busy))

@@ -2,6 +2,11 @@ base_src = files(
   'activity.c', 'assert.c', 'best.c', 'bytes.c', 'cgroup.c', 'child.c', 'clock.c', 'compat.c', 'descendants.c', 'descriptor.c',
   'digest.c', 'error.c', 'file.c', 'heap.c', 'log.c', 'map.c', 'names.c', 'origin.c', 'print.c', 'prng.c', 'schedule.c',
   'slice.c', 'steps.c', 'text.c', 'thread.c')
+# A header instead of a compiler argument: only files with delay points are compiled again when the option changes.
+configure_file(output: 'delay_config.h', configuration: {'PXI_DELAY_POINTS': get_option('delay_points').to_int()})
+if get_option('delay_points')
+  base_src += files('delay.c')
+endif
 compat_args = []
 foreach name, call : {'EPOLL_PWAIT2': 'epoll_pwait2', 'SPAWN_CHDIR': 'posix_spawn_file_actions_addchdir_np',
     'SPAWN_CLOSEFROM': 'posix_spawn_file_actions_addclosefrom_np'}

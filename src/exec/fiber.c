@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/delay.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/pool.h"
@@ -461,6 +462,7 @@ void pxi_fiber_resume (pxi_thread *thread, pxi_fiber *fiber)
     pxi_cycle_look_at (fiber, now_ns);
     pxi_nesting_check (fiber, fiber->context.sp, now_ns);
     pxi_batch_choose (thread, now_ns - began_ns);
+    PXI_DELAY ("fiber.park");
     switch (thread->after) {
     case AFTER_WAIT:
         park_on (pool, fiber, thread->after_word);

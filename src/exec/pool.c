@@ -20,6 +20,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/delay.h"
 #include "base/number.h"
 #include "base/thread.h"
 #include "exec/away.h"
@@ -149,6 +150,7 @@ static uint32_t slots_seeking (const pxi_pool *pool)
     uint32_t others = atomic_load (&pool->n_ready) + atomic_load (&pool->queued.n);
     if (pool->elsewhere || !can_start (pool, NULL))
         return 0;
+    PXI_DELAY ("pool.count_slots");
     /* between a push and this look: see pxi_pool_begins () */
     atomic_thread_fence (memory_order_seq_cst);
     for (uint32_t i = 0; i < n_threads; i++)
@@ -326,6 +328,7 @@ static void unlock_and_signal (pxi_pool *pool)
     pool->n_signals = 0;
     pool->defers_signals = false;
     pthread_mutex_unlock (&pool->lock);
+    PXI_DELAY ("pool.signal");
     while (n--)
         pthread_cond_signal (&pool->wake);
 }
@@ -339,6 +342,7 @@ void pxi_pool_alerted (pxi_pool *pool, pxi_thread *thread)
         pxi_deque_offer (&thread->deque); /* who is told of it need not take it by force */
     if (!(alerts & ALERTS_OF_PUSH))
         return;
+    PXI_DELAY ("pool.pushed");
     thread->helps = !thread->bulky && pxi_watch_has_room (thread);
     thread->bulky = false;
     pthread_mutex_lock (&pool->lock);
@@ -460,6 +464,7 @@ static bool execute_one (pxi_thread *thread, bool force)
             pxi_cycle_arrived (pool, item);
         fiber = pxi_fiber_new (thread, item);
     }
+    PXI_DELAY ("pool.taken");
     pxi_pool_begins (pool, thread);
     pxi_fiber_resume (thread, fiber);
     atomic_store_explicit (&thread->seeks, true, memory_order_relaxed);
@@ -555,6 +560,7 @@ static bool wait_for_work (pxi_pool *pool, pxi_thread *thread)
             pool->wanted = pool->config.slots - pool->active;
             pxi_pool_tell_active (pool);
         }
+        PXI_DELAY ("pool.sleep");
         sleep_a_while (pool, thread);
         if (pool->n_waking)
             pool->n_waking--;
@@ -649,7 +655,9 @@ static void serve (pxi_thread *thread)
         unlock_and_signal (pool);
         if (taken == sched_getcpu ())
             pxi_thread_move_off (pthread_self (), taken);
+        PXI_DELAY ("pool.search");
         work (thread);
+        PXI_DELAY ("pool.idle");
         trim (thread);
         pthread_mutex_lock (&pool->lock);
         give_slot_up (pool, thread);
@@ -745,6 +753,7 @@ static void submit (pxi_executor *executor, pxi_command *command)
         break;
     }
     unlock_and_signal (pool);
+    PXI_DELAY ("pool.complete");
     pxi_item_complete_all (ended_items);
     pxi_command_release (command);
 }

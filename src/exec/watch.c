@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "base/clock.h"
+#include "base/delay.h"
 #include "exec/pool.h"
 #include "exec/watch.h"
 
@@ -71,6 +72,7 @@ bool pxi_watch (pxi_thread *thread, uint64_t until_ns, bool lingers)
     pool->lingers = lingers;
     atomic_store (&pool->called, false);
     pthread_mutex_unlock (&pool->lock);
+    PXI_DELAY ("pool.watch");
     bool watched =
         pool->config.receiver.watch (pool->config.receiver.context, &pool->called, until_ns);
     pthread_mutex_lock (&pool->lock);

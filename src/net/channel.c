@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/delay.h"
 #include "base/descriptor.h"
 #include "net/tls.h"
 
@@ -142,6 +143,7 @@ pxi_channel_state pxi_channel_flush (pxi_channel *channel)
 {
     while (!pxi_list_is_empty (&channel->unsent) ||
            (channel->tls && pxi_tls_holds (channel->tls))) {
+        PXI_DELAY ("channel.send");
         ssize_t size = send_next (channel);
         if (size >= 0)
             written (channel, (size_t)size);

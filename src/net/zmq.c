@@ -43,6 +43,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/delay.h"
 #include "base/descriptor.h"
 #include "net/router.h"
 #include "net/state.h"
@@ -259,6 +260,7 @@ static void settle (pxi_transport *transport, pxi_source *source)
 static void deliver (void *context, pxi_link from, pxi_bytes **frames, uint32_t n_frames)
 {
     pxi_transport *transport = context;
+    PXI_DELAY ("transport.deliver");
     transport->stats.messages_received++;
     transport->stats.bytes_received += pxi_bytes_size_all (frames, n_frames);
     transport->config.events.received (transport->config.context, from, frames, n_frames);
@@ -412,6 +414,7 @@ static void step_gate (pxi_transport *transport)
 static bool gather (pxi_transport *transport)
 {
     struct epoll_event events[EVENTS_MAX];
+    PXI_DELAY ("transport.poll");
     int n = epoll_wait (transport->epoll, events, EVENTS_MAX, 0);
     bool others = false;
     for (int i = 0; i < n; i++) {

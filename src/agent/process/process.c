@@ -23,6 +23,7 @@
 #include "agent/process/verdict.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/delay.h"
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/print.h"
@@ -193,6 +194,7 @@ void pxi_process_flush (pxi_process *process)
 {
     if (!process->unflushed)
         return;
+    PXI_DELAY ("process.send");
     pxi_channel_state state = pxi_pipe_flush (&process->pipe);
     process->unflushed = process->writable_wanted = state == PXI_CHANNEL_WAIT;
     /* PXI_CHANNEL_CLOSED: it is dying; its pidfd will say so. */
@@ -363,6 +365,7 @@ bool pxi_process_step (pxi_process *process, uint32_t budget)
 {
     if (process->writable_wanted)
         pxi_process_flush (process);
+    PXI_DELAY ("process.receive");
     pxi_channel_state state = receive (process, budget);
     if (state == PXI_CHANNEL_CLOSED && !process->ready) /* no executor of ours */
         pxi_child_signal (&process->child, SIGKILL);

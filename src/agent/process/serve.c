@@ -21,6 +21,7 @@
 #include "agent/spec.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/delay.h"
 #include "base/descriptor.h"
 #include "base/origin.h"
 #include "base/sized.h"
@@ -166,6 +167,7 @@ static bool send_letters (exec_server *server)
     for (; first; first = next) {
         exec_letter *posted = (exec_letter *)first;
         next = first->next;
+        PXI_DELAY ("executor.send");
         bool closed = posted->notice.kind == PXI_NOTE_CLOSED;
         bool spent = closed && !end_job (server);
         sent = send_notice (server, &posted->notice, spent) && sent;

@@ -15,6 +15,7 @@
 #include "agent/spec.h"
 #include "api/joining.h"
 #include "base/clock.h"
+#include "base/delay.h"
 #include "base/error.h"
 #include "base/print.h"
 #include "base/thread.h"
@@ -492,6 +493,7 @@ static void add_end (fleet *to, const fleet_end *added)
     struct heard *heard = malloc (sizeof *heard);
     if (!heard)
         fail ("output");
+    PXI_DELAY ("fleet.result");
     *heard = (struct heard){*added, NULL};
     pthread_mutex_lock (&to->lock);
     if (to->last)

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/delay.h"
+
 /* ---- a thread that reads inputs early --------------------------------------------------------- */
 
 enum {
@@ -97,6 +99,7 @@ static void *read_all (void *context)
     answered next;
     do {
         next = (answered){0};
+        PXI_DELAY ("queue.read");
         next.answer = sources_next (own->plan.sources, &next.inputs, own->why);
     } while (add (own, &next));
     return NULL;

@@ -9,6 +9,7 @@
 #include <peerexec/ask.h>
 
 #include "base/clock.h"
+#include "base/delay.h"
 #include "base/list.h"
 #include "base/map.h"
 #include "base/number.h"
@@ -384,8 +385,10 @@ static void answer (desk *in, px_question *asked)
 static void *answer_all (void *context)
 {
     desk *own = context;
-    for (px_question *asked; px_peer_question (own->plan.peer, PX_FOREVER, &asked) == PX_OK;)
+    for (px_question *asked; px_peer_question (own->plan.peer, PX_FOREVER, &asked) == PX_OK;) {
+        PXI_DELAY ("desk.answer");
         answer (own, asked);
+    }
     return NULL;
 }
 
@@ -516,6 +519,7 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
         return;
     if (of->told.earlier)
         recall_learn (of->told.earlier, policy, log, size);
+    PXI_DELAY ("desk.commit");
     pthread_mutex_lock (&by->committing);
     const commit_plan plan = {policy, log, size, .is_ordered = by->plan.is_ordered,
                               .is_consumed = of->log != NULL};

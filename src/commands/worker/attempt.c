@@ -9,6 +9,7 @@
 #include <peerexec/ask.h>
 
 #include "base/clock.h"
+#include "base/delay.h"
 #include "base/descriptor.h"
 #include "base/print.h"
 #include "base/prng.h"
@@ -41,10 +42,12 @@ static reply_kind ask (work *of, question_kind kind, const void *bytes, size_t s
     reply_head reply = {REPLY_DONE, 0};
     attempt_begin_question (of, kind, &question);
     text_add (&question, size ? bytes : "", size);
+    PXI_DELAY ("attempt.ask");
     px_err err = question.failed
                      ? PX_ENOMEM
                      : px_task_ask (of->task, question.bytes, question.size, &answer, &answer_size);
     free (question.bytes);
+    PXI_DELAY ("attempt.answered");
     of->err = of->err ? of->err : err;
     bool has_reply = err == PX_OK && answer_size >= sizeof reply;
     if (has_reply)

@@ -16,6 +16,7 @@
 #include <fuse_lowlevel.h>
 #include <linux/fuse.h>
 
+#include "base/delay.h"
 #include "base/descriptor.h"
 #include "base/print.h"
 #include "base/prng.h"
@@ -702,6 +703,7 @@ static bool process_init (vroot *in, size_t size)
 void fuse_serve (vroot *in)
 {
     ssize_t size = read (in->fuse, in->buffer, REQUEST_BYTES);
+    PXI_DELAY ("fuse.request");
     if (size > 0 && process_init (in, (size_t)size))
         return;
     if (size > 0)

@@ -6,6 +6,7 @@
 #include <sys/eventfd.h>
 
 #include "base/compat.h"
+#include "base/delay.h"
 #include "base/descriptor.h"
 #include "commands/worker/root/state.h"
 
@@ -29,6 +30,7 @@ static void *run (void *context)
     if (is_apart)
         pxi_close_from (N_KEPT);
     own->error = is_apart ? own->call (own->context, MOUNT) : errno;
+    PXI_DELAY ("proxy.done");
     eventfd_write (is_apart ? DONE : own->done, 1);
     return NULL;
 }
