@@ -6,6 +6,10 @@ git2 = shared_library('git2', 'git2.c', soversion: '1.5')
 criterion_dep = declare_dependency(dependencies: criterion_dep, compile_args: ['-O0', '-fno-sanitize=undefined'], link_with: git2,
   link_args: ['-Wl,--no-as-needed,@0@,--as-needed'.format(git2.full_path()), cc.get_supported_link_arguments('-fuse-ld=gold')])
 
+# A file of pytest tests is registered like this:
+#     test('cluster-x', pytest, args: files('test_x.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd])
+pytest = find_program('lib/pytest.sh')
+
 foreach kind : ['unit', 'compat', 'trace', 'sim', 'conform', 'alloc', 'fuzz', 'stress', 'cluster', 'worlds', 'mutants', 'packages', 'tune']
   subdir(kind)
 endforeach

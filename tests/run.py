@@ -3,8 +3,9 @@
     run.py BUILD NAME COUNTS [--suite S]... [--no-suite S]... [--only LIST | --except LIST] [--jobs N]
 
 NAME labels the progress lines and meson's log. LIST is a file with one test name or pattern on each line. COUNTS
-receives five numbers: written tests that passed, failed and were skipped, and seeds that passed and failed. Each line
-of TAP is one test; in the suite "seeds" it is one seed.
+receives six numbers: written tests that passed, failed and were skipped, seeds that passed and failed, and expected
+failures. Each line of TAP is one test; in the suite "seeds" it is one seed. The explanation of each failure is printed,
+and appended to the file "failures" beside COUNTS.
 
 A deterministic test does not run again while its program, libraries and data are the same as when it last passed."""
 
@@ -22,10 +23,12 @@ import subprocess
 import sys
 import time
 
+from lib import tap_format
+
 TESTS = pathlib.Path(__file__).resolve().parent
 DETERMINISTIC = {'unit', 'trace', 'sim', 'tune', 'figures', 'alloc'}
-GOOD = {'OK', 'EXPECTEDFAIL'}
-DETAIL_LINES_MAX, MESSAGE_LINES_MAX, PROGRESS_S = 30, 200, 10
+OUTCOMES = {'OK': 'passed', 'EXPECTEDFAIL': 'passed', 'SKIP': 'skipped'}  # of whole programs; canaries must fail
+DETAIL_LINES_MAX, MESSAGE_LINES_MAX, PROGRESS_S = 120, 200, 10
 
 
 # ---- selecting and building -------------------------------------------------------------------------------
@@ -56,7 +59,7 @@ def select(tests, options):
 
 
 def build(directory, name, files):
-    """Return whether the files were built. Messages of the compiler are shown only if they were not."""
+    """Build the files. Return the compiler's messages if that fails, or else None."""
     targets = sorted(os.path.relpath(file, directory) for file in files)
     next_s, messages = time.monotonic() + PROGRESS_S, collections.deque(maxlen=MESSAGE_LINES_MAX)
     with subprocess.Popen(['flock', f'{directory}.lock', 'ninja', '-C', directory, *targets], stdout=subprocess.PIPE,
@@ -67,8 +70,7 @@ def build(directory, name, files):
             elif step[1] and time.monotonic() > next_s:
                 print(f'{name}: building {step[1]}', flush=True)
                 next_s = time.monotonic() + PROGRESS_S
-    print(*messages if ninja.returncode else '', sep='', end='')
-    return ninja.returncode == 0
+    return ''.join(messages).splitlines() if ninja.returncode else None
 
 
 # ---- tests that need not run again ------------------------------------------------------------------------
@@ -118,33 +120,28 @@ def run(options, tests):
     return {record['name'].rpartition(' / ')[2]: record for record in map(json.loads, lines)}
 
 
-def details(lines):
-    """Return the comments and indented lines that follow a failed line of TAP; the last of them if there are many."""
-    said = list(itertools.takewhile(lambda line: re.match(r'\s*#|\s+\S', line), lines))
-    return [f'    {line.strip()[:300]}' for line in said[-DETAIL_LINES_MAX:]]
+def report_failure(options, title, details=()):
+    """Print a failure with the beginning and the end of its details, and save it for the summary."""
+    if (n_omitted := len(details) - DETAIL_LINES_MAX) > 0:
+        details = [*details[:DETAIL_LINES_MAX // 3], f'... {n_omitted} lines, see {options.build}/meson-logs ...',
+                   *details[DETAIL_LINES_MAX // 3 + n_omitted:]]
+    lines = [line if len(line) <= 1000 else f'{line[:500]} ... {line[-500:]}' for line in details]
+    text = '\n    '.join([f'FAILED {options.name}: {title}', *lines])
+    print(text, flush=True)
+    with options.counts.with_name('failures').open('a', encoding='utf-8') as summary:
+        summary.write(text + '\n')
 
 
-def count(record):
-    """Return the number of passed tests, a text for each failure, and the number of skipped tests. A program that fails
-    without a failed line, because it crashed or ran fewer tests than it planned, is one more failure."""
-    passed, skipped, failures = 0, 0, []
-    lines = record.get('stdout', '').splitlines()
-    for at, line in enumerate(lines):
-        match = re.match(r'(not )?ok\b\s*\d*\s*-?\s*(.*)', line)
-        if not match:
-            continue
-        if re.search(r'#\s*(skip|todo)', match[2], re.I):
-            skipped += 1
-        elif match[1]:
-            failures.append('\n'.join([match[2].split('#')[0].strip(), *details(lines[at + 1:])]))
-        else:
-            passed += 1
-    if not passed and not skipped and not failures:
-        passed, skipped = int(record['result'] in GOOD), int(record['result'] == 'SKIP')
-    if record['result'] not in GOOD | {'SKIP'} and not failures:
-        last = (lines + record.get('stderr', '').splitlines())[-DETAIL_LINES_MAX:]
-        failures.append('\n    '.join([f'{record["result"]}, exit status {record.get("returncode")}', *last]))
-    return passed, failures, skipped
+def results_of(record):
+    """Return the results of a program's tests. A program that fails without a failed line, because it crashed or ran
+    fewer tests than it planned, has one more failure."""
+    found = tap_format.results(record.get('stdout', ''))
+    outcome = OUTCOMES.get(record['result'], 'failed')
+    if not found or (outcome == 'failed' and all(result.outcome != 'failed' for result in found)):
+        last = record.get('stdout', '').splitlines()[-10:] + record.get('stderr', '').splitlines()
+        name = f'{record["result"]}, exit status {record.get("returncode")}'
+        found.append(tap_format.Result(outcome, name, '', last))
+    return found
 
 
 def check(options):
@@ -158,8 +155,8 @@ def check(options):
     outputs = {target['id']: target['filename'] for target in introspect('targets')}
     needs = {test['name']: sorted(file for target in test['depends'] for file in outputs[target]) for test in tests}
     files = {*itertools.chain(*needs.values())} or [options.build / 'all']
-    if not tests or not build(options.build, options.name, files):
-        print(f'FAILED {options.name}: {"the build" if tests else "no test is selected"}')
+    if (messages := build(options.build, options.name, files) if tests else []) is not None:
+        report_failure(options, 'the build' if tests else 'no test is selected', messages)
         return collections.Counter(failed=1)
     memory = options.build / f'meson-logs/{options.name}.passed'
     known = {}
@@ -172,14 +169,16 @@ def check(options):
     records, passes = run(options, due) if due else {}, {}
     for test in tests:
         name, key = test['name'], prints[test['name']]
-        passed, failures, skipped = (known[key], [], 0) if key in known else \
-            count(records.get(name, {'result': 'NOT RUN'}))
-        kind = 'seeds ' if 'seeds' in suites_of(test) else ''
-        totals.update({f'{kind}passed': passed, f'{kind}failed': len(failures), 'skipped': skipped})
-        for failure in failures:
-            print(f'FAILED {options.name}: {name}: {failure}')
-        if key and not failures and not skipped:
-            passes[key] = passed
+        results = [] if key in known else results_of(records.get(name, {'result': 'NOT RUN'}))
+        counts = collections.Counter((result.outcome for result in results), passed=known.get(key, 0))
+        for outcome, n in counts.items():
+            is_seed = 'seeds' in suites_of(test) and outcome in ('passed', 'failed')
+            totals[f'seeds {outcome}' if is_seed else outcome] += n
+        for result in results:
+            if result.outcome == 'failed':
+                report_failure(options, f'{name}: {result.name}', result.details)
+        if key and counts.keys() == {'passed'}:
+            passes[key] = counts['passed']
     memory.with_suffix('.new').write_text(json.dumps(passes), encoding='utf-8')
     memory.with_suffix('.new').replace(memory)
     return totals
@@ -197,7 +196,7 @@ def main():
     parser.add_argument('--jobs', type=int, default=len(os.sched_getaffinity(0)))
     options = parser.parse_args()
     totals = check(options)
-    kinds = 'passed', 'failed', 'skipped', 'seeds passed', 'seeds failed'
+    kinds = 'passed', 'failed', 'skipped', 'seeds passed', 'seeds failed', 'xfailed'
     options.counts.write_text(' '.join(str(totals[kind]) for kind in kinds) + '\n', encoding='utf-8')
 
 

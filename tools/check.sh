@@ -19,7 +19,8 @@
 #
 # The last line is "N passed, N failed, N skipped". It counts written tests, and also seeds that failed; the line
 # before it counts all seeds. The exit status is 0 only if nothing failed. Tests that need root are skipped without it.
-# Builds and logs are in build-check/.
+# Builds and logs are in build-check/. Failures are repeated at the end, and their directories stay until the
+# next check.
 #
 # The stages cluster, install and compat mostly wait, and lint and tsan follow them. The others run beside these, one
 # after the other and at a lower priority, so that no CPU is idle.
@@ -32,10 +33,12 @@ out=$root/build-check
 all_stages='gcc cluster install packages parent compat lint asan tsan fuzz'
 is_beside=
 if [ "${1-}" = --beside ]; then # called by itself
-    is_beside=beside- not_these=$2
-    shift 2
+    is_beside=beside- not_these=$2 results=$3
+    shift 3
 else
     not_these=/dev/null # a list of tests that are left out
+    results=$out/tmp/results.$$
+    [ ! -e "$out/tmp/retained" ] || rm -rf "$out/tmp"
 fi
 stages=${*:-quick} # a list of words, also as one argument
 [ "$stages" != rest ] || not_these=tests/quick.txt
@@ -52,7 +55,7 @@ for stage in $stages; do
     esac
 done
 fuzz_seconds=40
-n_passed=0 n_failed=0 n_skipped=0 n_seeds_passed=0 n_seeds_failed=0
+n_passed=0 n_failed=0 n_skipped=0 n_seeds_passed=0 n_seeds_failed=0 n_xfailed=0
 
 if [ "$stages" = quick ]; then install_missing build test; else install_missing build test check; fi || {
     echo "0 passed, 1 failed, 0 skipped"
@@ -60,7 +63,7 @@ if [ "$stages" = quick ]; then install_missing build test; else install_missing 
 }
 [ -z "$packages_installed" ] || [ ! -d "$out/gcc" ] || touch "$out/gcc/meson-private/coredata.dat" # look for them
 last=$out/${is_beside}last.log
-mkdir -p "$out/tmp" && chmod +t "$out/tmp" # like /tmp: so peer-run does not take this repository for a test's project
+mkdir -p "$results" && chmod +t "$out/tmp" # like /tmp: so peer-run does not take this repository for a test's project
 export TMPDIR="$out/tmp" LC_ALL=C
 # Tests start python3 thousands of times: directly, not through the script of a version manager.
 python=$(python3 -c 'import os, sys; print(os.path.dirname(os.path.realpath(sys.executable)))') || exit 2
@@ -92,8 +95,10 @@ result ()
     skipped) n_skipped=$((n_skipped + 1)) ;;
     failed)
         n_failed=$((n_failed + 1))
-        say "FAILED $2"
-        [ -z "${3-}" ] || tail -n 40 "$3" | sed 's/^/    /'
+        {
+            say "FAILED $2"
+            [ -z "${3-}" ] || tail -n 40 "$3" | sed 's/^/    /'
+        } | tee -a "$results/failures"
         ;;
     esac
 }
@@ -148,18 +153,19 @@ build_gcc ()
     configure_gcc && flock "$out/gcc.lock" ninja -C "$out/gcc"
 }
 
-# add_counts FILE: five numbers, as tests/run.py writes them.
+# add_counts FILE: six numbers, as tests/run.py writes them.
 add_counts ()
 {
-    read -r passed failed skipped seeds_passed seeds_failed <"$1" || return
+    read -r passed failed skipped seeds_passed seeds_failed xfailed <"$1" || return
     n_passed=$((n_passed + passed)) n_failed=$((n_failed + failed)) n_skipped=$((n_skipped + skipped))
     n_seeds_passed=$((n_seeds_passed + seeds_passed)) n_seeds_failed=$((n_seeds_failed + seeds_failed))
+    n_xfailed=$((n_xfailed + xfailed))
 }
 
 # run_tests STAGE BUILD OPTION...: build and run tests of a build directory.
 run_tests ()
 {
-    stage=$1 build=$out/$2 counts=$out/tmp/$1.counts
+    stage=$1 build=$out/$2 counts=$results/$1.counts
     shift 2
     : >"$counts"
     pages=$GLIBC_TUNABLES
@@ -520,7 +526,7 @@ run_stages ()
 
 if [ -n "$is_beside" ]; then
     run_stages "$stages"
-    say "$n_passed $n_failed $n_skipped $n_seeds_passed $n_seeds_failed" >"$out/tmp/beside"
+    say "$n_passed $n_failed $n_skipped $n_seeds_passed $n_seeds_failed $n_xfailed" >"$results/beside"
     exit
 fi
 
@@ -528,12 +534,12 @@ before=$(left_over)
 beside=
 if [ -n "$waiting" ] && [ -n "$computing" ]; then
     # "timeout" passes signals on to all that was started there.
-    timeout 7200 nice -n 5 sh tools/check.sh --beside "$not_these" "$computing" &
+    timeout 7200 nice -n 5 sh tools/check.sh --beside "$not_these" "$results" "$computing" &
     beside=$!
     trap 'kill $beside; exit 1' INT TERM
     run_stages "$waiting"
     wait $beside
-    add_counts "$out/tmp/beside" || result failed "stages beside others did not end"
+    add_counts "$results/beside" || result failed "stages beside others did not end"
 else
     run_stages "$stages"
 fi
@@ -547,7 +553,15 @@ if [ -z "$before" ]; then # otherwise another check is running here
         done
     fi
 fi
-rm -rf "$out/tmp" "$last"
+rm -f "$last"
+if [ -s "$results/failures" ]; then
+    say "Summary of failures (complete in $results/failures):"
+    awk 'NR <= 250 || (/^FAILED/ && ++n <= 40)' "$results/failures"
+    touch "$out/tmp/retained"
+else
+    rm -rf "$out/tmp"
+fi
+[ $n_xfailed = 0 ] || say "Expected failures, counted apart: $n_xfailed"
 say "Seeds of generated scenarios, counted apart: $n_seeds_passed good, $n_seeds_failed bad"
 n_failed=$((n_failed + n_seeds_failed))
 say "$n_passed passed, $n_failed failed, $n_skipped skipped"

@@ -6,6 +6,7 @@ lives as long as a process in it, so nothing of it is ever seen outside, and not
 that was killed."""
 
 import contextlib
+import ctypes
 import json
 import os
 import pathlib
@@ -19,6 +20,10 @@ import sys
 import tempfile
 import threading
 import time
+import traceback
+
+import failures
+import tap_format
 
 TIMEOUT_S, PLACED_MAX = 60, 20
 TICK_S = 1 / os.sysconf('SC_CLK_TCK')
@@ -31,6 +36,8 @@ for secret in [name for name in ENVIRONMENT if re.search('(?i)SECRET|PASS|CREDEN
     del ENVIRONMENT[secret]  # peer-run would warn that it is not sent
 ADDRESSES_MAX = 40  # of a LAN; a host has the one of its number, until it moves
 INSIDE = 'PX_TEST_NETWORK'
+CLONE_NEWUSER, CLONE_NEWNET = 0x10000000, 0x40000000
+TERMINATED = 'the test received SIGTERM, probably at its time limit'
 
 
 def wait_for(condition, timeout_s=TIMEOUT_S):
@@ -40,7 +47,7 @@ def wait_for(condition, timeout_s=TIMEOUT_S):
     while not (value := condition()):
         now = time.monotonic()
         if now > began + timeout_s:
-            raise TimeoutError('nothing happened')
+            raise TimeoutError(failures.expiry(sys._getframe(1), condition, timeout_s))
         select.select([], [], [], max(0.005, 2 * (now - looked)))
         looked = time.monotonic()
     return value
@@ -68,38 +75,70 @@ def until_placed(attempt, is_right, is_placed):
 
 # ---- TAP ------------------------------------------------------------------------------------------------
 
+def name_of(part):
+    """Return the name of the generator function behind a part, also through generator expressions; or "main"."""
+    while getattr(part, '__name__', '') == '<genexpr>' and part.gi_frame:
+        part = part.gi_frame.f_locals.get('.0')
+    return getattr(part, '__name__', 'main')
+
+
 class Tap:
-    """Checks are (good, what) or (good, what, detail); the detail is shown when it is not good. From any
-    thread."""
+    """Reports the checks of a script, from any thread. A part is a generator of checks. A check is (good, what) or
+    (good, what, detail). A failure shows the detail and the peers' logs, and retains the temporary directories."""
 
     def __init__(self):
         self.n = self.failed = 0
-        self.lock = threading.Lock()
-        signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # what was started is ended on the way out
+        self.lock, self.thread, self.pid = threading.RLock(), threading.local(), os.getpid()
+        tempfile.TemporaryDirectory = failures.Directory
+        sys.excepthook = lambda _, error, __: self.raised(error)
+        signal.signal(signal.SIGTERM, self.terminate)
 
     def check(self, good, what, detail=''):
         with self.lock:
             self.n += 1
             self.failed += not good
-            print(f'{"" if good else "not "}ok {self.n} - {" ".join(what.split())}', flush=True)
-            if not good:
-                print(''.join(f'# {line}\n' for line in str(detail)[:20000].splitlines()), end='', flush=True)
+            if good:
+                self.thread.passed = what
+            details = [] if good else [*self.place(), str(detail)[:20000], *failures.evidence()]
+            print(tap_format.line(self.n, good, what, details), end='', flush=True)
+
+    def place(self):
+        """Yield the lines at which the current part and the generators that it delegates to are suspended."""
+        part = getattr(self.thread, 'part', None)
+        while frame := getattr(part, 'gi_frame', None):
+            if part.__name__ != '<genexpr>':
+                yield f'{frame.f_code.co_filename}:{frame.f_lineno}: in {part.__name__}'
+            part = part.gi_yieldfrom or frame.f_locals.get('.0')
+
+    def stopped(self, why, stack):
+        self.check(False, f'{getattr(self.thread, "name", "main")}: {why}',
+                   f'last check that passed: {getattr(self.thread, "passed", "none")}\n{"".join(stack)}')
+
+    def raised(self, error):
+        output = [f'{name}: {text[-2000:]!r}\n' for name in ('stdout', 'stderr')
+                  if isinstance(error, subprocess.SubprocessError) and (text := getattr(error, name, None))]
+        self.stopped(type(error).__name__, traceback.format_exception(None, error, error.__traceback__) + output)
+
+    def terminate(self, _, frame):
+        if os.getpid() == self.pid:
+            self.stopped(TERMINATED, traceback.format_stack(frame))
+        sys.exit(1)  # what was started is ended on the way out
 
     def run(self, *parts):
         for part in parts:
+            self.thread.part, self.thread.name = part, name_of(part)
+            failures.LOGS.forget_ended()
             try:
                 for check in part:
                     self.check(*check)
-            except (TimeoutError, subprocess.TimeoutExpired) as late:
-                self.check(False, 'ends in time', late)
+            except Exception as error:
+                self.raised(error)
+            self.thread.part, self.thread.name = None, 'main'
 
     def end(self):
         """The exit code. Nothing that was started may be left."""
-        try:
-            wait_for(lambda: not marked(), 10)
-        except TimeoutError:
-            pass
-        self.check(not marked(), 'no process is left behind', '\n'.join(marked().values()))
+        left = left_behind()
+        self.check(not left, 'no process is left behind', '\n'.join(left.values()))
         print(f'1..{self.n}')
         return 1 if self.failed else 0
 
@@ -122,6 +161,17 @@ def marked():
         except OSError:
             pass
     return found
+
+
+def left_behind(lasting=()):
+    """Return the marked processes that do not exit soon, except the `lasting` ones and their descendants."""
+    def left():
+        found, allowed = marked(), {pid for parent in lasting for pid in [parent, *descendants_of(parent)]}
+        return {pid: command for pid, command in found.items() if pid not in allowed}
+
+    with contextlib.suppress(TimeoutError):
+        wait_for(lambda: not left(), 10)
+    return left()
 
 
 def dispatchers():
@@ -172,6 +222,12 @@ def run(*command, host=None, timeout_s=TIMEOUT_S, **more):
                           **{'stdin': subprocess.DEVNULL, 'text': True, 'env': ENVIRONMENT, **more})
 
 
+def public_tmp():
+    """Return a directory for temporary files that every user can reach: TMPDIR may be in a closed home."""
+    path = pathlib.Path(tempfile.gettempdir()).resolve()
+    return path if all(step.stat().st_mode & 0o001 for step in (path, *path.parents)) else pathlib.Path('/tmp')
+
+
 def user_at(host, home):
     """A user with an empty home on a host: what start () and run () take."""
     home.mkdir(exist_ok=True)
@@ -192,6 +248,7 @@ class Peerd:
         with self.log.open('a') as log:
             self.process = start(build / 'tools/peerd', '--name', name, *(['--slots', slots] if slots else []),
                                  '--ready-file', self.ready, *modules, *arguments, host=host, stderr=log, **more)
+        failures.LOGS.watch(self.log, self.process)
         wait_for(lambda: self.ready.exists() or self.process.poll() is not None)
         self.address = self.ready.read_text().strip() if self.ready.exists() else None
 
@@ -286,21 +343,51 @@ def holds(found):
 
 # ---- a LAN of the test's own ----------------------------------------------------------------------------
 
+def network_flags():
+    """Return the options with which unshare gives this user a network namespace."""
+    return ['-n'] if run('unshare', '-n', 'true').returncode == 0 else ['-U', '-r', '-n']
+
+
+def network_obstacle():
+    """Return why this user cannot have a LAN, or None."""
+    if missing := [tool for tool in ('unshare', 'nsenter', 'ip') if not shutil.which(tool)]:
+        return f'not installed: {", ".join(missing)} (util-linux, iproute2)'
+    tried = run('unshare', *network_flags(), 'ip', 'link', 'add', 'lan', 'type', 'bridge')
+    return f'no network namespace with a bridge here: {" ".join(tried.stderr.split())}' if tried.returncode else None
+
+
 def enter_own_network(*arguments):
     """Begin anew in a network namespace of our own, as root of it, with further arguments; skips the test where
-    that is not allowed."""
+    that is not allowed. For scripts only: pytest tests have the fixture `lan`."""
     if INSIDE in os.environ:
         return
-    missing = [tool for tool in ('unshare', 'nsenter', 'ip') if not shutil.which(tool)]
-    if missing:
-        skip(f'not installed: {", ".join(missing)} (util-linux, iproute2)')
-    for flags in (['-n'], ['-U', '-r', '-n']):
-        tried = subprocess.run(['unshare', *flags, 'ip', 'link', 'add', 'lan', 'type', 'bridge'],
-                               capture_output=True, text=True, check=False)
-        if tried.returncode == 0:
-            os.environ[INSIDE] = '1'
-            os.execvp('unshare', ['unshare', *flags, sys.executable, *sys.argv, *arguments])
-    skip(f'no network namespace with a bridge here: {" ".join(tried.stderr.split())}')
+    if obstacle := network_obstacle():
+        skip(obstacle)
+    os.environ[INSIDE] = '1'
+    os.execvp('unshare', ['unshare', *network_flags(), sys.executable, *sys.argv, *arguments])
+
+
+def call_libc(name, *arguments):
+    if getattr(ctypes.CDLL(None, use_errno=True), name)(*arguments):
+        raise OSError(ctypes.get_errno(), f'{name}: {os.strerror(ctypes.get_errno())}')
+
+
+@contextlib.contextmanager
+def own_network():
+    """Move the main thread into a new network namespace for a while. Without the privilege for that, the process first
+    becomes root of a user namespace with only a loopback interface, for good; it must have no other thread then."""
+    if '-U' in network_flags():
+        maps = {'setgroups': 'deny', 'uid_map': f'0 {os.geteuid()} 1', 'gid_map': f'0 {os.getegid()} 1'}
+        call_libc('unshare', CLONE_NEWUSER | CLONE_NEWNET)
+        for name, text in maps.items():
+            pathlib.Path('/proc/self', name).write_text(text)
+        ip('link set lo up')
+    with open('/proc/self/ns/net') as outer:
+        call_libc('unshare', CLONE_NEWNET)
+        try:
+            yield
+        finally:
+            call_libc('setns', outer.fileno(), CLONE_NEWNET)
 
 
 def ip(*words, host=None):

@@ -1,0 +1,98 @@
+"""Options and fixtures of all pytest tests. docs/CONTRIBUTING.md explains how to run and write them.
+
+    pytest-3 [--build=DIRECTORY] [PATH...] [-k NAME]"""
+
+import os
+import pathlib
+import signal
+import sys
+
+import pytest
+
+TESTS = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(TESTS / 'lib'))
+import failures  # noqa: E402
+import harness  # noqa: E402
+import pytest_tap  # noqa: E402
+
+SCRATCH = pytest.StashKey()
+
+
+def pytest_addoption(parser):
+    parser.addoption('--build', type=lambda path: pathlib.Path(path).resolve(), default=TESTS.parent / 'build',
+                     metavar='DIRECTORY', help='the build of peerexec to test (default: build)')
+    parser.addoption('--tap', action='store_true', help='write TAP to stdout, and the usual report to stderr')
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_configure(config):
+    os.environ[harness.MARK] = harness.ENVIRONMENT[harness.MARK]  # also for processes that bypass the harness
+    if config.option.tap:
+        terminal = config.pluginmanager.unregister(name='terminalreporter')
+        config.pluginmanager.register(type(terminal)(config, sys.stderr), 'terminalreporter')
+        config.pluginmanager.register(pytest_tap.TapReporter())
+
+
+def pytest_sessionstart(session):
+    def stop(*_):
+        session.shouldstop = harness.TERMINATED
+        pytest.fail(harness.TERMINATED)
+
+    signal.signal(signal.SIGTERM, stop)
+    os.register_at_fork(after_in_child=lambda: signal.signal(signal.SIGTERM, signal.SIG_DFL))
+
+
+def pytest_collection_modifyitems(items):
+    """Without root, run the tests with a LAN last: pytest cannot leave the user namespace that they need."""
+    if os.geteuid():
+        items.sort(key=lambda item: 'lan' in getattr(item, 'fixturenames', ()))
+
+
+def pytest_runtest_logstart():
+    failures.LOGS.forget_ended()
+
+
+@pytest.hookimpl(hookwrapper=True, tryfirst=True)
+def pytest_runtest_makereport(item):
+    report = (yield).get_result()
+    if report.failed and (lines := failures.evidence()):
+        report.sections.append(('logs and directories', '\n'.join(lines)))
+    if report.when == 'teardown' and SCRATCH in item.stash:  # only now, since the teardown of any fixture can fail
+        item.stash[SCRATCH].cleanup()
+
+
+@pytest.fixture(scope='session')
+def build(pytestconfig):
+    """The build directory."""
+    path = pytestconfig.option.build
+    if not (path / 'build.ninja').exists():
+        pytest.fail(f'{path} is not a build directory: name one with --build=DIRECTORY', pytrace=False)
+    return path
+
+
+@pytest.fixture
+def scratch(request):
+    """An empty directory that other users can reach. It is retained if the test fails."""
+    directory = failures.Directory(prefix='px-', dir=harness.public_tmp(), ignore_cleanup_errors=True)
+    os.chmod(directory.name, 0o755)
+    request.node.stash[SCRATCH] = directory
+    return pathlib.Path(directory.name)
+
+
+@pytest.fixture
+def lan():
+    """A harness.Lan in a new network namespace, in which the test runs as root."""
+    if obstacle := harness.network_obstacle():
+        pytest.skip(obstacle)
+    with harness.own_network(), harness.Lan() as network:
+        yield network
+
+
+@pytest.fixture(scope='module', autouse=True)
+def no_process_is_left_behind():
+    """Fail, and kill the processes, if a file's tests leave any. Those of the session's fixtures may stay."""
+    lasting = list(harness.marked())
+    yield
+    if left := harness.left_behind(lasting):
+        harness.signal_all(left, signal.SIGKILL)
+        pytest.fail('\n'.join(['the tests of this file left processes behind:', *left.values()]), pytrace=False)
