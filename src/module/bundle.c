@@ -288,8 +288,8 @@ static px_err put_file (const sink *to, const source *from, char *why)
 
 static px_err put_all (const sink *to, const sources *from, char *why)
 {
-    const header begins = {
-        .magic = MAGIC, .version = htole32 (from->version), .n = htole32 (from->n)};
+    header begins = {.version = htole32 (from->version), .n = htole32 (from->n)};
+    memcpy (begins.magic, MAGIC, sizeof begins.magic);
     px_err err = put (to, &begins, sizeof begins, why);
     for (uint32_t i = 0; err == PX_OK && i < from->n; i++)
         err = put (to, &from->all[i].record, sizeof from->all[i].record, why);

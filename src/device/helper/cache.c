@@ -24,7 +24,7 @@ typedef struct entry_head {
     pxi_digest digest;
 } entry_head;
 
-static const char magic[8] = "pxclbin1";
+static const char magic[] = "pxclbin1";
 
 static bool path_of (char path[PATH_MAX], const char *directory, const pxi_digest *digest,
                      const char *suffix)
@@ -39,7 +39,7 @@ static pxi_bytes *read_entry (int fd)
     entry_head head;
     struct stat file;
     if (pxi_file_read (fd, &head, sizeof head) != sizeof head ||
-        memcmp (head.magic, magic, sizeof magic) != 0 || head.size > BINARY_SIZE_MAX ||
+        memcmp (head.magic, magic, sizeof head.magic) != 0 || head.size > BINARY_SIZE_MAX ||
         fstat (fd, &file) != 0 || (uint64_t)file.st_size != sizeof head + head.size)
         return NULL;
     pxi_bytes *bytes = pxi_file_bytes (fd, head.size, sizeof head);
@@ -75,7 +75,7 @@ void pxi_cache_store (const char *directory, const pxi_digest *digest, const voi
     if (fd < 0)
         return;
     entry_head head = {.size = size};
-    memcpy (head.magic, magic, sizeof magic);
+    memcpy (head.magic, magic, sizeof head.magic);
     pxi_digest_bytes (data, size, &head.digest);
     bool written = pxi_file_write (fd, &head, sizeof head) && pxi_file_write (fd, data, size);
     if (close (fd) != 0 || !written || rename (beside, path) != 0)
