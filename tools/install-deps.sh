@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Sourced by quickstart.sh, manual.sh and check.sh: installs the Debian packages that are missing, and only those.
-# Sets no options, and defines six lists and one function:
+# Sets no options, and defines the lists and this function:
 #
 #     install_missing build             what is needed to build and run
 #     install_missing build package     and to make Debian packages
@@ -9,6 +9,9 @@
 #     install_missing manual            what is needed to build the manual as HTML
 #
 # packages_installed is then the list of packages that were missing.
+#
+# The names must be valid on Debian 12 and 13, so name no version of a compiler or of Python.
+# tests/packages/test_dependencies.py resolves them on both.
 
 packages_build="gcc libc6-dev meson ninja-build pkg-config python3 binutils
     libzmq3-dev libczmq-dev libprotobuf-c-dev protobuf-c-compiler nettle-dev libsodium-dev libfuse3-dev
@@ -25,16 +28,43 @@ packages_test="ccache libcriterion-dev iproute2 tzdata gnuplot-nox g++ make pyth
 
 # clang with its sanitizers and fuzzer; linters; checks of man pages, completion and the binary interface; two
 # OpenCL implementations and their loader; a rival for peer-bench; a browser for the dashboard; a fresh Debian for the
-# packages; another linker, and an editor of ELF files; programs that run in a virtual root; libraries that use the
+# packages; other linkers, and an editor of ELF files; programs that run in a virtual root; libraries that use the
 # Python executor; GNU parallel and rsync, for the examples of the manual; ACLs, and a file system that caches
 # attributes.
-packages_check="clang libclang-rt-14-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
+packages_check="clang libclang-rt-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
     abigail-tools pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
     mmdebstrap openssh-client nftables lld patchelf cmake git sqlite3 samtools python3-joblib python3-dask
-    python3-numpy parallel rsync acl bindfs"
+    python3-numpy parallel rsync acl bindfs binutils-gold"
 
 # These packages start services, so only CI installs them. Without them, the tests of ssh and Slurm are skipped.
 packages_servers="openssh-server slurmctld slurmd slurm-client munge"
+
+# These packages of the lists above are left out where apt does not offer them. Debian 13 has no Oclgrind.
+packages_optional="oclgrind"
+
+# Print the packages that are neither installed nor provided by an installed package.
+not_installed ()
+{
+    present=$(dpkg-query -W -f '${db:Status-Status} ${Package} ${Provides}\n' |
+        sed -n 's/^installed//p' | tr ',\n' '  ')
+    for package in $1; do
+        case $present in
+        *" $package "*) ;;
+        *) echo "$package" ;;
+        esac
+    done
+}
+
+# Print the packages, without the optional ones that apt does not offer.
+without_unavailable ()
+{
+    for package in $1; do
+        case " $packages_optional " in
+        *" $package "*) apt-cache show "$package" 2>/dev/null | grep -q '^Filename:' || continue ;;
+        esac
+        echo "$package"
+    done | xargs
+}
 
 install_missing ()
 {
@@ -53,25 +83,21 @@ install_missing ()
         echo "this is not a Debian: the packages that are needed have to be there:$packages" >&2
         return 0
     fi
-    set --
-    for package in $packages; do
-        case "$(dpkg-query -W -f '${Status}' "$package" 2>/dev/null)" in
-        *" ok installed") ;;
-        *) set -- "$@" "$package" ;;
-        esac
-    done
-    [ $# -gt 0 ] || return 0
+    packages=$(not_installed "$packages")
+    missing=$(without_unavailable "$packages")
+    [ -n "$missing" ] || return 0
     as_root=
     if [ "$(id -u)" != 0 ]; then
         if ! command -v sudo >/dev/null 2>&1; then
-            echo "missing packages: $*; install them as root, or install sudo" >&2
+            echo "missing packages: $missing; install them as root, or install sudo" >&2
             return 1
         fi
         as_root=sudo
     fi
-    packages_installed=$*
+    $as_root apt-get -qq update || return
+    packages_installed=$(without_unavailable "$packages") # a fresh system had no index before
     echo "installing: $packages_installed"
-    $as_root apt-get -qq update &&
-        $as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends install \
-            "$@" >/dev/null
+    # shellcheck disable=SC2086 # a list of words
+    $as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends install \
+        $packages_installed >/dev/null
 }
