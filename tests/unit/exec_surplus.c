@@ -4,6 +4,8 @@
 
 #include <peerexec/branch.h>
 
+#include "base/delay.h"
+#include "exec/pool.h"
 #include "exec_rig.h"
 
 enum { SLOTS_MAX = 8, MORE = 3 };
@@ -143,3 +145,33 @@ Test (exec_surplus, what_the_slots_cannot_take_is_offered_at_once)
         end (rig);
     }
 }
+
+#if PXI_DELAY_POINTS
+static _Atomic uint32_t n_searching, may_steal;
+static _Thread_local bool is_asking;
+
+/* The second thread steals the subtask between the two counts that the asking thread makes. */
+static void steal_between_counts (const char *point)
+{
+    if (!strcmp (point, "pool.search") && atomic_fetch_add (&n_searching, 1) == 1)
+        wait_for (&may_steal, 1);
+    if (!strcmp (point, "pool.count_slots") && is_asking) {
+        atomic_store (&may_steal, 1);
+        wait_for (&n_running, 1);
+    }
+}
+
+Test (exec_surplus, a_subtask_that_is_stolen_during_the_count_is_not_offered)
+{
+    pxi_delay_set_handler (steal_between_counts);
+    struct rig *rig = begin (2, ADDS, 1);
+    wait_for (&n_added, 1);
+    wait_for (&n_searching, 2);
+    is_asking = true;
+    /* Without the lock, which the thief may need. The other threads change nothing that it protects. */
+    uint32_t surplus = pxi_pool_surplus ((pxi_pool *)rig->pool);
+    cr_expect_eq (atomic_exchange (&may_steal, 1), 1, "the count has passed the delay point");
+    cr_expect_eq (surplus, 0);
+    end (rig);
+}
+#endif

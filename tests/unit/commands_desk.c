@@ -1,0 +1,99 @@
+/* The attempt that may run a command in place. This file replaces the library's queue of questions. The desk gets no
+ * ticks, so no claim expires. */
+#include <criterion/criterion.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <peerexec/ask.h>
+
+#include "commands/files/desk.h"
+#include "commands/protocol/questions.h"
+
+enum { SERIAL = 7, CLAIMS_MAX = 4, WAITS = -1 /* in place of a reply_kind */ };
+
+typedef struct claim {
+    px_question question;
+    question_head head;
+    int reply;
+} claim;
+
+static desk *the_desk;
+static claim claims[CLAIMS_MAX];
+static unsigned n_claims;
+static sem_t posted, handled;
+static atomic_bool has_ended;
+
+/* A thread of the desk that returns for another question has answered or deferred its previous one. */
+px_err px_peer_question (px_peer *peer, uint64_t deadline_ns, px_question **question)
+{
+    static _Thread_local bool had_question;
+    if (had_question)
+        sem_post (&handled);
+    sem_wait (&posted);
+    if (has_ended) {
+        sem_post (&posted); /* for the next thread */
+        return PX_EEND;
+    }
+    had_question = true;
+    *question = &claims[n_claims - 1].question;
+    return PX_OK;
+}
+
+px_err px_question_answer (px_question **question, const void *bytes, size_t size)
+{
+    reply_head head;
+    memcpy (&head, bytes, sizeof head);
+    ((claim *)*question)->reply = (int)head.kind;
+    *question = NULL;
+    return PX_OK;
+}
+
+void px_peer_questions_end (px_peer *peer)
+{
+    has_ended = true;
+    sem_post (&posted);
+}
+
+/* Return the desk's immediate reply to a claim. */
+static int ask (const char *peer, pid_t pid, uint64_t attempt)
+{
+    claim *next = &claims[n_claims++];
+    *next = (claim){{.peer_name = peer, .bytes = &next->head, .size = sizeof next->head},
+                    {QUESTION_CLAIM, (uint32_t)pid, SERIAL, attempt},
+                    WAITS};
+    sem_post (&posted);
+    sem_wait (&handled);
+    return next->reply;
+}
+
+static void open_desk (void)
+{
+    sem_init (&posted, 0, 0);
+    sem_init (&handled, 0, 0);
+    the_desk = desk_open (&(desk_plan){.own_peer = "own", .claims_max = 1});
+    cr_assert (desk_add (the_desk, &(desk_ticket){.serial = SERIAL, .number = 1}));
+}
+
+static void close_desk (void)
+{
+    desk_close (&the_desk);
+}
+
+TestSuite (desk, .init = open_desk, .fini = close_desk);
+
+/* The first attempt was cancelled while its claim was granted, so it never gives the claim back. */
+Test (desk, the_next_attempt_of_a_process_takes_over_its_claim)
+{
+    cr_assert_eq (ask ("own", getpid (), 10), REPLY_GO);
+    cr_assert_eq (ask ("own", getpid (), 20), REPLY_GO, "the command would stall for a minute");
+}
+
+Test (desk, no_other_attempt_takes_over_a_claim)
+{
+    cr_assert_eq (ask ("own", getpid (), 20), REPLY_GO);
+    cr_assert_eq (ask ("own", getpid (), 10), WAITS, "an earlier claim that arrives late");
+    cr_assert_eq (ask ("own", getpid () + 1, 30), WAITS, "another process");
+    cr_assert_eq (ask ("other", getpid (), 40), WAITS, "the same pid in another pid namespace");
+}
