@@ -127,13 +127,15 @@ configure ()
     stage=$1 compiler=$2
     shift 2
     if [ -f "$out/$stage/build.ninja" ]; then
-        ninja -C "$out/$stage" build.ninja
+        ninja -C "$out/$stage" build.ninja || return
+        grep -q 'POINTS 1' "$out/$stage/src/base/delay_config.h" ||
+            meson setup --reconfigure "$out/$stage" -Ddelay_points=true
         return
     fi
     linker=gold # the quicker one; the stage gcc has the one of users
     [ "$stage" != gcc ] || linker=bfd
     CC_LD=$linker CXX_LD=$linker CC=$compiler CXX=$(echo "$compiler" | sed 's/gcc/g++/; s/clang/clang++/') \
-        meson setup "$out/$stage" -Dwerror=true "$@" || {
+        meson setup "$out/$stage" -Dwerror=true -Ddelay_points=true "$@" || {
         rm -rf "${out:?}/$stage"
         return 1
     }
@@ -423,6 +425,12 @@ make_parent ()
             >"$1/subprojects/peerexec.wrap"
 }
 
+# has_no_delay_points LIBRARY
+has_no_delay_points ()
+{
+    nm "$1" | grep -q pxi_turn_give && ! nm "$1" | grep pxi_delay
+}
+
 # Only what the parent's program needs is compiled, without optimisation: the other stages optimise.
 stage_parent ()
 {
@@ -431,7 +439,8 @@ stage_parent ()
         try "parent: configure" "$log" env CC=gcc meson setup "$parent/build" "$parent" \
             --force-fallback-for=peerexec -Dpeerexec:werror=true &&
         try "parent: build" "$log" ninja -C "$parent/build" app &&
-        try "parent: run" "$log" timeout 60 "$parent/build/app"
+        try "parent: run" "$log" timeout 60 "$parent/build/app" &&
+        try "parent: no delay points by default" "$log" has_no_delay_points "$parent"/build/subprojects/*/src/*.so
 }
 
 # fuzz_one PROGRAM SECONDS

@@ -53,6 +53,11 @@ def made(folder):
     yield right(done), 'packages are made', says(done)[-10000:]
     done = run(*LINTIAN, *folder.glob('*.changes'), timeout_s=BUILD_S)
     yield right(done), 'lintian finds no error and no warning', says(done)
+    with tempfile.TemporaryDirectory() as unpacked:
+        for package in folder.glob('*.deb'):
+            run('dpkg-deb', '--extract', package, unpacked, check=True)
+        done = run('grep', '-rlE', '--exclude=*.md', 'pxi_delay|PX_DELAY_SEED', unpacked)
+    yield done.returncode == 1, 'the packages have no delay points, even if the build has', says(done)
 
 
 def serves(machine):
