@@ -1,10 +1,13 @@
 # Tests get an empty libgit2. Another version of it is loaded as well, and does nothing.
 git2 = shared_library('git2', 'git2.c', soversion: '1.5')
 
+# With CC_LD set, meson's probe of the option succeeds even if gold is not installed.
+use_gold = find_program('ld.gold', required: false).found() ? cc.get_supported_link_arguments('-fuse-ld=gold') : []
+
 # Test programs are compiled without optimisation: for most of them, optimising takes longer than running. The libraries
 # that they test are optimised. Gold links them in a third of the time. UBSan is for the code under test.
 criterion_dep = declare_dependency(dependencies: criterion_dep, compile_args: ['-O0', '-fno-sanitize=undefined'], link_with: git2,
-  link_args: ['-Wl,--no-as-needed,@0@,--as-needed'.format(git2.full_path()), cc.get_supported_link_arguments('-fuse-ld=gold')])
+  link_args: ['-Wl,--no-as-needed,@0@,--as-needed'.format(git2.full_path()), use_gold])
 
 # A file of pytest tests is registered like this:
 #     test('cluster-x', pytest, args: files('test_x.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd])
