@@ -495,8 +495,8 @@ static int hand_over (struct run *in)
 static int clean (struct run *in, int code)
 {
     bool is_free = queue_free (&in->queue);
-    EACH_COMMAND (at, in)
-    ends_forget (at);
+    for (uint32_t i = 0; i < in->n_used; i++) /* `commands` may be NULL */
+        ends_forget (&in->commands[i]);
     copies_close (&in->copies);
     fleet_close (&in->fleet);
     pxi_up_end (&in->up);

@@ -289,8 +289,9 @@ static int start_copied (pxi_child *child, work *of, char *const *words, const i
         variables_put (&all, *variable);
     for (size_t i = 0; i < users->n; i++) {
         const char *variable = users->all[i], *value = strchr (variable, '=');
-        if (!value++ || !(variable_is (variable, SPOOL_VARIABLE) ||
-                          (copy_has (of->copy, value) && mentions (words, variable))))
+        value = value ? value + 1 : NULL;
+        if (!value || !(variable_is (variable, SPOOL_VARIABLE) ||
+                        (copy_has (of->copy, value) && mentions (words, variable))))
             continue;
         pxi_format (path, sizeof path, "%.*s%s%s", (int)(value - variable), variable, root, value);
         variables_put (&all, path);
