@@ -92,6 +92,7 @@ void pxi_dealer_close (pxi_transport *transport, pxi_dealer *link)
     pxi_map_remove (&transport->by_id, link->source.id, NULL);
     pxi_list_remove (&link->in_recent);
     pxi_list_remove (&link->in_waiting);
+    pxi_list_remove (&link->in_untried);
     pxi_list_remove (&link->source.in_ready);
     pxi_outbox_fini (&link->outbox);
     link_disconnect (transport, link);
@@ -161,8 +162,15 @@ static bool link_connect (pxi_transport *transport, pxi_dealer *link)
     return true;
 }
 
+/* Links queue for their trials. Otherwise the same dead addresses would take all the room at every tick. */
 bool pxi_dealer_reach (pxi_transport *transport, const pxi_address *address)
 {
+    if (transport->reach.n == PXI_REACH_MAX) {
+        pxi_dealer *link = pxi_dealer_find (transport, address);
+        if (link && !pxi_list_holds (&link->in_untried))
+            pxi_list_add_last (&transport->untried, &link->in_untried);
+        return true;
+    }
     bool tried = pxi_reach_try (&transport->reach, address);
     if (!tried && (errno == EMFILE || errno == ENFILE))
         pxi_notices_full (transport, address);
@@ -170,6 +178,17 @@ bool pxi_dealer_reach (pxi_transport *transport, const pxi_address *address)
         pxi_wake_kick (transport, true);
     pxi_wake_tick (transport, true);
     return tried;
+}
+
+void pxi_dealer_reach_queued (pxi_transport *transport)
+{
+    for (pxi_list *first;
+         transport->reach.n < PXI_REACH_MAX && (first = pxi_list_first (&transport->untried));) {
+        const pxi_dealer *link = PXI_LIST_ENTRY (first, pxi_dealer, in_untried);
+        pxi_list_remove (first);
+        if (!link->source.socket)
+            pxi_dealer_reach (transport, &link->address);
+    }
 }
 
 static void make_room (pxi_transport *transport, uint64_t key)
@@ -195,7 +214,7 @@ pxi_dealer *pxi_dealer_open (pxi_transport *transport, const pxi_address *addres
     link->patience_ns = PATIENCE_NS;
     link->is_parked = is_parked;
     link->due_ns = is_parked ? pxi_clock_ns () + PARKED_NS : 0;
-    PXI_LISTS_INIT (&link->source.in_ready, &link->in_recent, &link->in_waiting);
+    PXI_LISTS_INIT (&link->source.in_ready, &link->in_recent, &link->in_waiting, &link->in_untried);
     pxi_outbox_init (&link->outbox);
     if (!pxi_map_put_pointer (&transport->by_id, link->source.id, link) ||
         !pxi_map_put_pointer (&transport->by_address, key, link) ||

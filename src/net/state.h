@@ -40,7 +40,7 @@ typedef struct pxi_source { /* a socket that is read */
 /* A link to an address, by a socket of its own. */
 typedef struct pxi_dealer {
     pxi_source source;
-    pxi_list in_recent, in_waiting;
+    pxi_list in_recent, in_waiting, in_untried;
     pxi_address address;
     uint64_t hash;    /* of the address in by_address */
     uint64_t key;     /* the id of the cluster's key that is tried, or has let it in; 0 = none */
@@ -113,7 +113,8 @@ struct pxi_transport {
     bool kicked, ticking;
     pxi_map by_id, by_address;
     pxi_list ready, recent,
-        waiting; /* sources; links, longest unused first; links with an outbox */
+        waiting;      /* sources; links, longest unused first; links with an outbox */
+    pxi_list untried; /* links that wait for room in `reach`, oldest first */
     uint64_t next_id;
     pxi_report_lost reports[PXI_REPORTS_MAX];
     uint32_t n_reports;
@@ -197,6 +198,8 @@ void pxi_dealer_report (pxi_transport *transport, const pxi_dealer *link);
 bool pxi_dealer_reach (pxi_transport *transport, const pxi_address *address);
 /* Somebody does: connect the link that waits for that. */
 void pxi_dealer_reached (pxi_transport *transport, const pxi_address *address);
+/* Start the trials of links that have waited for room. Call this whenever a trial has ended. */
+void pxi_dealer_reach_queued (pxi_transport *transport);
 /* The connection has gone: report the link and close it. */
 void pxi_dealer_lost (pxi_transport *transport, pxi_dealer *link);
 /* Close links that have not been used for PXI_RESTS_MAX calls. */

@@ -211,6 +211,7 @@ static void take_trials (pxi_transport *transport, uint64_t now_ns)
         else if (transport->config.events.unreached)
             transport->config.events.unreached (transport->config.context, &address,
                                                 error == ECONNREFUSED);
+        pxi_dealer_reach_queued (transport);
     }
 }
 
@@ -590,7 +591,7 @@ px_err pxi_transport_new (const pxi_transport_config *config, pxi_transport **tr
     uint64_t seed = pxi_system_seed ();
     pxi_map_init (&transport->by_id, transport->config.links_max, seed);
     pxi_map_init (&transport->by_address, transport->config.links_max, seed);
-    PXI_LISTS_INIT (&transport->ready, &transport->recent, &transport->waiting,
+    PXI_LISTS_INIT (&transport->ready, &transport->recent, &transport->waiting, &transport->untried,
                     &transport->router.in_ready);
     px_err err =
         config->key ? pxi_rekey_read (transport, config->key, &transport->keys, why) : PX_OK;

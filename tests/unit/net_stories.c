@@ -21,6 +21,7 @@
 #include "net/sender.h"
 #include "net/socket.h"
 #include "net/stream.h"
+#include "net/transport.h"
 #include "told.h"
 
 enum { FRAME_MAX = 8 << 20, TURNS_MAX = 3000 /* of 10 ms: against hanging */ };
@@ -311,6 +312,39 @@ Test (net_stories, pauses_grow_until_somebody_is_there)
     pxi_gone_forget (&gone, &address);
     tell ("it: %d\n", pxi_gone_may_tell (&gone, &address, 394 * 60 * PXI_SECOND));
     told_check (TEST_STORIES, "pauses");
+}
+
+static void count_message (void *count, pxi_link link, pxi_bytes **frames, uint32_t n_frames)
+{
+    ++*(uint32_t *)count;
+    pxi_bytes_release_all (frames, n_frames);
+}
+
+/* The clock stands still, so the links to the dead addresses never expire. */
+Test (net_stories, dead_addresses_do_not_starve_a_live_one)
+{
+    uint32_t n_received = 0;
+    const pxi_transport_config config = {.listen = "tcp://127.0.0.1:*",
+                                         .message_size_max = FRAME_MAX,
+                                         .tcp_only = true,
+                                         .events.received = count_message,
+                                         .context = &n_received};
+    pxi_transport *transport;
+    pxi_address address;
+    now_ns = PXI_SECOND;
+    cr_assert_eq (pxi_transport_new (&config, &transport, NULL), PX_OK);
+    cr_assert_eq (pxi_address_parse (pxi_transport_endpoint (transport), &address, NULL), PX_OK);
+    for (uint8_t host = 2 * PXI_REACH_MAX + 1; host >= 1; host--) {
+        pxi_bytes *frame = frame_of (1, host);
+        address.ip[3] = host;
+        cr_assert_eq (pxi_transport_send (transport, &address, 0, &frame, 1), PX_OK);
+    }
+    for (uint32_t i = 0; i < TURNS_MAX && !n_received; i++) {
+        if (!pxi_transport_step (transport, 64))
+            poll (&(struct pollfd){.fd = pxi_transport_fd (transport), .events = POLLIN}, 1, 10);
+    }
+    cr_assert_eq (n_received, 1);
+    pxi_transport_free (&transport);
 }
 
 /* ---- links -------------------------------------------------------------------------------------- */
