@@ -8,6 +8,7 @@ releases (tests/compat/released.sh makes them) there is a peer of each release. 
 How much slower a job is that runs during the whole change is reported, from N pairs of runs."""
 
 import argparse
+import concurrent.futures
 import pathlib
 import shutil
 import signal
@@ -27,6 +28,12 @@ SHORT = 17, '--width 16 --depth 1 --sleep 20'
 LONG = 4801, '--width 4800 --depth 1 --sleep 20'  # it also sees old connections end
 
 
+def install(key, path):
+    """Replace a key file atomically, as scp and mv do: a running program may read it at any time."""
+    shutil.copy(key, f'{path}.new')
+    pathlib.Path(f'{path}.new').rename(path)
+
+
 class Host:
     """A host with its own copy of the key file, and a peer."""
 
@@ -39,18 +46,13 @@ class Host:
 
     def begin(self):
         joins = [word for other in self.site.hosts if other is not self for word in ('--join', other.address)]
-        self.take(self.site.key)
+        install(self.site.key, self.key)
         self.peer = Peerd(self.build, self.site.scratch, self.name, '--listen', self.address, *joins, '--devices',
                           'none', '--key', self.key, modules=[self.site.module], slots=2, host=self.host)
 
-    def take(self, key):
-        """A copy that is there as a whole, as scp and mv make it."""
-        shutil.copy(key, f'{self.key}.new')
-        pathlib.Path(f'{self.key}.new').rename(self.key)
-
     def reload(self):
         n = self.n_reloads()
-        self.take(self.site.key)
+        install(self.site.key, self.key)
         self.peer.signal(signal.SIGHUP)
         wait_for(lambda: self.n_reloads() > n or self.peer.process.poll() is not None)
 
@@ -114,14 +116,13 @@ class Site:
 def changes(site):
     """Both steps, under load."""
     old = site.scratch / 'old.key'
-    shutil.copy(site.key, old)
-    shutil.copy(site.key, site.user_key)
+    install(site.key, old)
+    install(site.key, site.user_key)
     today = site.hosts[:N_HOSTS]
     for host in site.hosts:
         host.begin()
     site.wait_until_all_meet(old)
-    user = threading.Thread(target=site.use)
-    user.start()
+    user = concurrent.futures.ThreadPoolExecutor(1).submit(site.use)
     try:
         site.change('--add-key', today)
         site.wait_until_all_meet(old)
@@ -134,16 +135,16 @@ def changes(site):
             yield True, 'a peer of release 0.1.0 takes part with the old key, and then with the first key of the file'
         n = site.n_jobs
         wait_for(lambda: site.n_jobs > n + 2)
-        shutil.copy(site.key, site.user_key)
+        install(site.key, site.user_key)
         wait_for(lambda: site.n_jobs > n + 4)
         site.change('--drop-old-keys', reversed(today))
-        shutil.copy(site.key, site.user_key)
+        install(site.key, site.user_key)
         site.wait_until_all_meet(site.key)
         n = site.n_jobs
         wait_for(lambda: site.n_jobs > n + 2)
     finally:
         site.is_over.set()
-        user.join()
+        user.result()
     yield not site.wrong, f'{site.n_jobs} jobs are right', '\n'.join(site.wrong)
     for host in today:
         yield not host.known(old), f'{host.name} does not answer who has only the old key'
@@ -159,12 +160,12 @@ def costs(site, n_rounds):
         yield good, 'a long job is right', said
         found = []
         key = site.scratch / 'long.key'
-        shutil.copy(site.key, key)
+        install(site.key, key)
         job = threading.Thread(target=lambda: found.append(site.submit(LONG, key, site.hosts[0])))
         job.start()
         wait_for(lambda: site.hosts[0].is_used(site.key) or not job.is_alive())
         site.change('--add-key', site.hosts[:N_HOSTS])
-        shutil.copy(site.key, key)
+        install(site.key, key)
         site.change('--drop-old-keys', site.hosts[:N_HOSTS])
         in_time = job.is_alive()
         job.join()
