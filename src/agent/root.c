@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/prng.h"
 #include "base/thread.h"
 
 #define LATE_NS (2 * PXI_SECOND)          /* for the last records of a trace to come */
@@ -70,7 +71,7 @@ pxi_root *pxi_root_new (const pxi_module *module, uint32_t task, bool trace)
     root->module = module;
     root->task = task;
     root->trace = trace;
-    root->n_sent = 1; /* the root itself */
+    pxi_map_init (&root->unpaired, PXI_TRACE_MAX, 1);
     snprintf (root->module_name, sizeof root->module_name, "%s", module->name);
     snprintf (root->task_name, sizeof root->task_name, "%s", module->task_names[task]);
     snprintf (root->full_name, sizeof root->full_name, "%s.%s", root->module_name, root->task_name);
@@ -104,6 +105,7 @@ void pxi_root_release (pxi_root *root)
     free (root->bystanders);
     free (root->compared.differences);
     free (root->traced);
+    pxi_map_fini (&root->unpaired);
     pxi_descriptor_close (root->fd);
     pthread_cond_destroy (&root->changed);
     pthread_mutex_destroy (&root->lock);
@@ -463,21 +465,26 @@ static bool make_room (pxi_root *root)
     return true;
 }
 
-static void count_side (pxi_root *root, const pxi_traced *record)
+/* Match the master's and the worker's record of a remote attempt, at any depth of the tree and in either order. */
+static void pair_record (pxi_root *root, const pxi_traced *record)
 {
-    bool own = record->key.subtask == 0; /* the root's run, which nobody sent */
-    if (!own && (record->master != root->id.origin || record->worker == root->id.origin))
+    root->has_own_record |= record->key.subtask == 0;
+    if (record->master == record->worker || root->trace_over)
         return;
-    if (!record->sent)
-        root->n_ran++;
-    else if (record->end != PXI_RESULT_LOST && pxi_traced_ran (record))
-        root->n_sent++;
+    uint64_t peers = pxi_mix64 (record->master ^ pxi_mix64 (record->worker));
+    uint64_t id = pxi_mix64 (record->key.subtask ^ pxi_mix64 (record->key.attempt ^ peers));
+    uint64_t was_awaited;
+    bool awaits_other = record->end != PXI_RESULT_LOST && pxi_traced_ran (record);
+    if (pxi_map_remove (&root->unpaired, id, &was_awaited))
+        root->n_awaited -= (uint32_t)was_awaited;
+    else if (pxi_map_put (&root->unpaired, id, awaits_other))
+        root->n_awaited += awaits_other;
 }
 
 void pxi_root_trace_add (pxi_root *root, const pxi_traced *record)
 {
     pthread_mutex_lock (&root->lock);
-    count_side (root, record);
+    pair_record (root, record);
     if (!root->trace_over && !root->trace_written && make_room (root))
         root->traced[root->n_traced++] = *record;
     else
@@ -507,7 +514,7 @@ void pxi_root_trace_end (pxi_root *root)
 static void await_workers (pxi_root *root)
 {
     uint64_t until_ns = px_deadline_ns (LATE_NS);
-    while (root->done && root->n_ran < root->n_sent &&
+    while (root->done && (root->n_awaited || !root->has_own_record) &&
            pxi_wait (&root->lock, &root->changed, until_ns))
         continue;
 }

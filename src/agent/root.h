@@ -14,6 +14,7 @@
 #include "agent/types.h"
 #include "base/bytes.h"
 #include "base/list.h"
+#include "base/map.h"
 #include "core/message.h"
 #include "core/need.h"
 #include "exec/port.h"
@@ -110,9 +111,11 @@ typedef struct pxi_root {
     pxi_traced *traced;
     uint32_t n_traced, traced_capacity;
     uint64_t n_left_out;
-    uint32_t n_sent, n_ran; /* the root and its attempts elsewhere; those whose run is recorded */
-    bool trace_written;     /* just now: not to be touched */
-    bool trace_over;        /* nobody will ask for it any more */
+    pxi_map unpaired;    /* attempts with one record; the value says whether the other is awaited */
+    uint32_t n_awaited;  /* records that should still arrive */
+    bool has_own_record; /* a run of the root task is recorded */
+    bool trace_written;  /* just now: not to be touched */
+    bool trace_over;     /* nobody will ask for it any more */
 } pxi_root;
 
 /* Return a job with one reference, the caller's. NULL: out of memory. */

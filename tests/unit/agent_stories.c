@@ -1,6 +1,7 @@
 /* Situations of an agent, and all that it tells core, executors, peers and people in each. tests/unit/agent has one
  * file per story: see told.h. */
 #include <criterion/criterion.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +18,9 @@
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/report.h"
 #include "agent/mail.h"
+#include "agent/process/lines.h"
 #include "agent/process/processes.h"
+#include "agent/process/verdict.h"
 #include "agent/root.h"
 #include "agent/spec.h"
 #include "agent/state.h"
@@ -892,6 +895,8 @@ static void traced (void)
     does ((pxi_action){.kind = PXI_DO_STOP, .run = 3});
     finish (3, PXI_RESULT_FAILED, (pxi_outcome){PX_ECANCELLED, NULL, NULL});
     close_job (theirs);
+    tell_step ("Records that arrive after the job has closed go to its origin.");
+    receive_records (theirs);
 }
 
 static void tell_trace (pxi_root *root)
@@ -1012,6 +1017,35 @@ static void printed (void)
     }
 }
 
+/* The loop gets no event for the output, as if the task had printed just after epoll_wait () returned. */
+static void overtaken (void)
+{
+    static _Alignas(64) char page[PXI_SHARED_PAGE_SIZE];
+    int output[2];
+    open_programs ();
+    receive ((pxi_message){.kind = PXI_LEAVE}, NULL, 0);
+    run (1, ONE);
+    run (2, ONE);
+    pxi_process *client = process_now ()->client;
+    cr_assert_eq (pipe2 (output, O_NONBLOCK), 0);
+    client->page = (void *)page;
+    client->is_heard = true;
+    client->printed[0] = output[0];
+    client->printed[1] = -1;
+    cr_assert (pxi_lines_begin (rig.agent, process_now ()));
+    for (uint64_t id = 1; id <= 2; id++) {
+        tell_step ("A result is read before the task's last output. The output is sent first.");
+        dprintf (output[1], "last line of run %d\n", (int)id);
+        client->pipe.channel.n_reads++;
+        finish (id, PXI_RESULT_OK, (pxi_outcome){0});
+        const pxi_returned returned = {.key = {id, 1}};
+        send ((pxi_message){.kind = PXI_RESULT, .results = &returned, .n_results = 1}, 1);
+    }
+    close (output[1]);
+    die (0, ONE);
+    close_programs ();
+}
+
 /* ---- all of them -------------------------------------------------------------------------------- */
 
 typedef struct story {
@@ -1021,13 +1055,14 @@ typedef struct story {
 } story;
 
 static const story stories[] = {
-    {"run", a_run, false},         {"resting", resting, false},
-    {"subtasks", subtasks, false}, {"cannot-run", cannot_run, false},
-    {"roots", roots, false},       {"processes", processes, false},
-    {"deaths", deaths, false},     {"received", received, false},
-    {"sent", sent, false},         {"joining", joining, false},
-    {"around", around, false},     {"traced-root", traced_root, true},
-    {"traced", traced, true},      {"printed", printed, false},
+    {"run", a_run, false},           {"resting", resting, false},
+    {"subtasks", subtasks, false},   {"cannot-run", cannot_run, false},
+    {"roots", roots, false},         {"processes", processes, false},
+    {"deaths", deaths, false},       {"received", received, false},
+    {"sent", sent, false},           {"joining", joining, false},
+    {"around", around, false},       {"traced-root", traced_root, true},
+    {"traced", traced, true},        {"printed", printed, false},
+    {"overtaken", overtaken, false},
 };
 
 Test (agent_port, each_story_is_told_as_it_was_written_down)

@@ -736,6 +736,32 @@ Test (trace, marks_what_was_redone_cancelled_late_and_lost, .timeout = 20)
     TEST_NO_LEAKS ();
 }
 
+Test (trace, awaits_the_other_record_of_each_remote_attempt)
+{
+    static const struct {
+        pxi_traced record;
+        uint32_t n_awaited;
+    } steps[] = {
+        {{ROOT, ROOT, {0, 1}, .end = PXI_RESULT_OK}, 0},
+        {{W1, W2, {1, 1}, .end = PXI_TRACED_CANCELLED, .sent = true}, 1}, /* a nested loser */
+        {{ROOT, W2, {1, 1}, .end = PXI_RESULT_LOST, .sent = true}, 1},
+        {{ROOT, W2, {1, 1}, .end = PXI_TRACED_CANCELLED}, 1}, /* not the loser's record */
+        {{ROOT, W1, {2, 1}, .end = PXI_RESULT_RETURNED, .sent = true}, 1},
+        {{W2, ROOT, {3, 1}, .end = PXI_RESULT_OK}, 2},
+        {{W1, W2, {1, 1}, .end = PXI_TRACED_CANCELLED}, 1},
+        {{W2, ROOT, {3, 1}, .end = PXI_RESULT_OK, .sent = true}, 0},
+    };
+    const char *names[] = {"one"};
+    const pxi_module module = {.name = "module", .n_tasks = 1, .task_names = names};
+    pxi_root *root = pxi_root_new (&module, 0, true);
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        pxi_root_trace_add (root, &steps[i].record);
+        cr_assert_eq (root->n_awaited, steps[i].n_awaited, "after record %zu", i);
+    }
+    pxi_root_release (root);
+    TEST_NO_LEAKS ();
+}
+
 Test (trace, has_a_bound_and_counts_what_is_over_it, .timeout = 20)
 {
     char path[] = "/tmp/peerexec-trace-XXXXXX";

@@ -307,6 +307,25 @@ static pxi_root *find_late (pxi_agent *agent, pxi_job_id id)
     return NULL;
 }
 
+/* Send records straight to the job's origin. A master closes the job with its last run, and does not wait for the
+ * records of attempts that it has cancelled. The origin forwards nothing, so records cannot circulate. */
+static void forward_to_origin (pxi_agent *agent, const pxi_trace_batch *batch)
+{
+    if (batch->job.origin == agent->id)
+        return;
+    const pxi_seen *seen = pxi_mail_seen (agent, batch->job.origin);
+    const pxi_address *address = NULL;
+    uint32_t n_peers;
+    pxi_peer_look *peers = pxi_members_read (agent, &n_peers);
+    for (uint32_t i = 0; i < n_peers; i++) {
+        if (peers[i].record.id == batch->job.origin)
+            address = &peers[i].record.address;
+    }
+    if (address || seen)
+        pxi_tell (agent, address, seen ? seen->link : 0, PXI_TRACE, 0, pxi_trace_encode (batch));
+    free (peers);
+}
+
 static void take_batch (pxi_agent *agent, pxi_tracing *tracing, const pxi_trace_batch *batch)
 {
     for (uint32_t i = 0; i < batch->n; i++) {
@@ -332,6 +351,8 @@ bool pxi_tracing_receives (pxi_agent *agent, const pxi_bytes *body)
         pxi_root *late = is_here ? NULL : find_late (agent, batch->job);
         if (is_here)
             take_batch (agent, job->tracing, batch);
+        else if (!late)
+            forward_to_origin (agent, batch);
         for (uint32_t i = 0; late && i < batch->n; i++)
             pxi_root_trace_add (late, &batch->records[i]);
         if (late)

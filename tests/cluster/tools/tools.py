@@ -150,19 +150,36 @@ def results_of_peers(address):
     return sum(peer['stats']['results_received'] for peer in told)
 
 
+def remote_attempts(events):
+    """Map each attempt between two peers to how it ended on each side that the trace has, 'sent' and 'run'."""
+    names = {event['pid']: event['args']['name'] for event in events if event['name'] == 'process_name'}
+    attempts = {}
+    for event in (event for event in events if event['ph'] == 'X'):
+        args = event['args']
+        master, worker = (args.get(key, names[event['pid']]) for key in ('from', 'to'))
+        if master != worker:
+            attempts.setdefault((master, worker, args['subtask'], args['attempt']), {})[event['cat']] = args['end']
+    return attempts
+
+
 def look_at_trace(trace, n_results):
     """Every attempt of every peer, each in a lane of its own while it lasts, arrows forward."""
     events = trace['traceEvents']
     names = {event['args']['name'] for event in events if event['name'] == 'process_name'}
     yield {'a', 'b'} < names and len(names) == 3, 'a process for each peer', names
-    yield trace['otherData'] == {'left_out': 0, 'one_sided': 0}, 'both sides of each attempt', trace['otherData']
     slices = [event for event in events if event['ph'] == 'X']
     sent = [event for event in slices if event['cat'] == 'sent']
     answered = [event for event in sent if event['args']['end'] == 'ok']
     yield len(answered) == n_results, 'every result of every peer', f'{len(answered)} {n_results}'
     ran = [event for event in slices if event['cat'] == 'run']
-    back = [event for event in sent if event['args']['end'] in ('returned', 'cannot')]
-    yield len(ran) == 1 + len(sent) - len(back), 'the root, and a run for each', f'{len(ran)} {len(sent)} {len(back)}'
+    attempts = remote_attempts(events)
+    unpaired = [ends for ends in attempts.values() if len(ends) == 1]
+    # An abandoned attempt may never start, or outlast the job: it can have only one side.
+    yield {'sent': 'ok'} not in unpaired, 'both sides of each attempt that was answered', unpaired
+    n_one_sided = sum(not {'returned', 'cannot'} & set(ends.values()) for ends in unpaired)
+    yield trace['otherData'] == {'left_out': 0, 'one_sided': n_one_sided}, 'a count of the others', trace['otherData']
+    roots = [event for event in ran if event['args']['subtask'] == '0']
+    yield len(roots) == 1, 'the root', roots
     ends = {}
     apart = True
     for event in sorted(slices, key=lambda event: event['ts']):
@@ -174,14 +191,12 @@ def look_at_trace(trace, n_results):
     for event in events:
         if event['ph'] in 'sf':
             arrows.setdefault(event['id'], {})[event['ph']] = event['ts']
-    yield all(arrow['s'] <= arrow['f'] for arrow in arrows.values()) and len(arrows) == len(ran) - 1, \
+    yield all(arrow['s'] <= arrow['f'] for arrow in arrows.values()) and len(arrows) == len(attempts) - len(unpaired), \
         'an arrow to each, forwards', arrows
 
 
 def cluster(scratch):
-    # A job does not wait for the loser of a speculative race, so the trace could lack the loser's record.
-    with Peerd(BUILD, scratch, 'a', '--no-speculation') as first, \
-            Peerd(BUILD, scratch, 'b', '--no-speculation', '--join', first.address):
+    with Peerd(BUILD, scratch, 'a') as first, Peerd(BUILD, scratch, 'b', '--join', first.address):
         summary, trace = scratch / 'summary.json', scratch / 'trace.json'
         done = run('peer-run', '--join', first.address, '--json', summary, '--trace', trace, MODULE, 'tree', '-g 2')
         yield (done.returncode == 0 and done.stdout == COUNTS, done.stderr), 'peer-run --join: exact'
