@@ -13,6 +13,7 @@ TESTS = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(TESTS / 'lib'))
 import failures  # noqa: E402
 import harness  # noqa: E402
+import pytest_scripts  # noqa: E402
 import pytest_tap  # noqa: E402
 
 SCRATCH = pytest.StashKey()
@@ -40,6 +41,15 @@ def pytest_sessionstart(session):
 
     signal.signal(signal.SIGTERM, stop)
     os.register_at_fork(after_in_child=lambda: signal.signal(signal.SIGTERM, signal.SIG_DFL))
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collect_file(file_path, parent):
+    """Collect scripts, in place of the module that pytest would import if the command line names one."""
+    outcome = yield
+    if file_path.suffix == '.py' and not file_path.name.startswith('test_'):
+        is_script = pytest_scripts.meson_tests(parent.config.option.build).get(file_path.resolve())
+        outcome.force_result([pytest_scripts.Script.from_parent(parent, path=file_path)] if is_script else [])
 
 
 def pytest_collection_modifyitems(items):

@@ -25,7 +25,7 @@ import traceback
 import failures
 import tap_format
 
-TIMEOUT_S, PLACED_MAX = 60, 20
+TIMEOUT_S, EXIT_S, PLACED_MAX = 60, 10, 20
 TICK_S = 1 / os.sysconf('SC_CLK_TCK')
 MARK = 'PX_TEST_MARK'  # inherited by everything that a test starts
 # Profiles of the user who runs the test are not the test's. Peers find OpenCL devices only with_devices ().
@@ -36,7 +36,11 @@ for secret in [name for name in ENVIRONMENT if re.search('(?i)SECRET|PASS|CREDEN
     del ENVIRONMENT[secret]  # peer-run would warn that it is not sent
 ADDRESSES_MAX = 40  # of a LAN; a host has the one of its number, until it moves
 INSIDE = 'PX_TEST_NETWORK'
-CLONE_NEWUSER, CLONE_NEWNET = 0x10000000, 0x40000000
+CLONE_NEWNS, CLONE_NEWUSER, CLONE_NEWNET = 0x20000, 0x10000000, 0x40000000
+# pytest_scripts.py selects parts with this variable, a JSON object of name: bool. Each result then names its part.
+PARTS, PART_TAG = 'PX_TEST_PARTS', 'part: '
+SELECTION = json.loads(ENVIRONMENT.pop(PARTS, '{}'))
+MISSING: set[str] = set()  # programs that installed () has not found
 TERMINATED = 'the test received SIGTERM, probably at its time limit'
 
 
@@ -87,7 +91,7 @@ class Tap:
     (good, what, detail). A failure shows the detail and the peers' logs, and retains the temporary directories."""
 
     def __init__(self):
-        self.n = self.failed = 0
+        self.n = self.failed = self.skipped = 0
         self.lock, self.thread, self.pid = threading.RLock(), threading.local(), os.getpid()
         tempfile.TemporaryDirectory = failures.Directory
         sys.excepthook = lambda _, error, __: self.raised(error)
@@ -97,10 +101,13 @@ class Tap:
         with self.lock:
             self.n += 1
             self.failed += not good
-            if good:
+            if good and '# SKIP' in what:
+                self.skipped += 1
+            elif good:
                 self.thread.passed = what
             details = [] if good else [*self.place(), str(detail)[:20000], *failures.evidence()]
-            print(tap_format.line(self.n, good, what, details), end='', flush=True)
+            tag = [PART_TAG + getattr(self.thread, 'name', 'main')] if SELECTION else []
+            print(tap_format.line(self.n, good, what, tag + details), end='', flush=True)
 
     def place(self):
         """Yield the lines at which the current part and the generators that it delegates to are suspended."""
@@ -126,6 +133,8 @@ class Tap:
 
     def run(self, *parts):
         for part in parts:
+            if not SELECTION.get(name_of(part), SELECTION.get('main', True)):
+                continue
             self.thread.part, self.thread.name = part, name_of(part)
             failures.LOGS.forget_ended()
             try:
@@ -137,10 +146,19 @@ class Tap:
 
     def end(self):
         """The exit code. Nothing that was started may be left."""
-        left = left_behind()
-        self.check(not left, 'no process is left behind', '\n'.join(left.values()))
-        print(f'1..{self.n}')
+        for program in sorted(MISSING):
+            self.check(True, f'checks with {program} # SKIP not installed')
+        if (left := left_behind()) or self.n > self.skipped:  # a pass here must not make a skipped script look OK
+            self.check(not left, 'no process is left behind', '\n'.join(left.values()))
+        print(f'1..{self.n}' if self.n else '1..0 # SKIP no check ran')
         return 1 if self.failed else 0
+
+
+def installed(program):
+    """Return whether a program is on PATH. If it is not, Tap.end () reports a skip for the checks that need it."""
+    if not shutil.which(program):
+        MISSING.add(program)
+    return program not in MISSING
 
 
 def skip(why):
@@ -170,7 +188,7 @@ def left_behind(lasting=()):
         return {pid: command for pid, command in found.items() if pid not in allowed}
 
     with contextlib.suppress(TimeoutError):
-        wait_for(lambda: not left(), 10)
+        wait_for(lambda: not left(), EXIT_S)
     return left()
 
 
@@ -222,10 +240,28 @@ def run(*command, host=None, timeout_s=TIMEOUT_S, **more):
                           **{'stdin': subprocess.DEVNULL, 'text': True, 'env': ENVIRONMENT, **more})
 
 
+def is_public(path):
+    return all(step.stat().st_mode & 0o001 for step in (path, *path.parents))
+
+
 def public_tmp():
     """Return a directory for temporary files that every user can reach: TMPDIR may be in a closed home."""
     path = pathlib.Path(tempfile.gettempdir()).resolve()
-    return path if all(step.stat().st_mode & 0o001 for step in (path, *path.parents)) else pathlib.Path('/tmp')
+    return path if is_public(path) else pathlib.Path('/tmp')
+
+
+def public_build(path):
+    """Prepare a script that changes users, and return a path of the build that they can reach. If the build is in a
+    closed home, root mounts it elsewhere, in a mount namespace of the script's own."""
+    tempfile.tempdir = ENVIRONMENT['TMPDIR'] = str(public_tmp())
+    build, public = pathlib.Path(path).resolve(), pathlib.Path('/run/peerexec-test-build')
+    if is_public(build) or not os.access(public.parent, os.W_OK) or run('unshare', '-m', 'true').returncode:
+        return build
+    call_libc('unshare', CLONE_NEWNS)
+    run('mount', '--make-rprivate', '/', check=True)
+    public.mkdir(exist_ok=True)
+    run('mount', '--bind', build, public, check=True)
+    return public
 
 
 def user_at(host, home):

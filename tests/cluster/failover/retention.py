@@ -170,8 +170,7 @@ def main():
     tap = Tap()
     parts = with_journal, expired, without_journal, other_quota, no_file, full_at_close, stored
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
-        for checks in pool.map(lambda part: list(part()), parts):
-            tap.run(checks)
+        list(pool.map(lambda part: tap.run(part()), parts))
     return tap.end()
 
 

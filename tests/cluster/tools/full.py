@@ -6,7 +6,6 @@ before is still there.
 import concurrent.futures
 import os
 import pathlib
-import shutil
 import stat
 import subprocess
 import sys
@@ -71,7 +70,7 @@ def on_file(peer):
     yield (*STREAM, '--trace', '{}'), False
     yield (*WORLD, '--trace', '{}'), False
     yield ('peerd', '--cluster', 'none', '--ready-file', '{}'), True
-    if shutil.which('gnuplot'):
+    if harness.installed('gnuplot'):
         yield (*FIGURE, '--plot', '{}'), True
 
 
@@ -126,7 +125,7 @@ def folders(scratch):
     tune = *TUNE, '--profile', scratch / 'profiles'
     commands = [(*COMMAND, '--results', '{}', '--', 'seq', ':::', 9), (*TASK, '--output', '{}', WORK, 'print', 'this'),
                 (*TUNE, '--profile', '{}', *TREE), (*tune, '--json', '{}/file', *TREE)]
-    if shutil.which('gnuplot'):
+    if harness.installed('gnuplot'):
         commands += (*tune, '--plot', '{}', *TREE), (*BENCH, '--plot', '{}')
     for command in commands:
         with tempfile.TemporaryDirectory(dir=scratch) as folder:
@@ -159,8 +158,7 @@ def main():
         parts = [print_to_full(command, scratch) for command in on_output(peer.address)]
         parts += [write_to_full(*file, scratch) for file in on_file(peer.address)]
         parts += [folders(scratch), quiet(scratch)]
-        for checks in pool.map(list, parts):
-            tap.run(checks)
+        list(pool.map(tap.run, parts))
     return tap.end()
 
 
