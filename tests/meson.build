@@ -12,6 +12,7 @@ criterion_dep = declare_dependency(dependencies: criterion_dep, compile_args: ['
 # A file of pytest tests is registered like this:
 #     test('cluster-x', pytest, args: files('test_x.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd])
 pytest = find_program('lib/pytest.sh')
+test('runner', pytest, args: files('lib/test_runner.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd, px_exec])
 
 foreach kind : ['unit', 'compat', 'trace', 'sim', 'conform', 'alloc', 'fuzz', 'stress', 'cluster', 'worlds', 'mutants', 'packages', 'tune']
   subdir(kind)

@@ -5,7 +5,7 @@
 NAME labels the progress lines and meson's log. LIST is a file with one test name or pattern on each line. COUNTS
 receives six numbers: written tests that passed, failed and were skipped, seeds that passed and failed, and expected
 failures. Each line of TAP is one test; in the suite "seeds" it is one seed. The explanation of each failure is printed,
-and appended to the file "failures" beside COUNTS.
+and appended to the file "failures" beside COUNTS. Skipped tests are appended to "skipped", for skips.py.
 
 A deterministic test does not run again while its program, libraries and data are the same as when it last passed."""
 
@@ -120,6 +120,11 @@ def run(options, tests):
     return {record['name'].rpartition(' / ')[2]: record for record in map(json.loads, lines)}
 
 
+def append(options, name, text):
+    with options.counts.with_name(name).open('a', encoding='utf-8') as file:
+        file.write(text + '\n')
+
+
 def report_failure(options, title, details=()):
     """Print a failure with the beginning and the end of its details, and save it for the summary."""
     if (n_omitted := len(details) - DETAIL_LINES_MAX) > 0:
@@ -128,8 +133,7 @@ def report_failure(options, title, details=()):
     lines = [line if len(line) <= 1000 else f'{line[:500]} ... {line[-500:]}' for line in details]
     text = '\n    '.join([f'FAILED {options.name}: {title}', *lines])
     print(text, flush=True)
-    with options.counts.with_name('failures').open('a', encoding='utf-8') as summary:
-        summary.write(text + '\n')
+    append(options, 'failures', text)
 
 
 def results_of(record):
@@ -177,6 +181,8 @@ def check(options):
         for result in results:
             if result.outcome == 'failed':
                 report_failure(options, f'{name}: {result.name}', result.details)
+            elif result.outcome == 'skipped':
+                append(options, 'skipped', f'{options.name}: {name}: {result.name} # {result.reason}')
         if key and counts.keys() == {'passed'}:
             passes[key] = counts['passed']
     memory.with_suffix('.new').write_text(json.dumps(passes), encoding='utf-8')

@@ -5,6 +5,7 @@
 #     sh tools/check.sh all        every stage below
 #     sh tools/check.sh rest       every stage, without the tests that the quick check runs
 #     sh tools/check.sh STAGE...
+#     sh tools/check.sh --strict ...   as in CI: a skipped test that tests/skips.txt does not list is a failure
 #
 #     gcc      unit, trace, simulator, allocation, conformance and stress tests, built with gcc
 #     cluster  real peers in network namespaces; jobs, commands and networks generated from seeds
@@ -31,7 +32,11 @@ cd "$root" || exit 2
 . tools/install-deps.sh
 out=$root/build-check
 all_stages='gcc cluster install packages parent compat lint asan tsan fuzz'
-is_beside=
+is_beside='' is_strict=''
+if [ "${1-}" = --strict ]; then
+    is_strict=yes
+    shift
+fi
 if [ "${1-}" = --beside ]; then # called by itself
     is_beside=beside- not_these=$2 results=$3
     shift 3
@@ -72,6 +77,7 @@ python=$(python3 -c 'import os, sys; print(os.path.dirname(os.path.realpath(sys.
 # build that fills the cache takes a third longer.
 export PATH="/usr/lib/ccache:$PATH" CCACHE_BASEDIR="$root" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
 [ -w "${HOME-}" ] || export CCACHE_DIR="${CCACHE_DIR-$out/ccache}"
+umask 022 # tests run the build as other users
 unset DESTDIR CFLAGS CXXFLAGS LDFLAGS
 # With huge pages, compilers and linters take a tenth less time.
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
@@ -87,12 +93,15 @@ say ()
     printf '%s\n' "$*"
 }
 
-# result passed|failed|skipped NAME [LOG]: one test of ours.
+# result passed NAME | failed NAME [LOG] | skipped NAME REASON: one test of ours.
 result ()
 {
     case $1 in
     passed) n_passed=$((n_passed + 1)) ;;
-    skipped) n_skipped=$((n_skipped + 1)) ;;
+    skipped)
+        n_skipped=$((n_skipped + 1))
+        say "$2 # ${3-}" >>"$results/skipped"
+        ;;
     failed)
         n_failed=$((n_failed + 1))
         {
@@ -234,7 +243,7 @@ stage_compat ()
     sh tests/compat/released.sh "$out/released" >>"$out/compat.log" 2>&1
     case $? in
     0) result passed "compat: build of releases" ;;
-    77) result skipped "compat: build of releases" ;;
+    77) result skipped "compat: build of releases" "needs the git history" ;;
     *) result failed "compat: build of releases" "$out/compat.log" ;;
     esac
     run_tests compat gcc --suite compat --jobs $(($(nproc) * 2))
@@ -405,7 +414,7 @@ stage_install ()
     if [ -e .git ] && git diff --quiet HEAD; then
         try "install: archive" "$log" archive_is_whole
     else
-        result skipped "install: archive"
+        result skipped "install: archive" "needs a git clone without uncommitted changes"
     fi
 }
 
@@ -476,7 +485,7 @@ stage_fuzz ()
     log=$out/fuzz.log
     try "fuzz: configure" "$log" configure_asan || return
     ninja -C "$out/asan" -t targets all | sed -n 's|^\(tests/fuzz/fuzz-[^/.: ]*\): .*|\1|p' >"$out/tmp/targets"
-    [ -s "$out/tmp/targets" ] || return
+    try "fuzz: there are targets" "$log" test -s "$out/tmp/targets" || return
     try "fuzz: build" "$log" xargs -a "$out/tmp/targets" ninja -C "$out/asan" || return
     targets=$(grep -v canary "$out/tmp/targets") n_targets=$(grep -vc canary "$out/tmp/targets")
     # They run at once.
@@ -561,6 +570,10 @@ if [ -z "$before" ]; then # otherwise another check is running here
             kill -9 "$process" 2>/dev/null
         done
     fi
+fi
+if [ -s "$results/skipped" ] && ! python3 tests/skips.py tests/skips.txt "$results/skipped" 2>"$last"; then
+    cat "$last"
+    [ -z "$is_strict" ] || result failed "tests were skipped that tests/skips.txt does not list" "$last"
 fi
 rm -f "$last"
 if [ -s "$results/failures" ]; then

@@ -34,13 +34,19 @@ packages_test="ccache libcriterion-dev iproute2 tzdata gnuplot-nox g++ make pyth
 packages_check="clang libclang-rt-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
     abigail-tools pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
     mmdebstrap openssh-client nftables lld patchelf cmake git sqlite3 samtools python3-joblib python3-dask
-    python3-numpy parallel rsync acl bindfs binutils-gold"
+    python3-numpy parallel rsync acl bindfs clang-tidy binutils-gold"
 
 # These packages start services, so only CI installs them. Without them, the tests of ssh and Slurm are skipped.
 packages_servers="openssh-server slurmctld slurmd slurm-client munge"
 
-# These packages of the lists above are left out where apt does not offer them. Debian 13 has no Oclgrind.
-packages_optional="oclgrind"
+# These packages serve one test each, so only CI installs them: CPython's tests of its executors, libraries that use the
+# Python executor, programs that run as commands, a locale with a decimal comma, and an HTTP client.
+packages_extra="libpython3.11-testsuite python3-sklearn python3-pandas ffmpeg texlive-latex-base default-jdk-headless
+    r-base-core locales curl"
+
+# These packages of the lists above are left out where apt does not offer them. Debian 13 has no Oclgrind, and a
+# later Python.
+packages_optional="oclgrind libpython3.11-testsuite"
 
 # Print the packages that are neither installed nor provided by an installed package.
 not_installed ()
@@ -76,6 +82,7 @@ install_missing ()
         test) packages="$packages $packages_test" ;;
         manual) packages="$packages $packages_manual" ;;
         check) packages="$packages $packages_check $packages_manual" ;;
+        extra) packages="$packages $packages_extra" ;;
         servers) packages="$packages $packages_servers" ;;
         esac
     done

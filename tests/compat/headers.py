@@ -8,13 +8,12 @@ of releases that released.sh has made in RELEASED, abidiff compares the function
 
 import pathlib
 import re
-import shutil
 import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 from grown.grow import GROWING  # noqa: E402
-from harness import Tap, run  # noqa: E402
+from harness import Tap, installed, run  # noqa: E402
 
 ROOT = pathlib.Path(sys.argv[1]).resolve()
 HERE = ROOT / 'tests/compat/released'
@@ -164,7 +163,7 @@ def compile_sources():
     flags = ['-fsyntax-only', '-Wall', '-Wextra', '-Wno-unused-parameter', '-Werror', f'-I{TODAY}',
              f'-I{HERE / "examples"}']
     for compiler in ('gcc', 'clang'):
-        if shutil.which(compiler):
+        if installed(compiler):
             done = run(compiler, '-std=gnu11', *flags, *sources)
             yield done.returncode == 0, f'{len(sources)} released sources compile with {compiler}', done.stderr
     done = run('g++', '-std=c++11', *flags, '-x', 'c++', HERE / 'examples/app.c', HERE / 'examples/collatz.cpp')

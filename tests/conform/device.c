@@ -2,6 +2,7 @@
  * the tests that need it are skipped, and say why there is none. */
 #include "device.h"
 #include "leak.h"
+#include "opencl.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -61,7 +62,7 @@ static void need_device (void)
 {
     pxi_device_finder finder = find ();
     if (!finder.n_devices)
-        cr_skip ("%s", finder.reason);
+        opencl_end_without_device (finder.reason);
 }
 
 static struct device_rig rig_new (const char *cache, uint64_t memory_max)

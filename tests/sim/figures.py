@@ -175,8 +175,7 @@ def again(figures):
 def drawings(figures):
     """what is drawn has its title, its lines and its marks; two parts where there are two"""
     if not shutil.which('gnuplot'):
-        print('# no gnuplot: nothing is drawn')
-        return
+        return ' # SKIP not installed: gnuplot'
     svg = figures.svg('number --peers 4 --points 1,4,32 --seeds 1')
     assert all(f'>{text}<' in svg for text in ('Makespan by branch number', 'tree by 8', 'default')), svg
     svg = figures.svg('views --peers 30 --view 8 --points 0,5 --seeds 1')
@@ -242,8 +241,8 @@ def run_all(checks):
     n_failed = 0
     for i, check in enumerate(checks, 1):
         try:
-            check(figures)
-            print(f'ok {i} - {check.__doc__}', flush=True)
+            directive = check(figures) or ''
+            print(f'ok {i} - {check.__doc__}{directive}', flush=True)
         except AssertionError as failure:
             n_failed += 1
             where = failure.__traceback__

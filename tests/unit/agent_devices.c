@@ -18,6 +18,7 @@
 #include "device/range.h"
 #include "emulated.h"
 #include "leak.h"
+#include "opencl.h"
 #include "wire/chain.h"
 
 TestSuite (devices, .timeout = 120);
@@ -199,7 +200,7 @@ static void rig_with_device (void)
     for (bool there = false; !there;) {
         pxi_agent_call (rig.agent, look_why, &why);
         if (why)
-            cr_skip ("%s", why);
+            opencl_end_without_device (why);
         pthread_mutex_lock (&rig.lock);
         there = rig.n_usable > 0;
         pthread_mutex_unlock (&rig.lock);

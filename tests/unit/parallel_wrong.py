@@ -5,12 +5,11 @@
 import concurrent.futures
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
-from harness import Tap  # noqa: E402
+from harness import Tap, installed  # noqa: E402
 
 PROGRAM = '''#include <peerexec/peerexec.hpp>
 #include <set>
@@ -49,6 +48,6 @@ def check(compiler, name):
 
 tap = Tap()
 with concurrent.futures.ThreadPoolExecutor(2) as pool:
-    cases = [(compiler, name) for compiler in ('g++', 'clang++') if shutil.which(compiler) for name in MISTAKES]
+    cases = [(compiler, name) for compiler in ('g++', 'clang++') if installed(compiler) for name in MISTAKES]
     tap.run(pool.map(check, *zip(*cases)))
 sys.exit(tap.end())

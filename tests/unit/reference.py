@@ -8,14 +8,13 @@ import pathlib
 import pty
 import re
 import select
-import shutil
 import signal
 import subprocess
 import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
-from harness import Tap, run  # noqa: E402
+from harness import Tap, installed, run  # noqa: E402
 
 SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:3])
 MADE = BUILD / 'packaging'
@@ -49,8 +48,7 @@ def sound():
     files = [path for folder in ('man1', 'man3') for path in sorted((MADE / folder).iterdir())
              if not path.read_text().startswith('.so ')]
     for linter in LINTERS:
-        if not shutil.which(linter[0]):
-            print(f'# {linter[0]} is not installed')
+        if not installed(linter[0]):
             continue
         done = subprocess.run([*linter, *files], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, cwd=MADE,
                               check=False, encoding='utf-8', errors='replace')
@@ -88,8 +86,7 @@ class Terminal:
 
 
 def zsh():
-    if not shutil.which('zsh'):
-        print('# zsh is not installed')
+    if not installed('zsh'):
         return
     terminal = Terminal('zsh', '-f', '-i')
     try:

@@ -69,7 +69,7 @@ SAME = [('gcc', '-g', '-O2', '-Wall', '-MD', '-MP', *MAIN),
         with_settings('<system.h>', '-Iinc'),
         *([('gcc', '-g', '-O2', '-march=native', *MAIN), ('gcc', '-c', '@src/words')]
           if os.uname().machine == 'x86_64' else []),
-        *([('clang', '-g', '-Wall', '-MD', *MAIN)] if shutil.which('clang') else [])]
+        *([('clang', '-g', '-Wall', '-MD', *MAIN)] if harness.installed('clang') else [])]
 
 
 class Site:
@@ -169,7 +169,7 @@ def in_front(site):
     launcher.write_text(f'#!/bin/sh\nexec {BUILD}/tools/peer-cc --key {site.key} --join {site.peer.address} -j 1 "$@"')
     launcher.chmod(0o755)
     with site.busy():
-        if shutil.which('ccache'):
+        if harness.installed('ccache'):
             ends = [site.end(site.start(*words, *SAME[0]))
                     for words in ((), ('env', f'CCACHE_PREFIX={launcher}', 'ccache'))]
             yield (ends[0] == ends[1], ends), 'behind ccache'

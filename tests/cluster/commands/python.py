@@ -460,6 +460,8 @@ def without_files(build, scratch):
             if harness.has_virtual_root():
                 done = python('files.py', cwd=home / 'project')
                 yield done.stdout == 'read!?\n', 'calls use the files of the project, and modules outside it', done
+            else:
+                yield True, 'calls use the files of the project # SKIP no virtual root here'
             done = python('-m', 'pack.start')
             yield done.stdout == '3 3\n', 'a package with relative imports', done
             done = python('unguarded.py')

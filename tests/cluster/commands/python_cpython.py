@@ -82,7 +82,8 @@ def run_all(suite):
         for name in unittest.defaultTestLoader.getTestCaseNames(case):
             if name not in left_out:
                 result = case(name).run(unittest.TestResult())
-                yield result.wasSuccessful(), f'{mixin}.{name}', [text for _, text in result.errors + result.failures]
+                what = f'{mixin}.{name}' + ''.join(f' # SKIP {why}' for _, why in result.skipped)
+                yield result.wasSuccessful(), what, [text for _, text in result.errors + result.failures]
 
 
 def main():

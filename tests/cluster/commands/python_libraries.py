@@ -166,6 +166,8 @@ if __name__ == '__main__':
         with PeerExecutor('--not-here', *OPTIONS) as executor:
             found = write(executor, 'ours')
         check('to_csv', (len(found), found), (4, write('sync', 'serial')))
+    else:
+        check('files # SKIP needs pandas and a virtual root', True)
 '''
 
 

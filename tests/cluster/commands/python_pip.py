@@ -39,7 +39,7 @@ def install(build, scratch):
     done = harness.run(DEBIANS, '-Bc', MAKE, scratch, cwd=ROOT / 'packaging/python')
     yield done.returncode == 0, 'the backend makes an sdist and a wheel', done
     sources = dict(zip(['sdist', 'wheel'], (scratch / name for name in done.stdout.split())))
-    if shutil.which('git'):
+    if harness.installed('git'):
         sources['git'] = commit_copy(scratch / 'repository')
     user = harness.user_at(None, scratch / 'home')
     for kind, source in sources.items():

@@ -19,7 +19,7 @@ import harness  # noqa: E402
 import remains  # noqa: E402
 from harness import Peerd, Tap, wait_for  # noqa: E402
 
-BUILD = pathlib.Path(sys.argv[1]).resolve()
+BUILD = harness.public_build(sys.argv[1])
 MODULE = 'tests/cluster/programs.so'
 USER = 'nobody'
 SLEEP = f'sleep {100000 + os.getpid()}'  # nobody else's

@@ -15,6 +15,7 @@ import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
+import opencl  # noqa: E402
 from harness import Peerd, Tap, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -279,7 +280,7 @@ def main():
                     bad_kernels(host), program_prints_error(host), endless_kernel(host), small_devices(scratch),
                     six_at_once(scratch))
         else:
-            tap.check(True, f'with devices # SKIP {" ".join(why.split())}')
+            tap.check(*opencl.without_device('with devices', why))
     return tap.end()
 
 

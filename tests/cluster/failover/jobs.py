@@ -162,6 +162,8 @@ def cancelled_as_a_whole(build):
             refused = run(*cancel, user=USER, group=65534, extra_groups=[], cwd='/')
             yield refused.returncode == 4 and 'the secret is missing' in refused.stderr, \
                 'another user of the host cannot cancel a job by the listed id', refused
+        else:
+            yield True, 'another user cancels a job # SKIP needs root, and a build that other users can read'
         ended = run(*cancel)
         yield ended.returncode == 0, 'the user of a peer cancels a job that runs there by the listed id', ended
         time.sleep(3 * DETECT_MS / 1000)  # no event tells that nothing begins
@@ -221,7 +223,7 @@ def main():
     if hosts:
         harness.enter_own_network()
     tap = Tap()
-    build = pathlib.Path(sys.argv[1]).resolve()
+    build = harness.public_build(sys.argv[1])
     parts = [globals()[name] for name in sys.argv[2:] if name != '--hosts']
     tap.run(*[part(build) for part in parts or ([from_another_host] if hosts else PARTS)])
     return tap.end()

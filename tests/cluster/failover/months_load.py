@@ -5,14 +5,13 @@ import collections
 import hashlib
 import pathlib
 import random
-import shutil
 import subprocess
 import sys
 import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-from harness import run, user_at  # noqa: E402
+from harness import installed, run, user_at  # noqa: E402
 
 JOB_S = 180         # from start to end; alone none but the long ones takes more than 5 s
 FILE_BYTES = 5 << 20
@@ -225,6 +224,6 @@ def long(user):
 
 
 KINDS = [short, short, short, tree, ranges, sleeping, large_inputs, commands, files, shared_results, outlives, fails,
-         crashes] + ([looks] if shutil.which('curl') else [])
+         crashes] + ([looks] if installed('curl') else [])
 # Peers of today that must be there: those of the release keep no copies, and have no page.
 NEEDS_TODAY = {looks: 1, outlives: 3}

@@ -14,7 +14,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
 from harness import Lan, Peerd, Tap, run  # noqa: E402
 
-SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:3])
+SOURCE, BUILD = pathlib.Path(sys.argv[1]).resolve(), harness.public_build(sys.argv[2])
 HERE = SOURCE / 'tests/cluster/programs'
 FLAGS = ['-Wall', '-Wextra', '-Wno-unused-parameter', '-Werror', '-O1', '-fPIC', f'-I{SOURCE / "include"}']
 LIBRARY = [f'-L{BUILD / "src"}', '-lpeerexec', f'-Wl,-rpath,{BUILD / "src"}']

@@ -6,12 +6,11 @@ The address of errno is a matter of optimisation, so the programs are compiled h
 installed, at each level."""
 
 import pathlib
-import shutil
 import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-from harness import Tap, run  # noqa: E402
+from harness import Tap, installed, run  # noqa: E402
 
 SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:])
 HERE = SOURCE / 'tests/cluster/programs'
@@ -24,7 +23,7 @@ COMPILE_S = 400  # parallel.cpp instantiates many templates, and other tests com
 
 
 def compilers(of_language):
-    return [name for name in of_language.values() if shutil.which(name)]
+    return [name for name in of_language.values() if installed(name)]
 
 
 def program(scratch, source, compiler, *flags, include=SOURCE / 'include'):
@@ -87,7 +86,7 @@ def values_travel(scratch):
 def calls_travel(scratch):
     """The checks of parallel.py, with other compilers and standards."""
     for compiler, *flags in ('g++', '-O2', '-std=c++20'), ('clang++', '-O1', '-std=c++17', '-fno-rtti'):
-        if shutil.which(compiler):
+        if installed(compiler):
             check, path = program(scratch, HERE / 'parallel.cpp', compiler, *flags)
             yield check
             done = run(path, 'helped', '--px-slots', 1, '--px-local', 2)

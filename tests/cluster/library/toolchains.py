@@ -3,11 +3,11 @@
     toolchains.py SOURCE_ROOT BUILD_ROOT      writes TAP"""
 
 import pathlib
-import shutil
 import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+import harness  # noqa: E402
 from harness import Tap, run  # noqa: E402
 
 SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:])
@@ -19,7 +19,7 @@ LINKERS = {'bfd': '--gc-sections,-z,start-stop-gc', 'gold': '--gc-sections', 'll
 
 
 def installed(*commands):
-    return [command for command in commands if shutil.which(command[0])]
+    return [command for command in commands if harness.installed(command[0])]
 
 
 def build(*command):
@@ -44,7 +44,7 @@ def tables_survive_garbage_collection(scratch):
         tasks, catches = (4, 4) if language else (3, 0)
         expected = f'{tasks} tasks, 1 ranges, 1 costs, 1 shared, 1 globals, {catches} catches\n'
         for linker, options in LINKERS.items():
-            if not shutil.which(f'ld.{linker}'):
+            if not harness.installed(f'ld.{linker}'):
                 continue
             link = [compiler, f'-fuse-ld={linker}', f'-Wl,{options}', compiled, *LIBRARY]
             build(*link, '-ldl', '-o', program)
@@ -64,9 +64,9 @@ def forgotten_globals_are_named(scratch):
     variants = {'large arrays': [], '320 MB of static data': ['-DUNUSED_SIZE=320000000'],
                 'the medium code model': ['-mcmodel=medium'], 'the large code model': ['-mcmodel=large'],
                 'the same at fixed addresses': ['-mcmodel=large', '-fno-pie', '-no-pie']}
-    if shutil.which('ld.lld'):
+    if harness.installed('ld.lld'):
         variants['lld'] = ['-fuse-ld=lld']
-    if shutil.which('patchelf'):
+    if harness.installed('patchelf'):
         variants['patchelf'] = []
     for variant, flags in variants.items():
         build('gcc', '-O1', *flags, *FLAGS, HERE / 'bulky.c', '-o', program, *LIBRARY)

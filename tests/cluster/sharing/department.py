@@ -14,7 +14,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
 from harness import Lan, Peerd, Tap, run, start  # noqa: E402
 
-BUILD = pathlib.Path(sys.argv[1]).resolve()
+BUILD = harness.public_build(sys.argv[1])
 ALICE, BOB, CAROL = 'lp', 'mail', 'news'
 WORK = BUILD / 'tests/cluster/work.so'
 REMOTE = ['--not-here', '--shared', '.']

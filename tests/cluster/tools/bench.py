@@ -6,6 +6,7 @@ wrong options are told; nothing is left behind.
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -14,6 +15,7 @@ import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
+import opencl  # noqa: E402
 from harness import Peerd, Tap, marked, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -227,10 +229,12 @@ def commands():
         done = bench(command, '--repeats', repeats, '--json', '-', *before.split(), *words, env=environment)
         faults = []
         if command == 'devices' and 'nothing to measure' in done.stderr:
-            yield True, f'{command} {arguments} # SKIP {done.stderr.strip()}', ''
+            yield opencl.without_device(f'{command} {arguments}', done.stderr)
             continue
         if done.returncode == 0:
             faults = list(look_at_report(command, json.loads(done.stdout), tables, repeats))
+        for rival in re.findall(r'rivals: (.*) is left out', done.stderr):
+            yield True, f'the rival {rival} # SKIP not installed'
         said = [line for line in done.stderr.splitlines() if command != 'rivals' or 'is left out' not in line]
         right = done.returncode == 0 and not faults and not said
         yield right, f'{command} {arguments}', f'{done.returncode}\n{done.stderr}\n' + '\n'.join(faults)
@@ -315,7 +319,7 @@ def text_and_plots(scratch):
     done = bench('spawn', '--fib', 10, '--repeats', 1, '--json', scratch / 'file')
     right = done.returncode == 0 and 'fib, px_spawn' in done.stdout and 'commit' in done.stdout
     yield right and json.loads((scratch / 'file').read_text())['tables'], 'tables as text, and a file beside', done
-    if shutil.which('gnuplot'):
+    if harness.installed('gnuplot'):
         done = bench('spawn', '--fib', 10, '--repeats', 1, '--plot', scratch / 'plots')
         drawn = sorted(path.name for path in (scratch / 'plots').glob('*.svg') if '<svg' in path.read_text())
         yield drawn == ['spawn-cpu.svg', 'spawn-growth.svg', 'spawn.svg'], 'a plot for each table', (done, drawn)

@@ -1,0 +1,36 @@
+"""Asks the OpenCL loader for a device. A test that asked peerexec would be skipped whenever peerexec is broken."""
+
+import ctypes
+import sys
+
+import harness
+
+PLATFORMS_MAX, DEVICE_TYPE_ALL = 16, 0xffffffff
+DISABLED = 'built without OpenCL'
+
+
+def count_devices():
+    try:
+        loader = ctypes.CDLL('libOpenCL.so.1')
+    except OSError:
+        return 0
+    platforms, total = (ctypes.c_void_p * PLATFORMS_MAX)(), 0
+    loader.clGetPlatformIDs(PLATFORMS_MAX, platforms, None)
+    for platform in filter(None, platforms):
+        n = ctypes.c_uint()
+        loader.clGetDeviceIDs(ctypes.c_void_p(platform), ctypes.c_uint64(DEVICE_TYPE_ALL), 0, None, ctypes.byref(n))
+        total += n.value
+    return total
+
+
+def without_device(what, message):
+    """Return the check for a test in which peerexec found no device: a skip, or a failure if the loader finds one."""
+    if DISABLED in message:
+        return True, f'{what} # SKIP {DISABLED}'
+    if int(harness.run(sys.executable, __file__, env=harness.with_devices(), check=True).stdout):
+        return False, f'{what}: the OpenCL loader has a device, but peerexec finds none', message
+    return True, f'{what} # SKIP the OpenCL loader has no device'
+
+
+if __name__ == '__main__':
+    print(count_devices())
