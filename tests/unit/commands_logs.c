@@ -213,7 +213,7 @@ static bool try_change (uint32_t flags, text *log)
                     : change.kind == RECORD_REMOVE && S_ISDIR (status.st_mode) ? REMOVE_DIRECTORY
                                                                                : 0;
     int result = change.kind == RECORD_MKDIR     ? mkdir (path, change.state.mode)
-                 : change.kind == RECORD_SYMLINK ? symlink (change.bytes, path)
+                 : change.kind == RECORD_SYMLINK ? symlink ("elsewhere", path)
                  : change.kind == RECORD_LINK    ? link (old, path)
                  : change.kind == RECORD_RENAME  ? rename (old, path)
                  : change.kind == RECORD_REMOVE  ? remove (path)

@@ -225,6 +225,7 @@ static commit_answer play_move (transaction *in, const record *change, step *mad
     commit_answer answer = find_slot (in, old, false, &from);
     if (answer)
         return answer;
+    /* NOLINTNEXTLINE(*.NullDereference): find_slot () sets the slot if it succeeds */
     node *moved = from->file;
     if (is_pinned (in, old))
         return transaction_refuse (in, ABORT_NOT_WRITABLE, old);
@@ -322,6 +323,7 @@ static commit_answer play_change (transaction *in, const record *change, step *m
     commit_answer answer = find_slot (in, path, is_optional || (!removes && !sets), &made->to);
     if (answer)
         return answer;
+    /* NOLINTNEXTLINE(*.NullDereference): find_slot () sets the slot if it succeeds */
     mode_t mode = made->to->file->state.mode;
     if (change->kind != RECORD_MKDIR && !sets && is_pinned (in, path))
         return transaction_refuse (in, ABORT_NOT_WRITABLE, path);
@@ -372,6 +374,7 @@ static void add_hold (transaction *in, const record *saw)
 {
     slot *name = NULL;
     if ((rules_judge (in->plan->command, saw->path, 0) & IS_CACHE) || is_pinned (in, saw->path) ||
+        /* NOLINTNEXTLINE(*.NullDereference): find_slot () sets the slot if it succeeds */
         find_slot (in, saw->path, true, &name) || name->taken)
         return;
     name->taken = saw->flags;

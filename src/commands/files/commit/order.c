@@ -28,6 +28,7 @@ static bool can_hold (const slot *name)
     const node *above = name->parent;
     while (above && !above->is_moved && !above->is_late)
         above = above->parent;
+    /* NOLINTNEXTLINE(*.NullDereference): every slot has a parent */
     return !above && !name->is_early && !name->is_late && !name->parent->sets;
 }
 

@@ -70,6 +70,7 @@ static likeness find_like (const vroot *in, const node *file)
     likeness found = LIKE_NONE;
     const node *source = file->provenance.source;
     if (is_like (file, source))
+        /* NOLINTNEXTLINE(*.NullDereference): is_like () is false for NULL */
         return would_change (file, source->permissions.owner) ? LIKE_OTHER_OWNER : LIKE_SAME_OWNER;
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
         if (++n > SEARCHED_MAX ||

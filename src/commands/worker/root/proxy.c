@@ -45,6 +45,7 @@ bool proxy_run (vroot *in, proxy_fn *call, void *context)
     while (!error && vroot_poll (in, &(struct pollfd){made.done, POLLIN, 0}, 1, LOOK_MS) < 1)
         continue;
     if (!error)
+        /* NOLINTNEXTLINE(*.CallAndMessage): a failed eventfd () sets errno */
         pthread_join (thread, NULL);
     in->listener = listener;
     in->proxy = 0;
