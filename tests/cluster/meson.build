@@ -74,6 +74,8 @@ foreach name, pages : manual_pages
 endforeach
 test('cluster-manual-mistakes', python, protocol: 'tap', suite: 'cluster', timeout: 120, depends: manual_needs,
   args: [files('tools/manual_mistakes.py'), meson.project_build_root()])
+test('cluster-r-worker', pytest, args: files('commands/test_r_worker.py'), protocol: 'tap', suite: 'cluster', timeout: 120,
+  depends: [peer_run, px_command, px_exec])
 
 # ---- large files ----
 cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)
