@@ -13,7 +13,7 @@
 #     packages build and lint the Debian packages; install, upgrade and remove them on a fresh Debian with systemd
 #     parent   use peerexec as a meson subproject
 #     compat   peers, programs, scripts and files of earlier releases
-#     lint     clang-format, cppcheck, shellcheck, flake8, mypy; the manual as HTML, its links and its search
+#     lint     clang-format, cppcheck, clang-tidy, shellcheck, flake8, mypy; the manual as HTML, its links and its search
 #     asan     clang with AddressSanitizer and UBSan: all but the cluster and stress tests; clang's warnings
 #     tsan     clang with ThreadSanitizer: the stress tests
 #     fuzz     libFuzzer for 40 s, and a planted bug that it must find
@@ -290,16 +290,30 @@ check_types ()
 check_format ()
 {
     find bench examples include src tests tools -path tests/compat/released -prune -o \
-        '(' -name '*.[ch]' -o -name '*.cpp' ')' -exec clang-format --dry-run -Werror {} + 2>"$out/tmp/format" && return
+        '(' -name '*.[ch]' -o -name '*.[ch]pp' ')' -exec clang-format --dry-run -Werror {} + 2>"$out/tmp/format" &&
+        return
     files=$(sed -n 's/:[0-9]*:[0-9]*: error: .*//p' "$out/tmp/format" | sort -u | xargs)
     echo "To format them: clang-format -i $files"
     return 1
+}
+
+# clang-tidy reads the compiler's flags and the generated headers of the gcc build.
+check_new_files ()
+{
+    { configure_gcc && flock "$out/gcc.lock" ninja -C "$out/gcc" src/wire/peerexec.pb-c.h tools/build.h &&
+        python3 tests/lint/tidy.py "$out/gcc"; } >"$out/tidy.log" 2>&1
+    case $? in
+    0) result passed "lint: clang-tidy" ;;
+    77) result skipped "lint: clang-tidy" "needs the git history" ;;
+    *) result failed "lint: clang-tidy" "$out/tidy.log" ;;
+    esac
 }
 
 stage_lint ()
 {
     try "lint: clang-format" "$out/lint.log" check_format
     try "lint: cppcheck" "$out/lint.log" check_c
+    check_new_files
     try "lint: shellcheck" "$out/lint.log" check_scripts
     try "lint: flake8" "$out/lint.log" flake8 --max-line-length 120 bench docs examples packaging tests tools
     try "lint: mypy" "$out/lint.log" check_types
