@@ -19,8 +19,6 @@ ANY = '...'
 UNIT = r'(?: ?(?:[num]?s|[kKMG]i?B|B)\b)'
 VARYING = re.compile(rf'(\b(?:0x)?(?=[a-f]*\d)[0-9a-f]{{4,}}\b(?![.,]\d){UNIT}?|\d+(?:[.,]\d+)*{UNIT}?| +)')
 VALUE = rf'(?:0x)?[0-9a-f]+(?:[.,]\d+)*{UNIT}?'
-# A branch number that has adapted during the run, as in "64, the default, then 32", is one varying value.
-ADAPTED = re.compile(r'(: branch number \d+, [a-z ]+), then \d+;')
 # Notices that depend only on the load of the machine. A page may show one, but need not.
 SLOW_HOSTS = r'\d+ (?:was|were|had) (?:busy|still fetching the program|not connected yet)'
 TRANSIENT = re.compile(rf'\S+: (?:\d+ of \d+ other peers (?:was|were) not used: {SLOW_HOSTS}(?:, {SLOW_HOSTS})*|'
@@ -178,8 +176,6 @@ def compare_in_any_order(wanted, printed):
 def compare(step, printed, may_continue=False):
     """Return whether this output is what the page shows, and whether further output could still make it so."""
     wanted = [None if line.strip() == ANY else pattern(line, 'varies' in step.markers) for line in tidy(step.lines)]
-    if 'varies' in step.markers and not any(map(ADAPTED.search, step.lines)):
-        printed = ADAPTED.sub(r'\1;', printed)
     method = compare_in_any_order if 'unordered' in step.markers else compare_in_order
     lines = [line for line in tidy(printed.split('\n'))
              if not TRANSIENT.fullmatch(line) or any(one and one.fullmatch(line) for one in wanted)]

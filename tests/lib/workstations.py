@@ -22,8 +22,10 @@ import harness
 USER, UID = 'alice', 1000
 PREFIX = pathlib.Path('/usr/local')
 PYTHON, SSHD = '/usr/bin/python3', '/usr/sbin/sshd'
+DELAY_SEED = os.environ.get('PX_DELAY_SEED', '')
 ENVIRONMENT = {'HOME': f'/home/{USER}', 'USER': USER, 'LOGNAME': USER, 'SHELL': '/bin/bash', 'LANG': 'C.UTF-8',
-               'PATH': f'{PREFIX}/bin:/usr/bin:/bin', harness.MARK: harness.ENVIRONMENT[harness.MARK]}
+               'PATH': f'{PREFIX}/bin:/usr/bin:/bin', harness.MARK: harness.ENVIRONMENT[harness.MARK],
+               'PX_DELAY_SEED': DELAY_SEED}
 # The paths are relative, because the mounts may hide the scratch directory.
 BOOT = f'''set -e
 hostname "$1"
@@ -40,11 +42,11 @@ mount -n -o remount,bind,ro /
 cd /home/{USER}/work
 exec unshare --map-user={UID} --map-group={UID} bash -c 'echo ready; cat; exit'
 '''
-SSHD_CONFIGURATION = '''HostKey /run/host_key
+SSHD_CONFIGURATION = f'''HostKey /run/host_key
 PidFile none
 StrictModes no
 UsePAM no
-SetEnv LANG=C.UTF-8
+SetEnv LANG=C.UTF-8 PX_DELAY_SEED={DELAY_SEED}
 Subsystem sftp internal-sftp
 '''
 SLURM_PROGRAMS = '/usr/sbin/slurmctld', '/usr/sbin/slurmd', '/usr/sbin/munged', '/usr/bin/srun'

@@ -74,9 +74,7 @@ $ echo 'job 03fe9a took    1.5 s'
 job bb17c0 took 20 ms
 $ echo host-a took 1 s # WRONG
 host-x took 1 s
-$ echo 'loop: branch number 64, the default, then 32; 9 subtasks'
-loop: branch number 64, the default; 5 subtasks
-$ echo 'loop: branch number 64, from the profile, then 32; 9 subtasks' # WRONG
+$ echo 'loop: branch number 64, the default, then 32; 9 subtasks' # WRONG
 loop: branch number 64, the default; 5 subtasks
 ```
 <!-- unordered -->
