@@ -339,3 +339,9 @@ test('compat-keys', python, protocol: 'tap', suite: 'compat', timeout: 300,
 test('compat-samples', python, protocol: 'tap', suite: 'compat', timeout: 120,
   args: [files('../compat/samples.py'), meson.project_build_root()],
   depends: [cluster_work, peerd, peer_run, peer_top, px_command, px_exec])
+
+# ---- delay points ----
+if get_option('delay_points')
+  test('cluster-delays', pytest, args: files('daemon/test_delays.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
+    depends: [cluster_work, peerd, peer_run, px_command, px_exec])
+endif

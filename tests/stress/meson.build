@@ -14,8 +14,8 @@ test('stress-pool elsewhere', stress_pool, suite: 'stress', timeout: 120, args: 
 test('stress-pool shares', stress_pool, suite: 'stress', timeout: 120, args: ['shares'])
 
 # ---- agent ----
-test('stress-loop', executable('stress-loop', 'loop.c',
-    include_directories: layer_inc, dependencies: agent_dep), suite: 'stress', timeout: 120)
+stress_loop = executable('stress-loop', 'loop.c', include_directories: layer_inc, dependencies: agent_dep)
+test('stress-loop', stress_loop, suite: 'stress', timeout: 120)
 
 test('stress-agent', executable('stress-agent', 'agent.c', '../cluster/programs/work.c',
     dependencies: [peerexec_dep, thread_dep]), suite: 'stress', timeout: 120,
@@ -24,3 +24,10 @@ test('stress-agent', executable('stress-agent', 'agent.c', '../cluster/programs/
 # Memory is measured without a sanitizer only.
 test('stress-requests', executable('stress-requests', 'requests.c', dependencies: peerexec_dep), suite: 'stress',
   args: get_option('b_sanitize') == 'none' ? [] : ['40000'], timeout: 120)
+
+# ---- with seeded delays; sanitizers disturb the timing by themselves ----
+if get_option('delay_points') and get_option('b_sanitize') == 'none'
+  foreach run : [[stress_loop, '1'], [stress_loop, '2'], [stress_loop, '3'], [stress_pool, '3']]
+    test('@0@ delays @1@'.format(run[0].name(), run[1]), run[0], env: {'PX_DELAY_SEED': run[1]}, suite: 'stress', timeout: 300)
+  endforeach
+endif
