@@ -70,7 +70,7 @@ static void sleep_ns (uint64_t duration_ns)
         nanosleep (&duration, NULL);
 }
 
-/* Wait if the test has created the point's file. The rename picks one thread of all processes, and notifies the test. */
+/* Wait if the test has created the point's file. The rename picks a single thread, and notifies the test. */
 static void hold (const char *point)
 {
     char armed[PATH_MAX + NAME_MAX], held[sizeof armed + sizeof ".held"];
