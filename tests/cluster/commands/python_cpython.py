@@ -4,11 +4,13 @@
 
 docs/guides/python.md has the differences that this file allows."""
 
+import gc
 import os
 import pathlib
 import pickle
 import sys
 import unittest
+import weakref
 from concurrent.futures import BrokenExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
@@ -53,6 +55,14 @@ class Adapter:
         self.assertEqual(self.executor.submit(abs, -1).result(harness.TIMEOUT_S), 1)
 
 
+def free_reference(self):
+    """CPython's version races with the thread that has just set the result, and still refers to it."""
+    for result in self.executor.map(set, [[1]] * 10):
+        reference = weakref.ref(result)
+        del result
+        harness.wait_for(lambda: (gc.collect(), reference())[1] is None)
+
+
 def adapt(suite):
     """Replace the tests that expect a broken pool, and make scripts import the executor."""
     def failing_initializer(self):
@@ -71,6 +81,7 @@ def adapt(suite):
     suite.support.verbose = 0
     assert_python_ok, suite.assert_python_ok = suite.assert_python_ok, run_script
     suite.FailingInitializerMixin.test_initializer = failing_initializer
+    suite.ProcessPoolExecutorTest.test_free_reference = free_reference
     del suite.FailingInitializerMixin.setUp
     suite.ExecutorDeadlockTest.test_shutdown_deadlock = shutdown_deadlock
 
