@@ -300,6 +300,7 @@ uint64_t pxi_group_items (const char *source, size_t source_size, const char *op
         const group_token *token = &all.at[i];
         if ((is (token, ATTRIBUTE) || is (token, "__" ATTRIBUTE "__")) && is (token + 1, "(") &&
             may_apply (&all, i, kernel))
+            /* NOLINTNEXTLINE(*.Malloc): the tokens are freed below */
             n_items = common_multiple (items_of (&all, token + 2), n_items);
     }
     free (all.at);
