@@ -1,6 +1,6 @@
 """Options and fixtures of all pytest tests. docs/CONTRIBUTING.md explains how to run and write them.
 
-    pytest-3 [--build=DIRECTORY] [PATH...] [-k NAME]"""
+    pytest-3 [--build=DIRECTORY] [PATH...] [-k NAME] [--collect-only]"""
 
 import os
 import pathlib

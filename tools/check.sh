@@ -13,7 +13,7 @@
 #     packages build and lint the Debian packages; install, upgrade and remove them on a fresh Debian with systemd
 #     parent   use peerexec as a meson subproject
 #     compat   peers, programs, scripts and files of earlier releases
-#     lint     clang-format, cppcheck, clang-tidy, shellcheck, flake8, mypy; the manual as HTML, its links and its search
+#     lint     clang-format, cppcheck, clang-tidy, shellcheck, flake8, mypy; the manual as HTML, its links and search
 #     asan     clang with AddressSanitizer and UBSan: all but the cluster and stress tests; clang's warnings
 #     tsan     clang with ThreadSanitizer: the stress tests
 #     fuzz     libFuzzer for 40 s, and a planted bug that it must find

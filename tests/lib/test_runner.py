@@ -146,3 +146,9 @@ def test_a_skip_must_be_listed_with_a_reason(run, scratch, listed, complaint):
     (scratch / 'skipped').write_text('gcc: sky: tides # no moon\n')
     done = run(sys.executable, TESTS / 'skips.py', 'list', 'skipped')
     assert done.returncode == bool(complaint) and complaint in done.stderr
+
+
+def test_meson_knows_every_file_of_pytest_tests():
+    """CI would leave out any other file without a word."""
+    known = ''.join(path.read_text(encoding='utf-8') for path in TESTS.rglob('meson.build'))
+    assert [path for path in TESTS.rglob('test_*.py') if path.name not in known] == []

@@ -4,6 +4,7 @@
 
 import pathlib
 import re
+import shutil
 import sys
 import tempfile
 
@@ -104,6 +105,8 @@ def main():
         pathlib.Path(directory, 'page').write_text(PAGE)
         done = harness.run(sys.executable, pathlib.Path(__file__).resolve().with_name('manual.py'),
                            pathlib.Path(sys.argv[1]).resolve(), 'page', cwd=directory)
+    for retained in set(re.findall('^# retained: (.*)', done.stdout, re.M)):
+        shutil.rmtree(retained, ignore_errors=True)
     if skipped := re.search(r'(?:1\.\.0|from line \d+) # SKIP (.*)', done.stdout):
         harness.skip(skipped[1])
     failed = sorted(map(int, re.findall(r'^not ok \d+ - page:(\d+)', done.stdout, re.M)))
