@@ -47,6 +47,9 @@ typedef struct commit_plan {
     commit_receipt receipt;
 } commit_plan;
 
+/* Create the directory of redo records. Call this before a command can see any file: if the first commit created
+ * ~/.local, it would conflict with every command that has found it missing, as Python does at startup. Any thread. */
+void commit_prepare (void);
 /* Check and validate a log, but change nothing. Any thread. */
 commit_answer commit_validate (const commit_plan *plan, commit_fault *fault);
 /* The same, and make its changes. One thread at a time. */

@@ -387,6 +387,7 @@ static void *answer_all (void *context)
     desk *own = context;
     for (px_question *asked; px_peer_question (own->plan.peer, PX_FOREVER, &asked) == PX_OK;) {
         PXI_DELAY ("desk.answer");
+        commit_prepare ();
         answer (own, asked);
     }
     return NULL;

@@ -14,6 +14,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "commands/files/commit.h"
 #include "commands/files/rules.h"
 
 enum {
@@ -218,6 +219,7 @@ static void take_detached (snapshot *to)
     text list = {0};
     record seen;
     uint64_t room = SMALL_MAX;
+    commit_prepare ();
     facts_add_places (&to->facts);
     for (record_reader from = records_of (to->gathered.bytes, to->gathered.size);
          record_next (&from, &seen);) {

@@ -33,6 +33,18 @@ bool redo_directory (int index, bool creates, char path[PATH_MAX])
            is_own_directory (&status) && !(status.st_mode & (S_IWGRP | S_IWOTH));
 }
 
+static void make_first_directory (void)
+{
+    char path[PATH_MAX];
+    redo_directory (0, true, path);
+}
+
+void commit_prepare (void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once (&once, make_first_directory);
+}
+
 static redo_head identity;
 
 static void read_identity (void)
