@@ -5,6 +5,7 @@
 #     sh tools/check.sh all        every stage below
 #     sh tools/check.sh rest       every stage, without the tests that the quick check runs
 #     sh tools/check.sh STAGE...
+#     sh tools/check.sh soak [MINUTES]   new cases of the matrix, for 30 minutes by default
 #     sh tools/check.sh --strict ...   as in CI: a skipped test that tests/skips.txt does not list is a failure
 #
 #     gcc      unit, trace, simulator, allocation, conformance and stress tests, built with gcc
@@ -13,6 +14,7 @@
 #     packages build and lint the Debian packages; install, upgrade and remove them on a fresh Debian with systemd
 #     parent   use peerexec as a meson subproject
 #     compat   peers, programs, scripts and files of earlier releases
+#     matrix   interfaces, hosts, users, options and accidents in combination; long runs
 #     lint     clang-format, cppcheck, clang-tidy, shellcheck, flake8, mypy; the manual as HTML, its links and search
 #     asan     clang with AddressSanitizer and UBSan: all but the cluster and stress tests; clang's warnings
 #     tsan     clang with ThreadSanitizer: the stress tests
@@ -23,15 +25,15 @@
 # Builds and logs are in build-check/. Failures are repeated at the end, and their directories stay until the
 # next check.
 #
-# The stages cluster, install and compat mostly wait, and lint and tsan follow them. The others run beside these, one
-# after the other and at a lower priority, so that no CPU is idle.
+# The stages cluster, install, compat and matrix mostly wait, and lint and tsan follow them. The others run beside
+# these, one after the other and at a lower priority, so that no CPU is idle.
 set -u
 
 root=$(cd "$(dirname "$0")/.." && pwd) || exit 2
 cd "$root" || exit 2
 . tools/install-deps.sh
 out=$root/build-check
-all_stages='gcc cluster install packages parent compat lint asan tsan fuzz'
+all_stages='gcc cluster install packages parent compat matrix lint asan tsan fuzz'
 is_beside='' is_strict=''
 if [ "${1-}" = --strict ]; then
     is_strict=yes
@@ -45,16 +47,20 @@ else
     results=$out/tmp/results.$$
     [ ! -e "$out/tmp/retained" ] || rm -rf "$out/tmp"
 fi
+if [ "${1-}" = soak ]; then
+    soak_minutes=${2-30}
+    set -- soak
+fi
 stages=${*:-quick} # a list of words, also as one argument
 [ "$stages" != rest ] || not_these=tests/quick.txt
 [ "$stages" != all ] && [ "$stages" != rest ] || stages=$all_stages
 waiting='' computing=''
 for stage in $stages; do
     case $stage in
-    quick | cluster | install | compat | lint | tsan) waiting="$waiting $stage" ;;
+    quick | soak | cluster | install | compat | matrix | lint | tsan) waiting="$waiting $stage" ;;
     gcc | packages | parent | asan | fuzz) computing="$computing $stage" ;;
     *)
-        echo "check.sh: there is no stage '$stage'; choose from: quick all rest $all_stages" >&2
+        echo "check.sh: there is no stage '$stage'; choose from: quick all rest soak $all_stages" >&2
         exit 2
         ;;
     esac
@@ -197,7 +203,8 @@ stage_quick ()
 stage_gcc ()
 {
     try "gcc: configure" "$out/gcc.log" configure_gcc &&
-        run_tests gcc gcc --no-suite cluster --no-suite compat --no-suite packages --no-suite worlds &&
+        run_tests gcc gcc --no-suite cluster --no-suite compat --no-suite packages --no-suite worlds \
+            --no-suite matrix &&
         try "gcc: everything else builds" "$out/gcc.log" build_gcc &&
         try "gcc: pages of options" "$out/gcc.log" python3 packaging/reference/options.py "$out/gcc" --check
 }
@@ -237,16 +244,36 @@ stage_packages ()
 }
 
 # The releases are built once, from the history, and kept. Without a history their peers are skipped.
+build_with_releases ()
+{
+    try "$1: build" "$out/$1.log" build_gcc || return
+    sh tests/compat/released.sh "$out/released" >>"$out/$1.log" 2>&1
+    case $? in
+    0) result passed "$1: build of releases" ;;
+    77) result skipped "$1: build of releases" "needs the git history" ;;
+    *) result failed "$1: build of releases" "$out/$1.log" ;;
+    esac
+    return 0
+}
+
 stage_compat ()
 {
-    try "compat: build" "$out/compat.log" build_gcc || return
-    sh tests/compat/released.sh "$out/released" >>"$out/compat.log" 2>&1
-    case $? in
-    0) result passed "compat: build of releases" ;;
-    77) result skipped "compat: build of releases" "needs the git history" ;;
-    *) result failed "compat: build of releases" "$out/compat.log" ;;
-    esac
-    run_tests compat gcc --suite compat --jobs $(($(nproc) * 2))
+    build_with_releases compat && run_tests compat gcc --suite compat --jobs $(($(nproc) * 2))
+}
+
+stage_matrix ()
+{
+    build_with_releases matrix && run_tests matrix gcc --suite matrix --jobs $(($(nproc) * 2))
+}
+
+stage_soak ()
+{
+    build_with_releases soak || return
+    if GLIBC_TUNABLES='' pytest-3 --build="$out/gcc" tests/worlds -v -rfEs --soak="${soak_minutes-30}"; then
+        result passed soak
+    else
+        result failed soak
+    fi
 }
 
 # ---- the others ----------------------------------------------------------------------------------

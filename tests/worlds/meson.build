@@ -15,3 +15,18 @@ foreach name, depends : worlds
   worlds_needs += depends
 endforeach
 run_target('worlds', depends: worlds_needs, command: [python, files('worlds.py'), meson.project_build_root()])
+
+# ---- the matrix: interfaces, hosts, users, options and accidents together ----
+if not has_cpp
+  subdir_done()
+endif
+installed = {'dependencies': peerexec_dep, 'pie': true, 'build_rpath': '/usr/local/src'} # on the matrix's hosts
+matrix_needs = [peerd, peer_cc, peer_run, peer_top, peer_up, px_command, px_device, px_exec, px_program,
+  executable('attend', 'matrix/programs/attend.c'), executable('branch', 'matrix/programs/branch.c', kwargs: installed),
+  executable('map', 'matrix/programs/map.cpp', kwargs: installed, cpp_args: '-g0', override_options: 'optimization=0')]
+matrix = {'protocol': 'tap', 'suite': 'matrix', 'timeout': 400, 'depends': matrix_needs}
+foreach name : ['commands', 'python', 'c', 'cpp', 'make', 'detached']
+  test('matrix-' + name, pytest, args: [files('test_matrix.py'), '-k', '+@0@+ or [@0@+'.format(name)], kwargs: matrix)
+  test('long-' + name, pytest, args: [files('test_long_runs.py'), '-k', '[@0@]'.format(name)], kwargs: matrix)
+endforeach
+alias_target('matrix', matrix_needs)

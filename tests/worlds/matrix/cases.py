@@ -1,0 +1,87 @@
+"""The dimensions of the matrix, and the case that a seed draws from them."""
+
+import dataclasses
+import random
+
+# The options that each interface has.
+INTERFACES = {
+    'commands': {'cpus', 'memory', 'priority', 'once', 'not-here'},
+    'python': {'cpus', 'memory', 'priority', 'once', 'not-here'},
+    'c': {'memory', 'priority', 'once', 'not-here'},
+    'cpp': {'memory', 'priority', 'not-here'},
+    'make': {'memory'},
+    'detached': {'cpus', 'memory', 'priority'},
+}
+RELEASES = '0.1.0', '0.2.0', '0.3.0', '0.4.0'
+ACCIDENTS = 'calm', 'full-submitter', 'full-worker', 'ctrl-c', 'killed', 'partition'
+# Features that are drawn independently of each other, with their probabilities.
+HOSTS = {'ssh': 0.25, 'no-fuse': 0.15, 'shared-home': 0.25, 'delays': 0.4}
+USER = {'settings': 0.5, 'dotfiles': 0.1, 'caches': 0.1, 'team': 0.5, 'outside': 0.2, 'rerun': 0.5}
+OPTIONS = {'cpus': 0.15, 'memory': 0.15, 'priority': 0.3, 'once': 0.25, 'not-here': 0.4, 'second-user': 0.3}
+N_TASKS = 20
+# CI plays these seeds, and the cases that have shown a fault.
+SEEDS = range(1, 37)
+PINNED = [
+    'python+once+not-here',  # the first commit created ~/.local, which the other workers had found missing
+]
+
+
+@dataclasses.dataclass(frozen=True)
+class Case:
+    """An interface and further words of the tables above. The seed determines all sizes and moments."""
+
+    words: tuple
+    seed: int = 0
+
+    @classmethod
+    def parse(cls, text):
+        """Read what str () returns. The seed is optional."""
+        words = text.split('+')
+        seed = int(words.pop(0)) if words[0].isdigit() else 0
+        if not words or words[0] not in INTERFACES:
+            raise ValueError(f'"{text}" must begin with an interface: {", ".join(INTERFACES)}')
+        known = [*RELEASES, *ACCIDENTS, *HOSTS, *USER, *sorted(INTERFACES[words[0]]), 'second-user']
+        if unknown := [word for word in words[1:] if word not in known]:
+            raise ValueError(f'{words[0]} does not have "{unknown[0]}"; choose from: {", ".join(known)}')
+        if len({*words} & {*ACCIDENTS}) > 1:
+            raise ValueError(f'"{text}" has more than one accident')
+        if len({*words} & {'ssh', *RELEASES}) > 1 or {'ssh', 'second-user'} <= {*words}:
+            raise ValueError(f'"{text}": a case has one release at most, and ssh has neither a release nor second-user')
+        return cls(tuple(words), seed)
+
+    def __str__(self):
+        return '+'.join([str(self.seed), *self.words])
+
+    def has(self, *words):
+        """Return the first of these words that the case has, or None."""
+        return next((word for word in words if word in self.words), None)
+
+    def choice(self, name, values):
+        """Draw a detail. Each has its own generator, so a new detail does not change the others."""
+        return random.Random(f'{self.seed} {name}').choice(values)
+
+    @property
+    def interface(self):
+        return self.words[0]
+
+    @property
+    def accident(self):
+        return self.has(*ACCIDENTS) or 'calm'
+
+    @property
+    def slots(self):
+        """The slots of each host for the user's tasks. The user submits on near."""
+        return {'near': 0 if self.has('not-here', 'detached') else self.choice('slots', [1, 2]), 'far1': 2, 'far2': 1}
+
+
+def draw(seed):
+    """Any 36 consecutive seeds combine each interface with each accident."""
+    rng = random.Random(seed)
+    interface = list(INTERFACES)[seed % len(INTERFACES)]
+    accident = ACCIDENTS[(seed + seed // len(INTERFACES)) % len(ACCIDENTS)]
+    words = [word for word, probability in {**HOSTS, **USER, **OPTIONS}.items() if rng.random() < probability]
+    options = INTERFACES[interface]
+    if 'ssh' not in words:  # a cluster of logins has one user, and runs that user's release
+        options = options | {'second-user'}
+        words += [rng.choice(RELEASES)] * (rng.random() < 0.3)
+    return Case((interface, accident, *(word for word in words if word in options or word not in OPTIONS)), seed)

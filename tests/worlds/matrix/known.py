@@ -1,0 +1,47 @@
+"""Expected failures: combinations in which peerexec is known to violate a check.
+
+An entry excuses only the violations that match its pattern, so all other checks still apply to such a case. Its example
+must show the fault. After a repair the example fails the test, until the entry is deleted."""
+
+import re
+import typing
+
+
+class Fault(typing.NamedTuple):
+    text: str
+    needs: str  # the words that a case must have; a|b is either of the two
+    pattern: str
+    example: str
+
+    def explains(self, case, line):
+        return all(case.has(*each.split('|')) for each in self.needs.split()) and re.match(self.pattern, line)
+
+
+FAILED = 'results: the run has failed.*'
+WRONG = 'results: (wrong or repeated answers|task [0-9]+ has succeeded)'
+NO_ROOT = 'no-fuse|0.2.0|0.3.0'  # far1 has no virtual root
+KNOWN = [
+    # ---- slots
+    Fault('Python calls with different resources get local slots of their own',
+          'python memory', 'slots: near', 'python+memory'),
+    Fault("a task with several CPUs does not keep another user's tasks from them",
+          'cpus second-user', 'slots: far1', 'commands+cpus+not-here+second-user'),
+    Fault('Python calls that are repeated locally get local slots of their own',
+          f'python {NO_ROOT}|full-worker', 'slots: near', 'python+no-fuse'),
+    # ---- files of the user
+    Fault('remote C and C++ tasks miss the files of the submitting host, without a warning',
+          'c|cpp outside', WRONG, 'c+outside'),
+    Fault('well-known dotfiles are not exported',
+          'commands|python dotfiles not-here|once', FAILED + 'gitconfig', 'commands+dotfiles+not-here'),
+    Fault('remote tasks cannot use ~/.cache',
+          'commands|python caches not-here|once', FAILED + 'cache/tool', 'commands+caches+not-here'),
+    Fault("paths among a Python call's arguments are not exported",
+          'python outside not-here|once', FAILED + 'table.h, which is not exported', 'python+outside+not-here'),
+    Fault('detached commands that use dotfiles or ~/.cache all run again at --attach',
+          'detached dotfiles|caches', 'share: ', 'detached+caches'),
+    # ---- hosts without a virtual root
+    Fault('in automatic copy mode, commands miss the files that they do not name',
+          f'commands|detached {NO_ROOT} not-here|ssh|detached', WRONG, 'commands+no-fuse+not-here+settings'),
+    Fault('in automatic copy mode, Python calls miss all files',
+          f'python {NO_ROOT} not-here|once', FAILED + 'FileNotFoundError', 'python+no-fuse+not-here'),
+]

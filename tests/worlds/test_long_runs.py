@@ -1,0 +1,91 @@
+"""100 times the tasks of a matrix case, on daemons that are never restarted: half of them in one job, and half in 25
+jobs. What the hosts use must stay flat. `pytest-3 -s` shows the samples."""
+
+import collections
+import contextlib
+import os
+import re
+
+import pytest
+
+from matrix import checks
+from matrix.cases import INTERFACES, N_TASKS, Case
+from matrix.hosts import listing, read
+
+N_HALF, N_JOBS = 50 * N_TASKS, 25
+# A leak grows steadily, whereas allocators and pools grow in a few steps. So a test fails if usage rises by more than
+# this from each sample to the next. Samples are 5 jobs or 180 tasks apart.
+MARGINS = {'descriptors': 3, 'mounts': 3, 'threads': 3, 'files': 3, 'disk_kib': 32, 'memory_kib': 700}
+# These grow by design, up to limits that other tests cover: inputs that were read, and records of detached jobs.
+STORES = re.compile('/peerexec/(blocks|attached)/')
+
+
+def usage(run, host):
+    found, mounts = collections.Counter(dict.fromkeys(MARGINS, 0)), [0]
+    for path in host.processes():
+        status = read(f'{path}/status')
+        for name, field in ('memory_kib', 'RssAnon'), ('threads', 'Threads'):
+            found[name] += sum(map(int, re.findall(rf'{field}:\s*(\d+)', status)))
+        mounts.append(read(f'{path}/mountinfo').count('\n'))
+        for descriptor in listing(f'{path}/fd'):
+            found['descriptors'] += 1
+            with contextlib.suppress(OSError):
+                if os.readlink(f'{path}/fd/{descriptor}').endswith(' (deleted)'):
+                    found['disk_kib'] += os.stat(f'{path}/fd/{descriptor}').st_blocks // 2
+    for path, status in host.files().items():
+        if not path.startswith(run.project.directory) and not STORES.search(path):
+            found.update(files=1, disk_kib=status.st_blocks // 2)
+    return {**found, 'mounts': max(mounts)}
+
+
+def sample(run):
+    run.witness.wait(idle_s=0.3)
+    return {host.name: usage(run, host) for host in run.site.hosts}
+
+
+def growth(what, samples):
+    for host in samples[0]:
+        series = {name: [each[host][name] for each in samples] for name in MARGINS}
+        print(f'{what}, {host}: {series}')
+        for name, values in series.items():
+            if all(later > earlier + MARGINS[name] for earlier, later in zip(values, values[1:])):
+                yield f'growth: {name} on {host} in {what}: {values}'
+
+
+def one_job(run):
+    """Each sample is taken while the witness holds the tasks of all slots, so that the samples are comparable."""
+    run.run_serially(N_HALF)
+    witness, samples = run.witness, []
+    witness.holds = lambda attempt: True
+    run.submit()
+    run.gather()
+    for percent in range(10, 90, 18):
+        witness.holds = lambda attempt: 100 * len(witness.attempts) >= percent * run.n_tasks
+        witness.wait(lambda: witness.holds(None) or run.main.has_ended())
+        samples.append(sample(run))
+    run.finish(run.main)
+    yield from growth('one long job', samples)
+    yield from checks.of_job(run)
+
+
+def many_jobs(run):
+    run.run_serially(N_HALF // N_JOBS)
+    samples = []
+    for job in range(1, N_JOBS + 1):
+        run.witness.holds = lambda attempt: True
+        run.submit()
+        run.gather()
+        run.finish(run.main)
+        if violations := list(checks.of_job(run)):
+            yield from violations
+            return
+        if job % 5 == 0:
+            samples.append(sample(run))
+    yield from growth('many jobs', samples)
+
+
+@pytest.mark.parametrize('interface', INTERFACES)
+def test_usage_stays_flat(start, interface):
+    with start(Case((interface, 'settings', 'team', *INTERFACES[interface] & {'not-here'}))) as run:
+        for part in one_job, many_jobs, checks.leftovers:
+            run.fail_on(run.collect(part))
