@@ -92,10 +92,15 @@ class Tap:
 
     def __init__(self):
         self.n = self.failed = self.skipped = 0
-        self.lock, self.thread, self.pid = threading.RLock(), threading.local(), os.getpid()
+        self.lock, self.thread = threading.RLock(), threading.local()
         tempfile.TemporaryDirectory = failures.Directory
         sys.excepthook = lambda _, error, __: self.raised(error)
         signal.signal(signal.SIGTERM, self.terminate)
+        # Python drops a signal that a child catches just after the fork, and Pool.terminate () would wait forever.
+        block, unblock = (lambda how=how: signal.pthread_sigmask(how, [signal.SIGTERM])
+                          for how in (signal.SIG_BLOCK, signal.SIG_UNBLOCK))
+        os.register_at_fork(after_in_child=lambda: signal.signal(signal.SIGTERM, signal.SIG_DFL))
+        os.register_at_fork(before=block, after_in_parent=unblock, after_in_child=unblock)
 
     def check(self, good, what, detail=''):
         with self.lock:
@@ -127,8 +132,7 @@ class Tap:
         self.stopped(type(error).__name__, traceback.format_exception(None, error, error.__traceback__) + output)
 
     def terminate(self, _, frame):
-        if os.getpid() == self.pid:
-            self.stopped(TERMINATED, traceback.format_stack(frame))
+        self.stopped(TERMINATED, traceback.format_stack(frame))
         sys.exit(1)  # what was started is ended on the way out
 
     def run(self, *parts):
