@@ -37,7 +37,14 @@ MISTAKES = {
 }
 
 
+def has_bit_cast(compiler):
+    return subprocess.run([compiler, '-E', '-P', '-xc++', '-'], input='__has_builtin (__builtin_bit_cast)',
+                          capture_output=True, text=True, check=True).stdout.strip() != '0'
+
+
 def check(compiler, name):
+    if name == 'a capture by reference' and not has_bit_cast(compiler):  # tests/packages/portable.py runs it
+        return True, f'{compiler}: {name} # SKIP before g++ 11, this is an error at run time'
     code, advice = MISTAKES[name]
     done = subprocess.run([compiler, '-std=c++17', '-fsyntax-only', '-Iinclude', '-xc++', '-'], cwd=sys.argv[1],
                           input=PROGRAM % code, capture_output=True, text=True)

@@ -59,7 +59,7 @@ def first_mistakes(root, command):
                         for i, name in enumerate(TYPES))
     done = subprocess.run([*command, '-fsyntax-only', '-Iinclude', '-'], cwd=root, capture_output=True, text=True,
                           input=FIRST % (heads + functions, '0'))
-    n = len(re.findall('warning: .*this type cannot travel', done.stderr))
+    n = len(set(re.findall('.*warning: .*this type cannot travel', done.stderr)))  # g++ 10 prints each twice
     return None if n == sum(TYPES.values()) and done.returncode == 0 else done.stderr
 
 
