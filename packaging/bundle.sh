@@ -41,7 +41,7 @@ install ()
 {
     [ -e "$1/complete" ] && return
     rm -rf "$1"
-    CONDA_OVERRIDE_GLIBC=2.28 micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$@"
+    CONDA_OVERRIDE_GLIBC=2.28 micromamba create --yes --override-channels --channel conda-forge --prefix "$@" >/dev/null
     touch "$1/complete"
 }
 
@@ -50,9 +50,11 @@ install "$work/compiler" "gcc_impl_$platform" "sysroot_$platform=2.28"
 install "$libraries" --platform $platform zeromq=4.3.4 gnutls nettle jansson protobuf-c libsodium libfuse3 \
     libmicrohttpd opencl-headers
 
+# The bundle has no C++. Without an entry, meson would take this host's compiler, also for another architecture.
 cat >"$work/cross.ini" <<EOF
 [binaries]
 c = '$tool-gcc'
+cpp = 'false'
 ar = '$tool-ar'
 strip = '$tool-strip'
 pkgconfig = 'pkg-config'
