@@ -336,14 +336,27 @@ check_new_files ()
     esac
 }
 
+# has_version LINTER VERSION: otherwise count the linter as skipped. Each version formats and warns in its own way, so
+# the sources follow one: that of Debian 12.
+has_version ()
+{
+    found=$("$1" --version | grep -Eo '[0-9]+(\.[0-9]+)+' | head -n 1)
+    case $found. in
+    "$2".* | .) return 0 ;; # a linter that does not start must fail
+    esac
+    result skipped "lint: $1" "the sources follow version $2, and this is $found"
+    return 1
+}
+
 stage_lint ()
 {
-    try "lint: clang-format" "$out/lint.log" check_format
-    try "lint: cppcheck" "$out/lint.log" check_c
-    check_new_files
-    try "lint: shellcheck" "$out/lint.log" check_scripts
-    try "lint: flake8" "$out/lint.log" flake8 --max-line-length 120 bench docs examples packaging tests tools
-    try "lint: mypy" "$out/lint.log" check_types
+    has_version clang-format 14 && try "lint: clang-format" "$out/lint.log" check_format
+    has_version cppcheck 2.10 && try "lint: cppcheck" "$out/lint.log" check_c
+    has_version clang-tidy 14 && check_new_files
+    has_version shellcheck 0.9 && try "lint: shellcheck" "$out/lint.log" check_scripts
+    has_version flake8 5 &&
+        try "lint: flake8" "$out/lint.log" flake8 --max-line-length 120 bench docs examples packaging tests tools
+    has_version mypy 1.0 && try "lint: mypy" "$out/lint.log" check_types
     try "lint: manual" "$out/lint.log" sh tools/manual.sh "$out/manual" &&
         try "lint: search of the manual" "$out/lint.log" python3 tests/site/search.py "$out/manual/html"
     try "lint: broken manuals are refused" "$out/lint.log" python3 tests/site/faults.py
