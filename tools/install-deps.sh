@@ -11,7 +11,7 @@
 # packages_installed is then the list of packages that were missing.
 #
 # The names must be valid on Debian 12 and 13, so name no version of a compiler or of Python.
-# tests/packages/test_dependencies.py resolves them on both.
+# tests/packages/test_dependencies.py resolves them for Debian 13.
 
 packages_build="gcc libc6-dev meson ninja-build pkg-config python3 binutils
     libzmq3-dev libczmq-dev libprotobuf-c-dev protobuf-c-compiler nettle-dev libsodium-dev libfuse3-dev
@@ -41,12 +41,12 @@ packages_servers="openssh-server slurmctld slurmd slurm-client munge"
 
 # These packages serve one test each, so only CI installs them: CPython's tests of its executors, libraries that use the
 # Python executor, programs that run as commands, a locale with a decimal comma, and an HTTP client.
-packages_extra="libpython3.11-testsuite python3-sklearn python3-pandas ffmpeg texlive-latex-base default-jdk-headless
+# python3-full depends on CPython's tests, whose own package has the version in its name.
+packages_extra="python3-full python3-sklearn python3-pandas ffmpeg texlive-latex-base default-jdk-headless
     r-base-core locales curl"
 
-# These packages of the lists above are left out where apt does not offer them. Debian 13 has no Oclgrind, and a
-# later Python.
-packages_optional="oclgrind libpython3.11-testsuite"
+# These packages of the lists above are left out where apt does not offer them. Debian 13 has no Oclgrind.
+packages_optional="oclgrind"
 
 # Print the packages that are neither installed nor provided by an installed package.
 not_installed ()

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The main job, for a newcomer: install what is missing (Debian 12; root, or a user with sudo), build a
+# The main job, for a newcomer: install what is missing (Debian 12 or 13; root, or a user with sudo), build a
 # release, and run a task tree over four peers of which one freezes and one dies. Everything that it
 # makes is in build-quickstart/.
 set -eu

@@ -2,9 +2,12 @@
 if get_option('b_sanitize') == 'none' and not meson.is_cross_build()
   test('packages', python, protocol: 'tap', suite: 'packages', timeout: 1800, is_parallel: false, depends: cluster_programs,
     args: [files('fresh.py'), meson.project_source_root(), meson.project_build_root()])
+  test('packages-dependencies', pytest, args: files('test_dependencies.py'), protocol: 'tap', suite: 'packages', timeout: 600)
   # The same with the README's builds on the fresh host: ninja first-hour
   run_target('first-hour',
     command: [python, files('fresh.py'), meson.project_source_root(), meson.project_build_root(), '--whole'])
 endif
-# The bundle, other releases of Debian, and arm64: ninja portable
+# The bundle, Debian 11, arm64 and gcc 15: ninja portable
 run_target('portable', command: [python, files('portable.py'), meson.project_build_root()])
+# The quick start and the whole check on a fresh Debian 13: ninja debian13
+run_target('debian13', command: [python, files('portable.py'), meson.project_build_root(), 'trixie'])

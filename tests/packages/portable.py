@@ -1,31 +1,40 @@
-"""peerexec on other systems: the bundle on a bare Debian 11, and the unit and trace tests on Debian 11, 13 and arm64.
+"""peerexec on other systems. `ninja debian13` runs the part trixie, and `ninja portable` runs the others.
 
-    portable.py BUILD_DIRECTORY [bundle|bullseye|trixie|arm64]...      writes TAP; `ninja portable` runs all
+    portable.py BUILD_DIRECTORY [PART]...      writes TAP
 
-It needs root, and downloads several hundred megabytes into BUILD_DIRECTORY/portable, where they stay."""
+    bundle        the bundle and its wheel; a worker on a Debian 11 that has only sshd
+    bundle-arm64  the bundle for aarch64, under qemu
+    bullseye      the unit and trace tests on Debian 11
+    arm64         the unit and trace tests under qemu
+    gcc15         an optimised build of everything, without warnings
+    trixie        the README's quick start, quick check and whole check of the last commit, on a minimal Debian 13
+
+It needs root. Systems and builds take several gigabytes in BUILD_DIRECTORY/portable, and are kept for the next run."""
 
 import os
 import pathlib
+import re
 import shutil
 import sys
 import tarfile
-from subprocess import PIPE, STDOUT
+from subprocess import PIPE, CompletedProcess
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
-from harness import Tap, run, skip, start  # noqa: E402
+from harness import Tap, run, start  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WORK = pathlib.Path(sys.argv[1]).resolve() / 'portable'
 HOUR = 3600
 LIBRARIES = ('libzmq3-dev libczmq-dev libprotobuf-c-dev nettle-dev libsodium-dev libfuse3-dev libgnutls28-dev '
              'libjansson-dev libpng-dev libcriterion-dev libc6-dev').split()
-TOOLS = 'gcc g++ ninja-build pkg-config python3 binutils protobuf-c-compiler git'.split()
+TOOLS = 'mount gcc g++ ninja-build pkg-config python3 binutils protobuf-c-compiler git'.split()
 SETUP = 'meson setup "$1" "$2" -Dtests=enabled -Dwerror=true -Doptimization=0 -Ddebug=false'
 TEST = 'meson test -C "$1" --suite unit --suite trace --timeout-multiplier {}'
 # A chroot would forbid user namespaces.
 ENTER = '''root=$1 source=$2; shift 2; mount --bind "$root" "$root" && cd "$root" && mkdir -p source &&
 mount --bind "$source" source && mount --rbind /dev dev && mount --rbind /sys sys && mount -t proc proc proc &&
-pivot_root . mnt && exec env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin HOME=/root "$@"'''
+pivot_root . mnt && umount -l /mnt && cd /source &&
+exec env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin HOME=/root "$@"'''
 CROSS = '''[binaries]
 c = ['aarch64-linux-gnu-gcc', '--sysroot={0}', '-B{0}/usr/lib/aarch64-linux-gnu']
 cpp = ['aarch64-linux-gnu-g++', '--sysroot={0}', '-B{0}/usr/lib/aarch64-linux-gnu']
@@ -44,7 +53,12 @@ endian = 'little'
 # The interpreter is registered only inside a user namespace of the test's own (Linux 6.7).
 EMULATE = '''mount -t binfmt_misc none /proc/sys/fs/binfmt_misc &&
 cat /usr/lib/binfmt.d/qemu-aarch64.conf >/proc/sys/fs/binfmt_misc/register && export PX_TEST_EMULATED=1 &&
-mount -t overlay -o "lowerdir=/usr/lib:$3/usr/lib:$3/lib" none /usr/lib'''
+mount -t overlay -o "lowerdir=/usr/lib:$1" none /usr/lib && shift && exec "$@"'''
+ARM64_GLIBC = pathlib.Path('/usr/aarch64-linux-gnu/lib')  # of the cross compiler
+CAPTURE = '''#include <peerexec/peerexec.hpp>
+static int run (px_peer *, int n, char **) { return px::spawn ([&n] { return n - 1; }).get (); }
+PX_PROGRAM ("capture", run)
+'''
 
 
 def debian(name, release, packages, *options):
@@ -53,30 +67,62 @@ def debian(name, release, packages, *options):
         done = run('mmdebstrap', '--variant=essential', '--dpkgopt=force-unsafe-io', f'--include={",".join(packages)}',
                    *options, release, new, timeout_s=HOUR)
         assert done.returncode == 0, done.stderr
+        (new / 'etc/hosts').write_text(f'127.0.0.1 localhost {os.uname().nodename}\n')
         new.rename(WORK / name)
     return WORK / name
 
 
+def debian_arm64():
+    root = debian('arm64', 'bookworm', LIBRARIES, '--architectures=arm64', '--variant=extract')
+    for link in [path for path in root.rglob('*') if path.is_symlink() and os.readlink(path).startswith('/')]:
+        target = os.path.relpath(f'{root}{os.readlink(link)}', link.parent)
+        link.unlink()
+        link.symlink_to(target)
+    return root
+
+
+def run_inside(root, source, *command):
+    return run('unshare', '-m', 'sh', '-c', ENTER, 'sh', root, source, *command, timeout_s=3 * HOUR)
+
+
+def run_emulated(libraries, *command):
+    """Run a command that can start arm64 programs. They find these directories of libraries in /usr/lib."""
+    child = start('unshare', '-Um', 'sh', '-c', 'echo; read -r mapped; exec sh -c "$0" sh "$@"', EMULATE,
+                  ':'.join(map(str, libraries)), *command, stdin=PIPE, stdout=PIPE, stderr=PIPE)
+    child.stdout.readline()
+    for name in 'uid_map', 'gid_map':
+        pathlib.Path(f'/proc/{child.pid}/{name}').write_text('0 0 65536')
+    output = child.communicate('\n', HOUR)
+    return CompletedProcess(command, child.returncode, *output)
+
+
 def report(done, what):
-    return done.returncode == 0, what, (done.stdout + done.stderr)[-5000:]
+    return done.returncode == 0, what, done.stdout[-5000:] + done.stderr[-5000:]
 
 
-def bundle():
-    yield report(done := run('sh', ROOT / 'packaging/bundle.sh', (WORK / 'bundle').resolve(), timeout_s=HOUR),
-                 'the bundle is built')
-    if done.returncode:
-        return
-    shutil.rmtree(moved := WORK / 'moved', ignore_errors=True)
-    with tarfile.open(done.stdout.splitlines()[-1]) as archive:
+def build_bundle(machine):
+    return run('sh', ROOT / 'packaging/bundle.sh', '-a', machine, WORK / 'bundle', timeout_s=HOUR)
+
+
+def unpack_bundle(machine, built, compiler):
+    """Return a directory that looks like a build: the bundle's tools, and a program that is built against it."""
+    shutil.rmtree(moved := WORK / f'moved-{machine}', ignore_errors=True)
+    with tarfile.open(built.stdout.splitlines()[-1]) as archive:
         archive.extractall(moved)
     tree = next(moved.iterdir())
     (moved / 'tools').symlink_to(tree / 'bin')
     (moved / 'tests/cluster').mkdir(parents=True)
-    compiler = next((WORK / 'bundle').glob(f'{os.uname().machine}/compiler/bin/*-conda-linux-gnu-gcc'))
     flags = run('pkg-config', '--cflags', '--libs', tree / 'lib/pkgconfig/peerexec.pc').stdout.split()
-    yield report(run(compiler, '-O2', ROOT / 'tests/cluster/programs/meet.c', '-o', moved / 'tests/cluster/meet',
-                     *flags),
-                 'a program is built against it')
+    done = run(compiler, '-O2', ROOT / 'tests/cluster/programs/meet.c', '-o', moved / 'tests/cluster/meet', *flags)
+    assert done.returncode == 0, done.stderr
+    return moved
+
+
+def bundle():
+    yield report(done := build_bundle(machine := os.uname().machine), 'the bundle is built')
+    if done.returncode:
+        return
+    moved = unpack_bundle(machine, done, WORK / f'bundle/{machine}/compiler/bin/{machine}-conda-linux-gnu-gcc')
     done = run(sys.executable, ROOT / 'tests/cluster/hosts/ssh.py', moved,
                debian('bare', 'bullseye', ['openssh-server']), timeout_s=HOUR)
     print(''.join(line + '\n' for line in done.stdout.splitlines() if 'run took' in line), end='')
@@ -85,50 +131,113 @@ def bundle():
                  'and passes the tests of peer-up')
     shutil.rmtree(venv := WORK / 'venv', ignore_errors=True)
     run('/usr/bin/python3', '-m', 'venv', venv)
-    run(venv / 'bin/pip', 'install', '--no-index', next((WORK / 'bundle').glob(f'*_{os.uname().machine}.whl')))
+    run(venv / 'bin/pip', 'install', '--no-index', next((WORK / 'bundle').glob(f'*_{machine}.whl')))
     done = run('sh', '-c', 'bin/peer-run --cluster none -- echo ::: 1 && bin/python -c "$0"',
                'from peerexecutor import *; print(PeerExecutor(ssh="x", launcher="env X={}").submit(abs, -2).result())',
                cwd=venv, env={'PATH': '/usr/bin:/bin', 'HOME': str(venv)})
     yield done.stdout == '1\n2\n', 'the wheel needs nothing else', done
 
 
-def native(release):
-    """The meson of Debian 11 is too old, so each system gets ours."""
-    root = debian(release, release, TOOLS + LIBRARIES)
+def link_debian_libraries(prefix):
+    """Arrange Debian's libraries for arm64, without glibc, as bundle.sh expects those of conda-forge."""
+    root = debian_arm64()
+    (prefix / 'lib/pkgconfig').mkdir(parents=True)
+    (prefix / 'include').mkdir()
+    for path in root.glob('**/lib/aarch64-linux-gnu/*.so*'):
+        if path.name.startswith(('libstdc++', 'libgcc_s')) or not (ARM64_GLIBC / path.name).exists():
+            (prefix / 'lib' / path.name).symlink_to(path)
+    for path in (root / 'usr/include').iterdir():
+        if not (ARM64_GLIBC.with_name('include') / path.name).exists():
+            (prefix / 'include' / path.name).symlink_to(path)
+    for path in root.glob('usr/lib/*/pkgconfig/*.pc'):
+        text = path.read_text().replace('/aarch64-linux-gnu', '').replace('/usr', str(prefix))
+        (prefix / 'lib/pkgconfig' / path.name).write_text(re.sub(r'.*\.private:.*', '', text))
+    (prefix / 'complete').touch()
+
+
+def bundle_arm64():
+    """Some mirrors of conda-forge have few packages for aarch64. Debian's libraries then test the rest of bundle.sh."""
+    prefix, origin = WORK / 'bundle/aarch64/libraries', 'conda-forge'
+    if not (prefix / 'conda-meta').exists():
+        shutil.rmtree(prefix, ignore_errors=True)
+    done = build_bundle('aarch64')
+    if missing := re.findall(r'(\S+) =.* does not exist', done.stderr):
+        yield True, f'the bundle for aarch64 with libraries of {origin} # SKIP not offered: {" ".join(missing)}'
+        link_debian_libraries(prefix)
+        done, origin = build_bundle('aarch64'), 'Debian'
+    yield report(done, f'the bundle for aarch64 is built, with libraries of {origin}')
+    if done.returncode:
+        return
+    moved = unpack_bundle('aarch64', done, 'aarch64-linux-gnu-gcc')
+    done = run_emulated([ARM64_GLIBC], moved / 'tests/cluster/meet', 3)
+    yield done.returncode == 0 and done.stdout.count('net:') == 3, 'a program runs with it', done
+    done = run_emulated([ARM64_GLIBC], 'env', '-C', moved / 'tests', f'HOME={moved}', moved / 'tools/peer-run', '-k',
+                        '-S', 'x', '--launcher', 'env X={}', '--not-here', '--copy', '--', 'echo', ':::', 1, 2)
+    yield done.returncode == 0 and done.stdout == '1\n2\n', 'it starts a worker, which runs commands', done
+
+
+def bullseye():
+    """The meson of Debian 11 is too old, so it gets ours."""
+    root = debian('bullseye', 'bullseye', TOOLS + LIBRARIES)
     shutil.copytree('/usr/lib/python3/dist-packages/mesonbuild', root / 'usr/local/bin/mesonbuild', dirs_exist_ok=True)
-    (root / 'etc/hosts').write_text('127.0.0.1 localhost\n')
     shutil.copy('/usr/bin/meson', root / 'usr/local/bin')
-    yield report(run('unshare', '-m', 'sh', '-c', ENTER, 'sh', root, ROOT, 'sh', '-c', f'{SETUP} && {TEST.format(4)}',
-                     'sh', '/build',
-                     '/source', timeout_s=HOUR), f'the unit and trace tests pass on Debian {release}')
+    yield report(run_inside(root, ROOT, 'sh', '-c', f'{SETUP} && {TEST.format(4)}', 'sh', '/build', '/source'),
+                 'the unit and trace tests pass on Debian 11')
+    (root / 'tmp/capture.cpp').write_text(CAPTURE)
+    done = run_inside(root, ROOT, 'sh', '-c', 'g++ -std=c++17 -pthread -Iinclude /tmp/capture.cpp -o /tmp/capture '
+                      '-L/build/src -Wl,-rpath,/build/src -lpeerexec && echo compiled && /tmp/capture')
+    yield done.stdout == 'compiled\n' and done.returncode != 0 and 'pointer' in done.stderr, \
+        'with g++ 10, a capture by reference is refused at run time', done
 
 
 def arm64():
-    root = debian('arm64', 'bookworm', LIBRARIES, '--architectures=arm64', '--variant=extract')
-    for link in [path for path in root.rglob('*') if path.is_symlink() and os.readlink(path).startswith('/')]:
-        target = os.path.relpath(f'{root}{os.readlink(link)}', link.parent)
-        link.unlink()
-        link.symlink_to(target)
+    root = debian_arm64()
     (WORK / 'arm64.ini').write_text(CROSS.format(root))
-    script = f'{EMULATE} && {SETUP} --cross-file "$3.ini" && {TEST.format(20)}'
-    child = start('unshare', '-Um', 'sh', '-c', 'echo; read -r mapped; exec sh -c "$0" sh "$@"', script,
-                  WORK / 'arm64-build', ROOT, root, stdin=PIPE, stdout=PIPE, stderr=STDOUT, text=True)
-    child.stdout.readline()
-    for name in 'uid_map', 'gid_map':
-        pathlib.Path(f'/proc/{child.pid}/{name}').write_text('0 0 65536')
-    output = child.communicate('\n', HOUR)[0]
-    yield child.returncode == 0, 'the unit and trace tests pass for arm64, under qemu', output[-5000:]
+    done = run_emulated([root / 'usr/lib', root / 'lib'], 'sh', '-c', f'{SETUP} --cross-file "$3" && {TEST.format(20)}',
+                        'sh', WORK / 'arm64-build', ROOT, WORK / 'arm64.ini')
+    yield report(done, 'the unit and trace tests pass for arm64, under qemu')
+
+
+def gcc15():
+    """The compiler is conda-forge's, and the libraries are this host's. Many warnings need the optimiser."""
+    if not (WORK / 'gcc15/bin').exists():
+        done = run('micromamba', 'create', '--yes', '--override-channels', '--channel=conda-forge', '--prefix',
+                   WORK / 'gcc15', 'gcc_impl_linux-64=15', 'gxx_impl_linux-64=15', timeout_s=HOUR)
+        assert done.returncode == 0, done.stderr
+    compiler = (f'{WORK}/gcc15/bin/x86_64-conda-linux-gnu-{{}} --sysroot=/ -B/usr/bin -B/usr/lib/x86_64-linux-gnu '
+                '-idirafter /usr/include/x86_64-linux-gnu')
+    done = run('env', f'CC={compiler.format("gcc")}', f'CXX={compiler.format("g++")}', 'sh', '-c',
+               f'{SETUP} -Doptimization=2 && ninja -C "$1" -k 0 --quiet', 'sh', WORK / 'gcc15-build', ROOT,
+               timeout_s=HOUR)
+    yield report(done, 'gcc 15 builds everything without warnings')
+
+
+def trixie():
+    """The scripts install what they need. The system shares this host's network, so packages may start no service."""
+    root = debian('trixie', 'trixie', ['git'], '--variant=minbase')
+    (root / 'usr/sbin/policy-rc.d').write_text('#!/bin/sh\nexit 101\n')
+    (root / 'usr/sbin/policy-rc.d').chmod(0o755)
+    run('git', 'init', clone := root / 'source', check=True)
+    run('git', '-C', clone, 'fetch', ROOT, 'HEAD', check=True)
+    run('git', '-C', clone, 'reset', '--hard', 'FETCH_HEAD', check=True)
+    for command in 'sh tools/quickstart.sh', 'sh tools/check.sh', 'sh tools/check.sh all':
+        yield report(run_inside(root, clone, *command.split()), f'{command} passes on Debian 13')
 
 
 def main():
-    missing = [name for name in ('mmdebstrap', 'micromamba', 'aarch64-linux-gnu-g++', 'qemu-aarch64-static')
-               if not shutil.which(name)]
-    if os.geteuid() != 0 or missing:
-        skip(f'it needs root {" ".join(missing)}')
+    emulation = ['aarch64-linux-gnu-g++', 'qemu-aarch64-static']
+    parts = {'bundle': (bundle, 'micromamba'), 'bundle-arm64': (bundle_arm64, 'micromamba', *emulation),
+             'bullseye': (bullseye,), 'arm64': (arm64, *emulation), 'gcc15': (gcc15, 'micromamba'), 'trixie': (trixie,)}
+    names = sys.argv[2:] or [name for name in parts if name != 'trixie']
+    if unknown := set(names) - set(parts):
+        sys.exit(f'portable.py: there is no part {min(unknown)}; choose from: {" ".join(parts)}')
+    if os.geteuid() != 0:
+        sys.exit('portable.py: only root can install other systems')
+    if missing := {tool for name in names for tool in ('mmdebstrap', *parts[name][1:]) if not shutil.which(tool)}:
+        sys.exit(f'portable.py: not installed: {" ".join(sorted(missing))}; docs/guides/install.md lists the packages')
     WORK.mkdir(exist_ok=True)
-    parts = {'bundle': bundle(), 'bullseye': native('bullseye'), 'trixie': native('trixie'), 'arm64': arm64()}
     tap = Tap()
-    tap.run(*(parts[name] for name in sys.argv[2:] or parts))
+    tap.run(*(parts[name][0]() for name in names))
     return tap.end()
 
 
