@@ -20,6 +20,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/flush.h"
+#include "base/print.h"
 #include "base/prng.h"
 #include "commands/protocol/detached.h"
 #include "commands/files/version1.h"
@@ -36,6 +37,37 @@ typedef struct memo_command {
     uint64_t number;
     uint64_t submitted_ns; /* Unix time; 0 = a release before 0.5.0 has submitted the command */
 } memo_command;
+
+/* ---- the list --------------------------------------------------------------------------------- */
+
+/* `directory` becomes "" if there is no cache. */
+static void find_lists (char directory[PATH_MAX])
+{
+    char why[PX_WHY_SIZE];
+    pxi_cache cache;
+    if (pxi_cache_open_folder (&cache, NULL, "attached", why) != PX_OK ||
+        !realpath (cache.folder, directory))
+        *directory = '\0';
+}
+
+/* Open a list, and reserve space for two entries of each command. A full disk is the usual reason for a second
+ * --attach, which would repeat every append that the first one could not record. -1: there is no list. */
+static int open_list (const char *directory, uint64_t name, size_t n_commands, char path[PATH_MAX])
+{
+    if (!*directory || pxi_format (path, PATH_MAX, "%s/%016" PRIx64, directory, name) >= PATH_MAX)
+        return -1;
+    int fd = open (path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (fd >= 0)
+        fallocate (fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)(2 * n_commands * sizeof (uint64_t)));
+    return fd;
+}
+
+static void reserve_list (uint64_t name, size_t n_commands)
+{
+    char directory[PATH_MAX], path[PATH_MAX];
+    find_lists (directory);
+    pxi_descriptor_close (open_list (directory, name, n_commands, path));
+}
 
 /* ---- --detach --------------------------------------------------------------------------------- */
 
@@ -62,6 +94,7 @@ bool detach_all (struct run *in, char **options, int n_options)
     text memo = {0};
     char home[PATH_MAX], *directory = getcwd (home, sizeof home);
     struct command next = {0};
+    size_t n_commands = 0;
     const uint64_t now_ns = pxi_clock_unix_ns ();
     const memo_head head = {pxi_mix64 (now_ns ^ (uint64_t)getpid () << 40), in->shape.n_inputs,
                             in->shape.n_sources};
@@ -78,12 +111,15 @@ bool detach_all (struct run *in, char **options, int n_options)
         loop_send (in, &next);
         add_command (&memo, &next, now_ns);
         ends_forget (&next);
+        n_commands++;
     }
     const text *common = in->copies.common ? snapshot_records (in->copies.common) : NULL;
     in->origin.place.files = common ? common->bytes : NULL;
     in->origin.place.files_size = common ? common->size : 0;
     bool is_left =
         !in->failed && fleet_detach (in->fleet, &in->limits, &memo, in->origin.has_private);
+    if (is_left)
+        reserve_list (head.nonce, n_commands);
     if (is_left && common)
         output_tell ("peer-run: the job has a snapshot of %sthe files that its commands name; %s\n",
                      snapshot_has_project (in->copies.common) ? "the project and " : "",
@@ -114,7 +150,7 @@ struct kept {
     kept_command *commands; /* by number */
     size_t n;
     int list; /* in the cache; -1 = there is none */
-    char list_path[PATH_MAX + 32];
+    char list_path[PATH_MAX];
     bool is_list_incomplete; /* writing it has failed */
     bool has_told;
     uint64_t submitted_ns; /* 0 = not known */
@@ -241,10 +277,9 @@ static int64_t find_submission (const struct kept *of)
 }
 
 /* The list has twice the number of each command, and one more if it has run at --attach. */
-static void open_list (struct kept *of, const char *directory, uint64_t name)
+static void read_list (struct kept *of, const char *directory, uint64_t name)
 {
-    snprintf (of->list_path, sizeof of->list_path, "%s/%016" PRIx64, directory, name);
-    of->list = open (of->list_path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    of->list = open_list (directory, name, of->n, of->list_path);
     if (of->list >= 0)
         pxi_file_lock (of->list, LOCK_EX); /* one --attach at a time */
     for (uint64_t noted;
@@ -260,14 +295,10 @@ static void open_list (struct kept *of, const char *directory, uint64_t name)
 /* Each occurrence of a periodic job has its own list. False: out of memory. */
 static bool open_records (struct kept *of, uint32_t occurrence_s)
 {
-    char why[PX_WHY_SIZE], directory[PATH_MAX];
-    pxi_cache cache;
-    if (pxi_cache_open_folder (&cache, NULL, "attached", why) != PX_OK ||
-        !realpath (cache.folder, directory))
-        *directory = '\0';
+    char directory[PATH_MAX];
+    find_lists (directory);
     of->backups = backups_open (of->head.nonce, find_submission (of), directory);
-    if (*directory)
-        open_list (of, directory, of->head.nonce + occurrence_s);
+    read_list (of, directory, of->head.nonce + occurrence_s);
     return of->backups != NULL;
 }
 
