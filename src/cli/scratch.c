@@ -24,7 +24,6 @@
 #include "base/prng.h"
 
 #define FOLDER_STEM "peerexec-"
-#define MARK_STEM ".peer-run-"
 enum { TRIES_MAX = 100, PREFIX_SIZE = 32, NUMBER_DIGITS = 8 };
 
 /* Hosts may share a TMPDIR, and do not see each other's locks. */
@@ -178,6 +177,6 @@ void scratch_sweep (uid_t owner)
 
 int scratch_make_mark (const char *within, char path[PATH_MAX])
 {
-    sweep_within (within, MARK_STEM, geteuid ());
-    return make_within (within, MARK_STEM, make_file, path);
+    sweep_within (within, SCRATCH_MARK_STEM, geteuid ());
+    return make_within (within, SCRATCH_MARK_STEM, make_file, path);
 }

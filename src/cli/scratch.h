@@ -19,6 +19,8 @@ void scratch_sweep (uid_t owner);
 void scratch_empty (const scratch *folder);
 void scratch_remove (const scratch *folder);
 
+#define SCRATCH_MARK_STEM ".peer-run-" /* begins the name of a mark */
+
 /* Make an empty file with a new name, and remove such files that killed processes have left in that directory. Return a
  * descriptor as scratch_make () does. `path` becomes "" on failure, and errno says why. */
 int scratch_make_mark (const char *within, char path[PATH_MAX]);

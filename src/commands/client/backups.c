@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "cli/output.h"
+#include "cli/scratch.h"
 #include "commands/protocol/table.h"
 
 #define SUFFIX ".before-attach"
@@ -164,7 +165,7 @@ static bool watch (backups *in, const char *path, const file_state *now)
 
 typedef void visit_fn (backups *in, const char *path, const file_state *now);
 
-/* Visit the regular files below a directory, the nearest ones first. */
+/* Visit the regular files below a directory, the nearest ones first. The marks of peer-run are not the user's. */
 static void search (backups *in, const char *top, bool enters_hidden, visit_fn *visit)
 {
     char path[PATH_MAX];
@@ -182,7 +183,8 @@ static void search (backups *in, const char *top, bool enters_hidden, visit_fn *
             const file_state now = state_at (path);
             if (S_ISDIR (now.mode) && (entry->d_name[0] != '.' || enters_hidden))
                 table_get (&directories, path, 1);
-            else if (S_ISREG (now.mode))
+            else if (S_ISREG (now.mode) &&
+                     strncmp (entry->d_name, SCRATCH_MARK_STEM, strlen (SCRATCH_MARK_STEM)))
                 visit (in, path, &now);
         }
     }
