@@ -23,6 +23,8 @@ N_TASKS = 20
 SEEDS = range(1, 37)
 PINNED = [
     'python+once+not-here',  # the first commit created ~/.local, which the other workers had found missing
+    '269+detached+full-submitter+rerun',  # a full home had no room to record results, so they were appended twice
+    'detached+ssh+no-fuse+team',  # --attach kept a backup of its own marker file
 ]
 
 
@@ -67,6 +69,11 @@ class Case:
     @property
     def accident(self):
         return self.has(*ACCIDENTS) or 'calm'
+
+    @property
+    def in_place(self):
+        """The hosts whose tasks work directly on the user's files."""
+        return {'near', 'far1'} if {'ssh', 'no-fuse', 'shared-home'} <= {*self.words} else {'near'}
 
     @property
     def slots(self):

@@ -31,7 +31,7 @@ def may_fail(run):
     if case.has('once') and re.search('lost', errors):
         return True
     if case.has('detached'):
-        return False  # alice has attached again
+        return bool(run.broken_off)  # alice has attached again
     if case.has('full-submitter') or case.has('full-worker') and case.has('once'):
         return bool(re.search('No space left|disk is full', errors))
     return bool(case.has('ctrl-c', 'killed'))
@@ -54,6 +54,8 @@ def results(run):
         yield f'the run has failed with exit code {run.main.code}: {run.main.errors!r}'
     starts = collections.Counter(attempt.number for attempt in run.witness.attempts)
     for number, answer in enumerate(run.answers, 1):
+        if number in run.broken_off:
+            continue
         if number in successes and answer not in lines:
             yield f'task {number} has succeeded without its answer'
         if number in successes and files[number] != run.after[number]:
@@ -62,7 +64,7 @@ def results(run):
             yield f'task {number} has lost data: {differences(files[number], run.before[number])}'
         if run.case.has('once') and starts[number] > 1:
             yield f'task {number} has started {starts[number]} times despite once'
-    if run.main.code != 0:  # an interrupted sed leaves its temporary file
+    if run.main.code != 0 or run.broken_off:  # an interrupted sed leaves its temporary file
         files[0] = {name: entry for name, entry in files[0].items() if not name.startswith('data/sed')}
     if files[0] != run.after[0]:
         yield f'other files of the project: {differences(files[0], run.after[0])}'
@@ -94,14 +96,17 @@ def share(run):
     for attempt in run.witness.attempts:
         if attempt.number > 0:
             hosts_of[attempt.number].add(attempt.host)
-    for host in run.site.workers:
-        if not any(re.search(pattern, run.errors()) for pattern in excuses(run.case, host.name)):
-            if excuses(run.case, host.name) and run.case.has('ctrl-c', 'killed'):
-                continue  # reasons are printed at the end of a run
-            if host.name in run.absent:
-                yield f'{host.name} was idle while tasks waited, and the run gave no true reason'
-            elif run.case.accident == 'calm' and {host.name} not in hosts_of.values():
-                yield f'no work of {host.name} was used, and the run gave no true reason'
+    for name in (host.name for host in run.site.workers):
+        reasons = excuses(run.case, name)
+        if any(re.search(pattern, run.errors()) for pattern in reasons):
+            continue
+        # Such a host was not awaited for long, and reasons are printed only at the end of a run.
+        if reasons and (run.case.has('ctrl-c', 'killed') or {name} in hosts_of.values()):
+            continue
+        if name in run.absent:
+            yield f'{name} was idle while tasks waited, and the run gave no true reason'
+        elif run.case.accident == 'calm' and {name} not in hosts_of.values():
+            yield f'no work of {name} was used, and the run gave no true reason'
 
 
 # ---- 3. No host ran more than its slots -------------------------------------------------------------------

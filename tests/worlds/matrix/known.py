@@ -32,9 +32,9 @@ KNOWN = [
     Fault('remote C and C++ tasks miss the files of the submitting host, without a warning',
           'c|cpp outside', WRONG, 'c+outside'),
     Fault('well-known dotfiles are not exported',
-          'commands|python dotfiles not-here|once', FAILED + 'gitconfig', 'commands+dotfiles+not-here'),
+          'commands|python|detached dotfiles not-here|once|ssh', FAILED + 'gitconfig', 'commands+dotfiles+not-here'),
     Fault('remote tasks cannot use ~/.cache',
-          'commands|python caches not-here|once', FAILED + 'cache/tool', 'commands+caches+not-here'),
+          'commands|python|detached caches not-here|once|ssh', FAILED + 'cache/tool', 'commands+caches+not-here'),
     Fault("paths among a Python call's arguments are not exported",
           'python outside not-here|once', FAILED + 'table.h, which is not exported', 'python+outside+not-here'),
     Fault('detached commands that use dotfiles or ~/.cache all run again at --attach',
@@ -42,6 +42,10 @@ KNOWN = [
     # ---- hosts without a virtual root
     Fault('in automatic copy mode, commands miss the files that they do not name',
           f'commands|detached {NO_ROOT} not-here|ssh|detached', WRONG, 'commands+no-fuse+not-here+settings'),
+    Fault('in automatic copy mode, an append to a file that the command does not name is a conflict',
+          f'commands {NO_ROOT} once', FAILED + 'which changed while it ran', 'commands+no-fuse+not-here+once'),
     Fault('in automatic copy mode, Python calls miss all files',
           f'python {NO_ROOT} not-here|once', FAILED + 'FileNotFoundError', 'python+no-fuse+not-here'),
+    Fault('Python workers do not start on a host with a shared home and no FUSE',
+          'python ssh no-fuse shared-home', FAILED + 'peerexecutor.py|share: .*far1', 'python+ssh+no-fuse+shared-home'),
 ]

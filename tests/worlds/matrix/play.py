@@ -79,6 +79,7 @@ def play(run):
     ACCIDENTS[run.case.accident](run)
     run.finish(run.main)
     if '--attach' in run.main.words and run.main.code != 0 and run.case.has('full-submitter', 'ctrl-c', 'killed'):
+        run.broken_off = {attempt.number for attempt in run.witness.attempts if attempt.host in run.case.in_place}
         run.main = run.finish(run.start(*run.main.words))
     if run.second:
         run.finish(run.second)

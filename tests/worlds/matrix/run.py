@@ -29,6 +29,7 @@ class Run:
         self.project, self.witness = Project(self.site, build), Witness(self.site)
         self.files_before = {host: set(host.files()) for host in self.site.hosts}
         self.steps, self.absent, self.second = [], set(), None
+        self.broken_off = set()  # tasks that an accident met in place, and that alice has then run again
         self.has_lasting_logins = case.has('ssh') and case.has('make', 'detached')
         if self.has_lasting_logins:
             self.succeed(self.start('peer-up', '--ssh', logins(case)))
@@ -91,9 +92,10 @@ class Run:
             return {host for host, slots in self.case.slots.items() if slots} - self.absent - \
                 {attempt.host for attempt in self.witness.waiting if attempt.number > 0}
 
-        # With -j 1, a finished command keeps its slot until the earlier ones are committed, and those may be held.
+        # With -j 1, a command waits for the earlier ones, which may be held: before it starts in place, or else before
+        # its commit.
         if self.case.slots['near'] == 1 and self.case.has('commands', 'python') and \
-                any(attempt.is_released for attempt in self.witness.attempts):
+                ('far1' in self.case.in_place or any(attempt.is_released for attempt in self.witness.attempts)):
             self.witness.wait(lambda: not missing(), EXCUSED_S)
             return
         self.witness.wait(lambda: all(checks.excuses(self.case, host) for host in missing() - {'near'}), ABSENT_S)
