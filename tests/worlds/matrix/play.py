@@ -32,6 +32,9 @@ def outage(run, seconds):
         for host in victims:
             run.witness.release(run.witness.waiting_on(host.name))
         run.witness.wait(run.main.has_ended, seconds)
+    for _ in range(2):  # losses can lower the branch number to 1, and each remote result raises it by one
+        if not run.witness.wait(lambda: not run.missing() - {'near'}, 3):
+            run.witness.release([attempt for attempt in run.witness.waiting if attempt.host != 'near'][:1])
     run.gather()
 
 

@@ -83,24 +83,26 @@ class Run:
         deleted = re.findall(r"Deleting file 'data/(\d+)", self.main.errors)  # by an interrupted make
         return {int(line.split()[0]) for line in self.main.output.splitlines()} - {*map(int, deleted)}
 
-    def gather(self):
-        """Wait until each host that has slots holds one of alice's tasks, or has no task left to take."""
-        def missing():
-            started = {attempt.number for attempt in self.witness.attempts if attempt.number > 0}
-            if self.main.has_ended() or len(started) == self.n_tasks:
-                return set()
-            return {host for host, slots in self.case.slots.items() if slots} - self.absent - \
-                {attempt.host for attempt in self.witness.waiting if attempt.number > 0}
+    def missing(self):
+        """Return the hosts that have slots but hold none of alice's tasks, although some have not started."""
+        started = {attempt.number for attempt in self.witness.attempts if attempt.number > 0}
+        if self.main.has_ended() or len(started) == self.n_tasks:
+            return set()
+        return {host for host, slots in self.case.slots.items() if slots} - self.absent - \
+            {attempt.host for attempt in self.witness.waiting if attempt.number > 0}
 
+    def gather(self):
+        """Wait until no host is missing, and note those that do not come."""
         # With -j 1, a command waits for the earlier ones, which may be held: before it starts in place, or else before
         # its commit.
         if self.case.slots['near'] == 1 and self.case.has('commands', 'python') and \
                 ('far1' in self.case.in_place or any(attempt.is_released for attempt in self.witness.attempts)):
-            self.witness.wait(lambda: not missing(), EXCUSED_S)
+            self.witness.wait(lambda: not self.missing(), EXCUSED_S)
             return
-        self.witness.wait(lambda: all(checks.excuses(self.case, host) for host in missing() - {'near'}), ABSENT_S)
-        self.witness.wait(lambda: not missing(), EXCUSED_S)
-        self.absent |= missing()
+        self.witness.wait(lambda: all(checks.excuses(self.case, host) for host in self.missing() - {'near'}),
+                          ABSENT_S)
+        self.witness.wait(lambda: not self.missing(), EXCUSED_S)
+        self.absent |= self.missing()
 
     def start_second_user(self):
         self.second_began_s = time.monotonic()
