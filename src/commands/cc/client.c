@@ -52,7 +52,8 @@ static void add_arguments (text *to, const char *program, const call_cluster *cl
     add_option (to, "--jobs", cluster->slots ? slots : NULL, false);
 }
 
-/* Name the socket by all that makes a dispatcher another one. It is abstract, so no file of it stays. */
+/* Name the socket by all that makes a dispatcher another one. It is abstract, so no file of it stays.
+ * The ctime of the program is left out: a new hard link changes it, and a second dispatcher would double the slots. */
 static socklen_t name_socket (const text *arguments, const place_host *host,
                               struct sockaddr_un *address)
 {
@@ -63,7 +64,7 @@ static socklen_t name_socket (const text *arguments, const place_host *host,
     stat (arguments->bytes, &program);
     pxi_format (rest, sizeof rest, "%llu %llu %llu %lld.%ld %s %s", (unsigned long long)host->user,
                 (unsigned long long)host->mounts, (unsigned long long)program.st_ino,
-                (long long)program.st_ctim.tv_sec, program.st_ctim.tv_nsec, home ? home : "",
+                (long long)program.st_mtim.tv_sec, program.st_mtim.tv_nsec, home ? home : "",
                 settings ? settings : "");
     pxi_digest_parts (
         (const pxi_digest_part[]){{arguments->bytes, arguments->size}, {rest, strlen (rest)}}, 2,

@@ -295,6 +295,22 @@ def shared(site):
         yield (not [*site.work.glob('.peer-run-*')], 'marks'), 'and leaves no file'
 
 
+def linked(site):
+    """conda and backup tools add hard links to installed programs, which changes their ctime."""
+    tools = site.scratch / 'installed/tools'
+    tools.mkdir(parents=True)
+    (tools.parent / 'src').symlink_to(BUILD / 'src')
+    for name in 'peer-cc', 'px_dispatch', 'px_command.so':
+        shutil.copy(BUILD / 'tools' / name, tools)
+    before, codes = set(harness.dispatchers()), []
+    for link in 'first', 'second':
+        os.link(tools / 'px_dispatch', tools / link)
+        codes.append(site.end(site.start(tools / 'peer-cc', '--cluster', 'none', 'gcc', '-c', 'src/run.c'))[0])
+    started = set(harness.dispatchers()) - before
+    harness.signal_all(started, signal.SIGTERM)
+    return codes == [0, 0] and len(started) == 1, (codes, started)
+
+
 def all_cases(site):
     with site.worker('far'):
         yield from elsewhere(site)
@@ -310,6 +326,7 @@ def all_cases(site):
     yield from frozen(site)
     yield from shared(site)
     yield from wrong(site)
+    yield linked(site), 'a new hard link to px_dispatch starts no second dispatcher'
 
 
 def main():
