@@ -140,21 +140,23 @@ def modules(scratch):
     """Functions that a release's library lacks, and that macros of today's headers call, may be missing."""
     for build in RELEASES:
         for module, task, words, answer in (('queens', 'count', '--size 8', 'solutions 92'),
+                                            ('trip', 'shortest', '--cities 10', 'length 39886'),
                                             ('uts', 'tree', '-t 1 -a 3 -d 5 -b 4 -r 19', 'nodes 3987')):
             done = run(build / 'tools/peer-run', '--slots', 1, TODAY / f'examples/{module}.so', task, words)
             yield answer in done.stdout, f'the library of {named(build)} runs a module of today: {module}', f'{done}'
-    trip, summary = TODAY / 'examples/trip.so', scratch / 'trip.json'
+    trip = TODAY / 'examples/trip.so'
     with Peerd(FIRST, scratch, 'old', modules=(trip,)) as old, \
             Peerd(TODAY, scratch, 'new', '--join', old.address, modules=(trip,)):
         def attempt():
-            done = run(TODAY / 'tools/peer-run', '--slots', 1, '--join', old.address, '--json', summary,
-                       trip, 'shortest')
-            shares = json.loads(summary.read_text())['shares'] if done.returncode == 0 else []
-            return done, {share['peer'] for share in shares if share['subtasks'] > 0}
-        done, workers = harness.until_placed(attempt, lambda found: 'length 45230' in found[0].stdout,
-                                             lambda found: 'old' in found[1])
-        good = 'length 45230' in done.stdout and 'old' in workers
-        yield good, 'and helps with a search whose best value it does not know', f'{workers}{done.stdout}{done.stderr}'
+            """Without the best value the old peer prunes little, so a speculative copy often overtakes its attempt.
+            The job's summary lists only winners: ask the peer itself."""
+            done = run(TODAY / 'tools/peer-run', '--slots', 1, '--join', old.address, trip, 'shortest')
+            stats = wait_for(lambda: harness.look(TODAY, old.address, None))['stats']
+            return done, stats['subtasks_run'] + stats['attempts_abandoned']
+        done, n_run = harness.until_placed(attempt, lambda found: 'length 45230' in found[0].stdout,
+                                           lambda found: found[1])
+        good = 'length 45230' in done.stdout and n_run > 0
+        yield good, 'and helps with a search whose best value it does not know', (n_run, done)
         yield 'message refused' not in old.log.read_text(), 'nor refuses a message with it', old.log.read_text()
 
 
