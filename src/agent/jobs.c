@@ -649,6 +649,7 @@ void pxi_jobs_slots (pxi_agent *agent, const pxi_action *action)
     if (!job)
         return;
     job->slots = action->count;
+    job->extra_for = action->run;
     job->has_slots = true;
     pxi_executors_allow (job);
 }

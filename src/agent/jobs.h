@@ -62,6 +62,7 @@ typedef struct pxi_agent_job {
     uint64_t n_runs_begun;
     uint64_t n_done, n_known; /* subtasks, as the root said last */
     uint32_t slots;           /* as the core said last, if has_slots */
+    uint64_t extra_for;       /* root for which that is an extra slot; 0 = none */
     bool has_slots;
     bool prints_once;         /* PXI_SPEC_PRINTS_ONCE */
     uint32_t active, surplus; /* as its executors said last */

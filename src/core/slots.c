@@ -12,7 +12,8 @@
  * Other peers of this host may use the same processors. Those slots are not offered, and jobs of other peers leave them
  * at their next task boundary, except for one. A peer with a job of its own keeps all slots.
  *
- * Invariants: no more slots are allowed or leased than there are, except one for each root. */
+ * Invariants: no more slots are allowed or leased than there are, except one for each root. Subtasks of a
+ * detached job wait for ordinary slots. */
 #include "core/bystander.h"
 #include "core/lease.h"
 #include "core/members/view.h"
@@ -141,12 +142,17 @@ bool pxi_slots_idle (const pxi_core *core, const pxi_job *job)
            pxi_slots_free (core) > 0;
 }
 
-uint32_t pxi_slots_unheld (const pxi_core *core)
+static uint32_t n_held (const pxi_core *core)
 {
     uint32_t held = core->slots_leased;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
         held += job->slots.active;
-    return held < core->self.slots ? core->self.slots - held : 0;
+    return held;
+}
+
+uint32_t pxi_slots_unheld (const pxi_core *core)
+{
+    return pxi_above (core->self.slots, n_held (core));
 }
 
 /* ---- dealing --------------------------------------------------------------------------------- */
@@ -296,18 +302,20 @@ static bool preempt (pxi_core *core, pxi_claimant *all, uint32_t n)
 }
 
 /* The driver does not know a job yet whose runs have all waited so far. */
-static void allow (pxi_core *core, pxi_job *job, uint32_t allowed)
+static void allow (pxi_core *core, pxi_job *job, uint32_t allowed, uint64_t extra_for)
 {
-    if (job->slots.allowed == allowed || job->runs.n_waiting == job->slots.sent)
+    if ((job->slots.allowed == allowed && job->slots.extra_for == extra_for) ||
+        job->runs.n_waiting == job->slots.sent)
         return;
     job->slots.allowed = allowed;
-    ACT (core, PXI_DO_SLOTS, .job = job->id, .count = allowed);
+    job->slots.extra_for = extra_for;
+    ACT (core, PXI_DO_SLOTS, .job = job->id, .count = allowed, .run = extra_for);
 }
 
 void pxi_slots_unsent (pxi_core *core, pxi_job *job)
 {
     if (job->slots.sent == 1)
-        allow (core, job, 0); /* the driver hears no more of it until there is a run again */
+        allow (core, job, 0, 0); /* the driver hears no more of it until there is a run again */
     job->slots.sent--;
 }
 
@@ -321,6 +329,21 @@ static bool root_waits (const pxi_core *core, const pxi_job *job)
          goes_on = job->slots.wanted && !job->place.surplus;
     return root && !root->held && !job->slots.active && !job->slots.suspended &&
            !core->host_suspends && (begins || goes_on);
+}
+
+/* Return the job's root if its subtasks must stay out of its extra slot, else 0. That holds for jobs from other peers,
+ * of which any number may queue here. An unfit host starts only subtasks that are cancelled or cannot leave. */
+static uint64_t confined_root (const pxi_core *core, const pxi_job *job)
+{
+    return job->id.origin != core->self.id && !job->unfit_here ? job->runs.root : 0;
+}
+
+/* Return whether the job's only thread runs beyond the peer's slots. The job may have been dealt a slot meanwhile, but
+ * another job's task still holds that one. */
+static bool root_is_extra (const pxi_core *core, const pxi_job *job)
+{
+    return confined_root (core, job) && job->slots.active == 1 &&
+           (job->slots.extra_for || !job->slots.allowed) && n_held (core) > core->self.slots;
 }
 
 static void allow_all (pxi_core *core, const pxi_claimant *all, uint32_t n, uint32_t n_left)
@@ -343,7 +366,10 @@ static void allow_all (pxi_core *core, const pxi_claimant *all, uint32_t n, uint
         }
         if (core->host_suspends)
             set_suspended (core, job, job->slots.suspended + active);
-        allow (core, job, target || !root_waits (core, job) ? target : 1);
+        if (target ? root_is_extra (core, job) : root_waits (core, job))
+            allow (core, job, 1, confined_root (core, job));
+        else
+            allow (core, job, target, 0);
     }
 }
 

@@ -142,6 +142,7 @@ typedef struct pxi_job {
         uint32_t suspended;    /* further threads whose tasks stand still */
         uint32_t wanted;       /* further threads that could execute, including these */
         uint32_t allowed;      /* slots that the job may use */
+        uint64_t extra_for;    /* root for which `allowed` is an extra slot; 0 = none */
         uint64_t sent, taken;  /* runs given to the executor, and taken up by a thread */
         uint64_t suspended_ns; /* time in which any task was suspended */
     } slots;

@@ -402,15 +402,16 @@ px_err pxi_branch_attend (pxi_open_branch *branch)
 }
 
 /* Look at the clock, or give the slot up, if either is wanted. */
-__attribute__ ((noinline, cold)) static bool heed (px_task *task)
+__attribute__ ((noinline, cold)) static bool heed (pxi_open_branch *branch)
 {
+    px_task *task = branch->task;
     bool is_late = pxi_deque_has_note (&task->fiber->thread->deque, ALERT_LATE);
     if (is_late)
         pxi_run_late (task->fiber, task->item);
-    else if (pxi_pool_over (task->fiber->pool))
-        pxi_fiber_yield (task);
-    else
+    else if (!pxi_pool_over (task->fiber->pool))
         return false;
+    else if (!run_returned (branch)) /* no other thread would find it */
+        pxi_pool_give_way (task, &branch->done);
     return true;
 }
 
@@ -423,7 +424,7 @@ static void advance (pxi_open_branch *branch, uint64_t open_max, bool one_will_d
         if (branch->n_added - branch->n_done <= open_max || (one_will_do && branch->ready_first))
             return;
         if (pxi_deque_has_note (&task->fiber->thread->deque, ALERT_OVER | ALERT_LATE) &&
-            heed (task))
+            heed (branch))
             continue;
         if (!run_newest_here (branch) && !run_returned (branch))
             pxi_fiber_wait (task, &branch->done);
@@ -480,7 +481,7 @@ px_err pxi_branch_run_range (pxi_open_branch *branch, pxi_range *range)
         if (!range_goes_on (branch))
             break;
         if (pxi_pool_over (pool))
-            pxi_fiber_yield (task);
+            pxi_pool_give_way (task, &branch->done);
         else if (!run_chunk_here (branch))
             pxi_fiber_wait (task, &branch->done);
     }

@@ -4,7 +4,8 @@
  * ready fibers, the thread's own deque, subtasks given back, new runs, subtasks of other threads, chunks of ranges.
  *
  * A thread executes only while it holds one of the `allowed` slots. If the allowance falls below the number of active
- * threads, some of them give up their slots at their next join, or when their fiber leaves.
+ * threads, some of them give up their slots at their next join, or when their fiber leaves. In the extra slot that a
+ * detached root gets on a full peer, that root starts and tasks resume, but subtasks stay in their queues.
  *
  * A thread without work first asks the other threads to share, then takes work by force, then gives up its slot and
  * sleeps. A push reads only one word. A thread that goes to sleep pays for that: between announcing itself and its last
@@ -148,7 +149,7 @@ static uint32_t slots_seeking (const pxi_pool *pool)
     uint32_t n_threads = atomic_load (&pool->n_threads), n_searching = 0;
     uint32_t most = pool->threads_refused && n_threads < pool->allowed ? n_threads : pool->allowed;
     uint32_t others = atomic_load (&pool->n_ready) + atomic_load (&pool->queued.n);
-    if (pool->elsewhere || !can_start (pool, NULL))
+    if (pool->elsewhere || atomic_load (&pool->extra_for) || !can_start (pool, NULL))
         return 0;
     PXI_DELAY ("pool.count_slots");
     /* between a push and this look: see pxi_pool_begins () */
@@ -435,8 +436,24 @@ static pxi_item *steal (pxi_thread *thread, bool force)
     return NULL;
 }
 
+/* With the lock. Return whether the next run is the root that has an extra slot. */
+static bool is_root_next (const pxi_pool *pool)
+{
+    return pool->queued.first && pool->queued.first->run->id == atomic_load (&pool->extra_for);
+}
+
+static pxi_item *pop_root (pxi_pool *pool)
+{
+    pthread_mutex_lock (&pool->lock);
+    pxi_item *item = is_root_next (pool) ? pxi_run_next (pool) : NULL;
+    pthread_mutex_unlock (&pool->lock);
+    return item;
+}
+
 static pxi_item *find_item (pxi_thread *thread, bool force)
 {
+    if (pxi_pool_over (thread->pool))
+        return pop_root (thread->pool);
     bool elsewhere = thread->pool->elsewhere;
     pxi_item *item = elsewhere ? pxi_elsewhere_find (thread->pool) : pxi_deque_pop (&thread->deque);
     if (!item && !elsewhere)
@@ -475,7 +492,22 @@ static bool execute_one (pxi_thread *thread, bool force)
 
 static void set_over (pxi_pool *pool)
 {
-    change_alert (pool, ALERT_OVER, pool->active > pool->allowed);
+    change_alert (pool, ALERT_OVER, pool->active > pool->allowed || atomic_load (&pool->extra_for));
+}
+
+/* A task that only yielded would resume in the extra slot at once. */
+void pxi_pool_give_way (px_task *task, _Atomic uintptr_t *word)
+{
+    if (atomic_load (&task->fiber->pool->extra_for))
+        pxi_fiber_wait (task, word);
+    else
+        pxi_fiber_yield (task);
+}
+
+/* Return how many threads may start subtasks. */
+static uint32_t ordinary_slots (const pxi_pool *pool)
+{
+    return atomic_load (&pool->extra_for) ? 0 : pool->allowed;
 }
 
 static bool anything_ready (const pxi_pool *pool, const pxi_thread *thread)
@@ -527,6 +559,8 @@ static bool can_execute (pxi_pool *pool, const pxi_thread *thread)
         atomic_store (&pool->starved_until_ns, 0);
     if (pool->active >= pool->allowed)
         return false;
+    if (atomic_load (&pool->extra_for))
+        return atomic_load (&pool->n_ready) || (is_root_next (pool) && can_start (pool, thread));
     bool ask = thread->refused_at != atomic_load (&pool->range_events);
     return ask ? anything_to_do (pool, thread) : anything_ready (pool, thread);
 }
@@ -537,7 +571,7 @@ static bool is_short (const pxi_pool *pool)
     if (pool->wanted || pool->active >= pool->config.slots)
         return false;
     return anything_ready (pool, NULL) ||
-           (pool->active >= pool->allowed && pxi_chunks_for_slots (pool));
+           (pool->active >= ordinary_slots (pool) && pxi_chunks_for_slots (pool));
 }
 
 /* With the lock. Wait until there is work and a slot for it, and take the slot. False = the pool closes. */
@@ -583,7 +617,7 @@ static void give_slot_up (pxi_pool *pool, pxi_thread *thread)
 {
     atomic_store (&thread->seeks, false);
     pool->active--;
-    pool->wanted = pool->active < pool->allowed || !anything_to_do (pool, NULL)
+    pool->wanted = pool->active < ordinary_slots (pool) || !anything_to_do (pool, NULL)
                        ? 0
                        : pool->config.slots - pool->active;
     set_over (pool);
@@ -605,6 +639,8 @@ static void work (pxi_thread *thread)
     uint32_t most = pool->elsewhere                        ? SPINS_ASKING
                     : n_deques (pool) > pool->n_processors ? SPINS_ASKING + 1
                                                            : SPINS;
+    if (atomic_load (&pool->extra_for))
+        execute_one (thread, false);
     for (uint32_t spins = 0; spins < most && !pxi_pool_over (pool);) {
         pxi_watch_help (thread);
         if (due (pool)) {
@@ -683,9 +719,10 @@ static void *thread_main (void *argument)
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-static void set_slots (pxi_pool *pool, uint32_t allowed)
+static void set_slots (pxi_pool *pool, uint32_t allowed, uint64_t extra_for)
 {
-    uint32_t more = allowed > pool->allowed ? allowed - pool->allowed : 0;
+    uint32_t more = pxi_above (allowed, ordinary_slots (pool));
+    atomic_store (&pool->extra_for, extra_for);
     pool->allowed = allowed;
     pool->wanted = 0;
     set_over (pool);
@@ -730,7 +767,7 @@ static void submit (pxi_executor *executor, pxi_command *command)
         ended_items = pxi_away_complete (pool, &command->complete);
         break;
     case PXI_CMD_SLOTS:
-        set_slots (pool, command->slots.count);
+        set_slots (pool, command->slots.count, command->slots.extra_for);
         break;
     case PXI_CMD_TELL:
         ended_items = pxi_talk_tell (pool, &command->tell);
@@ -747,7 +784,7 @@ static void submit (pxi_executor *executor, pxi_command *command)
     case PXI_CMD_CLOSE:
         ended_items = pxi_run_stop_all (pool);
         /* Tasks that still run may use every slot to come to their end. */
-        set_slots (pool, pool->config.slots);
+        set_slots (pool, pool->config.slots, 0);
         pool->close_asked = true;
         pxi_pool_maybe_closed (pool);
         break;

@@ -57,7 +57,11 @@ static inline void pxi_pool_pushed (pxi_pool *pool, pxi_thread *thread)
         pxi_pool_alerted (pool, thread);
 }
 
-/* True if more threads execute than are allowed. The calling one should then give up its slot. */
+/* Leave the slot at a join, because of pxi_pool_over (). `word` is as for pxi_fiber_wait (). */
+void pxi_pool_give_way (px_task *task, _Atomic uintptr_t *word);
+
+/* True if the calling thread must start no subtask: more threads execute than are allowed, or the slot is a root's
+ * extra one. */
 static inline bool pxi_pool_over (const pxi_pool *pool)
 {
     return atomic_load_explicit (&pool->alerts, memory_order_relaxed) & ALERT_OVER;

@@ -169,7 +169,8 @@ typedef struct pxi_command {
         pxi_cmd_cap cap;
         pxi_cmd_complete complete;
         struct {
-            uint32_t count; /* 0 = none */
+            uint32_t count;     /* 0 = none */
+            uint64_t extra_for; /* the only run that may start, without its subtasks; 0 = any */
         } slots;
         pxi_cmd_tell tell;
         pxi_cmd_file file;

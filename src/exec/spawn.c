@@ -123,7 +123,7 @@ static void wait_for (px_task *task, pxi_item *item)
     while (!(atomic_load_explicit (&item->done, memory_order_acquire) &
              (SPAWNED_DONE | SPAWNED_BACK))) {
         if (pxi_pool_over (task->fiber->pool))
-            pxi_fiber_yield (task);
+            pxi_pool_give_way (task, &item->done);
         else
             pxi_fiber_wait (task, &item->done);
     }

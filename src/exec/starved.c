@@ -66,7 +66,8 @@ void pxi_fiber_squeeze (pxi_fiber *fiber)
 bool pxi_starved_help (pxi_pool *pool)
 {
     if (pool->elsewhere || !atomic_load (&pool->starved_until_ns) || pool->active ||
-        !pool->allowed || atomic_load (&pool->n_ready) || pxi_heap_first (&pool->sleepers))
+        !pool->allowed || pxi_pool_over (pool) || atomic_load (&pool->n_ready) ||
+        pxi_heap_first (&pool->sleepers))
         return false;
     pxi_elsewhere_sort (pool, UINT32_MAX); /* to where they can be looked at */
     pxi_item *item = take_awaited (pool);

@@ -75,8 +75,8 @@ enum {
 enum { BUSY_LOOKED = 1, BUSY_SET = 2, BUSY_BRANCHED = 4, BUSY_PUBLISHED = 8 };
 
 /* Bits of pool->alerts, and of each thread's notes beside PXI_DEQUE_ASKED. After a push: a sleeping thread could be
- * woken; the agent believes that nothing waits. At a join: more threads execute than are allowed; something was
- * cancelled. */
+ * woken; the agent believes that nothing waits. At a join: more threads execute than are allowed, or the slot is a
+ * root's extra one; something was cancelled. */
 enum {
     ALERT_WAKEABLE = 2,
     ALERT_SURPLUS = 4,
@@ -392,6 +392,7 @@ struct pxi_pool {
     uint32_t n_processors; /* on which its threads may run */
     bool fences;           /* the system has no membarrier: deques have no private part */
     _Atomic uint32_t alerts;
+    _Atomic uint64_t extra_for; /* as in PXI_CMD_SLOTS; written under `lock` */
     /* False: no deque has had a subtask, and the first push will call pxi_pool_alerted (). */
     _Atomic bool has_subtasks;
     _Atomic uint64_t next_sleep_ns, told_duration_ns;

@@ -519,7 +519,7 @@ static void for_executor (pxi_sim_peer *peer, const pxi_action *action)
         do_read (peer, virtual, action);
         break;
     case PXI_DO_SLOTS:
-        pxi_virtual_slots (virtual, action->count);
+        pxi_virtual_slots (virtual, action->count, action->run);
         break;
     case PXI_DO_SUSPEND:
         executor->n_suspended = action->count;

@@ -98,7 +98,7 @@ void pxi_sim_start_executor (pxi_sim_peer *peer, pxi_sim_executor *executor)
     PXI_LIST_EACH_OF (start_t, start, in_peer, &peer->starts) {
         if (pxi_same_job (start->action.job, executor->job->id) &&
             start->slots.kind == PXI_DO_SLOTS)
-            pxi_virtual_slots (executor->virtual, start->slots.count);
+            pxi_virtual_slots (executor->virtual, start->slots.count, start->slots.run);
     }
 }
 

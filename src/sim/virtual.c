@@ -123,6 +123,7 @@ struct pxi_virtual {
     pxi_map answered;  /* ids of subtasks that no longer ask, until the core knows */
     pxi_map cancelled; /* ids whose branch closed while they were away, until the core knows */
     pxi_list all_away;
+    uint64_t extra_for; /* root for which `allowed` is an extra slot; 0 = none */
     uint32_t n_runs, n_executing, allowed, n_waiting, n_takeable, n_branches;
     uint32_t reported_executing, reported_wanted;
     uint32_t n_new; /* runs that no thread has taken up yet */
@@ -1079,7 +1080,7 @@ static struct frame *start_run (pxi_virtual *executor)
 /* Return the task that the next thread runs; NULL = none. `continuing`: the thread has just left a task. */
 static struct frame *pick (pxi_virtual *executor, bool continuing)
 {
-    vbranch *hint = continuing ? executor->hint : NULL;
+    vbranch *hint = continuing && !executor->extra_for ? executor->hint : NULL;
     executor->hint = NULL;
     if (hint && hint->n_waiting && runs_here (executor, hint))
         return start_subtask (executor, pop (executor, hint, true));
@@ -1087,6 +1088,11 @@ static struct frame *pick (pxi_virtual *executor, bool continuing)
     if (ready) {
         pxi_list_remove (ready);
         return PXI_LIST_ENTRY (ready, struct frame, in_ready);
+    }
+    if (executor->extra_for) {
+        const pxi_list *next = pxi_list_first (&executor->new_runs);
+        bool is_root = next && PXI_LIST_ENTRY (next, const vrun, in_new)->id == executor->extra_for;
+        return is_root ? start_run (executor) : NULL;
     }
     vbranch *newest = continuing ? find_open (executor, true) : NULL;
     if (newest)
@@ -1518,11 +1524,12 @@ void pxi_virtual_data (pxi_virtual *executor, const pxi_action *read, const pxi_
     settle (executor, true);
 }
 
-void pxi_virtual_slots (pxi_virtual *executor, uint32_t count)
+void pxi_virtual_slots (pxi_virtual *executor, uint32_t count, uint64_t extra_for)
 {
     if (count > executor->config.slots)
         BROKEN (executor, "%u slots allowed of %u", count, executor->config.slots);
     executor->allowed = count;
+    executor->extra_for = extra_for;
     settle (executor, false);
 }
 

@@ -130,7 +130,7 @@ void pxi_virtual_complete (pxi_virtual *executor, const pxi_action *complete,
 void pxi_virtual_answer (pxi_virtual *executor, const pxi_action *answer, const pxi_payload *known);
 /* PXI_DO_READ. `bytes` NULL = there are none. */
 void pxi_virtual_data (pxi_virtual *executor, const pxi_action *read, const pxi_payload *bytes);
-void pxi_virtual_slots (pxi_virtual *executor, uint32_t count);
+void pxi_virtual_slots (pxi_virtual *executor, uint32_t count, uint64_t extra_for);
 
 /* Return a number in place of the digest of an input's bytes. */
 uint64_t pxi_virtual_digest (const pxi_node *node);

@@ -94,6 +94,32 @@ Test (shares, five_users_on_100_peers_with_tasks_from_10_ms_to_an_hour)
     expect_shares (&in, 60, (const double[]){0.2, 0.2, 0.2, 0.2, 0.2});
 }
 
+Test (shares, subtasks_do_not_start_in_the_extra_slot_of_a_detached_root)
+{
+    static scene in;
+    pxi_fault exits[6];
+    uint32_t n_running = 0;
+    begin (&in, 1, 2);
+    for (uint32_t i = 0; i < 6; i++) {
+        pxi_world_job *job = add (&in, (pxi_job_owner){.user = ALICE}, 2 + i, 1, MINUTE_NS);
+        job->need = NULL;
+        job->copies = 1;
+        job->leave_ns = PXI_SECOND / 2;
+        exits[i] = (pxi_fault){.kind = PXI_FAULT_DRAIN,
+                               .at_ns = job->at_ns + 100 * PXI_MS,
+                               .peer = job->peer,
+                               .way = 1};
+        job->tree.inner = (pxi_law){PXI_LAW_CONSTANT, i % 2 * 600 * PXI_MS};
+    }
+    in.config.faults = exits;
+    in.config.n_faults = 6;
+    run_until (&in, 20 * PXI_SECOND);
+    for (uint32_t i = 0; i < in.config.n_jobs; i++)
+        n_running += pxi_world_n_running (in.world, i);
+    cr_expect_eq (n_running, 2, "%u subtasks run on two slots", n_running);
+    pxi_world_free (&in.world);
+}
+
 Test (shares, follow_weights_and_not_the_number_of_jobs)
 {
     static scene in;

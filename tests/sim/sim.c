@@ -397,7 +397,7 @@ static void bench_start (pxi_virtual *executor, uint32_t slots)
 {
     pxi_payload root = {.node = pxi_workload_root (&bench.tree)};
     pxi_virtual_run (executor, 1, bench_blob_new (NULL, &root), 0);
-    pxi_virtual_slots (executor, slots);
+    pxi_virtual_slots (executor, slots, 0);
 }
 
 static void bench_end_burst (pxi_virtual *executor)
@@ -491,7 +491,7 @@ Test (virtual, an_outcome_that_comes_twice_or_for_nothing_is_a_broken_contract)
     pxi_virtual_complete (executor, &(pxi_action){.subtask = 12345, .result = PXI_RESULT_OK},
                           &outcome);
     cr_assert_eq (bench.n_broken, 3);
-    pxi_virtual_slots (executor, 2);
+    pxi_virtual_slots (executor, 2, 0);
     cr_assert_eq (bench.n_broken, 4);
     pxi_virtual_free (&executor);
 }

@@ -531,7 +531,12 @@ static void asked (const pxi_note_request *request)
 
 static void meddle (void)
 {
-    if (one_in (3))
+    bool is_extra = one_in (8);
+    if (is_extra) {
+        submit (PXI_COMMAND (SLOTS, slots, .count = 1, .extra_for = UINT64_MAX));
+        sched_yield ();
+    }
+    if (is_extra || one_in (3))
         submit (PXI_COMMAND (SLOTS, slots, (uint32_t)pxi_prng_between (&agent.chance, 1, SLOTS)));
     if (one_in (5))
         cap_some ();

@@ -146,7 +146,8 @@ static void tell_slots (pxi_agent_executor *executor)
 {
     const pxi_agent_job *job = executor->job;
     uint32_t n = job->has_slots ? job->slots : executor->agent->config.slots;
-    pxi_executors_submit (executor, PXI_COMMAND (SLOTS, slots, executor->is_slot ? n > 0 : n));
+    pxi_executors_submit (
+        executor, PXI_COMMAND (SLOTS, slots, executor->is_slot ? n > 0 : n, job->extra_for));
 }
 
 void pxi_executors_allow (const pxi_agent_job *job)

@@ -89,7 +89,7 @@ static const frame_layout commands[] = {
                            {CMD_BIT (complete.bound, 2)}},
                           {{CMD_PART (complete.outcome.value, 1)},
                            {CMD_PART (complete.outcome.chain, 2)}}},
-    [PXI_CMD_SLOTS] = {{{CMD (slots.count, count)}}, {{0}}},
+    [PXI_CMD_SLOTS] = {{{CMD (slots.count, count)}, {CMD (slots.extra_for, run)}}, {{0}}},
     [PXI_CMD_TELL] = {{{CMD (tell.run, run)}, {CMD (tell.n_heard, done)}, {CMD (tell.ended, flag)}},
                       {{CMD_PART (tell.bytes, 0)}}},
     [PXI_CMD_FILE] = {{{CMD (file.token, token)}, {CMD (file.err, code)}},
