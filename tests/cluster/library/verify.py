@@ -52,7 +52,8 @@ def as_program(build):
 
 
 def pure(build):
-    done = harness.run(build / 'examples/sweep', '--px-local', 2, '--px-slots', 1, '--px-verify', '100%')
+    drag = 1  # short flights need less CPU time
+    done = harness.run(build / 'examples/sweep', '--px-local', 2, '--px-slots', 1, '--px-verify', '100%', drag)
     yield done.returncode == 0 and ' compared' in done.stderr and 'impure' not in done.stderr, \
         'pure tasks are not called impure', done
 
