@@ -8,14 +8,13 @@ import contextlib
 import os
 import pathlib
 import shutil
-import signal
 import socket
 import sys
 import time
 from subprocess import PIPE
 
 import meeting
-from meeting import NEAR, WHERE, harness, namespaces, programs, ran_on
+from meeting import NEAR, harness, namespaces, programs, ran_on
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 OTHER_ROOT = sys.argv[2] if sys.argv[2:] else None
@@ -65,16 +64,7 @@ def prepare(scratch, jump, far):
     return directory
 
 
-def processes_on(host):
-    found = []
-    for path in pathlib.Path('/proc').glob('[0-9]*'):
-        with contextlib.suppress(OSError):
-            if {os.readlink(path / 'ns/net')} == namespaces(host):
-                found.append((path / 'comm').read_text().strip())
-    return sorted(found)
-
-
-def checks(jump, far, daemon):
+def checks(far, daemon):
     bundles = pathlib.Path(f'/proc/{daemon.pid}/root/run/home/.cache/peerexec/bundles')
     programs_seen, began = [], time.monotonic()
     harness.run('ssh', '-T', 'far', 'true')
@@ -103,14 +93,6 @@ def checks(jump, far, daemon):
     done = harness.run(*programs(1, commands=['-S', f'{NEAR}:{port},far'])['commands'])
     yield ran_on(done, 1, namespaces(far)) and f'{NEAR} is not used: ssh: connect' in done.stderr, \
         "a warning has ssh's reason", done
-    for number in signal.SIGINT, signal.SIGKILL:
-        run = harness.start('peer-run', '-S', 'jump,far', '-j', 1, '--', f'{WHERE}; sleep', ':::', 1000, 1000,
-                            start_new_session=True)
-        harness.wait_for(lambda: all('sleep' in processes_on(host) for host in (jump, far)))
-        (os.killpg if number == signal.SIGINT else os.kill)(run.pid, number)
-        run.wait(harness.TIMEOUT_S)
-        yield harness.wait_for(lambda: all(processes_on(host) == ['cat', 'sshd'] for host in (jump, far))), \
-            f'no process is left after {number.name}'
 
 
 def main():
@@ -123,7 +105,7 @@ def main():
         directory = prepare(scratch, jump, far)
         without_us = ENTER_ROOT if OTHER_ROOT else 'mount -t tmpfs none "$2/tools" && mount -t tmpfs none "$2/src"'
         with sshd(jump, directory, 'yes'), sshd(far, directory, 'no', without_us) as daemon:
-            tap.run(checks(jump, far, daemon))
+            tap.run(checks(far, daemon))
     return tap.end()
 
 

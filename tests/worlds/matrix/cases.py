@@ -19,12 +19,13 @@ HOSTS = {'ssh': 0.25, 'no-fuse': 0.15, 'shared-home': 0.25, 'delays': 0.4}
 USER = {'settings': 0.5, 'dotfiles': 0.1, 'caches': 0.1, 'team': 0.5, 'outside': 0.2, 'rerun': 0.5}
 OPTIONS = {'cpus': 0.15, 'memory': 0.15, 'priority': 0.3, 'once': 0.25, 'not-here': 0.4, 'second-user': 0.3}
 N_TASKS = 20
-# CI plays these seeds, and the cases that have shown a fault.
+# CI plays these seeds, and cases that the seeds miss.
 SEEDS = range(1, 37)
 PINNED = [
     'python+once+not-here',  # the first commit created ~/.local, which the other workers had found missing
     '269+detached+full-submitter+rerun',  # a full home had no room to record results, so they were appended twice
     'detached+ssh+no-fuse+team',  # --attach kept a backup of its own marker file
+    'commands+ssh+killed+not-here',  # remote peers must exit with their sessions
 ]
 
 

@@ -15,6 +15,8 @@ CACHES = 'attached|blocks|bundles|opencl|packed|programs|recall-1'
 KEPT = re.compile(rf'/home/\w+/(\.cache(/peerexec(/[\w-]+|/({CACHES})/.*)?)?|'
                   r'\.local(/state(/peerexec-(redo|attach-1))?)?|\.config(/peerexec(/cluster\.conf\.(log|lock))?)?)|'
                   r'(/var)?/tmp/peerexec-(redo-)?\d+')
+# Temporary files of the user's own programs, which an interrupted local run would leave, too.
+TEMPORARY = re.compile(r'/home/alice/\.cache/tool/\w+|/tmp/cc\w{6}\.s')
 
 
 # ---- 1. A reported success equals the serial run ----------------------------------------------------------
@@ -139,6 +141,8 @@ def processes(run, with_daemons):
 
 
 def leftovers(run):
+    if not run.witness.wait(lambda: not run.witness.waiting, LEFT_S):
+        yield f'tasks still run on {[attempt.host for attempt in run.witness.waiting]}'
     run.shut_down()
     if left := processes(run, with_daemons=False):
         yield f'processes after the run: {left}'
@@ -154,7 +158,9 @@ def leftovers(run):
         if host.daemon and not left and run.finish(host.daemon).code != 0:
             yield f'the daemon of {host.name} has exited with {host.daemon.code}'
         now = {path for path in host.files() if not path.startswith(f'{run.project.directory}/data')}
-        if new := sorted(path for path in now - run.files_before[host] if not KEPT.fullmatch(path)):
+        was_interrupted = host.name == 'near' and run.case.has('ctrl-c', 'killed')
+        if new := sorted(path for path in now - run.files_before[host]
+                         if not KEPT.fullmatch(path) and not (was_interrupted and TEMPORARY.fullmatch(path))):
             yield f'files on {host.name}: {new[:8]}'
         if gone := sorted(run.files_before[host] - now):
             yield f'files have vanished from {host.name}: {gone[:8]}'

@@ -53,10 +53,13 @@ def partition(run):
 
 
 def interrupt(run):
-    """The signal comes a few tasks later, so that it meets commits in progress. The last task keeps the run alive."""
+    """The signal comes a few tasks later, so that it meets commits in progress. Some tasks never end by themselves."""
     count = len(run.witness.attempts) + run.case.choice('moment', range(6))
-    run.witness.holds = lambda attempt: attempt in run.witness.attempts[count:]
+    slow = run.witness.waiting_on('far2')
+    run.witness.holds = lambda attempt: attempt in run.witness.attempts[count:] or attempt in slow
     run.witness.wait(lambda: len(run.witness.attempts) > count or run.main.has_ended(), EXCUSED_S)
+    if not run.case.has('detached'):
+        run.endless = [attempt for attempt in run.witness.waiting if attempt.host != 'near' and attempt.number > 0]
     if run.case.has('ctrl-c'):
         run.main.signal(signal.SIGINT, to_group=True)
     else:

@@ -29,6 +29,7 @@ class Run:
         self.project, self.witness = Project(self.site, build), Witness(self.site)
         self.files_before = {host: set(host.files()) for host in self.site.hosts}
         self.steps, self.absent, self.second = [], set(), None
+        self.endless = []  # attempts that are never released, so that peerexec has to kill them
         self.broken_off = set()  # tasks that an accident met in place, and that alice has then run again
         self.has_lasting_logins = case.has('ssh') and case.has('make', 'detached')
         if self.has_lasting_logins:
@@ -41,7 +42,7 @@ class Run:
         return self.steps[-1]
 
     def finish(self, process):
-        self.witness.holds = lambda attempt: False
+        self.witness.holds = lambda attempt: attempt in self.endless
         if not self.witness.wait(process.has_ended):
             raise Stuck(f'{process.words[0]} hangs')
         return process
