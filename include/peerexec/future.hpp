@@ -177,13 +177,14 @@ struct no_result {
     no_result get () const;
 };
 
-template <bool is_callable> struct callable {
+template <class F, bool is_callable = false> no_result not_callable ()
+{
     static_assert (
         is_callable,
         "peerexec cannot call this function with these arguments. It gets copies, so it takes "
         "them by value or by const reference, and returns what it computes");
-    static constexpr bool value = is_callable;
-};
+    return {};
+}
 } // namespace detail
 
 /** Start function (arguments...) on any host, and return its future. The arguments are copied or moved, as by
@@ -191,13 +192,12 @@ template <bool is_callable> struct callable {
 template <class F, class... Args>
 __attribute__ ((always_inline)) inline auto spawn (F &&function, Args &&...arguments)
 {
-    if constexpr (detail::callable<
-                      std::is_invocable_v<std::decay_t<F>, std::decay_t<Args>...>>::value) {
+    if constexpr (std::is_invocable_v<std::decay_t<F>, std::decay_t<Args>...>) {
         using Result = std::decay_t<std::invoke_result_t<std::decay_t<F>, std::decay_t<Args>...>>;
         return detail::start<Result, detail::frame<std::decay_t<F>, std::decay_t<Args>...>> (
             std::forward<F> (function), std::forward<Args> (arguments)...);
     } else {
-        return detail::no_result ();
+        return detail::not_callable<F> ();
     }
 }
 

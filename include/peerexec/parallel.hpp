@@ -262,8 +262,7 @@ template <class Range, class F, class... Args>
 auto map (const Range &range, F function, const Args &...arguments)
 {
     constexpr size_t parts_max = 4096;
-    if constexpr (detail::callable<std::is_invocable_v<const F &, const detail::item_in<Range> &,
-                                                       const Args &...>>::value) {
+    if constexpr (std::is_invocable_v<const F &, const detail::item_in<Range> &, const Args &...>) {
         using Result = std::decay_t<
             std::invoke_result_t<const F &, const detail::item_in<Range> &, const Args &...>>;
         if constexpr (std::is_void_v<Result>) {
@@ -281,7 +280,7 @@ auto map (const Range &range, F function, const Args &...arguments)
             return all;
         }
     } else {
-        return detail::no_result ();
+        return detail::not_callable<F> ();
     }
 }
 
@@ -302,15 +301,15 @@ Total reduce (const Range &range, Total initial, Combine combine = {}, F functio
               const Args &...arguments)
 {
     constexpr size_t parts_max = 256;
-    if constexpr (detail::callable <
-                          std::is_invocable_r_v<Total, const F &, const detail::item_in<Range> &,
-                                                const Args &...> &&
-                      std::is_invocable_r_v < Total,
-                  const Combine &, Total, Total >> ::value)
+    if constexpr (std::is_invocable_r_v<Total, const F &, const detail::item_in<Range> &,
+                                        const Args &...> &&
+                  std::is_invocable_r_v<Total, const Combine &, Total, Total>)
         detail::in_parts<detail::reduce_step<Total>> (
             range, parts_max,
             [&] (Total part) { initial = combine (std::move (initial), std::move (part)); },
             combine, function, arguments...);
+    else
+        detail::not_callable<F> ();
     return initial;
 }
 

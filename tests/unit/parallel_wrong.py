@@ -32,6 +32,7 @@ MISTAKES = {
     'no default constructor': ('px::spawn ([] { return labelled (1); })', 'needs a default constructor'),
     'a function that changes its item': ('px::map (numbers, [] (int &i) { i++; })', 'by const reference'),
     'a missing argument': ('int sum = px::spawn ([] (int a, int b) { return a + b; }, 1).get ()', 'these arguments'),
+    'a missing operand': ('px::reduce (numbers, 0, [] (int a) { return a; })', 'these arguments'),
     'a temporary table': ('px::broadcast (std::vector<int> (9))', 'give it a variable'),
     'a comparison with a state': ('px::spawn ([] (auto) {}, std::set<int, bool (*) (int, int)> ())', 'has a state'),
 }
