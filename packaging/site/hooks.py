@@ -42,7 +42,6 @@ def write_search_data(site: pathlib.Path) -> None:
     """Write the file that theme/search/start.js reads."""
     path = site / 'search/search_index.json'
     index = json.loads(path.read_text(encoding='utf-8'))
-    path.unlink()
     keywords = {re.sub(r'(README)?\.md$', lambda end: 'index.html' if end[1] else '.html', place): words
                 for place, words in pages.keywords().items()}
     index['docs'] = [entry for entry in index['docs'] if not entry['location'].startswith('repository/')]
@@ -53,6 +52,9 @@ def write_search_data(site: pathlib.Path) -> None:
     worker = next(site.glob('assets/javascripts/workers/search.*.js')).read_text(encoding='utf-8')
     script = f'var searchIndex = {json.dumps(index)}, searchWorker = {json.dumps(worker)};\n'
     path.with_name('data.js').write_text(script, encoding='utf-8')
+    # Version 9 of the theme loads one of these files: the first from the file system, the second from a web server.
+    path.with_suffix('.js').write_text('var __index = searchIndex;\n', encoding='utf-8')
+    path.write_text(json.dumps(index), encoding='utf-8')
 
 
 def broken_links(site: pathlib.Path) -> list[str]:

@@ -49,6 +49,8 @@ def searches(site):
     with Browser() as page:
         page.look(1280)
         page.open((site / 'index.html').as_uri())
+        page.wait('window.component$ !== undefined')  # the theme's script has run
+        page.value(TYPE % '""')  # version 9 of the theme builds its index only now
         page.wait('document.querySelector (".md-search-result__meta")?.textContent.includes ("Type to start")')
         for wanted, terms in TERMS.items():
             text = re.search(r'(?s)<article.*</article>', (site / f'{wanted}.html').read_text(encoding='utf-8'))[0]

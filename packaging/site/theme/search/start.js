@@ -8,11 +8,13 @@ function addWeights () {
     const {add} = lunr.Builder.prototype, {search} = lunr.Index.prototype, pages = new Map ();
     lunr.Builder.prototype.add = function (page) {
         pages.set (page.location, page);
-        this.field ("tags", {boost: 1});
-        add.call (this, {...page, tags: page.tags?.join (" ")}, {boost: page.weight});
+        // Version 9 of the theme has an extractor, which splits the keywords and records their positions.
+        this.field ("tags", {extractor: ({tags}) => tags?.join (" "), ...this._fields.tags, boost: 1});
+        this.b (0.75); // the default of Lunr, which prefers short headings; version 9 turns that off
+        add.call (this, page, {boost: page.weight});
     };
     lunr.Index.prototype.search = function (query) {
-        const words = query.toLowerCase ().replace (/\*$/, "");
+        const words = query.toLowerCase ().replace (/\*/g, "");
         const isKeyword = (hit) => pages.get (hit.ref).tags?.some ((tag) => tag.toLowerCase ().startsWith (words));
         return search.call (this, query).map ((hit) => isKeyword (hit) ? {...hit, score: hit.score + 1e9} : hit);
     };
