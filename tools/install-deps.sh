@@ -29,21 +29,21 @@ packages_test="ccache libcriterion-dev iproute2 tzdata gnuplot-nox g++ make pyth
 # clang with its sanitizers and fuzzer; linters; checks of man pages, completion and the binary interface; two
 # OpenCL implementations and their loader; a rival for peer-bench; a browser for the dashboard; a fresh Debian for the
 # packages; other linkers, and an editor of ELF files; programs that run in a virtual root; libraries that use the
-# Python executor; GNU parallel and rsync, for the examples of the manual; ACLs, and a file system that caches
+# Python executor; GNU parallel, rsync and curl, for the examples of the manual; ACLs, and a file system that caches
 # attributes.
 packages_check="clang libclang-rt-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
     abigail-tools pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
     mmdebstrap openssh-client nftables lld patchelf cmake git sqlite3 samtools python3-joblib python3-dask
-    python3-numpy parallel rsync acl bindfs clang-tidy binutils-gold"
+    python3-numpy parallel rsync curl acl bindfs clang-tidy binutils-gold"
 
 # These packages start services, so only CI installs them. Without them, the tests of ssh and Slurm are skipped.
 packages_servers="openssh-server slurmctld slurmd slurm-client munge"
 
 # These packages serve one test each, so only CI installs them: CPython's tests of its executors, libraries that use the
-# Python executor, programs that run as commands, a locale with a decimal comma, and an HTTP client.
+# Python executor, programs that run as commands, and a locale with a decimal comma.
 # python3-full depends on CPython's tests, whose own package has the version in its name.
 packages_extra="python3-full python3-sklearn python3-pandas ffmpeg texlive-latex-base default-jdk-headless
-    r-base-core locales curl"
+    r-base-core locales"
 
 # These packages of the lists above are left out where apt does not offer them. Debian 13 has no Oclgrind.
 packages_optional="oclgrind"

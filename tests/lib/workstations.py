@@ -88,6 +88,9 @@ def install(build, root, stage):
         return json.loads((build / f'meson-info/intro-{name}.json').read_text())
 
     options = {option['name']: option['value'] for option in introspect('buildoptions')}
+    if options['libdir'] == 'lib64':  # meson's choice without dpkg-dev, where Debian's pkg-config does not search
+        (stage / 'lib').mkdir(parents=True, exist_ok=True)
+        (stage / 'lib64').symlink_to('lib')
     for source, installed in introspect('installed').items():
         if os.path.isabs(source) and os.path.exists(source) and installed.startswith(options['prefix']):
             target = stage / os.path.relpath(installed, options['prefix'])
