@@ -283,6 +283,17 @@ static px_err check_begin (const pxi_journal *journal, const pxi_record *record,
     return PX_OK;
 }
 
+/* Refuse a journal after a read error, which may be transient: a new file would replace the jobs that were missed. */
+static px_err check_read (const pxi_journal *journal, int error, char *why)
+{
+    if (!error)
+        return PX_OK;
+    return pxi_fail (
+        PX_ESYSTEM, why,
+        "journal in %s: cannot be read: %s: check the disk, or choose another directory",
+        journal->config.folder, strerror (error));
+}
+
 /* Look whether a file is complete. *records is at its beginning then; NULL = nothing in the file can be read. */
 static px_err look_at_file (const pxi_journal *journal, uint64_t number, pxi_records **records,
                             bool *is_whole, char *why)
@@ -309,6 +320,8 @@ static px_err look_at_file (const pxi_journal *journal, uint64_t number, pxi_rec
             err = pxi_fail (begin, why, "%s", reason);
         *is_whole |= kind == KIND_WHOLE;
     }
+    if (err == PX_OK)
+        err = check_read (journal, pxi_records_read_error (*records), why);
     pxi_records_close (records);
     return err == PX_OK
                ? pxi_records_open (path, KIND, PXI_RECORDS_READ, journal->config.disk, records, why)
@@ -350,12 +363,14 @@ static void tell_what_was_lost (const pxi_journal *journal, bool is_readable)
             journal->n_without_root ? ", and a job whose root was there is lost here" : "");
 }
 
-/* List the numbers of all files, the newest first. Returns how many there are; at most `max` are listed. */
+/* List the numbers of all files, the newest first. Returns how many there are; at most `max` are listed. errno is 0
+ * unless the directory cannot be read. */
 static uint32_t list_files (const pxi_journal *journal, uint64_t *numbers, uint32_t max)
 {
     uint32_t n = 0;
+    errno = 0;
     DIR *folder = opendir (journal->config.folder);
-    for (struct dirent *found; (found = pxi_folder_next (&folder));) {
+    for (struct dirent *found; (found = pxi_folder_next (&folder)); errno = 0) {
         uint64_t number;
         int size = 0;
         if (sscanf (found->d_name, "journal-%10" SCNu64 "%n", &number, &size) != 1 ||
@@ -377,13 +392,15 @@ static px_err read_files (pxi_journal *journal, char *why)
     uint32_t n = list_files (journal, numbers, FILES_MAX);
     pxi_records *records = NULL;
     bool is_whole = false;
-    px_err err = PX_OK;
+    px_err err = check_read (journal, errno, why);
     for (uint32_t i = 0; i < n && !is_whole && err == PX_OK; i++) {
         pxi_records_close (&records);
         err = look_at_file (journal, numbers[i], &records, &is_whole, why);
         if (records && (is_whole || i + 1 == n))
             read_all (journal, records, numbers[i]);
     }
+    if (err == PX_OK && records)
+        err = check_read (journal, pxi_records_read_error (records), why);
     if (err == PX_OK && n)
         tell_what_was_lost (journal, records);
     pxi_records_close (&records);

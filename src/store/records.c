@@ -49,6 +49,7 @@ struct pxi_records {
     int fd;
     bool writes;
     bool is_unsafe; /* fdatasync () has failed */
+    int read_error; /* errno of the last failed read; 0 = none */
     uint32_t mark;
     uint64_t next;    /* place of the next record that is read */
     uint64_t end;     /* of the last whole record */
@@ -63,10 +64,13 @@ struct pxi_records {
 /* ---- bytes ------------------------------------------------------------------------------------ */
 
 /* Return false at the end of the file, too; errno is 0 then. */
-static bool read_all (const pxi_records *records, void *to, size_t size, uint64_t at)
+static bool read_all (pxi_records *records, void *to, size_t size, uint64_t at)
 {
     errno = 0;
-    return records->disk->read (records->fd, to, size, (off_t)at) == (ssize_t)size;
+    ssize_t n = records->disk->read (records->fd, to, size, (off_t)at);
+    if (n < 0)
+        records->read_error = errno;
+    return n == (ssize_t)size;
 }
 
 /* The same for a part that was read together with the one before it, probably. */
@@ -231,8 +235,10 @@ bool pxi_records_at (pxi_records *records, uint64_t at, pxi_record *record)
 /* Look at the file anew: another process may have added something. */
 static void look_again (pxi_records *records)
 {
-    struct stat status;
-    records->size = fstat (records->fd, &status) == 0 ? (uint64_t)status.st_size : 0;
+    struct stat status = {0};
+    if (fstat (records->fd, &status) != 0)
+        records->read_error = errno;
+    records->size = (uint64_t)status.st_size;
     records->near_size = 0;
 }
 
@@ -279,6 +285,11 @@ bool pxi_records_next (pxi_records *records, pxi_record *record)
 uint64_t pxi_records_damaged (const pxi_records *records)
 {
     return records->damaged;
+}
+
+int pxi_records_read_error (const pxi_records *records)
+{
+    return records->read_error;
 }
 
 bool pxi_records_body (pxi_records *records, const pxi_record *record, void *body)

@@ -70,6 +70,8 @@ void pxi_records_close (pxi_records **records_p);
 bool pxi_records_next (pxi_records *records, pxi_record *record);
 /* Bytes that were passed over so far. */
 uint64_t pxi_records_damaged (const pxi_records *records);
+/* Return the errno of a failed read, after which intact records may have been missed; 0 = none has failed. */
+int pxi_records_read_error (const pxi_records *records);
 /* Read the body of a record. False: it is damaged, or cannot be read. */
 bool pxi_records_body (pxi_records *records, const pxi_record *record, void *body);
 /* Read the record at a place that pxi_records_next () or pxi_records_append () has named. False: as above. */

@@ -84,7 +84,8 @@ px_err pxi_stock_keep (const pxi_cache *stock, pxi_coming **coming_p, const pxi_
     bool is_written = pxi_file_flush (begun.fd);
     int error = errno;
     note_use (begun.fd, true);
-    pxi_file_lock (begun.fd, LOCK_SH);
+    if (pxi_file_lock (begun.fd, LOCK_SH) != PXI_LOCK_DONE)
+        pxi_file_lock (begun.fd, LOCK_UN); /* open_locked () would wait for the exclusive lock */
     errno = error;
     if (!is_written || fchmod (begun.fd, MODE) != 0 || rename (begun.path, path) != 0) {
         err = pxi_cache_fail (stock, why);
@@ -118,13 +119,13 @@ static int make_beside (const char *to, char path[PATH_MAX])
 }
 
 /* False: others use the file, or the two paths are of different file systems. `fd` loses its lock. */
-static bool move (int fd, const char *path, const char *to, mode_t mode)
+static bool move (int fd, const char *path, const char *to)
 {
     pxi_file_lock (fd, LOCK_UN);
     int own = pxi_cache_claim (path);
     if (own < 0)
         return false;
-    bool is_moved = rename (path, to) == 0 && fchmod (own, mode) == 0 && futimens (own, NULL) == 0;
+    bool is_moved = rename (path, to) == 0;
     close (own);
     return is_moved;
 }
@@ -135,8 +136,10 @@ px_err pxi_stock_take (int fd, const char *path, const char *to, char *why)
     struct stat status;
     int made = make_beside (to, beside);
     bool is_ready = made >= 0 && fstat (made, &status) == 0 &&
-                    (move (fd, path, beside, status.st_mode & ~(mode_t)S_IFMT) ||
-                     (pxi_file_copy (fd, 0, PXI_FILE_REST, made) && pxi_file_flush (made)));
+                    (move (fd, path, beside)
+                         ? chmod (beside, status.st_mode & ~(mode_t)S_IFMT) == 0 &&
+                               utimensat (AT_FDCWD, beside, NULL, 0) == 0
+                         : (pxi_file_copy (fd, 0, PXI_FILE_REST, made) && pxi_file_flush (made)));
     px_err err = is_ready && rename (beside, to) == 0 ? PX_OK : PX_ESYSTEM;
     if (err != PX_OK)
         pxi_fail (err, why, "%s: %s", to, strerror (errno));
