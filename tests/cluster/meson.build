@@ -111,6 +111,11 @@ cluster_deny = executable('deny', 'programs/deny.c')
 cluster_talks = shared_library('talks', 'programs/talks.c', name_prefix: '', dependencies: peerexec_dep)
 cluster_full_disk = shared_module('full_disk', 'programs/full_disk.c', name_prefix: '', dependencies: dl_dep)
 
+# ---- a fault at each system call on the user's files ----
+test('cluster-faults', pytest, args: files('tools/test_faults.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+  depends: [peerd, peer_run, px_command, px_device, px_exec,
+    executable('faulty', 'programs/faulty.c', include_directories: layer_inc, dependencies: base_dep)])
+
 # ---- real peers, by a script each ----
 # test: [script, further arguments], seconds that it may take, what is built for it
 scripts = {
@@ -214,8 +219,8 @@ scripts = {
   'tools': [['tools/tools.py'], 300,
     [peerd, peer_run, peer_top, px_exec, example_apps['uts'], example_modules['uts'], test_modules]],
   'full': [['tools/full.py'], 300,
-    [cluster_full_disk, cluster_work, example_modules['bogosity'], peerd, peer_bench, peer_figures, peer_jobs,
-     peer_run, peer_sim, peer_top, peer_tune, px_command, px_exec]],
+    [cluster_full_disk, cluster_work, example_modules['bogosity'], peerd, peer_bench, peer_cc, peer_figures, peer_jobs,
+     peer_run, peer_sim, peer_top, peer_tune, peer_up, px_command, px_exec]],
   'output': [['library/output.py'], 300,
     [cluster_work, cluster_kernels, peerd, peer_run, peer_tune, px_exec, px_device, cluster_talks,
      executable('talker', 'programs/talker.c', link_with: cluster_talks, dependencies: peerexec_dep)]],

@@ -67,6 +67,13 @@ static file_state state_at (const char *path)
     return lstat (path, &status) == 0 ? file_state_of (&status) : (file_state){0};
 }
 
+/* Return true if the last call has failed without telling whether its path exists. */
+static bool is_undecided (void)
+{
+    return errno != ENOENT && errno != ENOTDIR && errno != EACCES && errno != ELOOP &&
+           errno != ENAMETOOLONG;
+}
+
 /* Copy a file with its mode and times to a new name, and sync it. False: errno says why, and nothing is left. */
 static bool copy_file (int from, int directory, const char *name)
 {
@@ -209,6 +216,11 @@ static void add_path (backups *to, const char *named)
     bool is_new_directory = S_ISDIR (state_at (named).mode) && !table_find (&to->paths, named);
     const char *path = realpath (named, real) ? real : named;
     const file_state now = state_at (path);
+    if (!now.mode && is_undecided ()) {
+        to->has_failed = true;
+        output_tell ("peer-run: cannot check whether %s needs a backup: %s; attach again\n", path,
+                     strerror (errno));
+    }
     save_or_fail (to, path, &now);
     if (is_new_directory)
         search (to, path, true, save_or_fail);
@@ -276,7 +288,8 @@ static bool put_beside (const char *path, int copy)
     strcpy (directory, path);
     do {
         *strrchr (directory, '/') = '\0';
-    } while (*directory && !S_ISDIR (state_at (directory).mode));
+        errno = ENOTDIR;
+    } while (*directory && !S_ISDIR (state_at (directory).mode) && !is_undecided ());
     for (unsigned i = 2;; pxi_format (number, sizeof number, ".%u", i++)) {
         pxi_format (name, sizeof name, "%s/%.200s" SUFFIX "%s", directory, strrchr (path, '/') + 1,
                     number);
@@ -291,12 +304,22 @@ static bool put_beside (const char *path, int copy)
     return true;
 }
 
+static void tell_unreadable (backups *of)
+{
+    of->has_failed = true;
+    output_tell ("peer-run: cannot read the backups of your files in %s: %s; attach again\n",
+                 of->directory, strerror (errno));
+}
+
 static void settle_copy (backups *of, const char *name)
 {
     char link[NAME_MAX + 8], path[PATH_MAX] = "";
     pxi_format (link, sizeof link, "%s.path", name);
-    bool is_whole =
-        readlinkat (of->fd, link, path, sizeof path - 1) > 0 && record_path_is_valid (path);
+    if (readlinkat (of->fd, link, path, sizeof path - 1) < 0 && errno != ENOENT) {
+        tell_unreadable (of);
+        return;
+    }
+    bool is_whole = *path && record_path_is_valid (path);
     int copy = openat (of->fd, name, O_RDONLY | O_CLOEXEC);
     bool is_needed = is_whole && !has_content (path, copy);
     watched *original = table_find (&of->paths, path);
@@ -328,11 +351,14 @@ bool backups_close (backups **of)
     backups *closed = *of;
     if (!closed)
         return true;
+    errno = 0;
     DIR *directory = closed->fd >= 0 ? opendir (closed->directory) : NULL;
-    for (struct dirent *entry; (entry = pxi_folder_next (&directory));) {
+    for (struct dirent *entry; (entry = pxi_folder_next (&directory)); errno = 0) {
         if (!entry->d_name[strspn (entry->d_name, "0123456789")])
             settle_copy (closed, entry->d_name);
     }
+    if (errno && errno != ENOENT)
+        tell_unreadable (closed);
     TABLE_EACH (watched, at, &closed->paths) {
         const file_state now = state_at (table_key (at));
         if (S_ISDIR (now.mode))

@@ -33,21 +33,23 @@ static void drop_answer (fleet_end *of)
     of->output = of->errors;
 }
 
-/* Keep what a command has printed in files, or print it when it is its turn. It is also printed if a file cannot be
- * written. The files of --results and the answer of a persistent worker state that the work is done, so a command whose
- * changes were not committed has neither. */
+/* Write the files of --results. False: the run has failed. */
+static bool save_results (struct run *in, const struct command *ended, const fleet_end *end)
+{
+    const template_values values = run_values (in, &ended->item, end->result->slot);
+    if (results_add (in->results, &values, end))
+        return true;
+    run_fail (in, in->settings.results);
+    return false;
+}
+
+/* Print the output of a command when it is its turn. The answer of a persistent worker states that the work is done, so
+ * a command whose changes were not committed has none. */
 static void keep_output (struct run *in, const struct command *ended, fleet_end *end)
 {
     uint32_t slot = end->result ? end->result->slot : 1;
     const template_values values = run_values (in, &ended->item, slot);
     bool is_committed = end->verdict.answer == COMMIT_DONE;
-    bool has_files = in->results && end->result && is_committed;
-    if (has_files && results_add (in->results, &values, end)) {
-        free (end->memory);
-        return;
-    }
-    if (has_files)
-        run_fail (in, in->settings.results);
     bool has_begun = live_trim (ended, end);
     if (end->result && in->settings.from.lines && (!is_committed || in->settings.completions))
         drop_answer (end);
@@ -215,8 +217,14 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
     const command_result *result = ended->result;
     report_end (in->report, name_of_host (in, command, result), result ? result->run_ns : 0,
                 death->exit_code || death->signal);
+    /* --resume skips what the job log lists, so the files of --results come first. An output that is not saved is
+     * printed, and its command is not logged unless it must not run twice. */
+    bool has_files =
+        in->results && result && result->err == PX_OK && ended->verdict.answer == COMMIT_DONE;
+    bool is_saved = has_files && save_results (in, command, ended);
+    bool is_finished = !has_files || is_saved || in->settings.fleet.head.once;
     /* A driver learns from the exit code that the whole run has failed. */
-    bool is_logged = result || !in->settings.fleet.head.is_driven;
+    bool is_logged = result ? is_finished : !in->settings.fleet.head.is_driven;
     if (in->log && is_logged && !(command->was_attached && in->settings.appends))
         write_log (in, command, death, result);
     if (in->kept && result && ended->verdict.answer == COMMIT_DONE)
@@ -227,11 +235,12 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
         tell_memory (in, command, result);
     if (result && in->settings.completions)
         driver_complete (in, command->item.number, ended, death);
-    if (!result || result->err == PX_OK) {
+    if (!is_saved && (!result || result->err == PX_OK)) {
         keep_output (in, command, ended);
         return;
     }
-    tell_failure (in, command, result->slot, ended->errors, result->error_size);
+    if (!is_saved)
+        tell_failure (in, command, result->slot, ended->errors, result->error_size);
     free (ended->memory);
 }
 
