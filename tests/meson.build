@@ -15,6 +15,6 @@ pytest = find_program('lib/pytest.sh')
 test('runner', pytest, args: files('lib/test_runner.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd, px_exec])
 test('tidy', pytest, args: files('lint/test_tidy.py'), protocol: 'tap', suite: 'lint', timeout: 120)
 
-foreach kind : ['unit', 'compat', 'trace', 'sim', 'conform', 'alloc', 'fuzz', 'stress', 'cluster', 'worlds', 'mutants', 'packages', 'tune']
+foreach kind : ['unit', 'compat', 'trace', 'sim', 'conform', 'alloc', 'fuzz', 'stress', 'cluster', 'worlds', 'mutants', 'packages', 'sanitizers', 'tune']
   subdir(kind)
 endforeach
