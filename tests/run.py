@@ -1,6 +1,7 @@
 """Build and run a selection of meson's tests for tools/check.sh, showing progress, and count the results.
 
     run.py BUILD NAME COUNTS [--suite S]... [--no-suite S]... [--only LIST | --except LIST] [--jobs N]
+           [--wrapper PROGRAM]
 
 NAME labels the progress lines and meson's log. LIST is a file with one test name or pattern on each line. COUNTS
 receives six numbers: written tests that passed, failed and were skipped, seeds that passed and failed, and expected
@@ -19,6 +20,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 import sys
 import time
@@ -108,6 +110,8 @@ def run(options, tests):
     log.unlink(missing_ok=True)
     command = ['meson', 'test', '-C', options.build, '--no-rebuild', '--logbase', options.name, '--timeout-multiplier',
                '3', '--num-processes', str(options.jobs), *(test['name'] for test in tests)]
+    if options.wrapper:
+        command.append(f'--wrapper={shlex.quote(options.wrapper)}')
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, errors='replace') as meson:
         for line in meson.stdout:
             if line.startswith('Summary of Failures'):
@@ -200,6 +204,7 @@ def main():
     parser.add_argument('--only', type=pathlib.Path)
     parser.add_argument('--except', type=pathlib.Path, dest='without')
     parser.add_argument('--jobs', type=int, default=len(os.sched_getaffinity(0)))
+    parser.add_argument('--wrapper')
     options = parser.parse_args()
     totals = check(options)
     kinds = 'passed', 'failed', 'skipped', 'seeds passed', 'seeds failed', 'xfailed'

@@ -16,8 +16,8 @@
 #     compat   peers, programs, scripts and files of earlier releases
 #     matrix   interfaces, hosts, users, options and accidents in combination; long runs
 #     lint     clang-format, cppcheck, clang-tidy, shellcheck, flake8, mypy; the manual as HTML, its links and search
-#     asan     clang with AddressSanitizer and UBSan: all but the cluster and stress tests; clang's warnings
-#     tsan     clang with ThreadSanitizer: the stress tests
+#     asan     clang with AddressSanitizer and UBSan: tests in one process, some cluster tests; clang's warnings
+#     tsan     clang with ThreadSanitizer: the stress tests, and remote commands
 #     fuzz     libFuzzer for 40 s, and a planted bug that it must find
 #
 # The last line is "N passed, N failed, N skipped". It counts written tests, and also seeds that failed; the line
@@ -223,10 +223,17 @@ configure_asan ()
         -Dcpp_args=-g1
 }
 
+# run_processes asan|tsan: tests with real processes, which fail if any process has a sanitizer's report.
+run_processes ()
+{
+    run_tests "$1-processes" "$1" --only "tests/sanitizers/$1.txt" --wrapper "$root/tests/sanitizers/watch.py"
+}
+
 stage_asan ()
 {
     try "asan: configure" "$out/asan.log" configure_asan && {
         run_tests asan asan --suite unit --suite trace --suite sim --suite tune --suite conform --suite alloc
+        run_processes asan
         try "asan: warnings elsewhere" "$out/asan.log" python3 tests/clang_warnings.py "$out/asan"
     }
 }
@@ -235,7 +242,7 @@ stage_tsan ()
 {
     try "tsan: configure" "$out/tsan.log" configure tsan clang -Db_sanitize=thread -Db_lundef=false \
         -Doptimization=0 -Dc_args=-g1 -Dcpp_args=-g1 &&
-        run_tests tsan tsan --suite stress
+        run_tests tsan tsan --suite stress && run_processes tsan
 }
 
 stage_packages ()
