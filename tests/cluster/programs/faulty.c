@@ -138,7 +138,7 @@ static effect inspect (const plan *of, const struct seccomp_notif *call, const f
     }
     snprintf (path, 2 * PATH_MAX, "%s%s%s", *name == '/' ? "" : base,
               *name && *name != '/' ? "/" : "", name);
-    /* meson pads run paths with a relative XXX, in which the dynamic linker searches. */
+    /* meson pads run paths with a relative directory, in which the dynamic linker searches. */
     if (strncmp (path, of->directory, strlen (of->directory)) != 0 || strstr (path, "/XXXXXXX"))
         return IGNORED;
     if (kind->number == SYS_close)
