@@ -13,11 +13,12 @@
 # The names must be valid on Debian 12 and 13, so name no version of a compiler or of Python.
 # tests/packages/test_dependencies.py resolves them for Debian 13.
 
-packages_build="gcc libc6-dev meson ninja-build pkg-config python3 binutils
+# Without dpkg-dev, meson installs into lib64, where Debian's pkg-config and CMake do not search.
+packages_build="gcc libc6-dev meson ninja-build pkg-config python3 binutils dpkg-dev
     libzmq3-dev libczmq-dev libprotobuf-c-dev protobuf-c-compiler nettle-dev libsodium-dev libfuse3-dev
     libgnutls28-dev libjansson-dev libpng-dev libmicrohttpd-dev opencl-c-headers"
 
-packages_package="build-essential debhelper dpkg-dev"
+packages_package="build-essential debhelper"
 
 packages_manual="mkdocs mkdocs-material"
 
@@ -29,12 +30,12 @@ packages_test="ccache libcriterion-dev iproute2 tzdata gnuplot-nox g++ make pyth
 # clang with its sanitizers and fuzzer; linters; checks of man pages, completion and the binary interface; two
 # OpenCL implementations and their loader; a rival for peer-bench; a browser for the dashboard; a fresh Debian for the
 # packages; other linkers, and an editor of ELF files; programs that run in a virtual root; libraries that use the
-# Python executor; GNU parallel, rsync and curl, for the examples of the manual; ACLs, and a file system that caches
+# Python executor; GNU parallel, rsync, curl and jq, for the examples of the manual; ACLs, and a file system that caches
 # attributes.
 packages_check="clang libclang-rt-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
     abigail-tools pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
     mmdebstrap openssh-client nftables lld patchelf cmake git sqlite3 samtools python3-joblib python3-dask
-    python3-numpy parallel rsync curl acl bindfs clang-tidy binutils-gold"
+    python3-numpy parallel rsync curl jq acl bindfs clang-tidy binutils-gold"
 
 # These packages start services, so only CI installs them. Without them, the tests of ssh and Slurm are skipped.
 packages_servers="openssh-server slurmctld slurmd slurm-client munge"
