@@ -15,12 +15,14 @@ INTERFACES = {
 RELEASES = '0.1.0', '0.2.0', '0.3.0', '0.4.0'
 ACCIDENTS = 'calm', 'full-submitter', 'full-worker', 'ctrl-c', 'killed', 'partition'
 # Features that are drawn independently of each other, with their probabilities.
-HOSTS = {'ssh': 0.25, 'no-fuse': 0.15, 'shared-home': 0.25, 'delays': 0.4}
-USER = {'settings': 0.5, 'dotfiles': 0.1, 'caches': 0.1, 'team': 0.5, 'outside': 0.2, 'rerun': 0.5}
+HOSTS = {'ssh': 0.25, 'no-fuse': 0.3, 'shared-home': 0.25, 'delays': 0.4}
+USER = {'settings': 0.5, 'dotfiles': 0.2, 'caches': 0.2, 'team': 0.6, 'outside': 0.3, 'rerun': 0.5}
 OPTIONS = {'cpus': 0.15, 'memory': 0.15, 'priority': 0.3, 'once': 0.25, 'not-here': 0.4, 'second-user': 0.3}
+# These can keep tasks from remote hosts, and would then hide all other faults. So half of the seeds have none of them.
+OBSTACLES = {'no-fuse', 'dotfiles', 'caches', 'outside', *RELEASES}
 N_TASKS = 20
 # CI plays these seeds, and cases that the seeds miss.
-SEEDS = range(1, 37)
+SEEDS = range(60)
 PINNED = [
     'python+once+not-here',  # the first commit created ~/.local, which the other workers had found missing
     '269+detached+full-submitter+rerun',  # a full home had no room to record results, so they were appended twice
@@ -91,5 +93,7 @@ def draw(seed):
     options = INTERFACES[interface]
     if 'ssh' not in words:  # a cluster of logins has one user, and runs that user's release
         options = options | {'second-user'}
-        words += [rng.choice(RELEASES)] * (rng.random() < 0.3)
+        words += [rng.choice(RELEASES)] * (rng.random() < 0.5)
+    if seed // (len(INTERFACES) * len(ACCIDENTS)) % 2 == 0:
+        words = [word for word in words if word not in OBSTACLES]
     return Case((interface, accident, *(word for word in words if word in options or word not in OPTIONS)), seed)

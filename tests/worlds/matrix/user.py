@@ -34,22 +34,22 @@ class Project:
         for name, text in HOME.items():
             site.near.put('alice', f'home/alice/{name}', text)
         site.near.put('bob', TABLE[1:], 'enum{TABLE=5};\n')
+        # A team shares files through a setgid directory, also with a default ACL, or by changing the group of each.
+        self.sharing = self.case.has('team') and self.case.choice('sharing', ['setgid', 'acl', 'chgrp'])
         self.make_directory(self.path)
-        if self.case.has('team'):
+        if self.sharing:
             os.chown(self.path, USERS['bob'], TEAM)
-            self.path.chmod(0o2770)
-            if self.case.choice('acl', [False, True]):
-                os.setxattr(self.path, ACLS[1], TEAM_ACL)
+            self.path.chmod(0o770 if self.sharing == 'chgrp' else 0o2770)
+        if self.sharing == 'acl':
+            os.setxattr(self.path, ACLS[1], TEAM_ACL)
         self.put('settings', b'enum{SCALE=7};\n')
         program = {'c': build / 'tests/worlds/branch', 'cpp': build / 'tests/worlds/map', 'make': PROGRAMS / 'Makefile',
                    'python': PROGRAMS / 'calls.py'}.get(self.case.interface, PROGRAMS / 'task.sh')
         self.put(program.name, program.read_bytes())
         (self.path / program.name).chmod(0o755)
 
-    @staticmethod
-    def give(path):
-        """Make a new file alice's. A group that it has inherited stays."""
-        os.chown(path, USERS['alice'], path.stat().st_gid or USERS['alice'])
+    def give(self, path):
+        os.chown(path, USERS['alice'], TEAM if self.sharing else USERS['alice'])
 
     def make_directory(self, path):
         path.mkdir(parents=True)
