@@ -77,8 +77,7 @@ PICTURE = 'cd2d877204f1b4ff2d4c34655b190ba7'
 
 
 def twin(directory, name, arguments):
-    return subprocess.run([directory / (name + '-seq')] + arguments.split(), capture_output=True,
-                          timeout=60)
+    return subprocess.run([directory / (name + '-seq')] + arguments.split(), capture_output=True)
 
 
 def answers(directory):

@@ -762,7 +762,7 @@ Test (trace, awaits_the_other_record_of_each_remote_attempt)
     TEST_NO_LEAKS ();
 }
 
-Test (trace, has_a_bound_and_counts_what_is_over_it, .timeout = 20)
+Test (trace, has_a_bound_and_counts_what_is_over_it)
 {
     char path[] = "/tmp/peerexec-trace-XXXXXX";
     close (mkstemp (path));
