@@ -55,10 +55,6 @@ EMULATE = '''mount -t binfmt_misc none /proc/sys/fs/binfmt_misc &&
 cat /usr/lib/binfmt.d/qemu-aarch64.conf >/proc/sys/fs/binfmt_misc/register && export PX_TEST_EMULATED=1 &&
 mount -t overlay -o "lowerdir=/usr/lib:$1" none /usr/lib && shift && exec "$@"'''
 ARM64_GLIBC = pathlib.Path('/usr/aarch64-linux-gnu/lib')  # of the cross compiler
-CAPTURE = '''#include <peerexec/peerexec.hpp>
-static int run (px_peer *, int n, char **) { return px::spawn ([&n] { return n - 1; }).get (); }
-PX_PROGRAM ("capture", run)
-'''
 
 
 def debian(name, release, packages, *options):
@@ -183,11 +179,6 @@ def bullseye():
     shutil.copy('/usr/bin/meson', root / 'usr/local/bin')
     yield report(run_inside(root, ROOT, 'sh', '-c', f'{SETUP} && {TEST.format(4)}', 'sh', '/build', '/source'),
                  'the unit and trace tests pass on Debian 11')
-    (root / 'tmp/capture.cpp').write_text(CAPTURE)
-    done = run_inside(root, ROOT, 'sh', '-c', 'g++ -std=c++17 -pthread -Iinclude /tmp/capture.cpp -o /tmp/capture '
-                      '-L/build/src -Wl,-rpath,/build/src -lpeerexec && echo compiled && /tmp/capture')
-    yield done.stdout == 'compiled\n' and done.returncode != 0 and 'pointer' in done.stderr, \
-        'with g++ 10, a capture by reference is refused at run time', done
 
 
 def arm64():

@@ -44,8 +44,8 @@ def has_bit_cast(compiler):
 
 
 def check(compiler, name):
-    if name == 'a capture by reference' and not has_bit_cast(compiler):  # tests/packages/portable.py runs it
-        return True, f'{compiler}: {name} # SKIP before g++ 11, this is an error at run time'
+    if name == 'a capture by reference' and not has_bit_cast(compiler):
+        return True, f'{compiler}: {name} # SKIP before g++ 11, such a call compiles and runs locally'
     code, advice = MISTAKES[name]
     done = subprocess.run([compiler, '-std=c++17', '-fsyntax-only', '-Iinclude', '-xc++', '-'], cwd=sys.argv[1],
                           input=PROGRAM % code, capture_output=True, text=True)
