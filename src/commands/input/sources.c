@@ -535,13 +535,14 @@ const inputs *sources_names (const sources *all)
 static sources_answer next_packet (source *from, inputs *next, char *why)
 {
     char head[COMMAND_PACKET_HEAD];
-    size_t n = fread (head, 1, sizeof head, from->file),
+    /* exit () of a newer glibc waits for the lock of each stream, and this read may never return. */
+    size_t n = fread_unlocked (head, 1, sizeof head, from->file),
            size = n == sizeof head ? command_packet_size (head) : 0;
     if (!n && !ferror (from->file))
         return SOURCES_END;
     from->line++;
     char *packet = size && size <= SOURCES_PACKET_MAX ? malloc (size) : NULL;
-    if (packet && fread (packet + n, 1, size - n, from->file) == size - n) {
+    if (packet && fread_unlocked (packet + n, 1, size - n, from->file) == size - n) {
         memcpy (packet, head, n);
         next->block = packet;
         next->block_size = size;
