@@ -27,6 +27,8 @@ enum {
     WASTED_LOOKS = 3,   /* half quanta between the turns of two jobs */
     LOOK_DOUBLINGS = 3, /* as much as core/shares.c charges at once */
 };
+/* for a job's shared input to arrive and its executor to start, even on an overloaded host */
+#define STARTUP_NS (10 * PXI_SECOND)
 #define FULL_OVER_NS PXI_SECOND
 #define EARLY_STILL_NS (10 * PXI_MS) /* for which a busy host may not run an executor */
 
@@ -174,11 +176,19 @@ static void note_full (pxi_core *core)
 }
 
 /* Return the slots for runs that have just come and that no thread has taken up. A run that waits for longer, because
- * its job has had its share, does not keep slots from others. */
+ * its job has had its share, does not keep slots from others. But a job's first subtask keeps its slot while the
+ * executor starts: if the slot were offered again, one of two subtasks would queue here while other peers are idle. */
 static uint32_t promised (const pxi_core *core, const pxi_job *job)
 {
-    bool just_come = job && core->now_ns - job->runs.came_ns < core->config.quantum_ns;
-    return just_come ? pxi_slots_busy (job) - job->slots.active : 0;
+    if (!job)
+        return 0;
+    const uint64_t age_ns = core->now_ns - job->runs.came_ns;
+    const uint32_t n_waiting = pxi_slots_busy (job) - job->slots.active;
+    if (age_ns < core->config.quantum_ns)
+        return n_waiting;
+    bool is_starting = !job->runs.root && !job->slots.taken && !job->slots.active;
+    bool has_slot = job->slots.allowed || job->runs.n_waiting; /* else it may have to preempt */
+    return is_starting && has_slot && age_ns < STARTUP_NS ? pxi_min (n_waiting, 1) : 0;
 }
 
 /* List the claimants, and give them the slots that are leased or promised to them. A subtask that travels in a question

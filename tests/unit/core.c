@@ -1924,3 +1924,32 @@ Test (core, a_shared_input_is_sent_while_something_away_may_need_it)
     cr_assert_not (sent (&rig, PXI_SHARED)->accepted, "its branch has nothing away any more");
     rig_free (&rig);
 }
+
+/* The only slot goes to job 1, whose executor does not report yet. Then job 2 keeps asking for a slot. Return the time
+ * of the first offer, or 0 if none comes before `until_ns`. */
+static uint64_t first_offer_ns (uint64_t until_ns)
+{
+    struct rig rig = rig_new (1);
+    const pxi_attempt first = attempt_of (1, 1);
+    uint64_t offer_ns = 0;
+    meet (&rig, THEM);
+    hear (&rig, probe_from (THEM, 1, &first, 1));
+    cr_assert_not_null (did (&rig, PXI_DO_RUN));
+    for (uint64_t probe = 2; !offer_ns && rig.now_ns < until_ns; probe++) {
+        rig.now_ns += 10 * PXI_MS;
+        hear (&rig, probe_from (THEM, probe, NULL, 2));
+        offer_ns = sent (&rig, PXI_OFFER) ? rig.now_ns : 0;
+    }
+    rig_free (&rig);
+    return offer_ns;
+}
+
+Test (core, a_slot_is_not_offered_again_while_its_executor_starts)
+{
+    cr_assert_eq (first_offer_ns (9 * PXI_SECOND), 0);
+}
+
+Test (core, an_executor_that_never_starts_loses_its_slot)
+{
+    cr_assert_neq (first_offer_ns (11 * PXI_SECOND), 0);
+}
