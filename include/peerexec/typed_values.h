@@ -81,6 +81,7 @@ PX_INLINE px_err px_call_aligned (px_err (*function) (px_task *, const void *, v
     px_err err = PX_ENOMEM;
     if (in && out) {
         px_stage_copy (in, input, input_size);
+        __asm__("" : "+r"(in)); /* or gcc 14 warns that the copy may not have been made */
         err = function (task, in, out);
         if (err == PX_OK)
             px_stage_copy (result, out, result_size);
