@@ -195,8 +195,10 @@ def gcc15():
         done = run('micromamba', 'create', '--yes', '--override-channels', '--channel=conda-forge', '--prefix',
                    WORK / 'gcc15', 'gcc_impl_linux-64=15', 'gxx_impl_linux-64=15', timeout_s=HOUR)
         assert done.returncode == 0, done.stderr
-    compiler = (f'{WORK}/gcc15/bin/x86_64-conda-linux-gnu-{{}} --sysroot=/ -B/usr/bin -B/usr/lib/x86_64-linux-gnu '
-                '-idirafter /usr/include/x86_64-linux-gnu')
+    if not (linker := WORK / 'gcc15/host-ld').exists():  # only ours finds our libraries; our assembler is too old
+        linker.symlink_to('/usr/bin/ld')
+    compiler = (f'{WORK}/gcc15/bin/x86_64-conda-linux-gnu-{{}} --sysroot=/ -B{WORK}/gcc15/host- '
+                '-B/usr/lib/x86_64-linux-gnu -idirafter /usr/include/x86_64-linux-gnu')
     done = run('env', f'CC={compiler.format("gcc")}', f'CXX={compiler.format("g++")}', 'sh', '-c',
                f'{SETUP} -Doptimization=2 && ninja -C "$1" -k 0 --quiet', 'sh', WORK / 'gcc15-build', ROOT,
                timeout_s=HOUR)
