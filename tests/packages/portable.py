@@ -1,4 +1,4 @@
-"""peerexec on other systems. `ninja debian13` runs the part trixie, and `ninja portable` runs the others.
+"""peerexec on other systems. `ninja trixie` runs the part trixie, and `ninja portable` runs the others.
 
     portable.py BUILD_DIRECTORY [PART]...      writes TAP
 
