@@ -217,7 +217,7 @@ static void open_pool (void)
                                         .devices = true,
                                         .notify = notified};
     cr_assert_eq (pxi_pool_new (&config, &agent.pool), PX_OK);
-    submit (PXI_COMMAND (SLOTS, slots, 1));
+    submit (PXI_COMMAND (SLOTS, slots, .count = 1));
 }
 
 static void close_pool (void)

@@ -537,7 +537,8 @@ static void meddle (void)
         sched_yield ();
     }
     if (is_extra || one_in (3))
-        submit (PXI_COMMAND (SLOTS, slots, (uint32_t)pxi_prng_between (&agent.chance, 1, SLOTS)));
+        submit (PXI_COMMAND (SLOTS, slots,
+                             .count = (uint32_t)pxi_prng_between (&agent.chance, 1, SLOTS)));
     if (one_in (5))
         cap_some ();
     if (one_in (4))
@@ -617,7 +618,7 @@ int main (int argc, char **argv)
     pxi_prng_init (&agent.chance, 7);
     agent.elsewhere = argc > 1 && strcmp (argv[1], "elsewhere") == 0;
     CHECK (pxi_pool_new (&config, &agent.pool) == (int)PX_OK);
-    submit (PXI_COMMAND (SLOTS, slots, SLOTS));
+    submit (PXI_COMMAND (SLOTS, slots, .count = SLOTS));
     be_agent ();
     agent.pool->ops->destroy (&agent.pool);
     CHECK (agent.n_settled == agent.n_asked && shares == (agent.n_asked > 0));

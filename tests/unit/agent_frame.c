@@ -125,7 +125,7 @@ Test (frame, what_became_of_a_subtask_passes_whole)
 Test (frame, small_commands_pass_whole)
 {
     cr_assert_eq (pass_command (PXI_COMMAND (STOP, stop, .run = 1)).stop.run, 1);
-    cr_assert_eq (pass_command (PXI_COMMAND (SLOTS, slots, 2)).slots.count, 2);
+    cr_assert_eq (pass_command (PXI_COMMAND (SLOTS, slots, .count = 2)).slots.count, 2);
     pass_command ((pxi_command){.kind = PXI_CMD_CLOSE});
     pxi_command passed = pass_command (PXI_COMMAND (RANGE, range, 3, PXI_RANK_TRIAL));
     cr_assert (passed.range.task == 3 && passed.range.use == PXI_RANK_TRIAL);

@@ -40,7 +40,7 @@ Test (process, a_subtask_keeps_how_often_it_was_tried_and_leaves_until_it_has_cr
       .timeout = 60)
 {
     open_held ();
-    rig_submit (PXI_COMMAND (SLOTS, slots, 1));
+    rig_submit (PXI_COMMAND (SLOTS, slots, .count = 1));
     rig_run (HOLDS, NULL, 0);
     pxi_notice surplus = rig_wait_for (PXI_NOTE_SURPLUS);
     cr_assert_eq (surplus.surplus.count, 1);
@@ -86,7 +86,7 @@ Test (process, shared_inputs_pass_once_while_they_are_kept, .timeout = 60)
     } rows[] = {{1, true}, {2, true},  {3, true},  {4, true},  {1, false}, {2, false},
                 {5, true}, {1, false}, {2, false}, {4, false}, {3, true},  {5, true}};
     open_held ();
-    rig_submit (PXI_COMMAND (SLOTS, slots, 1));
+    rig_submit (PXI_COMMAND (SLOTS, slots, .count = 1));
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
         cr_assert_eq (passes (rows[i].id), rows[i].passes, "row %zu", i);
     rig_close ();
@@ -107,7 +107,7 @@ Test (process, shared_inputs_that_make_room_are_freed, .timeout = 60)
 {
     uint64_t id = 0, before = 0;
     open_held ();
-    rig_submit (PXI_COMMAND (SLOTS, slots, 1));
+    rig_submit (PXI_COMMAND (SLOTS, slots, .count = 1));
     for (; id < 40; id++) {
         if (id == 10)
             before = memory_in_use ();
@@ -122,7 +122,7 @@ Test (process, large_payloads_bypass_the_socket, .timeout = 60)
 {
     enum { SIZE = 1 << 20, ROUNDS = 70 };
     open_held ();
-    rig_submit (PXI_COMMAND (SLOTS, slots, 1));
+    rig_submit (PXI_COMMAND (SLOTS, slots, .count = 1));
     memory_in_use ();
     memory_in_use ();
     for (int round = 0; round < ROUNDS; round++) { /* more than the arena holds at once */
@@ -146,7 +146,7 @@ Test (process, tells_the_tasks_of_its_module, .timeout = 60)
     pxi_module *module = NULL;
     char why[PX_WHY_SIZE] = "";
     open_held ();
-    rig_submit (PXI_COMMAND (SLOTS, slots, 1));
+    rig_submit (PXI_COMMAND (SLOTS, slots, .count = 1));
     rig_run (ECHO_TASK, NULL, 0);
     pxi_notice finished = rig_wait_for (PXI_NOTE_FINISHED);
     pxi_notice_release (&finished);
@@ -166,7 +166,7 @@ Test (process, tells_the_tasks_of_its_module, .timeout = 60)
 Test (process, that_is_killed_is_told_after_its_last_words, .timeout = 60)
 {
     open_held ();
-    rig_submit (PXI_COMMAND (SLOTS, slots, 1));
+    rig_submit (PXI_COMMAND (SLOTS, slots, .count = 1));
     rig_run (HOLDS, NULL, 0);
     pxi_notice surplus = rig_wait_for (PXI_NOTE_SURPLUS);
     cr_assert_eq (surplus.surplus.count, 1);

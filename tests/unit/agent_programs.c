@@ -61,7 +61,7 @@ static void expect_printed (int fd, const char *text, bool is_there)
 static void run_tasks (const pxi_program *executor, const char *path)
 {
     open_program (executor, path);
-    rig_submit (PXI_COMMAND (SLOTS, slots, 1));
+    rig_submit (PXI_COMMAND (SLOTS, slots, .count = 1));
     take_table ();
     cr_assert_not_null (
         strstr (pxi_bytes_data (rig.process->printed_first), "before px_main ()\nnot ended"));
@@ -140,7 +140,7 @@ Test (programs, are_told_with_the_task_that_ends_them, .timeout = 60)
     limited.limits.task_ms = 300;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         open_program (&limited, FILE_OF ("prints"));
-        rig_submit (PXI_COMMAND (SLOTS, slots, 1));
+        rig_submit (PXI_COMMAND (SLOTS, slots, .count = 1));
         take_table ();
         rig_run (rows[i].task, NULL, 0);
         pxi_process_flush (rig.process);

@@ -477,10 +477,10 @@ Test (exec_handover, the_end_of_a_run_says_whether_another_run_follows)
         cr_assert_eq (finished.wait_ns > 0, i % 2);
         pxi_notice_release (&finished);
     }
-    submit (rig, PXI_COMMAND (SLOTS, slots, 0));
+    submit (rig, PXI_COMMAND (SLOTS, slots, .count = 0));
     for (int i = 0; i < 3; i++)
         start (rig, ECHO_TASK, 0);
-    submit (rig, PXI_COMMAND (SLOTS, slots, 1));
+    submit (rig, PXI_COMMAND (SLOTS, slots, .count = 1));
     for (int i = 0; i < 3; i++) {
         pxi_notice finished = wait_notice (rig, PXI_NOTE_FINISHED);
         cr_assert_eq (finished.wait_ns > 0, i < 2, "run %d: the others wait here", i);

@@ -356,7 +356,7 @@ Test (exec, a_run_is_returned_only_if_it_has_not_begun)
     const uint64_t begun = rig->runs;
     for (pxi_note_active now = {0}; !now.runs || now.executing;) /* until it sleeps */
         now = wait_notice (rig, PXI_NOTE_ACTIVE).active;
-    submit (rig, PXI_COMMAND (SLOTS, slots, 0));
+    submit (rig, PXI_COMMAND (SLOTS, slots, .count = 0));
     for (int i = 0; i < 3; i++)
         start (rig, SLEEPS, 0);
     submit (rig, PXI_COMMAND (STOP, stop, begun, true));
@@ -367,7 +367,7 @@ Test (exec, a_run_is_returned_only_if_it_has_not_begun)
         cr_assert_eq (notice.finished.run, *run);
         cr_assert_eq (notice.finished.result, PXI_RESULT_RETURNED);
     }
-    submit (rig, PXI_COMMAND (SLOTS, slots, 1));
+    submit (rig, PXI_COMMAND (SLOTS, slots, .count = 1));
     submit (rig, PXI_COMMAND (STOP, stop, .run = begun));
     pxi_notice notice = wait_notice (rig, PXI_NOTE_FINISHED);
     cr_assert_eq (notice.finished.run, begun);
@@ -542,7 +542,7 @@ Test (exec, nothing_executes_without_a_slot)
     pxi_notice active = wait_notice (rig, PXI_NOTE_ACTIVE);
     cr_assert_eq (active.active.executing, 0);
     cr_assert_gt (active.active.wanted, 0, "it says that it could use one");
-    submit (rig, PXI_COMMAND (SLOTS, slots, 1));
+    submit (rig, PXI_COMMAND (SLOTS, slots, .count = 1));
     finishes_well (rig);
     rig_free (rig);
 }

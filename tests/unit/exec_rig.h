@@ -118,7 +118,7 @@ static struct rig *rig_new_with (uint32_t slots, size_t stack_size, const char *
                                   .notify = notified,
                                   .notify_context = rig};
     cr_assert_eq (pxi_pool_new (&config, &rig->pool), PX_OK);
-    pxi_command command = PXI_COMMAND (SLOTS, slots, slots);
+    pxi_command command = PXI_COMMAND (SLOTS, slots, .count = slots);
     rig->pool->ops->submit (rig->pool, &command);
     return rig;
 }
