@@ -106,7 +106,8 @@ def fingerprint(test, needed):
 
 def run(options, tests):
     """Return meson's record of each test."""
-    log = options.build / f'meson-logs/{options.name}.json'
+    suffix = f'-{os.path.basename(options.wrapper)}' if options.wrapper else ''  # as meson names its logs
+    log = options.build / f'meson-logs/{options.name}{suffix}.json'
     log.unlink(missing_ok=True)
     command = ['meson', 'test', '-C', options.build, '--no-rebuild', '--logbase', options.name, '--timeout-multiplier',
                '3', '--num-processes', str(options.jobs), *(test['name'] for test in tests)]
