@@ -20,7 +20,8 @@ SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:3])
 OURS = ['(', '-name', '*peerexec*', '-o', '-name', 'peer-*', '-o', '-name', 'peerd*', '-o', '-name', 'px_*', '-o',
         '-user', 'peerexec', ')']
 # Places where the package system itself remembers services and packages, and those that are emptied at the next start
-REMEMBERED = ('/var/lib/dpkg/', '/var/lib/systemd/deb-systemd-helper-', '/etc/systemd/system/', '/var/log/', '/sys/',
+REMEMBERED = ('/home/alice/.local/state/peerexec-redo',  # the user's own state, which no package owns
+              '/var/lib/dpkg/', '/var/lib/systemd/deb-systemd-helper-', '/etc/systemd/system/', '/var/log/', '/sys/',
               '/proc/', '/run/', '/root/', '/tmp/')
 
 
