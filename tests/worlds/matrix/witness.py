@@ -5,7 +5,6 @@ time to join, and lets an accident happen while all hosts are working."""
 
 import concurrent.futures
 import contextlib
-import ctypes
 import dataclasses
 import selectors
 import socket
@@ -13,7 +12,6 @@ import time
 
 import harness
 
-CLONE_NEWNET = 0x40000000
 TICK_S = 0.05
 
 
@@ -30,7 +28,7 @@ class Attempt:
 def listen_on(host):
     """Return the host's socket. This moves the calling thread into the host's network namespace."""
     with open(f'/proc/{host.init}/ns/net') as namespace:
-        assert ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0
+        harness.call_libc('setns', namespace.fileno(), harness.CLONE_NEWNET)
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     listener.bind('\0witness')
     listener.listen()
