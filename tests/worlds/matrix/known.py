@@ -27,7 +27,7 @@ KNOWN = [
     Fault("a task with several CPUs does not keep another user's tasks from them",
           'cpus second-user', 'slots: far1', 'commands+cpus+not-here+second-user'),
     Fault('Python calls that are repeated locally get local slots of their own',
-          f'python {NO_ROOT}|full-worker', 'slots: near', 'python+no-fuse'),
+          f'python {NO_ROOT}|full-worker', 'slots: near', 'python+no-fuse+partition'),
     # ---- files of the user
     Fault('remote C and C++ tasks miss the files of the submitting host, without a warning',
           'c|cpp outside', WRONG, 'c+outside'),
