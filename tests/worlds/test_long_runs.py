@@ -86,6 +86,8 @@ def many_jobs(run):
 
 @pytest.mark.parametrize('interface', INTERFACES)
 def test_usage_stays_flat(start, interface):
-    with start(Case((interface, 'settings', 'team', *INTERFACES[interface] & {'not-here'}))) as run:
+    # Daemons store the results of detached jobs. Small results and a quota that is soon reached leave leaks visible.
+    words = ['small-quota'] if interface == 'detached' else ['settings', 'team']
+    with start(Case((interface, *words, *INTERFACES[interface] & {'not-here'}))) as run:
         for part in one_job, many_jobs, checks.leftovers:
             run.fail_on(run.collect(part))

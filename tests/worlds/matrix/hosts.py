@@ -25,8 +25,8 @@ RELEASED = ROOT / 'build-check/released'
 USERS, TEAM = {'alice': 51000, 'bob': 51001, 'peerexec': 51002}, 52000
 DISKS = 'home', 'srv', 'tmp', 'var/tmp', 'dev/shm'
 CLUSTER_FILE = '.config/peerexec/cluster.conf'
-# Paths are relative, because the mounts may hide the scratch directory. A host that shares the home is started from
-# the mount namespace of `server`, as near is.
+# Paths are relative, because the mounts may hide the scratch directory. All hosts start from the mount namespace of
+# `server`, and those that do not share its disks mount their own over them.
 FSTAB = '''./etc/hosts /etc/hosts none bind
 ./etc/passwd /etc/passwd none bind
 ./etc/group /etc/group none bind
@@ -224,12 +224,13 @@ class Site:
         self.near.put('alice', f'home/alice/{CLUSTER_FILE}', cluster, 0o600)
         if self.desk:
             self.desk.put('bob', f'home/bob/{CLUSTER_FILE}', cluster, 0o600)
+        quota = ['--keep-outcomes-mib', 1] if self.case.has('small-quota') else []
         for host, address, other in zip(self.workers, addresses, reversed(addresses)):
             host.put(user, 'run/key', key, 0o600)
             program = '/opt/tools/peerd' if host.name == 'far1' and self.case.has(*RELEASES) else 'peerd'
             host.daemon = host.start(user, program, '--name', host.name, '--slots', self.case.slots[host.name], '--key',
                                      '/run/key', '--listen', address, '--join', other, '--ready-file', '/run/ready',
-                                     log=host.name)
+                                     *quota, log=host.name)
         self.wait_for_daemons(lambda host: (host.root / 'run/ready').exists())
 
     def start_sshd(self):
@@ -254,8 +255,9 @@ class Site:
 
     def statuses(self):
         """Return what peer-top knows of each peerd, by name."""
-        return {peer['name']: peer
-                for peer in json.loads(self.near.run('alice', 'peer-top', '--once', '--json').output or '[]')}
+        top = self.near.run('alice', 'peer-top', '--once', '--json')
+        assert top.code == 0, top.errors
+        return {peer['name']: peer for peer in json.loads(top.output)}
 
     def stop_daemons(self):
         for host in self.workers:

@@ -65,8 +65,9 @@ class Project:
         shutil.rmtree(self.path / 'data', ignore_errors=True)
         self.make_directory(self.path / 'data')
         large, sizes = self.case.choice('large', range(1, N_TASKS + 1)), [100, 100, 5000, 5000, 90_000]
-        if n_tasks > N_TASKS:  # the project must fit into a detached job, and large buffers would blur memory samples
-            large, sizes = None, sizes + 15 * [100]
+        # Large buffers would blur the memory samples of a long run, and a detached job stores all its outputs.
+        if n_tasks > N_TASKS:
+            large, sizes = None, [100] if self.case.has('detached') else sizes + 15 * [100]
         for number in () if self.case.has('c', 'cpp') else range(1, n_tasks + 1):
             size = 1_500_000 if number == large else self.case.choice(number, sizes)
             if self.case.has('make'):
