@@ -64,8 +64,11 @@ def of_files(scratch):
         yield tool, set(keys_of(json.loads(path.read_text())))
     yield 'peer-sim', set(keys_of(json.loads(run(TOOLS / 'peer-sim', '--json').stdout)))
     with Peerd(BUILD, scratch, 'refuses', '--commands', 'no', modules=()) as peer:
-        run(TOOLS / 'peer-run', '--join', peer.address, '-j', 1, '--json', summary, '--', *COMMANDS)
-    yield 'peer-run -- COMMAND', set(keys_of(json.loads(summary.read_text())))
+        keys = set()
+        for where in '-j1', '--not-here':  # only the second run has to wait for the refusal
+            run(TOOLS / 'peer-run', '--join', peer.address, where, '--json', summary, '--', *COMMANDS)
+            keys.update(keys_of(json.loads(summary.read_text())))
+    yield 'peer-run -- COMMAND', keys
 
 
 def asked(peer):
@@ -91,18 +94,26 @@ def of_busy_peers(scratch, wanted):
             peer.end()
         for when in ('--at', '+1h'), ('--every', 1):  # the first job always waits, and the second has a last run
             run(TOOLS / 'peer-run', '--join', first.address, '--detach', *when, *SLEEPS[:2], '--width 1 --depth 1')
+        # Only the peer that ran a task remembers its failure, so this job runs on a daemon.
+        failing = run(TOOLS / 'peer-run', '--join', first.address, '--detach', EXAMPLES / 'pricing.so', 'portfolio',
+                      '--desks 4 --fail 17').stdout.strip()
+        run(TOOLS / 'peer-run', '--join', first.address, '--attach', failing)
+        # With one slot, this job keeps a subtask on another peer until it is terminated.
+        endless = start(TOOLS / 'peer-run', '--quiet', '--join', first.address, '--slots', 1, '--fixed-numbers',
+                        '--branch-number', 'bogosity.children=1', *SLEEPS[:2], '--width 10000 --depth 1 --sleep 200',
+                        stdout=-3, stderr=-3)
         jobs = []
         while not jobs or (not wanted <= seen and time.monotonic() < until):
             if not jobs or all(job.poll() is not None for job in jobs):
                 jobs = [start(TOOLS / 'peer-run', '--quiet', '--join', first.address, '--slots', 1, *arguments,
                               stdout=-3, stderr=-3)
-                        for arguments in (SLEEPS, (EXAMPLES / 'saxpy.so', 'vectors', '--size 4000000'),
-                                          (EXAMPLES / 'pricing.so', 'portfolio', '--desks 4 --fail 17'))]
+                        for arguments in (SLEEPS, (EXAMPLES / 'saxpy.so', 'vectors', '--size 4000000'))]
             found = asked(first)
             seen |= {f'{tool}: {key.removeprefix("[].")}' for tool, value in found.items() for key in keys_of(value)}
             if any(peer['devices_why'] for peer in found['peer-top']):  # there is no OpenCL device here
                 wanted = {key for key in wanted if 'devices[]' not in key}
-        for job in jobs:
+        endless.terminate()
+        for job in endless, *jobs:
             job.wait(timeout=WAIT_S)
     return wanted - seen, seen
 
