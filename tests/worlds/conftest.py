@@ -71,6 +71,12 @@ def pytest_runtestloop(session):
     return True
 
 
+def pytest_exception_interact(node, report):
+    """Show the failures of a soak at once, and not only after half an hour."""
+    if node.config.option.soak:
+        node.config.pluginmanager.get_plugin('terminalreporter').write_line(report.longreprtext)
+
+
 @pytest.fixture(scope='session')
 def prefix(build, pytestconfig):
     """The installation that all hosts have in /usr/local."""

@@ -6,8 +6,6 @@ from matrix.cases import Case
 from matrix.known import KNOWN
 from matrix.play import play
 
-EXAMPLE_SEEDS = range(5)  # some faults depend on the placement of tasks
-
 
 def known_faults(start, case):
     """Play a case, and return the known faults that it has shown. Any other violation fails the test."""
@@ -25,6 +23,6 @@ def test_case(start, case):
 
 @pytest.mark.parametrize('fault', KNOWN, ids=lambda fault: fault.example)
 def test_known_fault(start, fault):
-    if any(fault in known_faults(start, Case.parse(f'{seed}+{fault.example}')) for seed in EXAMPLE_SEEDS):
+    if any(fault in known_faults(start, Case.parse(f'{seed}+{fault.example}')) for seed in fault.seeds):
         pytest.xfail(fault.text)
     pytest.fail(f'"{fault.text}" no longer happens: delete it from matrix/known.py', pytrace=False)

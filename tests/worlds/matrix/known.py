@@ -12,6 +12,7 @@ class Fault(typing.NamedTuple):
     needs: str  # the words that a case must have; a|b is either of the two
     pattern: str
     example: str
+    seeds: tuple = tuple(range(5))  # tried in turn, since some faults depend on details or on the placement of tasks
 
     def explains(self, case, line):
         return all(case.has(*each.split('|')) for each in self.needs.split()) and re.match(self.pattern, line)
@@ -28,6 +29,9 @@ KNOWN = [
           'cpus second-user', 'slots: far1', 'commands+cpus+not-here+second-user'),
     Fault('Python calls that are repeated locally get local slots of their own',
           f'python {NO_ROOT}|full-worker', 'slots: near', 'python+no-fuse+partition'),
+    # ---- reasons
+    Fault('a detached job that has ended does not say why a host was unused',
+          'detached 0.1.0', 'share: .*far1', 'detached+0.1.0'),
     # ---- files of the user
     Fault('remote C and C++ tasks miss the files of the submitting host, without a warning',
           'c|cpp outside', WRONG, 'c+outside'),
@@ -44,6 +48,9 @@ KNOWN = [
           f'commands|detached {NO_ROOT} not-here|ssh|detached', WRONG, 'commands+no-fuse+not-here+settings'),
     Fault('in automatic copy mode, an append to a file that the command does not name is a conflict',
           f'commands {NO_ROOT} once', FAILED + 'which changed while it ran', 'commands+no-fuse+not-here+once'),
+    Fault('in automatic copy mode, a command fails if it replaces a file whose group is not inherited',
+          f'commands {NO_ROOT} team not-here|once', FAILED + 'changes the owner, group or ACL',
+          'commands+no-fuse+not-here+team', seeds=(3, 9, 11)),
     Fault('in automatic copy mode, Python calls miss all files',
           f'python {NO_ROOT} not-here|once', FAILED + 'FileNotFoundError', 'python+no-fuse+not-here'),
     Fault('Python workers do not start on a host with a shared home and no FUSE',
