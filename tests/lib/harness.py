@@ -42,6 +42,9 @@ PARTS, PART_TAG = 'PX_TEST_PARTS', 'part: '
 SELECTION = json.loads(ENVIRONMENT.pop(PARTS, '{}'))
 MISSING: set[str] = set()  # programs that installed () has not found
 TERMINATED = 'the test received SIGTERM, probably at its time limit'
+for ignored in signal.SIGINT, signal.SIGQUIT:  # by a shell's background job; unlike that, a handler is not inherited
+    if signal.getsignal(ignored) == signal.SIG_IGN:
+        signal.signal(ignored, lambda *_: None)
 
 
 def wait_for(condition, timeout_s=TIMEOUT_S):
