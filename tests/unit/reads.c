@@ -73,7 +73,7 @@ static void set_all (int n, char **arguments);
 
 static long work (long n)
 {
-    static int n_calls;
+    static int n_calls __attribute__ ((unused));
     /* `movabs`, whose constant looks like a jump into the middle of the function that sets the variables */
     __asm__ volatile(".byte 0x48, 0xb8, 0xe9; .long %c0 + 1 - (. + 4); .byte 0, 0, 0"
                      :
