@@ -79,10 +79,10 @@ class Run:
             log = self.site.near.root / JOBLOG[1:]
             rows = [line.split('\t') for line in log.read_text().split('\n')[1:-1]] if log.exists() else []
             return {int(row[0]) for row in rows if row[6:8] == ['0', '0']}
-        if self.case.has('detached'):
-            return set()
-        deleted = re.findall(r"Deleting file 'data/(\d+)", self.main.errors)  # by an interrupted make
-        return {int(line.split()[0]) for line in self.main.output.splitlines()} - {*map(int, deleted)}
+        # An interrupted make deletes its targets, and --attach names the commands that it could not commit.
+        revoked = re.findall(r"(?:Deleting file 'data/|peer-run: command )(\d+)", self.main.errors) \
+            if self.case.has('make', 'detached') else []
+        return {int(line.split()[0]) for line in self.main.output.splitlines()} - {*map(int, revoked)}
 
     def missing(self):
         """Return the hosts that have slots but hold none of alice's tasks, although some have not started."""
