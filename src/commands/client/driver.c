@@ -80,6 +80,8 @@ static void *serve (void *context)
                  read_reference (line + strlen ("fetch "), &value))
             fetch (in, &value);
     }
+    if (!in->driver.is_over) /* the driver has died */
+        stopping_lose_reader (SIGPIPE);
     return NULL;
 }
 

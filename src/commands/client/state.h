@@ -148,6 +148,8 @@ extern volatile sig_atomic_t loop_interrupted; /* by this signal; 0 = by none */
 /* From now on, a first signal only sets loop_interrupted. A second one kills the process, but never while it publishes
  * the files of a command. */
 void stopping_expect_signals (const struct run *in);
+/* Stop the run because nobody reads its output. `number` is SIGPIPE. Any thread or signal handler may call this. */
+void stopping_lose_reader (int number);
 /* Defer a second signal until the next stopping_look (), so that a command which is being committed is also logged and
  * printed. A third signal is not deferred. */
 void stopping_expect_commit (void);

@@ -52,7 +52,7 @@ static void tell_pending (void)
 /* A closing terminal sends SIGHUP and SIGTERM together, so only the same signal counts as a second one. */
 static void take_signal (int number)
 {
-    static atomic_uint seen = 1U << SIGQUIT;
+    static atomic_uint seen = 1U << SIGQUIT | 1U << SIGPIPE;
     loop_interrupted = number;
     if (!(atomic_fetch_or (&seen, 1U << number) >> number & 1))
         return;
@@ -64,12 +64,20 @@ static void take_signal (int number)
     raise (number);
 }
 
+/* Each further write raises SIGPIPE again, so it never counts as a second signal. */
+void stopping_lose_reader (int number)
+{
+    if (!loop_interrupted)
+        loop_interrupted = number;
+}
+
 void stopping_expect_signals (const struct run *in)
 {
-    static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
-    struct sigaction before, taken = {.sa_handler = take_signal, .sa_flags = SA_RESTART};
+    static const int numbers[] = {SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
+    struct sigaction before, taken = {.sa_flags = SA_RESTART};
     pending = in->sharing.exports && !in->kept ? "all remote commands" : "";
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+        taken.sa_handler = numbers[i] == SIGPIPE ? stopping_lose_reader : take_signal;
         if (sigaction (numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
             sigaction (numbers[i], &taken, NULL);
     }
@@ -202,9 +210,9 @@ void stopping_look (struct run *in)
     in->stopping.tell_ns = UINT64_MAX;
     report_hide (in->report);
     output_tell ("peer-run: waiting for files that are still arriving; %s discards those of %s\n",
-                 loop_interrupted == SIGINT ? "a second Ctrl-C"
-                 : loop_interrupted         ? "a second signal"
-                                            : "pressing Ctrl-C twice",
+                 loop_interrupted == SIGINT                        ? "a second Ctrl-C"
+                 : loop_interrupted && loop_interrupted != SIGPIPE ? "a second signal"
+                                                                   : "pressing Ctrl-C twice",
                  pending);
 }
 

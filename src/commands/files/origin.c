@@ -68,7 +68,7 @@ static void remove_mark (int number)
 /* A signal ends peer-run at once. */
 static void remove_mark_at_signals (const char *path)
 {
-    static const int numbers[] = {SIGHUP, SIGINT, SIGTERM};
+    static const int numbers[] = {SIGHUP, SIGINT, SIGPIPE, SIGTERM};
     const struct sigaction removal = {.sa_handler = remove_mark, .sa_flags = (int)SA_RESETHAND};
     struct sigaction before;
     marked = path;

@@ -28,6 +28,7 @@ PINNED = [
     '269+detached+full-submitter+rerun',  # a full home had no room to record results, so they were appended twice
     'detached+ssh+no-fuse+team',  # --attach kept a backup of its own marker file
     'commands+ssh+killed+not-here',  # remote peers must exit with their sessions
+    '21655+python+killed+ssh+shared-home+team+not-here',  # calls outlived their program, and SIGPIPE left a marker
 ]
 
 

@@ -52,8 +52,9 @@ runners: 'weakref.WeakSet[Runner]' = weakref.WeakSet()
 
 
 def after_fork() -> None:
-    """Drop a forked child's copies of the inputs, which would keep `peer-run` waiting for more calls."""
+    """Drop a forked child's copies of the inputs, which would keep `peer-run` running after its parent is done."""
     for runner in list(runners):
+        runner.control.close()
         with contextlib.suppress(ValueError), open(os.devnull, 'wb') as null:
             os.dup2(null.fileno(), runner.input.fileno(), inheritable=False)
     runners.clear()
