@@ -175,7 +175,7 @@ scripts = {
   'survivors': [['failover/survivors.py'], 300, [cluster_job, cluster_work, peerd, peer_run, px_exec]],
   'jobs': [['failover/jobs.py'], 300, [cluster_job, cluster_work, peerd, peer_jobs, peer_run, peer_top, px_exec]],
   'jobs-hosts': [['failover/jobs.py', '--hosts'], 300, [cluster_work, peerd, peer_jobs, peer_run, peer_top, px_exec]],
-  'mails': [['failover/mails.py'], 120, [cluster_mails, peerd, peer_run, px_exec]],
+  'mails': [['failover/mails.py'], 120, [cluster_mails, peerd, peer_run, peer_top, px_exec]],
   # journals
   'journal': [['failover/journal.py'], 120, [cluster_work, peerd, peer_run, px_exec]],
   'retention': [['failover/retention.py'], 120, [cluster_full_disk, peerd, peer_jobs, peer_run, px_command, px_exec]],
@@ -209,7 +209,7 @@ scripts = {
     [cluster_deny, cluster_programs, cluster_reach, cluster_work, example_apps['queens'], peerd, peer_run, px_exec,
      px_program, peerexec_shared]],
   # what surrounds a peer by accident
-  'service': [['daemon/service.py'], 300, [peerd, peer_run, peer_top, px_exec, example_modules['uts']]],
+  'service': [['daemon/service.py'], 300, [cluster_work, peerd, peer_run, peer_top, px_exec, example_modules['uts']]],
   'surroundings': [['daemon/surroundings.py'], 300,
     [cluster_deny, peerd, peer_run, peer_top, px_command, px_exec, px_device, example_apps['uts'],
      example_modules['uts']]],
@@ -286,7 +286,7 @@ scripts = {
   # on a LAN of the test's own; what is beside chaos, moments or the beacon only makes them harder
   'beacon': [['network/beacon.py'], 300, [peerd, peer_run, peer_top, px_exec, example_modules['uts']]],
   'moments': [['failover/moments.py'], 300,
-    [cluster_job, peerd, peer_top, px_exec, example_modules['bogosity'], example_modules['pi'],
+    [cluster_job, cluster_work, peerd, peer_top, px_exec, example_modules['bogosity'], example_modules['pi'],
      example_twins['pi']]],
   'home': [['library/home.py'], 300, [cluster_job, cluster_work, peerd, px_exec]],
   # the simulator's trees on real peers

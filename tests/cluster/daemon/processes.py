@@ -13,7 +13,9 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+sys.path.append(str(pathlib.Path(__file__).parents[1] / 'failover'))
 import harness  # noqa: E402
+from gate import Gate  # noqa: E402
 from harness import Peerd, Tap, children_of, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -25,6 +27,10 @@ COUNTS = 'nodes 4130071\nleaves 3305118\ndepth 10\n'
 
 def peer_run(*arguments, **more):
     return harness.run(TOOLS / 'peer-run', '--quiet', *arguments, **more)
+
+
+def top(peer):
+    return wait_for(lambda: harness.look(BUILD, peer.address, None))
 
 
 def answers(done, what):
@@ -128,14 +134,17 @@ def memory_is_short(_):
 def signals_for_everybody(scratch):
     """The subtasks that a peer has in hand are finished where they are, and begun nowhere else."""
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-        with Peerd(BUILD, scratch, f'unit{number}', '--devices', 'none', slots=2, modules=[WORK]) as peer:
-            job = harness.start(BUILD / 'tests/cluster/job', '--speculation', 0, 1, peer.address, 1, BUILD / WORK,
-                                'work.lingers', '3 1000', stdout=subprocess.PIPE)
-            wait_for(lambda: harness.top(BUILD, peer.address, '--only')[0]['slots_used'] == 2)
+        with Peerd(BUILD, scratch, f'unit{number}', '--devices', 'none', slots=2, modules=[WORK]) as peer, \
+                Gate(scratch, 3, ['submitter', peer.name]) as gate:
+            job = harness.start(BUILD / 'tests/cluster/job', '--name', 'submitter', '--speculation', 0, 1, peer.address,
+                                1, BUILD / WORK, 'work.marks', gate.input, stdout=subprocess.PIPE)
+            wait_for(lambda: sum(one['active'] for one in top(peer)['jobs']) == 2)
             executors = children_of(peer.process.pid)
             harness.signal_all([*executors, peer.process.pid], number)
+            peer.says('has read its configuration again' if number == signal.SIGHUP else 'leaves')
+            gate.open()
             said, _ = job.communicate(timeout=harness.TIMEOUT_S)
-            good = {'code PX_OK', 'lingered 3', 'stat.attempts_redone 0'} <= set(said.splitlines())
+            good = {'code PX_OK', 'marked 3', 'stat.attempts_redone 0'} <= set(said.splitlines())
             yield good and len(executors) > 0, f'signal {number} for everybody of a unit costs no subtask', said
             leaves = peer.end() if number == signal.SIGHUP else peer.process.wait(timeout=harness.TIMEOUT_S)
             yield leaves == 0, 'and its peer leaves when it is told to'
@@ -143,32 +152,22 @@ def signals_for_everybody(scratch):
 
 # ---- a laptop that is closed in the middle of its job --------------------------------------------------------
 
-def top(peer):
-    return harness.top(BUILD, peer.address, '--only')[0]
-
-
-def wait_for_each(peers, condition):
-    """Wait until the condition has held once for each peer, not for all at the same time."""
-    left = set(peers)
-    while left:
-        left -= wait_for(lambda: {peer for peer in left if condition(peer)})
-
-
 def sleeping_submitter(scratch):
     """A submitter that sleeps so long that its peers take it for lost goes on when it wakes."""
     plan = {'modules': [WORK]}
     with Peerd(BUILD, scratch, 'awake', '--devices', 'none', **plan) as one, \
-            Peerd(BUILD, scratch, 'aware', '--devices', 'none', '--join', one.address, **plan) as two:
-        job = harness.start(TOOLS / 'peer-run', '--quiet', '--slots', '1', '--join', one.address, BUILD / WORK,
-                            'work.lingers', '60 100', stdout=subprocess.PIPE)
-        wait_for_each((one, two), lambda peer: top(peer)['slots_used'] > 0)
+            Peerd(BUILD, scratch, 'aware', '--devices', 'none', '--join', one.address, **plan) as two, \
+            Gate(scratch, 60, ['submitter', one.name, two.name], task_ms=20) as gate:
+        job = harness.start(TOOLS / 'peer-run', '--quiet', '--name', 'submitter', '--slots', '1', '--join', one.address,
+                            BUILD / WORK, 'work.marks', gate.input, stdout=subprocess.PIPE)
+        wait_for(lambda: all(top(peer)['runs'] for peer in (one, two)))
         asleep = [job.pid, *harness.descendants_of(job.pid)]
-        for number in (signal.SIGSTOP, signal.SIGCONT):
-            harness.signal_all(asleep, number)
-            if number == signal.SIGSTOP:
-                wait_for_each((one, two), lambda peer: top(peer)['stats']['peers_unresponsive'] > 0)
+        harness.signal_all(asleep, signal.SIGSTOP)
+        wait_for(lambda: not any(top(peer)['runs'] for peer in (one, two)))  # held, so they end only if abandoned
+        gate.open()
+        harness.signal_all(asleep, signal.SIGCONT)
         said, _ = job.communicate(timeout=harness.TIMEOUT_S)
-        yield said == 'lingered 60', 'a job whose submitter was asleep ends with its answer', said
+        yield said == 'marked 60', 'a job whose submitter was asleep ends with its answer', said
 
 
 def main():

@@ -19,13 +19,15 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+sys.path.append(str(pathlib.Path(__file__).parents[1] / 'failover'))
 import harness  # noqa: E402
+from gate import Gate  # noqa: E402
 from harness import ENVIRONMENT, Peerd, Tap, run, start, top, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 WATCHDOG_S = 0.6
 SILENT_S = 2 * WATCHDOG_S
-UTS = 'examples/uts.so'
+WORK = 'tests/cluster/work.so'
 PTRACE_SEIZE, PTRACE_INTERRUPT, PTRACE_DETACH, WALL = 0x4206, 0x4207, 17, 0x40000000
 DATE = r'\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}[+-]\d\d:\d\d '
 
@@ -106,6 +108,10 @@ def frozen(scratch):
         yield manager.hears('WATCHDOG=1'), 'once it goes on, it is'
 
 
+def status_of(address):
+    return wait_for(lambda: top(BUILD, address, '--only'))[0]
+
+
 def names(scratch):
     """Each start with this folder, and what systemd says to a service."""
     folder = scratch / 'state'
@@ -119,7 +125,7 @@ def names(scratch):
         wait_for(ready.exists)
         address = ready.read_text().strip()
         ready.unlink()
-        return process, address, top(BUILD, address, '--only')[0]['name']
+        return process, address, status_of(address)['name']
 
     process, _, first = named()
     process.kill()
@@ -134,7 +140,7 @@ def names(scratch):
 
 
 def modules_of(address):
-    return {module['digest'] for module in top(BUILD, address, '--only')[0]['modules']}
+    return {module['digest'] for module in status_of(address)['modules']}
 
 
 def changed_copy(module, to):
@@ -147,31 +153,32 @@ def changed_copy(module, to):
 
 
 def reloaded(scratch):
-    module, config = scratch / 'uts.so', scratch / 'peerd.conf'
-    shutil.copy(BUILD / UTS, module)
+    module, config = scratch / 'work.so', scratch / 'peerd.conf'
+    shutil.copy(BUILD / WORK, module)
     config.write_text(f'module = {module}\nprograms = loaded\nslots = 2\nattribute = gpu=a100\n')
-    with Peerd(BUILD, scratch, 'again', '--cluster', 'none', '--config', config, slots=None, modules=()) as peer:
+    with Peerd(BUILD, scratch, 'again', '--cluster', 'none', '--config', config, slots=None, modules=()) as peer, \
+            Gate(scratch, 12, ['submitter', peer.name], task_ms=20) as gate:
         former = modules_of(peer.address)
-        tree = ['-t 1 -a 3 -d 10 -b 4 -r 19 -g 4 --chunk 512']
-        job = start(BUILD / 'tools/peer-run', '--cluster', 'none', '--join', peer.address, '--quiet', BUILD / UTS,
-                    'uts.tree', *tree, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        wait_for(lambda: top(BUILD, peer.address, '--only')[0]['stats']['subtasks_run'] > 0)
-        changed_copy(BUILD / UTS, module)
+        job = start(BUILD / 'tools/peer-run', '--cluster', 'none', '--join', peer.address, '--quiet', '--slots', 1,
+                    '--name', 'submitter', BUILD / WORK, 'marks', gate.input, stdout=subprocess.PIPE,
+                    stderr=subprocess.PIPE)
+        wait_for(lambda: status_of(peer.address)['runs'])
+        changed_copy(BUILD / WORK, module)
         config.write_text(f'module = {module}\nprograms = loaded\nslots = 1\nattribute = gpu=h200\nload-max = 90\n')
         peer.signal(signal.SIGHUP)
         yield peer.says('has read its configuration again'), 'SIGHUP: the configuration is read again'
         yield 'needs a restart for changes of: slots' in peer.log.read_text(), 'what cannot change is named', \
             peer.log.read_text()
-        now = top(BUILD, peer.address, '--only')[0]
+        now = status_of(peer.address)
         yield now['facts']['gpu'] == 'h200' and now['slots'] == 2, 'the rest changes', now['facts']
         yield former < modules_of(peer.address), 'the new build of a module is there, beside that of the job'
+        gate.open()
         for _ in range(5):
             peer.signal(signal.SIGHUP)
         output, said = job.communicate(timeout=harness.TIMEOUT_S)
-        alone = run(BUILD / 'tools/peer-run', '--cluster', 'none', '--quiet', BUILD / UTS, 'uts.tree', *tree)
-        yield job.returncode == 0 and output == alone.stdout, 'a job that runs meanwhile has the right result', said
+        yield job.returncode == 0 and output == 'marked 12', 'a job that runs meanwhile has the right result', said
         done = run(BUILD / 'tools/peer-run', '--cluster', 'none', '--join', peer.address, '--slots', 1, '--json', '-',
-                   '--quiet', module, 'uts.tree', *tree)
+                   '--quiet', '--need', 'name=again', module, 'lingers', '2 1')
         yield done.returncode == 0 and json.loads(done.stderr)['stats']['subtasks_sent'] > 0, \
             'jobs of the new build run here, too', done.stderr
         config.write_text(f'module = {module}\nload-max = 90\nslits = 3\n')
@@ -181,7 +188,7 @@ def reloaded(scratch):
         config.write_text(f'module = {scratch}/none.so\nattribute = gpu=none\n')
         peer.signal(signal.SIGHUP)
         yield peer.says(f'cannot read the module {scratch}/none.so'), 'so is a module that is not there'
-        now = top(BUILD, peer.address, '--only')[0]
+        now = status_of(peer.address)
         yield now['facts']['gpu'] == 'h200', 'and nothing changes', now['facts']
         yield peer.end() == 0, 'it leaves when it is told to'
 
@@ -189,12 +196,12 @@ def reloaded(scratch):
 def state(scratch):
     with Peerd(BUILD, scratch, 'first', '--cluster', 'none') as peer, \
             Peerd(BUILD, scratch, 'second', '--cluster', 'none', '--join', peer.address):
-        wait_for(lambda: len(top(BUILD, peer.address, '--only')[0]['peers']) == 1)
+        wait_for(lambda: len(status_of(peer.address)['peers']) == 1)
         peer.signal(signal.SIGQUIT)
         yield peer.says('state: peer second at tcp://'), 'SIGQUIT: the log tells what the peer does'
         told = peer.log.read_text()
         yield '0 of 1 slots in use; jobs: 0' in told, 'with its slots and jobs', told
-        yield peer.process.poll() is None and top(BUILD, peer.address, '--only'), 'and it goes on'
+        yield peer.process.poll() is None and status_of(peer.address), 'and it goes on'
         lines = told.splitlines()
         yield all(re.match(DATE + r'\w+ \w+: ', line) for line in lines), 'each line has a date', told
 
@@ -204,7 +211,7 @@ def restarts(scratch):
         for _ in range(4):
             with Peerd(BUILD, scratch, 'crashes', '--cluster', 'none', '--join', peer.address):
                 wait_for(lambda: any(other['name'] == 'crashes' and not other['unresponsive']
-                                     for other in top(BUILD, peer.address, '--only')[0]['peers']))
+                                     for other in status_of(peer.address)['peers']))
         yield peer.says('has started again 3 times'), 'a member that restarts again and again is told', \
             peer.log.read_text()
 

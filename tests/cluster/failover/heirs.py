@@ -123,7 +123,7 @@ def detached(build):
 def left_alone(build):
     """Jobs that take no time: they would end, or begin twice, before their submitter has left."""
     n_jobs = 8
-    with Cluster(build, 2) as cluster:
+    with Cluster(build, 2, detect_ms=None) as cluster:  # a peer that is taken for dead would cause a second run
         folder = cluster.directory / 'marks'
         folder.mkdir()
         work = cluster.build / 'tests/cluster/work.so'

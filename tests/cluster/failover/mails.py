@@ -3,17 +3,18 @@
     mails.py BUILD_DIRECTORY      writes TAP"""
 
 import contextlib
+import os
 import pathlib
 import re
+import subprocess
 import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-from harness import Peerd, Tap, run, start, wait_for  # noqa: E402
+from harness import TIMEOUT_S, Peerd, Tap, look, run, start, wait_for  # noqa: E402
 
 N_HOSTS, N_MAILS, MAIL_MS = 3, 12, 300
 N_SHORT, SHORT_MS = 400, 2  # so short that several travel together
-DETECT_MS = 1000
 
 
 class Cluster(contextlib.ExitStack):
@@ -28,16 +29,30 @@ class Cluster(contextlib.ExitStack):
         for i in range(N_HOSTS):
             join = ['--join', self.hosts[0].address] if self.hosts else []
             self.hosts.append(self.enter_context(Peerd(
-                self.build, self.directory, f'host-{i}', '--log-level', 'debug', '--detect-ms', DETECT_MS, *join,
+                self.build, self.directory, f'host-{i}', '--log-level', 'debug', *join,
                 modules=('tests/cluster/mails.so',))))
 
     def command(self, task, n=N_MAILS, each_ms=MAIL_MS):
-        return (self.build / 'tools/peer-run', '--quiet', '--join', self.hosts[0].address,
+        return (self.build / 'tools/peer-run', '--quiet', '--slots', 1, '--join', self.hosts[0].address,
                 self.module, f'mails.{task}', f'{n} {each_ms} {self.folder}')
 
     def starts(self):
         """The hosts at which each mail has been started."""
         return {file.name: file.read_text().split() for file in self.folder.iterdir()}
+
+    def run_held(self, task, host, then=lambda: None):
+        """Run a job whose mails are held until this host runs one, and `then` was called. Return its output and the
+        starts. The file of each mail is a FIFO, which blocks the mail until there is a reader."""
+        fifos = [self.folder / str(number) for number in range(N_MAILS)]
+        for fifo in fifos:
+            os.mkfifo(fifo)
+        job = self.enter_context(start(*self.command(task), stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+        self.callback(job.kill)
+        wait_for(lambda: (status := look(self.build, host.address, None)) and status['runs'])
+        then()
+        readers = [self.enter_context(open(os.open(fifo, os.O_RDONLY | os.O_NONBLOCK), 'rb')) for fifo in fifos]
+        text = job.communicate(timeout=TIMEOUT_S)[0]
+        return text, {fifo.name: (reader.read() or b'').decode().split() for fifo, reader in zip(fifos, readers)}
 
     def logs(self):
         return ''.join(host.log.read_text() for host in self.hosts)
@@ -63,16 +78,11 @@ def nothing_wrong(build):
 
 def host_killed(build):
     with Cluster(build) as cluster:
-        said = cluster.directory / 'said'
-        with said.open('w') as output:
-            job = start(*cluster.command('all'), stdout=output, stderr=output)
         victim = cluster.hosts[1]
-        wait_for(lambda: [victim.name] in cluster.starts().values() or job.poll() is not None)
-        victim.kill()
-        job.wait()
-        text, starts = said.read_text(), cluster.starts()
+        text, starts = cluster.run_held('all', victim, victim.kill)
         sent, lost = counts(text)
-        yield all_once(starts) and len(starts) >= sent, 'a host is killed, and nothing starts twice', \
+        elsewhere = [host for hosts in starts.values() for host in hosts if host != victim.name]
+        yield all_once(starts) and len(elsewhere) == sent, 'a host is killed, and nothing starts twice', \
             f'{starts}\n{text}\n{cluster.logs()}'
         yield lost and sent + lost == N_MAILS and text.count(f'lost with peer {victim.name},') == lost, \
             'what it had is lost, and the message names it', f'{text}\n{cluster.logs()}'
@@ -80,11 +90,11 @@ def host_killed(build):
 
 def mails_crash(build):
     with Cluster(build) as cluster:
-        done, starts = run(*cluster.command('crashing')), cluster.starts()
-        crashed = sum('host-' in hosts[0] for hosts in starts.values())
-        yield all_once(starts) and crashed and counts(done.stdout) == (N_MAILS - crashed, crashed), \
-            'a subtask that crashes is not started again', f'{starts}\n{done}\n{cluster.logs()}'
-        yield 'signal 6 in task mails.mail' in done.stdout, 'and its message says how it ended', done
+        text, starts = cluster.run_held('crashing', cluster.hosts[0])
+        crashed = sum(host.startswith('host-') for hosts in starts.values() for host in hosts)
+        yield all_once(starts) and crashed and counts(text) == (N_MAILS - crashed, crashed), \
+            'a subtask that crashes is not started again', f'{starts}\n{text}\n{cluster.logs()}'
+        yield 'signal 6 in task mails.mail' in text, 'and its message says how it ended', text
 
 
 def root_crashes(build):

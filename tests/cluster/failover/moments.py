@@ -21,10 +21,12 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
+from gate import Gate  # noqa: E402
 from harness import Lan, Peerd, Tap, holds, look, marked, start, wait_for  # noqa: E402
 from relay import PORT, Relay  # noqa: E402
 
-DETECT_MS, NAP_MS, LONG_MS = 1000, 300, 2000
+DETECT_MS, NAP_MS = 1000, 300
+PATIENT_MS = 6000  # the detection time where nobody is killed, so that a pause is not taken for a death
 SAID_S = 20  # a line may be written so long after its event, on a host that is very busy
 TRIES, BEFORE_S = 5, 3
 STAGES = 4
@@ -67,6 +69,11 @@ def after(kind):
     return lambda seen: (False, kind) in seen[:-1] and seen[-1] in [(True, one) for one in REACTIONS]
 
 
+def has_accepted(seen):
+    """At any message of the master after the offer: it may have no subtask left to probe for, but sends heartbeats."""
+    return (False, 'OFFER') in seen and seen[-1][0]
+
+
 # ---- what must be said, by each in this order ------------------------------------------------------------------
 
 PROBED = ('master', r'surplus -> probe p\d+ to worker with a subtask')
@@ -94,39 +101,42 @@ GIVEN_UP = ('worker', rf'{ABANDONED[1]}|s\d+\.1 has no shared input -> lost for 
 BEGINS = ('worker', r'shared input of 8 bytes from master -> what waits for it begins')
 
 NAPS, PI = 'bogosity', 'pi'
+HELD = 'work'  # naps that do not end at the worker, for moments at which it must have no result yet
+MODULES = {NAPS: 'examples/bogosity.so', PI: 'examples/pi.so', HELD: 'tests/cluster/work.so'}
 PARTS = ('--samples', '60000000', '--grain', '20000000')
 
 
 class Moment:
     """`said` has what was done by the relay in its place; without such a line n_before of the others come first."""
 
-    def __init__(self, name, when, act, said, never=(), nap_ms=NAP_MS, n_naps=3, n_before=0, job=NAPS):
+    def __init__(self, name, when, act, said, never=(), n_naps=3, n_before=0, job=NAPS):
         self.name, self.when, self.act, self.said, self.never = name, when, act, said, never
-        self.nap_ms, self.n_naps, self.job = nap_ms, n_naps, job
+        self.n_naps, self.job = n_naps, job
         self.before = said[:next((k for k, (who, _) in enumerate(said) if who == 'relay'), n_before)]
         self.victims = [who for who in ('worker', 'master') if any(f'{who} killed' in line for _, line in said)]
+        self.detect_ms = DETECT_MS if self.victims else PATIENT_MS
 
 
 MOMENTS = [
     Moment('the worker dies before it accepts', first(True, 'PROBE'), kill('worker'),
            [PROBED, *killed('PROBE', 'worker'), ('master', 'no answer to p.* from worker -> placed elsewhere'),
             ('master', 'has no attempt left -> takeable again'), ENDED], never=[RUNS]),
-    Moment('the worker dies after it has accepted', after('OFFER'), kill('worker'),
-           [PROBED, RUNS, SENT, *killed('PROBE', 'worker'), *LOST, ENDED], never=[RESULT]),
+    Moment('the worker dies after it has accepted', has_accepted, kill('worker'),
+           [PROBED, RUNS, SENT, *killed('.*', 'worker'), *LOST, ENDED], never=[RESULT], job=HELD),
     Moment('the worker dies while it sends the result', first(False, 'RESULT'), kill('worker', parts=half),
            [PROBED, RUNS, SENT, *killed('RESULT', 'worker'), *LOST, ENDED], never=[DELIVERED]),
     Moment('the worker dies right after it has sent the result', after('RESULT'), kill('worker'),
            [PROBED, RUNS, SENT, DELIVERED, *killed('.*', 'worker'), ENDED], never=LOST[1:]),
     Moment('the master dies before the worker accepts', first(True, 'PROBE'), kill('master'),
-           [PROBED, *killed('PROBE', 'master'), RUNS, ABANDONED], never=[SENT], nap_ms=LONG_MS),
+           [PROBED, *killed('PROBE', 'master'), RUNS, ABANDONED], never=[SENT], job=HELD),
     Moment('the master dies after the worker has accepted', first(False, 'OFFER'), kill('master'),
-           [PROBED, RUNS, *killed('OFFER', 'master'), ABANDONED], never=[SENT, RESULT], nap_ms=LONG_MS),
+           [PROBED, RUNS, *killed('OFFER', 'master'), ABANDONED], never=[SENT, RESULT], job=HELD),
     Moment('the master dies while the result comes', first(False, 'RESULT'), kill('master', parts=half),
            [PROBED, RUNS, SENT, RESULT, *killed('RESULT', 'master')], never=[DELIVERED]),
     Moment('the master dies right after it got the result', after('RESULT'), kill('master'),
            [PROBED, RUNS, SENT, RESULT, DELIVERED, *killed('.*', 'master')], never=[ENDED], n_naps=20),
     Moment('both die when the worker has accepted', first(False, 'OFFER'), kill('worker', 'master'),
-           [PROBED, *killed('OFFER', 'worker', 'master')], never=[SENT, RESULT]),
+           [PROBED, *killed('OFFER', 'worker', 'master')], never=[SENT, RESULT], job=HELD),
     Moment('the result comes twice', first(False, 'RESULT'), twice,
            [PROBED, RUNS, SENT, RESULT, DELIVERED, ('master', r'late result of @s\.1 from worker -> dropped'), ENDED],
            never=LOST, n_before=4),
@@ -150,6 +160,7 @@ class Scene:
         self.build, self.directory, self.master_host, self.relay = build, directory, master_host, relay
         self.moment, self.seen, self.acted, self.as_written, self.told = moment, [], False, False, []
         self.worker = self.master = None
+        self.gate = Gate(directory, 3, ['worker'], NAP_MS)
 
     def on_message(self, to_worker, kind, message):
         self.seen.append((to_worker, kind))
@@ -171,18 +182,18 @@ class Scene:
 
     def begin_worker(self):
         self.worker = Peerd(self.build, self.directory, 'worker', '--listen', f'tcp://{self.relay.host.address}:{PORT}',
-                            '--detect-ms', DETECT_MS, '--log-level', 'debug', host=self.relay.host,
-                            modules=(f'examples/{self.moment.job}.so',))
+                            '--detect-ms', self.moment.detect_ms, '--log-level', 'debug', host=self.relay.host,
+                            modules=(MODULES[self.moment.job],))
 
-    def run_master(self, nap_ms, n_naps=3):
+    def run_master(self, n_naps=3):
         """Run the master's job, and return its answer; empty when it was killed."""
         job = self.moment.job
-        naps = f'--width {n_naps} --depth 1 --sleep {nap_ms}'
-        task, text = {NAPS: ('tree', naps), PI: ('estimate', ' '.join(PARTS))}[job]
+        naps = f'--width {n_naps} --depth 1 --sleep {NAP_MS}'
+        task, text = {NAPS: ('tree', naps), PI: ('estimate', ' '.join(PARTS)), HELD: ('marks', self.gate.input)}[job]
         with (self.directory / 'master.log').open('a') as log:
             self.master = start(self.build / 'tests/cluster/job', '--name', 'master', '--listen',
                                 f'tcp://{self.master_host.address}:{PORT}', '--speculation', 0, '--detect-ms',
-                                DETECT_MS, '--log', 1, 1, self.worker.address, 1, self.build / f'examples/{job}.so',
+                                self.moment.detect_ms, '--log', 1, 1, self.worker.address, 1, self.build / MODULES[job],
                                 f'{job}.{task}', text, host=self.master_host,
                                 stdout=subprocess.PIPE, stderr=log)
         output, _ = self.master.communicate(timeout=harness.TIMEOUT_S)
@@ -228,6 +239,8 @@ def right(build, job, output):
     """Four naps, whoever had them; or what the serial program says."""
     if 'code PX_OK' not in output:
         return False
+    if job == HELD:
+        return 'marked 3' in output
     if job == NAPS:
         return any(re.match(r'\D*4\b', line) for line in output)
     serial = subprocess.run([build / f'examples/{job}-seq', *PARTS], check=True, capture_output=True, text=True)
@@ -243,7 +256,7 @@ def play_until(build, moment, host, relay, directory):
         relay.on_message = scene.on_message
         try:
             scene.begin_worker()
-            output = scene.run_master(moment.nap_ms, moment.n_naps)
+            output = scene.run_master(moment.n_naps)
         finally:
             if not scene.as_written and scene.worker:
                 scene.worker.kill()
@@ -271,11 +284,13 @@ def play(build, moment, host, relay, directory):
             yield right(build, moment.job, output), f'{moment.name}: the job is right', output
         if 'worker' in moment.victims:
             scene.begin_worker()
-        output = scene.run_master(NAP_MS)
+        scene.gate.open()
+        output = scene.run_master()
         yield right(build, moment.job, output), f'{moment.name}: so is the next one, under the same names', output
         wait_for(scene.idle)
         yield True, f'{moment.name}: the worker has nothing left of it'
     finally:
+        scene.gate.close()
         if scene.worker:
             scene.worker.kill()
 
