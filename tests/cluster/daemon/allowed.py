@@ -87,6 +87,17 @@ def memory_of_the_group(_):
 
 # ---- limits -----------------------------------------------------------------------------------------------
 
+def exceed(scratch, options, command):
+    """Run a job whose subtasks run this endless command on a peer with these options.
+    The submitter's only slot is held until that peer has enforced its limit."""
+    directory = tempfile.mkdtemp(dir=scratch)
+    script = (f'done if [ "$LIMITED" ]; then {command}; fi; '
+              f'until grep -q "ended by .* limit" {directory}/limited.log; do sleep 0.1; done')
+    with Peerd(BUILD, directory, 'limited', '--devices', 'none', *options, modules=[MODULE],
+               env=dict(harness.ENVIRONMENT, LIMITED='1')) as peer:
+        return harness.run(BUILD / 'tools/peer-run', '--join', peer.address, '--slots', 1, MODULE, 'everywhere', script)
+
+
 def limits_of_an_owner(scratch):
     """As options of peerd, and in its configuration file. What a peer does not allow is done by another one."""
     settings = pathlib.Path(scratch) / 'limits'
@@ -94,19 +105,22 @@ def limits_of_an_owner(scratch):
     work = 'tests/cluster/work.so'
 
     def use_all(peer, use):
-        return harness.run(BUILD / 'tools/peer-run', '--join', peer.address, '--slots', 1, BUILD / work, 'use_all', use)
+        return harness.run(BUILD / 'tools/peer-run', '--join', peer.address, '--need', 'name=limited', BUILD / work,
+                           'use_all', use)
 
-    for options, use, says in ((('--job-memory', '0.1G'), 'memory 110 500', 'memory limit: over 103 MiB'),
-                               (('--config', settings), 'memory 110 500', 'memory limit: over 98 MiB'),
-                               (('--job-processes', 20), 'processes 30 500', 'process limit: over 20 processes'),
-                               (('--task-seconds', 0.1), 'time 0 500', 'time limit in work.use_time: over 0.1 s'),
-                               (('--task-files', 77), 'files 0', 'work.tell_files on limited: 77 files')):
-        with Peerd(BUILD, scratch, 'limited', '--devices', 'none', *options, modules=[work]) as peer:
-            done = use_all(peer, use)
-            yield done.returncode == 0 and says in done.stderr, f'{options[0]}: {says}', done.stderr
+    memory, processes = 'dd if=/dev/zero bs=110M | sleep 1000', 'for i in $(seq 30); do sleep 1000 & done; wait'
+    for options, use, says in ((('--job-memory', '0.1G'), memory, 'memory limit: over 103 MiB'),
+                               (('--config', settings), memory, 'memory limit: over 98 MiB'),
+                               (('--job-processes', 20), processes, 'process limit: over 20 processes'),
+                               (('--task-seconds', 0.1), 'sleep 1000', 'time limit in programs.shell: over 0.1 s')):
+        done = exceed(scratch, options, use)
+        yield done.returncode == 0 and says in done.stderr, f'{options[0]}: {says}', done.stderr
+    with Peerd(BUILD, scratch, 'limited', '--devices', 'none', '--task-files', 77, modules=[work]) as peer:
+        done, says = use_all(peer, 'files 0'), 'work.tell_files on limited: 77 files'
+        yield done.returncode == 0 and says in done.stderr, f'--task-files: {says}', done.stderr
     with Peerd(BUILD, scratch, 'limited', '--devices', 'none', '--task-seconds', 0.3, modules=[work]) as peer:
         use_all(peer, 'files 0')
-        done = use_all(peer, 'time 0 600')
+        done = use_all(peer, 'time 0')  # until it is killed
         yield 'time limit' in done.stderr and ' files' not in done.stderr, \
             'what an earlier job printed in the same process is not told as a reason', done.stderr
 
@@ -121,7 +135,7 @@ def files_of_tasks(scratch):
     with Peerd(BUILD, scratch, 'soft', '--devices', 'none', slots=slots, modules=['tests/cluster/work.so'],
                preexec_fn=lower) as peer:
         raised = resource.prlimit(peer.process.pid, resource.RLIMIT_NOFILE)
-        done = harness.run(BUILD / 'tools/peer-run', '--join', peer.address, '--slots', 1,
+        done = harness.run(BUILD / 'tools/peer-run', '--join', peer.address, '--need', 'name=soft',
                            BUILD / 'tests/cluster/work.so', 'use_all', 'files 0')
         yield raised[0] > soft and f'work.tell_files on soft: {soft} files' in done.stderr, \
             'tasks have the limit of open files with which their peer was started', f'{raised} {done.stderr}'

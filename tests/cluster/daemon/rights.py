@@ -166,7 +166,7 @@ def limits(scratch):
     with Peerd(BUILD, scratch, 'limits', '--devices', 'none', '--job-memory', '100M', *rights(),
                modules=[work]) as peer:
         harness.run(BUILD / 'tools/peer-run', '--join', peer.address, '--need', 'name=limits', BUILD / work, 'use_all',
-                    'memory 200 100')
+                    'memory 200')  # until it is killed
         yield peer.says('ended by memory limit'), 'a limit of memory is kept', peer.log.read_text()
 
 

@@ -31,7 +31,8 @@ NOTHING_MORE_S = 10  # generous: what is bounded in peerd by a second
 
 def tree(address, *more):
     """A job beside the peer at this address, which has to do a part of it."""
-    return harness.run(BUILD / 'tools/peer-run', '--join', address, '--slots', 1, *more, UTS, 'tree', '-g 2')
+    return harness.run(BUILD / 'tools/peer-run', '--join', address, '--slots', 1, '--name', 'submitter',
+                       '--need', 'name!=submitter', *more, UTS, 'tree', '-g 1')
 
 
 def answers(done, what):
@@ -39,8 +40,7 @@ def answers(done, what):
 
 
 def runs_of(address):
-    told = harness.top(BUILD, address, '--only')
-    return told[0]['stats']['subtasks_run'] if told else 0
+    return wait_for(lambda: harness.look(BUILD, address, None))['stats']['subtasks_run']
 
 
 # ---- system calls -----------------------------------------------------------------------------------------

@@ -188,9 +188,10 @@ def bad_kernels(host):
                                     '--join', peer.address)
             yield good, f'{task}: as in C, until the kernel is barred', detail
             words = words + [f'{task} on w: ']
-            for name, options in (('its submitter runs it', []), ("the device's peer runs it", ['--detach'])):
+            for name, options in (('its submitter runs it', ['--need', 'name=w']),
+                                  ("the device's peer runs it", ['--detach'])):
                 found = ended(host.start(task, LARGE, '--join', peer.address, *options))
-                if options:
+                if '--detach' in options:
                     done = harness.run(host.tools / 'peer-run', '--join', peer.address, '--attach', found[1].strip(),
                                        env=host.environment)
                     found = done.returncode, done.stdout, done.stderr
@@ -223,7 +224,7 @@ def program_prints_error(host):
 def endless_kernel(host):
     with host.peer('w', '--devices', 'all') as peer:
         the_device(peer)
-        good, detail = right(ended(host.start('endless', LARGE, '--join', peer.address)), LARGE)
+        good, detail = right(ended(host.start('endless', LARGE, '--join', peer.address, '--need', 'name=w')), LARGE)
         yield good, 'endless: as in C', detail
         wait_for(lambda: 'a chunk took longer than' in peer.log.read_text())
         yield True, 'endless: the device is taken from a kernel that does not end'

@@ -6,6 +6,7 @@ Waits for events only."""
 
 import json
 import pathlib
+import subprocess
 import sys
 import tempfile
 
@@ -71,17 +72,23 @@ def causes(scratch):
                           scratch / 'travels', *where, 2, env=home)
         yield good, 'nothing of a peer that helped', done.stderr
         summary = scratch / 'summary'
-        done = run(BUILD / 'tools/peer-run', '--slots', 1, '--join', able.address, '--join', paused.address,
-                   '--json', summary, scratch / 'needs.so',
-                   'travels.all', env=mine, errors='replace')  # its result is no text
+        (scratch / 'two').write_bytes((2).to_bytes(4, sys.byteorder))  # the job goes on until two peers have worked
+        logged = len(able.log.read_text())
+        with (scratch / 'two').open() as two, \
+                harness.start(BUILD / 'tools/peer-run', '--slots', 1, '--join', able.address, '--join', paused.address,
+                              '--json', summary, scratch / 'needs.so', 'travels.all', '-', env=mine, stdin=two,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as job:
+            wait_for(lambda: 'libnvidia-absent' in able.log.read_text()[logged:])
+            with Peerd(BUILD, scratch, 'equipped', '--join', able.address, modules=(), env=mine):
+                said = job.communicate(timeout=harness.TIMEOUT_S)[1]
         if not summary.exists():
-            raise RuntimeError(done.stderr)
+            raise RuntimeError(said)
         found = json.loads(summary.read_text())
         by_name = {one['peer']: one['cause'] for one in found['bystanders']}
-        yield found['peers_there'] == 3 and by_name == {
+        yield found['peers_there'] == 4 and by_name == {
             'able': 'unable', 'own': 'refuses', 'paused': 'busy'}, \
             'peer-run writes them to its summary', found['bystanders']
-        yield '3 of 3 other peers were not used: 1 lacks' in done.stderr, 'and prints the line', done.stderr
+        yield '3 of 4 other peers were not used: 1 lacks' in said, 'and prints the line', said
 
 
 def wanted(scratch):

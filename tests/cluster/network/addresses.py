@@ -85,19 +85,23 @@ def peer(scratch, name, host, address='*', *arguments, **more):
 
 def heard_ms_ago(one, name):
     """When a peer has heard another, as it says itself."""
-    others = {other['name']: other['heard_ms_ago'] for other in look(BUILD, one.address, one.host)['peers']}
+    status = wait_for(lambda: look(BUILD, one.address, one.host))
+    others = {other['name']: other['heard_ms_ago'] for other in status['peers']}
     return others.get(name, sys.maxsize)
 
 
 def job_by(address, host, *workers):
-    """Run a job from this host. The workers must have taken part, as they say themselves."""
-    def n_run():
-        return [look(BUILD, f'127.0.0.1:{PORT}' if worker.host.six is None else f'[::1]:{PORT}',
-                     worker.host)['stats']['subtasks_run'] for worker in workers]
-    before = n_run()
-    done = run(BUILD / 'tools/peer-run', '--quiet', '--slots', 1, '--join', address, *JOB, host=host)
-    after = n_run()
-    return done.returncode == 0 and all(a > b for a, b in zip(after, before)), (before, after, done.stderr)
+    """Run a job from this host for each worker, which only that one fits. It must have taken part, as it says."""
+    def n_run(worker):
+        own = f'127.0.0.1:{PORT}' if worker.host.six is None else f'[::1]:{PORT}'
+        return wait_for(lambda: look(BUILD, own, worker.host))['stats']['subtasks_run']
+    for worker in workers:
+        before = n_run(worker)
+        done = run(BUILD / 'tools/peer-run', '--quiet', '--slots', 1, '--join', address, '--need',
+                   f'name={worker.name}', *JOB, host=host)
+        if done.returncode or n_run(worker) <= before:
+            return False, done
+    return True, ''
 
 
 def two_networks(scratch, lan):
