@@ -12,7 +12,7 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
 from harness import Peerd, Tap, run, wait_for  # noqa: E402
-from heirs import DETECT_MS, runs  # noqa: E402
+from heirs import runs  # noqa: E402
 
 N_TASKS, TASK_MS = 4, 50
 LONG_MS = 1000  # for a job that lasts while its peer is lost
@@ -41,7 +41,7 @@ class Cluster(contextlib.ExitStack):
         """A peer with a journal, also one that was there before."""
         join = ['--join', self.peers[0].address] if self.peers else []
         self.peers.append(self.enter_context(Peerd(
-            self.build, self.directory, name, '--log-level', 'debug', '--detect-ms', DETECT_MS, '--no-speculation',
+            self.build, self.directory, name, '--log-level', 'debug', '--no-speculation',
             *join, '--journal', self.directory / f'{name}-journal', modules=['tests/cluster/work.so'],
             env=self.environment)))
 
@@ -52,7 +52,7 @@ class Cluster(contextlib.ExitStack):
         new.rename(self.clock)
 
     def run(self, peer, *arguments):
-        return run(self.build / 'tools/peer-run', '--join', peer.address, *arguments)
+        return run(self.build / 'tools/peer-run', '--join', peer.address, *arguments, env=self.environment)
 
     def detach(self, *options, task_ms=TASK_MS):
         """Leave a job alone. Returns its id."""
@@ -68,6 +68,10 @@ class Cluster(contextlib.ExitStack):
         """The peer that waits for the start of the job."""
         return wait_for(lambda: next((peer for peer in self.peers
                                       if peer.process.poll() is None and WAITS in peer.log.read_text()), None))
+
+    def wait_for_standby(self, holder):
+        """Wait until another peer has the job: --detach returns as soon as one peer has it."""
+        wait_for(lambda: any('-> heir' in peer.log.read_text() for peer in self.peers if peer is not holder))
 
     def logs(self):
         return ''.join(peer.log.read_text() for peer in self.peers)
@@ -87,6 +91,7 @@ def handed_on(build):
         start_s = time.time() + 6
         job_id = cluster.detach('--at', f'@{int(start_s) + 1}')
         holder = cluster.holder()
+        cluster.wait_for_standby(holder)
         holder.kill()
         left = next(peer for peer in cluster.peers if peer is not holder)
         early = runs(cluster.marks) if time.time() < start_s else 0
@@ -98,12 +103,11 @@ def handed_on(build):
 
 
 def clock_behind(build):
-    """The clock of the peer is an hour behind. It is set right when the start has passed."""
+    """The start is a minute ago, but the clocks of the peer and the submitter are an hour behind."""
     with Cluster(build, 1, -HOUR_S) as cluster:
-        start_s = int(time.time()) + 2
-        job_id = cluster.detach('--at', f'@{start_s}')
+        job_id = cluster.detach('--at', f'@{int(time.time()) - 60}')
         cluster.holder()
-        wait_for(lambda: time.time() > start_s + 1)
+        time.sleep(2)  # no event tells that nothing begins
         yield runs(cluster.marks) == 0, 'a job does not begin before the clock of its peer says so', cluster.logs()
         cluster.set_clocks(0)
         heard = cluster.attach(cluster.peers[0], job_id)
@@ -114,8 +118,10 @@ def clock_behind(build):
 def clock_back(build):
     """The clock is set back when the job has begun, and its peer is lost."""
     with Cluster(build, 2) as cluster:
-        job_id = cluster.detach('--at', f'@{int(time.time()) + 3}', '--replicas', 2, task_ms=LONG_MS)
+        job_id = cluster.detach('--at', '+1h', '--replicas', 2, task_ms=LONG_MS)
         holder = cluster.holder()
+        cluster.wait_for_standby(holder)
+        cluster.set_clocks(HOUR_S)
         # the heir has been told before the root gets a process
         wait_for(lambda: 'started for module' in holder.log.read_text().partition('root begins')[2])
         cluster.set_clocks(-HOUR_S)
@@ -132,7 +138,8 @@ def after_power_cut(build):
         start_s = int(time.time()) + 8
         job_id = cluster.detach('--at', f'@{start_s}', '--copies', 2)
         cluster.holder()
-        wait_for(lambda: all('-> heir' in peer.log.read_text() for peer in cluster.peers))
+        wait_for(lambda: all('-> heir' in (log := peer.log.read_text()) and 'entries synced' in log
+                             for peer in cluster.peers))
         for peer in cluster.peers:
             peer.kill()
         cluster.peers.clear()
@@ -159,11 +166,11 @@ def cancelled(build):
 def limited(build):
     """The time limit is shorter than the wait."""
     with Cluster(build, 2) as cluster:
+        began_s = time.monotonic()
         job_id = cluster.run(cluster.peers[0], '--quiet', '--detach', '--at', '+4s', '--timeout', 2,
                              cluster.build / 'tests/cluster/work.so', 'wait').stdout.strip()
-        began_s = time.monotonic()
         heard = cluster.attach(cluster.peers[1], job_id)
-        yield heard.returncode == 4 and time.monotonic() - began_s > 2, 'the time limit counts from the start', \
+        yield heard.returncode == 4 and time.monotonic() - began_s > 5, 'the time limit counts from the start', \
             f'{heard}\n{cluster.logs()}'
 
 

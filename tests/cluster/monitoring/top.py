@@ -34,6 +34,11 @@ def told(peer):
             if 'activity' in answer}
 
 
+def activity_of(peer, asked):
+    """Wait for an answer with the activity of this peer: peer-top leaves out one that is a second late."""
+    return wait_for(lambda: told(asked).get(peer.name))
+
+
 def shown(peer, *options):
     return run(TOP, '--once', '--join', peer.address, *options, host=peer.host)
 
@@ -57,15 +62,15 @@ def is_at_work(activity):
 def works(first, second):
     """A job of tasks that take a moment. Nobody but the peers that work for it can reach its submitter."""
     job = submit(first, MODULES[0], 'loads', f'{N_TASKS} {TASK_MS * 1000} 0 8 0')
-    wait_for(lambda: (found := told(first)) and
-             all(len(bars(found[peer.name], 'work.load')) > 1 for peer in (first, second)))
+    wait_for(lambda: all(len(bars(activity_of(peer, first), 'work.load')) > 1 for peer in (first, second)))
     yield True, 'each peer tells what its slots have done'
-    there = harness.observe(is_at_work, lambda: told(first)[second.name])  # both slots may be between two tasks
+    there = harness.observe(is_at_work, lambda: activity_of(second, first))  # both slots may be between two tasks
     yield len(there['lanes']) == 2 and is_at_work(there), \
         'a lane for each slot, and what still runs has no end', there['lanes']
     yield all(bar[3] == 0 or bar[3] >= bar[2] for bar in bars(there, 'work.load')), 'times make sense', there['lanes']
     yield len(json.dumps(there, separators=(',', ':'))) < 65536, 'an answer has at most 64 KiB'
-    found = wait_for(lambda: [job for job in told(first)[second.name]['jobs'] if job['known'] == N_TASKS])
+    found = wait_for(lambda: [job for job in activity_of(second, first)['jobs']
+                              if job['known'] == N_TASKS and job['done']])
     yield 0 < found[0]['done'] < N_TASKS, 'how far the job is', found
     runs = wait_for(lambda: harness.top(BUILD, second.address, '--only', host=second.host)[0]['stats']['subtasks_run'])
     yield runs > 0, 'counters move while the job runs'
@@ -102,14 +107,14 @@ def goes(scratch, first, lan):
                   first.address, host=host)
     wait_for(lambda: 'third' in told(first))
     third.end()
-    gone = wait_for(lambda: [gone for gone in told(first)[first.name]['gone'] if gone['name'] == 'third'])
+    gone = wait_for(lambda: [gone for gone in activity_of(first, first)['gone'] if gone['name'] == 'third'])
     yield gone[0]['left'], 'a member that has left', gone
     third.kill()
     with Peerd(BUILD, scratch, 'third', '--cluster', 'none', '--listen', f'tcp://{host.address}:*', '--join',
                first.address, host=host) as again:
         wait_for(lambda: 'third' in told(first))
         again.kill()
-        gone = wait_for(lambda: [gone for gone in told(first)[first.name]['gone']
+        gone = wait_for(lambda: [gone for gone in activity_of(first, first)['gone']
                                  if gone['name'] == 'third' and not gone['left']])
         yield gone[0]['restarts'] == 1, 'one that has restarted, and was killed', gone
         text = shown(first).stdout

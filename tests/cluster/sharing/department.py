@@ -72,7 +72,8 @@ class Department(contextlib.ExitStack):
         return json.loads(self.call(run, ALICE, 'peer-jobs', '--json', *options).stdout)
 
     def status(self, peer):
-        return harness.top(BUILD, peer.address, '--only', '--key', self.key, host=self.desk)[0]
+        return harness.wait_for(lambda: harness.top(BUILD, peer.address, '--only', '--key', self.key,
+                                                    host=self.desk))[0]
 
     def tasks(self):
         """Return {user: (running, suspended)}, of users who have any task."""

@@ -44,7 +44,7 @@ def commands(at):
 
 def files(at):
     at.peer('lab0'), at.peer('lab1')
-    name = at.run(ALICE, '--every', 2, '--', 'sh', '-c', 'date +%s >"$0"', ':::', 'stamp').stdout.strip()
+    name = at.run(ALICE, '--every', 2, '--', 'sh', '-c', 'date +%s%N >"$0"', ':::', 'stamp').stdout.strip()
     stamps = []
     for _ in range(2):
         done = at.run(ALICE, '--attach', name)
