@@ -4,6 +4,7 @@ import contextlib
 import os
 import pathlib
 import socket
+import subprocess
 import sys
 import tempfile
 import threading
@@ -63,6 +64,17 @@ def programs(n, barrier=None, *, commands=(), c=(), python=()):
                          *range(n)],
             'a C program': ['./meet', *c, n, *([NEAR, barrier().port] if barrier else [])],
             'Python': ['/usr/bin/python3', 'meet.py', n, barrier().port if barrier else 0, *python]}
+
+
+def run_until_warned(n, warning, *options):
+    """Run `n` commands. Their input stays open, so the run lasts until standard error contains the warning."""
+    words = 'peer-run', *options, '-n', 0, '--', WHERE
+    with tempfile.NamedTemporaryFile() as file:
+        process = harness.start(*words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=file)
+        errors = pathlib.Path(file.name)
+        harness.observe(lambda said: warning in said or process.poll() is not None, errors.read_text)
+        output = process.communicate('x\n' * n, harness.TIMEOUT_S)[0]
+        return subprocess.CompletedProcess(words, process.returncode, output, errors.read_text())
 
 
 def ran_on(done, n, places):

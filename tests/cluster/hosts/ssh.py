@@ -90,7 +90,7 @@ def checks(far, daemon):
     yield done.returncode == 0 and pathlib.Path('out').read_bytes() == data, 'it sees our files', done
     with socket.create_server((NEAR, 0)) as closed:
         port = closed.getsockname()[1]
-    done = harness.run(*programs(1, commands=['-S', f'{NEAR}:{port},far'])['commands'])
+    done = meeting.run_until_warned(1, f'{NEAR} is not used', '-S', f'{NEAR}:{port},far')
     yield ran_on(done, 1, namespaces(far)) and f'{NEAR} is not used: ssh: connect' in done.stderr, \
         "a warning has ssh's reason", done
 
