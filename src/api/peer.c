@@ -348,7 +348,7 @@ static px_err join_cluster (pxi_agent *agent, const px_peer_options *options,
         return PX_OK;
     if (err != PX_ENOPEER)
         return pxi_fail (err, why, "%s", reason);
-    if (!file->is_managed || !pxi_cluster_expects_hosts (file))
+    if (!file->expects_hosts)
         pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "cluster",
                  "no peer of the cluster in %s answers, so this peer is alone: %s", file->path,
                  reason);

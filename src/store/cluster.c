@@ -127,6 +127,14 @@ static px_err parse_addresses (const char *text, pxi_cluster *cluster, char *why
     return PX_OK;
 }
 
+static bool expects_hosts (const pxi_cluster *cluster)
+{
+    return pxi_rendezvous_is_fresh (cluster->real_path, PXI_RENDEZVOUS_STARTING, "",
+                                    PXI_RENDEZVOUS_FRESH_S) ||
+           pxi_rendezvous_is_fresh (cluster->real_path, PXI_RENDEZVOUS_ELASTIC, "",
+                                    PXI_RENDEZVOUS_FRESH_S);
+}
+
 static px_err parse (const char *text, pxi_cluster *cluster, char *why)
 {
     char value[PXI_CLUSTER_ADDRESS_SIZE] = "";
@@ -153,6 +161,8 @@ static px_err parse (const char *text, pxi_cluster *cluster, char *why)
                              "cluster file %s: the value of '%s' must be yes or no", cluster->path,
                              flags[i].name);
     }
+    /* peer-up announces a host before it stops saying that hosts are starting, so this reads in the opposite order. */
+    cluster->expects_hosts = cluster->is_managed && expects_hosts (cluster);
     return parse_addresses (text, cluster, why);
 }
 
@@ -175,14 +185,6 @@ px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why)
     err = parse (text.bytes, cluster, why);
     pxi_text_free (&text);
     return err;
-}
-
-bool pxi_cluster_expects_hosts (const pxi_cluster *cluster)
-{
-    return pxi_rendezvous_is_fresh (cluster->real_path, PXI_RENDEZVOUS_STARTING, "",
-                                    PXI_RENDEZVOUS_FRESH_S) ||
-           pxi_rendezvous_is_fresh (cluster->real_path, PXI_RENDEZVOUS_ELASTIC, "",
-                                    PXI_RENDEZVOUS_FRESH_S);
 }
 
 void pxi_cluster_fini (pxi_cluster *cluster)

@@ -28,6 +28,8 @@ typedef struct pxi_cluster {
     bool tunes;                    /* "tune = yes": programs tune themselves */
     bool is_managed; /* "managed = yes": peer-up has made the file, and announces all hosts */
     bool not_here;   /* "not-here = yes": runs keep the submitting host free */
+    /* `addresses` may be incomplete: peer-up was starting hosts, or gets them on demand */
+    bool expects_hosts;
 } pxi_cluster;
 
 /* Where the file of a cluster is looked for, or made: `name` is that of the file without ".conf", a path if it has a
@@ -40,8 +42,6 @@ void pxi_cluster_own_path (const char *name, char path[PATH_MAX]);
 bool pxi_cluster_is_hidden (const char *name, char *why);
 /* PX_ESYSTEM, PX_ECONFIG with `why` as for pxi_fail (); PX_ENOMEM. */
 px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why);
-/* Return whether peer-up is starting hosts, or gets them on demand. */
-bool pxi_cluster_expects_hosts (const pxi_cluster *cluster);
 /* Free the addresses of a file that was read. Harmless after a failed read, and for zeros. */
 void pxi_cluster_fini (pxi_cluster *cluster);
 /* Make the folder in which a file lies. PX_ESYSTEM with `why`. */

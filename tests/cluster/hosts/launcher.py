@@ -6,6 +6,7 @@ import os
 import pathlib
 import shlex
 import signal
+import socket
 import subprocess
 import sys
 
@@ -30,7 +31,7 @@ def runs(a, b, scratch):
     done = harness.run(*programs(2, commands=['--launcher', 'env NAME={}', '-S', 'localhost'])['commands'])
     yield ran_on(done, 2, namespaces(None)), 'and so it does if it is listed by name', done
     pathlib.Path('hosts').write_text('# the lab\r\n\r\ndown\r\n 1/a # fast\r\n', encoding='utf-8-sig')
-    done = harness.run(*programs(2, commands=[*VIA, '--sshloginfile', 'hosts'])['commands'])
+    done = meeting.run_until_warned(2, 'down is not used', *VIA, '--sshloginfile', 'hosts')
     yield ran_on(done, 2, namespaces(a)) and done.stderr == 'peer-up: warning: down is not used: no route to down\n', \
         'an unreachable host is a warning with its cause', done
     unreachable = programs(2, commands=[*VIA, '-S', 'down'], c=['--px-launcher', VIA[1], '--px-ssh', 'down'])
@@ -99,6 +100,23 @@ def lasting(a, b, scratch):
         'a command has the cluster, and its exit code counts', done
 
 
+def late_hosts(scratch):
+    """The test plays peer-up, which finishes starting hosts after a run has read their addresses."""
+    file, entries = scratch / 'late.conf', scratch / 'late.conf.peers'
+    harness.run('peerd', '--new-key', file)
+    file.write_text(file.read_text() + 'cluster\n    format = 1\n    managed = yes\n')
+    entries.mkdir()
+    with socket.create_server((meeting.NEAR, 0)) as silent:
+        silent.settimeout(harness.TIMEOUT_S)
+        for name in 'starting', f'peer-{meeting.NEAR}:{silent.getsockname()[1]}':
+            (entries / name).touch()
+        run = harness.start('peer-run', '--cluster', file, '--', 'true', ':::', 1, stderr=subprocess.PIPE)
+        with silent.accept()[0]:
+            (entries / 'starting').unlink()
+            said = run.communicate(timeout=harness.TIMEOUT_S)[1]
+    yield run.returncode == 0 and 'is alone' not in said, 'a run that began before its hosts is not alone', said
+
+
 def mistakes():
     for words, text in ((['--ssh', '-oProxyCommand=x'], 'expected [SLOTS/]'), (['--ssh', '0/a'], '1 to 1024'),
                         (['--ssh', ' , '], 'empty'),
@@ -141,7 +159,7 @@ def main():
                        'silent) exec sleep 1000;; *) echo "no route to $host" >&2; exit 255;; esac')
         try:
             tap.run(runs(a, b, scratch), files(scratch), signals(harness.marked().keys()), lasting(a, b, scratch),
-                    mistakes())
+                    late_hosts(scratch), mistakes())
         finally:
             subprocess.run(['peer-up', '--stop'], env=harness.ENVIRONMENT, capture_output=True, check=False)
         harness.ip(f'route del prohibit {c.address}')
