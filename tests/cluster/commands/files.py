@@ -3,6 +3,7 @@ would find here, and what it writes is here when it has ended.
 
     files.py BUILD_DIRECTORY      writes TAP; skipped without network namespaces or FUSE"""
 
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -104,9 +105,20 @@ def not_shared(hosts, scratch, lan):
     folder, log = scratch / 'a b' / 'c', scratch / 'log'
     blind = Masked(lan.host(), scratch / 'a b')
     hosts.add('blind', blind)
-    inputs = [str(number) for number in range(200)]
-    done = hosts.run(folder, '--shared', folder.parent, '-k', '--joblog', log, '--json', scratch / 'summary', '--',
-                     'sleep 0.01; echo', ':::', *inputs)
+    inputs, address = [str(number) for number in range(200)], hosts.peers[0].address
+
+    def have_all_tried():
+        return (folder / 'at-w0').exists() and (folder / 'at-w1').exists() and any(
+            'a b/c' in job['bystanders']
+            for status in harness.top(BUILD, address, '--key', hosts.key, host=hosts.here) for job in status['jobs'])
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        run = pool.submit(hosts.run, folder, '--shared', folder.parent, '-k', '--joblog', log, '--json',
+                          scratch / 'summary', '--memfree', 1, '--',  # the limit turns speculative execution off
+                          ': > at-$PEER; until [ -e gate ]; do sleep 0.02; done; echo', ':::', *inputs)
+        harness.wait_for(have_all_tried)
+        (folder / 'gate').touch()
+    done = run.result()
     yield (done.returncode == 0 and done.stdout.split() == [os.fsencode(name) for name in inputs], done), \
         'a host that has another directory there fails no command'
     yield (helpers(log) == {'w0', 'w1'}, helpers(log)), 'and runs none'

@@ -58,31 +58,54 @@ def disturb(process, peers, chance):
     return read
 
 
+def hosts_in(log):
+    return {line.split('\t')[1] for line in log.read_text().split('\n')[1:-1]}
+
+
+def warm_up(process, piece, log):
+    """Send the first input until both hosts that will fail have run a command. Return how often it was sent."""
+    n_sent, batch = 0, 8
+
+    def have_worked():
+        nonlocal n_sent
+        process.stdin.write(f'{INPUTS[0]}\n'.encode() * batch)
+        process.stdin.flush()
+        n_sent += batch
+        assert process.stdout.read(len(piece.stdout) * batch) == piece.stdout * batch
+        return hosts_in(log) >= {'w1', 'w2'}
+
+    harness.wait_for(have_worked)
+    return n_sent
+
+
 def compare(scratch, number, wanted, *options, hosts=(None, None, None), key=()):
     """Run all commands while the last two of these hosts fail. Return whether the output is as wanted."""
     errors, log = scratch / 'errors', scratch / 'log'
     with workers(BUILD, scratch, hosts, *key) as peers, errors.open('wb') as to:
         process = harness.start(RUN, *options, *key, '-j', '1', '--joblog', log, '--join', peers[0].address, '--',
-                                COMMAND, ':::', *INPUTS, host=hosts[0], text=False, stdout=subprocess.PIPE, stderr=to)
+                                COMMAND, host=hosts[0], text=False, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                stderr=to)
+        with process.stdin:
+            ran = [wanted[0]] * warm_up(process, wanted[0], log) + wanted
+            process.stdin.write('\n'.join(INPUTS).encode())
         output = disturb(process, peers[1:], random.Random(number))
         code = process.wait()
     pieces = [piece.stdout for piece in wanted]
     told = re.sub(b'peer-run: w[12] was not used: it did not respond\n', b'', errors.read_bytes())
     if '-k' in options:
-        good = output == b''.join(pieces) and told == b''.join(piece.stderr for piece in wanted)
+        good = output == b''.join(pieces) and told == b''.join(piece.stderr for piece in ran)
     else:
-        good = whole(output, pieces) and sorted(told.split()) == sorted(piece.stderr.strip() for piece in wanted)
-    helpers = {line.split('\t')[1] for line in log.read_text().splitlines()[1:]} - {':'}
-    return good and code == 0 and helpers, (code, len(output), helpers, told[-400:])
+        good = whole(output, pieces) and sorted(told.split()) == sorted(piece.stderr.strip() for piece in ran)
+    return good and code == 0, (code, len(output), hosts_in(log), told[-400:])
 
 
 def interrupted(scratch):
     """Commands of other peers end with peer-run, and hear of it, as its user would expect of Ctrl-C. The files that
     they write until then are committed."""
-    command = 'trap "echo > ended; exit" TERM; sleep 60 & echo begun; wait; : {}'
+    command = 'trap "echo > ended; exit" TERM; (echo begun; exec sleep 60) & wait; : {}'
     with workers(BUILD, scratch, (None,)) as peers, \
-            harness.start(RUN, '--not-here', '--line-buffer', '--join', peers[0].address, '--', command, ':::', 'x',
-                          cwd=scratch, stdout=subprocess.PIPE) as process:
+            harness.start(RUN, '--not-here', '--line-buffer', '--termseq', 'TERM,30000', '--join', peers[0].address,
+                          '--', command, ':::', 'x', cwd=scratch, stdout=subprocess.PIPE) as process:
         process.stdout.readline()
         process.send_signal(signal.SIGINT)
         code = process.wait(timeout=harness.TIMEOUT_S)

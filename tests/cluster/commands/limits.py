@@ -2,6 +2,7 @@
 
     commands_limits.py BUILD_DIRECTORY      writes TAP; only where namespaces of the test's own are permitted"""
 
+import concurrent.futures
 import contextlib
 import json
 import pathlib
@@ -31,14 +32,23 @@ def one_is_full(scratch):
     options = ('--cluster', 'none')
     with Peerd(BUILD, scratch, 'w0', *options, modules=(), env=without_programs(scratch)) as free, \
             Peerd(BUILD, scratch, 'w1', *options, '--join', free.address, modules=(), slots=4, host=Full(scratch),
-                  env=without_programs(scratch)):
-        yield BUILD / 'tools/peer-run', '--not-here', '--memfree', '10M', '--join', free.address, '-k'
+                  env=without_programs(scratch)) as full:
+        yield full, (BUILD / 'tools/peer-run', '--not-here', '--memfree', '10M', '--join', free.address, '-k')
+
+
+def has_result(address):
+    """Return whether peer-run has received any result. A host that gives a command back sends one, too."""
+    return any(status['guest'] and status['stats']['results_received'] for status in harness.top(BUILD, address))
 
 
 def full_host(scratch):
     log, summary, lines = scratch / 'log', scratch / 'summary', ''.join(f'{number}\n' for number in range(2000))
-    with one_is_full(scratch) as command:
-        done = harness.run(*command, '--json', summary, '--joblog', log, '--', 'sleep 0.1; echo {}', ':::', *range(12))
+    with one_is_full(scratch) as (full, command), concurrent.futures.ThreadPoolExecutor() as pool:
+        run = pool.submit(harness.run, *command, '--json', summary, '--joblog', log, '--shared', '.', '--',
+                          'until [ -e gate ]; do sleep 0.02; done; echo {}', ':::', *range(12), cwd=scratch)
+        harness.wait_for(lambda: has_result(full.address))
+        (scratch / 'gate').touch()
+        done = run.result()
         served = harness.run(*command, '--joblog', f'+{log}', '--server', '--', 'cat', input=lines, stdin=None)
         with subprocess.Popen([*map(str, command), '--memfree', '9999G', '--', 'echo', ':::', 'a'],
                               stderr=subprocess.PIPE, text=True) as waits:

@@ -141,10 +141,21 @@ def progress():
         'on a terminal, the bar is one line', repr(shown)
 
 
+def has_heard_refusal(peer):
+    return any('lets nobody' in job['bystanders']
+               for status in harness.top(BUILD, peer.address) for job in status['jobs'])
+
+
 def summary(scratch):
-    path = scratch / 'summary'
-    with Peerd(BUILD, scratch, 'refuses', '--cluster', 'none', '--commands', 'no', modules=()) as peer:
-        run('--json', path, '--join', peer.address, '-j', '1', '--', 'sleep 0.1; test {} != a', ':::', *'abcdefgh')
+    path, gate = scratch / 'summary', scratch / 'refused'
+    command = f'until [ -e {gate} ]; do sleep 0.02; done; test {{}} != a'
+    with Peerd(BUILD, scratch, 'refuses', '--cluster', 'none', '--commands', 'no', modules=()) as peer, \
+            harness.start(BUILD / 'tools/peer-run', '--json', path, '--join', peer.address, '-j', '1', '--', command,
+                          ':::', *'abcdefgh', stderr=subprocess.DEVNULL):
+        try:
+            harness.wait_for(lambda: has_heard_refusal(peer))
+        finally:
+            gate.touch()
     found = json.loads(path.read_text())
     counts = {name: found[name] for name in ('commands', 'failed', 'skipped', 'exit_code')}
     yield counts == {'commands': 8, 'failed': 1, 'skipped': 0, 'exit_code': 1}, '--json counts commands', found

@@ -104,6 +104,7 @@ def on_one_host(build, _):
                'a call whose process has ended has failed', repr(failure))
         yield executor.submit(square, 9).result() == 81, 'and others go on'
         futures = [executor.submit(time.sleep, 0.01) for _ in range(5000)]
+        futures[0].result(harness.TIMEOUT_S)
         executor.shutdown(wait=False, cancel_futures=True)
         kinds = {future.cancelled() for future in concurrent.futures.wait(futures, harness.TIMEOUT_S).done}
         yield kinds == {True, False}, 'calls that have not left can be cancelled', kinds
@@ -277,8 +278,13 @@ def read_me(build, scratch):
 
 
 def client(program, *options):
-    """On a host of its own: print where each call ran, and whether all results are right."""
+    """On a host of its own: print where each call ran, and whether all results are right. The calls that count begin
+    when all three hosts have a worker."""
     with PeerExecutor(*options, program=program) as executor:
+        hosts = set()
+        while len(hosts) < 3:
+            hosts |= {host for host, _ in executor.map(slow_square, range(20))}
+        print(*hosts, flush=True)
         calls = [executor.submit(slow_square, number) for number in range(N)]
         for future in concurrent.futures.as_completed(calls):
             print(future.result()[0], flush=True)
@@ -296,7 +302,7 @@ def between_hosts(build, scratch):
                                     stdout=subprocess.PIPE)
             watchdog = threading.Timer(harness.TIMEOUT_S, process.kill)
             watchdog.start()
-            lines = []
+            used, lines = process.stdout.readline().split(), []
             while len(set(lines)) < len(hosts) and len(lines) < N:
                 lines.append(process.stdout.readline())
             peers[2].kill()
@@ -304,7 +310,7 @@ def between_hosts(build, scratch):
             watchdog.cancel()
             yield (process.wait() == 0 and lines[-1] == 'right\n' and len(lines) == N + 1, 'a host is lost, no result',
                    lines)
-            yield len(set(lines)) == 4, 'all three hosts have helped', set(lines)
+            yield len(used) == 3, 'all three hosts have helped', used
 
 
 OPEN = 'executor = PeerExecutor(*os.getenv("OPTIONS", "").split())'
