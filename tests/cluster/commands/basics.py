@@ -87,10 +87,13 @@ def ends(scratch):
 
 def limits(scratch):
     began = time.monotonic()
-    done = run('--timeout', '0.2', '--halt', 'now,fail=1', '--', 'echo {}; sleep 60', ':::', 'a')
+    done = run('--timeout', '0.2', '--halt', 'now,fail=1', '--', 'sleep', ':::', 60)
     yield (done.returncode == 255 and time.monotonic() - began < 30, done), '--timeout ends a command'
-    yield (done.stdout == b'a\n', done), 'and keeps what it has printed'
     yield (done.stderr.endswith(b': ended by --timeout\n'), done), 'and says so'
+    # A limit in per cent applies after three successes, which wait until the first command has printed.
+    done = run('-j', 4, '--timeout', '200%', '--', ':::', 'echo a; : >printed; sleep 600',
+               *['until [ -e printed ]; do sleep 0.01; done'] * 3, cwd=scratch)
+    yield (done.stdout == b'a\n' and b'ended by --timeout' in done.stderr, done), 'and keeps what it has printed'
     done = run('-j', '2', '--halt', 'now,fail=1', '--', 'exec sleep {}', ':::', '60', 'x')
     yield (done.returncode == 1 and time.monotonic() - began < 30, done), '--halt now ends all others'
     tries = scratch / 'tries'

@@ -68,8 +68,9 @@ class Scene:
         starts.write_text('')
         write_program(self.common / 'meet', f'#!/bin/sh\necho ${{1:-here}} >> {starts}\n'
                                             f'until grep -qv here {starts}; do sleep 0.01; done\n')
-        done = self.run('-j', 1, '-k', '--joblog', self.log, *options, '--', f'meet $FAR; {command}', ':::', *INPUTS,
-                        **more)
+        limit = '--memfree', 1  # with a limit, no speculative attempt overtakes the one on the other host
+        done = self.run('-j', 1, '-k', '--joblog', self.log, *limit, *options, '--', f'meet $FAR; {command}',
+                        ':::', *INPUTS, **more)
         return done, collections.Counter(starts.read_text().split())
 
     def logged(self, column):
@@ -104,11 +105,10 @@ def hosts_that_cannot(scene):
 
 
 def other_failures(scene):
-    counted = '--memfree', 1  # with a limit, no command is repeated for being late
-    done, starts = scene.both('echo {}; exit 1', *counted)
+    done, starts = scene.both('echo {}; exit 1')
     yield (done.returncode, done.stdout, done.stderr, starts.total()) == (len(INPUTS), ALL, '', len(INPUTS) + 1), \
         'a command that fails everywhere costs one more start', (done, starts)
-    done, starts = scene.both('echo {}; exit 1', *counted, '--retries', 2)
+    done, starts = scene.both('echo {}; exit 1', '--retries', 2)
     yield starts.total() == 2 * len(INPUTS), 'which is one of --retries', (done, starts)
     only_there = 'echo {}; echo "$FAR" > from-{}; [ -z "$FAR" ] || { echo no licence >&2; exit 3; }'
     done, starts = scene.both(only_there, '--halt', 'now,fail=1')
@@ -187,12 +187,22 @@ def absolute_paths(scene):
     yield done.stdout == f'{out}/x\n', 'and it prints the path as it was given', done
 
 
+def time_out(scene, peer, traps, termseq):
+    """A limit in per cent applies after three successes, which wait until the first command has set its traps."""
+    ready = pathlib.Path(tempfile.mkdtemp(dir=scene.common)) / 'ready'
+    return scene.there('--once', '--timeout', '200%', '--termseq', termseq, '--', ':::',
+                       f'{traps}; : > {ready}; while :; do sleep 0.02; done 2> /dev/null',
+                       *[f'until [ -e {ready} ]; do sleep 0.01; done'] * 3, peer=peer)
+
+
 def ends(scene):
-    stubborn = 'trap "echo TERM" TERM; trap "echo INT" INT; while :; do sleep 0.02; done 2> /dev/null; : {}'
-    done = scene.there('--timeout', 1, '--termseq', 'INT,500,TERM,500', '--', stubborn, ':::', 'x')
-    yield done.stdout == 'INT\nTERM\n' and done.returncode == 1, '--termseq: its signals in turn, then SIGKILL', done
+    wide = scene.add('timed', scene.lan.host(), slots=4)
+    done = time_out(scene, wide, 'trap "echo INT" INT; trap "echo TERM; exit" TERM', 'INT,500,TERM,30000')
+    yield done.stdout == 'INT\nTERM\n' and done.returncode == 1, '--termseq: its signals in turn', done
+    done = time_out(scene, wide, 'trap "" INT TERM', 'INT,50,TERM,50')
+    yield done.returncode == 1 and 'ended by --timeout' in done.stderr, 'and then SIGKILL', done
     small = scene.add('small', scene.lan.host(), '--job-memory', '60M')
-    hungry = '[ {} != 0 ] || head -c 150M /dev/zero | { tail -c 150M; } | { sleep 1; wc -c > /dev/null; }; echo {}'
+    hungry = '[ {} != 0 ] || head -c 150M /dev/zero | tail -c 150M | sleep 600; echo {}'
     done = scene.there('--', hungry, ':::', *INPUTS, peer=small)
     yield done.returncode == 1 and done.stdout.endswith(ALL[2:]) and '--job-memory' in done.stderr, \
         'a command over --job-memory fails alone', done

@@ -144,7 +144,7 @@ def conflicts(site):
                 fcntl.flock(held, fcntl.LOCK_EX)
             said = process.communicate(timeout=harness.TIMEOUT_S)
         yield process.returncode == 1 and not (site.work / 'locked').exists(), 'a shared lock must be available', said
-        process = site.start('--not-here', '--', f'echo 1 > state; {wait}; : {{}}', ':::', 1)
+        process = site.start('--not-here', '--termseq', 'TERM,30000', '--', f'echo 1 > state; {wait}; : {{}}', ':::', 1)
         with arrival():
             process.send_signal(signal.SIGTERM)
             said = process.communicate(timeout=harness.TIMEOUT_S)
