@@ -82,10 +82,13 @@ class Site:
         """Return what peerexec's own processes use on a host."""
         first = (self.far.process if host == 'far' else self.run).pid
         found = {'descriptors': 0, 'memory_kib': 0, 'processes': 0}
+        # The child that an executor has just forked for a command still has copies of its descriptors and memory.
+        reapers = harness.children_of(first)
+        own = [first, *reapers, *(executor for reaper in reapers for executor in harness.children_of(reaper))]
         for pid in [first, *harness.descendants_of(first)]:
             with contextlib.suppress(OSError, IndexError):
                 found['processes'] += 1
-                if os.readlink(f'/proc/{pid}/ns/mnt') == os.readlink(f'/proc/{first}/ns/mnt'):
+                if pid in own and os.readlink(f'/proc/{pid}/ns/mnt') == os.readlink(f'/proc/{first}/ns/mnt'):
                     found['descriptors'] += len(os.listdir(f'/proc/{pid}/fd'))
                     status = pathlib.Path(f'/proc/{pid}/status').read_text()
                     found['memory_kib'] += int(status.split('RssAnon:')[1].split()[0])
