@@ -13,7 +13,7 @@ import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 import readme  # noqa: E402
-from harness import Tap, run, wait_for  # noqa: E402
+from harness import Tap, observe, run, wait_for  # noqa: E402
 from machine import Machine, make_root, need_tools  # noqa: E402
 
 SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:3])
@@ -65,8 +65,9 @@ def serves(machine):
     done = machine.run('systemctl', 'show', '--property=ActiveState,User', 'peerd')
     yield 'ActiveState=active' in done.stdout and 'User=peerexec' in done.stdout, 'peerd runs as its user', says(done)
     done = machine.run('systemctl', 'reload', 'peerd')
-    said = machine.run('journalctl', '--unit=peerd').stdout
-    yield right(done) and 'has read its configuration again' in said, 'it reloads', says(done) + said
+    line = 'has read its configuration again'
+    said = observe(lambda said: line in said, lambda: machine.run('journalctl', '--unit=peerd').stdout)
+    yield right(done) and line in said, 'it reloads', says(done) + said
 
 
 def makes_a_cluster(machine):

@@ -104,6 +104,7 @@ class Site:
                 yield
             finally:
                 harness.signal_all(harness.dispatchers(), signal.SIGTERM)
+        harness.wait_for(lambda: not harness.dispatchers())
 
     def start(self, *words):
         return harness.start(*words, cwd=self.work, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
