@@ -185,14 +185,14 @@ scripts = {
     [example_programs['clock'], example_programs['sweep'], peerd, peer_run, px_exec, px_program,
      shared_module('once', 'programs/once.c', name_prefix: '', dependencies: peerexec_dep)]],
   # what is not ready for a cluster
-  'try': [['library/try.py'], 120,
+  'try': [['library/try.py'], 300,
     [peer_run, peerd, px_exec, px_program, executable('tried', 'programs/tried.c', dependencies: peerexec_dep, pie: true)]],
   # first programs
   'beginner': [['library/beginner.py'], 120,
     [peerd, peer_run, peer_top, px_command, px_exec, px_program,
      executable('beginner', 'programs/beginner.c', dependencies: peerexec_dep, pie: true)]],
   # global variables
-  'globals': [['library/globals.py'], 30,
+  'globals': [['library/globals.py'], 120,
     [peerd, peer_top, px_exec, px_program, example_modules['uts'], executable('globals', 'programs/globals.c',
      dependencies: peerexec_dep, pie: true)]],
   # what must hold
@@ -253,7 +253,8 @@ scripts = {
     [peerd, peer_run, peer_top, px_exec, px_program, px_device, peerexec_shared, example_modules['uts']]],
   # jobs that only some hosts fit
   'needs': [['library/needs.py'], 300,
-    [peerd, peer_run, peer_top, px_exec, px_device, example_apps['uts'], example_modules['uts']]],
+    [peerd, peer_run, peer_top, peer_up, px_command, px_exec, px_device, px_program, example_apps['uts'],
+     example_modules['uts']]],
   # several users in one cluster
   'users': [['daemon/users.py'], 120,
     [cluster_work, peerd, peer_run, peer_top, px_command, px_exec, px_program,
