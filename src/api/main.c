@@ -27,6 +27,7 @@
 #include "base/child.h"
 #include "core/limits.h"
 #include "module/globals.h"
+#include "store/rendezvous.h"
 
 enum { RESULTS_MIB_DEFAULT = 64 };
 enum { EXIT_OPEN = 1, EXIT_USAGE = 2, EXIT_NOBODY = 5, EXIT_IMPURE = 6 };
@@ -345,6 +346,17 @@ static pxi_globals *watch_globals (const main_settings *from, const px_peer *pee
     return globals;
 }
 
+/* Wait for the peers of --px-want. An ssh login can take longer than WANTED_NS; peer-up bounds that wait. */
+static void wait_for_wanted (const main_settings *from, px_peer *peer, uint32_t n_wanted)
+{
+    bool are_starting;
+    do
+        are_starting =
+            from->n_hosts && pxi_rendezvous_is_fresh (from->texts[CLUSTER], PXI_RENDEZVOUS_STARTING,
+                                                      "", PXI_RENDEZVOUS_FRESH_S);
+    while (px_peer_wait (peer, n_wanted, px_deadline_ns (WANTED_NS)) != PX_OK && are_starting);
+}
+
 static int run_job (main_settings *from, const px_module_def *module, px_main_fn *run)
 {
     pxi_child copies[LOCAL_MAX];
@@ -366,7 +378,7 @@ static int run_job (main_settings *from, const px_module_def *module, px_main_fn
         ready = false;
     }
     if (ready && n_wanted) /* if they do not come, the first job fails, and says why */
-        px_peer_wait (peer, (uint32_t)n_wanted, px_deadline_ns (WANTED_NS));
+        wait_for_wanted (from, peer, (uint32_t)n_wanted);
     peer->lent = true;
     peer->on_fault = on_fault;
     pxi_globals *globals = watch_globals (from, peer, module);

@@ -77,6 +77,17 @@ def alone(scratch):
     yield done.returncode == 0 and worked, 'a need that this host fits changes nothing', done.stderr
 
 
+def slow_login(scratch):
+    """The login takes longer than the two seconds for which a program waits for peers that are already running."""
+    launcher = scratch / 'launcher'
+    launcher.write_text('#!/bin/sh\nsleep 4; touch "$0.done"; shift; exec "$@"\n')
+    launcher.chmod(0o755)
+    user = harness.user_at(None, scratch / 'home')
+    user['env']['PATH'] = f'{BUILD}/tools:{user["env"]["PATH"]}'
+    done = run(SELF, '--px-launcher', f'{launcher} {{}}', '--px-ssh', ':,localhost', '--px-want', 1, '-d', 3, **user)
+    yield done.returncode == 0 and launcher.with_suffix('.done').exists(), '--px-want waits for a slow login', done
+
+
 def wrong(scratch):
     """Nothing starts."""
     for need, says in (('memory>=lots', 'not a number or size'), ('memmory>=4G', 'but memory is one'),
@@ -101,7 +112,7 @@ def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
-        tap.run(hosts(scratch), alone(scratch), wrong(scratch))
+        tap.run(hosts(scratch), alone(scratch), slow_login(scratch), wrong(scratch))
     return tap.end()
 
 
