@@ -40,7 +40,7 @@ class Cluster(contextlib.ExitStack):
         journal = ['--journal', self.directory / f'journal{number}'] if self.journals else []
         return self.enter_context(Peerd(
             build, self.directory, f'w{number}', '--key', self.key, '--listen', f'tcp://{host.address}:*', *joins,
-            '--detect-ms', 1000, '--devices', 'none', *journal, *self.arguments, host=host,
+            '--devices', 'none', *journal, *self.arguments, host=host,
             modules=[MODULE] if build == BUILD else [], env=harness.without_programs(self.directory)))
 
     def command(self, *words):
@@ -57,7 +57,9 @@ class Cluster(contextlib.ExitStack):
         while True:
             job = self.begin(how, *options, **more)
             wait_for(lambda: self.marks('made') or job.poll() is not None)
-            if not self.marks('made') or {*by} <= {hosts[-1] for hosts in self.marks('make').values()}:
+            # Either attempt of a straggler can win. With --verify, every remote subtask has a second attempt.
+            holders = {hosts[-1] for hosts in self.marks('make').values() if len(hosts) == 1 or '--verify' in options}
+            if not self.marks('made') or {*by} <= holders:
                 return job
             self.end(job)
 
@@ -128,7 +130,7 @@ def room(hosts):
             files = [path for peer in cluster.peers for path in pathlib.Path(f'/proc/{peer.process.pid}/fd').iterdir()]
             return sum(os.stat(path).st_size for path in files if '/data.' in os.path.realpath(path))
         job = cluster.made('plain')
-        n_away = sum(hosts[-1] != 'here' for hosts in cluster.marks('make').values())
+        n_away = sum('here' not in hosts for hosts in cluster.marks('make').values())
         wait_for(lambda: on_disk() >= (n_away - 2) * WORDS * 8)
         yield mapped() <= len(cluster.peers), 'results on disk share a mapping', mapped()
         said = cluster.end(job)
@@ -227,7 +229,7 @@ def released(hosts, builds):
         yield {*sum(cluster.marks('use').values(), [])} <= {'here', 'w0'}, 'neither gets a subtask with data', \
             cluster.detail(said)
     with Cluster(hosts, builds=[BUILD, *builds[2:4]]) as cluster:
-        job = cluster.made('plain')
+        job = cluster.made('plain', by=['w1', 'w2'])
         held = {peer.name: cluster.status(peer)['stats']['data_bytes'] for peer in cluster.peers}
         said = cluster.end(job)
         yield is_right(said) and held['w1'] > 0 and held['w2'] > 0, \
