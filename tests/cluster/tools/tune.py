@@ -21,7 +21,7 @@ from harness import TIMEOUT_S, Peerd, Tap  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 MODULE = BUILD / 'examples/bogosity.so'
-SHORT = '--width 6 --depth 1 --sleep 5'
+SHORT = '--width 6 --depth 1 --sleep 50'  # long enough to offer subtasks
 POINT = 'bogosity.children'
 
 
