@@ -107,7 +107,7 @@ def cluster(scratch):
         for build in builds:
             for what, loop in (('a loop', LOOP), ('a tree', TREE)):
                 good, why = submit_shared(build, scratch, '--key', key, '--join', first.address, loop=loop,
-                                          workers=map(named, builds))
+                                          workers=[*map(named, builds)])
                 yield good, f'{what}: submitted at {named(build)}, shared with all', why
             told = {found['name'] for found in top(build, first.address, '--key', key)}
             yield told == set(map(named, builds)), f'all answer peer-top of {named(build)}', told
@@ -170,8 +170,9 @@ def px_main(scratch):
         wait_for(lambda: len(top(TODAY, hub.address, '--key', key)) == 2 or server.poll() is not None)
         done = run(program, '--px-name', 'me', '--px-local', 1, '--px-join', hub.address, *own)
         yield done.stdout == '283146 primes\n', 'px_main () with all of its options', done.stdout + done.stderr
+        done = run(program, '--px-need', 'name=server', '--px-join', hub.address, *own)
         told = {peer['name']: peer['stats']['subtasks_run'] for peer in top(TODAY, hub.address, '--key', key)}
-        yield told.get('server', 0) > 0, '--px-serve works for it', told
+        yield done.returncode == 0 and told.get('server', 0) > 0, '--px-serve works for it', (told, done)
         server.terminate()
         yield server.wait(timeout=harness.TIMEOUT_S) == 0, 'and leaves well when told', ''
     for words in (('--px-nonsense', 1), ('--px-slots',), ('--px-slots', 'x'), ('--px-serve', '--px-local', 1)):

@@ -35,20 +35,20 @@ class Hosts:
     def command(self, way, n, ms, *options):
         return PROGRAM, way, n, ms, tempfile.mkdtemp(dir=self.scratch), *options
 
-    def run(self, *arguments):
-        return harness.run(*self.command(*arguments), **self.a)
+    def run(self, *arguments, together=0):
+        return harness.run(*self.command(*arguments), together, **self.a)
 
 
 def counted_once(hosts, n):
     halves = ['a'] * n + ['b'] * n
     hosts.run('host', 2 * n, 100, '--px-want', 2)  # both have the program from now on
-    done = hosts.run('host', 2 * n, 700)
+    done = hosts.run('host', 2 * n, 100, together=2 * n)
     yield sorted(done.stdout.split()) == halves and not done.stderr, 'each host runs as much as it has processors', done
     together = f'touch {{}}; until [ $(ls | wc -l) = {2 * n} ]; do sleep 0.02; done; ip -o -4 address show eth0'
     done = harness.run(BUILD / 'tools/peer-run', '--shared', '.', '--', together, ':::', *range(2 * n),
                        cwd=tempfile.mkdtemp(dir=hosts.scratch), **hosts.a)
     yield done.stdout.count(hosts.a['host'].address + '/') == n and not done.stderr, 'so it is with commands', done
-    done = hosts.run('host', 1 + 2 * n, 700, '--px-slots', 1)
+    done = hosts.run('host', 1 + 2 * n, 100, '--px-slots', 1, together=1 + 2 * n)
     yield sorted(done.stdout.split()) == ['a'] + halves, 'slots that are set by number count by themselves', done
 
 
@@ -75,7 +75,7 @@ def is_reserved(hosts, peer):
 
 
 def mistakes(hosts):
-    done = hosts.run('pointer', 12, 100, '--px-slots', 1)
+    done = hosts.run('pointer', 12, 100, '--px-slots', 1, together=2)
     yield POINTER in done.stderr, 'a pointer in an input is named', done
     done = hosts.run('null', 12, 100, '--px-slots', 1, '--px-need', 'name=b')
     yield 'signal 11' in done.stderr and POINTER not in done.stderr, 'another crash is not blamed on it', done
@@ -114,7 +114,7 @@ def needs(hosts, n):
     yield done.stdout.splitlines() == [f'b {i * i} {3 << 20} {100 - i}' for i in range(6)], \
         'another host has the shared data, and the table of PX_PROGRAM_INIT', done
     for options, n_hosts in ((('--px-cluster', 'none'), 1), ((), 2)):
-        done = hosts.run('global', 4 * n, 400, '--px-processes', *options)
+        done = hosts.run('global', 4 * n, 400, '--px-processes', *options, together=n_hosts * n)
         rows = [line.split() for line in done.stdout.splitlines()]
         yield [row[1] for row in rows] == [*map(str, range(4 * n))] and len({row[2] for row in rows}) >= n_hosts * n, \
             f'with --px-processes each slot has its own globals, on {n_hosts} hosts', done

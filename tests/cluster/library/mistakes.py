@@ -123,7 +123,8 @@ def names_alone(scratch):
     yield (done.returncode == 0, done.stderr), 'peer-tune own.so tree'
     for name, option in (('named', ('--module', 'own.so')), ('configured', ('--config', config))):
         with Peerd(BUILD, scratch, name, *option, modules=(), cwd=scratch) as peer:
-            done = run('peer-run', '--quiet', '--join', peer.address, 'own.so', 'tree', cwd=scratch)
+            done = run('peer-run', '--quiet', '--join', peer.address, '--need', f'name={name}', 'own.so', 'tree',
+                       cwd=scratch)
             shares = top(BUILD, peer.address, '--only')[0]['stats']['subtasks_run'] if done.returncode == 0 else 0
             yield (shares > 0, done.stderr), f'peerd {option[0]}'
 

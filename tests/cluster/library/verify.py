@@ -34,7 +34,9 @@ def impure(build, scratch):
     yield found['impure'] > 0 and not found['alike'] and len(peers) == 2, 'the summary has both results', found
     yield all('was warm at' in one['result'] or 'm at 1' in one['result'] for one in first['results']), 'as text', first
     done, found = peer_run(build, scratch, 'examples/clock', 'rooms')
-    yield done.returncode == 0 and not found['differences'], 'without --verify nothing is repeated', (done, found)
+    # The two results of a straggler are compared in any job, so there may be differences.
+    n_repeated = json.loads((scratch / 'summary.json').read_text())['stats']['verified']
+    yield done.returncode == 0 and n_repeated == 0, 'without --verify nothing is repeated', (done, found)
 
 
 def as_program(build):

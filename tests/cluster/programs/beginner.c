@@ -1,4 +1,5 @@
-/* First programs, right and wrong, for beginner.py: beginner WAY N. Each way maps a function over N items. */
+/* First programs, right and wrong, for beginner.py: beginner WAY N MS FOLDER [TOGETHER]. Each way maps a function over
+ * N items. */
 #include <fcntl.h>
 #include <peerexec/peerexec.h>
 #include <poll.h>
@@ -12,6 +13,7 @@ enum { N_MAX = 64, DATA_SIZE = 3 << 20 };
 
 typedef struct item {
     int number, ms;
+    int n_together; /* items that must have begun before any of them goes on */
     char *text;
     char folder[200]; /* that all hosts see */
 } item;
@@ -37,12 +39,29 @@ static int is_first (const item *of, const char *name)
     return fd >= 0 && close (fd) == 0;
 }
 
+static int exists (const item *of, const char *name, int number)
+{
+    char path[300];
+    snprintf (path, sizeof path, "%s/%s-%d", of->folder, name, number);
+    return access (path, F_OK) == 0;
+}
+
+static int count_begun (const item *of)
+{
+    int n = 0;
+    for (int number = 0; number < N_MAX; number++)
+        n += exists (of, "began", number);
+    return n;
+}
+
 static word host (item of)
 {
     word said = {""};
     char name[32];
     snprintf (name, sizeof name, "began-%d", of.number);
     is_first (&of, name);
+    while (count_begun (&of) < of.n_together)
+        poll (NULL, 0, 10);
     poll (NULL, 0, of.ms);
     snprintf (said.text, sizeof said.text, "%s", getenv ("HOST"));
     return said;
@@ -92,13 +111,6 @@ static word late (item of)
     return (word){""};
 }
 PX_FUNCTION (late, item, word)
-
-static int exists (const item *of, const char *name, int number)
-{
-    char path[300];
-    snprintf (path, sizeof path, "%s/%s-%d", of->folder, name, number);
-    return access (path, F_OK) == 0;
-}
 
 /* The first call on another host waits until it is repeated, and then wins the race against the repeat. */
 static word overtakes (item of)
@@ -169,6 +181,7 @@ static int run (px_peer *peer, int argc, char **argv)
     long never;
     for (int i = 0; i < n; i++) {
         items[i] = (item){.number = i, .ms = atoi (argv[3]), .text = data};
+        items[i].n_together = argc > 5 ? atoi (argv[5]) : 0;
         snprintf (items[i].folder, sizeof items[i].folder, "%s", argv[4]);
         data[DATA_SIZE - 1 - i] = (char)(100 - i);
     }

@@ -3,18 +3,34 @@
 #include <peerexec/peerexec.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 enum { SUBTASKS = 16, PATH_SIZE = 4096 };
 
-/* Return whether this is the first run with this input. Takes long enough for other peers to help. */
+static int has_root; /* this process runs the root task */
+
+/* Hold the root's process until another one has run a subtask: only remote subtasks are repeated. */
+static void meet (const char *path)
+{
+    char helped[PATH_SIZE];
+    snprintf (helped, sizeof helped, "%.*s/helped", (int)(strrchr (path, '/') - path), path);
+    if (!has_root)
+        mkdir (helped, 0700);
+    while (access (helped, F_OK) != 0)
+        usleep (5000);
+}
+
+/* Return whether this is the first run with this input. */
 static int is_first (const void *input, size_t input_size)
 {
     const struct timespec work = {0, 20000000};
     char path[PATH_SIZE];
     snprintf (path, sizeof path, "%.*s", (int)input_size, (const char *)input);
     nanosleep (&work, NULL);
+    meet (path);
     int file = open (path, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600);
     if (file >= 0)
         close (file);
@@ -45,6 +61,7 @@ static px_err each (px_task *task, px_task_fn *function, const void *input, size
 {
     char path[PATH_SIZE];
     px_branch branch;
+    has_root = 1;
     PX_TRY (px_branch_open (task, "once.each", NULL, &branch));
     for (int i = 0; i < SUBTASKS; i++) {
         int size = snprintf (path, sizeof path, "%.*s/%d", (int)input_size, (const char *)input, i);

@@ -10,11 +10,30 @@
 
 enum { ITEMS = 60 };
 #define FILE_NAME "only here.txt"
+#define CRASHING "crashing\t\n" /* a note that the report ignores */
 
 static long factor = 1;
+static int has_root; /* this process runs the root task */
 
+/* Return whether this is the run with other peers, and its notes show no result or crash of theirs yet. */
+static int awaits_help (void)
+{
+    char line[1024];
+    const char *path = getenv ("PX_TRY");
+    FILE *notes = path && path[0] == '/' ? fopen (path, "r") : NULL;
+    int awaits = notes != NULL;
+    while (awaits && fgets (line, sizeof line, notes))
+        awaits = strcmp (line, "helped\t\n") != 0 && strcmp (line, CRASHING) != 0;
+    if (notes)
+        fclose (notes);
+    return awaits;
+}
+
+/* The root's process waits, or it could finish the job before the other peers have started their executors. */
 static long good (long n)
 {
+    while (has_root && awaits_help ())
+        usleep (5000);
     usleep (5000);
     return n * n;
 }
@@ -76,7 +95,13 @@ typedef struct lead {
 
 static long pointer (lead from)
 {
-    return good (from.n) + *from.to;
+    const long value = good (from.n);
+    FILE *notes = has_root ? NULL : fopen (getenv ("PX_TRY"), "a");
+    if (notes) {
+        fputs (CRASHING, notes);
+        fclose (notes);
+    }
+    return value + *from.to;
 }
 PX_FUNCTION (pointer, lead, long)
 
@@ -111,7 +136,7 @@ static px_err compute (px_task *task, const char *what, long found[ITEMS])
     long n[ITEMS];
     lead leads[ITEMS];
     for (int i = 0; i < ITEMS; i++) {
-        n[i] = i;
+        n[i] = i + 1; /* 0 would hide a wrong factor */
         leads[i] = (lead){&there, i};
     }
     CASE ("good", good, n);
@@ -137,6 +162,7 @@ static px_err all (px_task *task, const void *input, size_t size)
     memcpy (what, input, size < sizeof what ? size : sizeof what - 1);
     if (strcmp (what, "later") == 0)
         factor = 3;
+    has_root = 1;
     PX_TRY (compute (task, what, found));
     for (int i = 0; i < ITEMS; i++)
         sum += found[i];
