@@ -176,12 +176,18 @@ SUPPRESSED = f'''[suppress_type]
   type_kind = struct
   name_regexp = ^({"|".join(sorted(GROWING))})$
   has_data_member_inserted_at = end
+  has_size_change = yes
 [suppress_type]
   name_regexp = ^px_(peer|job)$
 [suppress_type]
   type_kind = enum
   name_regexp = ^px_
 '''  # These two are opaque, but their headers have names of public ones. Enumerations are compared above
+# src/api/released.c defines this symbol under another name, which abidiff 2.6 reports as a change. program.c calls it.
+SUPPRESSED += '''[suppress_function]
+  symbol_name = px_peer_others
+  change_kind = function-subtype-change
+'''
 
 
 def functions(today, builds, scratch):

@@ -16,7 +16,7 @@ KEPT = re.compile(rf'/home/\w+/(\.cache(/peerexec(/[\w-]+|/({CACHES})/.*)?)?|'
                   r'\.local(/state(/peerexec-(redo|attach-1))?)?|\.config(/peerexec(/cluster\.conf\.(log|lock))?)?)|'
                   r'(/var)?/tmp/peerexec-(redo-)?\d+')
 # Temporary files of the user's own programs, which an interrupted local run would leave, too.
-TEMPORARY = re.compile(r'/home/alice/\.cache/tool/\w+|/tmp/cc\w{6}\.s')
+TEMPORARY = re.compile(r'/home/alice/\.cache/tool/\w+|/tmp/cc\w{6}\.s|/tmp/GMfifo\d+')
 
 
 # ---- 1. A reported success equals the serial run ----------------------------------------------------------
