@@ -28,10 +28,19 @@ def pytest_addoption(parser):
 @pytest.hookimpl(trylast=True)
 def pytest_configure(config):
     os.environ[harness.MARK] = harness.ENVIRONMENT[harness.MARK]  # also for processes that bypass the harness
+    harness.Peerd.must_start = True
     if config.option.tap:
         terminal = config.pluginmanager.unregister(name='terminalreporter')
         config.pluginmanager.register(type(terminal)(config, sys.stderr), 'terminalreporter')
         config.pluginmanager.register(pytest_tap.TapReporter())
+
+
+def pytest_report_header(config):
+    if not (seed := os.environ.get('PX_DELAY_SEED')):
+        return []
+    header = config.option.build / 'src/base/delay_config.h'
+    is_active = header.exists() and 'POINTS 1' in header.read_text()
+    return [f'PX_DELAY_SEED={seed} ' + ('is active' if is_active else 'has no effect: build with -Ddelay_points=true')]
 
 
 def pytest_sessionstart(session):

@@ -276,7 +276,8 @@ stage_matrix ()
 stage_soak ()
 {
     build_with_releases soak || return
-    if GLIBC_TUNABLES='' pytest-3 --build="$out/gcc" tests/worlds -v -rfEs --soak="${soak_minutes-30}"; then
+    if GLIBC_TUNABLES='' pytest-3 --build="$out/gcc" tests/worlds -v -rfEs -o console_output_style=classic \
+        --soak="${soak_minutes-30}"; then
         result passed soak
     else
         result failed soak

@@ -1,5 +1,6 @@
 """Evidence for a failed test: the place of a wait that expired, the logs of the peers, and the test's directories."""
 
+import contextlib
 import inspect
 import os
 import shutil
@@ -8,6 +9,7 @@ import tempfile
 import threading
 
 LOGS_MAX, LOG_LINES_MAX, LOG_BYTES_MAX, SOURCE_CHARACTERS_MAX = 6, 8, 8192, 400
+PLAIN = str, int, float, list, set, tuple, os.PathLike  # values that an expired wait shows
 
 
 def expiry(caller, condition, timeout_s):
@@ -16,8 +18,12 @@ def expiry(caller, condition, timeout_s):
         source = ' '.join(inspect.getsource(condition).split()) if inspect.isfunction(condition) else repr(condition)
     except (OSError, SyntaxError):
         source = repr(condition)
+    variables = {}
+    with contextlib.suppress(TypeError, ValueError):
+        variables = inspect.getclosurevars(condition).nonlocals
+    values = ''.join(f'; {name} = {value!s:.200}' for name, value in variables.items() if isinstance(value, PLAIN))
     return f'{caller.f_code.co_filename}:{caller.f_lineno}: still false after {timeout_s:g} s: ' \
-        f'{source[:SOURCE_CHARACTERS_MAX]}'
+        f'{source[:SOURCE_CHARACTERS_MAX]}{values}'
 
 
 def tail(path):
@@ -51,7 +57,7 @@ class Logs:
         lines = [f'{len(watched) - LOGS_MAX} older logs are not shown'] if len(watched) > LOGS_MAX else []
         for path, process in watched[-LOGS_MAX:]:
             state = 'running' if process.poll() is None else f'exit status {process.returncode}'
-            lines += [f'log {path} ({state}):', *(f'| {line}' for line in tail(path))]
+            lines += [f'log {path} ({getattr(process, "ending", state)}):', *(f'| {line}' for line in tail(path))]
         return lines
 
 

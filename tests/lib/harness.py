@@ -192,7 +192,7 @@ def left_behind(lasting=()):
     """Return the marked processes that do not exit soon, except the `lasting` ones and their descendants."""
     def left():
         found, allowed = marked(), {pid for parent in lasting for pid in [parent, *descendants_of(parent)]}
-        return {pid: command for pid, command in found.items() if pid not in allowed}
+        return {pid: f'{command}(pid {pid})' for pid, command in found.items() if pid not in allowed}
 
     with contextlib.suppress(TimeoutError):
         wait_for(lambda: not left(), EXIT_S)
@@ -283,6 +283,8 @@ def user_at(host, home):
 class Peerd:
     """One peerd; its address is known when the constructor returns. What it says is kept in a file."""
 
+    must_start = False  # True in pytest tests. Scripts see the address None if the daemon has exited
+
     def __init__(self, build, directory, name, *arguments, host=None, slots=1, modules=('examples/uts.so',),
                  **more):
         self.name, self.host = name, host
@@ -294,6 +296,7 @@ class Peerd:
         failures.LOGS.watch(self.log, self.process)
         wait_for(lambda: self.ready.exists() or self.process.poll() is not None)
         self.address = self.ready.read_text().strip() if self.ready.exists() else None
+        assert self.address or not self.must_start, f'peerd {name} has exited with {self.process.returncode}'
 
     def says(self, words):
         """Whether they are in its log. A line is written a little later than the peer says it."""
@@ -316,6 +319,7 @@ class Peerd:
     def kill(self):
         if self.process.poll() is None:
             self.signal(signal.SIGKILL)
+            self.process.ending = 'killed by the test'
         self.process.wait()
         self.ready.unlink(missing_ok=True)
 

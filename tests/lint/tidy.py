@@ -55,11 +55,14 @@ def findings(database, file):
 
 
 def main():
-    parser = argparse.ArgumentParser()
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('build', type=pathlib.Path)
     parser.add_argument('--since', default=RELEASE)
     parser.add_argument('files', nargs='*')
     options = parser.parse_intermixed_args()
+    for path in options.build / 'compile_commands.json', *options.files:
+        if not os.path.isfile(path):
+            parser.error(f'{path}: no such file')
     try:
         files = options.files or new_files(options.since)
     except (OSError, subprocess.CalledProcessError):

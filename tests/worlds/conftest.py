@@ -4,6 +4,7 @@ import argparse
 import contextlib
 import os
 import pathlib
+import re
 import tempfile
 import time
 
@@ -16,6 +17,8 @@ from matrix.run import Run
 
 
 def seed_range(text):
+    if not re.fullmatch(r'\d+(-\d+)?', text):
+        raise argparse.ArgumentTypeError(f'"{text}" is neither a number nor a range such as 100-120')
     first, _, last = text.partition('-')
     if not (seeds := range(int(first), int(last or first) + 1)):
         raise argparse.ArgumentTypeError(f'{text} is empty: the first seed must not exceed the last')
@@ -55,6 +58,7 @@ def pytest_generate_tests(metafunc):
 
 def pytest_collection_modifyitems(config, items):
     if config.option.seeds or config.option.case or config.option.soak:
+        config.hook.pytest_deselected(items=[item for item in items if not item.name.startswith('test_case[')])
         items[:] = [item for item in items if item.name.startswith('test_case[')]
 
 
