@@ -20,7 +20,7 @@ UNIT = r'(?: ?(?:[num]?s|[kKMG]i?B|B)\b)'
 VARYING = re.compile(rf'(\b(?:0x)?(?=[a-f]*\d)[0-9a-f]{{4,}}\b(?![.,]\d){UNIT}?|\d+(?:[.,]\d+)*{UNIT}?| +)')
 VALUE = rf'(?:0x)?[0-9a-f]+(?:[.,]\d+)*{UNIT}?'
 # Notices that depend only on the load of the machine. A page may show one, but need not.
-SLOW_HOSTS = r'\d+ (?:was|were|had) (?:busy|still fetching the program|not connected yet)'
+SLOW_HOSTS = r'\d+ (?:(?:was|were|had) (?:busy|still fetching the program|not connected yet)|did not respond)'
 TRANSIENT = re.compile(rf'\S+: (?:\d+ of \d+ other peers (?:was|were) not used: {SLOW_HOSTS}(?:, {SLOW_HOSTS})*|'
                        r'warning: \S+ was not used: it was still starting|\S+ waits for hosts, which are busy.*|'
                        r'commands wait: hosts that can run them are busy.*)')
