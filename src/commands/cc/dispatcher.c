@@ -151,9 +151,15 @@ static void take_bystanders (dispatcher *by, px_job *job)
     static px_bystander all[HOSTS_MAX];
     size_t n = px_job_bystanders (job, all, HOSTS_MAX);
     for (size_t i = 0; i < n && i < HOSTS_MAX; i++) {
-        const char *why = all[i].cause == PX_BYSTANDER_SILENT ? NULL : causes_explain (&all[i]);
-        if (why || all[i].cause == PX_BYSTANDER_UNFIT)
-            leave_out (by, all[i].peer_name, why, false);
+        char line[PX_WHY_SIZE];
+        const char *why = causes_explain (&all[i]);
+        if (all[i].cause != PX_BYSTANDER_SILENT) {
+            if (why || all[i].cause == PX_BYSTANDER_UNFIT)
+                leave_out (by, all[i].peer_name, why, false);
+        } else if (hosts_note_silence (by->hosts, all[i].peer_name)) {
+            causes_print (line, sizeof line, all[i].peer_name, "is not used for now", why);
+            text_push (&by->lines, line);
+        }
     }
 }
 

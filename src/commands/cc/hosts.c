@@ -7,6 +7,7 @@
 #include "commands/protocol/causes.h"
 
 #define OUT_NS UINT64_C (60000000000)
+#define CONNECT_NS UINT64_C (1000000000) /* for the first answer of a host */
 enum { FAILED_MAX = 3 };
 
 /* NULL: there are too many. */
@@ -15,8 +16,10 @@ static call_host *find (hosts *in, const char *name)
     size_t i = 0;
     while (i < in->n && strcmp (in->known[i].name, name))
         i++;
-    if (i == in->n && i < HOSTS_MAX)
-        pxi_format (in->known[in->n++].name, sizeof in->known->name, "%s", name);
+    if (i == in->n && i < HOSTS_MAX) {
+        in->known[in->n++].known_ns = px_now_ns ();
+        pxi_format (in->known[i].name, sizeof in->known->name, "%s", name);
+    }
     return i < in->n ? &in->known[i] : NULL;
 }
 
@@ -72,12 +75,23 @@ bool hosts_leave_out (hosts *of, const char *name, const char *why, bool is_tran
     return is_news;
 }
 
+bool hosts_note_silence (hosts *of, const char *name)
+{
+    call_host *host = find (of, name);
+    if (!host || host->is_told || host->is_accounted || px_now_ns () - host->known_ns < CONNECT_NS)
+        return false;
+    host->is_accounted = true;
+    return true;
+}
+
 bool hosts_count (hosts *of, const char *name, bool has_succeeded)
 {
     call_host *host = find (of, name);
     if (host)
         host->n_failed = has_succeeded ? 0 : host->n_failed + 1;
-    if (host && has_succeeded)
+    if (host && has_succeeded) {
         host->outage = (outage){0};
+        host->is_accounted = true;
+    }
     return host && host->n_failed >= FAILED_MAX;
 }

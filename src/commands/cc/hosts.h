@@ -15,6 +15,8 @@ typedef struct call_host {
     uint32_t n_failed; /* calls in a row that failed there, and not here */
     outage outage;
     bool is_told;
+    bool is_accounted; /* it has done a call, or its silence was reported */
+    uint64_t known_ns; /* when it was first seen */
 } call_host;
 
 typedef struct hosts {
@@ -33,6 +35,8 @@ void hosts_look (hosts *of);
 /* Leave a host out for a while. Return true if people are to read `line`, which happens once for each host. */
 bool hosts_leave_out (hosts *of, const char *name, const char *why, bool is_transient,
                       char line[PX_WHY_SIZE]);
+/* Note that a host does not respond. Return true if that is news about a host that has done no call. */
+bool hosts_note_silence (hosts *of, const char *name);
 /* Note whether a host has done a call that succeeds here. Return true if it has failed too often. */
 bool hosts_count (hosts *of, const char *name, bool has_succeeded);
 

@@ -29,6 +29,7 @@ PINNED = [
     'detached+ssh+no-fuse+team',  # --attach kept a backup of its own marker file
     'commands+ssh+killed+not-here',  # remote peers must exit with their sessions
     '21655+python+killed+ssh+shared-home+team+not-here',  # calls outlived their program, and SIGPIPE left a marker
+    '28990+make+partition+shared-home+0.2.0',  # peer-cc did not name a host that was silent
 ]
 
 
