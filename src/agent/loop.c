@@ -16,6 +16,7 @@
 #include "agent/apply.h"
 #include "agent/device/devices.h"
 #include "agent/event_loop.h"
+#include "agent/failover/failover.h"
 #include "agent/neighbours.h"
 #include "agent/notices.h"
 #include "agent/process/executors.h"
@@ -86,6 +87,8 @@ static void end_step (pxi_agent *agent)
         free (later);
     }
     agent->stepping = false;
+    if (agent->recorder)
+        pxi_recorder_flush (agent);
 }
 
 void pxi_agent_step (pxi_agent *agent, pxi_event *event)

@@ -213,6 +213,21 @@ void pxi_ledger_drop_late (pxi_ledger *ledger, uint64_t now_ns)
     }
 }
 
+bool pxi_ledger_precedes (pxi_job_id earlier, pxi_job_id later)
+{
+    return pxi_job_is_periodic (later) && earlier.number < later.number &&
+           pxi_same_job (pxi_job_occurrence (earlier, 0), pxi_job_occurrence (later, 0));
+}
+
+/* The root of an occurrence proves that the earlier ones have ended, even if a power cut has cost their outcomes. */
+static void forget_predecessors (pxi_ledger *ledger, pxi_job_id id)
+{
+    PXI_LIST_EACH_OF_SAFE (job, at, in_ledger, &ledger->jobs) {
+        if (!at->is_over && pxi_ledger_precedes (at->id, id))
+            forget (ledger, at);
+    }
+}
+
 bool pxi_ledger_keep (pxi_ledger *ledger, pxi_ledger_item *item)
 {
     const head *said = head_of (item);
@@ -229,6 +244,8 @@ bool pxi_ledger_keep (pxi_ledger *ledger, pxi_ledger_item *item)
         pxi_ledger_item_free (item);
         return false;
     }
+    if (said->kind == PXI_ENTRY_ROOT && pxi_job_is_periodic (said->job))
+        forget_predecessors (ledger, said->job);
     of->until_ns =
         of->is_over && said->result.limit_ns ? pxi_clock_ns () + said->result.limit_ns : 0;
     pxi_list_remove (&of->in_ledger);

@@ -695,3 +695,24 @@ Test (journal, is_right_or_missing_whatever_byte_is_wrong)
     }
     TEST_NO_LEAKS ();
 }
+
+static void keep_root (pxi_ledger *ledger, uint64_t series, uint32_t start_s, uint64_t module)
+{
+    const pxi_entry entry = {.kind = PXI_ENTRY_ROOT,
+                             .job = {1, PXI_JOB_PERIODIC | series << 32 | start_s},
+                             .root.module = module};
+    cr_assert (pxi_ledger_keep (ledger, pxi_ledger_item_new (&entry, NULL, NULL)));
+}
+
+Test (journal, an_occurrence_replaces_the_root_of_its_predecessor)
+{
+    pxi_ledger ledger;
+    pxi_ledger_init (&ledger);
+    keep_root (&ledger, 1, 100, 11);
+    keep_root (&ledger, 2, 100, 21);
+    keep_root (&ledger, 2, 160, 22);
+    cr_assert_not (pxi_ledger_needs (&ledger, 21));
+    cr_assert (pxi_ledger_needs (&ledger, 22));
+    cr_assert (pxi_ledger_needs (&ledger, 11), "another series stays");
+    pxi_ledger_fini (&ledger);
+}

@@ -39,6 +39,8 @@ void pxi_recorder_close (pxi_agent *agent);
 void pxi_recorder_rekey (void *agent);
 /* PXI_DO_RECORD. */
 void pxi_recorder_write (pxi_agent *agent, const pxi_action *action);
+/* Hand the entries of a step, and of the steps that it has caused, to the journal's thread. */
+void pxi_recorder_flush (pxi_agent *agent);
 /* Return whether the message leaves later, once all that was written before is on disk. */
 bool pxi_recorder_holds (pxi_agent *agent, const pxi_action *send);
 

@@ -65,6 +65,7 @@ typedef struct pxi_recorder {
     pthread_t thread;
     bool has_thread;
     pxi_list held;      /* messages that wait; only the loop uses this list */
+    pxi_list staged;    /* errands of the current step; only the loop uses this list */
     uint64_t n_entries; /* written so far; only the loop uses it */
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -224,6 +225,35 @@ static void *run (void *argument)
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
+/* The end of an occurrence removes its root, so the next root is written first. Then every prefix of the journal
+ * has a root of the series. */
+static void stage (pxi_recorder *recorder, errand *added, const pxi_entry *entry)
+{
+    errand *end =
+        entry->kind != PXI_ENTRY_ROOT
+            ? NULL
+            : PXI_LIST_FIND (errand, at, in_recorder, &recorder->staged,
+                             at->ends &&
+                                 pxi_ledger_precedes (pxi_ledger_entry (at->item).job, entry->job));
+    pxi_list_add_after (end ? end->in_recorder.previous : recorder->staged.previous,
+                        &added->in_recorder);
+}
+
+void pxi_recorder_flush (pxi_agent *agent)
+{
+    pxi_recorder *recorder = agent->recorder;
+    if (pxi_list_is_empty (&recorder->staged))
+        return;
+    pthread_mutex_lock (&recorder->lock);
+    for (pxi_list *link; (link = pxi_list_first (&recorder->staged));) {
+        pxi_list_remove (link);
+        pxi_list_add_last (&recorder->errands, link);
+    }
+    recorder->is_awaited |= !pxi_list_is_empty (&recorder->held);
+    pthread_cond_signal (&recorder->changed);
+    pthread_mutex_unlock (&recorder->lock);
+}
+
 /* Queue an entry for the thread. Out of memory the entry is not written: a loss of power then costs more work. */
 void pxi_recorder_write (pxi_agent *agent, const pxi_action *action)
 {
@@ -253,10 +283,9 @@ void pxi_recorder_write (pxi_agent *agent, const pxi_action *action)
         added->digest = module->given;
     }
     recorder->n_entries++;
-    pthread_mutex_lock (&recorder->lock);
-    pxi_list_add_last (&recorder->errands, &added->in_recorder);
-    pthread_cond_signal (&recorder->changed);
-    pthread_mutex_unlock (&recorder->lock);
+    stage (recorder, added, entry);
+    if (!agent->stepping)
+        pxi_recorder_flush (agent);
 }
 
 bool pxi_recorder_holds (pxi_agent *agent, const pxi_action *send)
@@ -434,6 +463,7 @@ px_err pxi_recorder_open (pxi_agent *agent, char *why)
     }
     recorder->agent = agent;
     pxi_list_init (&recorder->held);
+    pxi_list_init (&recorder->staged);
     pxi_list_init (&recorder->errands);
     pxi_list_init (&recorder->outcomes);
     pxi_wait_init (&recorder->lock, &recorder->changed);
