@@ -199,9 +199,9 @@ def bad_kernels(host):
                     f'{task}: the next job succeeds and reports why the kernel is barred, if {name}', found
             shown = harness.run(TOOLS / 'peer-top', '--once', '--join', peer.address).stdout
             yield re.search(rf'kernels\.{task} .*; barred: .*{words[0]}', shown), f'{task}: peer-top says so', shown
-            before = done_of(peer, 'mixed')
-            good, detail, found = until(lambda _, before=before: done_of(peer, 'mixed') > before, host, 'mixed', LARGE,
-                                        LARGE, '--join', peer.address)
+            before = done_of(peer, 'pooled')  # its C version is slow; a device that is no faster gets no chunks
+            good, detail, found = until(lambda _, before=before: done_of(peer, 'pooled') > before, host, 'pooled',
+                                        LARGE, LARGE, '--join', peer.address)
             yield good and 'failures' not in found[2] and 'quarantined' not in peer.log.read_text(), \
                 f'{task}: another kernel still runs on the device, and its job reports no failure', detail
 
