@@ -22,7 +22,6 @@ import harness  # noqa: E402
 from harness import Tap, run, start, wait_for  # noqa: E402
 
 PORT, PAGE_PORT, ROUTER, LINKS_MAX = 7000, 8000, '169.254.1.1', 16
-LINGERS_MAX = 64  # subtasks of work.lingers
 BLAME = re.compile('not a peer|another key|no key|key file|shake hands')
 
 
@@ -148,20 +147,6 @@ def storms(crowd, off_s):
     yield within('and after all but one have slept, and woken with other addresses', crowd.is_one)
 
 
-def spread(crowd):
-    """No subtask ends, so a peer that answers late still finds one waiting."""
-    def n_working():
-        found = harness.top(crowd.build, crowd.joins[-1], '--key', crowd.key, host=crowd.members[0])
-        return sum(bool(peer['runs']) and not peer['guest'] for peer in found)
-
-    with start(crowd.build / 'tools/peer-run', *crowd.joins, '--slots', 1, crowd.build / 'tests/cluster/work.so',
-               'lingers', f'{LINGERS_MAX} 600000', host=crowd.members[0], stderr=subprocess.DEVNULL) as job:
-        try:
-            yield within('one loop uses all', lambda: n_working() >= min(len(crowd.members), LINGERS_MAX - 1))
-        finally:
-            job.send_signal(signal.SIGINT)
-
-
 def work(crowd, each):
     n = len(crowd.members)
     done, _ = crowd.tool('peer-run', '--slots', 1, '--json', crowd.folder / 'job',
@@ -170,9 +155,7 @@ def work(crowd, each):
     took_s = int(done.stdout.split()[2]) / 1e9 if done.returncode == 0 else 0
     print(f'# {each * n} subtasks of 100 ms: {took_s:.2f} s, ideal {ideal_s:.2f}')
     helped = set(re.findall(r'"(p\d+)"', (crowd.folder / 'job').read_text()))
-    print(f'# {len(helped)} of {n} peers took part')
-    yield done.stdout.startswith(f'loads {each * n} '), 'a wide loop has all its results', done
-    yield from spread(crowd)
+    yield len(helped) == n and done.stdout.startswith(f'loads {each * n} '), 'one loop uses all', (len(helped), done)
     yield within('its peer leaves all views', crowd.is_one)
     for name, *arguments in ('peer-top', '--once'), ('peer-top', '--expect', n), ('peer-jobs',):
         done, took_s = crowd.tool(name, *arguments)
