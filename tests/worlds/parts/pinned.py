@@ -40,6 +40,14 @@ PINNED = {
     'a command that names a missing program runs again after a conflict': world(
         serial('echo x > new', 'no-such-program; cat new')),
     'the time of a file stays with its other link': world(serial('ln a twin'), serial('touch -d @1000000000 a; rm a')),
+    'hard links of a symbolic link are one file': world(
+        serial('ln -s a one; ln -P one two'), serial("act 'rename(A,B);readlink(A)' one two"),
+        serial('touch -h -d @1000000001 one; stat -c %Y two; rm one; stat -c %h two')),
+    'a persistent worker sees its writes to an open file through another link': world(
+        serial('true > a; ln a twin; ln b other'),
+        worker('count(keep("a",O_RDWR));use(0,"twin",O_RDWR);count(H[0])'),
+        worker('write(keep("b",O_WRONLY|O_APPEND),b"{#}")',
+               'write(keep("b",O_WRONLY|O_APPEND),b"{#}");use(0,"other",O_RDONLY);read(H[0],999,0)')),
     'fallocate () changes the time of a file that is large enough': world(serial('fallocate -l 1 a')),
     'a name with .so in it is no loaded code': world(
         serial('echo 0 > list.sorted'),

@@ -127,18 +127,40 @@ static node *host_node (vroot *in, const char *path, bool is_above)
     return made;
 }
 
+/* Return true if a node is still what the submitter has. A second node for a file that the command writes
+ * would not show those writes. */
+static bool is_current (vroot *in, const node *old, const fact *known)
+{
+    if (S_ISDIR (old->state.mode))
+        return S_ISDIR (known->state.mode);
+    bool holds = file_state_holds (&old->base, &known->state);
+    if (!holds && (old->has_scratch || !old->is_read))
+        vroot_abort (in, ABORT_CHANGED, table_key (known));
+    return holds;
+}
+
+/* Return the entry of in->inodes for a file of the submitter. NULL: the command was aborted. */
+static node **find_inode (vroot *in, const file_state *state)
+{
+    char key[48];
+    pxi_format (key, sizeof key, "%llx %llx", (unsigned long long)state->device,
+                (unsigned long long)state->inode);
+    node **found = table_get (&in->inodes, key, sizeof *found);
+    if (!found)
+        root_fail (in);
+    return found;
+}
+
 /* Names with the same inode share a node. */
 static node *node_of_fact (vroot *in, fact *known)
 {
-    char key[48];
     const file_state *state = &known->state;
-    pxi_format (key, sizeof key, "%llx %llx", (unsigned long long)state->device,
-                (unsigned long long)state->inode);
-    node **shared = S_ISREG (state->mode) && state->n_links > 1
-                        ? table_get (&in->inodes, key, sizeof *shared)
-                        : NULL;
-    if (shared && *shared && file_state_holds (&(*shared)->base, state))
+    node **shared = !S_ISDIR (state->mode) && state->n_links > 1 ? find_inode (in, state) : NULL;
+    if (shared && *shared && is_current (in, *shared, known)) {
+        if (!(*shared)->fact)
+            (*shared)->fact = known;
         return *shared;
+    }
     node *made = node_new (in, state, known->flags, table_key (known),
                            S_ISLNK (state->mode) ? known->bytes : NULL);
     if (made) {
@@ -151,18 +173,6 @@ static node *node_of_fact (vroot *in, fact *known)
     if (shared)
         *shared = made;
     return made;
-}
-
-/* Return true if a node of an earlier transaction is still what the submitter has. A second node for a file that the
- * command writes would not show those writes. */
-static bool is_current (vroot *in, const node *old, const fact *known)
-{
-    if (S_ISDIR (old->state.mode))
-        return S_ISDIR (known->state.mode);
-    bool holds = file_state_holds (&old->base, &known->state);
-    if (!holds && (old->has_scratch || !old->is_read))
-        vroot_abort (in, ABORT_CHANGED, table_key (known));
-    return holds;
 }
 
 static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
@@ -634,4 +644,10 @@ void vroot_rebase (vroot *of, record_reader written)
     }
     clear_changes (of);
     catalog_clear (of);
+    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+        bool is_linkable = S_ISREG (at->state.mode) && at->state.n_links && at->base.inode;
+        node **shared = is_linkable ? find_inode (of, &at->base) : NULL;
+        if (shared)
+            *shared = at;
+    }
 }
