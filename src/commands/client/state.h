@@ -143,7 +143,7 @@ uint64_t loop_first (const struct run *in);
 
 /* ---- stopping.c ------------------------------------------------------------------------------- */
 
-extern volatile sig_atomic_t loop_interrupted; /* by this signal; 0 = by none */
+extern atomic_int loop_interrupted; /* by this signal; 0 = by none */
 
 /* From now on, a first signal only sets loop_interrupted. A second one kills the process, but never while it publishes
  * the files of a command. */

@@ -27,7 +27,7 @@ enum {
 
 /* ---- signals ---------------------------------------------------------------------------------- */
 
-volatile sig_atomic_t loop_interrupted;
+atomic_int loop_interrupted;
 
 /* The handler may run on any thread, so it prints one list while the loop writes the other. */
 static char lists[2][LIST_SIZE];
