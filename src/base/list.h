@@ -109,4 +109,13 @@ static inline pxi_list *pxi_list_last (const pxi_list *list)
     return list->previous != list ? list->previous : NULL;
 }
 
+/* Append all links of `from`, which is then empty. */
+static inline void pxi_list_move_all (pxi_list *list, pxi_list *from)
+{
+    for (pxi_list *link; (link = pxi_list_first (from));) {
+        pxi_list_remove (link);
+        pxi_list_add_last (list, link);
+    }
+}
+
 #endif

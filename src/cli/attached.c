@@ -59,8 +59,7 @@ uint32_t attached_occurrence (px_job *job)
 static void find_latest (void *context, const px_job_info *job)
 {
     pxi_job_id *latest = context, other;
-    if (job->state >= PX_JOB_DONE && read_id (job->id, &other) && other.number > latest->number &&
-        pxi_same_job (pxi_job_occurrence (other, 0), pxi_job_occurrence (*latest, 0)))
+    if (job->state >= PX_JOB_DONE && read_id (job->id, &other) && pxi_job_precedes (*latest, other))
         *latest = other;
 }
 

@@ -146,6 +146,13 @@ static inline pxi_job_id pxi_job_occurrence (pxi_job_id job, uint32_t start_s)
     return (pxi_job_id){job.origin, (job.number >> 32 << 32) | start_s};
 }
 
+/* Return true if both are occurrences of one periodic job, in this order. */
+static inline bool pxi_job_precedes (pxi_job_id earlier, pxi_job_id later)
+{
+    return pxi_job_is_periodic (later) && earlier.number < later.number &&
+           pxi_same_job (pxi_job_occurrence (earlier, 0), pxi_job_occurrence (later, 0));
+}
+
 typedef struct pxi_job_owner {
     uint32_t user;    /* a hash of the name; 0 = not said, as by releases up to 0.3.0 */
     int32_t priority; /* among the jobs of that user: the higher one runs first */

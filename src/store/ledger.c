@@ -213,17 +213,11 @@ void pxi_ledger_drop_late (pxi_ledger *ledger, uint64_t now_ns)
     }
 }
 
-bool pxi_ledger_precedes (pxi_job_id earlier, pxi_job_id later)
-{
-    return pxi_job_is_periodic (later) && earlier.number < later.number &&
-           pxi_same_job (pxi_job_occurrence (earlier, 0), pxi_job_occurrence (later, 0));
-}
-
 /* The root of an occurrence proves that the earlier ones have ended, even if a power cut has cost their outcomes. */
 static void forget_predecessors (pxi_ledger *ledger, pxi_job_id id)
 {
     PXI_LIST_EACH_OF_SAFE (job, at, in_ledger, &ledger->jobs) {
-        if (!at->is_over && pxi_ledger_precedes (at->id, id))
+        if (!at->is_over && pxi_job_precedes (at->id, id))
             forget (ledger, at);
     }
 }

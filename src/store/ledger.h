@@ -32,8 +32,6 @@ pxi_entry pxi_ledger_entry (const pxi_ledger_item *item);
 
 void pxi_ledger_init (pxi_ledger *ledger);
 void pxi_ledger_fini (pxi_ledger *ledger);
-/* Return whether both jobs are occurrences of one periodic job, in this order. */
-bool pxi_ledger_precedes (pxi_job_id earlier, pxi_job_id later);
 /* Take an item, and forget what it replaces. False: it does not count, or there is no memory. */
 bool pxi_ledger_keep (pxi_ledger *ledger, pxi_ledger_item *item);
 /* Forget outcomes whose time is over. */

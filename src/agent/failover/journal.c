@@ -91,10 +91,7 @@ static bool take_errands (pxi_recorder *recorder, pxi_list *taken, uint64_t *clu
     while (!recorder->is_awaited && !recorder->closing &&
            pxi_wait (&recorder->lock, &recorder->changed, until_ns))
         continue;
-    for (pxi_list *link; (link = pxi_list_first (&recorder->errands));) {
-        pxi_list_remove (link);
-        pxi_list_add_last (taken, link);
-    }
+    pxi_list_move_all (taken, &recorder->errands);
     recorder->is_awaited = false;
     *cluster = recorder->cluster;
     recorder->cluster = 0;
@@ -234,7 +231,7 @@ static void stage (pxi_recorder *recorder, errand *added, const pxi_entry *entry
             ? NULL
             : PXI_LIST_FIND (errand, at, in_recorder, &recorder->staged,
                              at->ends &&
-                                 pxi_ledger_precedes (pxi_ledger_entry (at->item).job, entry->job));
+                                 pxi_job_precedes (pxi_ledger_entry (at->item).job, entry->job));
     pxi_list_add_after (end ? end->in_recorder.previous : recorder->staged.previous,
                         &added->in_recorder);
 }
@@ -245,10 +242,7 @@ void pxi_recorder_flush (pxi_agent *agent)
     if (pxi_list_is_empty (&recorder->staged))
         return;
     pthread_mutex_lock (&recorder->lock);
-    for (pxi_list *link; (link = pxi_list_first (&recorder->staged));) {
-        pxi_list_remove (link);
-        pxi_list_add_last (&recorder->errands, link);
-    }
+    pxi_list_move_all (&recorder->errands, &recorder->staged);
     recorder->is_awaited |= !pxi_list_is_empty (&recorder->held);
     pthread_cond_signal (&recorder->changed);
     pthread_mutex_unlock (&recorder->lock);
