@@ -48,6 +48,11 @@ PINNED = {
         worker('count(keep("a",O_RDWR));use(0,"twin",O_RDWR);count(H[0])'),
         worker('write(keep("b",O_WRONLY|O_APPEND),b"{#}")',
                'write(keep("b",O_WRONLY|O_APPEND),b"{#}");use(0,"other",O_RDONLY);read(H[0],999,0)')),
+    'a read from an open file is validated, although the request then appends to it or closes it': world(
+        worker('truncate("a",{#})',
+               'read(keep("a",O_RDONLY),99,0);use(0,"a",O_WRONLY|O_APPEND)'),
+        worker('truncate("b",{#})', 'read(keep("b",O_RDONLY),99,0)',
+               'read(keep("b",O_RDONLY),99,0);os.close(KEPT.pop(("b",O_RDONLY)));access("c",R_OK)')),
     'fallocate () changes the time of a file that is large enough': world(serial('fallocate -l 1 a')),
     'a name with .so in it is no loaded code': world(
         serial('echo 0 > list.sorted'),

@@ -700,16 +700,17 @@ static bool process_init (vroot *in, size_t size)
     return is_diverted;
 }
 
-void fuse_serve (vroot *in)
+bool fuse_serve (vroot *in)
 {
     ssize_t size = read (in->fuse, in->buffer, REQUEST_BYTES);
     PXI_DELAY ("fuse.request");
     if (size > 0 && process_init (in, (size_t)size))
-        return;
+        return true;
     if (size > 0)
         process (in, (size_t)size);
     else if (errno != EAGAIN && errno != EINTR && errno != ENOENT)
         fuse_end (in); /* the last process has left the mount */
+    return size > 0;
 }
 
 void fuse_end (vroot *in)

@@ -216,7 +216,7 @@ int tree_list (vroot *in, node *directory, text *to);
 void tree_observe (node *of, uint32_t saw);
 /* Add a change of a node at one of its names to the log. */
 int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags);
-/* Return true if a file stays open from an earlier transaction, and is in the read set of this one without a lookup. */
+/* Return true if an earlier transaction left a file open, so that it is in this read set without a lookup. */
 bool tree_is_held (const node *of);
 void tree_forget (node *of, uint64_t n);
 
@@ -293,8 +293,8 @@ void locks_release (vroot *in, const node *file, uint64_t owner);
 
 /* Begin to serve in->fuse. False: out of memory. */
 bool fuse_begin (vroot *in);
-/* Answer one request, if one waits. */
-void fuse_serve (vroot *in);
+/* Answer one request. False: none waits. */
+bool fuse_serve (vroot *in);
 void fuse_end (vroot *in);
 /* Return the inode number that the command sees. */
 uint64_t fuse_inode (const vroot *in, const node *of);

@@ -139,6 +139,13 @@ static bool is_current (vroot *in, const node *old, const fact *known)
     return holds;
 }
 
+/* A file that an earlier transaction left open stays in the read set, even if an open () takes back its lookup. */
+static void attach (node *old, fact *known)
+{
+    known->n_lookups += tree_is_held (old);
+    old->fact = known;
+}
+
 /* Return the entry of in->inodes for a file of the submitter. NULL: the command was aborted. */
 static node **find_inode (vroot *in, const file_state *state)
 {
@@ -158,7 +165,7 @@ static node *node_of_fact (vroot *in, fact *known)
     node **shared = !S_ISDIR (state->mode) && state->n_links > 1 ? find_inode (in, state) : NULL;
     if (shared && *shared && is_current (in, *shared, known)) {
         if (!(*shared)->fact)
-            (*shared)->fact = known;
+            attach (*shared, known);
         return *shared;
     }
     node *made = node_new (in, state, known->flags, table_key (known),
@@ -205,7 +212,7 @@ static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
                                                            : node_of_fact (in, known);
     }
     if (entry->node && entry->node == old)
-        old->fact = known;
+        attach (old, known);
     if (entry->node && !entry->node->parent)
         place_node (entry->node, parent, leaf);
 }
@@ -567,12 +574,12 @@ static void mark_staying (vroot *in)
     }
 }
 
-/* A persistent worker may read an open file from the kernel's cache. Loaded code stays as it was. */
+/* Only open files outlast a transaction. A persistent worker may read them from the kernel's cache, and then close
+ * them. Loaded code stays as it was. */
 bool tree_is_held (const node *of)
 {
-    return (of->n_open || of->has_change) && of->is_read && of->origin && !of->fact &&
-           !of->is_code && S_ISREG (of->state.mode) && of->state.n_links && of->base.inode &&
-           !(of->flags & FILE_IS_CACHE);
+    return of->is_read && of->origin && !of->fact && !of->is_code && S_ISREG (of->state.mode) &&
+           of->state.n_links && of->base.inode && !(of->flags & FILE_IS_CACHE);
 }
 
 /* Return true if the commit has left the file with the content that the command sees. A blind append may have landed
@@ -622,7 +629,8 @@ static void rebase_node (vroot *in, node *of, record_reader written)
 
 void vroot_rebase (vroot *of, record_reader written)
 {
-    if (!of->facts.n && !of->changes.size)
+    if (!of->facts.n && !of->changes.size &&
+        !PXI_LIST_FIND (node, at, in_root, &of->nodes, tree_is_held (at) && !at->n_open))
         return;
     mark_staying (of);
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
