@@ -313,15 +313,21 @@ static void cancel_all_attempts (pxi_core *core, pxi_subtask *subtask, bool extr
 
 /* ---- outcomes ------------------------------------------------------------------------------- */
 
+/* Tell the driver why a peer did not run a subtask that stays with the core. Takes the blob. */
+static void pass_reason (pxi_core *core, const pxi_subtask *subtask, uint64_t blob, uint64_t peer)
+{
+    if (blob)
+        ACT (core, PXI_DO_GIVE_BACK, .job = subtask->job->id, .subtask = subtask->id, .blob = blob,
+             .peer = peer, .flag = true);
+}
+
 void pxi_branch_return (pxi_core *core, pxi_subtask *subtask, const pxi_returned *why,
                         uint64_t peer, uint32_t err)
 {
     PXI_ASSERT (pxi_list_is_empty (&subtask->attempts));
     const bool is_kept = !PXI_MUTANT (USERS_RETRY_GIVEN_BACK) && pxi_retry_keeps (core, subtask);
     if (is_kept || subtask->recipe) {
-        if (why->blob)
-            ACT (core, PXI_DO_GIVE_BACK, .job = subtask->job->id, .subtask = subtask->id,
-                 .blob = why->blob, .peer = peer, .flag = true);
+        pass_reason (core, subtask, why->blob, peer);
         if (!is_kept)
             pxi_near_queue (core, subtask);
         return;
@@ -456,7 +462,7 @@ static void not_done (pxi_core *core, pxi_attempt_state *attempt, const pxi_retu
     if (pxi_list_is_empty (&subtask->attempts))
         pxi_branch_return (core, subtask, &why, peer, PX_OK);
     else
-        pxi_core_forget (core, returned->blob);
+        pass_reason (core, subtask, returned->blob, peer);
 }
 
 /* Takes the blob of `why`, if the worker has sent one. */

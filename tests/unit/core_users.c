@@ -126,3 +126,27 @@ Test (retries, are_placed_again_after_any_refusal)
         rig_free (&rig);
     }
 }
+
+/* Without the reason, the user only reads that the peer cannot run the program. */
+Test (retries, keep_the_reason_for_a_refusal_while_another_attempt_runs)
+{
+    enum { REASON = 600 };
+    struct rig rig = rig_configured (pxi_core_config_default ());
+    meet_at (&rig, 11, PXI_LEVEL);
+    submit_with_surplus (&rig, 1);
+    hand_over (&rig, rig.token, 70, 4, 100);
+    const pxi_message first = *sent (&rig, PXI_PROBE);
+    answer (&rig, &first, PXI_OFFER);
+    step (&rig, (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}});
+    active (&rig, ME, 1, 0, 0, 1);
+    while (!did (&rig, PXI_DO_RUN)) { /* until the silent worker's subtask is repeated here */
+        cr_assert_lt (rig.now_ns, 10 * PXI_SECOND);
+        rig.now_ns = pxi_core_wake_ns (rig.core);
+        step (&rig, (pxi_event){.kind = PXI_EV_TICK});
+    }
+    const pxi_returned refusal = {.key = {70, 1}, .result = PXI_RESULT_CANNOT, .blob = REASON};
+    hear (&rig, result_from (11, &refusal));
+    const pxi_action *told = did (&rig, PXI_DO_GIVE_BACK);
+    cr_assert (told && told->flag && told->blob == REASON && told->peer == 11);
+    rig_free (&rig);
+}
