@@ -37,7 +37,8 @@ COUNTS: collections.Counter = collections.Counter()
 REASONS = {'it locks ': 'flock|lockf', r'it (uses|changes) \S*(beside|home/tmp|~/tmp)': 'beside|TMPDIR',
            'which is a socket, FIFO': 'mkfifo', 'that only works locally': 'chmod (0|[46]..) ',
            'which changed while it ran': '', 'changes the owner': 'tar x',
-           'lost with peer': "'how'"}
+           'lost with peer': "'how'", 'ended without a result.*signal 9': "'how': 'executors'"}
+ONLY_ONCE = 'while it ran|lost with|without a result'  # without --once, such a command runs again
 
 Command = collections.namedtuple('Command', 'words input')  # for the loop
 Outcome = collections.namedtuple('Outcome', 'code signal output errors')
@@ -271,7 +272,7 @@ def read_messages(step, said):
     for line in said:
         found = re.match(r'command (\d+) \(', line)
         if found and is_reason(step, line.rsplit('): ', 1)[-1], int(found[1])) and \
-                ('--once' in options or '--not-here' in options and not re.search('while it ran|lost with', line)):
+                ('--once' in options or '--not-here' in options and not re.search(ONLY_ONCE, line)):
             refused.add(int(found[1]))
         elif not re.match('|'.join(notes), line) and \
                 not (re.match(r'\d+ commands? ran locally', line) and is_reason(step, line)):
@@ -377,7 +378,7 @@ def check_full(cluster, step):
 def check_disk(cluster, step):
     """Commands append to a file on a small disk. It has all lines of those that succeed, and none of the others."""
     script = 'mount -t tmpfs -o size=$0k none w1/d && ln -sf ../w1/d/log shared/log && "$@"; code=$?; ' \
-        'cp w1/d/log w1/log; exit $code'
+        'cat w1/d/log > w1/log 2>&-; exit $code'
     found = run(cluster, step, around=['unshare', '-m', 'sh', '-c', script, step['disk_kib']])
     n_failed = sum(map(has_failed, found.ends.values()))
     right = ''.join(f'{number}\n' for number in range(1, 2001)) * (len(step['scripts']) - n_failed)
