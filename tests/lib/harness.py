@@ -47,6 +47,15 @@ for ignored in signal.SIGINT, signal.SIGQUIT:  # by a shell's background job; un
         signal.signal(ignored, lambda *_: None)
 
 
+def read_each(paths, read):
+    """Return read(path) by path, without the files that a running process has removed since they were listed."""
+    found = {}
+    for path in paths:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            found[path] = read(path)
+    return found
+
+
 def wait_for(condition, timeout_s=TIMEOUT_S):
     """A file, a process: things without a descriptor to wait on. Looking takes a third of the time at most, since some
     conditions start a program."""

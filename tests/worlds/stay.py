@@ -516,7 +516,8 @@ def crowd(site, member, n):
 
 def runnable_s(pid):
     """How long each of its threads has run or waited for a processor."""
-    times = {path: path.read_text().split() for path in pathlib.Path(f'/proc/{pid}/task').glob('*/schedstat')}
+    times = harness.read_each(pathlib.Path(f'/proc/{pid}/task').iterdir(),
+                              lambda thread: (thread / 'schedstat').read_text().split())
     return {path: (int(ran) + int(waited)) / 1e9 for path, (ran, waited, _) in times.items()}
 
 

@@ -41,7 +41,8 @@ def sent_bytes():
 
 
 def size_below(directory, pattern):
-    return sum(path.lstat().st_size for path in directory.rglob(pattern) if not path.is_dir())
+    sizes = harness.read_each(directory.rglob(pattern), lambda path: 0 if path.is_dir() else path.lstat().st_size)
+    return sum(sizes.values())
 
 
 def python(far, words, scratch):

@@ -69,7 +69,7 @@ class Cluster(contextlib.ExitStack):
         return pathlib.Path(f'/proc/{self.peers[0].process.pid}/maps').read_text().count(name)
 
     def files(self):
-        return sorted(self.journal.glob('outcome-*'), key=lambda path: path.stat().st_size)
+        return list(self.journal.glob('outcome-*'))
 
     def log(self):
         return ''.join(path.read_text() for path in self.directory.glob('*.log'))
@@ -98,7 +98,7 @@ def with_journal():
             'the others survive a restart', cluster.log()
         yield len(cluster.files()) == 2, 'a file that the journal does not name is removed', cluster.files()
         yield cluster.says(evicted, 'was evicted'), 'the eviction is still known', cluster.log()
-        with cluster.files()[-1].open('r+b') as file:
+        with max(cluster.files(), key=lambda path: path.stat().st_size).open('r+b') as file:
             file.seek(MIB)
             file.write(b'damage')
         yield cluster.restart(*options).says('its file is damaged') and cluster.has(small, MIB), \

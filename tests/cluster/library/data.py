@@ -128,7 +128,8 @@ def room(hosts):
 
         def on_disk():
             files = [path for peer in cluster.peers for path in pathlib.Path(f'/proc/{peer.process.pid}/fd').iterdir()]
-            return sum(os.stat(path).st_size for path in files if '/data.' in os.path.realpath(path))
+            sizes = harness.read_each(files, lambda path: path.stat().st_size if '/data.' in os.readlink(path) else 0)
+            return sum(sizes.values())
         job = cluster.made('plain')
         n_away = sum('here' not in hosts for hosts in cluster.marks('make').values())
         wait_for(lambda: on_disk() >= (n_away - 2) * WORDS * 8)
