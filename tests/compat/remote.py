@@ -107,10 +107,12 @@ def detached(site, submitter, worker):
 
 
 def periodic(site, submitter, worker):
-    with site.worker(worker):
+    with site.worker(worker) as peer:
         done = site.run(submitter, '--every', 1, '--', 'true', ':::', 1)
         last = harness.wait_for(lambda: max((one['last'] for one in site.series()), default=0))
         yield not done.returncode, f'a worker of {NAMES[worker]} repeats a job of {NAMES[submitter]}', done
+        if worker == RELEASE:  # which loses the series if it is killed between two occurrences
+            peer.end()
     with site.worker(TODAY):
         later = harness.wait_for(lambda: [one for one in site.series() if one['last'] > last + 1])
         yield later[0]['every'] == 1, 'the series continues from its journal', later
