@@ -77,6 +77,10 @@ void __wrap_pxi_transport_hold (pxi_transport *transport, bool held);
 void __wrap_pxi_transport_flush (pxi_transport *transport);
 uint64_t __wrap_pxi_clock_ns (void);
 uint64_t __wrap_px_deadline_ns (uint64_t duration_ns);
+int __wrap_pthread_cond_timedwait (pthread_cond_t *changed, pthread_mutex_t *lock,
+                                   const struct timespec *until);
+int __real_pthread_cond_timedwait (pthread_cond_t *changed, pthread_mutex_t *lock,
+                                   const struct timespec *until);
 void __wrap_pxi_log (pxi_log_sink *sink, px_log_level level, const char *scope, const char *format,
                      ...) __attribute__ ((format (printf, 4, 5)));
 void __real_pxi_agent_alarm_set (pxi_agent *agent, pxi_agent_alarm *alarm, pxi_alarm_fn *ring,
@@ -345,6 +349,14 @@ uint64_t __wrap_pxi_clock_ns (void)
 uint64_t __wrap_px_deadline_ns (uint64_t duration_ns)
 {
     return rig.now_ns + duration_ns;
+}
+
+/* A deadline in virtual time expires at once. The kernel would compare it with the machine's uptime. */
+int __wrap_pthread_cond_timedwait (pthread_cond_t *changed, pthread_mutex_t *lock,
+                                   const struct timespec *until)
+{
+    (void)until;
+    return __real_pthread_cond_timedwait (changed, lock, &(struct timespec){0});
 }
 
 void __wrap_pxi_log (pxi_log_sink *sink, px_log_level level, const char *scope, const char *format,

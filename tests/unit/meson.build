@@ -29,7 +29,7 @@ wrapped = {
   'flush': ['close'],
   'net': ['zmq_has', 'pxi_clock_ns', 'gnutls_record_send', 'epoll_wait'],
   'agent': ['pxi_inbox_due_ns'],
-  'agent-port': ['px_deadline_ns'],
+  'agent-port': ['px_deadline_ns', 'pthread_cond_timedwait'],
   'agent-devices': ['pxi_core_step'],
 }
 foreach name : ['core_step', 'core_away', 'core_awaits', 'core_awaits_part', 'core_understands', 'core_peers', 'core_root',
