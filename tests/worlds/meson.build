@@ -9,12 +9,14 @@ worlds = {
     px_exec, px_program],
 }
 worlds_needs = []
+generators = []
 foreach name, depends : worlds
   test('worlds-' + name, python, protocol: 'tap', suite: ['worlds', 'seeds'], timeout: 600, priority: 1, depends: depends,
     args: [files(name + '.py'), meson.project_build_root()])
   worlds_needs += depends
+  generators += files(name + '.py')
 endforeach
-run_target('worlds', depends: worlds_needs, command: [python, files('worlds.py'), meson.project_build_root()])
+run_target('worlds', depends: worlds_needs, command: [python, files('worlds.py'), meson.project_build_root(), generators])
 
 # ---- the matrix: interfaces, hosts, users, options and accidents together ----
 if not has_cpp

@@ -13,7 +13,7 @@ main() of a generator takes:
     --world FILE           play the world of this file, and no other
     --brief                neither repeat nor shorten a world that was wrong
 
-    worlds.py BUILD        all generators, with new seeds, for an hour
+    worlds.py BUILD GENERATOR...   these generators, with new seeds, for an hour in all
 
 A seed draws the world, not the threads. A world that was wrong has failed, even if it never is again, and its files
 and logs are kept. It is then played REPEATS times, and is shortened if it is wrong in WRONG_MIN of them or more. Both
@@ -129,12 +129,11 @@ def main(draw, play, pinned=None, sum_up=tuple):
     return tap.end()
 
 
-def play_new_ones(build):
-    kinds = [path for path in pathlib.Path(__file__).parent.glob('*.py') if path.name != pathlib.Path(__file__).name]
+def play_new_ones(build, *kinds):
     codes = [subprocess.run([sys.executable, path, build, '--seed', str(int(time.time())),
                              '--seconds', str(3600 // len(kinds))], check=False).returncode for path in kinds]
     return max(codes)
 
 
 if __name__ == '__main__':
-    sys.exit(play_new_ones(sys.argv[1]))
+    sys.exit(play_new_ones(*sys.argv[1:]))
