@@ -99,10 +99,7 @@ void pxi_outputs_add (pxi_outputs *outputs, const pxi_output *piece)
 
 void pxi_outputs_move (pxi_outputs *to, pxi_outputs *from)
 {
-    for (pxi_list *link; (link = pxi_list_first (&from->items));) {
-        pxi_list_remove (link);
-        pxi_list_add_last (&to->items, link);
-    }
+    pxi_list_move_all (&to->items, &from->items);
     to->size += from->size;
     to->left_out += from->left_out;
     from->size = from->left_out = 0;
