@@ -1,5 +1,6 @@
 #include "commands/protocol/records.h"
 
+#include <inttypes.h>
 #include <limits.h>
 #include <pthread.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 
 #include <peerexec/file.h>
 
+#include "base/print.h"
 #include "base/prng.h"
 
 /* The path with a NUL byte follows, then the bytes. */
@@ -116,6 +118,12 @@ bool record_next (record_reader *from, record *read)
 static int64_t time_of (const struct timespec *at)
 {
     return (int64_t)((uint64_t)at->tv_sec * 1000000000 + (uint64_t)at->tv_nsec);
+}
+
+const char *file_state_key (const file_state *state, char key[FILE_KEY_SIZE])
+{
+    pxi_format (key, FILE_KEY_SIZE, "%" PRIx64 " %" PRIx64, state->device, state->inode);
+    return key;
 }
 
 file_state file_state_of (const struct stat *status)

@@ -178,6 +178,9 @@ bool record_next (record_reader *from, record *read);
 bool record_path_is_valid (const char *path);
 
 file_state file_state_of (const struct stat *status);
+enum { FILE_KEY_SIZE = 40 };
+/* Fill and return a table key that all hard links of a file share. */
+const char *file_state_key (const file_state *state, char key[FILE_KEY_SIZE]);
 /* Return true if a name is as it was. A directory only has to be a directory with the same mode. */
 bool file_state_holds (const file_state *then, const file_state *now);
 /* Return a checksum of the names in a listing that does not depend on their order. */

@@ -4,13 +4,10 @@
  * Changes to existing files and to directories become steps as they are. A new file gets one step for each name that it
  * has in the end, with its final content and attributes. So writing a temporary file and renaming it is a single
  * step. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <time.h>
 
 #include "commands/files/commit/state.h"
-
-enum { KEY_SIZE = 40 };
 
 static commit_answer refuse_log (transaction *in, int error)
 {
@@ -116,18 +113,13 @@ static bool is_staged (const node *file)
     return file->is_new && file->state.mode && !S_ISDIR (file->state.mode);
 }
 
-static const char *inode_key (const node *file, char key[KEY_SIZE])
-{
-    pxi_format (key, KEY_SIZE, "%" PRIx64 " %" PRIx64, file->state.device, file->state.inode);
-    return key;
-}
-
 /* Return the stamp that a file has after the steps so far, which may have changed it under another name. */
 static stamp expect (const transaction *in, const node *file)
 {
-    char key[KEY_SIZE];
+    char key[FILE_KEY_SIZE];
     stamp expected = stamp_of (&file->state);
-    if (file->state.mode && file->n_names && table_find (&in->modified, inode_key (file, key)))
+    if (file->state.mode && file->n_names &&
+        table_find (&in->modified, file_state_key (&file->state, key)))
         expected.size = STAMP_ANY;
     return expected;
 }
@@ -135,14 +127,14 @@ static stamp expect (const transaction *in, const node *file)
 /* Add a step that changes a file itself. */
 static void modify (transaction *in, step *made, step_kind kind)
 {
-    char key[KEY_SIZE];
+    char key[FILE_KEY_SIZE];
     made->file = made->to->file;
     made->is.kind = kind;
     made->is.mode = made->file->mode;
     made->is.before = expect (in, made->file);
     transaction_add (in, made);
     if (kind == STEP_PATCH || (made->is.sets & (SET_MTIME | SET_WRITTEN)))
-        in->steps.failed |= !table_get (&in->modified, inode_key (made->file, key), 0);
+        in->steps.failed |= !table_get (&in->modified, file_state_key (&made->file->state, key), 0);
 }
 
 /* Take a name away from its file, and return the file that has the name on the disk. A new file never gets there. */
@@ -193,7 +185,7 @@ static void give_name (transaction *in, step *made, node *file, step_kind kind)
 
 static commit_answer create (transaction *in, step *made, mode_t type, const record *change)
 {
-    char key[KEY_SIZE];
+    char key[FILE_KEY_SIZE];
     pxi_format (key, sizeof key, "%zu", in->nodes.n);
     node *file = table_get (&in->nodes, key, sizeof *file), *parent = made->to->parent;
     if (!file)

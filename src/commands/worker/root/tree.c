@@ -149,10 +149,8 @@ static void attach (node *old, fact *known)
 /* Return the entry of in->inodes for a file of the submitter. NULL: the command was aborted. */
 static node **find_inode (vroot *in, const file_state *state)
 {
-    char key[48];
-    pxi_format (key, sizeof key, "%llx %llx", (unsigned long long)state->device,
-                (unsigned long long)state->inode);
-    node **found = table_get (&in->inodes, key, sizeof *found);
+    char key[FILE_KEY_SIZE];
+    node **found = table_get (&in->inodes, file_state_key (state, key), sizeof *found);
     if (!found)
         root_fail (in);
     return found;
