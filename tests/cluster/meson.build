@@ -78,6 +78,8 @@ test('cluster-lost-reader', pytest, args: files('commands/test_lost_reader.py'),
   timeout: 120, depends: [peer_run, peer_top, px_command, px_exec])
 test('cluster-torn-journal', pytest, args: files('failover/test_torn_journal.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_jobs, peer_run, px_command, px_exec])
+test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-r-worker', pytest, args: files('commands/test_r_worker.py'), protocol: 'tap', suite: 'cluster', timeout: 120,
   depends: [peer_run, px_command, px_exec])
 
