@@ -397,6 +397,7 @@ static void take_back (struct run *in, struct command *command, fleet_end *unsta
         snprintf (in->limit, sizeof in->limit, "%.*s: %s", PX_NAME_SIZE_MAX,
                   strcmp (host, ":") ? host : "this host", why);
         in->limited_ns = px_now_ns ();
+        command->was_limited = !command->lane;
     }
     in->started_ns = !*why && in->started_ns != UINT64_MAX ? 0 : in->started_ns;
     control_return (in->control, command->item.number);
@@ -491,7 +492,7 @@ void ends_take (struct run *in, struct command *command, fleet_end *ended)
     if (command->before.result && !command->was_kept)
         fleet_forget (in->fleet, command->before.serial);
     forget_before (command);
-    command->is_announced = command->has_moved = false;
+    command->is_announced = command->has_moved = command->was_limited = false;
     if (!has_run || in->cancel_ns || !doubt (in, command, ended))
         count (in, command, ended);
     if (was_trial)

@@ -15,7 +15,7 @@
 #define LOOK_NS (100 * MS)    /* between two looks at how many hosts there are */
 #define LIVE_NS (20 * MS)     /* between two looks at lines of --line-buffer */
 #define WAITS_NS (10000 * MS) /* until people hear that commands wait */
-#define LIMIT_NS (3000 * MS)  /* a host that is over a limit says so more often */
+#define LIMIT_NS (4000 * MS)  /* a host that is over a limit says so more often */
 
 /* ---- beginnings ------------------------------------------------------------------------------- */
 
@@ -66,6 +66,10 @@ static void add_notes (struct run *in, const struct command *sent, text *to)
             avoids (in, sent, &in->verdicts.hosts[i]))
             add_note (to, NOTE_BARRED, in->verdicts.hosts[i].name);
     }
+    /* A lane may have only one host, and a driven command may be bound to its worker. */
+    if (sent->was_limited && !sent->lane && !in->settings.fleet.head.is_driven &&
+        fleet_hosts (in->fleet) > 1)
+        add_note (to, NOTE_RETURNED, "");
     for (size_t i = 0; i < with->n && !in->shape.words[0]; i++)
         variables_put_named (&named, with->items[i]);
     for (size_t i = 0; i < named.n; i++)

@@ -43,6 +43,7 @@ struct command {
     bool is_kept;         /* its end is one that the cluster has kept */
     bool was_attached;    /* an earlier --attach has put its files in place */
     bool has_moved;       /* away from a host that was at fault */
+    bool was_limited;     /* a host over a limit gave it back, and it has not run since */
     bool is_trial;        /* see verdicts.h */
     /* It has ended, and waits: for its turn to be committed, or its failure for a trial. */
     bool is_held, is_early;

@@ -117,6 +117,7 @@ typedef struct command_order {
 enum {
     NOTE_VARIABLE = '=', /* NAME=VALUE, for this command only */
     NOTE_BARRED = 'x',   /* name of a peer that runs no more commands */
+    NOTE_RETURNED = 'r', /* nothing: a host gave this command back, and there are other hosts */
 };
 
 /* The beginning of a piece for the root. Notes follow, each with a NUL byte behind it, and then a request. */

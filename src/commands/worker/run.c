@@ -39,6 +39,7 @@ enum {
 
 #define TURN_NS UINT64_C (1000000000) /* so long, a command waits at a host that is over a limit, */
 #define RESERVED_NS UINT64_C (250000000) /* or at one that has no room for it */
+#define REFUSAL_NS UINT64_C (500000000)  /* less than the pause after px_task_cannot () */
 #define LINGER_NS                                                                                  \
     UINT64_C (2000000000)     /* for processes that a command leaves in its virtual root */
 #define LOOK_OVER_NS 20000000 /* between two looks at the host */
@@ -494,6 +495,15 @@ static bool wait_for_room (work *of, reservation *reserved, char *why)
     return false;
 }
 
+/* Return true for a returned command if this host has only just given one back. The scheduler prefers a host that has
+ * just sent a result, so without a refusal such commands would keep coming back here while other hosts are idle. */
+static bool is_back_too_soon (const work *of)
+{
+    uint64_t limited_ns = of->setup->limited_ns;
+    return limited_ns && pxi_clock_ns () - limited_ns < REFUSAL_NS &&
+           work_note (of, (char[]){NOTE_RETURNED, 0}, NULL);
+}
+
 /* A persistent worker keeps the number of its slot between its tasks: that is one of this process. */
 static px_err run_in_turn (work *of, reservation *reserved)
 {
@@ -503,6 +513,8 @@ static px_err run_in_turn (work *of, reservation *reserved)
         return of->err ? of->err : pause_host (of, why);
     if (answer == SETUP_REFUSES)
         return refuse (of, why);
+    if (is_back_too_soon (of))
+        return refuse (of, "it is over --load or under --memfree");
     if (of->plan->needs_gpu && !reserve_count_gpus (of))
         return refuse (of, COMMAND_LACKS
                        "a GPU: there is no /dev/nvidia0, or CUDA_VISIBLE_DEVICES is empty");
@@ -519,6 +531,7 @@ static px_err run_in_turn (work *of, reservation *reserved)
     if (!wait_for_room (of, reserved, why))
         return return_unstarted (of, why);
     bool starts = wait_for_turn (of, why);
+    of->setup->limited_ns = starts ? 0 : pxi_clock_ns ();
     px_err err = !starts                       ? return_unstarted (of, why)
                  : setup_list_environment (of) ? run_command (of)
                                                : PX_ENOMEM;

@@ -24,6 +24,8 @@ struct setup {
     atomic_uint n_running;      /* commands of the job */
     atomic_uint running_max;    /* that fit into --job-memory together; 0 = not known */
     atomic_bool has_run;        /* a command has ended without a fault of this host */
+    /* When this host last gave a command back for --load or --memfree; 0 = it has started one since. */
+    _Atomic uint64_t limited_ns;
     /* setup.c's own: */
     uint64_t nonce;
     uint32_t n_users;

@@ -31,7 +31,7 @@ class Full:
 def one_is_full(scratch):
     options = ('--cluster', 'none')
     with Peerd(BUILD, scratch, 'w0', *options, modules=(), env=without_programs(scratch)) as free, \
-            Peerd(BUILD, scratch, 'w1', *options, '--join', free.address, modules=(), slots=4, host=Full(scratch),
+            Peerd(BUILD, scratch, 'w1', *options, '--join', free.address, modules=(), slots=24, host=Full(scratch),
                   env=without_programs(scratch)) as full:
         yield full, (BUILD / 'tools/peer-run', '--not-here', '--memfree', '10M', '--join', free.address, '-k')
 
@@ -45,19 +45,23 @@ def full_host(scratch):
     log, summary, lines = scratch / 'log', scratch / 'summary', ''.join(f'{number}\n' for number in range(2000))
     with one_is_full(scratch) as (full, command), concurrent.futures.ThreadPoolExecutor() as pool:
         run = pool.submit(harness.run, *command, '--json', summary, '--joblog', log, '--shared', '.', '--',
-                          'until [ -e gate ]; do sleep 0.02; done; echo {}', ':::', *range(12), cwd=scratch)
+                          'until [ -e gate ]; do sleep 0.02; done; echo {}', ':::', *range(48), cwd=scratch)
         harness.wait_for(lambda: has_result(full.address))
         (scratch / 'gate').touch()
         done = run.result()
+        starts = sorted(float(line.split('\t')[2]) for line in log.read_text().splitlines()[1:])
         served = harness.run(*command, '--joblog', f'+{log}', '--server', '--', 'cat', input=lines, stdin=None)
         with subprocess.Popen([*map(str, command), '--memfree', '9999G', '--', 'echo', ':::', 'a'],
                               stderr=subprocess.PIPE, text=True) as waits:
             told = waits.stderr.readline()
             waits.terminate()
     hosts = {line.split('\t')[1] for line in log.read_text().splitlines()[1:]}
-    yield done.stdout.split() == list(map(str, range(12))) and done.returncode == 0 and not done.stderr, \
+    yield done.stdout.split() == list(map(str, range(48))) and done.returncode == 0 and not done.stderr, \
         '--memfree: all commands run', done
     yield hosts == {'w0'}, 'and none on the host that is full, nor any request of a persistent worker', hosts
+    # Each round at the full host takes a second. If commands went back there, they would leave it one by one.
+    n_rounds = sum(later - start > 0.5 for start, later in zip(starts, starts[1:]))
+    yield n_rounds < 8, 'commands that the full host gives back move to the other host', starts
     found = json.loads(summary.read_text())['bystanders']
     yield [(peer['peer'], peer['cause'], peer['why']) for peer in found] == \
         [('w1', 'limit', 'under --memfree: 2M are free')], 'which --json names', found
