@@ -2,7 +2,8 @@
 
     shutdown.py BUILD_DIRECTORY      writes TAP
 
-The first start of each piece of work waits to be killed, and the second one succeeds."""
+While the file `hold` exists, work that starts waits to be killed, and the second host is paused. So no repeat after a
+late answer can end the job before the shutdown."""
 
 import concurrent.futures
 import contextlib
@@ -24,7 +25,7 @@ MODULE = 'tests/cluster/programs.so'
 def kinds(folder):
     """Return the command lines of peer-run, each with the output that it has without a shutdown."""
     def script(trap=':', pause='sleep 1000'):
-        return f'{trap}; if mkdir {folder}/first 2>/dev/null; then {pause}; fi'
+        return f'{trap}; if [ -e {folder}/hold ]; then {pause}; fi'
 
     def command(*options, **more):
         return [*remote, *options, '--', script(**more) + '; echo {}', ':::', 'done'], 'done\n'
@@ -43,11 +44,12 @@ def kinds(folder):
     }
 
 
-def shut_down(peer, order):
+def shut_down(peer, order, hold):
     """Each group of processes has reacted before the next one gets its signal."""
     reapers = children_of(peer.process.pid)
     executors = [pid for reaper in reapers for pid in children_of(reaper)]
     programs = [pid for executor in executors for pid in descendants_of(executor)]
+    hold.unlink()
     for group in order.split():
         pids = {'peerd': [peer.process.pid], 'executors': reapers + executors, 'programs': programs}[group]
         harness.signal_all(pids, signal.SIGTERM)
@@ -78,12 +80,15 @@ def case(scratch, kind, order):
     folder = pathlib.Path(tempfile.mkdtemp(dir=scratch))
     words, output = kinds(folder)[kind]
     options = ['--cluster', 'none', '--devices', 'none', '--attribute', 'role=worker']
+    (hold := folder / 'hold').touch()
     with Peerd(BUILD, folder, 'one', *options, modules=[MODULE]) as one, \
-            Peerd(BUILD, folder, 'two', '--join', one.address, *options, modules=[MODULE]) as two, \
+            Peerd(BUILD, folder, 'two', '--join', one.address, '--busy-file', hold, *options,
+                  modules=[MODULE]) as two, \
             harness.start(PEER_RUN, '--join', one.address, '--join', two.address, *words,
                           cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as job:
         try:
-            shut_down(wait_for(lambda: next(filter(sleeps, (one, two)), None)), order)
+            wait_for(lambda: sleeps(one))
+            shut_down(one, order, hold)
             printed, said = job.communicate(timeout=harness.TIMEOUT_S)
         finally:
             job.kill()
@@ -117,7 +122,7 @@ CASES = [
 
 def main():
     tap = Tap()
-    with tempfile.TemporaryDirectory() as scratch, concurrent.futures.ThreadPoolExecutor(2) as pool:
+    with tempfile.TemporaryDirectory() as scratch, concurrent.futures.ThreadPoolExecutor(5) as pool:
         checks = [pool.submit(healthy, scratch), *(pool.submit(case, scratch, *each) for each in CASES)]
         tap.run(check.result() for check in checks)
     return tap.end()
