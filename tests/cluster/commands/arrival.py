@@ -46,10 +46,10 @@ class Site:
 
     @contextlib.contextmanager
     def interrupted(self, size):
-        """Press Ctrl-C when a command has written a file of this size."""
+        """Press Ctrl-C when a command has written a file of this size. The host has two seconds to report its end."""
         self.enter()
         command = f'head -c {size} /dev/zero >{{}}; echo saved; exec sleep 1000'
-        with harness.start('env', '--default-signal=INT', *self.words, '--not-here', '--lb', '--termseq', 'TERM,100',
+        with harness.start('env', '--default-signal=INT', *self.words, '--not-here', '--lb', '--termseq', 'TERM,1000',
                            '--', command, ':::', 'result', cwd=self.work, stdout=subprocess.PIPE,
                            stderr=subprocess.PIPE, **self.user) as process:
             try:
@@ -106,11 +106,14 @@ def attach(site):
     yield done.stdout.split() == '255 0 a b c 300000 last list ra rb rc'.split(), \
         'after a full disk, a second --attach commits the rest, and takes no file of the first for the user\'s', done
 
-    done = site.shell('''id=$("$@" --detach -- 'echo {} >last; echo {} >>list' ::: $(seq 10)); echo mine >last
-        "$@" --attach $id &
-        until [ -s list ] || [ ! -e /proc/$!/fd/1 ]; do :; done; kill -KILL $!; wait
+    # The kill comes between the first append and its entry in the list of committed commands.
+    done = site.shell('''rm ~/.cache/peerexec/attached/*
+        id=$("$@" --detach -- 'echo {} >last; echo {} >>list' ::: $(seq 10)); echo mine >last
+        strace -o /dev/null -P ~/.cache/peerexec/attached/* -e inject=/write:signal=KILL "$@" --attach $id
+        echo $?; wc -l <list
         "$@" --attach $id; sort -n list; cat last.*''')
-    yield done.stdout.split() == [*map(str, range(1, 11)), 'mine'], 'after a kill, nothing is appended twice', done
+    yield done.stdout.split() == ['137', '1', *map(str, range(1, 11)), 'mine'], \
+        'after a kill, nothing is appended twice', done
 
     # The stored form of a copy, as an --attach leaves it when it is killed.
     found = attached(':', 'echo {} >report', '''"$@" --attach $id
