@@ -8,6 +8,7 @@ import os
 import pathlib
 import pickle
 import random
+import subprocess
 import sys
 import tempfile
 import time
@@ -107,8 +108,12 @@ def commands(far, words, scratch):
     for name in names:  # sending one would take minutes
         os.truncate(name, 20_000 * MB)
     is_here = f': {{}}; [ "$(readlink /proc/self/ns/net)" = "{os.readlink("/proc/self/ns/net")}" ]'
-    done = harness.run(*words, *far, '-j', '2', '--', f'{is_here} && echo here', ':::', *names * 3)
-    yield done.stdout == 'here\n' * 18, 'quick commands with large inputs stay on this host', done
+    # A failure would run again locally. The first command runs alone: until it has ended, others wait only a second.
+    with harness.start(*words, *far, '-j', '2', '--', f'sleep 0.02; {is_here} && echo here || echo there',
+                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        print(names[0], file=process.stdin, flush=True)
+        found = process.stdout.readline(), *process.communicate('\n'.join(names * 3), T)
+    yield found[:2] == ('here\n', 'here\n' * 18), 'quick commands with large inputs stay on this host', found
     done = harness.run(*words, *far, '-j', '2', '--',
                        f'if {is_here}; then until [ -e seen ]; do sleep 0.05; done; else : >seen; fi', ':::', *names)
     yield done.returncode == 0 and os.path.exists('seen'), 'but not if those here take long', done
