@@ -352,9 +352,9 @@ def refusal_of(action):
 
 
 def options(here, scratch):
-    with PeerExecutor('-j', 4, environment={'CUDA_VISIBLE_DEVICES': 'GPU-a,3'}, initializer=time.sleep, initargs=[0.3],
-                      **here) as executor:
-        yield executor.submit(limited, 0).result(T) is None, 'the start of a worker does not count for a timeout'
+    with PeerExecutor('-j', 4, environment={'CUDA_VISIBLE_DEVICES': 'GPU-a,3'}, **here) as executor, \
+            PeerExecutor('-j', 1, initializer=time.sleep, initargs=[2.1], **here) as slow:
+        first = slow.with_options(timeout=2).submit(abs, -1)  # its worker starts during the other checks
         failure = failure_of(executor.submit(limited, 600))
         yield isinstance(failure, concurrent.futures.TimeoutError), 'a timeout of a function', repr(failure)
         found = list(executor.with_options(timeout=None).map(limited, [0.3]))
@@ -376,6 +376,7 @@ def options(here, scratch):
             {'cpu': 2}, {'cpus': 0}, {'memory': 'much'}, {'timeout': -1}, {'once': True, 'retries': 1})]
         yield (all(word in text for word, text in zip(['choose from', '1 to 1024', "'4G'", 'positive', 'once'], found)),
                'wrong options are refused with the cause', found)
+        yield first.result(T) == 1, 'the start of a worker does not count for a timeout'
     with PeerExecutor(environment={'CUDA_VISIBLE_DEVICES': ''}, **here) as executor:
         failure = failure_of(executor.with_options(gpu=True).submit(abs, 1))
         yield isinstance(failure, concurrent.futures.BrokenExecutor), 'a call without a GPU fails', repr(failure)
