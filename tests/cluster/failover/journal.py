@@ -6,17 +6,19 @@
 import contextlib
 import os
 import pathlib
+import re
 import signal
 import sys
 import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+import harness  # noqa: E402
 from harness import ENVIRONMENT, TIMEOUT_S, Lan, Peerd, Tap, enter_own_network, run, wait_for  # noqa: E402
 from heirs import runs  # noqa: E402
 
 N_TASKS, TASK_MS = 40, 250
-IN_FLIGHT = 12  # subtasks that may run again: those that have just ended, or had when the submitter left
+SPARE = 12  # further runs after a restart: some entries of a journal are no results, and stragglers get copies
 DETECT_MS = 1000
 START_S = 8  # from the submission of a job to its start time
 
@@ -56,11 +58,15 @@ class Cluster(contextlib.ExitStack):
         return run(self.build / 'tools/peer-run', '--quiet', '--join', peer.address, *self.key, *arguments,
                    host=peer.host)
 
-    def leave_alone(self, peer):
+    def leave_alone(self, peer, *options):
         """The id of a job whose submitter has gone."""
         work = self.build / 'tests/cluster/work.so'
-        left = self.run(peer, '--detach', work, 'marks', f'{N_TASKS} {TASK_MS} {self.marks}')
+        left = self.run(peer, '--detach', *options, work, 'marks', f'{N_TASKS} {TASK_MS} {self.marks}')
         return left.stdout.strip()
+
+    def has_written(self, name, text):
+        files = harness.read_each(self.directory.glob(f'{name}-journal/journal-*'), pathlib.Path.read_bytes)
+        return any(text.encode() in content for content in files.values())
 
     def log(self):
         return ''.join(path.read_text() for path in sorted(self.directory.glob('*.log')))
@@ -82,27 +88,37 @@ def shut_down(peers):
 
 
 def begin(cluster, *arguments):
-    """Four peers that have done half of a job, and its id."""
+    """Return four peers."""
     peers = [cluster.start('p0', *arguments)]
     peers += [cluster.start(f'p{i}', *arguments, join=peers[0]) for i in range(1, 4)]
-    job_id = cluster.leave_alone(peers[0])
-    wait_for(lambda: runs(cluster.marks) >= N_TASKS // 2)
-    return peers, job_id
+    return peers
+
+
+def n_synced(peer):
+    return sum(map(int, re.findall(r'(\d+) entries synced', peer.log.read_text())))
 
 
 def power_cut(build, hosts=()):
     with Cluster(build, hosts) as cluster:
-        peers, job_id = begin(cluster)
+        peers = begin(cluster)
+        gates = [cluster.marks / f'{N_TASKS // 2}.{peer.name}' for peer in peers]
+        for gate in gates:  # one subtask blocks, so the job lasts however slow the disk is
+            os.mkfifo(gate)
+        job_id = cluster.leave_alone(peers[0], '--copies', len(peers) - 1)
+        wait_for(lambda: min(map(n_synced, peers[2:])) >= N_TASKS // 2)
         cut_power(peers)
+        for gate in gates:
+            gate.unlink()
         before, ended = runs(cluster.marks), len({path.stem for path in cluster.marks.iterdir()})
         first = cluster.start('p2')
         second = cluster.start('p3', join=first)
         heard = cluster.run(second, '--attach', job_id)
         yield heard.stdout == f'marked {N_TASKS}', 'a job goes on after all peers were killed and two started again', \
             f'{heard}\n{cluster.log()}'
-        repeated = runs(cluster.marks) - before - (N_TASKS - ended)
-        yield ended < N_TASKS and repeated <= IN_FLIGHT, \
-            f'and finished subtasks do not run again ({ended} had ended, {repeated} ran again)', cluster.log()
+        later = runs(cluster.marks) - before
+        yield 0 < later <= N_TASKS // 2 + SPARE, \
+            f'and finished subtasks do not run again ({ended} had ended, {later} ran afterwards)', cluster.log()
+        wait_for(lambda: cluster.has_written('p2', f'marked {N_TASKS}'))  # --attach does not wait for the disk
         cut_power([first, second])
         again = cluster.start('p2')
         heard = cluster.run(again, '--result', job_id)
@@ -112,7 +128,9 @@ def power_cut(build, hosts=()):
 
 def orderly(build):
     with Cluster(build) as cluster:
-        peers, job_id = begin(cluster, '--drain-ms', 100)
+        peers = begin(cluster, '--drain-ms', 100)
+        job_id = cluster.leave_alone(peers[0])
+        wait_for(lambda: runs(cluster.marks) >= N_TASKS // 2)
         shut_down(peers)
         first = cluster.start('p2')
         heard = cluster.run(cluster.start('p3', join=first), '--attach', job_id)
@@ -162,6 +180,8 @@ def main():
     build, only = sys.argv[1], sys.argv[2:]
     if 'between_hosts' in only:
         enter_own_network()
+    else:
+        harness.own_loopback()
     tap = Tap()
     parts = [globals()[name] for name in only] if only else [power_cut, orderly, timed, refused_folders]
     tap.run(*[part(build) for part in parts])
