@@ -68,7 +68,7 @@ def endings(scratch):
 
 
 def all_have_worked(*peers):
-    return all(harness.top(BUILD, peer.address, '--only')[0]['stats']['subtasks_run'] for peer in peers)
+    return all(wait_for(lambda: harness.look(BUILD, peer.address, None))['stats']['subtasks_run'] for peer in peers)
 
 
 def on_peers(scratch):
@@ -91,10 +91,14 @@ def on_peers(scratch):
 def clean_but_for_idle(site, peers):
     """An executor that waits for another job keeps an empty folder."""
     def is_clean():
-        return not sleepers() and not [path for path in site.folder.glob('*/*')]
+        try:
+            return not sleepers() and not list(site.folder.glob('*/*'))
+        except FileNotFoundError:  # a folder was removed during the listing
+            return False
+    good = False
     with contextlib.suppress(TimeoutError):
-        wait_for(is_clean, 10)
-    yield is_clean(), 'and nothing is left of it there', [harness.marked(), list(site.folder.rglob('*'))]
+        good = wait_for(is_clean, 10)
+    yield good, 'and nothing is left of it there', [harness.marked(), list(os.walk(site.folder))]
 
 
 def killed(scratch):

@@ -133,9 +133,10 @@ def cleans_up(folder, what, left):
             return not programs() and not list(folder.glob(left))
         except FileNotFoundError:  # a folder went while it was looked at
             return False
+    good = False
     with contextlib.suppress(TimeoutError):
-        wait_for(is_clean, 10)
-    yield is_clean(), f'nothing is left of a task {what}', [programs(), list(folder.rglob('*'))]
+        good = wait_for(is_clean, 10)
+    yield good, f'nothing is left of a task {what}', [programs(), list(os.walk(folder))]
 
 
 def endings(scratch):

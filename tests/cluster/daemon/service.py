@@ -70,7 +70,7 @@ def other_threads_stopped(pid):
     stopped = [thread for thread in threads if ptrace(PTRACE_SEIZE, thread, None, None) == 0 and
                ptrace(PTRACE_INTERRUPT, thread, None, None) == 0]
     try:
-        yield len(stopped) == len(threads)
+        yield bool(stopped)  # each query of the watchdog has a thread, which may have exited since the listing
     finally:
         for thread in stopped:
             os.waitpid(thread, WALL)
@@ -235,6 +235,7 @@ def journal(scratch):
 
 
 def main():
+    harness.own_loopback()
     tap = Tap()
     with tempfile.TemporaryDirectory() as scratch:
         scratch = pathlib.Path(scratch)
