@@ -75,7 +75,7 @@ def asked(peer):
     """tool -> what it shows of the cluster of this peer"""
     web = Web(peer)
     return {'peer-top': top(BUILD, peer.address),
-            'peer-jobs': json.loads(run(TOOLS / 'peer-jobs', '--json', '--join', peer.address).stdout),
+            'peer-jobs': json.loads(run(TOOLS / 'peer-jobs', '--json', '--join', peer.address).stdout or '{}'),
             'peerd /api/v1/cluster': web.cluster(),
             'peerd /metrics': {name: {kind: ''} for name, kind in
                                re.findall(r'^# TYPE (\S+) (\S+)', web.ask('/metrics')[1], re.M)}}

@@ -65,7 +65,7 @@ class Site:
         return self.call([build / 'tools/peer-run'], *arguments, **variables)
 
     def series(self):
-        listed = json.loads(self.call([TODAY / 'tools/peer-jobs'], '--json').stdout)
+        listed = json.loads(harness.wait_for(lambda: self.call([TODAY / 'tools/peer-jobs'], '--json').stdout))
         return [job['periodic'] for job in listed['jobs'] if 'periodic' in job]
 
     def check(self, done, what):

@@ -36,7 +36,8 @@ def service(copy):
     peer = harness.start(BUILD / 'tools/peerd', '--cluster', 'none', '--http', '127.0.0.1:*', '--ready-file', ready,
                          env=dict(ENVIRONMENT, STATE_DIRECTORY=str(state)), stderr=subprocess.DEVNULL)
     harness.wait_for(lambda: ready.exists() or peer.poll() is not None)
-    found = harness.top(BUILD, ready.read_text().strip())[0]['name'], (state / 'http-token').read_text()
+    status = harness.wait_for(lambda: harness.look(BUILD, ready.read_text().strip(), None))
+    found = status['name'], (state / 'http-token').read_text()
     peer.terminate()
     peer.wait(timeout=harness.TIMEOUT_S)
     yield found == (f'{host}-0d375ff8', (STORED / 'service-1/http-token').read_text()), \

@@ -109,7 +109,8 @@ def cluster(scratch):
                 good, why = submit_shared(build, scratch, '--key', key, '--join', first.address, loop=loop,
                                           workers=[*map(named, builds)])
                 yield good, f'{what}: submitted at {named(build)}, shared with all', why
-            told = {found['name'] for found in top(build, first.address, '--key', key)}
+            told = harness.observe(lambda names: names >= set(map(named, builds)),
+                                   lambda: {found['name'] for found in top(build, first.address, '--key', key)})
             yield told == set(map(named, builds)), f'all answer peer-top of {named(build)}', told
         for build in builds[1:]:
             yield from run_commands(build, scratch, '--key', key, '--join', first.address)
@@ -171,7 +172,8 @@ def px_main(scratch):
         done = run(program, '--px-name', 'me', '--px-local', 1, '--px-join', hub.address, *own)
         yield done.stdout == '283146 primes\n', 'px_main () with all of its options', done.stdout + done.stderr
         done = run(program, '--px-need', 'name=server', '--px-join', hub.address, *own)
-        told = {peer['name']: peer['stats']['subtasks_run'] for peer in top(TODAY, hub.address, '--key', key)}
+        told = harness.observe(lambda told: 'server' in told, lambda: {
+            peer['name']: peer['stats']['subtasks_run'] for peer in top(TODAY, hub.address, '--key', key)})
         yield done.returncode == 0 and told.get('server', 0) > 0, '--px-serve works for it', (told, done)
         server.terminate()
         yield server.wait(timeout=harness.TIMEOUT_S) == 0, 'and leaves well when told', ''
@@ -261,7 +263,8 @@ def service_files(release, scratch):
         peer = harness.start(build / 'tools/peerd', '--cluster', 'none', '--http', '127.0.0.1:*', '--ready-file', ready,
                              env=dict(ENVIRONMENT, STATE_DIRECTORY=str(state)), stderr=subprocess.DEVNULL)
         wait_for(lambda: ready.exists() or peer.poll() is not None)
-        found.append((top(TODAY, ready.read_text().strip())[0]['name'], (state / 'http-token').read_text()))
+        status = wait_for(lambda: harness.look(TODAY, ready.read_text().strip(), None))
+        found.append((status['name'], (state / 'http-token').read_text()))
         peer.terminate()
         peer.wait(timeout=harness.TIMEOUT_S)
     yield found[0] == found[1] and (state / 'name').read_text() == f'{found[0][0]}\n', \
@@ -317,6 +320,7 @@ def files(scratch):
 def main():
     if not all(build.exists() for build in RELEASES):
         harness.skip('no builds of the releases: tests/compat/released.sh makes them, from the history')
+    harness.own_loopback()
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)

@@ -66,7 +66,7 @@ def slots_of_a_peer(scratch):
             yield True, '# SKIP a quota of processors needs root and a control group'
             return
         with Peerd(BUILD, scratch, 'quota', '--devices', 'none', slots=None, preexec_fn=enter(group)) as peer:
-            slots = harness.top(BUILD, peer.address, '--only')[0]['slots']
+            slots = harness.wait_for(lambda: harness.look(BUILD, peer.address, None))['slots']
             yield slots == 1, 'a peer with a quota of one processor has one slot', slots
 
 

@@ -27,9 +27,14 @@ USER = 'nobody'  # who runs no peer
 
 def jobs(build, peer, *options, host=None):
     """Return all jobs that the peer knows."""
-    done = run(build / 'tools/peer-jobs', '--json', '--join', peer.address, *options, host=host)
+    command = build / 'tools/peer-jobs', '--json', '--join', peer.address, *options
+    done = harness.observe(lambda done: 'no answer in' not in done.stderr, lambda: run(*command, host=host))
     assert done.returncode == 0, done
     return json.loads(done.stdout)['jobs']
+
+
+def is_working(build, peer):
+    return wait_for(lambda: harness.look(build, peer.address, peer.host))['runs']
 
 
 def detach(cluster, *task):
@@ -80,7 +85,7 @@ def lost(build):
         job, job_id = cluster.submit('work.lingers', f'{N_TASKS} {2 * TASK_MS}')
         heir = next(peer for peer in cluster.peers if '-> heir' in peer.log.read_text())
         others = [peer for peer in cluster.peers if peer is not heir]
-        wait_for(lambda: all(harness.look(cluster.build, peer.address, None)['runs'] for peer in others))
+        wait_for(lambda: all(is_working(cluster.build, peer) for peer in others))
         heir.kill()
         job.kill()
         job.wait()
@@ -200,7 +205,7 @@ def from_another_host(build):
             yield len(job_id) == 39, 'a job is left alone', left
 
             def runs():
-                return next((p for p in (first, second) if harness.look(build, p.address, p.host)['runs']), None)
+                return next((p for p in (first, second) if is_working(build, p)), None)
             runner = wait_for(runs)
             other = here if runner is second else there
             found = jobs(build, first, host=other)
@@ -222,6 +227,8 @@ def main():
     hosts = '--hosts' in sys.argv
     if hosts:
         harness.enter_own_network()
+    else:
+        harness.own_loopback()
     tap = Tap()
     build = harness.public_build(sys.argv[1])
     parts = [globals()[name] for name in sys.argv[2:] if name != '--hosts']

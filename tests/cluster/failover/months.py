@@ -234,7 +234,8 @@ def checks(site):
         ends = site.live()
         monitor.stop()
         grown = list(flat(site, monitor.readings, ends))
-        shares = {member.name: member.ask('--only')[0]['stats']['subtasks_run'] for member in site.members[:N_STAY]}
+        shares = {member.name: wait_for(lambda: member.ask('--only'))[0]['stats']['subtasks_run']
+                  for member in site.members[:N_STAY]}
         for member in site.members:
             member.restart()
         site.say('all restarted')

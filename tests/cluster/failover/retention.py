@@ -55,7 +55,7 @@ class Cluster(contextlib.ExitStack):
         return job
 
     def has_heir(self, job):
-        listed = json.loads(self.tool('peer-jobs', '--json').stdout)['jobs']
+        listed = json.loads(wait_for(lambda: self.tool('peer-jobs', '--json').stdout))['jobs']
         return any(job.startswith(each['id'][:26]) and each['heirs'] for each in listed)
 
     def has(self, job, size):

@@ -69,7 +69,7 @@ class Department(contextlib.ExitStack):
         return gate
 
     def listed(self, *options):
-        return json.loads(self.call(run, ALICE, 'peer-jobs', '--json', *options).stdout)
+        return json.loads(harness.wait_for(lambda: self.call(run, ALICE, 'peer-jobs', '--json', *options).stdout))
 
     def status(self, peer):
         return harness.wait_for(lambda: harness.top(BUILD, peer.address, '--only', '--key', self.key,
