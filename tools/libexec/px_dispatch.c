@@ -18,6 +18,7 @@
 #include "cli/cluster.h"
 #include "cli/executor.h"
 #include "cli/local.h"
+#include "common/memory.h"
 
 #define FIRST_NS UINT64_C (300000000) /* for another peer to be heard of */
 enum { OUTPUT_MAX = 1 << 30 };
@@ -84,6 +85,7 @@ int main (int argc, char **argv)
     if (fcntl (PXI_CHILD_FD_FIRST, F_SETFD, FD_CLOEXEC) != 0)
         return fputs (CALL_DISPATCHER ": only peer-cc and peer-run start this program\n", stderr),
                2;
+    memory_reuse (true);
     if (getrlimit (RLIMIT_NOFILE, &files) == 0)
         setrlimit (RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     all.wanted = settings.need;
