@@ -22,7 +22,9 @@ STORES = re.compile('/peerexec/(blocks|attached)/')
 
 def usage(run, host):
     found, mounts = collections.Counter(dict.fromkeys(MARGINS, 0)), [0]
-    for path in host.processes():
+    for path, program in host.processes().items():
+        if program == 'make':  # it grows by 1.6 KiB for each target
+            continue
         status = read(f'{path}/status')
         for name, field in ('memory_kib', 'RssAnon'), ('threads', 'Threads'):
             found[name] += sum(map(int, re.findall(rf'{field}:\s*(\d+)', status)))
