@@ -10,6 +10,7 @@ import tempfile
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
 from harness import Tap  # noqa: E402
+from markdown_examples import TRANSIENT  # noqa: E402
 
 IMPURE = 6
 ALONE = ('--px-slots', 1, '--px-cluster', 'none')
@@ -21,17 +22,27 @@ def values(*factors):
     return [' '.join(str(n * factor) for n in range(1, 13)) for factor in factors]
 
 
-def named(program):
+def gated(scratch):
+    """Return the environment of a program that cannot finish its first job without a result from another peer."""
+    return {**harness.ENVIRONMENT, 'GLOBALS_GATES': str(scratch)}
+
+
+def is_quiet(done):
+    """Return whether the program printed no warning, except that a peer was too slow to be used."""
+    return all(map(TRANSIENT.fullmatch, done.stderr.splitlines()))
+
+
+def named(program, scratch):
     done = harness.run(program, *ALONE, 'factor=10')
     yield done.stdout.splitlines() == [*values(10), 'alone'] and not done.stderr, 'alone, nothing is said', done
     done = harness.run(program, *HELPED, 'factor=10')
     yield 'written to factor: ' in done.stderr and 'PX_GLOBAL (factor)' in done.stderr, 'a line names it', done
     done = harness.run(program, *HELPED, 'early=2.5')
     yield 'written to early: ' in done.stderr, 'also one that main () sets from the arguments', done
-    done = harness.run(program, *HELPED, '--px-verify', '100%', 'factor=10')
+    done = harness.run(program, *HELPED, '--px-verify', '100%', 'factor=10', env=gated(scratch))
     yield done.returncode == IMPURE, '--px-verify compares with the program itself', done
     done = harness.run(program, *HELPED, '--px-compute-again', 'unread=10', 'unread=20')
-    yield done.stdout.splitlines()[0] == values(1)[0] and not done.stderr, \
+    yield done.stdout.splitlines()[0] == values(1)[0] and is_quiet(done), \
         'variables that tasks do not read, only count in, or fill themselves, cause no line', done
 
 
@@ -57,14 +68,14 @@ def without_names(build, program, scratch):
     done = harness.run(stripped, *HELPED, 'factor=10', env=environment)
     yield done.stderr.count('written to a global variable') == 1, 'a line, if without names', done
     done = harness.run(stripped, *HELPED, 'unread=10', 'carried=10', env=environment)
-    yield done.stdout.splitlines()[:2] == values(1, 10) and not done.stderr, 'and no line without a cause', done
+    yield done.stdout.splitlines()[:2] == values(1, 10) and is_quiet(done), 'and no line without a cause', done
 
 
-def travelling(program):
-    done = harness.run(program, *HELPED, 'carried=10', 'carried=20', 'carried=10')
-    yield done.stdout.splitlines() == [*values(10, 20, 10), 'others helped'] and not done.stderr, \
+def travelling(program, scratch):
+    done = harness.run(program, *HELPED, 'carried=10', 'carried=20', 'carried=10', env=gated(scratch))
+    yield done.stdout.splitlines() == [*values(10, 20, 10), 'others helped'] and is_quiet(done), \
         'each job has the value that the variable had when it was submitted', done
-    done = harness.run(program, *HELPED, '--px-verify', '100%', 'sizes=5')
+    done = harness.run(program, *HELPED, '--px-verify', '100%', 'sizes=5', env=gated(scratch))
     yield done.returncode == 0 and done.stdout.startswith('6 7 8 ') and 'compared' in done.stderr, \
         'structs travel', done
 
@@ -73,9 +84,10 @@ def with_late_peer(build, program, scratch):
     """The first job may be submitted before the other peer is there."""
     with harness.Peerd(build, scratch, 'late', slots=2) as peer:
         for n in 3, 4, 5:
-            done = harness.run(program, '--px-slots', 1, '--px-join', peer.address, '--px-compute-again', f'factor={n}')
+            done = harness.run(program, '--px-slots', 1, '--px-join', peer.address, '--px-compute-again', f'factor={n}',
+                               env=gated(scratch))
             helped = done.stdout.endswith('others helped\n')
-            yield done.returncode == 0 and ('written to factor: ' in done.stderr) == helped, \
+            yield done.returncode == 0 and helped and 'written to factor: ' in done.stderr, \
                 'a peer that comes later', done
 
 
@@ -87,7 +99,7 @@ def side_by_side(build, program, scratch):
                                 '--px-join', peer.address)
         harness.wait_for(lambda: any(other['name'] == 'inside' for other in harness.top(build, peer.address)))
         runs = {n: harness.start(program, '--px-slots', 1, '--px-join', peer.address, '--px-compute-again', *words,
-                                 stdout=subprocess.PIPE, text=True) for n, words in jobs.items()}
+                                 stdout=subprocess.PIPE, env=gated(scratch)) for n, words in jobs.items()}
         for n, run in runs.items():
             printed = run.communicate(timeout=harness.TIMEOUT_S)[0]
             yield printed.splitlines() == [*values(n, n, n, n, n + 1), 'others helped'], \
@@ -102,7 +114,7 @@ def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as scratch:
         scratch = pathlib.Path(scratch)
-        tap.run(named(program), set_later(program, scratch), travelling(program),
+        tap.run(named(program, scratch), set_later(program, scratch), travelling(program, scratch),
                 without_names(build, program, scratch), with_late_peer(build, program, scratch),
                 side_by_side(build, program, scratch))
     return tap.end()

@@ -1,13 +1,17 @@
 /* A program that sets global variables, as "factor=10" says, before its tasks read them. It prints what the tasks
- * returned, and whether others have computed any of it. */
+ * returned, and whether others have computed any of it.
+ *
+ * If GLOBALS_GATES names a directory, the program's own tasks wait until another peer has delivered a result. */
 #include <peerexec/peerexec.h>
 
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-enum { ITEMS = 12 };
+enum { ITEMS = 12, PATH_SIZE = 4096 };
 
 typedef struct shape {
     char name[12];
@@ -31,9 +35,31 @@ static const char *text_of (long n)
     return text;
 }
 
+/* Write the path that holds the tasks of this process while it exists; 0 = there is none. A variable in its place would
+ * be reported as a forgotten global. */
+static int find_gate (char path[PATH_SIZE])
+{
+    const char *directory = getenv ("GLOBALS_GATES");
+    return directory && snprintf (path, PATH_SIZE, "%s/%d", directory, (int)getpid ()) > 0;
+}
+
+static void *open_gate (void *peer)
+{
+    char gate[PATH_SIZE];
+    px_stats stats = {.size = sizeof stats};
+    while (px_peer_stats (peer, &stats) == PX_OK && !stats.results_received)
+        usleep (5000);
+    if (find_gate (gate))
+        rmdir (gate);
+    return NULL;
+}
+
 static long scale (long n)
 {
+    char gate[PATH_SIZE];
     usleep (50000);
+    while (find_gate (gate) && access (gate, F_OK) == 0)
+        usleep (5000);
     counted++;
     if (!*text_of (-n))
         return 0;
@@ -61,6 +87,11 @@ static int run (px_peer *peer, int argc, char **argv)
 {
     long n[ITEMS], found[ITEMS];
     px_stats stats = {.size = sizeof stats};
+    char gate[PATH_SIZE];
+    pthread_t opener;
+    const int has_gate = find_gate (gate);
+    if (has_gate && (mkdir (gate, 0700) != 0 || pthread_create (&opener, NULL, open_gate, peer)))
+        return 1;
     for (int i = 0; i < ITEMS; i++)
         n[i] = i + 1;
     for (int job = 1; job < argc; job++) {
@@ -69,6 +100,8 @@ static int run (px_peer *peer, int argc, char **argv)
         for (int i = 0; i < ITEMS; i++)
             printf ("%s%c", text_of (found[i]), i < ITEMS - 1 ? ' ' : '\n');
     }
+    if (has_gate)
+        pthread_join (opener, NULL);
     px_peer_stats (peer, &stats);
     printf ("%s\n", stats.results_received ? "others helped" : "alone");
     return unread < 0;
