@@ -15,10 +15,10 @@ IMPURE = 6
 SMALL = ('--slots', 1)
 
 
-def peer_run(build, scratch, program, task, *options, argument=''):
+def peer_run(build, scratch, program, task, *options, argument='', n_peers=2):
     """The exit code, the lines on standard error, and the summary."""
     summary = scratch / 'summary.json'
-    done = harness.run(build / 'tools/peer-run', '--quiet', '--local', 2, *SMALL, '--json', summary, *options,
+    done = harness.run(build / 'tools/peer-run', '--quiet', '--local', n_peers, *SMALL, '--json', summary, *options,
                        build / program, task, argument)
     return done, json.loads(summary.read_text())['verified'] if done.returncode in (0, 1, IMPURE) else {}
 
@@ -63,7 +63,8 @@ def pure(build):
 def repeats(build, scratch, task, words):
     folder = scratch / task
     folder.mkdir()
-    done, found = peer_run(build, scratch, 'tests/cluster/once.so', task, '--verify', '100%', argument=folder)
+    done, found = peer_run(build, scratch, 'tests/cluster/once.so', task, '--verify', '100%', argument=folder,
+                           n_peers=1)
     good = done.returncode == 0 and done.stdout == 'done\n' and not found['impure'] and words in done.stderr
     return good, (done, found)
 

@@ -1,5 +1,7 @@
-/* Tasks that do something else when they are repeated. The input is a folder, in which each leaves a file. */
-#include <fcntl.h>
+/* Tasks that do something else when they are repeated. The input is a directory for marker files.
+ *
+ * The job needs exactly one other peer. The root's peer then runs all repeats, and only after the root has ended. Any
+ * earlier second attempt is a speculative one, whose failure would fail the job. */
 #include <peerexec/peerexec.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,29 +14,32 @@ enum { SUBTASKS = 16, PATH_SIZE = 4096 };
 
 static int has_root; /* this process runs the root task */
 
-/* Hold the root's process until another one has run a subtask: only remote subtasks are repeated. */
-static void meet (const char *path)
+static const char *marker (char path[PATH_SIZE], const char *directory, size_t size,
+                           const char *name)
 {
-    char helped[PATH_SIZE];
-    snprintf (helped, sizeof helped, "%.*s/helped", (int)(strrchr (path, '/') - path), path);
-    if (!has_root)
+    snprintf (path, PATH_SIZE, "%.*s/%s", (int)size, directory, name);
+    return path;
+}
+
+/* Hold the root's process until another one has returned a result: only remote subtasks are repeated. */
+static void meet (const char *helped)
+{
+    static _Atomic int n_started;
+    if (!has_root && n_started++ > 0)
         mkdir (helped, 0700);
-    while (access (helped, F_OK) != 0)
+    while (has_root && access (helped, F_OK) != 0)
         usleep (5000);
 }
 
-/* Return whether this is the first run with this input. */
+/* Return whether this attempt started before the root had all results. The input ends with one digit. */
 static int is_first (const void *input, size_t input_size)
 {
     const struct timespec work = {0, 20000000};
     char path[PATH_SIZE];
-    snprintf (path, sizeof path, "%.*s", (int)input_size, (const char *)input);
+    const int is_early = access (marker (path, input, input_size - 1, "joined"), F_OK) != 0;
     nanosleep (&work, NULL);
-    meet (path);
-    int file = open (path, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600);
-    if (file >= 0)
-        close (file);
-    return file >= 0;
+    meet (marker (path, input, input_size - 1, "helped"));
+    return is_early;
 }
 
 static px_err fail_later (px_task *task, const void *input, size_t input_size)
@@ -64,10 +69,11 @@ static px_err each (px_task *task, px_task_fn *function, const void *input, size
     has_root = 1;
     PX_TRY (px_branch_open (task, "once.each", NULL, &branch));
     for (int i = 0; i < SUBTASKS; i++) {
-        int size = snprintf (path, sizeof path, "%.*s/%d", (int)input_size, (const char *)input, i);
+        int size = snprintf (path, sizeof path, "%.*s/%x", (int)input_size, (const char *)input, i);
         PX_TRY (px_branch_add (branch, function, path, (size_t)size));
     }
     PX_TRY (px_branch_join (branch));
+    mkdir (marker (path, input, input_size, "joined"), 0700);
     return px_task_return (task, "done\n", 5);
 }
 
