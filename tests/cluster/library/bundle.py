@@ -5,8 +5,10 @@
 Waits for events only."""
 
 import contextlib
+import json
 import os
 import pathlib
+import re
 import sys
 import tempfile
 
@@ -91,14 +93,18 @@ def files_travel(scratch, hosts, library, program, module):
 
 
 def names_of_results_have_them(scratch, hosts):
-    """Two hosts compute each request once, so they have the same names for them."""
-    table, found = scratch / 'prices.txt', []
-    with hosts.peer('shares') as shares:
+    """Two hosts compute each request once, so they have the same names for them. Only the submitter's retry of a late
+    or lost attempt may evaluate a request again."""
+    table, summary, found = scratch / 'prices.txt', scratch / 'summary.json', []
+    with hosts.peer('shares', '--no-speculation') as shares:
         for price in 100, 700, 100:
             table.write_text(f'{price}\n')
             done = run(BUILD / 'tools/peer-run', '--quiet', '--slots', 1, '--key', hosts.key, '--join', shares.address,
-                       '--with', table, BUILD / 'tests/cluster/work.so', 'noted', **hosts.plain)
-            found.append(done.stderr.count('evaluates') if done.stdout.startswith('value') else done.stderr)
+                       '--with', table, '--json', summary, BUILD / 'tests/cluster/work.so', 'noted', **hosts.plain)
+            evaluated, stats = re.findall(r'evaluates (\S+)', done.stderr), json.loads(summary.read_text())['stats']
+            if stats['attempts_speculative'] or stats['attempts_lost']:
+                evaluated = set(evaluated)
+            found.append(len(evaluated) if done.stdout.startswith('value') else done.stderr)
     yield found == [16, 16, 0], 'results are known as long as the files are the same', found
 
 
