@@ -102,7 +102,8 @@ def whole_program(user):
 
 
 def changing_output(user):
-    done = user.tune('--grain', '--', PROGRAM, 'grain')
+    """A trial that is cut off for being slow has no output to compare, so the budget allows for several."""
+    done = user.tune('--grain', '--', PROGRAM, 'grain', budget=12)
     yield done.returncode == 6 and "only the default prints 'grain 32'" in done.stderr and not user.files(), \
         'output that depends on a number ends the search', done
     done = user.tune('--grain', '--ignore-output', '--', PROGRAM, 'grain')
@@ -172,8 +173,8 @@ def by_cluster_file(user):
                        modules=(), slots=2, env={**user.env, 'XDG_CACHE_HOME': str(user.home)}) as peer:
         text = f'{path.read_text()}\ncluster\n    format = 1\n    address = "{peer.address}"\n'
         path.write_text(text + '    tune = yes\n')
-        done = harness.until_placed(lambda: user.run(PROGRAM, '--px-slots', 1), lambda done: not done.stderr,
-                                    lambda done: user.files())
+        done = harness.until_placed(lambda: user.run(PROGRAM, '--px-slots', 1, '--px-not-here'),
+                                    lambda done: not done.stderr, lambda done: user.files())
     yield user.files() and not done.stderr, 'the cluster file turns self-tuning on', done
     path.write_text(text + '    tune = perhaps\n')
     done = user.run(PROGRAM)
