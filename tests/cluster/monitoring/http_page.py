@@ -17,7 +17,7 @@ from browser import Browser  # noqa: E402
 from harness import Lan, Tap, enter_own_network, skip  # noqa: E402
 from http_api import Web, submit, two_hosts  # noqa: E402
 
-GREY_S = 3
+SILENT_MS = 2500
 LIVE, PROBLEM = 'document.querySelector("#live")', 'document.querySelector("#problem")'
 NAME = '<script>document.title = "run"</script><b>bold</b>'
 TYPES = {'.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css', '.svg': 'image/svg+xml'}
@@ -40,7 +40,7 @@ def hosts(build):
         job = submit(build, second, join)
         page.wait('document.querySelector("#jobs h3")?.textContent.startsWith ("work")')
         yield True, 'a job appears'
-        yield from freeze(page, second)
+        yield from freeze(page, web, second)
         yield from cancel(page, web, job)
         yield from commands(build, page, second, join)
         first.signal(signal.SIGSTOP)
@@ -66,15 +66,15 @@ def commands(build, page, peerd, join):
     job.communicate(timeout=harness.TIMEOUT_S)
 
 
-def freeze(page, peerd):
+def freeze(page, web, peerd):
+    """The peer sets the limit of silence, and turning_grey () checks that the page keeps to it."""
+    limit_ms = harness.observe(lambda ms: ms <= SILENT_MS, lambda: web.cluster()['silent_ms'])
     silent = f'{row(peerd.name)}.classList.contains ("silent")'
     page.wait(f'!({silent})')
-    begin = time.monotonic()
     peerd.signal(signal.SIGSTOP)
     page.wait(silent)
-    took_s = time.monotonic() - begin
     peerd.signal(signal.SIGCONT)
-    yield took_s < GREY_S, f'a frozen host turns grey within {GREY_S} s', f'{took_s:.1f} s'
+    yield limit_ms <= SILENT_MS, f'a frozen host turns grey, with a limit of {SILENT_MS} ms', limit_ms
     page.wait(f'!({silent})')
     yield True, 'and is back when it goes on'
 
@@ -99,8 +99,9 @@ def answer(number, names, hosts):
     now_ms = int(time.monotonic() * 1000)
     part = {'done': 1, 'known': 10 ** 6, 'running': 3, 'failed': 2, 'mean_us': 5000}
     memory = {'total_bytes': 9 ** 11, 'available_bytes': 9 ** 10}
-    return {'number': number, 'problem': '', 'now_ms': now_ms, 'window_ms': 300000, 'silent_ms': 2500, 'slots': 4,
-            'slots_used': 2, 'kinds': names, 'lanes_cut': 5, 'jobs_cut': 6, 'hosts_cut': 7, 'failures_cut': 8,
+    return {'number': number, 'problem': '', 'now_ms': now_ms, 'window_ms': 300000, 'silent_ms': SILENT_MS,
+            'slots': 4, 'slots_used': 2, 'kinds': names,
+            'lanes_cut': 5, 'jobs_cut': 6, 'hosts_cut': 7, 'failures_cut': 8,
             'lanes': [{'host': i, 'slot': 0, 'bars': [[i, i, now_ms - 9000, 0, 1]]} for i in range(len(names))],
             'jobs': [{'id': str(i) * 26, 'name': name, 'submitter': name, 'state': 'running', 'done': 1,
                       'known': 10 ** 6, 'why': name, 'bystanders': name, 'user': name, 'from': name,
@@ -120,6 +121,8 @@ def answer(number, names, hosts):
 class Page(http.server.BaseHTTPRequestHandler):
     folder = None
     names = hosts = [NAME, 'x' * 100]
+    silences_ms = ()  # of the first hosts
+    is_down = False
 
     def log_message(self, *_):
         pass
@@ -128,8 +131,10 @@ class Page(http.server.BaseHTTPRequestHandler):
         path = self.folder / ('index.html' if self.path == '/' else self.path[1:])
         is_answer = self.path.startswith('/api/')
         made = answer(time.monotonic_ns(), self.names, self.hosts)
+        for host, silence_ms in zip(made['hosts'], self.silences_ms):
+            host['heard_ms'] -= silence_ms
         data = json.dumps(made).encode() if is_answer else path.read_bytes()
-        self.send_response(200)
+        self.send_response(503 if self.is_down else 200)
         self.send_header('Content-Type', 'application/json' if is_answer else TYPES[path.suffix])
         self.end_headers()
         self.wfile.write(data)
@@ -162,6 +167,7 @@ def names(source):
         yield page.value('document.querySelector ("#words").open'), '? explains the words'
         page.value('document.querySelector ("#words").close ()')
         yield from large(page)
+        yield from turning_grey(page)
         server.shutdown()
 
 
@@ -181,6 +187,18 @@ def large(page):
     took_s = page.wait('document.querySelectorAll ("#hosts > li").length === 1001')
     print(f'# the page with 1,000 hosts: {took_s:.2f} s')
     yield not page.said, 'it lists 1,000 hosts', page.said
+
+
+def turning_grey(page):
+    """Between two answers, the page advances its clock by at most SILENT_MS - 1000."""
+    Page.silences_ms = SILENT_MS + 1, SILENT_MS - 300, 999
+    Page.hosts = ['late', 'soon', 'fresh']
+    late, soon, fresh = (f'{row(name)}.classList.contains ("silent")' for name in Page.hosts)
+    page.wait(f'Boolean ({row("late")})')
+    yield page.value(late), 'a host is grey as soon as its silence exceeds the limit'
+    Page.is_down = True
+    page.wait(soon)
+    yield not page.value(fresh), 'also between two answers, but not before the limit'
 
 
 def main():
