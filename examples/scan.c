@@ -6,6 +6,7 @@
  * readers, they evict each other's data, and every block costs a seek. docs/guides/tuning.md finds the best branch
  * number. */
 #include <arpa/inet.h>
+#include <errno.h>
 #include <peerexec/peerexec.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -42,6 +43,15 @@ static void *serve (void *socket_p)
     return NULL;
 }
 
+/* With a timeout, recv () fails with EINTR when a suspended task resumes. */
+static int receive (int fd, long *content)
+{
+    ssize_t size;
+    while ((size = recv (fd, content, sizeof *content, 0)) < 0 && errno == EINTR)
+        continue;
+    return size > 0;
+}
+
 PX_TYPED_TASK (file, int, long)
 static px_err file (px_task *task, const int *number, long *sum)
 {
@@ -52,8 +62,7 @@ static px_err file (px_task *task, const int *number, long *sum)
     *sum = 0;
     for (request asked = {*number, 0}; is_read && asked.block < BLOCKS; asked.block++) {
         long content = 0;
-        is_read =
-            send (fd, &asked, sizeof asked, 0) > 0 && recv (fd, &content, sizeof content, 0) > 0;
+        is_read = send (fd, &asked, sizeof asked, 0) > 0 && receive (fd, &content);
         usleep (WORK_US);
         *sum += content;
     }
