@@ -28,6 +28,7 @@ import time
 from lib import tap_format
 
 TESTS = pathlib.Path(__file__).resolve().parent
+ISOLATED = TESTS / 'lib/isolated.sh'
 DETERMINISTIC = {'unit', 'trace', 'sim', 'tune', 'figures', 'alloc'}
 OUTCOMES = {'OK': 'passed', 'EXPECTEDFAIL': 'passed', 'SKIP': 'skipped'}  # of whole programs; canaries must fail
 DETAIL_LINES_MAX, MESSAGE_LINES_MAX, PROGRESS_S = 120, 200, 10
@@ -106,13 +107,15 @@ def fingerprint(test, needed):
 
 def run(options, tests):
     """Return meson's record of each test."""
-    suffix = f'-{os.path.basename(options.wrapper)}' if options.wrapper else ''  # as meson names its logs
+    wrappers = [] if any('packages' in suites_of(test) for test in tests) else [str(ISOLATED)]  # these use apt
+    wrappers += filter(None, [options.wrapper])
+    suffix = f'-{os.path.basename(wrappers[0])}' if wrappers else ''  # as meson names its logs
     log = options.build / f'meson-logs/{options.name}{suffix}.json'
     log.unlink(missing_ok=True)
     command = ['meson', 'test', '-C', options.build, '--no-rebuild', '--logbase', options.name, '--timeout-multiplier',
                '3', '--num-processes', str(options.jobs), *(test['name'] for test in tests)]
-    if options.wrapper:
-        command.append(f'--wrapper={shlex.quote(options.wrapper)}')
+    if wrappers:
+        command.append(f'--wrapper={shlex.join(wrappers)}')
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, errors='replace') as meson:
         for line in meson.stdout:
             if line.startswith('Summary of Failures'):

@@ -320,7 +320,6 @@ def files(scratch):
 def main():
     if not all(build.exists() for build in RELEASES):
         harness.skip('no builds of the releases: tests/compat/released.sh makes them, from the history')
-    harness.own_loopback()
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)

@@ -428,15 +428,6 @@ def call_libc(name, *arguments):
         raise OSError(ctypes.get_errno(), f'{name}: {os.strerror(ctypes.get_errno())}')
 
 
-def own_loopback():
-    """Give a script a loopback interface of its own, if it has the privilege. Peers keep calling the port of a peer
-    that was killed. If a peer of another test gets that port, two clusters without a key merge."""
-    if shutil.which('ip'):
-        with contextlib.suppress(PermissionError):
-            call_libc('unshare', CLONE_NEWNET)
-            ip('link set lo up')
-
-
 @contextlib.contextmanager
 def own_network():
     """Move the main thread into a new network namespace for a while. Without the privilege for that, the process first

@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import socket
 import sys
 
 import pytest
@@ -101,6 +102,18 @@ def test_the_check_explains_failures_and_records_skips(run, scratch):
     assert 'sample.py:9: in differs\n    the detail' in differed
     assert 'lacking: SKIP' in text
     assert (scratch / 'skipped').read_text() == 'stage: lacking: checks with no-such-program # not installed\n'
+
+
+def test_each_test_has_its_own_ports(run, scratch):
+    if harness.network_obstacle() or harness.network_flags() != ['-n']:
+        pytest.skip('needs root')
+    with socket.create_server(('127.0.0.1', 0)) as taken:
+        code = 'from socket import *; a = ("%s", %d); s = create_server(a); create_connection(a)' % taken.getsockname()
+        (scratch / 'meson.build').write_text(f'''project('sample')
+            test('port', find_program('{sys.executable}'), args: ['-c', '{code}'])''')
+        run('meson', 'setup', 'build').check_returncode()
+        done = run(sys.executable, TESTS / 'run.py', 'build', 'stage', 'counts')
+    assert (scratch / 'counts').read_text() == '1 0 0 0 0 0\n', done.stdout
 
 
 def test_a_script_at_its_time_limit_says_where_it_was(run):

@@ -235,7 +235,6 @@ def journal(scratch):
 
 
 def main():
-    harness.own_loopback()
     tap = Tap()
     with tempfile.TemporaryDirectory() as scratch:
         scratch = pathlib.Path(scratch)

@@ -10,7 +10,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-from harness import TIMEOUT_S, Peerd, Tap, own_loopback, run, start, wait_for  # noqa: E402
+from harness import TIMEOUT_S, Peerd, Tap, run, start, wait_for  # noqa: E402
 
 N_TASKS, TASK_MS = 24, 250
 LONG_TASKS = 20  # twice as long each: for a job that lasts while peers are lost one after the other
@@ -222,7 +222,6 @@ def frozen(build):
 
 
 def main():
-    own_loopback()
     tap = Tap()
     build = sys.argv[1]
     only = sys.argv[2:]

@@ -227,8 +227,6 @@ def main():
     hosts = '--hosts' in sys.argv
     if hosts:
         harness.enter_own_network()
-    else:
-        harness.own_loopback()
     tap = Tap()
     build = harness.public_build(sys.argv[1])
     parts = [globals()[name] for name in sys.argv[2:] if name != '--hosts']

@@ -180,8 +180,6 @@ def main():
     build, only = sys.argv[1], sys.argv[2:]
     if 'between_hosts' in only:
         enter_own_network()
-    else:
-        harness.own_loopback()
     tap = Tap()
     parts = [globals()[name] for name in only] if only else [power_cut, orderly, timed, refused_folders]
     tap.run(*[part(build) for part in parts])

@@ -11,7 +11,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-from harness import TIMEOUT_S, Peerd, Tap, look, own_loopback, run, start, wait_for  # noqa: E402
+from harness import TIMEOUT_S, Peerd, Tap, look, run, start, wait_for  # noqa: E402
 
 N_HOSTS, N_MAILS, MAIL_MS = 3, 12, 300
 N_SHORT, SHORT_MS = 400, 2  # so short that several travel together
@@ -112,7 +112,6 @@ def may_run_again(build):
 
 
 def main():
-    own_loopback()
     tap = Tap()
     build = sys.argv[1]
     tap.run(nothing_wrong(build), host_killed(build), mails_crash(build), root_crashes(build), may_run_again(build))

@@ -15,7 +15,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-from harness import TICK_S, TIMEOUT_S, Peerd, Tap, own_loopback, start, wait_for  # noqa: E402
+from harness import TICK_S, TIMEOUT_S, Peerd, Tap, start, wait_for  # noqa: E402
 
 T1 = ('-t 1 -a 3 -d 10 -b 4 -r 19 -g 4 --chunk 512', (4130071, 3305118, 10))
 T3 = ('-t 0 -b 2000 -q 0.124875 -m 8 -r 42 -g 4 --chunk 512', (4112897, 3599034, 1572))
@@ -149,7 +149,6 @@ def idle(build):
 
 def main():
     build, rounds = sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else 2
-    own_loopback()
     tap = Tap()
     tap.run(without_faults(build), number_zero(build), joining_and_leaving(build), idle(build), faults(build, rounds))
     return tap.end()

@@ -14,7 +14,7 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-from harness import TIMEOUT_S, Tap, own_loopback  # noqa: E402
+from harness import TIMEOUT_S, Tap  # noqa: E402
 from heirs import Cluster, runs  # noqa: E402
 
 N_PEERS = 6
@@ -73,7 +73,6 @@ def play(build, number, rng):
 
 
 def main():
-    own_loopback()
     tap = Tap()
     build = pathlib.Path(sys.argv[1])
     rounds = int(sys.argv[2]) if len(sys.argv) > 2 else 1

@@ -190,7 +190,6 @@ PARTS = [alone, handed_on, clock_behind, clock_back, after_power_cut, cancelled,
 
 
 def main():
-    harness.own_loopback()
     tap = Tap()
     build = pathlib.Path(sys.argv[1]).resolve()
     tap.run(*[part(build) for part in PARTS if not sys.argv[2:] or part.__name__ in sys.argv[2:]])

@@ -1,0 +1,9 @@
+#!/bin/sh
+# Runs a test with a loopback interface of its own, if the user may create a network namespace:
+#
+#     isolated.sh COMMAND...
+#
+# Peers keep calling the port of a peer that was killed. If a peer of another test got that port, two clusters without
+# a key would merge.
+unshare -n ip link set lo up 2>/dev/null || exec "$@"
+exec unshare -n sh -c 'ip link set lo up && exec "$@"' sh "$@"
