@@ -51,7 +51,8 @@ def ask(build, scratch, lan, project):
         assert run.wait(harness.TIMEOUT_S) == 0
 
 
-@pytest.mark.parametrize('then', ['pass', 'os.close(reader); os.access("other", 0)', 'open("file", "a").close()'])
+@pytest.mark.parametrize('then', ['pass', 'os.close(reader); os.access("other", 0)',
+                                  'os.close(os.open("file", os.O_WRONLY | os.O_APPEND))'])
 def test_a_stale_read_is_not_committed(ask, project, then):
     assert ask('print(read())') == 'old'
     (project / 'file').write_text('newer')
