@@ -15,6 +15,7 @@ import select
 import shutil
 import shlex
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -378,6 +379,12 @@ def workers(build, scratch, hosts, *arguments, slots=2):
                                                    *arguments, host=host, slots=slots, modules=(),
                                                    env=without_programs(scratch))))
         yield peers
+
+
+def free_address():
+    """Return an unused loopback address for a cluster file, which cannot have the port "*"."""
+    with socket.create_server(('127.0.0.1', 0)) as server:
+        return 'tcp://%s:%d' % server.getsockname()
 
 
 def top(build, address, *options, host=None):

@@ -122,7 +122,8 @@ def on_one_host(scratch, wanted):
     where = {line.split('\t')[1] for line in (scratch / 'log').read_text().splitlines()[1:]}
     yield (done.stdout == 'a\nb\n' and where <= {'w1', 'w2'}, (done, where)), '--not-here keeps this host free'
     file = scratch / 'cluster.conf'
-    with Peerd(BUILD, scratch, 'c', '--new-cluster', '--cluster', file, modules=(), env=without_programs(scratch)):
+    with Peerd(BUILD, scratch, 'c', '--new-cluster', '--cluster', file, '--listen', harness.free_address(), modules=(),
+               env=without_programs(scratch)):
         done = harness.run(RUN, '--cluster', file, '--need', 'name=c', '--', 'echo', ':::', 'a')
         yield (done.stdout == 'a\n' and not done.stderr, done), 'the hosts of a cluster file are used'
         done = harness.run(RUN, '--cluster', file, '--not-here', '--', 'echo', ':::', 'a')

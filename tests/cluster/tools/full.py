@@ -133,7 +133,7 @@ def folders(scratch):
             yield judged('in a folder', command, run(words, subprocess.DEVNULL, preloaded(folder)), folder)
     path = scratch / 'keys/new'
     path.parent.mkdir()
-    for command in ('--new-key', path), ('--cluster', path, '--new-cluster'):
+    for command in ('--new-key', path), ('--cluster', path, '--new-cluster', '--listen', harness.free_address()):
         yield judged('a key', command, run(('peerd', *command), subprocess.DEVNULL, preloaded(path)), path)
         yield not path.exists(), 'and no part of it is left'
 
