@@ -9,7 +9,6 @@ import json
 import os
 import pathlib
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -96,8 +95,7 @@ def cluster(scratch):
     """A cluster that is closed by its file. The peer of today hears of 0.2.0 from 0.1.0, and the reverse."""
     builds = [*RELEASES, TODAY]
     key, here = scratch / 'cluster.conf', {'modules': (MODULE,), 'env': harness.without_programs(scratch)}
-    with socket.create_server(('127.0.0.1', 0)) as free:
-        address = f'tcp://127.0.0.1:{free.getsockname()[1]}'
+    address = harness.free_address()
     with Peerd(SECOND, scratch, '0.2.0', '--new-cluster', '--cluster', key, '--listen', address, **here) as second, \
             Peerd(FIRST, scratch, '0.1.0', '--key', key, '--join', second.address, **here) as first, \
             Peerd(THIRD, scratch, '0.3.0', '--key', key, '--join', first.address, **here) as third, \

@@ -93,7 +93,7 @@ def clean_but_for_idle(site, peers):
     def is_clean():
         try:
             return not sleepers() and not list(site.folder.glob('*/*'))
-        except FileNotFoundError:  # a folder was removed during the listing
+        except FileNotFoundError:  # a directory was removed during the listing
             return False
     good = False
     with contextlib.suppress(TimeoutError):
