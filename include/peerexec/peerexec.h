@@ -42,6 +42,7 @@
  * And these serve special purposes:
  *
  *     device.h     loops over arrays, in C and on OpenCL devices
+ *     resources.h  CPUs, memory and GPUs of subtasks
  *     cost.h       what a task can declare about its work
  *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run (); px_main ()
  *     attach.h     jobs that outlive the process that submitted them
@@ -74,6 +75,7 @@
 #include <peerexec/module.h>
 #include <peerexec/peer.h>
 #include <peerexec/publish.h>
+#include <peerexec/resources.h>
 #include <peerexec/service.h>
 #include <peerexec/spawn.h>
 #include <peerexec/stats.h>

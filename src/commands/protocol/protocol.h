@@ -118,6 +118,8 @@ enum {
     NOTE_VARIABLE = '=', /* NAME=VALUE, for this command only */
     NOTE_BARRED = 'x',   /* name of a peer that runs no more commands */
     NOTE_RETURNED = 'r', /* nothing: a host gave this command back, and there are other hosts */
+    /* "CPUS GPUS BYTES" in decimal: the resources of this piece, in place of those of the plan */
+    NOTE_RESOURCES = 'R',
 };
 
 /* The beginning of a piece for the root. Notes follow, each with a NUL byte behind it, and then a request. */

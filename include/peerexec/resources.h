@@ -1,0 +1,85 @@
+/* Subtasks that need several CPUs, much memory, or GPUs. A task states what each of its next subtasks needs, and such a
+ * subtask starts only on a host where that much is free:
+ *
+ *     PX_TRY (px_task_require (task, &(px_resources){.cpus = 4, .memory = 8 * PX_GIB}));
+ *     PX_TRY (PX_MAP (task, solve, problems, n, solutions));
+ *
+ * From main (), use PX_MAP_WITH (). Resources are reserved, not enforced: a subtask that uses more is not stopped. */
+#ifndef PEEREXEC_RESOURCES_H
+#define PEEREXEC_RESOURCES_H
+
+#include <peerexec/typed.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define PX_MIB (UINT64_C (1) << 20)
+#define PX_GIB (UINT64_C (1) << 30)
+#define PX_CPUS_MAX 1024
+#define PX_GPUS_MAX 64
+#define PX_MEMORY_MAX (UINT64_C (1) << 50)
+
+typedef struct px_resources {
+    uint32_t cpus;   /* number of slots; 0 = 1 */
+    uint32_t gpus;   /* number of whole NVIDIA GPUs */
+    uint64_t memory; /* bytes, rounded up to MiB */
+} px_resources;
+
+/** Set the resources of each subtask that this task adds, maps, spawns or forks from now on. NULL restores the default
+ *  of one slot. Subtasks do not pass the setting on, and it does not apply to the loops of device.h.
+ *
+ *  A subtask that fits no host in reach ends with PX_ENOBODY. Hosts with a release before 0.5 are not used.
+ *  Ownership: The library copies *each.
+ *  Errors:    PX_EINVAL if a number exceeds PX_CPUS_MAX, PX_GPUS_MAX or PX_MEMORY_MAX.
+ *             PX_EFAILED if the peer has a release before 0.5. Return it, and another host runs the task.
+ *             Also PX_ENOMEM.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.5 */
+PX_API px_err px_task_require (px_task *task, const px_resources *each);
+
+/** Return the setting of px_task_require (), so that a function can restore it. All fields are 0 for the default.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.5 */
+PX_API px_resources px_task_required (const px_task *task);
+
+/** Return the resources that are reserved for the running task. All fields are 0 if it has only its slot.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.5 */
+PX_API px_resources px_granted (void);
+
+/** Return the device number of the running task's GPU `index`, as cudaSetDevice () takes it; -1 = it has no such GPU.
+ *  Units:     `index` ranges from 0 to px_granted ().gpus - 1.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.5 */
+PX_API int px_granted_gpu (uint32_t index);
+
+/** Run a function for each item like PX_MAP (), with resources for each call:
+ *  PX_MAP_WITH (px_peer * or px_task *, const px_resources *, function, const input_type *, n, result_type *).
+ *  Since:     0.5 */
+#define PX_MAP_WITH(where, each, name, items, n, results)                                          \
+    px_map_with_typed (PX_WHERE (where), each, PX_CALLS (name).px_typed, PX_CALLS (name).px_clear, \
+                       PX_ITEMS (PX_CALLS (name).px_items, items), n,                              \
+                       PX_RESULTS (PX_CALLS (name).px_results, results))
+
+/** Run a typed task for each item, with resources. Use PX_MAP_WITH (), which calls this.
+ *  Errors:    as px_task_require () and px_map_typed ()
+ *  Threads:   Call it from the task itself, or without a task from any other thread.
+ *  Since:     0.5 */
+PX_API px_err px_map_with_typed (px_where where, const px_resources *each,
+                                 const px_typed_task *typed, px_clear_fn *clear, const void *items,
+                                 size_t n_items, void *results);
+
+/** Set resources as px_task_require () does, for subtasks that adapt to what px_granted () returns, as the commands of
+ *  peer-run do. On a host with fewer slots, such a subtask gets all of them. On a host with a release before 0.5, it
+ *  gets no reservation.
+ *  Units:     `gpu` is a device number that the subtask needs among its GPUs if the host has it; -1 = any.
+ *  Errors:    as px_task_require ()
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.5 */
+PX_API px_err px_task_request (px_task *task, const px_resources *each, int gpu);
+
+#ifdef __cplusplus
+}
+#endif
+#endif
