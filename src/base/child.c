@@ -9,7 +9,9 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -166,12 +168,24 @@ bool pxi_child_has_died (const pxi_child *child)
     return !look (child, WNOHANG | WNOWAIT, &info) || info.si_pid != 0;
 }
 
+static uint64_t nanoseconds (struct timeval time)
+{
+    return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_usec * 1000;
+}
+
 bool pxi_child_reap (const pxi_child *child, pxi_child_death *death)
 {
-    siginfo_t info;
+    siginfo_t info = {0};
+    struct rusage usage = {0};
     if (!pxi_child_has_died (child))
         return false;
-    bool known = look (child, WNOHANG, &info) && info.si_pid;
+    /* The C library's waitid () lacks the last parameter of the system call. */
+    bool known =
+        syscall (SYS_waitid, child->by_pid ? P_PID : PXI_P_PIDFD,
+                 child->by_pid ? child->pid : child->fd, &info, WEXITED | WNOHANG, &usage) == 0 &&
+        info.si_pid;
+    death->cpu_ns = nanoseconds (usage.ru_utime) + nanoseconds (usage.ru_stime);
+    death->peak_bytes = (uint64_t)usage.ru_maxrss << 10;
     bool exited = known && info.si_code == CLD_EXITED;
     death->code = exited ? info.si_status : -1;
     death->signal = known && !exited ? info.si_status : 0;

@@ -44,6 +44,9 @@ typedef struct pxi_child_death {
     int code;      /* exit code; -1 = a signal ended it, or the cause is not known */
     char text[32]; /* "exit code 3", "signal 11", "an unknown cause" */
     int signal;    /* that ended it; 0 = none, or the cause is not known */
+    /* CPU time of the child and the descendants that it waited for, and the largest resident size among them. The size
+     * includes what the child had before execve (), which is the parent's memory. 0 = not known. */
+    uint64_t cpu_ns, peak_bytes;
 } pxi_child_death;
 
 /* A descriptor in place of this one with a number above those that a child's own are moved to, so that

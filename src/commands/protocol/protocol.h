@@ -156,6 +156,7 @@ enum {
     RESULT_IS_ABORTED = 32,       /* which killed it */
     RESULT_WAS_COPIED = 64,       /* the command ran in copy mode */
     RESULT_HOST_PAUSES = 1 << 12, /* its fault is transient: see protocol/outage.h */
+    RESULT_HAS_USAGE = 1 << 20,   /* cpu_ms and peak_kib are set; stored results may lack them */
     RESULT_WANTS_COPIES =
         128, /* it has not started, since it lacks snapshots. Standard error has the cure */
 };
@@ -191,13 +192,29 @@ typedef struct command_result {
     uint64_t output_size, error_size, files_size;
     uint32_t flags; /* RESULT_ */
     uint32_t note_size;
-    uint32_t fault;                  /* command_fault */
-    uint32_t memory_mib;             /* the limit, for the last two faults */
+    uint32_t fault; /* command_fault */
+    union {
+        uint32_t memory_mib; /* the limit, for the last two faults */
+        uint32_t peak_kib;   /* without a fault: see command_peak_bytes () */
+    };
     bool is_unstarted;               /* its program could not be started */
     bool was_ended;                  /* by --termseq */
     bool is_like_here;               /* the peer has the host, the user and the files of peer-run */
     char peer[PX_NAME_SIZE_MAX + 1]; /* that ran it */
+    uint32_t cpu_ms;                 /* see command_cpu_ns () */
 } command_result;
+
+/* Return the CPU time of a command and its children; 0 = not known. */
+static inline uint64_t command_cpu_ns (const command_result *of)
+{
+    return of->flags & RESULT_HAS_USAGE ? of->cpu_ms * UINT64_C (1000000) : 0;
+}
+
+/* Return the peak resident memory of a command's largest process; 0 = not known. */
+static inline uint64_t command_peak_bytes (const command_result *of)
+{
+    return of->flags & RESULT_HAS_USAGE && !of->fault ? (uint64_t)of->peak_kib << 10 : 0;
+}
 
 /* Return the size of a result with all that follows it. */
 static inline size_t command_result_size (const command_result *of)

@@ -28,6 +28,7 @@
 #include "commands/worker/setup.h"
 #include "commands/worker/store.h"
 #include "commands/worker/upload.h"
+#include "commands/worker/usage.h"
 
 #pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
 
@@ -224,6 +225,7 @@ static bool run_program (work *of, char *const *words, const int streams[3])
         bool in_time =
             wait_for (of, &child, of->plan->streams ? streams + 1 : NULL, start_ns, &death);
         result->exit_code = !in_time ? -1 : death.signal ? 0 : death.code;
+        usage_record (result, &death);
         blame_memory (of, pid, mark);
         wait_for_others (of, streams[2]);
     }
@@ -324,8 +326,8 @@ static px_err lose (work *of)
 /* All who see the page see this, as all users of a host see its list of processes. Outputs stay private. */
 static void show_failure (const work *of, char *const *words)
 {
-    char message[200];
-    pxi_printer to = {message, sizeof message, 0};
+    char message[200], line[176];
+    pxi_printer to = {line, sizeof line, 0};
     const command_result *result = &of->result;
     if (!px_task_show_failure || !command_has_failed (result) || px_task_cancelled (of->task) ||
         vroot_is_aborted (of->root))
@@ -337,6 +339,8 @@ static void show_failure (const work *of, char *const *words)
                    result->signal ? result->signal : result->exit_code);
     for (; *words; words++)
         pxi_print (&to, " %s", *words);
+    /* Monitors match the number with the errors in the job's description. */
+    pxi_format (message, sizeof message, "%s (#%" PRIu64 ")", line, of->request->number);
     px_task_show_failure (of->task, message);
 }
 
