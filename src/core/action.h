@@ -17,7 +17,7 @@ typedef enum pxi_action_kind {
      * answered as one more crash; `culprit` is the task that did it. `elsewhere`: this host does not fit what the job
      * needs, so subtasks of the root run at other peers only. `repeats`: another run of the root has begun, so ask for
      * the results of its subtasks by PXI_EV_RECALL before they run. `begun`: it has begun before, so it does not wait
-     * for the start time of its job */
+     * for the start time of its job. attempt.resources and `gpus` are reserved for it */
     PXI_DO_RUN,
     /* run is no longer wanted: cancel it and all below. PXI_EV_FINISHED still follows (any result), soon.
      * With `flag`: end it with PXI_RESULT_RETURNED if no thread has taken it up, and otherwise do nothing */
@@ -108,6 +108,7 @@ typedef struct pxi_action {
     uint64_t branch;
     uint64_t blob;
     uint64_t module;
+    uint64_t gpus;   /* RUN: a bit for each GPU of this peer */
     uint64_t peer;   /* COMPLETE: where the result that was taken came from, */
     uint64_t run_ns; /* and how long it took there */
     uint32_t count;

@@ -38,8 +38,10 @@ typedef struct pxi_core_config {
     uint64_t preempt_ns;
     const pxi_weight *weights; /* the driver's */
     uint32_t n_weights;
-    uint32_t view_max;     /* <= PXI_VIEW_MAX */
-    uint32_t attempts_max; /* <= PXI_ATTEMPTS_MAX */
+    uint32_t memory_mib, n_gpus; /* that subtasks can reserve; n_gpus <= PXI_GPUS_MAX */
+    uint32_t job_memory_mib; /* that several subtasks of one job can reserve together; 0 = all */
+    uint32_t view_max;       /* <= PXI_VIEW_MAX */
+    uint32_t attempts_max;   /* <= PXI_ATTEMPTS_MAX */
     uint32_t redo_percent; /* budget of speculation: extra attempts per running ones; default 10 */
     /* of this host, see core/need.h; NULL = none. The driver may change the text between steps */
     const char *facts;
@@ -80,6 +82,9 @@ bool pxi_core_gathers (const pxi_core *core);
 
 /* Return how many slots this peer uses or has promised. */
 uint32_t pxi_core_slots_held (const pxi_core *core);
+/* Return what the other peers of this host have to know. After it has risen, the driver publishes it and then reads
+ * theirs, before the next message or tick. */
+pxi_host_use pxi_core_host_use (const pxi_core *core);
 
 /* Return whether the core waits for a shared input of this name. If not, the driver need not look at its bytes. */
 bool pxi_core_awaits (const pxi_core *core, const pxi_shared_name *name);
@@ -101,6 +106,8 @@ bool pxi_core_remembers (const pxi_core *core, pxi_job_id job);
 bool pxi_core_asks_again (const pxi_core *core, uint64_t module);
 /* Has this peer said that it understands this level of messages? */
 bool pxi_core_understands (const pxi_core *core, uint64_t peer, uint32_t level);
+/* Return whether the peer is known to have this PXI_FEATURE. */
+bool pxi_core_has_feature (const pxi_core *core, uint64_t peer, uint32_t feature);
 /* True if the peer has said that it leaves, until it is gone. Then it may have been started again. */
 bool pxi_core_leaves (const pxi_core *core, uint64_t peer);
 /* True if the peer is known, answers, and has not said that it leaves. */
@@ -162,6 +169,14 @@ typedef struct pxi_user_look {
 
 /* Returns how many were filled in. */
 uint32_t pxi_core_users (const pxi_core *core, uint64_t now_ns, pxi_user_look *looks, uint32_t max);
+
+typedef struct pxi_resources_look {
+    pxi_resources capacity, reserved;
+    pxi_resources drain; /* kept free for subtasks that wait, here or at other peers */
+    uint32_t n_waiting;  /* subtasks of this peer that wait for resources */
+} pxi_resources_look;
+
+pxi_resources_look pxi_core_resources (const pxi_core *core);
 
 typedef struct pxi_run_look {
     uint64_t run;

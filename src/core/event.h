@@ -98,14 +98,14 @@ typedef enum pxi_event_kind {
     PXI_EV_BETTER,
 
     /* count: slots of this peer whose processors other peers of its host use now. peer: one of these that yields its
-     * processors in turn, and is asked last; 0 = no further one */
+     * processors in turn, and is asked last; 0 = no further one. beside: their resources; NULL = unchanged */
     PXI_EV_NEIGHBOURS,
 
     PXI_EV_REACHED, /* address: a peer takes connections there after all */
     PXI_EV_MOVED,   /* address: others reach this peer there from now on */
 
-    /* job, taken (one), data (what it names): a subtask that makes or names data. Its executor never runs it by itself,
-     * and hands it over again after a PXI_DO_GIVE_BACK */
+    /* job, taken (one), data (what it names): a subtask that makes or names data, or states resources. Its executor
+     * never runs it by itself, and hands it over again after a PXI_DO_GIVE_BACK */
     PXI_EV_HANDED,
     /* job, run, token, data: a task below that run wants these bytes. Answered by PXI_DO_READ. flag: no longer */
     PXI_EV_READ,
@@ -243,6 +243,7 @@ typedef struct pxi_event {
     uint64_t limit_ns; /* SUBMIT, with copies: time that the job has, for its heirs; 0 = any */
     const pxi_entry *entry;
     const px_data *data;
+    const pxi_host_use *beside;
     /* FINISHED of an attempt whose result stays: `blob` is the receipt, and `whole` the result as it would travel */
     pxi_stayed stayed;
     uint64_t whole;

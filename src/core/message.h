@@ -12,6 +12,7 @@
 
 #include "base/prng.h"
 #include "core/limits.h"
+#include "core/resources.h"
 
 typedef struct pxi_address {
     uint8_t kind; /* 0 = none, 4 = TCP over IPv4, 6 = TCP over IPv6 */
@@ -71,6 +72,13 @@ enum {
     PXI_PEER_DATA = 32768, /* it holds and reads data (core/data/), and understands DATA */
 };
 
+/* Features of a peer. Releases up to 0.4.0 refuse further flags, but skip this field. Unknown bits are ignored. */
+enum {
+    PXI_FEATURE_RESOURCES = 1,    /* it admits subtasks by their CPUs, memory and GPUs */
+    PXI_FEATURE_DESCRIPTIONS = 2, /* it understands the descriptions of jobs */
+    PXI_FEATURES = PXI_FEATURE_RESOURCES | PXI_FEATURE_DESCRIPTIONS,
+};
+
 /* The level of messages that a peer understands. Release 0.1.0 does not state one. Each new kind of message raises the
  * last level by one and is sent only to peers of that level: see pxi_message_level () and src/extending.md. */
 enum {
@@ -102,6 +110,7 @@ typedef struct pxi_peer_record {
     uint32_t processor;
     uint32_t
         beat; /* rises within an incarnation if the peer is alive after all, or its record changes */
+    uint32_t features;
     uint32_t n_modules;
     uint64_t modules[PXI_PEER_MODULES_MAX]; /* first 8 bytes of each digest, big endian */
     char name[PXI_NAME_SIZE];
@@ -282,6 +291,7 @@ typedef struct pxi_attempt {
     uint8_t stays;       /* pxi_stays */
     uint16_t wants;      /* flags that its worker must have; not on the wire */
     pxi_job_owner owner; /* not on the wire: the driver reads it from the job's specification */
+    pxi_resources resources;
 } pxi_attempt;
 
 /* The end of an attempt, as its worker reports it. Values are on the wire. */
@@ -507,6 +517,12 @@ typedef struct pxi_message {
     /* of the job: see core/need.h; NULL = none. Only for peers of PXI_LEVEL_NEEDS */
     const char *need;
     pxi_job_owner owner; /* of the job of a PROBE */
+
+    /* OFFER: the demand that the lease is for. BUSY, to a probe with demands: all that the sender has */
+    pxi_resources resources;
+    /* PROBE, DISPATCH, DECLINE: the job's subtasks with resources that wait for the receiver, the oldest first */
+    uint32_t n_demands;
+    const pxi_demand *demands;
 
     const char *steps; /* NULL = none */
 

@@ -79,6 +79,16 @@ uint32_t pxi_core_slots_held (const pxi_core *core)
     return pxi_min (held, core->self.slots);
 }
 
+pxi_host_use pxi_core_host_use (const pxi_core *core)
+{
+    return (pxi_host_use){0};
+}
+
+pxi_resources_look pxi_core_resources (const pxi_core *core)
+{
+    return (pxi_resources_look){.capacity.cpus = core->self.slots};
+}
+
 void pxi_slots_beside (pxi_core *core, const pxi_event *event)
 {
     if (event->peer && event->peer != core->neighbours[0]) {

@@ -28,10 +28,10 @@ typedef Pxi__Wire__Envelope envelope;
 
 enum {
     /* Largest forms on the wire, tags and lengths included. */
-    /* every single field of an envelope at once, all best values, a need, steps */
-    PLAIN_SIZE_MAX = 1670,
-    RECORD_SIZE_MAX = 69 + 8 * PXI_PEER_MODULES_MAX + PXI_NAME_SIZE,
-    ATTEMPT_SIZE_MAX = 200,
+    /* every single field of an envelope at once, all best values, a need, steps, demands */
+    PLAIN_SIZE_MAX = 1670 + 32 * PXI_DEMANDS_MAX,
+    RECORD_SIZE_MAX = 75 + 8 * PXI_PEER_MODULES_MAX + PXI_NAME_SIZE,
+    ATTEMPT_SIZE_MAX = 224,
     KEY_SIZE_MAX = 8 + 5, /* fixed64, varint of 32 bits */
     REPORT_SIZE_MAX = KEY_SIZE_MAX + 10 + 10,
     REQUEST_SIZE_MAX = 16 + 1 + 8,
@@ -234,6 +234,7 @@ static void set_plain (const pxi_message *message, uint32_t uses, envelope *out)
     FIELD (input_max)                                                                              \
     FIELD (result_max)                                                                             \
     FIELD (beat)                                                                                   \
+    FIELD (features)                                                                               \
     FIELD (processor)
 
 static void set_record (const pxi_peer_record *record, Pxi__Wire__PeerRecord *out)
@@ -281,11 +282,50 @@ static void set_record (const pxi_peer_record *record, Pxi__Wire__PeerRecord *ou
     FIELD (stays, stays)                                                                           \
     FIELD (n_data, n_data)
 
-static void set_attempt (const pxi_attempt *attempt, Pxi__Wire__Attempt *out)
+static void set_resources (const pxi_resources *resources, Pxi__Wire__Resources *out)
+{
+    pxi__wire__resources__init (out);
+    SET (out, cpus, resources->cpus);
+    SET (out, memory_mib, resources->memory_mib);
+    SET (out, gpus, resources->gpus);
+    SET (out, pinned_gpu, resources->pinned_gpu);
+    SET (out, flags, resources->flags);
+}
+
+/* Return NULL if there are none to send. */
+static Pxi__Wire__Resources *new_resources (pxi_arena *arena, const pxi_resources *resources)
+{
+    Pxi__Wire__Resources *out =
+        resources->cpus || resources->flags ? pxi_arena_alloc (arena, sizeof *out) : NULL;
+    if (out)
+        set_resources (resources, out);
+    return out;
+}
+
+static void set_demand (const pxi_demand *demand, Pxi__Wire__Resources *out)
+{
+    set_resources (&demand->each, out);
+    SET (out, count, demand->count);
+    SET (out, may_drain, demand->may_drain);
+    SET (out, is_overdue, demand->is_overdue);
+}
+
+static bool has_demands (pxi_message_kind kind)
+{
+    return kind == PXI_PROBE || kind == PXI_DISPATCH || kind == PXI_DECLINE;
+}
+
+static bool has_resources (pxi_message_kind kind)
+{
+    return kind == PXI_OFFER || kind == PXI_BUSY;
+}
+
+static void set_attempt (pxi_arena *arena, const pxi_attempt *attempt, Pxi__Wire__Attempt *out)
 {
     pxi__wire__attempt__init (out);
 #define SET_ATTEMPT(field, member) SET (out, field, attempt->member);
     ATTEMPT_FIELDS (SET_ATTEMPT)
+    out->resources = new_resources (arena, &attempt->resources);
     if (!attempt->shared.size_bytes)
         out->has_shared_high = out->has_shared_low = false;
 }
@@ -367,7 +407,7 @@ static void set_arrays (pxi_arena *arena, const pxi_message *message, uint32_t u
     if ((uses & F_ATTEMPTS) || ((uses & F_INLINE) && message->has_inline)) {
         PXI_ASSERT (message->n_attempts <= attempts_max (message->kind));
         SET_LIST (out, attempts, arena, message->n_attempts,
-                  set_attempt (&message->attempts[at], out->attempts[at]));
+                  set_attempt (arena, &message->attempts[at], out->attempts[at]));
     }
     if (uses & F_KEYS)
         set_keys (arena, message, out);
@@ -377,6 +417,11 @@ static void set_arrays (pxi_arena *arena, const pxi_message *message, uint32_t u
         set_results (arena, message, uses & F_HEIRS, out);
     if (uses & F_REQUESTS)
         set_requests (arena, message, out);
+    if (has_resources (message->kind))
+        out->resources = new_resources (arena, &message->resources);
+    if (has_demands (message->kind) && message->n_demands)
+        SET_LIST (out, demands, arena, message->n_demands,
+                  set_demand (&message->demands[at], out->demands[at]));
 }
 
 static void set_best (const pxi_best *best, Pxi__Wire__Best *out)
@@ -677,6 +722,41 @@ static px_err take_records (const envelope *in, pxi_decoded *decoded, char *why)
     return PX_OK;
 }
 
+static px_err take_resources (const Pxi__Wire__Resources *in, pxi_resources *resources, char *why)
+{
+    if (!in)
+        return PX_OK;
+    CHECK (in->cpus <= UINT16_MAX, "resources with %u CPUs, over %d", in->cpus, UINT16_MAX);
+    CHECK (in->gpus <= UINT8_MAX && in->pinned_gpu <= UINT8_MAX, "resources with over %d GPUs",
+           UINT8_MAX);
+    CHECK (in->cpus || !(in->memory_mib || in->gpus || in->pinned_gpu), "resources without a CPU");
+    *resources = (pxi_resources){in->memory_mib, (uint16_t)in->cpus, (uint8_t)in->gpus,
+                                 (uint8_t)in->pinned_gpu, (uint8_t)in->flags};
+    return PX_OK;
+}
+
+static px_err take_demands (const envelope *in, pxi_decoded *decoded, char *why)
+{
+    pxi_message *message = &decoded->message;
+    if (has_resources (message->kind))
+        return take_resources (in->resources, &message->resources, why);
+    if (!has_demands (message->kind) || !in->n_demands)
+        return PX_OK;
+    CHECK (in->n_demands <= PXI_DEMANDS_MAX, "%zu demands, over %d", in->n_demands,
+           PXI_DEMANDS_MAX);
+    for (size_t i = 0; i < in->n_demands; i++) {
+        const Pxi__Wire__Resources *one = in->demands[i];
+        CHECK (one->cpus && one->count, "a demand for nothing");
+        decoded->demands[i] = (pxi_demand){.count = (uint16_t)at_most (UINT16_MAX, one->count),
+                                           .may_drain = one->may_drain,
+                                           .is_overdue = one->is_overdue};
+        TRY (take_resources (one, &decoded->demands[i].each, why));
+    }
+    message->n_demands = (uint32_t)in->n_demands;
+    message->demands = decoded->demands;
+    return PX_OK;
+}
+
 static px_err take_attempt (const Pxi__Wire__Attempt *in, pxi_attempt *attempt, char *why)
 {
     CHECK (in->subtask != 0, "an attempt with subtask 0");
@@ -694,7 +774,9 @@ static px_err take_attempt (const Pxi__Wire__Attempt *in, pxi_attempt *attempt, 
            "an attempt that names %u data in %u bytes", in->n_data, in->size_bytes);
 #define TAKE_ATTEMPT(field, member) attempt->member = (__typeof__ (attempt->member))in->field;
     ATTEMPT_FIELDS (TAKE_ATTEMPT)
-    return PX_OK;
+    CHECK (!in->device || !in->resources || !in->resources->cpus,
+           "an attempt with resources on a device");
+    return take_resources (in->resources, &attempt->resources, why);
 }
 
 static px_err take_attempts (const envelope *in, uint32_t needs, pxi_decoded *decoded, char *why)
@@ -909,6 +991,7 @@ static px_err take (const envelope *in, uint32_t n_payloads, pxi_decoded *decode
     TRY (take_arrays (in, kind, decoded, why));
     TRY (check_kind (message, why));
     TRY (take_bests (in, decoded, why));
+    TRY (take_demands (in, decoded, why));
     TRY (take_texts (in, kind->uses, decoded, why));
     TRY (take_verified (in, kind->uses, message, why));
     TRY (take_heirs (in, kind->uses, message, why));

@@ -44,6 +44,7 @@ typedef struct pxi_decoded {
     pxi_best bests[PXI_BESTS_MAX]; /* of the message */
     char need[PXI_NEED_SIZE];      /* the same */
     char steps[PXI_STEPS_SIZE];    /* the same */
+    pxi_demand demands[PXI_DEMANDS_MAX];
 } pxi_decoded;
 
 /* PX_EVERSION, PX_ETOOBIG, PX_EMALFORMED (`why`, PX_WHY_SIZE bytes, may be NULL, says which field),

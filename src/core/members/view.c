@@ -123,6 +123,12 @@ bool pxi_core_understands (const pxi_core *core, uint64_t id, uint32_t level)
     return peer && pxi_view_understands (peer, level);
 }
 
+bool pxi_core_has_feature (const pxi_core *core, uint64_t id, uint32_t feature)
+{
+    const pxi_peer *peer = pxi_map_pointer (&core->peers, id);
+    return peer && (peer->record.features & feature);
+}
+
 const char *pxi_core_name_of (const pxi_core *core, uint64_t id)
 {
     const pxi_peer *peer = pxi_map_pointer (&core->peers, id);
@@ -296,7 +302,7 @@ static void peer_restarted (pxi_core *core, pxi_peer *peer, uint64_t incarnation
     if (!PXI_MUTANT (RESTART_IGNORED))
         pxi_handshake_lost (core, peer, "restarted");
     set_marks (core, peer, false, false);
-    peer->missed = peer->record.beat = 0;
+    peer->missed = peer->record.beat = peer->record.features = 0;
     peer->watch.is_dead = peer->watch.has_own_word = false;
     peer->watch.doubted_ns = peer->watch.doomed_ns = 0;
     pxi_gossip_unlink (core, peer);
@@ -497,7 +503,10 @@ static void record_update (pxi_peer *peer, const pxi_peer_record *record)
         peer->answered_at = (pxi_address){0};
     }
     const uint32_t beat = pxi_max (peer->record.beat, record->beat);
+    /* Released peers pass records on without features. */
+    const uint32_t features = peer->record.features | record->features;
     peer->record = *record;
+    peer->record.features = features;
     peer->record.beat = beat;
     peer->record.name[PXI_NAME_SIZE - 1] = 0;
     peer->record.flags &= (uint16_t) ~(PXI_PEER_LEAVING | PXI_PEER_UNREACHED | PXI_PEER_DEAD);
