@@ -4,7 +4,7 @@
  *     PX_TRY (px_task_require (task, &(px_resources){.cpus = 4, .memory = 8 * PX_GIB}));
  *     PX_TRY (PX_MAP (task, solve, problems, n, solutions));
  *
- * From main (), use PX_MAP_WITH (). Resources are reserved, not enforced: a subtask that uses more is not stopped. */
+ * From main (), use PX_MAP_REQUIRING (). Resources are reserved, not enforced: a subtask that uses more is not stopped. */
 #ifndef PEEREXEC_RESOURCES_H
 #define PEEREXEC_RESOURCES_H
 
@@ -55,14 +55,14 @@ PX_API px_resources px_granted (void);
 PX_API int px_granted_gpu (uint32_t index);
 
 /** Run a function for each item like PX_MAP (), with resources for each call:
- *  PX_MAP_WITH (px_peer * or px_task *, const px_resources *, function, const input_type *, n, result_type *).
+ *  PX_MAP_REQUIRING (px_peer * or px_task *, const px_resources *, function, const input_type *, n, result_type *).
  *  Since:     0.5 */
-#define PX_MAP_WITH(where, each, name, items, n, results)                                          \
+#define PX_MAP_REQUIRING(where, each, name, items, n, results)                                     \
     px_map_with_typed (PX_WHERE (where), each, PX_CALLS (name).px_typed, PX_CALLS (name).px_clear, \
                        PX_ITEMS (PX_CALLS (name).px_items, items), n,                              \
                        PX_RESULTS (PX_CALLS (name).px_results, results))
 
-/** Run a typed task for each item, with resources. Use PX_MAP_WITH (), which calls this.
+/** Run a typed task for each item, with resources. Use PX_MAP_REQUIRING (), which calls this.
  *  Errors:    as px_task_require () and px_map_typed ()
  *  Threads:   Call it from the task itself, or without a task from any other thread.
  *  Since:     0.5 */
