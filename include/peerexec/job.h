@@ -38,6 +38,8 @@ typedef struct px_output {
  *  px_job_wait () calls it with one piece of text at a time. The callback must not wait for the job. */
 typedef void px_output_fn (void *context, const px_output *output);
 
+#define PX_JOB_NAME_SIZE 56 /* size of the longest name of a job, in bytes including the NUL */
+
 typedef struct px_job_options {
     size_t size; /* size of this struct in bytes, set by PX_JOB_OPTIONS_INIT */
     /* Branch numbers for branch points, and values for the names of px_tunable (). NULL = none. */
@@ -92,12 +94,19 @@ typedef struct px_job_options {
      * Requires `copies`. Intervals of whole days follow this process's local time (see docs/guides/long-jobs.md).
      * px_job_submit () returns the handle of the first occurrence. 0 = run once. Since 0.4 */
     uint64_t every_ns;
+    /* Name under which monitors list the job, which everybody can read. Longer names than PX_JOB_NAME_SIZE allows are
+     * truncated. NULL = the name of the program of px_main (), or else of the root task. Since 0.5 */
+    const char *name;
+    /* Number of subtasks that the job will have, or of the units that it reports (report.h). 0 = unknown. Since 0.5 */
+    uint64_t total;
+    /* Another job of this peer whose reports include this job's work. Monitors list only that job. Since 0.5 */
+    px_job *part_of;
 } px_job_options;
 
 #define PX_JOB_OPTIONS_INIT                                                                        \
     {                                                                                              \
         sizeof (px_job_options), NULL, 0, 0, 0, NULL, 0, NULL, NULL, NULL, 0, 0, NULL, 0, 0, 0, 0, \
-            0, 0, NULL, 0, 0                                                                       \
+            0, 0, NULL, 0, 0, NULL, 0, NULL                                                        \
     }
 
 /** Submit a job, and store its handle in *job. `task` is the full name of the root task, "module.task". The call does
@@ -313,6 +322,7 @@ PX_API void px_job_free (px_job **job);
  *
  *  The program's tuning profile is applied automatically, unless `--px-profile FILE|none` overrides it. `--px-tune`
  *  improves the profile by one step. `--px-report` prints the overhead, the branch numbers and their sources.
+ *  `--px-job-name NAME` names the program's jobs for monitors.
  *  Units:     Returns the exit code of `run`, except in these cases. It returns 1 if the peer cannot be opened, 2 for
  *             an invalid option, and 5 if --px-want is not met. It returns 6 if `run` returned 0 but --px-verify found
  *             an impure task. docs/guides/purity.md has the exit codes of --px-try.

@@ -36,6 +36,7 @@
  *     branch.h     many subtasks: px_branch_open (), px_for (), px_map (), also with a fold; broadcast data
  *     spawn.h      px_spawn (), px_sync (): fork-join with a few subtasks
  *     data.h       resident results, which remain on their workers, for sorts, joins and pipelines
+ *     report.h     progress, errors and resource usage for monitors
  *     publish.h    low-level data references, for runtimes of other languages
  *     call.h       subtasks that are serialized only if they leave the host
  *
@@ -75,6 +76,7 @@
 #include <peerexec/module.h>
 #include <peerexec/peer.h>
 #include <peerexec/publish.h>
+#include <peerexec/report.h>
 #include <peerexec/resources.h>
 #include <peerexec/service.h>
 #include <peerexec/spawn.h>

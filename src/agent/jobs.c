@@ -101,6 +101,7 @@ static void job_free (pxi_agent *agent, pxi_agent_job *job)
     pxi_list_remove (&job->in_agent);
     agent->n_jobs--;
     pxi_bytes_release (job->spec);
+    free (job->description);
     free (job);
 }
 

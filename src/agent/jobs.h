@@ -76,12 +76,13 @@ typedef struct pxi_agent_job {
     pxi_overhead reported; /* part of the core's overhead that outcomes of runs already carry */
     /* tasks with a kernel whose ranges were open here: a bit for each index modulo 64 */
     uint64_t range_tasks;
-    uint64_t first_range_ns;           /* time when the first of these ranges was opened */
-    uint64_t masters[PXI_MASTERS_MAX]; /* peers that have sent runs, the latest first */
-    struct pxi_tracing *tracing;       /* NULL: not traced */
-    struct pxi_printing *printing;     /* NULL: no text for other peers */
-    struct pxi_last *last;             /* NULL: no text that is sent with the outcome */
-    struct pxi_unsettled *unsettled;   /* NULL: no text of attempts has come */
+    uint64_t first_range_ns;             /* time when the first of these ranges was opened */
+    uint64_t masters[PXI_MASTERS_MAX];   /* peers that have sent runs, the latest first */
+    struct pxi_description *description; /* of px_task_report (); NULL = none */
+    struct pxi_tracing *tracing;         /* NULL: not traced */
+    struct pxi_printing *printing;       /* NULL: no text for other peers */
+    struct pxi_last *last;               /* NULL: no text that is sent with the outcome */
+    struct pxi_unsettled *unsettled;     /* NULL: no text of attempts has come */
 } pxi_agent_job;
 
 /* Return NULL if this peer does not work for the job. */

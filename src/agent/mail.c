@@ -477,7 +477,9 @@ static void answer_status (pxi_agent *agent, pxi_link link, uint64_t sequence,
         return;
     pxi_bytes *cancelled = pxi_cancel_answer (agent, link, question);
     pxi_tell (agent, &(pxi_address){0}, link, PXI_STATUS, sequence,
-              cancelled ? cancelled : pxi_report_make (agent, question, is_alone));
+              cancelled
+                  ? cancelled
+                  : pxi_report_make (agent, question, is_alone, pxi_link_is_trusted (agent, link)));
 }
 
 /* Report a refusal to callers that wait for a join. The core knows no such peer. */

@@ -103,6 +103,7 @@ void pxi_root_release (pxi_root *root)
         free (root->task_names[i]);
     free (root->task_names);
     free (root->bystanders);
+    free (root->description);
     free (root->compared.differences);
     free (root->traced);
     pxi_map_fini (&root->unpaired);

@@ -11,6 +11,7 @@
 
 #include "agent/compare.h"
 #include "agent/process/outputs.h"
+#include "agent/spec.h"
 #include "agent/types.h"
 #include "base/bytes.h"
 #include "base/list.h"
@@ -55,6 +56,8 @@ typedef struct pxi_root {
     char module_name[PXI_NAME_SIZE], task_name[PXI_NAME_SIZE];
     uint32_t task;
     pxi_bytes *input, *spec;
+    pxi_job_label label;
+    uint64_t part_of; /* number of the job of px_job_options.part_of; 0 = none */
     uint64_t timeout_ns, started_ns;
     uint32_t n_wanted; /* peers that must be able to run it */
     uint32_t n_copies; /* peers that go on with it if this one is lost */
@@ -97,7 +100,8 @@ typedef struct pxi_root {
     px_failure own_failure; /* where there is no chain */
     char message[PX_WHY_SIZE], full_name[PXI_FULL_NAME_SIZE], peer_name[PXI_NAME_SIZE];
     px_job_progress progress;
-    uint32_t n_heirs; /* other peers that can go on with it */
+    uint32_t n_heirs;                    /* other peers that can go on with it */
+    struct pxi_description *description; /* of px_job_report (); NULL = none */
     px_bystander *bystanders;
     uint32_t n_bystanders;
     pxi_compared compared;

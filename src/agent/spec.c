@@ -11,6 +11,7 @@
 #include "base/digest.h"
 #include "base/error.h"
 #include "core/limits.h"
+#include "wire/description.h"
 #include "wire/text.h"
 
 enum { VERSION = 1, FLAG_TRACE = 1, FLAG_FIXED = 2, FLAG_RISES = 4, FLAGS = 7, HEADER_SIZE = 8 };
@@ -24,7 +25,10 @@ enum { N_MORE = 3 }; /* points that only jobs with copies or a start time have *
 #define SCHEDULE "px:rep:"
 #define USER "px:user:"
 #define LAST "px:last:"
-enum { VALUES_PART = PXI_POINT_SIZE_MAX - 8, LAST_DIGITS = 10 };
+#define FAILED "px:failed:"
+#define NAME "px:name:"
+#define TOTAL "px:total:"
+enum { VALUES_PART = PXI_POINT_SIZE_MAX - 8 };
 
 static bool number_is_valid (int32_t number)
 {
@@ -171,6 +175,17 @@ px_err pxi_spec_set_owner (pxi_bytes **bytes, const char *user, int32_t priority
     return add_point (bytes, name, priority + PXI_PRIORITY_MAX, why);
 }
 
+px_err pxi_spec_set_label (pxi_bytes **bytes, const pxi_job_label *label)
+{
+    char name[PXI_POINT_SIZE_MAX + 1];
+    snprintf (name, sizeof name, NAME "%s", label->name);
+    px_err err = add_point (bytes, name, 1, NULL);
+    snprintf (name, sizeof name, TOTAL "%" PRIx64, label->total);
+    if (err == PX_OK && label->total)
+        err = add_point (bytes, name, 1, NULL);
+    return err == PX_EFULL ? PX_OK : err;
+}
+
 px_err pxi_spec_set_schedule (pxi_bytes **bytes, const pxi_schedule *schedule, char *why)
 {
     uint8_t encoded[PXI_SCHEDULE_SIZE_MAX];
@@ -248,7 +263,8 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
         if (!get_point (&reader, number, name))
             return false;
         if (take_bytes (name, VALUES, spec->values, &spec->values_size, sizeof spec->values) ||
-            strncmp (name, USER, strlen (USER)) == 0)
+            strncmp (name, USER, strlen (USER)) == 0 || strncmp (name, NAME, strlen (NAME)) == 0 ||
+            strncmp (name, TOTAL, strlen (TOTAL)) == 0)
             continue;
         bool has_processes = strcmp (name, PXI_SPEC_PROCESSES) == 0;
         bool prints_once = strcmp (name, PXI_SPEC_PRINTS_ONCE) == 0;
@@ -398,32 +414,56 @@ bool pxi_spec_schedule (const pxi_bytes *bytes, pxi_schedule *schedule)
     return pxi_schedule_decode (encoded, size, schedule);
 }
 
-/* Return the digits of the point "px:last:", which have no NUL behind them; NULL = there are none. */
-static char *find_last (const pxi_bytes *bytes, char name[PXI_POINT_SIZE_MAX + 1])
-{
-    int32_t number;
-    spec_reader reader = points_of (bytes);
-    bool is_there =
-        seek_point (&reader, LAST, &number, name) && strlen (name) == strlen (LAST) + LAST_DIGITS;
-    return is_there
-               ? (char *)pxi_bytes_data (bytes) + pxi_bytes_size (bytes) - reader.left - LAST_DIGITS
-               : NULL;
-}
-
-pxi_last_run pxi_spec_last (const pxi_bytes *bytes)
+/* Return the hexadecimal number after the prefix of a point; 0 = there is no such point. */
+static uint64_t read_digits (const pxi_bytes *bytes, const char *prefix)
 {
     char name[PXI_POINT_SIZE_MAX + 1];
-    const uint64_t both = find_last (bytes, name) ? strtoull (name + strlen (LAST), NULL, 16) : 0;
-    return (pxi_last_run){(uint32_t)(both >> 8), both & 0xff};
+    int32_t number;
+    spec_reader reader = points_of (bytes);
+    return seek_point (&reader, prefix, &number, name) ? strtoull (name + strlen (prefix), NULL, 16)
+                                                       : 0;
+}
+
+/* Overwrite that number, or add the point if there is room. */
+static void write_digits (pxi_bytes **bytes, const char *prefix, int n_digits, uint64_t value)
+{
+    char old[PXI_POINT_SIZE_MAX + 1], name[PXI_POINT_SIZE_MAX + 1];
+    int32_t number;
+    spec_reader reader = points_of (*bytes);
+    const size_t size =
+        (size_t)snprintf (name, sizeof name, "%s%0*" PRIx64, prefix, n_digits, value);
+    if (!seek_point (&reader, prefix, &number, old))
+        add_point (bytes, name, 1, NULL);
+    else if (strlen (old) == size)
+        memcpy ((char *)pxi_bytes_data (*bytes) + pxi_bytes_size (*bytes) - reader.left - size,
+                name, size);
+}
+
+pxi_job_label pxi_spec_label (const pxi_bytes *bytes)
+{
+    char name[PXI_POINT_SIZE_MAX + 1];
+    int32_t number;
+    spec_reader reader = points_of (bytes);
+    pxi_job_label label = {.total = read_digits (bytes, TOTAL)};
+    if (seek_point (&reader, NAME, &number, name))
+        pxi_description_line (label.name, sizeof label.name, name + strlen (NAME));
+    return label;
+}
+
+/* Release 0.4.0 copies "px:failed:" unchanged, so the point says which occurrence it is about. */
+pxi_last_run pxi_spec_last (const pxi_bytes *bytes)
+{
+    const uint64_t last = read_digits (bytes, LAST), failed = read_digits (bytes, FAILED);
+    return (pxi_last_run){(uint32_t)(last >> 8), last & 0xff,
+                          failed >> 32 == last >> 8 ? (uint32_t)failed : 0};
 }
 
 pxi_bytes *pxi_spec_with_last (const pxi_bytes *bytes, const pxi_last_run *last)
 {
-    char name[PXI_POINT_SIZE_MAX + 1];
     pxi_bytes *copy = pxi_bytes_copy (pxi_bytes_data (bytes), pxi_bytes_size (bytes));
-    char *digits = find_last (copy, name);
-    snprintf (name, sizeof name, "%08" PRIx32 "%02" PRIx32, last->start_s, last->code & 0xff);
-    if (digits)
-        memcpy (digits, name, LAST_DIGITS);
+    if (copy)
+        write_digits (&copy, LAST, 10, (uint64_t)last->start_s << 8 | (last->code & 0xff));
+    if (copy && last->n_failed)
+        write_digits (&copy, FAILED, 16, (uint64_t)last->start_s << 32 | last->n_failed);
     return copy;
 }

@@ -16,7 +16,9 @@
  * "px:user:" and a name is the user who has submitted the job, and its number is the priority plus PXI_PRIORITY_MAX.
  * A periodic job has its schedule (base/schedule.h) in points "px:rep:", escaped as values are. Their number is the
  * version of the schedule's encoding. The job also has "px:last:" with 8 and 2
- * hexadecimal digits for the start and the code of the previous occurrence. Further such points are defined below. */
+ * hexadecimal digits for the start and the code of the previous occurrence. "px:failed:" repeats that start, and has
+ * 8 more digits for its failed tasks. A job with copies has its name after "px:name:", and its total in hexadecimal
+ * after "px:total:". Further such points are defined below. */
 #ifndef PXI_AGENT_SPEC_H
 #define PXI_AGENT_SPEC_H
 
@@ -81,10 +83,21 @@ px_err pxi_spec_set_owner (pxi_bytes **bytes, const char *user, int32_t priority
 /* Return the owner of a specification that was decoded already, and write its name unless `user` is NULL. */
 pxi_job_owner pxi_spec_owner (const pxi_bytes *bytes, char *user);
 
+/* The part of a job's description that is known at its submission. */
+typedef struct pxi_job_label {
+    char name[PX_JOB_NAME_SIZE]; /* "" = a release before 0.5.0 has submitted the job */
+    uint64_t total;              /* 0 = not known */
+} pxi_job_label;
+
+/* Replace the specification by one with as much of the label as it has points for. PX_ENOMEM. */
+px_err pxi_spec_set_label (pxi_bytes **bytes, const pxi_job_label *label);
+pxi_job_label pxi_spec_label (const pxi_bytes *bytes);
+
 /* The previous occurrence of a periodic job. */
 typedef struct pxi_last_run {
-    uint32_t start_s; /* 0 = there is none */
-    uint32_t code;    /* px_err */
+    uint32_t start_s;  /* 0 = there is none */
+    uint32_t code;     /* px_err */
+    uint32_t n_failed; /* tasks */
 } pxi_last_run;
 
 /* Replace the specification by one of a periodic job. Errors as above. */

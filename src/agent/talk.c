@@ -6,6 +6,7 @@
  * Threads: those of applications, and the loop. */
 #include <peerexec/talk.h>
 
+#include "agent/description.h"
 #include "agent/jobs.h"
 #include "agent/loop.h"
 #include "agent/process/executors.h"
@@ -64,6 +65,12 @@ static void pass_letter (pxi_agent *agent, void *argument)
 void pxi_talk_told (pxi_agent *agent, const pxi_agent_executor *executor, pxi_note_told *told)
 {
     pxi_root *root = executor->job ? executor->job->root : NULL;
+    if (!told->run) {
+        const pxi_agent_run *run = pxi_map_pointer (&agent->runs, told->n_heard);
+        if (run && run->root && run->executor == executor)
+            pxi_description_hear (executor->job, told->bytes);
+        return;
+    }
     if (!root || !root->talks || root->talk_run != told->run)
         return;
     pxi_talked *talked = &root->talked;

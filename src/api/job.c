@@ -5,6 +5,7 @@
 
 #include <peerexec/verify.h>
 
+#include "agent/description.h"
 #include "agent/monitor/facts.h"
 #include "agent/spec.h"
 #include "api/console.h"
@@ -94,6 +95,10 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
                          px_job_options *options)
 {
     pxi_agent *agent = peer->agent;
+    pxi_description_line (root->label.name, sizeof root->label.name,
+                          options->name && *options->name ? options->name : root->full_name);
+    root->label.total = options->total;
+    root->part_of = options->part_of ? options->part_of->root->id.number : 0;
     root->timeout_ns = options->timeout_ns;
     root->compared.wanted = options->verify;
     root->n_wanted = options->want;
@@ -136,7 +141,8 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
                                   options->why);
         err = err == PX_EFULL && !options->priority ? PX_OK : err;
     }
-    return err;
+    /* The specification goes with every subtask, so it has the label only if heirs need it. */
+    return err == PX_OK && root->n_copies ? pxi_spec_set_label (&root->spec, &root->label) : err;
 }
 
 static px_err submit (const px_peer *peer, pxi_root *root, const void *input, size_t input_size,
@@ -295,6 +301,8 @@ px_err px_job_submit (px_peer *peer, const char *task, const void *input, size_t
         options.want = peer->want;
     if (!options.need)
         options.need = peer->need;
+    if (!options.name)
+        options.name = peer->job_name;
     if (!options.priority)
         options.priority = peer->priority;
     options.compute_again |= peer->compute_again;
@@ -358,6 +366,16 @@ px_err px_job_progress_read (px_job *job, px_job_progress *progress)
     now.size = size < sizeof now ? size : sizeof now;
     memcpy (progress, &now, now.size);
     return PX_OK;
+}
+
+px_err px_job_report (px_job *job, const px_report *report)
+{
+    PXI_KEEP_ERRNO;
+    if (!job)
+        return PX_EINVAL;
+    return !pxi_job_is_here (job) || job->root->is_attached
+               ? PX_ESTATE
+               : pxi_description_report (job->root, report);
 }
 
 size_t px_job_shares (px_job *job, px_job_share *shares, size_t n_max)

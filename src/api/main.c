@@ -228,6 +228,7 @@ static px_peer *open_peer (main_settings *from, const px_module_def *module)
         peer->compute_again = numbers[COMPUTE_AGAIN] != 0;
         peer->verify = from->verify;
         peer->priority = from->priority;
+        peer->job_name = texts[JOB_NAME] ? texts[JOB_NAME] : program_invocation_short_name;
     }
     return peer;
 }

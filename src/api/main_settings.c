@@ -12,6 +12,7 @@
 #include "core/limits.h"
 #include "core/need.h"
 #include "wire/text.h"
+#include "wire/text.h"
 
 enum { RESULTS_MIB_MAX = 1 << 24 };
 
@@ -54,6 +55,7 @@ static const struct {
                         "run a fraction of subtasks (5%) twice, and compare")},
     [PRIORITY] = {OPTION ("--px-priority", "N",
                           "order among your own jobs: higher ones run first")},
+    [JOB_NAME] = {OPTION ("--px-job-name", "NAME", "name in job lists; default: the program")},
     [CLUSTER] = {OPTION ("--px-cluster", "NAME", "use another cluster file; 'none' = run alone")},
     [JOIN] = {OPTION ("--px-join", "ADDRESS", "join the cluster of the peer at ADDRESS")},
     [KEY] = {OPTION ("--px-key", "FILE", "the key of that cluster"), .is_for_copies = true},
@@ -85,11 +87,11 @@ static const struct {
 bool pxi_main_settings_help (const char *program)
 {
     static const int order[] = {
-        BAR,      TRY,           SLOTS,     PROCESSES,  LOCAL,       SSH,      SSH_FILE,
-        LAUNCHER, NOT_HERE,      WITH,      ALSO,       NEED,        WANT,     VERIFY,
-        PRIORITY, CLUSTER,       JOIN,      KEY,        LISTEN,      NAME,     SERVE,
-        DEVICES,  STACK_KIB,     INPUT_MIB, RESULT_MIB, RESULTS_MIB, DATA_MIB, KEEP_RESULTS,
-        KEEP_MIB, COMPUTE_AGAIN, PROFILE,   TUNE,       REPORT,      HELP};
+        BAR,          TRY,      SLOTS,         PROCESSES, LOCAL,      SSH,         SSH_FILE,
+        LAUNCHER,     NOT_HERE, WITH,          ALSO,      NEED,       WANT,        VERIFY,
+        PRIORITY,     JOB_NAME, CLUSTER,       JOIN,      KEY,        LISTEN,      NAME,
+        SERVE,        DEVICES,  STACK_KIB,     INPUT_MIB, RESULT_MIB, RESULTS_MIB, DATA_MIB,
+        KEEP_RESULTS, KEEP_MIB, COMPUTE_AGAIN, PROFILE,   TUNE,       REPORT,      HELP};
     static_assert (sizeof order / sizeof *order == N_OPTIONS - 1, "all but WITH_PARENT");
     printf ("usage: %s [--px-OPTION...] [ARGUMENT...]\n\n"
             "This program runs its tasks on the CPUs of this host, and on all hosts of\n"
@@ -148,6 +150,8 @@ static bool take_option (main_settings *to, int option, const char *value)
         return pxi_need_check (value, why) || complain (why, name);
     if (option == VERIFY)
         return pxi_share_read (value, &to->verify) || complain (PXI_SHARE_WANTED, name);
+    if (option == JOB_NAME)
+        return pxi_text_is_job_name (value) || complain (PXI_JOB_NAME_WANTED, name);
     if (option == PRIORITY)
         return pxi_priority_read (value, &to->priority) || complain (PXI_PRIORITY_WANTED, name);
     if (option == JOIN && to->n_joins == PXI_LISTED_MAX) {

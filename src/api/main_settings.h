@@ -22,6 +22,7 @@ enum {
     NEED,
     VERIFY,
     PRIORITY,
+    JOB_NAME,
     PROFILE,
     JOIN,
     WITH,

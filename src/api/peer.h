@@ -15,6 +15,7 @@ struct px_peer {
     uint32_t want;               /* of jobs whose options have none */
     int32_t priority;            /* the same */
     const char *need;            /* the same */
+    const char *job_name;        /* the same */
     int compute_again;           /* in all jobs */
     double verify;               /* the same */
     bool lent;                   /* px_main () closes it, after the program's `run` */

@@ -7,6 +7,7 @@
 #include "cli/output.h"
 #include "cli/start_time.h"
 #include "cli/units.h"
+#include "wire/text.h"
 
 #define SECOND UINT64_C (1000000000)
 
@@ -14,6 +15,8 @@ bool terms_read (job_terms *terms, bool is_quiet)
 {
     char why[START_TIME_WHY_SIZE], text[100];
     const uint64_t now_ns = pxi_clock_unix_ns ();
+    if (terms->name && !pxi_text_is_job_name (terms->name))
+        return output_complain ("--job-name", PXI_JOB_NAME_WANTED);
     if (terms->priority_text && !pxi_priority_read (terms->priority_text, &terms->priority))
         return output_complain ("--priority", PXI_PRIORITY_WANTED);
     if (terms->every && (!units_read_time (terms->every, &terms->every_ns) || !terms->every_ns ||
@@ -32,6 +35,8 @@ bool terms_read (job_terms *terms, bool is_quiet)
 
 void terms_apply (const job_terms *terms, px_job_options *options)
 {
+    if (terms->name)
+        options->name = terms->name;
     options->priority = terms->priority;
     options->start_ns = terms->start_ns;
     options->every_ns = terms->every_ns;

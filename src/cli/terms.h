@@ -1,4 +1,4 @@
-/* peer-run --priority, --at and --every, for tasks and for commands. */
+/* peer-run --job-name, --priority, --at and --every, for tasks and for commands. */
 #ifndef PXI_CLI_TERMS_H
 #define PXI_CLI_TERMS_H
 
@@ -9,7 +9,7 @@
 #include "cli/options.h"
 
 typedef struct job_terms {
-    const char *priority_text, *at, *every; /* NULL = not given */
+    const char *priority_text, *at, *every, *name; /* NULL = not given */
     int32_t priority;
     uint64_t start_ns, every_ns;
 } job_terms;
@@ -18,6 +18,12 @@ typedef struct job_terms {
     {                                                                                              \
         TEXT ("priority", (at) + offsetof (job_terms, priority_text), "N",                         \
               "order among your own jobs, from -1000 to 1000: higher ones run first; default 0")   \
+    }
+#define JOB_NAME_ENTRY(at)                                                                         \
+    {                                                                                              \
+        TEXT ("job-name", (at) + offsetof (job_terms, name), "NAME",                               \
+              "name of the job in peer-jobs, peer-top and the dashboard; default: its program, "   \
+              "script or task")                                                                    \
     }
 #define AT_ENTRY(at_)                                                                              \
     {                                                                                              \

@@ -5,7 +5,7 @@ sodium_dep = dependency('libsodium', version: '>=1.0.18')
 # 3.3.0 accepts a file system that is already mounted (/dev/fd/N).
 fuse_dep = dependency('fuse3', version: '>=3.3.0', include_type: 'system').partial_dependency(compile_args: true)
 commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'protocol/outputs.c', 'protocol/paths.c',
-  'protocol/permissions.c',
+  'protocol/describe.c', 'protocol/permissions.c',
   'protocol/place.c', 'protocol/plus.c', 'protocol/programs.c', 'protocol/records.c', 'protocol/shell.c', 'protocol/table.c',
   'protocol/template.c', 'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
   include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
@@ -40,7 +40,7 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c',
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',
   input: [px_command_src, files('worker/attempt.h', 'worker/copy.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
-    'protocol/detached.h', 'protocol/driven.h', 'protocol/outage.h',
+    'protocol/describe.c', 'protocol/detached.h', 'protocol/driven.h', 'protocol/outage.h',
     'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
     'protocol/plus.c', 'protocol/programs.c', 'protocol/protocol.h', 'protocol/questions.h', 'protocol/records.c',
     'protocol/permissions.c', 'protocol/permissions.h',

@@ -717,6 +717,19 @@ uint32_t pxi_core_away (const pxi_core *core, pxi_away_look *looks, uint32_t max
     return n;
 }
 
+uint32_t pxi_core_running (const pxi_core *core, pxi_job_id id)
+{
+    const pxi_job_entry *entry = pxi_job_entry_find (&core->jobs, id);
+    const pxi_job *job = entry ? PXI_LIST_ENTRY (entry, const pxi_job, by_id) : NULL;
+    if (!job)
+        return 0;
+    uint32_t n = job->slots.active;
+    PXI_LIST_EACH_OF (const pxi_subtask, subtask, in_job, &job->away.subtasks)
+        n += PXI_LIST_FIND (const pxi_attempt_state, at, in_subtask, &subtask->attempts,
+                            at->peer) != NULL;
+    return (uint32_t)pxi_above (n, job->place.n_carried);
+}
+
 pxi_overhead pxi_core_overhead (const pxi_core *core, pxi_job_id id)
 {
     const pxi_job_entry *entry = pxi_job_entry_find (&core->jobs, id);

@@ -138,6 +138,8 @@ typedef struct pxi_root_look {
 pxi_root_look pxi_core_root (const pxi_core *core, pxi_job_id job);
 /* Return whether a root that is held back should stay so: more urgent jobs of its user have begun and get no slot. */
 bool pxi_core_is_queued (const pxi_core *core, pxi_job_id job);
+/* Return how many tasks of a job execute here, or have been sent from here and have a slot. */
+uint32_t pxi_core_running (const pxi_core *core, pxi_job_id job);
 /* Return the outcome of a job with copies, if it is here; 0 = it is not. */
 uint64_t pxi_core_outcome (const pxi_core *core, pxi_job_id job);
 

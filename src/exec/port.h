@@ -311,7 +311,8 @@ typedef struct pxi_note_kept {
 } pxi_note_kept;
 
 typedef struct pxi_note_told {
-    uint64_t run;
+    uint64_t
+        run; /* 0 = the bytes are a pxi_task_report of the run `n_heard`, which released agents drop */
     pxi_bytes *bytes; /* NULL = none */
     uint64_t n_heard; /* bytes that the task has heard since the last TOLD */
 } pxi_note_told;

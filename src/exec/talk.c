@@ -18,6 +18,7 @@
 #include "exec/run.h"
 #include "exec/talk.h"
 #include "exec/watch.h"
+#include "wire/description.h"
 
 #define NEWS ((uintptr_t)2)
 
@@ -218,4 +219,24 @@ px_err px_task_tell (px_task *task, const void *bytes, size_t size)
     if (err != PX_OK)
         pxi_bytes_release (copy);
     return err;
+}
+
+px_err px_task_report (px_task *task, const px_report *report)
+{
+    pxi_task_report copy;
+    const size_t size = task ? pxi_task_report_fill (&copy, report) : 0;
+    if (!size)
+        return PX_EINVAL;
+    pxi_pool *pool = task->fiber->pool;
+    if (task->item->owner)
+        return PX_OK;
+    pxi_notice notice = PXI_NOTICE (TOLD, told, .bytes = pxi_bytes_copy (&copy, size),
+                                    .n_heard = task->fiber->run->id);
+    if (!notice.told.bytes)
+        return PX_ENOMEM;
+    notice.wait_ns = SOON_NS;
+    pthread_mutex_lock (&pool->lock);
+    pxi_pool_notify (pool, &notice);
+    pthread_mutex_unlock (&pool->lock);
+    return PX_OK;
 }

@@ -24,12 +24,14 @@ enum {
     SHARE_SIZE_MAX = PX_NAME_SIZE_MAX + 64,
     POINT_SIZE_MAX = PX_POINT_SIZE_MAX + 64,
     ANSWERS_SIZE_MAX = TASK_MAX + 10 * PX_ANSWERS_MAX + 16,
+    DESCRIPTION_MAX = 8192,
     /* A full chain unpacks to less than twice its size. A hostile one of empty failures would
      * unpack to sixty times its size: it ends here, at four. */
     UNPACK_MAX = 4 * PXI_CHAIN_SIZE_MAX,
 };
 static_assert (PXI_FAILURES_MAX * FAILURE_SIZE_MAX + PXI_SHARES_MAX * SHARE_SIZE_MAX +
-                       PXI_POINTS_MAX * (POINT_SIZE_MAX + ANSWERS_SIZE_MAX) + 64 <=
+                       PXI_POINTS_MAX * (POINT_SIZE_MAX + ANSWERS_SIZE_MAX) + DESCRIPTION_MAX +
+                       64 <=
                    PXI_CHAIN_SIZE_MAX,
                "whatever is encoded can be decoded");
 
@@ -128,6 +130,7 @@ pxi_bytes *pxi_chain_encode (const pxi_chain *chain)
     SET (&out, scheduling_ns, chain->scheduling_ns);
     SET (&out, duplicate_ns, chain->duplicate_ns);
     SET (&out, next_s, chain->next_s);
+    SET_CLEAN (&out, description, &arena, chain->description, DESCRIPTION_MAX);
     SET (&out, n_failures_dropped, chain->n_failures_dropped + (chain->n_failures - n_failures));
     SET_LIST (&out, failures, &arena, n_failures,
               set_failure (&arena, &chain->failures[at], out.failures[at]));
@@ -158,7 +161,8 @@ static bool is_point_sound (const Pxi__Wire__Point *in)
 static bool is_sound (const Pxi__Wire__Chain *in)
 {
     if (in->n_failures > PXI_FAILURES_MAX || in->n_shares > PXI_SHARES_MAX ||
-        in->n_points > PXI_POINTS_MAX || in->n_answers > PXI_POINTS_MAX)
+        in->n_points > PXI_POINTS_MAX || in->n_answers > PXI_POINTS_MAX ||
+        in->description.len > DESCRIPTION_MAX)
         return false;
     for (size_t i = 0; i < in->n_failures; i++)
         if (!is_failure_sound (in->failures[i]))
@@ -178,7 +182,7 @@ static bool is_sound (const Pxi__Wire__Chain *in)
 /* Room for the texts of a sound chain, each with its NUL. */
 static size_t texts_size (const Pxi__Wire__Chain *in)
 {
-    size_t size = 0;
+    size_t size = in->description.len ? in->description.len + 1 : 0;
     for (size_t i = 0; i < in->n_failures; i++) {
         const Pxi__Wire__Failure *failure = in->failures[i];
         size +=
@@ -273,27 +277,32 @@ static px_err take (const Pxi__Wire__Chain *in, pxi_chain *chain)
         take_point (in->points[chain->n_points], &chain->points[chain->n_points]);
     for (; chain->n_requests < in->n_answers; chain->n_requests++)
         take_answers (in->answers[chain->n_requests], &chain->requests[chain->n_requests]);
+    if (in->description.len)
+        chain->description = take_text (&texts, &in->description);
     PXI_ASSERT (texts <= memory + size);
     return PX_OK;
 }
 
-px_err pxi_chain_decode (const pxi_bytes *bytes, pxi_chain *chain)
+static px_err decode (const void *data, size_t size, pxi_chain *chain)
 {
     *chain = (pxi_chain){0};
-    size_t size = pxi_bytes_size (bytes);
     if (size == 0)
         return PX_OK;
     if (size > PXI_CHAIN_SIZE_MAX)
         return PX_EMALFORMED;
     pxi_arena arena;
     pxi_arena_init (&arena, UNPACK_MAX);
-    Pxi__Wire__Chain *in =
-        pxi__wire__chain__unpack (&arena.allocator, size, pxi_bytes_data (bytes));
+    Pxi__Wire__Chain *in = pxi__wire__chain__unpack (&arena.allocator, size, data);
     px_err err = arena.out_of_memory     ? PX_ENOMEM
                  : !in || !is_sound (in) ? PX_EMALFORMED
                                          : take (in, chain);
     pxi_arena_fini (&arena);
     return err;
+}
+
+px_err pxi_chain_decode (const pxi_bytes *bytes, pxi_chain *chain)
+{
+    return decode (pxi_bytes_data (bytes), pxi_bytes_size (bytes), chain);
 }
 
 void pxi_chain_fini (pxi_chain *chain)
@@ -420,6 +429,14 @@ bool pxi_outcome_peek (const pxi_bytes *frame, uint32_t *code)
         return false;
     *code = le32toh (begins->code);
     return true;
+}
+
+bool pxi_outcome_chain (const pxi_bytes *frame, uint32_t *code, pxi_chain *chain)
+{
+    const head *begins = pxi_bytes_data (frame);
+    return pxi_outcome_peek (frame, code) &&
+           decode ((const uint8_t *)(begins + 1) + le64toh (begins->value_size),
+                   le64toh (begins->chain_size), chain) == PX_OK;
 }
 
 /* NULL = there are no such bytes, or no memory. */

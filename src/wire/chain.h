@@ -35,8 +35,10 @@ typedef struct pxi_chain {
     size_t n_requests;
     uint64_t scheduling_ns, duplicate_ns; /* overhead, as in px_job_progress */
     uint32_t next_s; /* in the outcome of a periodic job: its next start; 0 = none */
-    bool bound;      /* the result may depend on the job: others must not reuse it */
-    void *memory;    /* everything above lies in it */
+    /* in the outcome of a job with copies: JSON of agent/description.h, without details; NULL = none */
+    const char *description;
+    bool bound;   /* the result may depend on the job: others must not reuse it */
+    void *memory; /* everything above lies in it */
 } pxi_chain;
 
 /* NULL when out of memory. Over the limits: cut and counted, never an error. */
@@ -74,6 +76,8 @@ typedef struct pxi_ended {
 pxi_bytes *pxi_outcome_encode (const pxi_ended *ended);
 /* Read only the code. Return false if the frame is malformed. */
 bool pxi_outcome_peek (const pxi_bytes *frame, uint32_t *code);
+/* Read only the code and the chain. Return false if they are malformed, or without memory. */
+bool pxi_outcome_chain (const pxi_bytes *frame, uint32_t *code, pxi_chain *chain);
 /* Return false if the frame is malformed, or if there is no memory for a copy. On true, all bytes are the caller's, and
  * the value is not NULL. */
 bool pxi_outcome_decode (const pxi_bytes *frame, pxi_ended *ended);

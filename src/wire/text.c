@@ -50,6 +50,12 @@ bool pxi_text_valid (const void *data, size_t size)
     return true;
 }
 
+bool pxi_text_is_job_name (const char *name)
+{
+    const size_t size = strlen (name);
+    return size && size < PX_JOB_NAME_SIZE && pxi_text_valid (name, size);
+}
+
 size_t pxi_text_clean (char *text, size_t size_max, const void *data, size_t size)
 {
     const uint8_t *at = data;

@@ -11,6 +11,9 @@
 /* UTF-8 without control characters; newline and tab neither. */
 bool pxi_text_valid (const void *data, size_t size);
 
+#define PXI_JOB_NAME_WANTED "expected 1 to 55 bytes of UTF-8 text without control characters"
+bool pxi_text_is_job_name (const char *name);
+
 /* Return how many bytes at `at` are printable ASCII or tabs, or that of one other character; 0 = none that a terminal
  * shows as it is. */
 size_t pxi_text_shown (const char *at, size_t left);

@@ -271,7 +271,7 @@ static const char *has (void)
 {
     static char text[32];
     uint64_t n_left_out;
-    json_t *roster = pxi_roster_report (rig.agent, &n_left_out);
+    json_t *roster = pxi_roster_report (rig.agent, false, &n_left_out);
     const char *told = json_string_value (json_object_get (json_array_get (roster, 0), "has"));
     snprintf (text, sizeof text, "%s", told ? told : "");
     json_decref (roster);
@@ -348,7 +348,7 @@ Test (agent_roster, is_bounded_and_says_what_is_missing)
     rig.root = (pxi_root_look){.there = true};
     for (uint64_t i = 1; i <= PXI_ROSTER_MAX + MORE; i++)
         pxi_roster_note (rig.agent, (pxi_job_id){THEM, i}, &root.attempt);
-    json_t *roster = pxi_roster_report (rig.agent, &n_left_out);
+    json_t *roster = pxi_roster_report (rig.agent, false, &n_left_out);
     char *text = json_dumps (roster, JSON_COMPACT);
     cr_expect_eq (json_array_size (roster), PXI_ROSTER_MAX);
     cr_expect_eq (n_left_out, MORE);

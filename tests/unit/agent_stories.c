@@ -130,7 +130,7 @@ static void close_job (pxi_job_id job)
 /* Write the jobs as peer-top shows them, a line each. */
 static void report (void)
 {
-    pxi_bytes *bytes = pxi_report_make (rig.agent, NULL, false);
+    pxi_bytes *bytes = pxi_report_make (rig.agent, NULL, false, false);
     char *text = strndup (pxi_bytes_data (bytes), pxi_bytes_size (bytes));
     char *jobs = strstr (text, "\"jobs\":["), *costs = strstr (text, "\"costs\":");
     cr_assert (jobs && costs);

@@ -109,6 +109,7 @@ static const option_entry ENTRIES[] = {
     {FLAG ("compute-again", AT (compute_again), "ignore memoized results, and replace them")},
     {REAL ("timeout", AT (timeout_s), "SECONDS", 0.001, 1e9,
            "cancel the job if it runs longer than this")},
+    JOB_NAME_ENTRY (AT (terms)),
     PRIORITY_ENTRY (AT (terms)),
     AT_ENTRY (AT (terms)),
     EVERY_ENTRY (AT (terms)),

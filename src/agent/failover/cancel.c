@@ -101,8 +101,7 @@ bool pxi_cancel_hears (pxi_agent *agent, const pxi_bytes *body)
 
 /* ---- for the administrator ------------------------------------------------------------------- */
 
-/* Return whether the process at the other end may run any program here. */
-static bool is_trusted (const pxi_agent *agent, pxi_link link)
+bool pxi_link_is_trusted (const pxi_agent *agent, pxi_link link)
 {
     return agent->config.key || pxi_transport_is_near (agent->transport, link);
 }
@@ -112,7 +111,7 @@ static bool is_trusted (const pxi_agent *agent, pxi_link link)
 static bool pass_on (pxi_agent *agent, uint64_t origin, const pxi_bytes *question)
 {
     const pxi_seen *seen = origin == agent->id ? NULL : pxi_mail_seen (agent, origin);
-    if (!seen || !seen->link || !is_trusted (agent, seen->link))
+    if (!seen || !seen->link || !pxi_link_is_trusted (agent, seen->link))
         return false;
     return pxi_tell (agent, &(pxi_address){0}, seen->link, PXI_STATUS_ASK, 0,
                      pxi_bytes_copy (pxi_bytes_data (question), pxi_bytes_size (question)));
@@ -122,7 +121,7 @@ static bool pass_on (pxi_agent *agent, uint64_t origin, const pxi_bytes *questio
 static const char *obey (pxi_agent *agent, pxi_link link, pxi_job_id id, const pxi_bytes *question,
                          const char **why)
 {
-    bool may = is_trusted (agent, link);
+    bool may = pxi_link_is_trusted (agent, link);
     if (!runs_here (agent, id))
         return may && pass_on (agent, id.origin, question) ? "told" : "unknown";
     if (!may) {

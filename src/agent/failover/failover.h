@@ -3,6 +3,7 @@
 #ifndef PXI_AGENT_FAILOVER_FAILOVER_H
 #define PXI_AGENT_FAILOVER_FAILOVER_H
 
+#include "agent/description.h"
 #include "agent/root.h"
 #include "agent/spec.h"
 #include "core/action.h"
@@ -95,6 +96,8 @@ void pxi_cancel_elsewhere (pxi_agent *agent, pxi_root *root);
 /* Another peer asks, or tells that it has cancelled a job without copies. False: malformed. */
 bool pxi_cancel_receives (pxi_agent *agent, pxi_link link, const pxi_bytes *body);
 bool pxi_cancel_hears (pxi_agent *agent, const pxi_bytes *body);
+/* Return whether the process at the other end may run any program here, and so may read the details of errors. */
+bool pxi_link_is_trusted (const pxi_agent *agent, pxi_link link);
 /* Carry out an administrator's question, and return the answer; NULL = it is another question, or out of memory. */
 pxi_bytes *pxi_cancel_answer (pxi_agent *agent, pxi_link link, const pxi_bytes *question);
 
@@ -111,9 +114,6 @@ bool pxi_follow_hears (pxi_agent *agent, uint64_t from, const pxi_bytes *body);
 
 /* Return the start that would follow this occurrence if it ended now. */
 uint32_t pxi_periodic_next_s (pxi_job_id job, const pxi_schedule *schedule);
-/* Return a copy of the chain of a job's outcome that names its next start; NULL = it has none. */
-pxi_bytes *pxi_periodic_chain (const struct pxi_agent_job *job, uint32_t code,
-                               const pxi_bytes *chain);
 /* PXI_DO_RECUR */
 void pxi_periodic_recur (pxi_agent *agent, const pxi_action *action);
 /* Return whether it is too late to begin this occurrence. */
@@ -140,6 +140,7 @@ void pxi_tell_back (pxi_agent *agent, pxi_link link, uint32_t kind, const uint64
 typedef struct pxi_roster_terms {
     char user[PX_USER_SIZE]; /* "" = not known */
     int32_t priority;
+    pxi_job_label label;
     uint32_t every_s; /* 0 = the job is not periodic */
     uint32_t next_s;
     pxi_last_run last;
@@ -159,6 +160,8 @@ typedef struct pxi_roster_entry {
 
 /* This peer gets the root of a job, which may have copies. */
 void pxi_roster_note (pxi_agent *agent, pxi_job_id job, const pxi_attempt *root);
+/* The journal has the outcome of a job. */
+void pxi_roster_note_outcome (pxi_agent *agent, pxi_job_id job);
 /* The job is about to leave this peer. */
 void pxi_roster_closes (pxi_agent *agent, const pxi_agent_job *job);
 /* Peers have gone: jobs that this one did for them may be lost. */
@@ -167,7 +170,11 @@ void pxi_roster_look (pxi_agent *agent);
 uint32_t pxi_roster_read (pxi_agent *agent, pxi_roster_entry *entries, uint32_t n_max);
 /* Return the same of one job that is worked on here. */
 pxi_roster_entry pxi_roster_of (pxi_agent *agent, const pxi_agent_job *job);
+/* Describe a job whose root or outcome is here. False: nothing is known. */
+bool pxi_roster_describe (pxi_agent *agent, pxi_job_id job, pxi_description *to);
+/* Keep the details of the errors of a job that has ended here. Its outcome has none. */
+void pxi_roster_keep_details (pxi_agent *agent, pxi_job_id job, const pxi_description *ended);
 /* Return an array, described in agent/monitor/status.h. */
-struct json_t *pxi_roster_report (pxi_agent *agent, uint64_t *n_left_out);
+struct json_t *pxi_roster_report (pxi_agent *agent, bool with_details, uint64_t *n_left_out);
 
 #endif

@@ -386,6 +386,8 @@ static bool restore (void *context, const pxi_ledger_item *item)
     if (is_root) {
         entry.root.owner = pxi_spec_owner (item->first, NULL);
         pxi_roster_note (agent, entry.job, &entry.root);
+    } else if (entry.kind == PXI_ENTRY_OUTCOME) {
+        pxi_roster_note_outcome (agent, entry.job);
     }
     pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_RESTORE, .entry = &entry});
     return true;

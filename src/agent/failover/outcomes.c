@@ -28,6 +28,31 @@ typedef struct observer {
 
 /* ---- for heirs ------------------------------------------------------------------------------- */
 
+/* Return a copy of a root's chain with the job's description, and its next start if it has one. */
+static pxi_bytes *complete_chain (pxi_agent *agent, const pxi_agent_job *job, uint32_t code,
+                                  const pxi_bytes *bytes)
+{
+    pxi_schedule schedule;
+    pxi_chain chain;
+    if (pxi_chain_decode (bytes, &chain) != PX_OK)
+        chain = (pxi_chain){0};
+    if (pxi_job_is_periodic (job->id) && code != PX_ECANCELLED &&
+        pxi_spec_schedule (job->spec, &schedule))
+        chain.next_s = pxi_periodic_next_s (job->id, &schedule);
+    char *text = NULL;
+    pxi_description *ended = malloc (sizeof *ended);
+    if (ended) {
+        pxi_description_end (agent, job, code, &chain, ended);
+        pxi_roster_keep_details (agent, job->id, ended);
+        chain.description = text = pxi_description_print (ended, false);
+    }
+    pxi_bytes *made = pxi_chain_encode (&chain);
+    pxi_chain_fini (&chain);
+    free (ended);
+    free (text);
+    return made;
+}
+
 uint64_t pxi_outcomes_put (pxi_agent *agent, const pxi_agent_run *root, pxi_event *finished)
 {
     if (!finished->blob || !pxi_core_root (agent->core, root->attempt.job).tells_outcome)
@@ -36,7 +61,7 @@ uint64_t pxi_outcomes_put (pxi_agent *agent, const pxi_agent_run *root, pxi_even
     const pxi_agent_job *job = pxi_jobs_find (agent, root->attempt.job);
     if (root->stopped && blob.code != PX_OK) /* counts as cancelled */
         blob = (pxi_blob){.code = job && job->ended_as != PX_OK ? job->ended_as : PX_ECANCELLED};
-    pxi_bytes *chain = pxi_periodic_chain (job, blob.code, blob.second);
+    pxi_bytes *chain = job ? complete_chain (agent, job, blob.code, blob.second) : NULL;
     const pxi_ended ended = {blob.code, blob.first, chain ? chain : blob.second,
                              pxi_printing_last (job)};
     pxi_bytes *frame = pxi_outcome_encode (&ended);

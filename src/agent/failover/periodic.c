@@ -1,5 +1,7 @@
 /* The driver's part of periodic jobs (core/failover/periodic.c). The schedule is in the job's specification. The peer
  * where an occurrence ends writes the next start into the outcome, from which all peers make the next occurrence. */
+#include <stdlib.h>
+
 #include "agent/blob.h"
 #include "agent/failover/failover.h"
 #include "agent/jobs.h"
@@ -16,35 +18,18 @@ uint32_t pxi_periodic_next_s (pxi_job_id job, const pxi_schedule *schedule)
                               pxi_max (pxi_clock_unix_ns () / PXI_SECOND, (uint32_t)job.number));
 }
 
-pxi_bytes *pxi_periodic_chain (const pxi_agent_job *job, uint32_t code, const pxi_bytes *chain)
-{
-    pxi_schedule schedule;
-    pxi_chain decoded = {0};
-    if (!job || !pxi_job_is_periodic (job->id) || code == PX_ECANCELLED ||
-        !pxi_spec_schedule (job->spec, &schedule))
-        return NULL;
-    if (pxi_bytes_size (chain) && pxi_chain_decode (chain, &decoded) != PX_OK)
-        decoded = (pxi_chain){0};
-    decoded.next_s = pxi_periodic_next_s (job->id, &schedule);
-    pxi_bytes *made = pxi_chain_encode (&decoded);
-    pxi_chain_fini (&decoded);
-    return made;
-}
-
 /* Return the next start that an outcome names; 0 = none. */
-static uint32_t read_outcome (const pxi_bytes *frame, uint32_t *code)
+static uint32_t read_outcome (const pxi_bytes *frame, pxi_last_run *last)
 {
-    pxi_ended ended;
     pxi_chain chain;
-    uint32_t next_s = 0;
-    if (!frame || !pxi_outcome_decode (frame, &ended))
+    if (!pxi_outcome_chain (frame, &last->code, &chain))
         return 0;
-    if (ended.chain && pxi_chain_decode (ended.chain, &chain) == PX_OK) {
-        next_s = chain.next_s;
-        pxi_chain_fini (&chain);
-    }
-    *code = ended.code;
-    pxi_bytes_release_all ((pxi_bytes *[]){ended.value, ended.chain, ended.printed}, 3);
+    const uint32_t next_s = chain.next_s;
+    pxi_description *ended = malloc (sizeof *ended);
+    if (ended && pxi_description_parse (chain.description, ended))
+        last->n_failed = (uint32_t)pxi_min (ended->counts.failed, UINT32_MAX);
+    free (ended);
+    pxi_chain_fini (&chain);
     return next_s;
 }
 
@@ -54,8 +39,7 @@ void pxi_periodic_recur (pxi_agent *agent, const pxi_action *action)
     pxi_entry next = *action->entry;
     const pxi_blob root = pxi_blobs_get (&agent->blobs, next.root.blob);
     pxi_last_run last = {.start_s = (uint32_t)next.job.number};
-    const uint32_t next_s =
-        read_outcome (pxi_blobs_get (&agent->blobs, next.blob).first, &last.code);
+    const uint32_t next_s = read_outcome (pxi_blobs_get (&agent->blobs, next.blob).first, &last);
     if (next_s <= last.start_s || !pxi_spec_schedule (root.first, &schedule))
         return;
     pxi_bytes *spec = pxi_spec_with_last (root.first, &last);

@@ -35,6 +35,7 @@
 #define CLOSING_NS (200 * PXI_MS)    /* time that a transport may need to close */
 #define LOST_NS (3600 * PXI_SECOND)
 enum { RECORDS_MAX = 2 * PXI_KEPT_ROOTS_MAX };
+enum { DETAILED_MAX = 32 }; /* finished jobs whose errors keep their details */
 
 typedef struct record {
     pxi_list in_agent;
@@ -44,6 +45,7 @@ typedef struct record {
     char name[PXI_FULL_NAME_SIZE];
     pxi_submitter submitter;
     pxi_roster_terms terms;
+    char *detailed; /* final description with details, as JSON; NULL = the outcome has all */
     /* the peer that this one worked for, until it is gone; and when the work ended */
     uint64_t master, closed_ns;
     uint64_t lost_ns; /* time when the master went silent; 0 = it has not */
@@ -55,6 +57,7 @@ static void record_free (pxi_agent *agent, record *gone)
 {
     pxi_list_remove (&gone->in_agent);
     agent->lasting->n_records--;
+    free (gone->detailed);
     free (gone);
 }
 
@@ -78,7 +81,7 @@ static void make_room (pxi_agent *agent)
 static pxi_roster_terms terms_of (pxi_job_id job, const pxi_bytes *spec)
 {
     pxi_schedule schedule;
-    pxi_roster_terms terms = {0};
+    pxi_roster_terms terms = {.label = pxi_spec_label (spec)};
     terms.priority = pxi_spec_owner (spec, terms.user).priority;
     if (pxi_job_is_periodic (job) && pxi_spec_schedule (spec, &schedule)) {
         terms.every_s = schedule.period_s;
@@ -88,21 +91,26 @@ static pxi_roster_terms terms_of (pxi_job_id job, const pxi_bytes *spec)
     return terms;
 }
 
+static record *record_new (pxi_agent *agent, pxi_job_id job)
+{
+    make_room (agent);
+    record *made = calloc (1, sizeof *made);
+    if (!made)
+        return NULL;
+    made->job = job;
+    pxi_list_add_last (&agent->lasting->records, &made->in_agent);
+    agent->lasting->n_records++;
+    return made;
+}
+
 static record *ensure (pxi_agent *agent, pxi_job_id job, const pxi_bytes *spec)
 {
     pxi_submitter submitter;
     record *found = find (agent, job);
-    if (found || !pxi_spec_submitter (spec, &submitter))
-        return found;
-    make_room (agent);
-    found = calloc (1, sizeof *found);
-    if (!found)
-        return NULL;
-    found->job = job;
-    found->submitter = submitter;
-    found->terms = terms_of (job, spec);
-    pxi_list_add_last (&agent->lasting->records, &found->in_agent);
-    agent->lasting->n_records++;
+    if (!found && pxi_spec_submitter (spec, &submitter) && (found = record_new (agent, job))) {
+        found->submitter = submitter;
+        found->terms = terms_of (job, spec);
+    }
     return found;
 }
 
@@ -124,6 +132,12 @@ void pxi_roster_note (pxi_agent *agent, pxi_job_id job, const pxi_attempt *root)
     noted->module = root->module;
     noted->task = root->task;
     name_task (agent, noted);
+}
+
+void pxi_roster_note_outcome (pxi_agent *agent, pxi_job_id job)
+{
+    if (!find (agent, job))
+        record_new (agent, job);
 }
 
 void pxi_roster_closes (pxi_agent *agent, const pxi_agent_job *job)
@@ -318,6 +332,59 @@ uint32_t pxi_roster_read (pxi_agent *agent, pxi_roster_entry *entries, uint32_t 
     return n;
 }
 
+void pxi_roster_keep_details (pxi_agent *agent, pxi_job_id job, const pxi_description *ended)
+{
+    uint32_t n = 0;
+    record *noted = ended->errors[0].summary[0] ? find (agent, job) : NULL, *oldest = NULL;
+    if (!noted)
+        return;
+    PXI_LIST_EACH_OF (record, at, in_agent, &agent->lasting->records) {
+        if (at->detailed && n++ == 0)
+            oldest = at;
+    }
+    if (oldest && n >= DETAILED_MAX) {
+        free (oldest->detailed);
+        oldest->detailed = NULL;
+    }
+    free (noted->detailed);
+    noted->detailed = pxi_description_print (ended, true);
+}
+
+/* Another run of the root may have made the outcome: then the details here are not about it. */
+static bool describe_outcome (const record *of, const pxi_bytes *outcome, pxi_description *to)
+{
+    uint32_t code;
+    pxi_chain chain;
+    if (!pxi_outcome_chain (outcome, &code, &chain))
+        return false;
+    const bool is_described = (pxi_description_parse (of->detailed, to) && to->code == code) ||
+                              pxi_description_parse (chain.description, to);
+    pxi_chain_fini (&chain);
+    return is_described;
+}
+
+bool pxi_roster_describe (pxi_agent *agent, pxi_job_id id, pxi_description *to)
+{
+    const pxi_agent_job *job = pxi_jobs_find (agent, id);
+    const pxi_root_look root = pxi_core_root (agent->core, id);
+    if (job && root.runs) {
+        pxi_description_of (agent, job, to);
+        return true;
+    }
+    const record *known = find (agent, id);
+    const pxi_bytes *outcome =
+        pxi_blobs_get (&agent->blobs, pxi_core_outcome (agent->core, id)).first;
+    if (known && outcome && describe_outcome (known, outcome, to))
+        return true;
+    if (!known || !known->terms.label.name[0])
+        return false;
+    const uint64_t total = root.there ? known->terms.label.total : 0;
+    memset (to, 0, sizeof *to);
+    memcpy (to->name, known->terms.label.name, sizeof to->name);
+    pxi_description_count (to, (pxi_task_counts){total, root.n_finished, 0, total > 0});
+    return true;
+}
+
 static json_t *tell (const pxi_roster_entry *entry)
 {
     char id[PXI_ID_SIZE];
@@ -334,6 +401,7 @@ static json_t *tell (const pxi_roster_entry *entry)
                  {"next", json_integer ((json_int_t)(entry->starts_s ? entry->starts_s
                                                                      : entry->terms.next_s))},
                  {"last", json_integer (entry->terms.last.start_s)},
+                 {"last_failures", json_integer (entry->terms.last.n_failed)},
                  {"last_failed", json_boolean (entry->terms.last.code != PX_OK)});
     if (entry->runs || entry->known) {
         json_object_set_new (object, "done", json_integer ((json_int_t)entry->done));
@@ -342,14 +410,24 @@ static json_t *tell (const pxi_roster_entry *entry)
     return object;
 }
 
-json_t *pxi_roster_report (pxi_agent *agent, uint64_t *n_left_out)
+json_t *pxi_roster_report (pxi_agent *agent, bool with_details, uint64_t *n_left_out)
 {
     json_t *list = json_array ();
     pxi_roster_entry *entries = malloc (PXI_ROSTER_MAX * sizeof *entries);
     uint32_t n = pxi_roster_read (agent, entries, entries ? PXI_ROSTER_MAX : 0);
     uint32_t n_told = !entries ? 0 : n < PXI_ROSTER_MAX ? n : PXI_ROSTER_MAX;
-    for (uint32_t i = 0; i < n_told; i++)
-        json_array_append_new (list, tell (&entries[i]));
+    uint32_t details_left = with_details ? 2 * DETAILED_MAX : 0; /* so that the answer fits */
+    pxi_description *description = malloc (sizeof *description);
+    for (uint32_t i = 0; i < n_told; i++) {
+        json_t *object = tell (&entries[i]);
+        if (description && pxi_roster_describe (agent, entries[i].job, description)) {
+            json_object_set_new (object, "description",
+                                 pxi_description_json (description, details_left > 0));
+            details_left -= details_left && description->errors[0].detail[0];
+        }
+        json_array_append_new (list, object);
+    }
+    free (description);
     free (entries);
     *n_left_out = n - n_told;
     return list;
@@ -360,7 +438,7 @@ json_t *pxi_roster_report (pxi_agent *agent, uint64_t *n_left_out)
 static void report (pxi_agent *agent, void *argument)
 {
     pxi_bytes *question = pxi_bytes_copy (PXI_STATUS_JOBS, strlen (PXI_STATUS_JOBS));
-    *(pxi_bytes **)argument = question ? pxi_report_make (agent, question, false) : NULL;
+    *(pxi_bytes **)argument = question ? pxi_report_make (agent, question, false, false) : NULL;
     pxi_bytes_release (question);
 }
 

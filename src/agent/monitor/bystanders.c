@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/jobs.h"
 #include "agent/monitor/facts.h"
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/state.h"
@@ -181,6 +182,20 @@ void pxi_bystanders_read (pxi_agent *agent, const pxi_root *root, char *text, si
     if (bystanders)
         pxi_bystanders_print (bystanders, n, n_there, text, size);
     free (bystanders);
+}
+
+void pxi_bystanders_read_unable (pxi_agent *agent, const pxi_agent_job *job, char *text,
+                                 size_t size)
+{
+    uint32_t n = 0, n_there = 0, n_unable = 0;
+    const pxi_root root = {.id = job->id, .module = job->module};
+    px_bystander *all = job->module ? pxi_bystanders_look (agent, &root, &n, &n_there) : NULL;
+    for (uint32_t i = 0; all && i < n; i++) {
+        if (all[i].cause < PX_BYSTANDER_BUSY || all[i].cause == PX_BYSTANDER_OLDER)
+            all[n_unable++] = all[i];
+    }
+    pxi_bystanders_print (all, n_unable, n_there, text, size);
+    free (all);
 }
 
 size_t pxi_bystanders_print (px_bystander *bystanders, size_t n, size_t n_there, char *text,

@@ -102,7 +102,7 @@ static void say_all (pxi_log_sink *log, const json_t *array, const char *what,
 
 static void make (pxi_agent *agent, void *argument)
 {
-    *(pxi_bytes **)argument = pxi_report_make (agent, agent->empty, false);
+    *(pxi_bytes **)argument = pxi_report_make (agent, agent->empty, false, false);
 }
 
 void pxi_agent_describe (pxi_agent *agent)

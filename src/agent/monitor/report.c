@@ -418,11 +418,11 @@ static json_t *make_addresses (pxi_agent *agent)
 }
 
 /* Answer a question about jobs only. */
-static json_t *make_roster (pxi_agent *agent, bool is_alone)
+static json_t *make_roster (pxi_agent *agent, bool is_alone, bool is_trusted)
 {
     uint64_t n_left_out;
     pxi_user_usage users[PXI_USERS_TOLD];
-    json_t *roster = pxi_roster_report (agent, &n_left_out);
+    json_t *roster = pxi_roster_report (agent, is_trusted, &n_left_out);
     return PXI_SET (json_object (), {"name", json_string (agent->name)},
                     {"id", id_text (agent->id)},
                     {"peers", is_alone ? json_array () : make_addresses (agent)},
@@ -441,11 +441,13 @@ pxi_bytes *pxi_report_pack (json_t *answer, size_t size_max)
     return bytes;
 }
 
-pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question, bool is_alone)
+pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question, bool is_alone,
+                            bool is_trusted)
 {
     size_t size = sizeof PXI_STATUS_JOBS - 1;
     bool is_about_jobs = pxi_bytes_size (question) == size &&
                          memcmp (pxi_bytes_data (question), PXI_STATUS_JOBS, size) == 0;
-    return pxi_report_pack (is_about_jobs ? make_roster (agent, is_alone) : make (agent, is_alone),
+    return pxi_report_pack (is_about_jobs ? make_roster (agent, is_alone, is_trusted)
+                                          : make (agent, is_alone),
                             PXI_STATUS_SIZE_MAX);
 }

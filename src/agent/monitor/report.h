@@ -52,7 +52,8 @@ struct json_t *pxi_report_peer (const pxi_peer_look *look);
 /* Return only what is needed to ask the peer. */
 struct json_t *pxi_report_address (const pxi_peer_look *look);
 /* The body of an answer to a status question with this body; NULL = out of memory. */
-pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question, bool is_alone);
+pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question, bool is_alone,
+                            bool is_trusted);
 /* Return the answer as text, and free it. NULL = out of memory, or the text has more than size_max bytes. */
 pxi_bytes *pxi_report_pack (struct json_t *answer, size_t size_max);
 

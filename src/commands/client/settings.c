@@ -93,6 +93,7 @@ static const option_entry ENTRIES[] = {
     {FLAG (
         "detach", AT (fleet.head.is_detached),
         "print the job's id and exit; 'peer-run --attach ID' later fetches the output and files")},
+    JOB_NAME_ENTRY (AT (fleet.terms)),
     PRIORITY_ENTRY (AT (fleet.terms)),
     AT_ENTRY (AT (fleet.terms)),
     EVERY_ENTRY (AT (fleet.terms)),

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/number.h"
+#include "commands/protocol/describe.h"
 #include "commands/protocol/detached.h"
 #include "commands/protocol/outage.h"
 #include "commands/worker/spooled.h"
@@ -170,6 +171,8 @@ PX_TASK (call)
  * had nothing but failures, and another one a success, its commands run again without it. Whatever has no result in the
  * end, or is in doubt, runs at --attach. */
 
+#pragma weak px_task_report /* releases up to 0.4.0 lack it */
+
 enum { HOSTS_MAX = 1024, TIMES_MAX = 1024, TIMES_MIN = 3 };
 #define PATIENCE_NS UINT64_C (30000000000) /* while hosts only refuse */
 
@@ -177,7 +180,8 @@ typedef struct entry {
     const char *piece;
     uint64_t size;
     uint32_t n_starts, n_tries;
-    command_result *result; /* the last one, with all behind it; NULL = none */
+    bool is_done, has_failed; /* as reported */
+    command_result *result;   /* the last one, with all behind it; NULL = none */
 } entry;
 
 typedef struct host {
@@ -192,7 +196,7 @@ typedef struct root {
     control_limits limits;
     px_branch branch;
     entry *entries;
-    uint64_t n_entries;
+    uint64_t n_entries, n_done, n_failed;
     text started; /* index of the entry of each subtask */
     size_t size;  /* of the result so far */
     host hosts[HOSTS_MAX];
@@ -218,6 +222,25 @@ static host *host_of (root *in, const char *name)
     in->n_hosts += i == in->n_hosts;
     snprintf (in->hosts[i].name, sizeof in->hosts[i].name, "%s", name);
     return &in->hosts[i];
+}
+
+/* Report the counts, and the end of a command unless `result` is NULL: then it has to run, perhaps again. */
+static void report (root *in, entry *of, const command_result *result)
+{
+    char error[DESCRIBE_ERROR_SIZE];
+    px_report told = PX_REPORT_INIT;
+    if (result) {
+        told.number = (uint64_t)(of - in->entries) + 1;
+        describe_result (&told, result, error);
+    }
+    told.known = in->n_entries;
+    told.is_total = 1;
+    told.done = in->n_done = in->n_done - of->is_done + (result != NULL);
+    told.failed = in->n_failed = in->n_failed - of->has_failed + (told.error != NULL);
+    of->is_done = result != NULL;
+    of->has_failed = told.error != NULL;
+    if (px_task_report)
+        px_task_report (in->task, &told);
 }
 
 /* A root that runs again finds the results of subtasks that it asks for in the same way. So the serial number counts
@@ -349,9 +372,15 @@ static px_err wait_for_all (root *in)
         count_failure (in->task, &outcome);
         bool is_whole = outcome.code == PX_OK && outcome.bytes_size >= sizeof *result &&
                         outcome.bytes_size == command_result_size (result);
-        if (is_whole && take_result (in, of, result) && !in->order.stop &&
-            (err = start (in, of)) != PX_OK)
+        if (!is_whole) {
+            failure_piece lost;
+            describe (number, &outcome, &lost);
+            report (in, of, &lost.result);
+        } else if (!take_result (in, of, result) || in->order.stop) {
+            report (in, of, of->result);
+        } else if ((err = start (in, of)) != PX_OK) {
             return err;
+        }
     }
     return err == PX_EEND ? PX_OK : err;
 }
@@ -371,6 +400,7 @@ static uint64_t start_doubtful (root *in, px_err *err)
         if (!of->result || !host_of (in, of->result->peer)->is_barred)
             continue;
         keep (in, of, NULL);
+        report (in, of, NULL);
         *err = start (in, of);
         n++;
     }
@@ -401,6 +431,7 @@ static px_err run_entries (root *in, const char *at, const char *end)
     const command_plan *plan = memo ? (const void *)block_next (&at, end, &plan_size) : NULL;
     if (!plan || plan_size < sizeof *plan)
         return px_task_fail (in->task, "want a memo and a command_plan");
+    report (in, in->entries, NULL);
     in->size = strlen (DETACHED_MAGIC) + memo_size + 2 * sizeof memo_size;
     px_err err = open_branch (in->task, plan, plan_size, NULL, NULL, &in->branch);
     for (uint64_t i = 0; i < in->n_entries && err == PX_OK; i++) {

@@ -1,0 +1,61 @@
+/* Progress reports for monitoring. By default, peer-jobs, peer-top and the dashboard count the subtasks of a job. If
+ * your units of work are something else, such as commands that you batch or retry, report them yourself. The report
+ * never changes the job's outcome.
+ *
+ *     px_report report = PX_REPORT_INIT;
+ *     report.known = 20;
+ *     report.is_total = 1;
+ *     report.done = 3; */
+#ifndef PEEREXEC_REPORT_H
+#define PEEREXEC_REPORT_H
+
+#include <peerexec/job.h>
+#include <peerexec/task.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+typedef struct px_report {
+    size_t size; /* size of this struct in bytes, set by PX_REPORT_INIT */
+    /* Numbers of units that exist so far, that have finished, and that have failed. `done` includes `failed`. They
+     * replace the numbers of the previous report. */
+    uint64_t known, done, failed;
+    int is_total; /* 1 = `known` is final, so monitors can show a percentage */
+    /* Number of a unit that has just finished, from 1. The following fields describe it. 0 = none. */
+    uint64_t number;
+    const char *peer;        /* name of the peer that ran it; NULL = unknown */
+    uint64_t run_ns, cpu_ns; /* elapsed time and CPU time in nanoseconds; 0 = unknown */
+    uint64_t memory_bytes;   /* peak resident memory; 0 = unknown */
+    /* One line without secrets, such as "exit code 3", which everybody can read. NULL = the unit has succeeded. */
+    const char *error;
+    /* Text about the error, such as a traceback. Its last 2,000 bytes are kept in memory, and are sent only to holders
+     * of the cluster key, or without a key to the same user on the same host. */
+    const char *detail;
+    size_t detail_size;
+} px_report;
+
+#define PX_REPORT_INIT                                                                             \
+    {                                                                                              \
+        sizeof (px_report), 0, 0, 0, 0, 0, NULL, 0, 0, 0, NULL, NULL, 0                            \
+    }
+
+/** Report the progress of a job from the application that has submitted it. The call sends no message, so you can
+ *  call it for every unit. Make the last report before the job ends.
+ *  Ownership: The library copies the report.
+ *  Errors:    PX_ESTATE if the handle comes from px_job_attach (). Also PX_EINVAL and PX_ENOMEM.
+ *  Threads:   Call it from any thread.
+ *  Since:     0.5 */
+PX_API px_err px_job_report (px_job *job, const px_report *report);
+
+/** Report the progress of a job from its root task. This also works for a detached job. Reports of subtasks are ignored.
+ *  Ownership: The library copies the report.
+ *  Errors:    PX_EINVAL and PX_ENOMEM.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.5 */
+PX_API px_err px_task_report (px_task *task, const px_report *report);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

@@ -1,0 +1,117 @@
+/* A job's own reports count if it makes any, and otherwise its subtasks. Only this peer knows how many tasks have
+ * started, so it divides the unfinished ones into running and queued. */
+#include "agent/description.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/jobs.h"
+#include "agent/monitor/monitor.h"
+#include "agent/root.h"
+#include "agent/spec.h"
+#include "agent/state.h"
+#include "base/clock.h"
+#include "base/number.h"
+#include "base/print.h"
+
+static px_err take (pxi_description **to, const pxi_task_report *report)
+{
+    if (!*to && !(*to = calloc (1, sizeof **to)))
+        return PX_ENOMEM;
+    pxi_description_take (*to, report);
+    return PX_OK;
+}
+
+px_err pxi_description_report (pxi_root *root, const px_report *report)
+{
+    pxi_task_report copy;
+    if (!pxi_task_report_fill (&copy, report))
+        return PX_EINVAL;
+    pthread_mutex_lock (&root->lock);
+    px_err err = take (&root->description, &copy);
+    pthread_mutex_unlock (&root->lock);
+    return err;
+}
+
+void pxi_description_hear (pxi_agent_job *job, const pxi_bytes *report)
+{
+    pxi_task_report copy = {0};
+    if (!job || !pxi_bytes_size (report))
+        return;
+    memcpy (&copy, pxi_bytes_data (report), pxi_min (pxi_bytes_size (report), sizeof copy));
+    take (&job->description, &copy);
+}
+
+static uint64_t count_running (const pxi_agent *agent, const pxi_agent_job *job)
+{
+    uint64_t n = pxi_core_running (agent->core, job->id);
+    if (!job->root)
+        return n;
+    PXI_LIST_EACH_OF (const pxi_agent_job, part, in_agent, &agent->all_jobs) {
+        if (part->root && part->root->part_of == job->id.number)
+            n += pxi_core_running (agent->core, part->id);
+    }
+    return n;
+}
+
+void pxi_description_of (pxi_agent *agent, const pxi_agent_job *job, pxi_description *to)
+{
+    pxi_root *root = job->root;
+    const pxi_job_label label = root ? root->label : pxi_spec_label (job->spec);
+    memset (to, 0, sizeof *to);
+    if (job->description)
+        *to = *job->description;
+    if (root) {
+        pthread_mutex_lock (&root->lock);
+        if (root->description)
+            *to = *root->description;
+        pthread_mutex_unlock (&root->lock);
+        to->part_of = root->part_of;
+    }
+    memcpy (to->name, label.name, sizeof to->name);
+    if (!to->is_reported)
+        pxi_description_count (to,
+                               (pxi_task_counts){pxi_max (job->n_known, label.total), job->n_done,
+                                                 0, label.total && job->n_known <= label.total});
+    const uint64_t n_left = to->counts.known - to->counts.done;
+    to->running = pxi_min (count_running (agent, job), n_left);
+    to->queued = n_left - to->running;
+}
+
+/* Add the failures that have no cause below them, and return their number. */
+static uint64_t add_failures (pxi_description *to, const pxi_chain *chain)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < chain->n_failures; i++) {
+        const px_failure *failure = &chain->failures[i];
+        if (i + 1 < chain->n_failures && failure[1].level > failure->level)
+            continue;
+        pxi_task_error error = {.task.number = failure->index + 1, .at_s = to->ended_s};
+        pxi_format (error.task.peer, sizeof error.task.peer, "%s", failure->peer);
+        pxi_format (error.summary, sizeof error.summary, "%s: %s", failure->task,
+                    px_err_text (failure->code));
+        pxi_format (error.detail, sizeof error.detail, "%s", failure->message);
+        pxi_description_add (to, &error);
+        n++;
+    }
+    return n;
+}
+
+void pxi_description_end (pxi_agent *agent, const pxi_agent_job *job, uint32_t code,
+                          const pxi_chain *chain, pxi_description *to)
+{
+    pxi_description_of (agent, job, to);
+    to->running = to->queued = 0;
+    to->ended_s = pxi_clock_unix_ns () / PXI_SECOND;
+    to->code = code;
+    pxi_bystanders_read_unable (agent, job, to->unused, sizeof to->unused);
+    const uint64_t n_failed = code == PX_OK || code == PX_ECANCELLED ? 0 : add_failures (to, chain);
+    if (to->is_reported)
+        return;
+    uint64_t n_tasks = 0; /* with the root; exact, unlike the last progress */
+    for (size_t i = 0; i < chain->n_shares; i++)
+        n_tasks += chain->shares[i].subtasks;
+    const uint64_t n_done = pxi_max (to->counts.done, pxi_above (n_tasks, 1));
+    pxi_description_count (to, (pxi_task_counts){code == PX_OK ? n_done : to->counts.known, n_done,
+                                                 n_failed, code == PX_OK || to->counts.is_total});
+}

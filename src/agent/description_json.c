@@ -1,0 +1,159 @@
+/* The encoding of a description, for other peers, tools and journals. Readers ignore unknown keys and trust no value. */
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/description.h"
+#include "base/number.h"
+#include "core/limits.h"
+#include "wire/text.h"
+
+enum { VERSION = 1 };
+
+/* A member of a struct: text of `size` bytes, or a uint64_t that is written in multiples of `unit`. */
+typedef struct field {
+    const char *key;
+    size_t offset, size;
+    uint64_t unit;
+} field;
+
+#define NUMBER(type, member, unit) offsetof (type, member), 0, unit
+#define LINE(type, member) offsetof (type, member), sizeof ((type *)0)->member, 0
+
+static const field JOB[] = {
+    {"name", LINE (pxi_description, name)},
+    {"known", NUMBER (pxi_description, counts.known, 1)},
+    {"done", NUMBER (pxi_description, counts.done, 1)},
+    {"failed", NUMBER (pxi_description, counts.failed, 1)},
+    {"running", NUMBER (pxi_description, running, 1)},
+    {"queued", NUMBER (pxi_description, queued, 1)},
+    {"ended", NUMBER (pxi_description, ended_s, 1)},
+    {"code", NUMBER (pxi_description, code, 1)},
+    {"measured", NUMBER (pxi_description, n_measured, 1)},
+    {"cpu_ms", NUMBER (pxi_description, cpu_ns, PXI_MS)},
+    {"cpu_max_ms", NUMBER (pxi_description, cpu_max_ns, PXI_MS)},
+    {"memory_max_bytes", NUMBER (pxi_description, heaviest[0].memory_bytes, 1)},
+    {"unused", LINE (pxi_description, unused)},
+    {0},
+};
+static const field TASK[] = {
+    {"number", NUMBER (pxi_task_usage, number, 1)},
+    {"peer", LINE (pxi_task_usage, peer)},
+    {"run_ms", NUMBER (pxi_task_usage, run_ns, PXI_MS)},
+    {"cpu_ms", NUMBER (pxi_task_usage, cpu_ns, PXI_MS)},
+    {"memory_bytes", NUMBER (pxi_task_usage, memory_bytes, 1)},
+    {0},
+};
+static const field ERROR[] = {
+    {"at", NUMBER (pxi_task_error, at_s, 1)},
+    {"summary", LINE (pxi_task_error, summary)},
+    {0},
+};
+
+static json_t *integer (uint64_t value)
+{
+    return json_integer ((json_int_t)pxi_min (value, INT64_MAX));
+}
+
+static json_t *put (json_t *object, const field *fields, const void *from)
+{
+    for (const field *at = fields; at->key; at++) {
+        const void *member = (const char *)from + at->offset;
+        json_object_set_new (object, at->key,
+                             at->unit ? integer (*(const uint64_t *)member / at->unit)
+                                      : json_string (member));
+    }
+    return object;
+}
+
+static json_t *put_tasks (const pxi_task_usage *tasks)
+{
+    json_t *list = json_array ();
+    for (size_t i = 0; i < PXI_DESCRIBED_MAX && tasks[i].number; i++)
+        json_array_append_new (list, put (json_object (), TASK, &tasks[i]));
+    return list;
+}
+
+static json_t *put_errors (const pxi_task_error *errors, bool with_details)
+{
+    json_t *list = json_array ();
+    for (size_t i = 0; i < PXI_DESCRIBED_MAX && errors[i].summary[0]; i++) {
+        json_t *error = put (put (json_object (), TASK, &errors[i].task), ERROR, &errors[i]);
+        if (with_details && errors[i].detail[0])
+            json_object_set_new (error, "detail", json_string (errors[i].detail));
+        json_array_append_new (list, error);
+    }
+    return list;
+}
+
+json_t *pxi_description_json (const pxi_description *of, bool with_details)
+{
+    json_t *object = put (json_object (), JOB, of);
+    json_object_set_new (object, "version", integer (VERSION));
+    json_object_set_new (object, "total",
+                         of->counts.is_total ? integer (of->counts.known) : json_null ());
+    json_object_set_new (object, "reported", json_boolean (of->is_reported));
+    json_object_set_new (object, "heaviest", put_tasks (of->heaviest));
+    json_object_set_new (object, "latest", put_tasks (of->latest));
+    json_object_set_new (object, "errors", put_errors (of->errors, with_details));
+    if (of->part_of)
+        json_object_set_new (object, "part_of", json_sprintf ("%" PRIu64, of->part_of));
+    return object;
+}
+
+static const char *text_of (const json_t *object, const char *key)
+{
+    const char *text = json_string_value (json_object_get (object, key));
+    return text ? text : "";
+}
+
+static void get (const json_t *object, const field *fields, void *to)
+{
+    for (const field *at = fields; object && at->key; at++) {
+        void *member = (char *)to + at->offset;
+        const json_int_t value = json_integer_value (json_object_get (object, at->key));
+        if (at->unit)
+            *(uint64_t *)member = value > 0 ? (uint64_t)value * at->unit : 0;
+        else
+            pxi_description_line (member, at->size, text_of (object, at->key));
+    }
+}
+
+bool pxi_description_read (const json_t *object, pxi_description *to)
+{
+    memset (to, 0, sizeof *to);
+    if (json_integer_value (json_object_get (object, "version")) != VERSION)
+        return false;
+    get (object, JOB, to);
+    to->counts.is_total = json_is_integer (json_object_get (object, "total"));
+    pxi_description_count (to, to->counts);
+    to->is_reported = json_is_true (json_object_get (object, "reported"));
+    to->part_of = strtoull (text_of (object, "part_of"), NULL, 10);
+    for (size_t i = 0; i < PXI_DESCRIBED_MAX; i++) {
+        const json_t *error = json_array_get (json_object_get (object, "errors"), i);
+        const char *detail = text_of (error, "detail");
+        get (json_array_get (json_object_get (object, "heaviest"), i), TASK, &to->heaviest[i]);
+        get (json_array_get (json_object_get (object, "latest"), i), TASK, &to->latest[i]);
+        get (error, TASK, &to->errors[i].task);
+        get (error, ERROR, &to->errors[i]);
+        pxi_text_clean (to->errors[i].detail, PXI_DETAIL_SIZE - 1, detail, strlen (detail));
+    }
+    return true;
+}
+
+char *pxi_description_print (const pxi_description *of, bool with_details)
+{
+    json_t *object = pxi_description_json (of, with_details);
+    char *text = json_dumps (object, JSON_COMPACT);
+    json_decref (object);
+    return text;
+}
+
+bool pxi_description_parse (const char *text, pxi_description *to)
+{
+    json_t *object = text ? json_loads (text, 0, NULL) : NULL;
+    const bool is_valid = pxi_description_read (object, to);
+    json_decref (object);
+    return is_valid;
+}

@@ -1,0 +1,94 @@
+/* Reports come from applications, executors and other peers, so all texts are cleaned where they enter. */
+#include "wire/description.h"
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/number.h"
+#include "base/sized.h"
+#include "wire/text.h"
+
+void pxi_description_line (char *to, size_t size, const char *from)
+{
+    pxi_text_clean (to, size - 1, from, strnlen (from, size - 1));
+    while ((to = strpbrk (to, "\n\t")))
+        *to = '?';
+}
+
+size_t pxi_task_report_fill (pxi_task_report *to, const px_report *report)
+{
+    const size_t head_size = offsetof (pxi_task_report, ended.detail) + 1;
+    if (!report || !PXI_HAS (report, detail_size) || report->size > PXI_SIZED_MAX ||
+        (report->detail_size && !report->detail))
+        return 0;
+    pxi_task_error *ended = &to->ended;
+    memset (to, 0, head_size);
+    to->counts =
+        (pxi_task_counts){report->known, report->done, report->failed, report->is_total != 0};
+    ended->task.number = report->number;
+    ended->task.run_ns = report->run_ns;
+    ended->task.cpu_ns = report->cpu_ns;
+    ended->task.memory_bytes = report->memory_bytes;
+    if (report->peer)
+        memcpy (ended->task.peer, report->peer, strnlen (report->peer, PX_NAME_SIZE_MAX));
+    if (!report->error)
+        return head_size;
+    ended->at_s = pxi_clock_unix_ns () / 1000000000;
+    pxi_description_line (ended->summary, sizeof ended->summary, report->error);
+    const size_t size = pxi_min (report->detail_size, sizeof ended->detail - 1);
+    const char *end = size ? report->detail + report->detail_size - size : "";
+    return head_size + pxi_text_clean (ended->detail, size, end, size);
+}
+
+/* Move the entries from index `at` on back by one, and return the free entry. The last one is dropped. */
+static void *insert (void *list, size_t size, size_t at)
+{
+    char *entry = (char *)list + at * size;
+    memmove (entry + size, entry, (PXI_DESCRIBED_MAX - 1 - at) * size);
+    return entry;
+}
+
+static void add_usage (pxi_description *to, const pxi_task_usage *task)
+{
+    size_t rank = 0;
+    memcpy (insert (to->latest, sizeof *task, 0), task, sizeof *task);
+    to->n_measured++;
+    to->cpu_ns += task->cpu_ns;
+    to->cpu_max_ns = pxi_max (to->cpu_max_ns, task->cpu_ns);
+    while (rank < PXI_DESCRIBED_MAX && to->heaviest[rank].memory_bytes >= task->memory_bytes)
+        rank++;
+    if (rank < PXI_DESCRIBED_MAX)
+        memcpy (insert (to->heaviest, sizeof *task, rank), task, sizeof *task);
+}
+
+void pxi_description_add (pxi_description *to, const pxi_task_error *ended)
+{
+    pxi_task_usage task = ended->task;
+    pxi_description_line (task.peer, sizeof task.peer, ended->task.peer);
+    if (task.cpu_ns || task.memory_bytes)
+        add_usage (to, &task);
+    if (!ended->summary[0])
+        return;
+    pxi_task_error *error = insert (to->errors, sizeof *error, 0);
+    error->task = task;
+    error->at_s = ended->at_s;
+    pxi_description_line (error->summary, sizeof error->summary, ended->summary);
+    pxi_text_clean (error->detail, sizeof error->detail - 1, ended->detail,
+                    strnlen (ended->detail, sizeof ended->detail - 1));
+}
+
+void pxi_description_count (pxi_description *to, pxi_task_counts counts)
+{
+    counts.done = pxi_max (counts.done, counts.failed);
+    counts.is_total = counts.is_total && counts.done <= counts.known;
+    counts.known = pxi_max (counts.known, counts.done);
+    to->counts = counts;
+}
+
+void pxi_description_take (pxi_description *to, const pxi_task_report *report)
+{
+    to->is_reported = true;
+    pxi_description_count (to, report->counts);
+    if (report->ended.task.number)
+        pxi_description_add (to, &report->ended);
+}
