@@ -48,6 +48,7 @@
  *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run (); px_main ()
  *     attach.h     jobs that outlive the process that submitted them
  *     talk.h       root tasks that get inputs and tell results while they run
+ *     wait.h       blocking calls that return when their task is cancelled
  *     ask.h        questions of any task to the application that submitted its job
  *     file.h       files that are too large for inputs and results
  *     verify.h     which tasks have turned out not to be pure
@@ -87,5 +88,6 @@
 #include <peerexec/typed.h>
 #include <peerexec/verify.h>
 #include <peerexec/version.h>
+#include <peerexec/wait.h>
 
 #endif

@@ -10,11 +10,12 @@
 #include "agent/process/process.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/wait.h"
 #include "module/bundle.h"
 #include "module/elf_file.h"
 #include "module/told.h"
 
-enum { LOOK_MS = 10, NOTICES_MAX = 16 };
+enum { NOTICES_MAX = 16 };
 /* an executor says itself that a program has not answered, after 10 s */
 #define ANSWER_NS (20 * PXI_SECOND)
 
@@ -25,7 +26,7 @@ static bool wait_for_answer (pxi_process *process)
     while (!process->ready && pxi_clock_ns () < until_ns) {
         struct pollfd ends[] = {{.fd = process->pipe.channel.fd, .events = POLLIN},
                                 {.fd = process->child.fd, .events = POLLIN}};
-        poll (ends, 2, LOOK_MS);
+        pxi_poll_until (ends, 2, until_ns);
         pxi_process_step (process, NOTICES_MAX);
         if (!process->ready && pxi_process_reap (process))
             return true;
@@ -39,11 +40,10 @@ static void end (pxi_process *process)
         pxi_process_end (process);
     else
         pxi_process_kill (process);
-    while (!pxi_process_reap (process)) {
-        struct pollfd ended = {.fd = process->child.fd, .events = POLLIN};
+    if (process->end_by_ns && !pxi_child_await (&process->child, process->end_by_ns + 1))
         pxi_process_insist (process);
-        poll (&ended, 1, LOOK_MS);
-    }
+    while (!pxi_process_reap (process))
+        pxi_child_await (&process->child, UINT64_MAX);
 }
 
 static px_err ask (const pxi_program *program, const pxi_module *untold, pxi_module **module_p,

@@ -26,6 +26,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/wait.h"
 #include "module/bundle.h"
 #include "module/files.h"
 #include "module/registry.h"
@@ -292,7 +293,6 @@ int pxi_program_start (const pxi_program *program, const pxi_module *module, con
 
 /* An executor finds out only by trying: containers, user namespaces and capabilities all have a say. */
 #define TRIAL_NS UINT64_C (20000000000) /* a directory of users may be another host's */
-enum { LOOK_MS = 10 };
 
 /* Read all that the child prints, as one line. */
 static void read_text (int fd, uint64_t until_ns, char text[PXI_TRIAL_TEXT_SIZE])
@@ -301,7 +301,7 @@ static void read_text (int fd, uint64_t until_ns, char text[PXI_TRIAL_TEXT_SIZE]
     ssize_t n = 1;
     struct pollfd polled = {.fd = fd, .events = POLLIN};
     while (n > 0 && size < PXI_TRIAL_TEXT_SIZE - 1 && pxi_clock_ns () < until_ns) {
-        if (poll (&polled, 1, LOOK_MS) <= 0)
+        if (pxi_poll_until (&polled, 1, until_ns) <= 0)
             continue;
         n = read (fd, text + size, PXI_TRIAL_TEXT_SIZE - 1 - size);
         size += n > 0 ? (size_t)n : 0;
@@ -314,13 +314,9 @@ static void read_text (int fd, uint64_t until_ns, char text[PXI_TRIAL_TEXT_SIZE]
 static bool succeeds (pxi_child *child, uint64_t until_ns)
 {
     pxi_child_death death = {.code = -1};
-    struct pollfd polled = {.fd = child->fd, .events = POLLIN};
-    while (!pxi_child_reap (child, &death)) {
-        if (pxi_clock_ns () > until_ns) {
-            pxi_child_end (child);
-            return false;
-        }
-        poll (&polled, 1, LOOK_MS);
+    if (!pxi_child_await (child, until_ns) || !pxi_child_reap (child, &death)) {
+        pxi_child_end (child);
+        return false;
     }
     pxi_child_close (child);
     return death.code == 0;

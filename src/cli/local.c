@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/wait.h"
 #include "cli/executor.h"
 #include "cli/hosts.h"
 #include "cli/output.h"
@@ -20,7 +21,7 @@
 #define END_NS UINT64_C (5000000000) /* for leaving politely; then SIGKILL */
 #define SETTLED_NS UINT64_C (200000000)
 
-enum { NUMBERS_MAX = 6, LOOK_MS = 5 };
+enum { NUMBERS_MAX = 6 };
 
 struct arguments {
     const char *items[35 + 2 * LOCAL_MODULES_MAX];
@@ -122,7 +123,7 @@ static bool read_ready (struct local_peer *peer)
 /* A host may have no inotify instance left, so the file is looked for. */
 static bool wait_ready (struct local_peer *peer)
 {
-    uint64_t deadline_ns = px_deadline_ns (START_NS);
+    uint64_t began_ns = px_now_ns (), deadline_ns = began_ns + START_NS;
     while (!read_ready (peer)) {
         if (waitpid (peer->pid, NULL, WNOHANG) != 0) {
             peer->pid = 0;
@@ -133,7 +134,7 @@ static bool wait_ready (struct local_peer *peer)
             output_tell ("%s is not ready after 10 s\n", peer->name);
             return false;
         }
-        poll (NULL, 0, LOOK_MS);
+        pxi_poll_until (NULL, 0, pxi_backoff_ns (began_ns));
     }
     return true;
 }
@@ -196,11 +197,10 @@ bool local_start (struct local_cluster *cluster, const struct local_plan *plan)
 
 static void wait_end (struct local_peer *peer, uint64_t deadline_ns)
 {
-    while (waitpid (peer->pid, NULL, WNOHANG) == 0) {
-        if (px_now_ns () >= deadline_ns)
-            kill (peer->pid, SIGKILL);
-        /* there is no event for "a child of mine ended" without a handler */
-        poll (NULL, 0, LOOK_MS);
+    pxi_child child;
+    if (pxi_child_adopt (&child, peer->pid) == 0) {
+        pxi_child_await (&child, deadline_ns);
+        pxi_child_end (&child);
     }
     peer->pid = 0;
 }

@@ -5,6 +5,7 @@
 
 #include "exec/fiber.h"
 #include "exec/pool.h"
+#include "exec/wait.h"
 #include "exec/watch.h"
 
 static_assert (PX_BESTS_MAX == PXI_BESTS_MAX && PX_BEST_NAME_SIZE_MAX == PXI_BEST_NAME_SIZE - 1,
@@ -36,6 +37,7 @@ RARE static double offer (pxi_pool *pool, const char *name, double value, size_t
         pxi_notice notice = {.kind = PXI_NOTE_BETTER};
         notice.wait_ns = SOON_NS; /* the task goes on, so its thread will not run the loop next */
         pool->config.notify (pool->config.notify_context, &notice);
+        pxi_waiters_wake_all (pool);
     }
     return best < value ? beyond (best, precision) : value;
 }

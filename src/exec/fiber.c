@@ -355,21 +355,13 @@ void pxi_fiber_wake_sleepers (pxi_pool *pool, uint64_t now_ns)
     update_next_sleep (pool);
 }
 
-void pxi_fiber_wake_stopped (pxi_pool *pool)
+void pxi_fiber_interrupt (pxi_pool *pool, pxi_fiber *fiber)
 {
-    pxi_heap kept;
-    pxi_heap_init (&kept, SLEEPERS_MAX);
-    for (pxi_heap_node *node; (node = pxi_heap_first (&pool->sleepers));) {
-        pxi_heap_remove (&pool->sleepers, node);
-        pxi_fiber *fiber = PXI_LIST_ENTRY (node, pxi_fiber, sleep);
-        if (atomic_load (&fiber->run->stopped)) {
-            pxi_pool_make_ready (pool, fiber);
-        } else {
-            bool added = pxi_heap_add (&kept, node, node->deadline, node->sequence);
-            PXI_ASSERT (added);
-        }
-    }
-    pool->sleepers = kept;
+    fiber->is_interrupted = true;
+    if (!pxi_heap_holds (&fiber->sleep))
+        return;
+    pxi_heap_remove (&pool->sleepers, &fiber->sleep);
+    pxi_pool_make_ready (pool, fiber);
     update_next_sleep (pool);
 }
 
@@ -388,13 +380,13 @@ static void park_on (pxi_pool *pool, pxi_fiber *fiber, _Atomic uintptr_t *word)
 static void park_asleep (pxi_pool *pool, pxi_fiber *fiber, uint64_t until_ns)
 {
     pthread_mutex_lock (&pool->lock);
-    bool stopped = atomic_load (&fiber->run->stopped);
-    if (stopped ||
+    if (fiber->is_interrupted ||
         !pxi_heap_add (&pool->sleepers, &fiber->sleep, until_ns, ++pool->sleep_sequence)) {
         pxi_pool_make_ready (pool, fiber);
     } else {
         update_next_sleep (pool);
-        pxi_watch_wake_all (pool); /* sleeping threads must learn the earlier deadline */
+        if (until_ns != UINT64_MAX)
+            pxi_watch_wake_all (pool); /* sleeping threads must learn the earlier deadline */
     }
     pthread_mutex_unlock (&pool->lock);
 }

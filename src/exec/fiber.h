@@ -28,7 +28,7 @@ void pxi_item_complete (pxi_item *item);      /* on another thread than its owne
 void pxi_item_complete_all (pxi_item *items); /* a list of items */
 /* With the lock. */
 void pxi_fiber_wake_sleepers (pxi_pool *pool, uint64_t now_ns);
-void pxi_fiber_wake_stopped (pxi_pool *pool); /* wakes sleepers of stopped runs */
+void pxi_fiber_interrupt (pxi_pool *pool, pxi_fiber *fiber); /* ends or prevents its sleep */
 
 void pxi_fiber_trim (pxi_fiber *fiber); /* while no task uses it: give back most of its memory */
 

@@ -21,8 +21,7 @@
 #include "exec/fiber.h"
 #include "exec/pool.h"
 #include "exec/talk.h"
-
-#define LOOK_NS UINT64_C (50000000) /* between two looks at whether the task is cancelled */
+#include "exec/wait.h"
 
 struct pxi_file_ask {
     struct pxi_file_ask *next;
@@ -66,20 +65,6 @@ static void end (pxi_pool *pool, pxi_file_ask *ask)
     pthread_cond_destroy (&ask->answered);
 }
 
-/* Return false if the task was cancelled. */
-static bool wait_for_answer (const px_task *task, pxi_pool *pool, pxi_file_ask *ask)
-{
-    while (!ask->is_answered) {
-        pxi_wait (&pool->lock, &ask->answered, pxi_clock_ns () + LOOK_NS);
-        pthread_mutex_unlock (&pool->lock);
-        bool is_cancelled = px_task_cancelled (task);
-        pthread_mutex_lock (&pool->lock);
-        if (is_cancelled && !ask->is_answered)
-            return false;
-    }
-    return true;
-}
-
 /* Ask, and wait for the answer, whose references are the caller's. Takes the note's descriptor. */
 static px_err question (const px_task *task, pxi_note_file note, pxi_cmd_file *answer)
 {
@@ -90,7 +75,9 @@ static px_err question (const px_task *task, pxi_note_file note, pxi_cmd_file *a
     note.token = ask.answer.token;
     pxi_notice notice = {.kind = PXI_NOTE_FILE, .file = note};
     pxi_pool_notify (pool, &notice);
-    bool is_answered = wait_for_answer (task, pool, &ask);
+    while (!ask.is_answered && pxi_task_wait (task, &ask.answered))
+        continue;
+    bool is_answered = ask.is_answered;
     if (!is_answered) {
         notice = PXI_NOTICE (FILE, file, .token = note.token, .word = PXI_FILE_FORGET);
         pxi_pool_notify (pool, &notice);

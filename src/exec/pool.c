@@ -35,6 +35,7 @@
 #include "exec/row.h"
 #include "exec/run.h"
 #include "exec/talk.h"
+#include "exec/wait.h"
 #include "exec/watch.h"
 #include "module/files.h"
 
@@ -736,6 +737,10 @@ static void submit (pxi_executor *executor, pxi_command *command)
 {
     pxi_pool *pool = (pxi_pool *)executor;
     pxi_item *ended_items = NULL;
+    if (command->kind == PXI_CMD_STOP && !command->stop.run) {
+        pxi_waiters_wake_all (pool);
+        return;
+    }
     if (command->kind == PXI_CMD_TAKE) {
         pxi_away_take (pool, &command->take);
         return;
@@ -803,6 +808,7 @@ static void pool_free (pxi_pool *pool)
     pxi_stacks_fini (&pool->stacks);
     pxi_branch_free_all (atomic_load (&pool->all_branches));
     pxi_heap_fini (&pool->sleepers);
+    pxi_waiters_fini (pool);
     pxi_map_fini (&pool->exported);
     pxi_map_fini (&pool->away);
     pxi_reuse_end (pool);

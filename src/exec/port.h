@@ -47,7 +47,7 @@ static inline uint64_t pxi_point_id (const char *name)
 
 typedef enum pxi_command_kind {
     PXI_CMD_RUN,  /* start a run: PXI_NOTE_FINISHED exactly once for it */
-    PXI_CMD_STOP, /* cancel a run and everything below it here */
+    PXI_CMD_STOP, /* cancel a run and everything below it here; run 0: wake all waiting tasks */
     PXI_CMD_TAKE, /* hand over subtasks: PXI_NOTE_TAKEN exactly once for it */
     /* a subtask was not done elsewhere, or nobody has the result that it asks for */
     PXI_CMD_GIVE_BACK,

@@ -4,13 +4,11 @@
  * Threads: waiters are under pool->lock; each lies on the stack of its task. */
 #include <peerexec/ask.h>
 
-#include "base/clock.h"
 #include "base/thread.h"
 #include "exec/fiber.h"
 #include "exec/talk.h"
 #include "exec/task.h"
-
-#define LOOK_NS (50 * PXI_MS) /* between two checks for cancellation; an answer wakes at once */
+#include "exec/wait.h"
 
 typedef struct waiter {
     pxi_list in_pool;
@@ -36,12 +34,8 @@ static px_err await (const px_task *task, waiter *own, bool is_wanted)
 {
     pxi_pool *pool = task->fiber->pool;
     pthread_mutex_lock (&pool->lock);
-    while (!own->is_answered && is_wanted) {
-        pxi_wait (&pool->lock, &own->answered, pxi_clock_ns () + LOOK_NS);
-        pthread_mutex_unlock (&pool->lock);
-        is_wanted = !px_task_cancelled (task);
-        pthread_mutex_lock (&pool->lock);
-    }
+    while (!own->is_answered && is_wanted)
+        is_wanted = pxi_task_wait (task, &own->answered);
     if (!own->is_answered)
         pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own->answer.token));
     pxi_list_remove (&own->in_pool);

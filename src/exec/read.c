@@ -7,19 +7,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/file.h"
 #include "base/number.h"
 #include "base/thread.h"
 #include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/task.h"
+#include "exec/wait.h"
 
 enum {
     PIECE_BYTES = 2 << 20, /* in which a copy travels */
     PIECES_MAX = 16,       /* of one copy that travel at once */
 };
-#define LOOK_NS (50 * PXI_MS) /* between two looks at the task's time limit */
 #define NEWS ((uintptr_t)2)
 
 typedef struct ask {
@@ -122,7 +121,7 @@ static px_err await (px_task *task, ask *one)
             return PX_ECANCELLED;
         pthread_mutex_lock (&pool->lock);
         if (!one->is_answered && !one->answer.waits && !atomic_load (&one->word))
-            pxi_wait (&pool->lock, &one->news, pxi_clock_ns () + LOOK_NS);
+            pxi_task_wait (task, &one->news);
         bool is_answered = one->is_answered, waits = one->answer.waits;
         pthread_mutex_unlock (&pool->lock);
         if (is_answered)

@@ -26,6 +26,7 @@
 #include "exec/run.h"
 #include "exec/talk.h"
 #include "exec/task.h"
+#include "exec/wait.h"
 #include "exec/watch.h"
 
 enum {
@@ -257,6 +258,11 @@ static void count_cancel (pxi_pool *pool, pxi_pool_run *run)
 void pxi_run_cancelled (pxi_pool *pool, pxi_pool_run *run)
 {
     count_cancel (pool, run);
+    if (atomic_load (&run->n_waiters)) {
+        pthread_mutex_lock (&pool->lock);
+        pxi_waiters_cancel (pool, run);
+        pthread_mutex_unlock (&pool->lock);
+    }
     if (!atomic_load (&pool->range_events) && !pool->elsewhere && !atomic_load (&run->has_data))
         return; /* there was never a range */
     pthread_mutex_lock (&pool->lock);
@@ -298,7 +304,7 @@ static pxi_item *stop (pxi_pool *pool, pxi_pool_run *run, pxi_item *withdrawn)
     count_cancel (pool, run);
     pxi_elsewhere_cancelled (pool);
     pxi_ranges_poke (pool, run);
-    pxi_fiber_wake_stopped (pool);
+    pxi_waiters_cancel (pool, run);
     pxi_talk_wake (pool, run);
     pxi_read_wake (pool, run);
     for (pxi_list *link; (link = pxi_list_first (&run->away));)
@@ -358,6 +364,7 @@ void pxi_run_begin (pxi_pool *pool, pxi_cmd_run *command)
     }
     memset (run, 0, sizeof *run);
     pxi_list_init (&run->away);
+    pxi_list_init (&run->waiters);
     run->id = command->run;
     run->attempt = command->attempt;
     run->trail = command->trail;

@@ -137,6 +137,8 @@ typedef struct pxi_pool_run {
     pxi_talk *talk;      /* with its application; NULL = none */
     pxi_failures failed; /* by pxi_run_fail (); under pool->lock */
     pxi_failures notes;  /* problems that were worked around; under pool->lock */
+    pxi_list waiters;    /* tasks that block (wait.c); under pool->lock */
+    _Atomic uint32_t n_waiters;
 } pxi_pool_run;
 
 struct px_task {
@@ -306,6 +308,11 @@ struct pxi_fiber {
     uint32_t n_bound; /* calls of pxi_fiber_bind () */
     bool squeezed;    /* `low` is lower than usual, since no other stack can be had */
     pxi_own own;
+    /* For wait.c, under pool->lock. */
+    struct pxi_waiter *waiter; /* NULL = its task does not block */
+    uint64_t n_wakes_seen;     /* pool->n_wakes at the end of its last wait */
+    bool is_woken;             /* px_task_wake () was called since then */
+    bool is_interrupted;       /* it must not fall asleep */
 };
 
 typedef enum pxi_after { AFTER_NOTHING, AFTER_WAIT, AFTER_YIELD, AFTER_SLEEP, AFTER_END } pxi_after;
@@ -424,6 +431,9 @@ struct pxi_pool {
     pxi_items stay;   /* for threads only: see elsewhere.c */
     pxi_list runs;
     pxi_heap sleepers;
+    struct pxi_event_fd *event_fds; /* this and the next two: wait.c */
+    _Atomic uint64_t n_wakes;
+    _Atomic bool has_listeners;
     uint64_t sleep_sequence;
     pxi_map exported, away; /* items and branches of which the agent knows, by id */
     uint64_t next_id;

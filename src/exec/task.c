@@ -301,7 +301,7 @@ static void begin_limit (px_task *task)
     trouble->until_ns = pxi_clock_ns () - pxi_pool_suspended_ns (task->fiber->pool) + limit_ns;
 }
 
-static uint64_t limit_until_ns (const px_task *task)
+uint64_t pxi_task_deadline_ns (const px_task *task)
 {
     const pxi_trouble *trouble = (task->item->busy & BUSY_SET) ? task->trouble : NULL;
     return trouble && trouble->until_ns
@@ -311,7 +311,7 @@ static uint64_t limit_until_ns (const px_task *task)
 
 static bool is_over_limit (const px_task *task)
 {
-    uint64_t until_ns = limit_until_ns (task);
+    uint64_t until_ns = pxi_task_deadline_ns (task);
     return until_ns != UINT64_MAX && pxi_clock_ns () >= until_ns;
 }
 
@@ -576,15 +576,4 @@ uint64_t px_task_peer_id (const px_task *task)
 uint32_t px_task_peer_slots (const px_task *task)
 {
     return task->fiber->pool->config.slots;
-}
-
-px_err px_task_sleep (px_task *task, uint64_t duration_ns)
-{
-    if (pxi_task_is_cancelled (task))
-        return PX_ECANCELLED;
-    uint64_t now_ns = pxi_clock_ns ();
-    uint64_t until_ns = duration_ns < UINT64_MAX - now_ns ? now_ns + duration_ns : UINT64_MAX;
-    uint64_t limit_ns = limit_until_ns (task);
-    pxi_fiber_sleep (task, until_ns < limit_ns ? until_ns : limit_ns);
-    return pxi_task_is_cancelled (task) ? PX_ECANCELLED : PX_OK;
 }

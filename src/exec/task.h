@@ -26,6 +26,8 @@ px_err pxi_task_refuse_function (px_task *task, px_task_fn *function);
 /* Return what the item's task declares about its input; 0 = nothing. */
 pxi_cost_declared pxi_task_declared (const pxi_pool *pool, const pxi_item *item);
 uint64_t pxi_task_limit_ns (const pxi_pool *pool, const pxi_item *item);
+/* Return when the task's time limit ends; UINT64_MAX = it has none. */
+uint64_t pxi_task_deadline_ns (const px_task *task);
 bool pxi_task_ask_ancestors (const px_task *task);
 /* The same for a waiting subtask, from any thread. */
 bool pxi_item_is_unwanted (const pxi_item *item);

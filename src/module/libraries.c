@@ -19,10 +19,12 @@
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/file.h"
+#include "base/wait.h"
+#include "core/limits.h"
 
 extern char **environ;
 
-enum { PRELOADS_MAX = 32, LISTING_SIZE_MAX = 1 << 20, LOOK_MS = 10, LOOKS_MAX = 2000 };
+enum { PRELOADS_MAX = 32, LISTING_SIZE_MAX = 1 << 20, LISTING_MS = 20000 };
 
 typedef struct search {
     const char *program;
@@ -329,9 +331,7 @@ static int run_linker (const char *linker, const char *file, int output)
     free (environment);
     if (result)
         return result;
-    for (int i = 0; i < LOOKS_MAX && !pxi_child_has_died (&child); i++)
-        poll (&(struct pollfd){.fd = child.fd, .events = POLLIN}, 1, LOOK_MS);
-    result = pxi_child_has_died (&child) ? 0 : ETIMEDOUT;
+    result = pxi_child_await (&child, pxi_clock_ns () + LISTING_MS * PXI_MS) ? 0 : ETIMEDOUT;
     pxi_child_end (&child);
     return result;
 }

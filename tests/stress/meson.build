@@ -13,6 +13,9 @@ test('stress-pool', stress_pool, suite: 'stress', timeout: 120)
 test('stress-pool elsewhere', stress_pool, suite: 'stress', timeout: 120, args: ['elsewhere'])
 test('stress-pool shares', stress_pool, suite: 'stress', timeout: 120, args: ['shares'])
 
+test('stress-wait', executable('stress-wait', 'wait.c', dependencies: [peerexec_dep, thread_dep]), suite: 'stress',
+  timeout: 120, env: ['TSAN_OPTIONS=suppressions=@0@/tsan.supp'.format(meson.current_source_dir())])
+
 # ---- agent ----
 stress_loop = executable('stress-loop', 'loop.c', include_directories: layer_inc, dependencies: agent_dep)
 test('stress-loop', stress_loop, suite: 'stress', timeout: 120)

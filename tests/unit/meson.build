@@ -56,7 +56,7 @@ units = {
   'exec': {'sources': ['exec_batches.c', 'exec_best.c', 'exec_cycle.c', 'exec_elsewhere.c', 'exec_extra_slot.c', 'exec_pool.c', 'exec_ranges.c',
       'exec_reuse.c', 'exec_slips.c', 'exec_spawn.c', 'exec_fork.c',
       'exec_deque.c', 'exec_handover.c', 'exec_keep.c', 'exec_once.c',
-      'exec_stacks.c', 'exec_stories.c', 'exec_surplus.c', 'exec_talk.c', 'told.c'], 'needs': [exec_dep],
+      'exec_stacks.c', 'exec_stories.c', 'exec_surplus.c', 'exec_talk.c', 'exec_wait.c', 'told.c'], 'needs': [exec_dep],
     'define': {'TEST_STORIES': stories / 'exec'}, 'timeout': 120},
   'wire': {'sources': ['test_wire.c', 'wire_difference.c', 'wire_id.c', 'wire_limits.c', 'wire_outcome.c',
       '../fuzz/wire_samples.c', wire_pb[1]], 'needs': [wire_dep]},

@@ -15,13 +15,14 @@
 
 #include "agent/device/bans.h"
 #include "agent/event_loop.h"
-#include "agent/monitor/facts.h"
 #include "agent/loop.h"
+#include "agent/monitor/facts.h"
 #include "agent/process/accounts.h"
 #include "agent/state.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/names.h"
+#include "base/wait.h"
 
 static_assert ((int)PXI_HOST_DEVICES_MAX <= (int)PXI_DEVICES_MAX &&
                    (int)PXI_DEVICE_SLOTS <= (int)PXI_DEVICE_SLOTS_MAX,
@@ -163,7 +164,7 @@ static px_err find_listed (pxi_agent *agent, char *why)
     finder_start (agent);
     while (!finder->done) {
         struct pollfd fd = {.fd = finder->process.fd, .events = POLLIN};
-        poll (&fd, 1, 1000);
+        pxi_poll_until (&fd, 1, finder->deadline_ns);
         pxi_device_finder_step (finder, pxi_clock_ns ());
     }
     return add_all (agent, agent->config.devices, why);

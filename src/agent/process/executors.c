@@ -345,6 +345,13 @@ void pxi_executors_submit (pxi_agent_executor *executor, pxi_command command)
     executor->port->ops->submit (executor->port, &command);
 }
 
+/* Released executors ignore this command, because they have no such run. */
+void pxi_executors_wake (pxi_agent_executor *executor)
+{
+    if (executor && executor->job && !pxi_list_is_empty (&executor->runs))
+        pxi_executors_submit (executor, PXI_COMMAND (STOP, stop, .run = 0));
+}
+
 void pxi_executors_free (pxi_agent_executor *executor)
 {
     pxi_agent *agent = executor->agent;
@@ -404,6 +411,8 @@ void pxi_best_hear (pxi_agent *agent, const pxi_message *message)
         is_better |= pxi_bests_lower (table_of (job->executor), message->bests[i].name,
                                       message->bests[i].value, &best);
     }
+    if (is_better)
+        pxi_executors_wake (job->executor);
     if (is_better) /* others that this peer works with may not have heard it */
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_BETTER, .job = message->best_job});
 }

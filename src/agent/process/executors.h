@@ -53,6 +53,8 @@ void pxi_executors_leave (pxi_agent_executor *executor);
 /* Return the executor of a subtask or branch; NULL = it is gone. */
 pxi_agent_executor *pxi_executors_of (const pxi_agent *agent, uint64_t id);
 void pxi_executors_submit (pxi_agent_executor *executor, pxi_command command);
+/* Wake the executor's waiting tasks after a change of the memory that they share with the agent. NULL is ignored. */
+void pxi_executors_wake (pxi_agent_executor *executor);
 /* The job has nothing left here: keep its executor a while, or close it at once. */
 void pxi_executors_rest (pxi_agent_executor *executor);
 /* Return the executor that rests for this job, in use again; NULL = none. */

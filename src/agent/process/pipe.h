@@ -68,6 +68,8 @@ void pxi_frame_fini (pxi_frame *frame);
 
 /* Features of the executor, in the flag of READY. */
 enum { PXI_READY_ARENA = 1, PXI_READY_RETURNS = 2 /* knows STOP with `returns` */ };
+/* The agent calls pxi_executors_wake (). Released executors ignore the bit beside PXI_OPEN_DATA. */
+enum { PXI_OPEN_WAKES = 16 };
 /* Features of the agent. Executors of 0.3.0 take any bit for PXI_OPEN_DATA. */
 enum { PXI_OPEN_DATA = 1, PXI_OPEN_QUESTIONS = 2 };
 

@@ -12,9 +12,10 @@
 #include <string.h>
 
 #include "agent/event_loop.h"
-#include "agent/monitor/monitor.h"
 #include "agent/loop.h"
+#include "agent/monitor/monitor.h"
 #include "agent/process/accounts.h"
+#include "agent/process/executors.h"
 #include "agent/process/lines.h"
 #include "agent/process/printing.h"
 #include "agent/process/verdict.h"
@@ -228,8 +229,9 @@ void pxi_processes_flush (pxi_agent *agent)
     PXI_LIST_EACH_OF (pxi_agent_process, process, in_agent, &agent->all_processes) {
         if (process->dead)
             continue;
-        if (agent->draining && process->client->page)
-            pxi_verdict_shutdown (process->client->page)->is_leaving = 1;
+        if (agent->draining && process->client->page &&
+            !atomic_exchange (&pxi_verdict_shutdown (process->client->page)->is_leaving, 1))
+            pxi_executors_wake (process->executor);
         pxi_process_flush (process->client);
         bool wanted = process->client->writable_wanted;
         if (wanted != process->polled_for_writing)

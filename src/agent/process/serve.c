@@ -51,6 +51,7 @@ typedef struct exec_server {
     pxi_origin *origin;
     uint64_t look_ns;    /* when to look again at tasks that have a limit of time, */
     uint64_t hurry_ns;   /* and at threads that have not reported progress */
+    bool agent_wakes;    /* else waiting tasks are woken at each hurry_ns */
     bool over;           /* the agent is gone, or no memory is left */
     atomic_bool starved; /* no memory is left: this process ends */
     exec_letter end;     /* wakes the main thread for it */
@@ -187,6 +188,7 @@ static bool open_pool (exec_server *server, const pxi_frame *frame)
                           &spec) ||
         (spec.values_size && !pxi_values_set (server->module, spec.values, spec.values_size)))
         return false;
+    server->agent_wakes = frame->header.flag & PXI_OPEN_WAKES;
     uint32_t n_lanes;
     pxi_activity *activity =
         pxi_verdict_activity (server->host.page, server->host.page_size, &n_lanes);
@@ -297,9 +299,12 @@ static pxi_pass pass (void *context)
     server->over |= !receive_commands (server) || !send_letters (server);
     look_at_tasks (server);
     uint64_t now_ns = pxi_clock_ns ();
-    if (server->pool && now_ns >= server->hurry_ns)
+    if (server->pool && now_ns >= server->hurry_ns) {
+        if (!server->agent_wakes)
+            server->pool->ops->submit (server->pool, &PXI_COMMAND (STOP, stop, .run = 0));
         server->hurry_ns =
             now_ns + (server->pool->ops->hurry (server->pool) ? HURRY_NS : 10 * HURRY_NS);
+    }
     return server->over ? PXI_PASS_LEFT : PXI_PASS_DONE;
 }
 

@@ -42,7 +42,8 @@ static uint64_t apply (pxi_agent_process *process, uint64_t now_ns)
     if (process->suspended_ns)
         shared->total_ns += now_ns - process->suspended_ns;
     process->suspended_ns = stops || (n && is_handled) ? now_ns : 0;
-    shared->n_tasks = n;
+    if (atomic_exchange (&shared->n_tasks, n) != n)
+        pxi_executors_wake (process->executor);
     if (stops != process->is_stopped)
         pxi_descendants_signal (process->client->child.pid, stops ? SIGSTOP : SIGCONT);
     process->is_stopped = stops;

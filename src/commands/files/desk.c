@@ -16,6 +16,7 @@
 #include "base/print.h"
 #include "commands/files/facts.h"
 #include "commands/files/serve.h"
+#include "commands/protocol/detached.h"
 #include "commands/protocol/outputs.h"
 #include "commands/protocol/questions.h"
 
@@ -329,7 +330,7 @@ static reply_kind carry_out (desk *in, ticket *of, const question_head *head, co
         commit_validate (&(commit_plan){policy, bytes, size, .is_ordered = in->plan.is_ordered},
                          &fault) != COMMIT_CONFLICT)
         return REPLY_GO;
-    record_add (to, &(record){RECORD_ABORT, ABORT_CHANGED,
+    record_add (to, &(record){RECORD_ABORT, ABORT_CHANGED, .offset = head->attempt,
                               .path = record_path_is_valid (fault.path) ? fault.path : "/"});
     return REPLY_CONFLICT;
 }
@@ -348,6 +349,30 @@ static void answer_mode (desk *in, px_question *asked)
     px_question_answer (&asked, reply, sizeof reply);
 }
 
+static void answer_heartbeats (desk *in, px_question *asked)
+{
+    text reply = {0};
+    question_head head;
+    uint64_t size;
+    const char *at = (const char *)asked->bytes + sizeof head,
+               *end = (const char *)asked->bytes + asked->size;
+    text_add (&reply, (const char *)&(reply_head){REPLY_GO, (int64_t)pxi_clock_unix_ns ()},
+              sizeof (reply_head));
+    for (const char *one; (one = block_next (&at, end, &size)) && size >= sizeof head;) {
+        memcpy (&head, one, sizeof head);
+        head.kind = QUESTION_ALIVE;
+        pthread_mutex_lock (&in->lock);
+        ticket *of = head.attempt ? acquire (in, head.serial) : NULL;
+        int kind = decide (in, of, &head, asked->peer_name);
+        pthread_mutex_unlock (&in->lock);
+        if (kind == REPLY_GO)
+            carry_out (in, of, &head, one + sizeof head, size - sizeof head, &reply);
+        release (in, of);
+    }
+    px_question_answer (&asked, reply.bytes, reply.failed ? 0 : reply.size);
+    free (reply.bytes);
+}
+
 /* Without memory for the records, the worker takes the files for changed, and the command runs again. */
 static void answer (desk *in, px_question *asked)
 {
@@ -355,6 +380,10 @@ static void answer (desk *in, px_question *asked)
     reply_head reply = {REPLY_DONE, 0};
     text bytes = {0};
     memcpy (&head, asked->bytes, pxi_min (asked->size, sizeof head));
+    if (head.kind == QUESTION_HEARTBEATS && asked->size >= sizeof head) {
+        answer_heartbeats (in, asked);
+        return;
+    }
     if (head.kind == QUESTION_MODE && asked->size > sizeof head) {
         answer_mode (in, asked);
         return;

@@ -18,9 +18,11 @@
 #include "base/file.h"
 #include "base/names.h"
 #include "base/print.h"
+#include "base/wait.h"
 #include "commands/protocol/paths.h"
 #include "commands/protocol/records.h"
 #include "commands/protocol/variables.h"
+#include "core/limits.h"
 #include "module/elf_file.h"
 
 enum { INTERPRETERS_MAX = 4 /* as in Linux */, LINE_SIZE = 256, LIST_SIZE = 32768 };
@@ -137,8 +139,7 @@ static void list_libraries (const program_search *in, const char *loader, const 
                                  .outputs = (const int[]){fd, fd}};
     ssize_t size = 0;
     if (fd >= 0 && pxi_child_start (&child, &plan) == 0) {
-        for (int ms = 0; ms < LIST_MS && !pxi_child_has_died (&child); ms += 10)
-            poll (&(struct pollfd){.fd = child.fd, .events = POLLIN}, 1, 10);
+        pxi_child_await (&child, pxi_clock_ns () + LIST_MS * PXI_MS);
         pxi_child_end (&child);
         size = pxi_file_read_at (fd, list, LIST_SIZE - 1, 0);
     }

@@ -23,6 +23,9 @@ typedef enum question_kind {
     QUESTION_FINISH, /* the results follow */
     QUESTION_MODE, /* the host's choice of a file_mode follows, as a byte. The reply has the one that holds */
     QUESTION_ALONE, /* REPLY_GO: no other attempt runs the command, so giving it back loses no work */
+    /* A block (block_add ()) with a whole QUESTION_ALIVE follows for each waiting attempt of a process. The reply has
+     * their RECORD_ABORTs, with the attempt as the offset. */
+    QUESTION_HEARTBEATS,
 } question_kind;
 
 /* How the commands on a remote host get their files. The first choice of a host holds for the whole run. */
@@ -36,7 +39,7 @@ typedef enum file_mode {
 typedef struct question_head {
     uint32_t kind, pid; /* of the process that runs the task */
     uint64_t serial;    /* of the first request of the piece */
-    uint64_t attempt;   /* not 0: the monotonic time of its claim, or else random */
+    uint64_t attempt;   /* 1 to INT64_MAX: the monotonic time of its claim, or else random */
 } question_head;
 
 typedef struct chunk_head {

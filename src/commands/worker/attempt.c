@@ -14,19 +14,19 @@
 #include "base/print.h"
 #include "base/prng.h"
 #include "commands/worker/setup.h"
+#include "commands/worker/wait.h"
 
 #pragma weak px_task_ask /* releases up to 0.3.0 lack it */
 
-enum { BEATS_PER_VALIDATION = 4, LOOK_CLAIMS_NS = 2000000 };
-
 /* The attempts of this process that have asked for a claim, and have not ended. */
 static pxi_list claims = {&claims, &claims};
+static pxi_list claimants = {&claimants, &claimants}; /* tasks that wait for one of them to end */
 static pthread_mutex_t claims_lock = PTHREAD_MUTEX_INITIALIZER;
 
 void attempt_begin_question (work *of, question_kind kind, text *question)
 {
     if (!of->attempt)
-        of->attempt = pxi_mix64 (pxi_clock_unix_ns () ^ px_task_peer_id (of->task)) | 1;
+        of->attempt = pxi_mix64 (pxi_clock_unix_ns () ^ px_task_peer_id (of->task)) >> 1 | 1;
     const question_head head = {kind, (uint32_t)getpid (), of->request->serial, of->attempt};
     question->size = 0;
     text_add (question, (const char *)&head, sizeof head);
@@ -90,29 +90,28 @@ bool attempt_has_twin (work *of)
            ask (of, QUESTION_ALONE, NULL, 0, NULL) == REPLY_BACK;
 }
 
-/* False: another attempt of this process is at the same command. */
+/* Wait until no other attempt of this process is at the same command. False: the task is cancelled. */
 static bool enter_claims (work *of)
 {
+    bool is_wanted = true;
     pthread_mutex_lock (&claims_lock);
-    bool is_free = !PXI_LIST_FIND (work, other, in_claims, &claims,
-                                   other->plan->nonce == of->plan->nonce &&
-                                       other->request->serial == of->request->serial);
-    if (is_free)
+    while (is_wanted && PXI_LIST_FIND (work, other, in_claims, &claims,
+                                       other->plan->nonce == of->plan->nonce &&
+                                           other->request->serial == of->request->serial))
+        is_wanted = wait_on (&claimants, &claims_lock, of->task, UINT64_MAX);
+    if (is_wanted)
         pxi_list_add_last (&claims, &of->in_claims);
     pthread_mutex_unlock (&claims_lock);
-    return is_free;
+    return is_wanted;
 }
 
 reply_kind attempt_claim (work *of)
 {
     if (!of->plan->has_desk)
         return REPLY_GO;
-    while (!enter_claims (of)) {
-        if (px_task_cancelled (of->task)) {
-            of->err = PX_ECANCELLED;
-            return REPLY_DONE;
-        }
-        nanosleep (&(struct timespec){.tv_nsec = LOOK_CLAIMS_NS}, NULL);
+    if (!enter_claims (of)) {
+        of->err = PX_ECANCELLED;
+        return REPLY_DONE;
     }
     of->attempt = pxi_clock_ns ();
     return ask (of, QUESTION_CLAIM, NULL, 0, NULL);
@@ -123,6 +122,7 @@ void attempt_end (work *of)
     pthread_mutex_lock (&claims_lock);
     if (of->in_claims.next)
         pxi_list_remove (&of->in_claims);
+    wait_notify (&claimants);
     pthread_mutex_unlock (&claims_lock);
 }
 
@@ -164,31 +164,14 @@ reply_kind attempt_open_root (work *of)
     return reply;
 }
 
-/* Now and then the submitter validates the read set, so that a command that is bound to conflict stops early. */
-static void beat (work *of)
+bool attempt_has_heartbeats (const work *of)
 {
-    text reads = {0};
-    record_reader cause;
-    record changed = {.path = "/"};
-    if (!(++of->n_beats % BEATS_PER_VALIDATION) && of->root)
-        vroot_add_reads (of->root, &reads);
-    if (ask (of, QUESTION_ALIVE, reads.bytes, reads.size, &cause) == REPLY_CONFLICT && of->root) {
-        record_next (&cause, &changed);
-        vroot_abort (of->root, ABORT_CHANGED, changed.path);
-    }
-    free (reads.bytes);
+    return of->plan->has_desk && px_task_ask && !of->err;
 }
 
-int attempt_poll (work *of, struct pollfd *fds, nfds_t n, int timeout_ms)
+void attempt_send_heartbeats (work *by, const text *beats, record_reader *conflicts)
 {
-    uint64_t now_ns = pxi_clock_ns ();
-    of->beat_ns = of->beat_ns ? of->beat_ns : now_ns;
-    if (of->plan->has_desk && px_task_ask && !of->err &&
-        now_ns - of->beat_ns >= QUESTION_ALIVE_NS) {
-        beat (of);
-        of->beat_ns = pxi_clock_ns ();
-    }
-    return vroot_poll (of->root, fds, n, timeout_ms);
+    ask (by, QUESTION_HEARTBEATS, beats->bytes, beats->size, conflicts);
 }
 
 void attempt_announce_end (work *of)
@@ -203,7 +186,7 @@ int attempt_write_log (work *of)
     char path[PATH_MAX];
     const char *within = getenv ("TMPDIR");
     /* A short command has written little, and saves the round trip. */
-    if (of->n_beats || work_order (of->task).stop)
+    if (of->watch.n_beats || work_order (of->task).stop)
         attempt_announce_end (of);
     char **returns = *of->place.returns ? work_returns (of) : NULL;
     pxi_format (path, sizeof path, "%s/log-XXXXXX", within && *within ? within : "/tmp");

@@ -20,8 +20,10 @@ void attempt_end (work *of);
 /* Give the attempt a virtual root: of->root if that is left from an earlier piece, or else a new one. REPLY_GO without
  * a root: errno says why there is none. */
 reply_kind attempt_open_root (work *of);
-/* Wait as poll () does, serve the virtual root meanwhile, and send heartbeats. */
-int attempt_poll (work *of, struct pollfd *fds, nfds_t n, int timeout_ms);
+/* Return true if the submitter expects heartbeats, and can still be asked. */
+bool attempt_has_heartbeats (const work *of);
+/* Ask a QUESTION_HEARTBEATS. */
+void attempt_send_heartbeats (work *by, const text *beats, record_reader *conflicts);
 /* Tell the submitter that the command has ended, so that it waits for the files even after Ctrl-C. */
 void attempt_announce_end (work *of);
 /* Return a file with the log of the virtual root, or of the copy. -1: errno says why there is none. */

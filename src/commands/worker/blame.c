@@ -15,6 +15,7 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/worker/setup.h"
+#include "commands/worker/wait.h"
 
 enum { ERRORS_SIZE = 8192 /* bytes at each end of standard error */, NAMES_MAX = 12 };
 
@@ -58,7 +59,7 @@ void blame_memory (work *of, pid_t pid, uint32_t mark)
 
 /* ---- shutdowns -------------------------------------------------------------------------------- */
 
-enum { LOOK_NS = 2000000, PAUSE_PART = 16, PAUSE_MAX_NS = 200000000 };
+enum { PAUSE_MIN_NS = 2000000, PAUSE_PART = 16, PAUSE_MAX_NS = 200000000 };
 
 /* A command may catch SIGTERM and exit with any code, even 0. The executor's own SIGTERM shows that. Since it may come
  * a moment later, each failure waits for a small part of the time that the command has run. */
@@ -69,14 +70,13 @@ bool blame_shutdown (const work *of, const command_result *result, uint64_t star
         return false;
     int status = command_status (result->exit_code, result->signal);
     uint64_t pause_ns = status ? pxi_min (result->run_ns / PAUSE_PART, PAUSE_MAX_NS) : 0;
-    for (uint64_t ended_ns = pxi_clock_ns ();;
-         nanosleep (&(struct timespec){.tv_nsec = LOOK_NS}, NULL)) {
+    for (uint64_t ended_ns = pxi_clock_ns ();;) {
         bool is_signalled = status == 128 + SIGTERM || host->signalled_ns > start_ns;
         if (host->is_leaving)
             return is_signalled || (status && !of->plan->once);
         uint64_t wait_ns = is_signalled ? PXI_SHUTDOWN_GRACE_NS : pause_ns;
-        if (wait_ns < LOOK_NS || pxi_clock_ns () - ended_ns >= wait_ns ||
-            px_task_cancelled (of->task))
+        if (wait_ns < PAUSE_MIN_NS || pxi_clock_ns () - ended_ns >= wait_ns ||
+            wait_poll (of->task, NULL, 0, ended_ns + wait_ns) == PX_ECANCELLED)
             return false;
     }
 }

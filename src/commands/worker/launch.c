@@ -21,8 +21,7 @@
 #include "base/print.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/setup.h"
-
-enum { LOOK_MS = 10 /* between two looks at a group that is to end */ };
+#include "commands/worker/watch.h"
 
 typedef struct launch {
     work *of;
@@ -320,10 +319,12 @@ void launch_end (work *of, pxi_child *child, const command_ending *ending, pxi_c
     bool is_reaped = false, is_gone = false;
     struct pollfd dies = {.fd = child->fd, .events = POLLIN};
     for (uint32_t i = 0; i < ending->n && i < COMMAND_SIGNALS_MAX && !is_gone; i++) {
-        uint64_t until_ns = pxi_clock_ns () + ending->steps[i].wait_ms * UINT64_C (1000000);
+        uint64_t began_ns = pxi_clock_ns (),
+                 until_ns = began_ns + ending->steps[i].wait_ms * UINT64_C (1000000);
         kill (-child->pid, (int)ending->steps[i].signal);
         while (!is_gone && pxi_clock_ns () < until_ns) {
-            attempt_poll (of, &dies, !is_reaped, LOOK_MS);
+            watch_poll (of, &dies, !is_reaped,
+                        is_reaped ? pxi_min (until_ns, pxi_backoff_ns (began_ns)) : until_ns);
             is_reaped = is_reaped || pxi_child_reap (child, death);
             is_gone = is_reaped && kill (-child->pid, 0) != 0;
         }
@@ -331,6 +332,7 @@ void launch_end (work *of, pxi_child *child, const command_ending *ending, pxi_c
     if (!is_gone)
         kill (-child->pid, SIGKILL);
     while (!is_reaped && !pxi_child_reap (child, death))
-        attempt_poll (of, &dies, 1, LOOK_MS);
+        watch_poll (of, &dies, 1, UINT64_MAX);
+    watch_resign (of);
     pxi_child_close (child);
 }

@@ -1,4 +1,5 @@
 /* The roots. Each runs commands as subtasks, and waits without a slot. */
+#include <math.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,8 +42,9 @@ static void announce_kill (px_task *task, int64_t *n_kills, uint32_t number)
 
 bool work_is_killed (px_task *task, uint64_t number)
 {
-    int64_t bound = px_best (task, "kill", (int64_t)0);
-    return bound && (uint32_t)(1 - bound) == number;
+    /* A finite value would be added to the job's messages. */
+    double bound = px_best_at ? px_best_at (task, "kill", INFINITY, 0) : 0;
+    return bound < 0 && (uint32_t)(1 - (int64_t)bound) == number;
 }
 
 static px_err open_branch (px_task *task, const command_plan *plan, size_t size,

@@ -29,11 +29,11 @@
 #include "commands/worker/store.h"
 #include "commands/worker/upload.h"
 #include "commands/worker/usage.h"
+#include "commands/worker/watch.h"
 
 #pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
 
 enum {
-    LOOK_MS = 25,       /* between two looks at whether the command is to end */
     FILES_EACH = 16,    /* descriptors that this process may need for a command */
     STREAM_SIZE = 2000, /* bytes of --line-buffer in one line, which stays whole up to 4,096 */
 };
@@ -161,20 +161,23 @@ static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t s
     uint64_t streamed[2] = {0, 0};
     struct pollfd end = {.fd = child->fd, .events = POLLIN};
     suspend_watch (of, child->pid);
-    for (uint64_t left_ms = 1;
-         attempt_poll (of, &end, 1, (int)left_ms) < 1 || !pxi_child_reap (child, death);) {
+    if (outputs)
+        memcpy (of->watch.outputs, outputs, sizeof of->watch.outputs);
+    for (;;) {
         suspend_look (of);
         uint64_t now_ns = pxi_clock_ns (), until_ns = work_deadline_ns (of, of->request, start_ns);
         if (now_ns >= until_ns || px_task_cancelled (of->task) ||
+            work_is_killed (of->task, of->request->number) ||
             work_order (of->task).stop == COMMAND_END_ALL) {
             suspend_unwatch (of);
             launch_end (of, child, &of->plan->ending, death);
             of->result.was_ended = true;
             return now_ns < until_ns;
         }
-        left_ms = (until_ns - now_ns) / 1000000 + 1;
-        left_ms = left_ms < LOOK_MS ? left_ms : LOOK_MS;
-        for (int i = 0; outputs && i < 2; i++)
+        if (watch_poll (of, &end, 1, suspend_deadline_ns (of, until_ns)) &&
+            pxi_child_reap (child, death))
+            break;
+        for (int i = 0, n = outputs && watch_has_output (of) ? 2 : 0; i < n; i++)
             work_stream (of->request->serial, outputs[i], i, 0, &streamed[i]);
     }
     suspend_unwatch (of);
@@ -185,13 +188,14 @@ static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t s
 /* Processes that outlive the command lose their files with the virtual root. In place they would go on. */
 static void wait_for_others (work *of, int errors)
 {
-    uint64_t until_ns = pxi_clock_ns () + LINGER_NS;
+    uint64_t began_ns = pxi_clock_ns (), until_ns = began_ns + LINGER_NS;
     if (!vroot_has_processes (of->root))
         return;
     attempt_announce_end (of);
     while (vroot_has_processes (of->root) && !px_task_cancelled (of->task) &&
            pxi_clock_ns () < until_ns)
-        attempt_poll (of, NULL, 0, 1);
+        watch_poll (of, NULL, 0, pxi_min (until_ns, pxi_backoff_ns (began_ns)));
+    watch_resign (of);
     if (of->result.was_ended || !vroot_has_processes (of->root))
         return;
     if (of->plan->has_fallback)
@@ -303,7 +307,7 @@ static px_err refuse (work *of, const char *why)
     of->note.size = 0;
     if (!work_has_root ())
         return px_task_cannot (of->task, "%s", why);
-    poll (NULL, 0, 4 * LOOK_MS);
+    pxi_poll_until (NULL, 0, pxi_clock_ns () + 100 * PXI_MS);
     of->result.fault = FAULT_SURE;
     return return_unstarted (of, why);
 }

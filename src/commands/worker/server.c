@@ -8,7 +8,7 @@
  * error belongs to the task during which it appears.
  *
  * A slot runs one task at a time, so its program has one message at a time, and what it prints next is the answer. The
- * thread of the task waits meanwhile, and looks at whether the task is cancelled or its time is up.
+ * thread of the task waits meanwhile.
  *
  * In a virtual root, the requests of one piece are one transaction. If it is not committed, the program is killed,
  * since its memory may hold what it read.
@@ -39,10 +39,10 @@
 #include "commands/worker/setup.h"
 #include "commands/worker/store.h"
 #include "commands/worker/upload.h"
+#include "commands/worker/watch.h"
 #include "wire/text.h"
 
 enum {
-    LOOK_MS = 50, /* between two looks at whether the task is cancelled */
     NAME_MAX_SHOWN = 200,
     LINES_MAX_SHOWN = 200,
     PIPE_WIDE = 1 << 16, /* for the rest of a message that is larger than a page */
@@ -51,6 +51,8 @@ enum {
     EXIT_NO_ANSWER = 1, /* of a program that ends as if all were well */
 };
 #define GRACE_NS UINT64_C (200000000) /* for a program to end that has closed its output */
+#define QUICK_NS (50 * PXI_MS)        /* for a cancelled call to end by itself */
+#define READ_NS (50 * PXI_MS)         /* for a program to read the rest of a page */
 
 enum { INPUT, OUTPUT };
 
@@ -185,7 +187,7 @@ static bool ends_soon (work *by, const program *ended)
     while (!pxi_child_has_died (&ended->child)) {
         if (pxi_clock_ns () >= until_ns)
             return false;
-        attempt_poll (by, &dies, 1, LOOK_MS);
+        watch_poll (by, &dies, 1, until_ns);
     }
     return true;
 }
@@ -321,8 +323,9 @@ static bool is_whole (const exchange *of)
 {
     struct pollfd input = {.fd = of->place->program->pipes[INPUT], .events = POLLOUT};
     size_t left = unread (of);
-    if (left && left < of->sent)
-        attempt_poll (of->work, &input, 1, LOOK_MS);
+    uint64_t until_ns = pxi_clock_ns () + READ_NS;
+    while (left && left < of->sent && !input.revents && pxi_clock_ns () < until_ns)
+        watch_poll (of->work, &input, 1, until_ns);
     left = unread (of);
     return !left || left == of->sent;
 }
@@ -356,17 +359,25 @@ static bool wait_for_more (exchange *of, bool *has_died, end_kind *how)
     uint64_t now_ns = pxi_clock_ns (),
              until_ns = of->timeout_ns && with->n_answers
                             ? of->start_ns + of->work->suspension.total_ns + of->timeout_ns
-                            : work_deadline_ns (of->work, of->request, of->start_ns),
-             left_ms = until_ns > now_ns ? (until_ns - now_ns) / 1000000 + 1 : 0;
-    int n = attempt_poll (of->work, polled, 3, left_ms < LOOK_MS ? (int)left_ms : LOOK_MS);
-    *has_died = n > 0 && polled[1].revents && pxi_child_has_died (&with->child);
-    *how = left_ms ? END_CANCELLED : END_LATE;
-    if (n <= 0 && of->work->plan->streams)
+                            : work_deadline_ns (of->work, of->request, of->start_ns);
+    *how = now_ns < until_ns ? END_CANCELLED : END_LATE;
+    if (now_ns >= until_ns)
+        return true;
+    /* A program that answers at once is worth keeping, so only a call that has run for a while is killed. */
+    if (now_ns < of->start_ns + QUICK_NS)
+        until_ns = pxi_min (until_ns, of->start_ns + QUICK_NS);
+    else if (px_task_cancelled (of->task) || work_is_killed (of->task, of->request->number) ||
+             work_order (of->task).stop == COMMAND_END_ALL)
+        return true;
+    else
+        until_ns = suspend_deadline_ns (of->work, until_ns);
+    of->work->watch.outputs[0] = of->place->errors;
+    watch_poll (of->work, polled, 3, until_ns);
+    *has_died = polled[1].revents && pxi_child_has_died (&with->child);
+    if (watch_has_output (of->work))
         work_stream (of->request->serial, of->place->errors, 1, (uint64_t)of->place->n_told,
                      &of->n_streamed);
-    return !left_ms || (n <= 0 && (px_task_cancelled (of->task) ||
-                                   work_is_killed (of->task, of->request->number) ||
-                                   work_order (of->task).stop == COMMAND_END_ALL));
+    return false;
 }
 
 static end_kind send_and_receive (exchange *of)
@@ -400,6 +411,7 @@ static end_kind converse (exchange *of)
     suspend_watch (of->work, of->place->program->child.pid);
     const end_kind how = send_and_receive (of);
     suspend_unwatch (of->work);
+    watch_resign (of->work);
     return how;
 }
 

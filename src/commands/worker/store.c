@@ -26,12 +26,12 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/worker/setup.h"
+#include "commands/worker/wait.h"
 
 #define SPARE "spare"
 
 enum { SPARE_SIZE_MAX = 256 << 20, FREE_MIN = 256 << 20, NAME_SIZE = 64, KEPT_MAX = 1024 };
 #define KEPT_BYTES_MAX (UINT64_C (4) << 30)
-#define LOOK_NS UINT64_C (50000000) /* between two checks whether a task that waits is cancelled */
 
 /* A file that a task is fetching, or a reused file of --spool that is here. */
 typedef struct entry {
@@ -41,7 +41,7 @@ typedef struct entry {
 } entry;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows */
-static pthread_cond_t fetched = PTHREAD_COND_INITIALIZER;
+static pxi_list waiters = {&waiters, &waiters}; /* tasks that wait for the end of a fetch */
 static int directory;
 static pxi_list fetching = {&fetching, &fetching};
 static pxi_list kept = {&kept, &kept}; /* the least recently used one first */
@@ -142,9 +142,7 @@ static px_err fetch_as (px_task *task, int store, const px_data *value, const ch
     pxi_format (own.name, sizeof own.name, "%s", name);
     pthread_mutex_lock (&lock);
     while (find (&fetching, name)) {
-        const struct timespec until = pxi_clock_timespec (pxi_clock_unix_ns () + LOOK_NS);
-        pthread_cond_timedwait (&fetched, &lock, &until);
-        if (px_task_cancelled (task)) {
+        if (!wait_on (&waiters, &lock, task, UINT64_MAX)) {
             pthread_mutex_unlock (&lock);
             return PX_ECANCELLED;
         }
@@ -156,7 +154,7 @@ static px_err fetch_as (px_task *task, int store, const px_data *value, const ch
                      : write_file (task, store, value, name, spare);
     pthread_mutex_lock (&lock);
     pxi_list_remove (&own.in_list);
-    pthread_cond_broadcast (&fetched);
+    wait_notify (&waiters);
     pthread_mutex_unlock (&lock);
     return err;
 }

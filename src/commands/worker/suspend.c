@@ -6,6 +6,7 @@
 #include "agent/process/verdict.h"
 #include "base/clock.h"
 #include "base/descendants.h"
+#include "commands/worker/wait.h"
 #include "commands/worker/work.h"
 
 static pxi_list running = {&running, &running}; /* the oldest first */
@@ -29,6 +30,15 @@ static void set_stopped (work *of, bool stops)
     of->suspension.since_ns = stops ? now_ns : 0;
 }
 
+/* After a change of the list, other programs may be the youngest. The lock is held. */
+static void wake_running (void)
+{
+    if (!shared ()->n_tasks)
+        return;
+    PXI_LIST_EACH_OF (const work, one, suspension.in_running, &running)
+        wait_wake (one->task);
+}
+
 void suspend_watch (work *of, pid_t pid)
 {
     suspend_unwatch (of);
@@ -39,6 +49,7 @@ void suspend_watch (work *of, pid_t pid)
     of->suspension.pid = pid;
     pthread_mutex_lock (&lock);
     pxi_list_add_last (&running, &of->suspension.in_running);
+    wake_running ();
     pthread_mutex_unlock (&lock);
 }
 
@@ -63,6 +74,7 @@ void suspend_unwatch (work *of)
     set_stopped (of, false);
     pthread_mutex_lock (&lock);
     pxi_list_remove (&of->suspension.in_running);
+    wake_running ();
     pthread_mutex_unlock (&lock);
     of->suspension.pid = 0;
 }

@@ -45,8 +45,14 @@ typedef struct work {
         uint64_t since_ns, total_ns; /* that it stands still; since_ns 0 = it runs */
         pxi_list in_running;
     } suspension;
+    struct {
+        int outputs[2]; /* files to sample for --line-buffer; 0 = none. The rest is watch.c's own */
+        pxi_list in_waiting;
+        uint64_t tick_ns, beat_ns, n_beats, validated_beat, output_size;
+        bool beats, has_ticked, follows, has_output, is_cancelled;
+    } watch;
     /* attempt.c's own: */
-    uint64_t attempt, beat_ns, n_beats;
+    uint64_t attempt;
     pxi_list in_claims; /* zero unless it has asked for the claim */
     int64_t submitter_ns;
     px_err err; /* of the first question without a reply */
@@ -99,6 +105,11 @@ void suspend_watch (work *of, pid_t pid);
 void suspend_look (work *of);
 /* suspend.c: continue the program. suspension.total_ns stays. */
 void suspend_unwatch (work *of);
+/* Return how long to wait for a program with this deadline. Time does not count while it is suspended. */
+static inline uint64_t suspend_deadline_ns (const work *of, uint64_t until_ns)
+{
+    return of->suspension.since_ns ? UINT64_MAX : until_ns;
+}
 
 /* run.c: the task. */
 px_err run (px_task *task, const void *input, size_t input_size);

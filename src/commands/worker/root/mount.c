@@ -27,7 +27,7 @@
 #include "commands/protocol/protocol.h"
 #include "commands/worker/root/state.h"
 
-enum { SOCKET = STDERR_FILENO + 1 /* in the child */, SERVED_MAX = 256, LOOK_MS = 1000 };
+enum { SOCKET = STDERR_FILENO + 1 /* in the child */, SERVED_MAX = 256 };
 
 /* The host's own paths: its system, what its packages generate, and what name resolution needs. */
 static const char *const HOST_PATHS[] = {"/usr",
@@ -406,9 +406,8 @@ void mount_prune (vroot *in)
     pid_t pid = in->session && in->pid ? fork_connected (&socket) : -1;
     if (pid == 0)
         remount (in, socket);
-    while (pid > 0 &&
-           vroot_poll (in, &(struct pollfd){.fd = socket, .events = POLLIN}, 1, LOOK_MS) < 1)
-        continue;
+    if (pid > 0)
+        vroot_await (in, socket);
     reap (pid);
     pxi_descriptor_close (socket);
 }
@@ -443,8 +442,7 @@ static report hear_child (vroot *in, int socket)
         struct iovec part = {&told, sizeof told};
         struct msghdr header = {
             .msg_iov = &part, .msg_iovlen = 1, .msg_control = &room, .msg_controllen = sizeof room};
-        if (vroot_poll (in, &(struct pollfd){.fd = socket, .events = POLLIN}, 1, LOOK_MS) < 1)
-            continue;
+        vroot_await (in, socket);
         if (recvmsg (socket, &header, MSG_CMSG_CLOEXEC) != sizeof told)
             return last;
         last = told;

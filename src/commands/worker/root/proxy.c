@@ -10,7 +10,6 @@
 #include "base/descriptor.h"
 #include "commands/worker/root/state.h"
 
-enum { LOOK_MS = 1000 };
 enum { MOUNT, DONE, N_KEPT }; /* descriptors of the thread */
 
 typedef struct proxy {
@@ -42,11 +41,11 @@ bool proxy_run (vroot *in, proxy_fn *call, void *context)
     int listener = in->listener; /* its calls wait, since they may need a proxy, too */
     int error = made.done < 0 ? errno : pthread_create (&thread, NULL, run, &made);
     in->listener = -1;
-    while (!error && vroot_poll (in, &(struct pollfd){made.done, POLLIN, 0}, 1, LOOK_MS) < 1)
-        continue;
-    if (!error)
+    if (!error) {
+        vroot_await (in, made.done);
         /* NOLINTNEXTLINE(*.CallAndMessage): a failed eventfd () sets errno */
         pthread_join (thread, NULL);
+    }
     in->listener = listener;
     in->proxy = 0;
     pxi_descriptor_close (made.done);

@@ -13,7 +13,7 @@
 #include "commands/protocol/protocol.h"
 #include "commands/worker/root/state.h"
 
-enum { POLLED_MAX = 3, DEPTH_MAX = 4 };
+enum { DEPTH_MAX = 4 };
 
 /* ---- aborts ----------------------------------------------------------------------------------- */
 
@@ -86,32 +86,34 @@ bool root_ask (vroot *in, const text *requests, record_reader *reply)
 
 /* ---- waiting ---------------------------------------------------------------------------------- */
 
-int vroot_poll (vroot *of, struct pollfd *fds, nfds_t n, int timeout_ms)
+void vroot_list_fds (vroot *of, struct pollfd fds[VROOT_FDS])
 {
-    struct pollfd all[POLLED_MAX + 2];
-    uint64_t now_ns = pxi_clock_ns (), until_ns = now_ns + (uint64_t)timeout_ms * 1000000;
+    if (vroot_is_aborted (of)) /* killed processes wait for answers while they close their files */
+        fuse_end (of);
+    fds[0] = (struct pollfd){.fd = of ? of->fuse : -1, .events = POLLIN};
+    fds[1] = (struct pollfd){.fd = of ? of->listener : -1, .events = POLLIN};
+}
+
+void vroot_serve (vroot *of, const struct pollfd fds[VROOT_FDS])
+{
     if (!of)
-        return poll (fds, n, timeout_ms);
-    for (nfds_t i = 0; i < n; i++)
-        all[i] = fds[i];
-    int n_ready = 0;
-    do {
-        if (of->is_aborted) /* killed processes wait for answers while they close their files */
-            fuse_end (of);
-        all[n] = (struct pollfd){.fd = of->fuse, .events = POLLIN};
-        all[n + 1] = (struct pollfd){.fd = of->listener, .events = POLLIN};
-        if (poll (all, n + 2, (int)((until_ns - now_ns + 999999) / 1000000)) < 0)
-            return -1;
-        if (all[n + 1].revents & POLLIN)
-            acls_serve (of);
-        else if (all[n + 1].revents) /* its last process has ended */
-            of->listener = pxi_descriptor_close (of->listener);
-        if (all[n].revents && of->session)
-            fuse_serve (of);
-        for (nfds_t i = 0; i < n; i++)
-            n_ready += (fds[i].revents = all[i].revents) != 0;
-    } while (!n_ready && (now_ns = pxi_clock_ns ()) < until_ns);
-    return n_ready;
+        return;
+    if (fds[1].revents & POLLIN)
+        acls_serve (of);
+    else if (fds[1].revents) /* its last process has ended */
+        of->listener = pxi_descriptor_close (of->listener);
+    if (fds[0].revents && of->session)
+        fuse_serve (of);
+}
+
+void vroot_await (vroot *of, int fd)
+{
+    struct pollfd all[] = {[VROOT_FDS] = {.fd = fd, .events = POLLIN}};
+    while (!all[VROOT_FDS].revents) {
+        vroot_list_fds (of, all);
+        poll (all, VROOT_FDS + 1, -1);
+        vroot_serve (of, all);
+    }
 }
 
 /* From Linux 5.8 on, the listener of the seccomp filter reports when its last process has ended. That includes

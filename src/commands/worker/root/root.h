@@ -3,7 +3,7 @@
  * like. Nothing is written to the submitter: reads and changes go into a log, which the submitter validates and
  * commits.
  *
- * The thread of the task serves the file system while it waits in vroot_poll (). Whatever cannot be presented aborts
+ * The thread of the task serves the file system while it waits (vroot_serve ()). Whatever cannot be presented aborts
  * the command: its processes are killed before they see an error, and the log has only the cause. */
 #ifndef PXI_COMMANDS_WORKER_ROOT_ROOT_H
 #define PXI_COMMANDS_WORKER_ROOT_ROOT_H
@@ -55,8 +55,12 @@ void vroot_learn (vroot *of, record_reader facts, int64_t now_ns);
  * adopts the process as `child`. */
 pid_t vroot_fork (vroot *of, const int streams[3], int store, pxi_child *child, int *error);
 _Noreturn void vroot_exit (int error);
-/* Wait as poll () does for at most three descriptors, and serve the file system meanwhile. `of` may be NULL. */
-int vroot_poll (vroot *of, struct pollfd *fds, nfds_t n, int timeout_ms);
+enum { VROOT_FDS = 2 };
+/* Fill in the descriptors to poll, and serve the file system after the poll. `of` may be NULL. */
+void vroot_list_fds (vroot *of, struct pollfd fds[VROOT_FDS]);
+void vroot_serve (vroot *of, const struct pollfd fds[VROOT_FDS]);
+/* Serve the file system until `fd` is readable. */
+void vroot_await (vroot *of, int fd);
 /* Return true if processes are left in the root, after the first one was reaped. */
 bool vroot_has_processes (vroot *of);
 

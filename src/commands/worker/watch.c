@@ -1,0 +1,192 @@
+/* A waiting attempt has two periodic duties: heartbeats, and sampling its output for --line-buffer. The attempt whose
+ * timer expires performs them for all waiting attempts of its run, with one question to the submitter.
+ *
+ * A new attempt has its own timer, so short commands never wake each other. After its first tick, it relies on the
+ * timer of the leader, or becomes the leader. A leader that has other work appoints a follower. */
+#include "commands/worker/watch.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "commands/protocol/detached.h"
+#include "commands/worker/attempt.h"
+
+enum {
+    BEATS_PER_VALIDATION = 4,
+    /* A read set is deferred if the heartbeat has so many bytes for each beat that the set has waited. */
+    DEFERRAL_BYTES = 64 << 10,
+};
+#define OUTPUT_POLL_NS (125 * PXI_MS)
+
+/* The lock protects these, and the `watch` and the virtual root of each attempt on the list. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static pxi_list waiting = {&waiting, &waiting};
+static work *leader;
+
+static bool is_same_run (const work *a, const work *b)
+{
+    return a->plan->nonce == b->plan->nonce && a->plan->streams == b->plan->streams &&
+           a->watch.beats == b->watch.beats;
+}
+
+static uint64_t due_ns (const work *of)
+{
+    return pxi_min (of->plan->streams ? of->watch.tick_ns + OUTPUT_POLL_NS : UINT64_MAX,
+                    of->watch.beats ? of->watch.beat_ns + QUESTION_ALIVE_NS : UINT64_MAX);
+}
+
+/* ---- the duties, with the lock held ----------------------------------------------------------- */
+
+static void sample_output (work *of)
+{
+    uint64_t size = 0;
+    struct stat status;
+    for (int i = 0; i < 2; i++) {
+        if (of->watch.outputs[i] && fstat (of->watch.outputs[i], &status) == 0)
+            size += (uint64_t)status.st_size;
+    }
+    if (size == of->watch.output_size)
+        return;
+    of->watch.output_size = size;
+    of->watch.has_output = true;
+    wait_wake (of->task);
+}
+
+/* Now and then the submitter validates the read set, so that a command that is bound to conflict stops early. */
+static void add_heartbeat (work *of, text *to)
+{
+    text one = {0};
+    attempt_begin_question (of, QUESTION_ALIVE, &one);
+    uint64_t age = ++of->watch.n_beats - of->watch.validated_beat;
+    if (of->root && age >= BEATS_PER_VALIDATION && to->size < age * DEFERRAL_BYTES) {
+        vroot_add_reads (of->root, &one);
+        of->watch.validated_beat = of->watch.n_beats;
+    }
+    if (!one.failed)
+        block_add (to, one.bytes, one.size);
+    free (one.bytes);
+}
+
+/* Releases the lock while it asks. */
+static void beat (work *by, uint64_t now_ns)
+{
+    text beats = {0};
+    record_reader reply;
+    PXI_LIST_EACH_OF (work, one, watch.in_waiting, &waiting) {
+        if (is_same_run (one, by)) {
+            add_heartbeat (one, &beats);
+            one->watch.beat_ns = now_ns;
+        }
+    }
+    pthread_mutex_unlock (&lock);
+    attempt_send_heartbeats (by, &beats, &reply);
+    free (beats.bytes);
+    pthread_mutex_lock (&lock);
+    for (record conflict; record_next (&reply, &conflict);) {
+        work *one = PXI_LIST_FIND (work, at, watch.in_waiting, &waiting,
+                                   at->attempt == conflict.offset && at->root);
+        if (one) {
+            vroot_abort (one->root, ABORT_CHANGED, conflict.path);
+            wait_wake (one->task);
+        }
+    }
+}
+
+static void tick (work *by, uint64_t now_ns)
+{
+    bool beats = false;
+    PXI_LIST_EACH_OF (work, one, watch.in_waiting, &waiting) {
+        if (!is_same_run (one, by))
+            continue;
+        one->watch.tick_ns = now_ns;
+        one->watch.has_ticked = true;
+        beats |= one->watch.beats && now_ns >= one->watch.beat_ns + QUESTION_ALIVE_NS;
+        if (one->plan->streams)
+            sample_output (one);
+    }
+    if (beats)
+        beat (by, now_ns);
+}
+
+/* ---- the timer, with the lock held ------------------------------------------------------------ */
+
+static void resign (const work *of)
+{
+    if (leader != of)
+        return;
+    leader = NULL;
+    PXI_LIST_EACH_OF (work, one, watch.in_waiting, &waiting) {
+        if (one != of && one->watch.follows && (!leader || due_ns (one) < due_ns (leader)))
+            leader = one;
+    }
+    if (leader)
+        wait_wake (leader->task);
+}
+
+/* Join the list, and return when this attempt's own timer expires. A cancelled task can neither ask nor be woken. */
+static uint64_t enter (work *of)
+{
+    uint64_t now_ns = pxi_clock_ns ();
+    if (!of->watch.tick_ns)
+        of->watch.tick_ns = of->watch.beat_ns = now_ns;
+    if (of->err)
+        resign (of);
+    of->watch.beats = attempt_has_heartbeats (of);
+    of->watch.follows = false;
+    pxi_list_add_last (&waiting, &of->watch.in_waiting);
+    if (of->watch.is_cancelled)
+        return UINT64_MAX;
+    if (now_ns >= due_ns (of))
+        tick (of, now_ns);
+    if (of->watch.has_ticked && !of->err) {
+        leader = leader ? leader : of;
+        of->watch.follows =
+            leader != of && is_same_run (leader, of) && due_ns (leader) <= due_ns (of);
+    }
+    return of->watch.follows ? UINT64_MAX : due_ns (of);
+}
+
+/* ---- without the lock ------------------------------------------------------------------------- */
+
+bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
+{
+    struct pollfd all[VROOT_FDS + 3];
+    bool is_ready = false;
+    vroot_list_fds (of->root, all);
+    for (nfds_t i = 0; i < n; i++)
+        all[VROOT_FDS + i] = (struct pollfd){.fd = fds[i].fd, .events = fds[i].events};
+    pthread_mutex_lock (&lock);
+    until_ns = pxi_min (until_ns, enter (of));
+    pthread_mutex_unlock (&lock);
+    if (of->watch.is_cancelled)
+        pxi_poll_until (all, VROOT_FDS + n, until_ns);
+    else if (wait_poll (of->task, all, VROOT_FDS + n, until_ns) == PX_ECANCELLED)
+        of->watch.is_cancelled = true;
+    for (nfds_t i = 0; i < n; i++)
+        is_ready |= (fds[i].revents = all[VROOT_FDS + i].revents) != 0;
+    pthread_mutex_lock (&lock);
+    pxi_list_remove (&of->watch.in_waiting);
+    if (is_ready || all[0].revents || all[1].revents || of->watch.has_output ||
+        of->watch.is_cancelled)
+        resign (of);
+    pthread_mutex_unlock (&lock);
+    vroot_serve (of->root, all);
+    return is_ready;
+}
+
+bool watch_has_output (work *of)
+{
+    bool has_output = of->watch.has_output;
+    of->watch.has_output = false;
+    return has_output;
+}
+
+void watch_resign (work *of)
+{
+    if (!of->watch.has_ticked)
+        return;
+    pthread_mutex_lock (&lock);
+    resign (of);
+    pthread_mutex_unlock (&lock);
+}
