@@ -33,11 +33,12 @@ typedef struct px_report {
      * of the cluster key, or without a key to the same user on the same host. */
     const char *detail;
     size_t detail_size;
+    const char *name; /* new name of the job, only for px_job_report (); NULL = unchanged */
 } px_report;
 
 #define PX_REPORT_INIT                                                                             \
     {                                                                                              \
-        sizeof (px_report), 0, 0, 0, 0, 0, NULL, 0, 0, 0, NULL, NULL, 0                            \
+        sizeof (px_report), 0, 0, 0, 0, 0, NULL, 0, 0, 0, NULL, NULL, 0, NULL                      \
     }
 
 /** Report the progress of a job from the application that has submitted it. The call sends no message, so you can

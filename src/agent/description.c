@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "base/sized.h"
 
 static px_err take (pxi_description **to, const pxi_task_report *report)
 {
@@ -29,6 +30,9 @@ px_err pxi_description_report (pxi_root *root, const px_report *report)
         return PX_EINVAL;
     pthread_mutex_lock (&root->lock);
     px_err err = take (&root->description, &copy);
+    if (err == PX_OK && PXI_HAS (report, name) && report->name)
+        pxi_description_line (root->description->name, sizeof root->description->name,
+                              report->name);
     pthread_mutex_unlock (&root->lock);
     return err;
 }
@@ -68,7 +72,8 @@ void pxi_description_of (pxi_agent *agent, const pxi_agent_job *job, pxi_descrip
         pthread_mutex_unlock (&root->lock);
         to->part_of = root->part_of;
     }
-    memcpy (to->name, label.name, sizeof to->name);
+    if (!to->name[0])
+        memcpy (to->name, label.name, sizeof to->name);
     if (!to->is_reported)
         pxi_description_count (to,
                                (pxi_task_counts){pxi_max (job->n_known, label.total), job->n_done,

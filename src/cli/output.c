@@ -111,6 +111,17 @@ static char *join_lines (const char *text)
     return joined;
 }
 
+static _Thread_local struct {
+    void (*take) (void *context, const char *message);
+    void *context;
+} diverted;
+
+void output_divert (void (*take) (void *context, const char *message), void *context)
+{
+    diverted.take = take;
+    diverted.context = context;
+}
+
 static void tell (const char *format, va_list arguments, bool is_line)
 {
     char *text = NULL, *line = NULL;
@@ -122,7 +133,10 @@ static void tell (const char *format, va_list arguments, bool is_line)
     pxi_print_plain (text);
     if (is_line)
         line = join_lines (text);
-    fputs (line ? line : text, stderr);
+    if (diverted.take)
+        diverted.take (diverted.context, line ? line : text);
+    else
+        fputs (line ? line : text, stderr);
     free (line);
     free (text);
 }

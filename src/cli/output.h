@@ -25,6 +25,8 @@ bool output_flush (FILE *stream);
 void output_tell (const char *format, ...) PX_PRINTF (1, 2);
 /* The same for a message of several lines. It does not end with an empty one, even if its last text does. */
 void output_tell_lines (const char *format, ...) PX_PRINTF (1, 2);
+/* Pass such messages of this thread to a function instead; NULL = print them again. */
+void output_divert (void (*take) (void *context, const char *message), void *context);
 /* Print "PROGRAM: WHAT: WHY" in the same way. Return false. */
 bool output_complain (const char *what, const char *why);
 /* Write a JSON text and a newline to a file, which appears whole or not at all; "-" = `standard`. Takes `root`, which

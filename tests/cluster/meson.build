@@ -50,7 +50,7 @@ foreach directory, names : {
     'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'fault-tolerance', 'files', 'scheduling', 'security'],
-  'reference': ['api', 'compatibility', 'configuration', 'glossary', 'http-api', 'limits', 'options'],
+  'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'options'],
   'coming-from': ['README', 'dask', 'gnu-parallel', 'multiprocessing', 'openmp', 'ray'],
 }
   foreach name : names
@@ -80,6 +80,8 @@ test('cluster-torn-journal', pytest, args: files('failover/test_torn_journal.py'
   timeout: 120, depends: [peerd, peer_jobs, peer_run, px_command, px_exec])
 test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-driver', pytest, args: files('commands/test_driver.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
+  depends: [peerd, peer_cc, peer_jobs, peer_run, px_command, px_dispatch, px_exec])
 test('cluster-r-worker', pytest, args: files('commands/test_r_worker.py'), protocol: 'tap', suite: 'cluster', timeout: 120,
   depends: [peer_run, px_command, px_exec])
 

@@ -4,6 +4,7 @@ keeps no mutable globals, and every public function says who may call it and sin
 
     structure.py SOURCE_ROOT BUILD_ROOT      writes TAP"""
 
+import graphlib
 import pathlib
 import re
 import subprocess
@@ -132,6 +133,21 @@ def layers_of_programs_include_downwards(project):
         for number, kind, name in includes(path):
             if kind == '"' and not name.startswith(allowed):
                 yield '%s: %s may not include "%s"' % (project.where(path, number), layer, name)
+
+
+def the_client_of_commands_has_no_cycle(project):
+    """A file depends on the modules whose headers it includes, and whose functions or variables it names."""
+    paths = project.layer_files('commands/client')
+    code = {path: re.sub(r'/\*.*?\*/', '', read(path), flags=re.S) for path in paths if path.suffix == '.c'}
+    definition = re.compile(r'^(?!static|typedef|enum)\w[\w *]*[ *](\w+)(?: \(|;| =)', re.M)
+    owners = {name: path for path, text in code.items() for name in definition.findall(text)}
+    graph = {path: {project.source / 'src' / name for _, kind, name in includes(path) if kind == '"'} for path in paths}
+    for path, text in code.items():
+        graph[path] |= {owners[name] for name in re.findall(r'\w+', text) if name in owners} - {path}
+    try:
+        graphlib.TopologicalSorter(graph).prepare()
+    except graphlib.CycleError as error:
+        yield ' uses '.join(path.name for path in reversed(error.args[1]))
 
 
 def rivals_know_nothing_of_the_core(project):
@@ -381,7 +397,7 @@ def files_are_locked_by_one_function(project):
 
 
 CHECKS = [
-    layers_include_downwards, layers_of_programs_include_downwards,
+    layers_include_downwards, layers_of_programs_include_downwards, the_client_of_commands_has_no_cycle,
     rivals_know_nothing_of_the_core, core_includes_only_what_computes,
     public_headers_include_only_each_other, examples_use_the_public_interface_only,
     public_functions_say_who_may_call_them, public_headers_are_short, the_version_is_the_same_everywhere,

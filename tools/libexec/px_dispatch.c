@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -41,7 +42,8 @@ static const option_table TABLE = {
 
 /* The peer only submits. A call is never repeated for being slow: the dispatcher decides that.
  * `secrets` gets the files that hold the key. */
-static px_peer *open_peer (const struct settings *settings, const char *secrets[2], char *why)
+static px_peer *open_peer (const struct settings *settings, hosts *all, const char *secrets[2],
+                           char *why)
 {
     char module[PATH_MAX], name[PX_NAME_SIZE_MAX + 1], fault[PX_WHY_SIZE];
     const char *modules[] = {module, NULL};
@@ -63,7 +65,9 @@ static px_peer *open_peer (const struct settings *settings, const char *secrets[
     options.speculation = 0;
     options.result_size_max = OUTPUT_MAX;
     options.busy_file = "/"; /* always there */
-    options.log = NULL;
+    options.log = hosts_take_log;
+    options.log_context = all;
+    options.log_level = PX_LOG_INFO;
     if (settings->need && !pxi_need_check (settings->need, fault))
         pxi_format (why, PX_WHY_SIZE, "--need: %s", fault);
     else
@@ -90,9 +94,10 @@ int main (int argc, char **argv)
         setrlimit (RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     all.wanted = settings.need;
     all.slots_given = (uint32_t)settings.slots;
-    all.peer = open_peer (&settings, secrets, why);
+    all.bell = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK);
+    all.peer = all.bell < 0 ? NULL : open_peer (&settings, &all, secrets, why);
     if (!all.peer || chdir ("/") != 0) {
-        dispatcher_refuse (PXI_CHILD_FD_FIRST, all.peer ? strerror (errno) : why);
+        dispatcher_refuse (PXI_CHILD_FD_FIRST, all.peer || all.bell < 0 ? strerror (errno) : why);
         return 1;
     }
     bool is_alone = cluster_is_none (settings.cluster, settings.join.n || settings.key);

@@ -86,7 +86,7 @@ static int start_dispatcher (const text *arguments, const struct sockaddr_un *ad
     for (size_t i = 0; i < arguments->size; i++)
         n += !arguments->bytes[i];
     const char *at = arguments->bytes, **words = text_strings (&at, at + arguments->size, n);
-    int listener = pxi_child_fd (socket (AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0)),
+    int listener = pxi_child_fd (socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)),
         nowhere = pxi_child_fd (open ("/dev/null", O_WRONLY | O_CLOEXEC));
     const pxi_child_plan plan = {.program = arguments->bytes,
                                  .arguments = words,
@@ -111,7 +111,7 @@ static int reach_dispatcher (const text *arguments, const place_host *host)
     enum { LOOKS_MAX = 2000 };
     struct sockaddr_un address;
     socklen_t size = name_socket (arguments, host, &address);
-    int fd = socket (AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+    int fd = socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     for (int look = 0; fd >= 0 && connect (fd, (const struct sockaddr *)&address, size) != 0;
          look++) {
         int error = errno == ECONNREFUSED ? start_dispatcher (arguments, &address, size) : errno;
@@ -140,8 +140,9 @@ static void say (const char *line)
 
 typedef struct call {
     const call_plan *plan;
-    int dispatcher;
+    channel dispatcher;
     pxi_child child;
+    text errors; /* of a remote command, until its completion */
 } call;
 
 static volatile pid_t group; /* of the child */
@@ -198,19 +199,38 @@ static int take_end (call *of, const pxi_child_death *death)
     int status = command_status (death->signal ? 0 : death->code, death->signal);
     group = 0;
     pxi_child_close (&of->child);
-    call_send (of->dispatcher, &(call_packet){CALL_ENDED, .status = (uint32_t)status}, NULL, 0);
+    const driver_completion head = {.status = status ? DRIVER_FAILED : DRIVER_SUCCEEDED,
+                                    .exit_code = death->signal ? 0 : death->code,
+                                    .signal = death->signal,
+                                    .cpu_ns = death->cpu_ns,
+                                    .memory_bytes = death->peak_bytes};
+    if (of->dispatcher.fd >= 0) {
+        channel_complete (&of->dispatcher, CALL_ID, head, "", NULL, 0);
+        channel_flush (&of->dispatcher);
+    }
     return status;
 }
 
 /* ---- elsewhere -------------------------------------------------------------------------------- */
 
-/* The dispatcher has written the files. */
-static int take_result (const text *file)
+static void say_part (const char *bytes, size_t size)
 {
-    const command_result *result = (const void *)file->bytes;
-    const char *output = (const char *)(result + 1), *errors = output + result->output_size;
-    return (pxi_file_write (STDOUT_FILENO, output, result->output_size) &&
-            pxi_file_write (STDERR_FILENO, errors, result->error_size)) ||
+    char line[PX_WHY_SIZE];
+    pxi_format (line, sizeof line, "%.*s", (int)size, bytes);
+    say (line);
+}
+
+/* The dispatcher has written the files. It completes no call that has failed elsewhere: that one runs here. */
+static int take_result (const call *of, channel_message *from)
+{
+    driver_completion head;
+    if (!channel_take (from, &head, sizeof head) || head.status != DRIVER_SUCCEEDED) {
+        say_part (from->bytes, from->size);
+        return -1;
+    }
+    errno = ENOMEM;
+    return (!of->errors.failed && pxi_file_write (STDOUT_FILENO, from->bytes, from->size) &&
+            pxi_file_write (STDERR_FILENO, of->errors.bytes, of->errors.size)) ||
                    output_complain ("output", strerror (errno))
                ? 0
                : -1;
@@ -222,22 +242,23 @@ enum { GOES_ON = -2, IS_LOST = -3 }; /* in place of an exit status */
 
 static int hear (call *of)
 {
-    call_packet packet = {0};
-    text file;
-    int status = GOES_ON, error = 0;
-    if (!call_receive (of->dispatcher, &packet, &file)) {
-        of->dispatcher = pxi_descriptor_close (of->dispatcher);
-        status = of->child.pid ? GOES_ON : IS_LOST;
-    } else if (packet.kind == CALL_RESULT) {
-        status = take_result (&file);
-    } else if (packet.kind == CALL_SAY || packet.kind == CALL_FAILED) {
-        say (packet.line);
-        status = packet.kind == CALL_FAILED ? -1 : GOES_ON;
-    } else if ((error = start_here (of))) {
-        status = tell_unstarted (of, error);
+    int error;
+    channel_read (&of->dispatcher);
+    for (channel_message next; channel_next (&of->dispatcher, &next);) {
+        if (next.kind == DRIVER_COMPLETION)
+            return take_result (of, &next);
+        if (next.kind == DRIVER_ERRORS)
+            text_add (&of->errors, next.bytes, next.size);
+        else if (next.kind == DRIVER_WARNING)
+            say_part (next.bytes, next.size);
+        else if (next.kind == DRIVER_GRANT && (error = start_here (of)))
+            return tell_unstarted (of, error);
     }
-    free (file.bytes);
-    return status;
+    if (!of->dispatcher.is_closed)
+        return GOES_ON;
+    channel_close (&of->dispatcher);
+    of->errors.size = 0;
+    return of->child.pid ? GOES_ON : IS_LOST;
 }
 
 static int wait_for_end (call *of)
@@ -245,7 +266,8 @@ static int wait_for_end (call *of)
     int status = GOES_ON;
     while (status == GOES_ON) {
         pxi_child_death death;
-        struct pollfd events[] = {{.fd = of->dispatcher, .events = POLLIN},
+        short wanted = channel_flush (&of->dispatcher) ? POLLIN : POLLIN | POLLOUT;
+        struct pollfd events[] = {{.fd = of->dispatcher.fd, .events = wanted},
                                   {.fd = of->child.fd, .events = POLLIN}};
         poll (events, 2, -1);
         if (events[0].revents)
@@ -259,15 +281,13 @@ static int wait_for_end (call *of)
 /* A dispatcher that cannot work has said so before it has closed the socket. */
 static int ask (call *of, const text *arguments, const text *request)
 {
-    const char *terminal = getenv ("TERM");
-    const call_packet packet = {of->plan->kind, .n_words = (uint32_t)text_count (of->plan->words),
-                                .has_terminal = isatty (STDERR_FILENO) && terminal &&
-                                                strcmp (terminal, "dumb")};
-    of->dispatcher = reach_dispatcher (arguments, &of->plan->origin->place.from.host);
-    if (of->dispatcher < 0)
+    const driver_request options = {.flags = 0};
+    int fd = reach_dispatcher (arguments, &of->plan->origin->place.from.host);
+    if (fd < 0)
         return IS_LOST;
-    if (!call_send (of->dispatcher, &packet, request->bytes, request->size))
-        shutdown (of->dispatcher, SHUT_WR);
+    of->dispatcher = channel_open (fd);
+    channel_put (&of->dispatcher, DRIVER_REQUEST, CALL_ID, &options, sizeof options, request->bytes,
+                 request->size);
     int status = wait_for_end (of);
     errno = ECONNRESET;
     return status;
@@ -276,13 +296,18 @@ static int ask (call *of, const text *arguments, const text *request)
 int call_run (const call_plan *plan)
 {
     char program[PATH_MAX], line[PX_WHY_SIZE];
-    call own = {plan, -1, PXI_CHILD_NONE};
+    call own = {.plan = plan, .dispatcher = {.fd = -1}, .child = PXI_CHILD_NONE};
+    const char *terminal = getenv ("TERM");
+    const call_packet packet = {plan->kind, .n_words = (uint32_t)text_count (plan->words),
+                                .has_terminal = isatty (STDERR_FILENO) && terminal &&
+                                                strcmp (terminal, "dumb")};
     text arguments = {0}, request = {0};
     bool stays = plan->kind == CALL_HERE || getenv (CALL_INSIDE);
     int status = IS_LOST;
     signal (SIGCHLD, SIG_DFL);
     module_find (CALL_DISPATCHER, program);
     add_arguments (&arguments, program, &plan->cluster);
+    text_add (&request, (const char *)&packet, sizeof packet);
     for (const char *const *word = plan->words; *word; word++)
         text_push (&request, *word);
     place_add (&request, &plan->origin->place);
@@ -297,7 +322,8 @@ int call_run (const call_plan *plan)
         int error = start_here (&own);
         status = error ? tell_unstarted (&own, error) : wait_for_end (&own);
     }
-    pxi_descriptor_close (own.dispatcher);
+    channel_close (&own.dispatcher);
+    free (own.errors.bytes);
     free (arguments.bytes);
     free (request.bytes);
     return status;

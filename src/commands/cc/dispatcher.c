@@ -5,35 +5,41 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#include <peerexec/talk.h>
 
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/list.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "base/wait.h"
 #include "commands/cc/request.h"
 #include "commands/protocol/causes.h"
+#include "commands/protocol/describe.h"
 #include "commands/protocol/outputs.h"
 #include "core/limits.h"
 #include "wire/text.h"
 
 #define END_NS (10 * PXI_SECOND) /* without a call */
-#define LOOK_NS (100 * PXI_MS)   /* between two looks at the hosts */
+#define FRESH_NS (100 * PXI_MS)  /* for which the list of hosts is reused */
 #define IDLE_NS (50 * PXI_MS) /* a slot waits so long for the next call, before it takes one back */
 #define ALONE_NS PXI_SECOND   /* until people hear that no other host is there */
 #define LATE_NS PXI_SECOND /* beyond twice the longest call here, until a compiler is taken back */
 enum {
-    CLIENTS_MAX = 4096, /* further ones wait at the socket */
-    POLL_MS = 10,
+    CLIENTS_MAX = 4096,           /* further ones wait at the socket */
+    BACKOFF_MS = 10,              /* while there is no descriptor for a client */
     STARTS_MAX = 3,               /* of one call on other hosts */
     TOLD_OBSTACLE = ABORT_CAUSES, /* among the causes that were reported */
 };
 
 typedef struct client {
     pxi_list in_all;
-    int fd; /* -1 = the client has gone, and only its job is left */
+    channel channel; /* closed = the client has gone, and only its job is left */
+    uint64_t number; /* among all calls */
     call_packet asked;
     text request;     /* size 0 = it has not come yet */
     bool stays;       /* on this host */
@@ -43,6 +49,7 @@ typedef struct client {
     uint64_t away_ns; /* when the job began; 0 = its result is not wanted */
     request sent;
     uint32_t n_starts;
+    text errors; /* of a remote failure. A local compiler writes to the terminal directly */
     char failed_at[PX_NAME_SIZE_MAX + 1], failure[LIMITS_WHY_SIZE];
 } client;
 
@@ -51,6 +58,11 @@ typedef struct dispatcher {
     request_maker maker;
     pxi_list clients;
     size_t n_clients;
+    px_job
+        *build; /* the job that monitors show, with those of all calls as its parts; NULL = none */
+    px_report counts;
+    uint64_t wake_ns, look_ns; /* when a decision is due, and when the list of hosts expires */
+    bool is_full;
     uint64_t longest_ns; /* time of a call here */
     uint64_t full_ns;    /* when all slots of this host were last taken */
     uint64_t alone_ns;   /* from when on a call that waits is news; 0 = never */
@@ -60,37 +72,92 @@ typedef struct dispatcher {
 
 #define EACH_CLIENT(at, in) PXI_LIST_EACH_OF_SAFE (client, at, in_all, &(in)->clients)
 
+/* ---- the build -------------------------------------------------------------------------------- */
+
+/* The root of this job only waits for the end of the build. Without it, calls are jobs of their own. */
+static void open_build (dispatcher *by, char *program)
+{
+    static const command_plan plan;
+    char name[PX_JOB_NAME_SIZE];
+    px_job_options options = PX_JOB_OPTIONS_INIT;
+    describe_name (name, &program, 1);
+    options.name = name;
+    options.talks = 1;
+    px_job_submit (by->hosts->peer, COMMAND_TASK, &plan, sizeof plan, &options, &by->build);
+}
+
+static void report (const dispatcher *by, const px_report *told)
+{
+    if (by->build)
+        px_job_report (by->build, told);
+}
+
+static void count_end (dispatcher *by, client *call, const driver_completion *end)
+{
+    char error[DESCRIBE_ERROR_SIZE];
+    call->is_over = true;
+    by->counts.done++;
+    by->counts.failed += end->status != DRIVER_SUCCEEDED;
+    pxi_format (error, sizeof error, end->signal ? "signal %d" : "exit code %d",
+                end->signal ? end->signal : end->exit_code);
+    px_report told = by->counts;
+    told.number = call->number;
+    told.peer = call->here_ns ? px_peer_name (by->hosts->peer) : end->peer;
+    told.run_ns = call->here_ns ? px_now_ns () - call->here_ns : end->run_ns;
+    told.cpu_ns = end->cpu_ns;
+    told.memory_bytes = end->memory_bytes;
+    told.error = end->status == DRIVER_SUCCEEDED ? NULL : error;
+    told.detail = call->errors.bytes;
+    told.detail_size = call->errors.size;
+    report (by, &told);
+}
+
+static void close_build (dispatcher *by)
+{
+    by->counts.is_total = 1;
+    report (by, &by->counts);
+    if (by->build && px_job_tell_end (by->build) == PX_OK)
+        px_job_wait (by->build, px_deadline_ns (END_NS), &(px_outcome){0});
+    px_job_free (&by->build);
+}
+
 /* ---- answers ---------------------------------------------------------------------------------- */
 
-static void send_line (int to, call_kind kind, const char *line)
+static void send_line (channel *to, const char *line)
 {
-    call_packet packet = {.kind = kind};
-    pxi_text_clean (packet.line, sizeof packet.line - 1, line, strlen (line));
-    call_send (to, &packet, NULL, 0);
+    char clean[PX_WHY_SIZE];
+    pxi_text_clean (clean, sizeof clean - 1, line, strlen (line));
+    channel_put (to, DRIVER_WARNING, 0, clean, strlen (clean), NULL, 0);
 }
 
 /* The oldest client may end before it reads a line, so the latest one prints it. */
 static void tell (dispatcher *by)
 {
-    const client *to = NULL;
+    client *to = NULL;
     EACH_CLIENT (at, by)
         to = at->request.size && !at->is_over ? at : to;
     for (size_t at = 0; to && at < by->lines.size; at += strlen (by->lines.bytes + at) + 1)
-        send_line (to->fd, CALL_SAY, by->lines.bytes + at);
+        send_line (&to->channel, by->lines.bytes + at);
     by->lines.size = to ? 0 : by->lines.size;
 }
 
-/* A client that cannot be answered notices that, and asks again. */
-static void answer (const client *to, call_kind kind, const void *bytes, size_t size)
+static void complete (dispatcher *by, client *call, const command_result *result, const char *host)
 {
-    if (!call_send (to->fd, &(call_packet){.kind = kind}, bytes, size))
-        shutdown (to->fd, SHUT_RDWR);
+    const char *output = (const char *)(result + 1);
+    driver_completion head = {.run_ns = result->run_ns,
+                              .cpu_ns = command_cpu_ns (result),
+                              .memory_bytes = command_peak_bytes (result)};
+    strcpy (head.peer, host);
+    channel_put (&call->channel, DRIVER_ERRORS, CALL_ID, output + result->output_size,
+                 result->error_size, NULL, 0);
+    channel_complete (&call->channel, CALL_ID, head, "", output, result->output_size);
+    count_end (by, call, &head);
 }
 
 static void run_here (client *call)
 {
     call->here_ns = px_now_ns ();
-    answer (call, CALL_HERE, NULL, 0);
+    channel_put (&call->channel, DRIVER_GRANT, CALL_ID, NULL, 0, NULL, 0);
 }
 
 static void tell_stay (dispatcher *by, const client *call, unsigned cause, const char *why)
@@ -133,6 +200,7 @@ static void send_away (dispatcher *by, client *call)
     px_job_options options = PX_JOB_OPTIONS_INIT;
     options.need = by->hosts->need;
     options.why = why;
+    options.part_of = by->build;
     options.question_context = by->maker.desk;
     call->stays = true; /* it leaves once */
     call->n_starts++;
@@ -202,12 +270,12 @@ static void take_result (dispatcher *by, client *call, const command_result *res
             tell_stay (by, call, TOLD_OBSTACLE, "its headers are links to files of the system");
     } else if (result->fault ||
                (!is_aborted && command_status (result->exit_code, result->signal))) {
+        text_add (&call->errors, log - result->error_size, result->error_size);
         strcpy (call->failed_at, host);
         causes_last_words (result, call->failure);
     } else if ((!has_log || commit (by, call, log, result->files_size)) && !is_aborted) {
         hosts_count (by->hosts, host, true);
-        answer (call, CALL_RESULT, result, size);
-        call->is_over = true;
+        complete (by, call, result, host);
     }
 }
 
@@ -232,21 +300,47 @@ static void take_end (dispatcher *by, client *call, uint32_t status)
         leave_out (by, call->failed_at, why, false);
 }
 
+/* The options of a dispatcher hold for all its calls, so a request has none. */
+static bool take_request (dispatcher *by, client *call, channel_message *from)
+{
+    static const driver_request none;
+    driver_request options;
+    if (call->request.size || from->id != CALL_ID ||
+        !channel_take (from, &options, sizeof options) || memcmp (&options, &none, sizeof none) ||
+        !channel_take (from, &call->asked, sizeof call->asked))
+        return false;
+    text_add (&call->request, from->bytes, from->size);
+    if (!call->request.size)
+        return false;
+    if (!by->build)
+        open_build (by, call->request.bytes);
+    call->number = ++by->counts.known;
+    report (by, &by->counts);
+    return true;
+}
+
+/* Any message but the request ends the call, and so does the end of the stream. */
 static void hear (dispatcher *by, client *call)
 {
-    call_packet packet = {0};
-    text file;
-    bool is_there = call_receive (call->fd, &packet, &file);
-    if (is_there && file.size && !call->request.size) {
-        call->asked = packet;
-        call->request = file;
+    channel_message next;
+    driver_completion end;
+    bool has_next;
+    channel_read (&call->channel);
+    while ((has_next = channel_next (&call->channel, &next)) && next.kind == DRIVER_REQUEST &&
+           take_request (by, call, &next))
+        continue;
+    if (!has_next && !call->channel.is_closed)
         return;
+    if (has_next && call->here_ns && next.kind == DRIVER_COMPLETION &&
+        channel_take (&next, &end, sizeof end)) {
+        take_end (by, call, end.status);
+        count_end (by, call, &end);
+    } else if (call->number && !call->is_over) {
+        by->counts.known--;
+        report (by, &by->counts);
     }
-    if (is_there && call->here_ns && packet.kind == CALL_ENDED)
-        take_end (by, call, packet.status);
-    free (file.bytes);
     cancel (by, call);
-    call->fd = pxi_descriptor_close (call->fd);
+    channel_close (&call->channel);
     call->is_over = true;
     call->here_ns = 0;
 }
@@ -257,10 +351,10 @@ static void accept_one (dispatcher *by, int listener)
     client *made = fd >= 0 && call_is_ours (fd) ? calloc (1, sizeof *made) : NULL;
     if (!made) {
         pxi_descriptor_close (fd);
-        poll (NULL, 0, fd < 0 ? POLL_MS : 0); /* there may be no descriptor */
+        poll (NULL, 0, fd < 0 ? BACKOFF_MS : 0);
         return;
     }
-    made->fd = fd;
+    made->channel = channel_open (fd);
     pxi_list_add_last (&by->clients, &made->in_all);
     by->n_clients++;
 }
@@ -269,6 +363,7 @@ static void client_free (dispatcher *in, client *freed)
 {
     pxi_list_remove (&freed->in_all);
     in->n_clients--;
+    free (freed->errors.bytes);
     free (freed->request.bytes);
     free (freed);
 }
@@ -280,18 +375,34 @@ static bool waits (const client *call)
     return call->request.size && !call->is_over && !call->here_ns && !call->away_ns;
 }
 
+static void wake_at (dispatcher *by, uint64_t at_ns)
+{
+    by->wake_ns = pxi_min (by->wake_ns, at_ns);
+}
+
+/* Return true if this time has come. Otherwise decide again then. */
+static bool is_due (dispatcher *by, uint64_t at_ns)
+{
+    if (px_now_ns () >= at_ns)
+        return true;
+    wake_at (by, at_ns);
+    return false;
+}
+
 /* A command in a shared directory may have written files, so only a compiler is taken back once it has started. Its
  * work is lost then, and some sources take much longer than others: so it has to be very late. */
 static bool take_back (dispatcher *by, client *call)
 {
     px_job_progress progress = {.size = sizeof progress};
     uint64_t age_ns = px_now_ns () - call->away_ns;
-    if (!call->away_ns || age_ns < IDLE_NS ||
+    if (!call->away_ns || !is_due (by, pxi_max (call->away_ns, by->full_ns) + IDLE_NS) ||
         px_job_progress_read (call->job, &progress) != PX_OK || progress.subtasks_done)
         return false;
-    if (progress.attempts_away &&
-        (call->asked.kind != CALL_COMPILE || age_ns < 2 * by->longest_ns + LATE_NS))
+    if (progress.attempts_away && (call->asked.kind != CALL_COMPILE ||
+                                   !is_due (by, call->away_ns + 2 * by->longest_ns + LATE_NS))) {
+        wake_at (by, px_deadline_ns (age_ns)); /* its host may still refuse it */
         return false;
+    }
     cancel (by, call);
     run_here (call);
     return true;
@@ -299,7 +410,7 @@ static bool take_back (dispatcher *by, client *call)
 
 static void tell_alone (dispatcher *by)
 {
-    if (!by->alone_ns || px_now_ns () < by->alone_ns || by->hosts->has_others)
+    if (!by->alone_ns || by->hosts->has_others || !is_due (by, by->alone_ns))
         return;
     text_push (&by->lines, "all commands run here: no other host is in reach");
     by->alone_ns = 0;
@@ -309,6 +420,8 @@ static void tell_alone (dispatcher *by)
 static void decide (dispatcher *by)
 {
     uint32_t n_here = 0, n_away = 0, slots = by->hosts->slots_here;
+    if (by->is_full)
+        by->full_ns = px_now_ns ();
     EACH_CLIENT (at, by) {
         n_here += at->here_ns != 0;
         n_away += at->away_ns != 0;
@@ -328,39 +441,40 @@ static void decide (dispatcher *by)
             send_away (by, at);
             n_away += at->away_ns != 0;
         }
-        if (n_here < slots && px_now_ns () - by->full_ns > IDLE_NS)
+        if (n_here < slots)
             n_here += take_back (by, at);
     }
-    if (n_here >= slots)
-        by->full_ns = px_now_ns ();
+    by->is_full = n_here >= slots;
 }
 
 /* ---- the loop --------------------------------------------------------------------------------- */
 
 static void wait_for_news (dispatcher *by, int listener)
 {
-    static struct pollfd events[1 + 2 * CLIENTS_MAX];
-    size_t n = 1;
-    bool has_jobs = false;
+    static struct pollfd events[2 + 2 * CLIENTS_MAX];
+    size_t n = 2;
+    events[1] = (struct pollfd){.fd = by->hosts->bell, .events = POLLIN};
     events[0] =
         (struct pollfd){.fd = by->n_clients < CLIENTS_MAX ? listener : -1, .events = POLLIN};
     EACH_CLIENT (at, by) {
         int job = -1;
         if (at->job)
             px_job_fd (at->job, &job);
-        has_jobs |= at->job != NULL;
-        events[n++] = (struct pollfd){.fd = at->fd, .events = POLLIN};
+        short wanted = channel_flush (&at->channel) ? POLLIN : POLLIN | POLLOUT;
+        events[n++] = (struct pollfd){.fd = at->channel.fd, .events = wanted};
         events[n++] = (struct pollfd){.fd = job, .events = POLLIN};
     }
-    poll (events, n, has_jobs ? POLL_MS : (int)(LOOK_NS / PXI_MS));
-    n = 1;
+    pxi_poll_until (events, n, by->wake_ns);
+    if (events[1].revents && eventfd_read (by->hosts->bell, &(eventfd_t){0}) == 0)
+        by->look_ns = 0;
+    n = 2;
     EACH_CLIENT (at, by) {
         px_outcome outcome;
         if (events[n].revents)
             hear (by, at);
         if (at->job && px_job_wait (at->job, 0, &outcome) == PX_OK)
             take_job (by, at, &outcome);
-        if (at->fd < 0 && !at->job)
+        if (at->channel.fd < 0 && !at->job)
             client_free (by, at);
         n += 2;
     }
@@ -387,46 +501,49 @@ static void expect_signals (void)
 
 void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_alone)
 {
-    const desk_plan plan = {.peer = with->peer};
+    const desk_plan plan = {.peer = with->peer, .context = with, .wake = hosts_wake};
     dispatcher own = {.hosts = with,
+                      .counts = PX_REPORT_INIT,
                       .maker = {.desk = desk_open (&plan), .secrets = secrets},
                       .alone_ns = is_alone ? 0 : px_deadline_ns (ALONE_NS)};
     expect_signals ();
     pxi_list_init (&own.clients);
     if (!own.maker.desk)
         dispatcher_refuse (listener, strerror (errno));
-    for (uint64_t end_ns = px_deadline_ns (END_NS), look_ns = 0;
-         own.maker.desk && px_now_ns () < end_ns;) {
+    for (uint64_t end_ns = px_deadline_ns (END_NS); own.maker.desk && !is_due (&own, end_ns);) {
+        bool had_clients = own.n_clients;
         wait_for_news (&own, listener);
-        if (own.n_clients && px_now_ns () >= look_ns) {
+        if (own.n_clients && px_now_ns () >= own.look_ns) {
             hosts_look (with);
-            look_ns = px_deadline_ns (LOOK_NS);
+            own.look_ns = px_deadline_ns (FRESH_NS);
         }
-        desk_tick (own.maker.desk, 0);
+        own.wake_ns = desk_tick (own.maker.desk, 0);
+        if (own.n_clients)
+            wake_at (&own, px_deadline_ns (DESK_TICK_NS));
         decide (&own);
         tell (&own);
-        end_ns = own.n_clients ? px_deadline_ns (END_NS) : end_ns;
+        end_ns = own.n_clients || had_clients ? px_deadline_ns (END_NS) : end_ns;
     }
     close (listener);
+    close_build (&own);
     desk_close (&own.maker.desk);
     request_maker_free (&own.maker);
     px_peer_close (&with->peer, 0);
     free (own.lines.bytes);
 }
 
-/* A socket that is closed with an unread request loses its answer. */
 void dispatcher_refuse (int listener, const char *why)
 {
     enum { NEXT_MS = 100 };
     while (poll (&(struct pollfd){.fd = listener, .events = POLLIN}, 1, NEXT_MS) == 1) {
-        call_packet packet = {0};
-        text file = {0};
         int fd = accept4 (listener, NULL, NULL, SOCK_CLOEXEC);
         if (fd < 0)
             return;
-        if (call_is_ours (fd) && call_receive (fd, &packet, &file))
-            send_line (fd, CALL_FAILED, why);
-        free (file.bytes);
-        close (fd);
+        channel with = channel_open (fd);
+        channel_complete (&with, CALL_ID, (driver_completion){.status = DRIVER_REFUSED}, why, NULL,
+                          0);
+        if (call_is_ours (fd))
+            channel_flush (&with);
+        channel_close (&with);
     }
 }

@@ -1,6 +1,7 @@
 #include "commands/cc/hosts.h"
 
 #include <string.h>
+#include <sys/eventfd.h>
 
 #include "base/cgroup.h"
 #include "base/print.h"
@@ -9,6 +10,18 @@
 #define OUT_NS UINT64_C (60000000000)
 #define CONNECT_NS UINT64_C (1000000000) /* for the first answer of a host */
 enum { FAILED_MAX = 3 };
+
+void hosts_wake (void *context)
+{
+    const hosts *of = context;
+    eventfd_write (of->bell, 1);
+}
+
+void hosts_take_log (void *context, px_log_level level, const char *scope, const char *line)
+{
+    if (!strcmp (scope, "view"))
+        hosts_wake (context);
+}
 
 /* NULL: there are too many. */
 static call_host *find (hosts *in, const char *name)

@@ -21,6 +21,7 @@ typedef struct call_host {
 
 typedef struct hosts {
     px_peer *peer;
+    int bell;             /* an eventfd that wakes the dispatcher */
     const char *wanted;   /* --need; NULL = none */
     uint32_t slots_given; /* of this host; 0 = none were */
     /* As of the last hosts_look (). */
@@ -31,6 +32,10 @@ typedef struct hosts {
     size_t n;
 } hosts;
 
+/* Ring the bell. Any thread may call this. */
+void hosts_wake (void *context);
+/* The log of the peer, which rings when a host comes or goes. */
+void hosts_take_log (void *context, px_log_level level, const char *scope, const char *line);
 void hosts_look (hosts *of);
 /* Leave a host out for a while. Return true if people are to read `line`, which happens once for each host. */
 bool hosts_leave_out (hosts *of, const char *name, const char *why, bool is_transient,

@@ -1,12 +1,12 @@
 #include "commands/cc/toolchain.h"
 
 #include <fnmatch.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/child.h"
+#include "base/wait.h"
 #include "base/descriptor.h"
 #include "base/file.h"
 
@@ -31,8 +31,7 @@ static void ask (const program_search *in, const char *path, const char *compile
                                  .outputs = (const int[]){fd, fd},
                                  .folder = in->folder};
     if (fd >= 0 && pxi_child_start (&child, &plan) == 0) {
-        for (int ms = 0; ms < ANSWER_MS && !pxi_child_has_died (&child); ms += 10)
-            poll (&(struct pollfd){.fd = child.fd, .events = POLLIN}, 1, 10);
+        pxi_child_await (&child, pxi_clock_ns () + ANSWER_MS * UINT64_C (1000000));
         (pxi_child_reap (&child, &death) ? pxi_child_close : pxi_child_end) (&child);
     }
     ssize_t size = death.code ? 0 : pxi_file_read_at (fd, bytes, sizeof bytes, 0);

@@ -19,9 +19,6 @@ typedef struct copies {
 bool copies_attach (struct run *in, struct command *sent, fleet_command *to);
 /* Take note of a result that asks for copy mode, or was made in it. Return true if it only asks. */
 bool copies_notice (struct run *in, const fleet_end *ended);
-/* Commit the log of a command that ran on snapshots, or during --attach. After a conflict, its next
- * snapshot has that path. */
-void copies_commit (struct run *in, struct command *command, fleet_end *ended);
 /* Call this after the snapshots of all commands are freed, and before the fleet is closed. */
 void copies_close (copies *of);
 

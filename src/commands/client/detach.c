@@ -108,9 +108,9 @@ bool detach_all (struct run *in, char **options, int n_options)
 
     while (!in->failed && memo.size + fleet_collected (in->fleet) <= DETACHED_SIZE_MAX &&
            run_next_item (in, &next.item) == QUEUE_ITEM) {
-        loop_send (in, &next);
+        send_command (in, &next);
         add_command (&memo, &next, now_ns);
-        ends_forget (&next);
+        run_forget (&next);
         n_commands++;
     }
     const text *common = in->copies.common ? snapshot_records (in->copies.common) : NULL;

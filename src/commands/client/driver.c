@@ -1,153 +1,372 @@
-/* --control: a socket to the program that drives this run. It learns the size of the cluster, can kill commands, and
- * can have values fetched into the directory of --spool (protocol/driven.h). Threads read its lines, so that a fetch
- * waits neither for the loop nor for a slot. The outcome of each task goes to standard output (--completions). */
+/* --driver: the server's side of protocol/driver.h, on the main thread. The socket is always read, also while requests
+ * cannot start, so that a cancellation or a fetch never waits behind them. */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "base/number.h"
 #include "base/print.h"
 #include "cli/output.h"
 #include "commands/client/state.h"
-#include "commands/protocol/driven.h"
+#include "commands/client/wakeup.h"
+#include "core/limits.h"
 
 #define FAILED_ON "this call, which ran on %s, has failed: "
-#define LOOK_NS UINT64_C (100000000) /* between two checks whether the run ends during a fetch */
+#define KILL_NS (150 * PXI_MS) /* for a request to kill to reach its worker, before the next one */
 
-enum { LINE_SIZE = 256 };
+/* A request that has not started. */
+typedef struct pending {
+    pxi_list in_driver;
+    queue_item item;
+    driver_request options;
+    bool is_cancelled;
+    char need[];
+} pending;
 
-/* Read one line without its newline. Return false at the end of the input. */
-static bool read_line (struct run *in, char line[LINE_SIZE])
+/* ---- to the driver ---------------------------------------------------------------------------- */
+
+/* Requests that are read meanwhile no longer make the socket readable. */
+static void drain (struct run *in)
 {
-    size_t size = 0;
-    ssize_t n;
-    pthread_mutex_lock (&in->driver.reading);
-    while ((n = recv ((int)in->settings.control, line + size, 1, 0)) > 0 ? line[size] != '\n'
-                                                                         : n < 0 && errno == EINTR)
-        size += n > 0 && size < LINE_SIZE - 1;
-    pthread_mutex_unlock (&in->driver.reading);
-    line[size] = '\0';
-    return n > 0;
+    if (channel_flush (&in->driver.channel))
+        return;
+    channel_drain (&in->driver.channel);
+    wakeup_ring (NULL);
 }
 
-static bool read_reference (const char *hex, px_data *value)
+void driver_notify (struct run *in, driver_kind kind, uint64_t id, const void *bytes, size_t size)
 {
-    unsigned char *to = (unsigned char *)value;
-    if (strspn (hex, "0123456789abcdef") != 2 * sizeof *value)
+    channel_put (&in->driver.channel, kind, id, bytes, size, NULL, 0);
+    drain (in);
+}
+
+static void warn (void *context, const char *message)
+{
+    driver_notify (context, DRIVER_WARNING, 0, message, strlen (message));
+}
+
+static driver_status explain_failure (const struct command *of, const fleet_end *ended,
+                                      const control_death *death, pxi_printer *to)
+{
+    const command_result *result = ended->result;
+    if (result->err != PX_OK) {
+        if (result->err != PX_ENOBODY)
+            pxi_print (to, FAILED_ON, result->peer);
+        pxi_print (to, "%.*s", (int)pxi_min (result->error_size, PX_WHY_SIZE), ended->errors);
+        return result->err == PX_ENOBODY ? DRIVER_UNPLACED
+               : result->err == PX_ELOST ? DRIVER_LOST
+                                         : DRIVER_FAILED;
+    }
+    if (ended->verdict.answer != COMMIT_DONE) {
+        pxi_print (to, FAILED_ON "%s", result->peer, ended->verdict.why);
+        return DRIVER_UNCOMMITTED;
+    }
+    pxi_print (to, "the process of this call has ended: exit code %d, signal %d", death->exit_code,
+               death->signal);
+    return of->is_cancelled       ? DRIVER_CANCELLED
+           : death->exit_code < 0 ? DRIVER_TIMED_OUT
+                                  : DRIVER_FAILED;
+}
+
+void driver_complete (struct run *in, const struct command *of, const fleet_end *ended,
+                      const control_death *death)
+{
+    char why[PX_WHY_SIZE];
+    channel *to = &in->driver.channel;
+    const command_result *result = ended->result;
+    driver_completion head = {.exit_code = death->exit_code,
+                              .signal = death->signal,
+                              .error =
+                                  ended->verdict.answer == COMMIT_FAILED ? ended->verdict.error : 0,
+                              .has_effects = ended->verdict.extent != COMMIT_UNCHANGED,
+                              .run_ns = result->run_ns,
+                              .cpu_ns = command_cpu_ns (result),
+                              .memory_bytes = command_peak_bytes (result)};
+    strcpy (head.peer, result->peer);
+    *why = '\0';
+    if (death->exit_code || death->signal)
+        head.status = explain_failure (of, ended, death, &(pxi_printer){why, sizeof why, 0});
+    if (result->err == PX_OK && result->error_size)
+        channel_put (to, DRIVER_ERRORS, of->item.number, ended->errors, result->error_size, NULL,
+                     0);
+    size_t size = head.status == DRIVER_UNCOMMITTED ? 0 : result->output_size;
+    size_t skipped = in->settings.from.packets ? pxi_min (size, COMMAND_PACKET_HEAD) : 0;
+    channel_complete (to, of->item.number, head, why, ended->output + skipped, size - skipped);
+    drain (in);
+    if (of->item.number == in->driver.killed)
+        in->driver.kill_ns = 0;
+}
+
+static void complete_unstarted (struct run *in, pending *of, driver_status status, const char *why)
+{
+    channel_complete (&in->driver.channel, of->item.number, (driver_completion){.status = status},
+                      why, NULL, 0);
+    in->driver.n_requests--;
+    pxi_list_remove (&of->in_driver);
+    inputs_free (&of->item.inputs);
+    free (of);
+}
+
+/* ---- from the driver -------------------------------------------------------------------------- */
+
+/* Return NULL, or why the input is invalid. */
+static const char *read_input (const struct run *in, const channel_message *from, inputs *to)
+{
+    if (in->settings.from.packets) {
+        const uint32_t length = htobe32 ((uint32_t)from->size);
+        to->block_size = sizeof length + from->size;
+        if (to->block_size > SOURCES_PACKET_MAX)
+            return "the input exceeds 64 MiB: pass it as a file";
+        if (!(to->block = malloc (to->block_size)))
+            return strerror (ENOMEM);
+        memcpy (mempcpy (to->block, &length, sizeof length), from->bytes, from->size);
+        return NULL;
+    }
+    if (from->size > SOURCES_INPUT_MAX || memchr (from->bytes, 0, from->size) ||
+        (in->settings.from.lines && memchr (from->bytes, '\n', from->size)))
+        return "the input is too long, or contains a NUL byte or newline: use --persistent "
+               "--packets";
+    to->items = malloc (sizeof *to->items);
+    to->n = to->items && (to->items[0] = strndup (from->bytes, from->size));
+    return to->n ? NULL : strerror (ENOMEM);
+}
+
+static bool take_request (struct run *in, channel_message *from)
+{
+    char why[PX_WHY_SIZE];
+    driver_request options;
+    if (in->driver.has_ended || !channel_take (from, &options, sizeof options) ||
+        options.need_size > from->size)
         return false;
-    for (size_t i = 0; i < sizeof *value; i++)
-        sscanf (hex + 2 * i, "%2hhx", &to[i]);
+    pending *made = calloc (1, sizeof *made + options.need_size + 1);
+    if (!made)
+        exit (run_complain ("--driver", strerror (ENOMEM)));
+    made->item.number = from->id;
+    made->options = options;
+    channel_take (from, made->need, options.need_size);
+    pxi_list_add_last (&in->driver.pending, &made->in_driver);
+    in->driver.n_requests++;
+    const char *fault = options.flags & ~DRIVER_FLAGS ? "the request has unknown flags"
+                        : *made->need && !pxi_need_check (made->need, why)
+                            ? why
+                            : read_input (in, from, &made->item.inputs);
+    if (fault)
+        complete_unstarted (in, made, DRIVER_REFUSED, fault);
     return true;
 }
 
-/* Answer with "fetched NAME", "lost NAME" if the value's host does not have it, or "failed NAME WHY". */
-static void fetch (struct run *in, const px_data *value)
+/* A request for one particular worker still goes there, since that worker keeps a suspended task for it. */
+static void cancel (struct run *in, uint64_t id)
 {
-    char input[sizeof *value + PATH_MAX], name[DRIVEN_NAME_SIZE], line[LINE_SIZE];
-    px_job *job = NULL;
-    px_outcome outcome = {0};
-    size_t size =
-        (size_t)(stpcpy (mempcpy (input, value, sizeof *value), in->settings.spool_path) - input) +
-        1;
-    px_err err = px_job_submit (fleet_peer (in->fleet), DRIVEN_FETCH_TASK, input, size, NULL, &job);
-    while (job && (err = px_job_wait (job, px_deadline_ns (LOOK_NS), &outcome)) == PX_ETIMEOUT &&
-           !in->driver.is_over)
-        continue;
-    err = err == PX_OK ? outcome.code : err;
-    const char *why = outcome.n_failures ? outcome.failures[0].message : px_err_text (err);
-    bool is_lost = err == PX_ESTALE || err == PX_ELOST || err == PX_ETIMEOUT;
-    pxi_format (line, sizeof line, "%s %s %.200s\n",
-                err == PX_OK ? "fetched"
-                : is_lost    ? "lost"
-                             : "failed",
-                driven_name (value->id, name), err == PX_OK || is_lost ? "" : why);
-    px_job_free (&job);
-    send ((int)in->settings.control, line, strlen (line), MSG_NOSIGNAL);
+    PXI_LIST_EACH_OF_SAFE (pending, at, in_driver, &in->driver.pending) {
+        driven_task head = {0};
+        if (at->item.number != id)
+            continue;
+        if (in->settings.fleet.head.is_driven)
+            driven_read (at->item.inputs.block, at->item.inputs.block_size, &head);
+        at->is_cancelled = true;
+        if (!head.worker.peer)
+            complete_unstarted (in, at, DRIVER_CANCELLED, "it was cancelled before its start");
+        return;
+    }
+    EACH_COMMAND (at, in)
+    at->is_cancelled |= id && at->item.number == id;
+    if (in->driver.kill_ns == PX_FOREVER)
+        in->driver.kill_ns = 0;
 }
 
-static void *serve (void *context)
+static bool take_report (struct run *in, channel_message *from)
 {
-    struct run *in = context;
-    char line[LINE_SIZE];
-    uint32_t number;
-    px_data value;
-    while (read_line (in, line)) {
-        if (sscanf (line, "kill %" SCNu32, &number) == 1)
-            in->driver.killed = number;
-        else if (!strncmp (line, "fetch ", strlen ("fetch ")) &&
-                 read_reference (line + strlen ("fetch "), &value))
-            fetch (in, &value);
+    driver_report head;
+    px_report told = PX_REPORT_INIT;
+    const char **const strings[] = {&told.name, &told.peer, &told.error};
+    if (!channel_take (from, &head, sizeof head))
+        return false;
+    const char *at = from->bytes, *end = at + from->size;
+    for (size_t i = 0; i < sizeof strings / sizeof *strings; i++, at += strlen (at) + 1) {
+        if (!memchr (at, 0, (size_t)(end - at)))
+            return false;
+        *strings[i] = *at ? at : NULL;
     }
-    if (!in->driver.is_over) /* the driver has died */
+    told.name = in->settings.fleet.terms.name ? NULL : told.name;
+    told.known = head.known;
+    told.done = head.done;
+    told.failed = head.failed;
+    told.is_total = head.is_total != 0;
+    told.number = from->id;
+    told.run_ns = head.run_ns;
+    told.cpu_ns = head.cpu_ns;
+    told.memory_bytes = head.memory_bytes;
+    told.detail = at;
+    told.detail_size = (size_t)(end - at);
+    in->driver.reports = true;
+    px_job_report (fleet_job (in->fleet), &told);
+    return true;
+}
+
+/* Return false if the message violates the protocol. */
+static bool take_message (struct run *in, channel_message *message)
+{
+    px_data value;
+    if (message->kind == DRIVER_REQUEST || message->kind == DRIVER_FETCH) {
+        if (message->id <= in->driver.last_id || message->id > INT64_MAX)
+            return false;
+        in->driver.last_id = message->id;
+    }
+    if (message->kind == DRIVER_REQUEST)
+        return take_request (in, message);
+    if (message->kind == DRIVER_CANCEL)
+        cancel (in, message->id);
+    else if (message->kind == DRIVER_END)
+        in->driver.has_ended = true;
+    else if (message->kind == DRIVER_FETCH && !in->driver.has_ended &&
+             in->settings.fleet.head.is_driven && channel_take (message, &value, sizeof value))
+        fetches_add (in, message->id, &value);
+    else
+        return message->kind == DRIVER_REPORT && take_report (in, message);
+    return true;
+}
+
+/* Workers see only the latest request to kill, so the cancelled commands take turns until they have ended. */
+static void kill_next (struct run *in)
+{
+    uint64_t first = UINT64_MAX, next = UINT64_MAX;
+    uint32_t n = 0, n_before = 0;
+    EACH_COMMAND (at, in)
+    {
+        if (!at->is_cancelled)
+            continue;
+        n++;
+        first = pxi_min (first, at->item.number);
+        if (at->item.number > in->driver.killed)
+            next = pxi_min (next, at->item.number);
+        else
+            n_before++;
+    }
+    in->driver.killed = n_before < n ? next : first;
+    in->driver.kill_ns = n > 1 ? px_deadline_ns (KILL_NS) : PX_FOREVER;
+    if (n)
+        fleet_kill (in->fleet, (uint32_t)in->driver.killed);
+}
+
+static void hang_up (struct run *in, const char *fault)
+{
+    wakeup_unwatch (in->driver.channel.fd);
+    output_divert (NULL, NULL);
+    in->driver.is_gone = true;
+    if (!fault) {
         stopping_lose_reader (SIGPIPE);
-    return NULL;
+        return;
+    }
+    run_complain ("--driver", fault);
+    in->failed = true;
+    control_halt_now (in->control);
+    wakeup_ring (NULL);
+}
+
+void driver_serve (struct run *in, bool is_readable)
+{
+    char why[PX_WHY_SIZE];
+    channel *with = &in->driver.channel;
+    driver_status status;
+    if (is_readable)
+        channel_read (with);
+    for (channel_message next; !in->driver.is_gone && channel_next (with, &next);) {
+        if (take_message (in, &next))
+            continue;
+        pxi_format (why, sizeof why,
+                    "the message of kind %u with id %" PRIu64
+                    " is unknown, too short or out of order",
+                    (unsigned)next.kind, next.id);
+        hang_up (in, why);
+    }
+    if (with->is_closed && !in->driver.is_gone)
+        hang_up (in, with->is_foreign ? "the first message must be HELLO with version 1; use a "
+                                        "peer-run that is at least as new as the driver"
+                                      : NULL);
+    for (uint64_t id; fetches_next (in, &id, &status, why);)
+        channel_complete (with, id, (driver_completion){.status = status}, why, NULL, 0);
+    if (memcmp (&in->driver.hosts, &in->hosts, sizeof in->hosts)) {
+        in->driver.hosts = in->hosts;
+        channel_put (with, DRIVER_HOSTS, 0, &in->hosts, sizeof in->hosts, NULL, 0);
+    }
+    if (in->driver.kill_ns != PX_FOREVER && px_now_ns () >= in->driver.kill_ns)
+        kill_next (in);
+    drain (in);
+}
+
+/* ---- starting requests ------------------------------------------------------------------------ */
+
+static bool is_lane_used (const void *context, int lane)
+{
+    const struct run *in = context;
+    EACH_COMMAND (at, in)
+    {
+        if (at->home == lane || at->lane == lane ||
+            at->before.serial >> COMMAND_LANE_SHIFT == (uint64_t)lane)
+            return true;
+    }
+    return false;
+}
+
+static px_resources resources_of (const command_plan *plan, px_resources given)
+{
+    if (!given.cpus && !given.gpus && !given.memory)
+        return given;
+    return (px_resources){.cpus = given.cpus ? given.cpus : (uint32_t)plan->cpus,
+                          .gpus = given.gpus ? given.gpus : plan->needs_gpu,
+                          .memory = given.memory ? given.memory : plan->memory};
+}
+
+/* A request for which there is no lane now lets later ones pass. */
+queue_answer driver_next (struct run *in, struct command *next)
+{
+    char why[PX_WHY_SIZE];
+    PXI_LIST_EACH_OF_SAFE (pending, at, in_driver, &in->driver.pending) {
+        int home = fleet_home (in->fleet, &at->options, at->need, is_lane_used, in, why);
+        if (home == FLEET_REFUSED) {
+            complete_unstarted (in, at, DRIVER_REFUSED, why);
+            drain (in);
+        }
+        if (home < 0)
+            continue;
+        next->item = at->item;
+        next->home = home;
+        next->resources = resources_of (&in->settings.fleet.head, at->options.resources);
+        next->is_cancelled = at->is_cancelled;
+        in->driver.kill_ns = at->is_cancelled ? 0 : in->driver.kill_ns;
+        pxi_list_remove (&at->in_driver);
+        free (at);
+        return QUEUE_ITEM;
+    }
+    return in->driver.has_ended && pxi_list_is_empty (&in->driver.pending) && !in->fetches.size
+               ? QUEUE_END
+               : QUEUE_LATER;
 }
 
 bool driver_open (struct run *in)
 {
-    pthread_mutex_init (&in->driver.reading, NULL);
-    while (in->settings.control && in->driver.n_threads < DRIVER_THREADS &&
-           !(errno = pthread_create (&in->driver.threads[in->driver.n_threads], NULL, serve, in)))
-        in->driver.n_threads++;
-    return !in->settings.control || in->driver.n_threads;
+    const struct settings *settings = &in->settings;
+    int fd = (int)(settings->driver ? settings->driver : settings->control);
+    pxi_list_init (&in->driver.pending);
+    in->driver.kill_ns = PX_FOREVER;
+    if (!fd || fcntl (fd, F_SETFD, FD_CLOEXEC) != 0 || !wakeup_watch (fd))
+        return !fd;
+    in->driver.channel = settings->driver ? channel_open (fd) : (channel){.fd = fd};
+    if (settings->driver)
+        output_divert (warn, in);
+    return true;
 }
 
 void driver_close (struct run *in)
 {
-    in->driver.is_over = true;
-    if (in->driver.n_threads)
-        shutdown ((int)in->settings.control, SHUT_RDWR);
-    while (in->driver.n_threads)
-        pthread_join (in->driver.threads[--in->driver.n_threads], NULL);
-}
-
-/* A line that does not fit is sent at the next look. Workers see only the latest request to kill. */
-void driver_look (struct run *in, uint32_t slots)
-{
-    char line[sizeof in->driver.told];
-    if (!in->settings.control)
-        return;
-    int size = snprintf (line, sizeof line, "slots %" PRIu32 " hosts %" PRIu32 "\n", slots,
-                         fleet_hosts (in->fleet));
-    if (strcmp (line, in->driver.told) &&
-        send ((int)in->settings.control, line, (size_t)size, MSG_DONTWAIT | MSG_NOSIGNAL) == size)
-        strcpy (in->driver.told, line);
-    uint32_t killed = atomic_exchange (&in->driver.killed, 0);
-    if (killed)
-        fleet_kill (in->fleet, killed);
-}
-
-static void explain_failure (const fleet_end *ended, const control_death *death, pxi_printer *to)
-{
-    const command_result *result = ended->result;
-    if (result->err != PX_OK)
-        pxi_print (to, FAILED_ON "%.*s", result->peer,
-                   (int)pxi_min (result->error_size, PX_WHY_SIZE), ended->errors);
-    else if (ended->verdict.answer != COMMIT_DONE)
-        pxi_print (to, FAILED_ON "%s", result->peer, ended->verdict.why);
-    else
-        pxi_print (to, "the process of this call has ended: exit code %d, signal %d",
-                   death->exit_code, death->signal);
-}
-
-void driver_complete (struct run *in, uint64_t number, const fleet_end *ended,
-                      const control_death *death)
-{
-    char why[2 * PX_WHY_SIZE];
-    bool has_failed = death->exit_code || death->signal;
-    if (has_failed)
-        explain_failure (ended, death, &(pxi_printer){why, sizeof why, 0});
-    const driven_completion head = {
-        .number = number,
-        .size = has_failed ? strlen (why) : ended->result->output_size,
-        .exit_code = death->exit_code,
-        .signal = death->signal,
-        .error = ended->verdict.answer == COMMIT_FAILED ? ended->verdict.error : 0,
-        .has_effects = ended->verdict.extent != COMMIT_UNCHANGED};
-    fwrite (&head, sizeof head, 1, stdout);
-    fwrite (has_failed ? why : ended->output, 1, head.size, stdout);
-    if (!output_flush (stdout))
-        run_fail (in, "standard output");
+    output_divert (NULL, NULL);
+    PXI_LIST_EACH_OF_SAFE (pending, at, in_driver, &in->driver.pending) {
+        inputs_free (&at->item.inputs);
+        free (at);
+    }
+    fetches_close (in);
+    if (in->driver.channel.fd)
+        channel_close (&in->driver.channel);
 }

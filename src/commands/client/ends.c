@@ -22,7 +22,7 @@ enum { CONFLICTS_MAX = 100 /* of a command that cannot run locally */ };
 void ends_print (struct run *in)
 {
     report_hide (in->report);
-    if (!printer_print (in->printer, in->settings.in_order ? loop_first (in) : UINT64_MAX))
+    if (!printer_print (in->printer, in->settings.in_order ? run_first (in) : UINT64_MAX))
         run_fail (in, "standard output");
 }
 
@@ -51,7 +51,7 @@ static void keep_output (struct run *in, const struct command *ended, fleet_end 
     const template_values values = run_values (in, &ended->item, slot);
     bool is_committed = end->verdict.answer == COMMIT_DONE;
     bool has_begun = live_trim (ended, end);
-    if (end->result && in->settings.from.lines && (!is_committed || in->settings.completions))
+    if (end->result && in->settings.from.lines && !is_committed)
         drop_answer (end);
     if (!printer_add (in->printer, &values, end))
         exit (run_complain ("output", strerror (ENOMEM)));
@@ -86,13 +86,19 @@ static void write_log (struct run *in, const struct command *ended, const contro
 
 /* ---- ends that count ---------------------------------------------------------------------------- */
 
+static bool is_once (const struct run *in, const struct command *command)
+{
+    return in->settings.fleet.head.once ||
+           (command->home && fleet_terms_of (in->fleet, command->home)->once);
+}
+
 static control_death death_of (const command_result *result)
 {
     if (!result)
         return (control_death){0, SIGTERM, false}; /* cancelled with all others */
     if (result->err == PX_OK)
         return (control_death){result->exit_code, result->signal, false};
-    return (control_death){EXIT_OTHER, 0, result->err == PX_ELOST};
+    return (control_death){EXIT_OTHER, 0, result->err == PX_ELOST || result->err == PX_ENOBODY};
 }
 
 /* Say why a command has failed, besides its exit code. */
@@ -119,9 +125,10 @@ static void start_in (struct command *command, int lane, const fleet_end *ended)
 static bool run_again (struct run *in, struct command *command, fleet_end *ended)
 {
     bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;
-    if (in->settings.fleet.head.once || !run_open_fleet (in))
+    if (is_once (in, command) || !run_open_fleet (in))
         return false;
-    int lane = is_conflict && !command->n_conflicts++ ? 0 : fleet_lane (in->fleet, NULL);
+    int lane =
+        is_conflict && !command->n_conflicts++ ? 0 : fleet_lane (in->fleet, command->home, NULL);
     if (!lane && (!is_conflict || command->n_conflicts > CONFLICTS_MAX))
         return false;
     if (lane) {
@@ -141,9 +148,9 @@ static void tell_uncommitted (struct run *in, const struct command *failed, cons
     const fleet_plan *plan = &in->settings.fleet;
     pxi_format (why, sizeof why, "%s%s", ended->verdict.why,
                 ended->verdict.answer == COMMIT_FAILED ? ""
-                : plan->head.once ? "; without --once, it would run again locally"
-                : plan->not_here  ? "; without --not-here, it would run locally"
-                                  : "; it would run locally if this host matched --need");
+                : is_once (in, failed) ? "; without --once, it would run again locally"
+                : plan->not_here       ? "; without --not-here, it would run locally"
+                                       : "; it would run locally if this host matched --need");
     tell_failure (in, failed, ended->result->slot, why, strlen (why));
 }
 
@@ -151,7 +158,7 @@ static void commit_files (struct run *in, struct command *command, fleet_end *en
 {
     if (ended->result->files_size && !ended->is_decided)
         stopping_expect_commit ();
-    copies_commit (in, command, ended);
+    replay_commit (in, command, ended);
     fleet_commit (in->fleet, ended);
 }
 
@@ -217,6 +224,7 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
     const command_result *result = ended->result;
     report_end (in->report, name_of_host (in, command, result), result ? result->run_ns : 0,
                 death->exit_code || death->signal);
+    run_report (in, command, ended, death);
     /* --resume skips what the job log lists, so the files of --results come first. An output that is not saved is
      * printed, and its command is not logged unless it must not run twice. */
     bool has_files =
@@ -233,8 +241,12 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
         tell_failure (in, command, result ? result->slot : 1, LATE, strlen (LATE));
     if (result && (result->fault == FAULT_HUNGRY || result->fault == FAULT_CROWDED))
         tell_memory (in, command, result);
-    if (result && in->settings.completions)
-        driver_complete (in, command->item.number, ended, death);
+    if (result && in->settings.driver) {
+        live_trim (command, ended);
+        driver_complete (in, command, ended, death);
+        free (ended->memory);
+        return;
+    }
     if (!is_saved && (!result || result->err == PX_OK)) {
         keep_output (in, command, ended);
         return;
@@ -283,7 +295,7 @@ static void note_pause (struct run *in, const char *host, const char *why)
 static bool may_start_again (const struct run *in, const struct command *command,
                              const command_result *result)
 {
-    return (!in->settings.fleet.head.once || result->is_unstarted) && !command->was_attached &&
+    return (!is_once (in, command) || result->is_unstarted) && !command->was_attached &&
            !control_halts (in->control);
 }
 
@@ -296,7 +308,7 @@ static bool move_hungry (struct run *in, struct command *command, fleet_end *end
     if (!may_start_again (in, command, result) || !run_open_fleet (in))
         return false;
     snprintf (need, sizeof need, "memory>%uM", result->memory_mib);
-    int lane = result->fault == FAULT_HUNGRY ? fleet_lane (in->fleet, need) : 0;
+    int lane = result->fault == FAULT_HUNGRY ? fleet_lane (in->fleet, command->home, need) : 0;
     if (result->fault == FAULT_HUNGRY && !lane)
         return false;
     if (lane)
@@ -313,7 +325,7 @@ static int lane_for_trial (struct run *in, const struct command *command,
 {
     const struct settings *settings = &in->settings;
     bool is_try = fault != FAULT_MAYBE; /* the fault of a host is none */
-    if (settings->fleet.head.once || settings->fleet.not_here || settings->from.lines ||
+    if (is_once (in, command) || settings->fleet.not_here || settings->from.lines ||
         fault == FAULT_SURE || !may_start_again (in, command, result) || result->exit_code < 0 ||
         !command_status (result->exit_code, result->signal))
         return 0;
@@ -321,7 +333,7 @@ static int lane_for_trial (struct run *in, const struct command *command,
                    (settings->has_tries &&
                     (command->is_kept || !control_has_tries (in->control, command->item.number)))))
         return 0;
-    return run_open_fleet (in) ? fleet_lane (in->fleet, NULL) : 0;
+    return run_open_fleet (in) ? fleet_lane (in->fleet, command->home, NULL) : 0;
 }
 
 static bool is_aborted (const fleet_end *ended)
@@ -417,29 +429,11 @@ static bool leave_lane (struct run *in, struct command *command, int status)
     return was_trial;
 }
 
-static void forget_before (struct command *command)
-{
-    free (command->before.memory);
-    command->before = (fleet_end){0};
-}
-
-void ends_forget (struct command *command)
-{
-    if (command->is_held)
-        free (command->held.memory);
-    forget_before (command);
-    inputs_free (&command->item.inputs);
-    snapshot_free (&command->snapshot);
-    free (command->extra.bytes);
-    free (command->live.bytes[0].bytes);
-    free (command->live.bytes[1].bytes);
-    *command = (struct command){0};
-}
-
 static void count (struct run *in, struct command *command, fleet_end *ended)
 {
     control_death death = death_of (ended->result);
     death.is_last |= command->is_kept; /* the cluster has made its tries */
+    death.is_last |= command->is_cancelled;
     if (!take_files (in, command, ended, &death))
         return;
     in->limited_ns = 0;
@@ -458,7 +452,7 @@ static void count (struct run *in, struct command *command, fleet_end *ended)
         return;
     if (command->has_started) /* a kept end has no serial number of this run */
         fleet_forget (in->fleet, command->serial);
-    ends_forget (command);
+    run_forget (command);
     ends_print (in);
 }
 
@@ -491,7 +485,8 @@ void ends_take (struct run *in, struct command *command, fleet_end *ended)
         has_run && !in->cancel_ns ? command_status (result->exit_code, result->signal) : -1);
     if (command->before.result && !command->was_kept)
         fleet_forget (in->fleet, command->before.serial);
-    forget_before (command);
+    free (command->before.memory);
+    command->before = (fleet_end){0};
     command->is_announced = command->has_moved = command->was_limited = false;
     if (!has_run || in->cancel_ns || !doubt (in, command, ended))
         count (in, command, ended);
@@ -499,11 +494,28 @@ void ends_take (struct run *in, struct command *command, fleet_end *ended)
         release_all (in);
 }
 
+/* Fail a command whose own options match no host. */
+static void take_unplaced (struct run *in, struct command *command)
+{
+    command_result *result = calloc (1, sizeof *result + PX_WHY_SIZE);
+    if (!result)
+        exit (run_complain ("output", strerror (ENOMEM)));
+    char *why = (char *)(result + 1);
+    fleet_explain (in->fleet, command->home, why, PX_WHY_SIZE);
+    result->err = PX_ENOBODY;
+    result->error_size = strlen (why);
+    result->serial = command->serial;
+    const fleet_end ended = fleet_end_of (result);
+    ends_take_next (in, &ended);
+}
+
 /* No host fits a lane. Its commands have the ends that they had before. */
 static void take_refused (struct run *in, int lane)
 {
     EACH_COMMAND (at, in)
     {
+        if (at->is_away && !at->lane && at->home == lane)
+            take_unplaced (in, at);
         if (!at->item.number || at->lane != lane || at->is_held)
             continue;
         fleet_end before = at->before;
@@ -579,7 +591,7 @@ static bool take_due (struct run *in)
 {
     uint64_t before = in->turn;
     bool halts = control_halts (in->control), has_taken = false;
-    in->turn = halts ? in->turn : loop_first (in);
+    in->turn = halts ? in->turn : run_first (in);
     EACH_COMMAND (at, in)
     {
         fleet_end ended = at->held;

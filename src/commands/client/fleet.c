@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,8 +18,10 @@
 #include "base/clock.h"
 #include "base/delay.h"
 #include "base/error.h"
+#include "base/number.h"
 #include "base/print.h"
-#include "base/thread.h"
+#include "commands/client/wakeup.h"
+#include "commands/protocol/describe.h"
 #include "commands/protocol/detached.h"
 #include "commands/protocol/outputs.h"
 #include "cli/attached.h"
@@ -32,29 +35,34 @@
 enum {
     EXIT_OTHER = 255,
     OTHERS_MAX = 1024,
-    LANES_MAX = 16,
+    LANES_MAX = 96,
+    HOMES_MAX = 64,       /* so that lanes are left for reruns */
+    LANES_KEPT = 8,       /* beyond which unused ones are closed, with their workers */
     PIECES_AHEAD = 2,     /* for each slot, beyond which a piece waits for more requests */
     COPIES = 2,           /* of a detached job */
     OUTPUT_MAX = 1 << 30, /* bytes, of one command */
 };
 #define FIRST_NS UINT64_C (3000000000) /* for another peer to be heard of; */
 #define OWN_NS UINT64_C (10000000000)  /* for those that this process has started */
+#define GROW_NS UINT64_C (100000000)   /* for a piece to get further requests */
 
-/* An end that fleet_wait () has not returned yet. */
+/* An end that fleet_take () has not returned yet. */
 struct heard {
     fleet_end end;
     struct heard *next;
 };
 
-/* A job, and the thread that hears its root. */
+/* A job, and the threads that hear its root. */
 typedef struct lane {
     fleet *in;
-    px_job *job;
-    char need[PXI_NEED_SIZE]; /* beyond that of the plan */
+    px_job *job; /* NULL = the lane is free */
+    fleet_terms terms;
     uint64_t n_sent, n_ended; /* pieces; the latter only of persistent workers */
-    pthread_t hearer;
-    bool hears;
-    bool is_over; /* protected by the fleet's lock */
+    pthread_t threads[2];     /* for results, and for --line-buffer */
+    int n_threads;
+    bool has_state;  /* its workers may keep values or suspended tasks */
+    bool is_refused; /* fleet_take () has returned its end */
+    atomic_bool is_over;
 } lane;
 
 struct fleet {
@@ -65,20 +73,31 @@ struct fleet {
     desk *desk;          /* NULL = none */
     text input;          /* of each root */
     lane lanes[LANES_MAX];
-    int n_lanes, local_lane;
+    int n_lanes; /* that were ever used */
+    /* With --not-here, a local peer of this name is opened only for DRIVER_LOCAL; "" = there is no such case. */
+    char reserve[PX_NAME_SIZE_MAX + 1];
+    px_peer_other others[OTHERS_MAX];
+    size_t n_others;
+    atomic_bool has_changed;
+    uint64_t flush_ns; /* when `waiting` leaves at the latest; 0 = not decided */
     text waiting;      /* requests that leave together, */
     lane *waiting_for; /* in this lane */
     uint32_t n_waiting, batch;
-    uint32_t n_slots;     /* when fleet_slots () last looked */
+    uint64_t n_begun;
+    uint32_t killed;      /* by the last fleet_kill (); 0 = none */
+    uint32_t n_slots;     /* at the last fleet_look () */
     text collected;       /* pieces of a detached job */
     watch_t watch;        /* of its submission */
     bool is_over;         /* the first job has ended, and all that it has told was returned */
     bool is_cancelled;    /* by fleet_cancel () */
     pthread_mutex_t lock; /* protects what follows */
-    pthread_cond_t changed;
     struct heard *first, *last;
-    bool woken;
+    text printed;
 };
+
+#define EACH_LANE(at, of)                                                                          \
+    for (lane *at = (of)->lanes; at < (of)->lanes + (of)->n_lanes; at++)                           \
+        if (at->job)
 
 /* Nothing can be done about it: an output must not be missing. */
 _Noreturn static void fail (const char *what)
@@ -125,10 +144,17 @@ static px_peer *open_peer (px_peer_options *options, const fleet_plan *plan, con
     return peer;
 }
 
-/* Say that nobody of the cluster file answers. */
-static void tell_alone (void *context, px_log_level level, const char *scope, const char *line)
+/* Notice changes of the view, and say that nobody of the cluster file answers. */
+static void take_log (void *context, px_log_level level, const char *scope, const char *line)
 {
-    const fleet_plan *plan = context;
+    fleet *of = context;
+    const fleet_plan *plan = &of->plan;
+    if (!strcmp (scope, "view")) {
+        of->has_changed = true;
+        wakeup_ring (NULL);
+    }
+    if (level == PX_LOG_WARNING && !strcmp (scope, "journal"))
+        output_tell ("peer-run: %s\n", line);
     if (level == PX_LOG_WARNING && !strcmp (scope, "cluster") && strstr (line, "is alone"))
         output_tell ("peer-run: %s%s\n", plan->not_here ? "" : "all commands run here: ", line);
 }
@@ -137,7 +163,7 @@ static void tell_alone (void *context, px_log_level level, const char *scope, co
 static void name_submitter (const fleet_plan *plan, char name[PX_NAME_SIZE_MAX + 1])
 {
     const char *word = plan->head.n_words ? plan->words[0] : "",
-               *end = word + strcspn (word, " \t\n");
+               *end = word + strcspn (word, " \t\n=");
     const char *slash = memrchr (word, '/', (size_t)(end - word)),
                *program = slash ? slash + 1 : word;
     int size = 0;
@@ -179,8 +205,9 @@ static bool open_submitter (fleet *of, const fleet_plan *plan, const char *modul
     if (options.cluster && !options.cluster[0] && fleet_is_alone (plan))
         cluster_warn ("peer-run", "");
     options.slots = 1;
-    options.log = tell_alone;
-    options.log_context = &of->plan;
+    options.log = take_log;
+    options.log_context = of;
+    options.log_level = PX_LOG_INFO;
     /* A host gives back a command for which it has no room. As the result of a repeat, that would end the first run. */
     const command_plan *head = &plan->head;
     options.speculation = !fleet_is_alone (plan) && head->cpus < 2 && !head->memory &&
@@ -203,23 +230,34 @@ static bool open_local (fleet *of, const fleet_plan *plan, const char *module, c
     options.cluster = cluster_choose (plan->cluster, plan->join || plan->n_local || plan->key);
     options.slots = plan->slots;
     options.executor = executor;
-    options.return_output = plan->output != NULL;
+    options.return_output = plan->head.streams;
+    options.name = *of->reserve ? of->reserve : NULL;
     of->local_peer = open_peer (&options, plan, module);
     return of->local_peer != NULL;
 }
 
-static const px_peer_other *others_of (fleet *of, size_t *n)
+void fleet_look (fleet *of)
 {
-    static px_peer_other others[OTHERS_MAX];
-    *n = px_peer_others (of->submitter, others, OTHERS_MAX);
-    *n = *n < OTHERS_MAX ? *n : OTHERS_MAX;
-    return others;
+    of->has_changed = false;
+    size_t n = px_peer_others (of->submitter, of->others, OTHERS_MAX);
+    of->n_others = 0;
+    for (size_t i = 0; i < n && i < OTHERS_MAX; i++) {
+        if (!*of->reserve || strcmp (of->others[i].name, of->reserve))
+            of->others[of->n_others++] = of->others[i];
+    }
+    of->n_slots = fleet_slots (of, 1);
+}
+
+bool fleet_has_changed (const fleet *of)
+{
+    return of->has_changed;
 }
 
 static bool knows_other_host (fleet *of)
 {
-    size_t n;
-    const px_peer_other *others = others_of (of, &n);
+    fleet_look (of);
+    size_t n = of->n_others;
+    const px_peer_other *others = of->others;
     while (n && others[n - 1].same_host)
         n--;
     return n > 0;
@@ -258,6 +296,16 @@ static bool open_peers (fleet *of, const fleet_plan *plan)
                                               : "no other peer answers");
 }
 
+static bool open_reserve (fleet *of)
+{
+    char executor[PATH_MAX], module[PATH_MAX];
+    if (!executor_find (executor) || !module_find (COMMAND_MODULE, module) ||
+        !open_local (of, &of->plan, module, executor))
+        return false;
+    px_peer_wait (of->local_peer, 1, px_deadline_ns (OWN_NS));
+    return true;
+}
+
 /* ---- the jobs --------------------------------------------------------------------------------- */
 
 static void make_input (fleet *of)
@@ -280,23 +328,45 @@ static void make_input (fleet *of)
     place_add (&of->input, plan->place);
 }
 
+/* A line that is lost here arrives with the result of its command. */
+static void add_output (void *context, const px_output *printed)
+{
+    fleet *of = context;
+    const char *last =
+        printed->text_size ? memrchr (printed->text, '\n', printed->text_size) : NULL;
+    if (!last)
+        return;
+    pthread_mutex_lock (&of->lock);
+    text_add (&of->printed, printed->text, (size_t)(last + 1 - printed->text));
+    pthread_mutex_unlock (&of->lock);
+    wakeup_ring (NULL);
+}
+
 static px_err submit (lane *to, px_job_options *options, const text *input, char *why)
 {
-    char need[2 * PXI_NEED_SIZE + PX_NAME_SIZE_MAX + 16];
+    char need[3 * PXI_NEED_SIZE], name[PX_JOB_NAME_SIZE];
+    pxi_printer needs = {need, sizeof need, 0};
     const fleet_plan *plan = &to->in->plan;
     px_point_number numbers[2] = {{PXI_SPEC_REST, PXI_SPEC_REST_ALWAYS}};
     size_t n = plan->head.server != COMMAND_ENDS;
     if (options->n_numbers)
         numbers[n++] = options->numbers[0];
-    snprintf (need, sizeof need, "name!=%s %s %s", px_peer_name (to->in->submitter),
-              plan->need ? plan->need : "", to->need);
+    pxi_print (&needs, "name!=%s %s", px_peer_name (to->in->submitter), to->terms.need);
+    if (to->terms.is_local)
+        pxi_print (&needs, " name=%s", px_peer_name (to->in->local_peer));
+    else if (*to->in->reserve)
+        pxi_print (&needs, " name!=%s", to->in->reserve);
+    describe_name (name, (char *const *)(uintptr_t)plan->words, plan->head.n_words);
     px_job_options all = *options;
+    all.name = name;
     terms_apply (&plan->terms, &all);
+    all.priority = to->terms.priority;
+    all.part_of = to->in->lanes[0].job;
     all.need = need;
     all.numbers = numbers;
     all.n_numbers = n;
-    all.output = plan->output;
-    all.output_context = plan->output_context;
+    all.output = plan->head.streams ? add_output : NULL;
+    all.output_context = to->in;
     all.question_context = to->in->desk;
     all.why = why;
     return input->failed
@@ -305,23 +375,34 @@ static px_err submit (lane *to, px_job_options *options, const text *input, char
                                 input->bytes, input->size, &all, &to->job);
 }
 
+void fleet_explain (const fleet *of, int index, char *why, size_t size)
+{
+    px_outcome outcome = {0};
+    char details[4096] = "";
+    px_job *job = of->lanes[index].job;
+    const char *need = of->lanes[index].terms.need;
+    px_job_wait (job, 0, &outcome);
+    if (outcome.code == PX_ENOBODY) {
+        if (!px_job_bystanders_print (job, details, sizeof details) && outcome.n_failures)
+            pxi_format (details, sizeof details, "%s", outcome.failures[0].message);
+        pxi_format (why, size, "no host in reach can run the commands%s%s%s%s",
+                    *need ? " and fits --need " : "", need, *details ? ": " : "", details);
+    } else {
+        px_outcome_print (&outcome, details, sizeof details);
+        pxi_format (why, size, "%s\n%s", px_err_text (outcome.code), details);
+    }
+}
+
 /* Say why the job has ended before its commands. */
 static void tell_why (const fleet *of)
 {
     px_outcome outcome;
-    char why[4096];
-    px_job *job = of->lanes[0].job;
-    const char *need = of->plan.need;
-    if (px_job_wait (job, 0, &outcome) != PX_OK || outcome.code == PX_OK || of->is_cancelled)
+    char why[5000];
+    if (px_job_wait (fleet_job (of), 0, &outcome) != PX_OK || outcome.code == PX_OK ||
+        of->is_cancelled)
         return;
-    if (outcome.code == PX_ENOBODY) {
-        size_t size = px_job_bystanders_print (job, why, sizeof why);
-        output_tell ("peer-run: no host in reach can run the commands%s%s%s%s\n",
-                     need ? " and fits --need " : "", need ? need : "", size ? ": " : "", why);
-    } else {
-        px_outcome_print (&outcome, why, sizeof why);
-        output_tell_lines ("peer-run: %s\n%s\n", px_err_text (outcome.code), why);
-    }
+    fleet_explain (of, 0, why, sizeof why);
+    (outcome.code == PX_ENOBODY ? output_tell : output_tell_lines) ("peer-run: %s\n", why);
 }
 
 /* ---- beginnings ------------------------------------------------------------------------------- */
@@ -341,7 +422,7 @@ static void add_inputs (text *to, const inputs *added, command_server server)
 static void tell (const lane *to, const void *bytes, size_t size)
 {
     px_err err = bytes ? px_job_tell (to->job, bytes, size, PX_FOREVER) : PX_ENOMEM;
-    /* ESTATE: the job has failed, which fleet_wait () tells */
+    /* ESTATE: the job has failed, which fleet_take () tells */
     if (err != PX_OK && err != PX_ESTATE)
         output_complain ("inputs", px_err_text (err));
 }
@@ -358,6 +439,7 @@ static void send_waiting (fleet *of)
     free (piece->bytes);
     *piece = (text){0};
     of->n_waiting = 0;
+    of->flush_ns = 0;
     to->n_sent++;
 }
 
@@ -371,6 +453,24 @@ static void add_head (text *to, const text *notes)
     text_add (to, "\0\0\0\0\0\0\0", -size % 8);
 }
 
+/* Add an end to those that fleet_take () returns. */
+static void add_end (fleet *to, const fleet_end *added)
+{
+    struct heard *heard = malloc (sizeof *heard);
+    if (!heard)
+        fail ("output");
+    PXI_DELAY ("fleet.result");
+    *heard = (struct heard){*added, NULL};
+    pthread_mutex_lock (&to->lock);
+    if (to->last)
+        to->last->next = heard;
+    else
+        to->first = heard;
+    to->last = heard;
+    pthread_mutex_unlock (&to->lock);
+    wakeup_ring (NULL);
+}
+
 uint64_t fleet_begin (fleet *of, const fleet_command *begun)
 {
     text *piece = &of->waiting;
@@ -379,6 +479,8 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
     driven_task head = begun->driven;
     if (head.worker.lane != begun->lane) /* it runs again, in other processes */
         head.worker = (driven_worker){0};
+    if (to->is_refused)
+        add_end (of, &(fleet_end){.refused_lane = begun->lane});
     if (of->n_waiting && of->waiting_for != to)
         send_waiting (of);
     of->waiting_for = to;
@@ -410,6 +512,7 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
         text_add (piece, files->bytes, files->size);
     if (common && common->size)
         text_add (piece, common->bytes, common->size);
+    of->n_begun++;
     if (++of->n_waiting >= of->batch)
         send_waiting (of);
     return request.serial;
@@ -423,15 +526,16 @@ void fleet_batch (fleet *of, uint32_t n)
 void fleet_order (fleet *of, const command_order *order)
 {
     const command_head head = {.is_order = 1, .order = *order};
-    for (int i = 0; i < of->n_lanes; i++)
-        tell (&of->lanes[i], &head, sizeof head);
+    EACH_LANE (at, of)
+        tell (at, &head, sizeof head);
 }
 
 void fleet_kill (fleet *of, uint32_t number)
 {
     const command_head head = {.is_order = COMMAND_KILLS, .killed = number};
-    for (int i = 0; i < of->n_lanes; i++)
-        tell (&of->lanes[i], &head, sizeof head);
+    of->killed = number;
+    EACH_LANE (at, of)
+        tell (at, &head, sizeof head);
 }
 
 size_t fleet_collected (const fleet *of)
@@ -447,6 +551,7 @@ bool fleet_detach (fleet *of, const control_limits *limits, const text *memo, bo
     text input = {.failed = memo->failed || of->collected.failed || of->input.failed};
     const detached_head head = {*limits, of->lanes[0].n_sent};
     px_job_options options = PX_JOB_OPTIONS_INIT;
+    options.total = of->n_begun;
     options.copies = COPIES;
     options.leave_ns = ATTACHED_LEAVE_NS;
     options.numbers = &(const px_point_number){PXI_SPEC_PRIVATE, 1};
@@ -485,24 +590,6 @@ fleet_end fleet_end_of (command_result *memory)
                        .files = files,
                        .note = has_note ? note : "",
                        .memory = memory};
-}
-
-/* Add an end to those that fleet_wait () returns. */
-static void add_end (fleet *to, const fleet_end *added)
-{
-    struct heard *heard = malloc (sizeof *heard);
-    if (!heard)
-        fail ("output");
-    PXI_DELAY ("fleet.result");
-    *heard = (struct heard){*added, NULL};
-    pthread_mutex_lock (&to->lock);
-    if (to->last)
-        to->last->next = heard;
-    else
-        to->first = heard;
-    to->last = heard;
-    pthread_cond_signal (&to->changed);
-    pthread_mutex_unlock (&to->lock);
 }
 
 /* The requests of a persistent worker's piece share one log, which comes with the last result. */
@@ -582,10 +669,9 @@ void fleet_forget (fleet *of, uint64_t serial)
         desk_remove (of->desk, serial);
 }
 
-void fleet_turn (fleet *of, uint64_t number)
+uint64_t fleet_turn (fleet *of, uint64_t number)
 {
-    if (of && of->desk)
-        desk_tick (of->desk, number);
+    return of->desk ? desk_tick (of->desk, number) : PX_FOREVER;
 }
 
 /* The root may wait until this process has heard it, while this process tells it something. So a thread hears. No more
@@ -599,70 +685,180 @@ static void *hear_all (void *context)
     while (px_job_hear (own->job, PX_FOREVER, &bytes, &size) == PX_OK) {
         add_results (own, bytes, (const char *)bytes + size, NULL);
     }
-    pthread_mutex_lock (&of->lock);
     own->is_over = true;
-    pthread_cond_signal (&of->changed);
-    pthread_mutex_unlock (&of->lock);
     if (own != of->lanes)
         add_end (of, &(fleet_end){.refused_lane = (int)(own - of->lanes)});
+    wakeup_ring (NULL);
     return NULL;
 }
 
-static px_err open_lane (fleet *of, const char *need, char *why)
+static void *hear_output (void *context)
 {
-    lane *made = &of->lanes[of->n_lanes];
-    px_job_options options = PX_JOB_OPTIONS_INIT;
-    options.talks = 1;
-    *made = (lane){.in = of};
-    snprintf (made->need, sizeof made->need, "%s", need);
-    px_err err = submit (made, &options, &of->input, why);
-    if (err != PX_OK)
-        return err;
-    of->n_lanes++;
-    int error = pthread_create (&made->hearer, NULL, hear_all, made);
-    made->hears = !error;
-    if (error)
-        made->is_over = true;
-    return error ? pxi_fail (PX_ESYSTEM, why, "no thread: %s", strerror (error)) : PX_OK;
+    const lane *own = context;
+    px_job_wait (own->job, PX_FOREVER, &(px_outcome){0});
+    return NULL;
 }
 
-int fleet_lane (fleet *of, const char *need)
+/* ---- lanes ------------------------------------------------------------------------------------ */
+
+static void stop_lane (lane *of)
 {
-    char own[PXI_NEED_SIZE], why[PX_WHY_SIZE];
-    int i = 1;
-    if (!need && !of->local_peer)
+    px_job_cancel (of->job);
+    while (of->n_threads)
+        pthread_join (of->threads[--of->n_threads], NULL);
+}
+
+/* The next lane in this place has the same serial numbers, so no end may be left. */
+static void close_lane (lane *closed)
+{
+    fleet *of = closed->in;
+    const int index = (int)(closed - of->lanes);
+    stop_lane (closed);
+    px_job_free (&closed->job);
+    pthread_mutex_lock (&of->lock);
+    of->last = NULL;
+    for (struct heard **at = &of->first, *heard; (heard = *at);) {
+        const fleet_end *end = &heard->end;
+        if ((end->result ? (int)(end->serial >> COMMAND_LANE_SHIFT) : end->refused_lane) == index) {
+            *at = heard->next;
+            free (end->memory);
+            free (heard);
+        } else {
+            of->last = heard;
+            at = &heard->next;
+        }
+    }
+    pthread_mutex_unlock (&of->lock);
+}
+
+/* Return the index of a new lane, FLEET_FULL or FLEET_REFUSED. */
+static int open_lane (fleet *of, fleet_terms terms, char *why)
+{
+    int index = 0, error = 0;
+    while (index < LANES_MAX && of->lanes[index].job)
+        index++;
+    if (index == LANES_MAX)
+        return FLEET_FULL;
+    lane *made = &of->lanes[index];
+    px_job_options options = PX_JOB_OPTIONS_INIT;
+    command_plan head = of->plan.head;
+    options.talks = 1;
+    *made = (lane){.in = of, .terms = terms};
+    head.once = terms.once;
+    head.has_fallback &= !terms.once;
+    if (terms.is_local && *of->reserve)
+        strcpy (head.own_peer, of->reserve);
+    if (!of->input.failed)
+        memcpy (of->input.bytes, &head, sizeof head);
+    *why = '\0';
+    px_err err = submit (made, &options, &of->input, why);
+    if (err != PX_OK && !*why)
+        pxi_format (why, PX_WHY_SIZE, "%s", px_err_text (err));
+    if (err != PX_OK)
+        return FLEET_REFUSED;
+    of->n_lanes += index == of->n_lanes;
+    while (made->n_threads < 1 + head.streams &&
+           !(error = pthread_create (&made->threads[made->n_threads], NULL,
+                                     made->n_threads ? hear_output : hear_all, made)))
+        made->n_threads++;
+    if (of->killed)
+        fleet_kill (of, of->killed);
+    if (!error)
+        return index;
+    close_lane (made);
+    pxi_format (why, PX_WHY_SIZE, "no thread: %s", strerror (error));
+    return FLEET_REFUSED;
+}
+
+static bool has_terms (const lane *of, const fleet_terms *terms)
+{
+    return of->terms.priority == terms->priority && of->terms.once == terms->once &&
+           of->terms.is_local == terms->is_local && !strcmp (of->terms.need, terms->need);
+}
+
+static void add_need (fleet_terms *to, const char *need)
+{
+    size_t size = strlen (to->need);
+    if (need && *need)
+        pxi_format (to->need + size, sizeof to->need - size, "%s%s", size ? " " : "", need);
+}
+
+/* Close unused lanes, and return true if there is room for another. Those with state go only if they have to. */
+static bool make_room (fleet *of, bool (*is_used) (const void *context, int lane),
+                       const void *context)
+{
+    int n = 0;
+    EACH_LANE (at, of)
+        n++;
+    for (int is_urgent = 0; is_urgent < 2; is_urgent++) {
+        for (int i = 1; i < of->n_lanes && n >= (is_urgent ? HOMES_MAX : LANES_KEPT); i++) {
+            if (of->lanes[i].job && (is_urgent || !of->lanes[i].has_state) &&
+                !is_used (context, i)) {
+                close_lane (&of->lanes[i]);
+                n--;
+            }
+        }
+    }
+    return n < HOMES_MAX;
+}
+
+/* A constraint that no host has matched gets a new lane, since hosts may have joined. */
+int fleet_home (fleet *of, const driver_request *options, const char *need,
+                bool (*is_used) (const void *context, int lane), const void *context,
+                char why[PX_WHY_SIZE])
+{
+    if (!options->flags && !*need)
         return 0;
-    snprintf (own, sizeof own, "%s%s",
-              need ? "" : "name=", need ? need : px_peer_name (of->local_peer));
-    while (i < of->n_lanes && strcmp (of->lanes[i].need, own))
-        i++;
-    if (i == of->n_lanes && (i == LANES_MAX || open_lane (of, own, why) != PX_OK))
+    fleet_terms terms = of->lanes[0].terms;
+    terms.priority = options->flags & DRIVER_HAS_PRIORITY ? options->priority : terms.priority;
+    terms.once |= (options->flags & DRIVER_ONCE) != 0;
+    terms.is_local = options->flags & DRIVER_LOCAL;
+    if (terms.is_local)
+        *terms.need = '\0';
+    add_need (&terms, need);
+    EACH_LANE (at, of) {
+        if (has_terms (at, &terms) && !at->is_refused)
+            return (int)(at - of->lanes);
+    }
+    if (terms.is_local && !of->local_peer && !open_reserve (of)) {
+        pxi_format (why, PX_WHY_SIZE, "the local peer cannot be started");
+        return FLEET_REFUSED;
+    }
+    return make_room (of, is_used, context) ? open_lane (of, terms, why) : FLEET_FULL;
+}
+
+int fleet_lane (fleet *of, int home, const char *need)
+{
+    char why[PX_WHY_SIZE];
+    fleet_terms terms = of->lanes[home].terms;
+    if (!need && (!of->local_peer || of->plan.not_here || terms.is_local))
         return 0;
-    of->local_lane = need ? of->local_lane : i;
-    return fleet_has_lane (of, i) ? i : 0;
+    terms.is_local |= !need;
+    add_need (&terms, need);
+    EACH_LANE (at, of) {
+        if (has_terms (at, &terms))
+            return at->is_over ? 0 : (int)(at - of->lanes);
+    }
+    int index = open_lane (of, terms, why);
+    return index < 0 ? 0 : index;
+}
+
+const fleet_terms *fleet_terms_of (const fleet *of, int index)
+{
+    return &of->lanes[index].terms;
 }
 
 bool fleet_has_lane (fleet *of, int index)
 {
-    pthread_mutex_lock (&of->lock);
-    bool is_open = index < of->n_lanes && !of->lanes[index].is_over;
-    pthread_mutex_unlock (&of->lock);
-    return is_open;
+    return index < of->n_lanes && of->lanes[index].job && !of->lanes[index].is_over;
 }
 
 bool fleet_is_local_lane (const fleet *of, int index)
 {
-    return index && index == of->local_lane;
+    return of->lanes[index].terms.is_local;
 }
 
-void fleet_wake (void *context)
-{
-    fleet *of = context;
-    pthread_mutex_lock (&of->lock);
-    of->woken = true;
-    pthread_cond_signal (&of->changed);
-    pthread_mutex_unlock (&of->lock);
-}
+/* ---- events ----------------------------------------------------------------------------------- */
 
 /* Each piece holds its slot for a round trip. As in Nagle's algorithm, a small one may grow while all slots have
  * work. */
@@ -672,43 +868,58 @@ static bool may_grow (const fleet *of)
     return to->n_sent > to->n_ended + PIECES_AHEAD * (uint64_t)of->n_slots;
 }
 
-void fleet_hear_output (fleet *of)
+uint64_t fleet_flush (fleet *of)
 {
-    for (int i = 0; i < of->n_lanes && of->plan.output; i++)
-        px_job_wait (of->lanes[i].job, 0, &(px_outcome){0});
+    if (of->n_waiting && !of->flush_ns)
+        of->flush_ns = px_deadline_ns (GROW_NS);
+    if (of->n_waiting && (!may_grow (of) || px_now_ns () >= of->flush_ns))
+        send_waiting (of);
+    return of->n_waiting ? of->flush_ns : PX_FOREVER;
 }
 
-bool fleet_wait (fleet *of, uint64_t until_ns, fleet_end *end)
+text fleet_take_output (fleet *of)
 {
-    bool in_time = true;
     pthread_mutex_lock (&of->lock);
-    if (!of->first && of->n_waiting && !may_grow (of)) {
-        pthread_mutex_unlock (&of->lock);
-        send_waiting (of);
-        pthread_mutex_lock (&of->lock);
+    text printed = of->printed;
+    of->printed = (text){0};
+    pthread_mutex_unlock (&of->lock);
+    return printed;
+}
+
+static void note_end (fleet *of, const fleet_end *end)
+{
+    driven_answer head;
+    if (end->refused_lane)
+        of->lanes[end->refused_lane].is_refused = true;
+    if (!end->result || end->serial >> COMMAND_LANE_SHIFT >= LANES_MAX)
+        return;
+    lane *from = &of->lanes[end->serial >> COMMAND_LANE_SHIFT];
+    from->n_ended += !(end->serial % COMMAND_BATCH_MAX);
+    if (of->plan.head.is_driven && end->result->output_size >= COMMAND_PACKET_HEAD + sizeof head) {
+        memcpy (&head, end->output + COMMAND_PACKET_HEAD, sizeof head);
+        from->has_state |= head.value.id || head.n_suspended;
     }
-    while (!of->first && !of->lanes[0].is_over && !of->woken && in_time)
-        in_time = pxi_wait (&of->lock, &of->changed, until_ns);
+}
+
+bool fleet_take (fleet *of, fleet_end *end)
+{
+    pthread_mutex_lock (&of->lock);
     struct heard *heard = of->first;
     bool is_over = !heard && of->lanes[0].is_over;
-    of->woken = false;
     if (heard)
         of->first = heard->next;
     if (!of->first)
         of->last = NULL;
     pthread_mutex_unlock (&of->lock);
-    if (!in_time && of->n_waiting)
-        send_waiting (of);
-    uint64_t i_lane = heard ? heard->end.serial >> COMMAND_LANE_SHIFT : LANES_MAX;
-    if (i_lane < LANES_MAX && heard->end.result && !(heard->end.serial % COMMAND_BATCH_MAX))
-        of->lanes[i_lane].n_ended++;
     if (is_over && !of->is_over)
         tell_why (of);
     of->is_over = is_over;
-    if (heard)
-        *end = heard->end;
+    if (!heard)
+        return false;
+    *end = heard->end;
     free (heard);
-    return heard != NULL;
+    note_end (of, end);
+    return true;
 }
 
 /* ---- the fleet -------------------------------------------------------------------------------- */
@@ -718,7 +929,11 @@ static bool begin (fleet *made)
     char why[PX_WHY_SIZE] = "";
     fleet_plan *plan = &made->plan;
     made->lanes[0].in = made;
-    pxi_wait_init (&made->lock, &made->changed);
+    made->lanes[0].terms = (fleet_terms){.priority = plan->terms.priority, .once = plan->head.once};
+    add_need (&made->lanes[0].terms, plan->need);
+    if (plan->has_driver && plan->not_here)
+        pxi_format (made->reserve, sizeof made->reserve, "local-%d", (int)getpid ());
+    pthread_mutex_init (&made->lock, NULL);
     if (plan->head.is_detached)
         watch_block (&made->watch, "peer-run: cancels everywhere; once more ends at once");
     if (!open_peers (made, plan) ||
@@ -727,16 +942,17 @@ static bool begin (fleet *made)
     const desk_plan answers = {made->submitter,
                                take_finished,
                                made,
-                               made->local_peer ? px_peer_name (made->local_peer) : NULL,
+                               made->local_peer ? px_peer_name (made->local_peer) : made->reserve,
                                made->local_peer ? plan->slots : 0,
                                plan->is_ordered,
-                               plan->head.server != COMMAND_ENDS};
+                               plan->head.server != COMMAND_ENDS,
+                               wakeup_ring};
     bool needs_desk = plan->exports || !plan->head.server; /* if only for large outputs */
     if (needs_desk && !plan->head.is_detached && !(made->desk = desk_open (&answers)))
         return output_complain ("threads", strerror (errno));
     make_input (made);
-    px_err err = plan->head.is_detached ? PX_OK : open_lane (made, "", why);
-    return err == PX_OK || output_complain ("command", why[0] ? why : px_err_text (err));
+    return plan->head.is_detached || open_lane (made, made->lanes[0].terms, why) == 0 ||
+           output_complain ("command", why);
 }
 
 fleet *fleet_open (const fleet_plan *plan)
@@ -760,23 +976,16 @@ void fleet_close (fleet **of)
         return;
     *of = NULL;
     fleet_cancel (closed);
-    for (int i = 0; i < closed->n_lanes; i++) {
-        if (closed->lanes[i].hears)
-            pthread_join (closed->lanes[i].hearer, NULL);
-    }
+    EACH_LANE (at, closed)
+        stop_lane (at);
     desk_close (&closed->desk);
-    for (int i = 0; i < closed->n_lanes; i++)
-        px_job_free (&closed->lanes[i].job);
-    for (struct heard *heard; (heard = closed->first);) {
-        closed->first = heard->next;
-        free (heard->end.memory);
-        free (heard);
-    }
+    EACH_LANE (at, closed)
+        close_lane (at);
     px_peer_close (&closed->local_peer, 0);
     px_peer_close (&closed->submitter, 0);
     local_end (&closed->local);
-    pthread_cond_destroy (&closed->changed);
     pthread_mutex_destroy (&closed->lock);
+    free (closed->printed.bytes);
     free (closed->waiting.bytes);
     free (closed->input.bytes);
     free (closed->collected.bytes);
@@ -786,6 +995,11 @@ void fleet_close (fleet **of)
 desk *fleet_desk (const fleet *of)
 {
     return of->desk;
+}
+
+px_job *fleet_job (const fleet *of)
+{
+    return of->lanes[0].job;
 }
 
 px_peer *fleet_peer (const fleet *of)
@@ -803,20 +1017,21 @@ static bool may_run (const fleet *of, const px_peer_other *peer)
     return !peer->unresponsive && !is_spared (of, peer) && !peer->foreign_guest;
 }
 
-uint32_t fleet_slots (fleet *of)
+uint32_t fleet_slots (fleet *of, uint32_t cpus)
 {
-    size_t n;
-    const px_peer_other *others = others_of (of, &n);
+    size_t n = of->n_others;
+    const px_peer_other *others = of->others;
     uint64_t slots = 0;
     for (size_t i = 0; i < n; i++)
-        slots += may_run (of, &others[i]) ? others[i].slots : 0;
-    return of->n_slots = slots < UINT32_MAX ? (uint32_t)slots : UINT32_MAX;
+        slots +=
+            may_run (of, &others[i]) ? pxi_max (others[i].slots / cpus, others[i].slots != 0) : 0;
+    return slots < UINT32_MAX ? (uint32_t)slots : UINT32_MAX;
 }
 
 px_peer_other fleet_local (fleet *of)
 {
-    size_t n;
-    const px_peer_other *others = others_of (of, &n);
+    size_t n = of->n_others;
+    const px_peer_other *others = of->others;
     while (n && !fleet_is_here (of, others[n - 1].name))
         n--;
     return n ? others[n - 1] : (px_peer_other){0};
@@ -824,8 +1039,8 @@ px_peer_other fleet_local (fleet *of)
 
 uint32_t fleet_hosts (fleet *of)
 {
-    size_t n;
-    const px_peer_other *others = others_of (of, &n);
+    size_t n = of->n_others;
+    const px_peer_other *others = of->others;
     uint32_t hosts = 0;
     for (size_t i = 0; i < n; i++)
         hosts += may_run (of, &others[i]);
@@ -836,13 +1051,14 @@ void fleet_settle (fleet *of)
 {
     if (!fleet_is_alone (&of->plan))
         local_settle (of->submitter);
+    fleet_look (of);
 }
 
 bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char *peer),
                       const void *context)
 {
-    size_t n;
-    const px_peer_other *others = others_of (of, &n);
+    size_t n = of->n_others;
+    const px_peer_other *others = of->others;
     while (n && (others[n - 1].foreign_guest || is_spared (of, &others[n - 1]) ||
                  is_out (context, others[n - 1].name)))
         n--;
@@ -860,8 +1076,9 @@ bool fleet_runs (const fleet *of)
 {
     px_job_progress progress = {.size = sizeof progress};
     int i = 0;
-    while (i < of->n_lanes && px_job_progress_read (of->lanes[i].job, &progress) == PX_OK &&
-           !progress.attempts_away)
+    while (i < of->n_lanes &&
+           (!of->lanes[i].job || (px_job_progress_read (of->lanes[i].job, &progress) == PX_OK &&
+                                  !progress.attempts_away)))
         i++;
     return i < of->n_lanes;
 }
@@ -869,8 +1086,8 @@ bool fleet_runs (const fleet *of)
 void fleet_cancel (fleet *of)
 {
     of->is_cancelled = true;
-    for (int i = 0; i < of->n_lanes; i++)
-        px_job_cancel (of->lanes[i].job);
+    EACH_LANE (at, of)
+        px_job_cancel (at->job);
 }
 
 size_t fleet_finish (fleet *of, px_bystander *bystanders, size_t n_max)

@@ -1,5 +1,6 @@
 /* Where commands run: the peers of a cluster and, unless it is to stay free, this host; and the jobs that connect
  * them. The first job may use all hosts. Commands that have to run at some of them go into further jobs, the lanes.
+ * So do requests with their own constraint, priority or --once. Monitors show lanes as parts of the first job.
  *
  * This process has two peers. The first one only submits the job, whose root has to answer at any time; so none of its
  * slots may be busy with a command. The second one has the slots of this host. */
@@ -16,7 +17,9 @@
 #include "commands/files/desk.h"
 #include "commands/protocol/control.h"
 #include "commands/protocol/driven.h"
+#include "commands/protocol/driver.h"
 #include "commands/protocol/place.h"
+#include "core/need.h"
 #include "cli/terms.h"
 #include "commands/protocol/protocol.h"
 #include "commands/protocol/shell.h"
@@ -39,12 +42,21 @@ typedef struct fleet_plan {
     /* Called when the peers of this process are there, to change the plan. False: something is wrong, and was said. */
     bool (*prepare) (void *context, px_peer *submitter, struct fleet_plan *plan);
     void *context;
-    px_output_fn *output; /* gets what tasks print, in fleet_hear_output (); NULL = nobody */
-    void *output_context;
+    bool has_driver;
     const exports *exports; /* of the job; NULL = no files are served, and no command is claimed */
     recall *earlier;
     bool is_ordered; /* commands are committed in the order of their numbers */
 } fleet_plan;
+
+/* The options that hold for a whole lane. */
+typedef struct fleet_terms {
+    char need[2 * PXI_NEED_SIZE];
+    int32_t priority;
+    bool once;
+    bool is_local; /* only the slots of this process run it */
+} fleet_terms;
+
+enum { FLEET_FULL = -1, FLEET_REFUSED = -2 }; /* in place of a lane */
 
 /* A command to run. */
 typedef struct fleet_command {
@@ -91,8 +103,14 @@ void fleet_close (fleet **of);
 desk *fleet_desk (const fleet *of);
 /* Return the peer that offers files to the commands. */
 px_peer *fleet_peer (const fleet *of);
-/* Return how many commands can run at once on all hosts that are known now. */
-uint32_t fleet_slots (fleet *of);
+/* Return the job that monitors show. */
+px_job *fleet_job (const fleet *of);
+/* Update the list of hosts, which the following functions use. */
+void fleet_look (fleet *of);
+/* Return true if a host has come or gone since then. */
+bool fleet_has_changed (const fleet *of);
+/* Return how many commands with so many CPUs each can run at once. */
+uint32_t fleet_slots (fleet *of, uint32_t cpus);
 /* Return the peer that has the slots of this host; all 0 = there is none. */
 px_peer_other fleet_local (fleet *of);
 /* Wait until no further hosts are heard of. */
@@ -104,17 +122,25 @@ bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char
                       const void *context);
 /* Return true if other hosts are there that run no commands, since there is no key. */
 bool fleet_lacks_key (fleet *of);
-/* Return the lane for hosts that also fit this need; NULL = for the slots of this host. 0 = no host fits. */
-int fleet_lane (fleet *of, const char *need);
+/* Return the lane for the options of a request. Lanes that are not used may be closed for it. FLEET_FULL: too many are
+ * used now. FLEET_REFUSED: `why` says why. */
+int fleet_home (fleet *of, const driver_request *options, const char *need,
+                bool (*is_used) (const void *context, int lane), const void *context,
+                char why[PX_WHY_SIZE]);
+/* Return the lane for those hosts of `home` that also fit this need; NULL = for this host. 0 = no host fits. */
+int fleet_lane (fleet *of, int home, const char *need);
+const fleet_terms *fleet_terms_of (const fleet *of, int lane);
+/* Write why a lane has ended. */
+void fleet_explain (const fleet *of, int lane, char *why, size_t size);
 /* Return true if this lane exists and can run commands. */
 bool fleet_has_lane (fleet *of, int lane);
 /* Return true for the lane of the slots of this host. */
 bool fleet_is_local_lane (const fleet *of, int lane);
-/* Pass what tasks have printed to the plan's `output`, on this thread. */
-void fleet_hear_output (fleet *of);
+/* Return the lines that tasks have printed with --line-buffer since the last call. The caller frees them. */
+text fleet_take_output (fleet *of);
 /* Give an order to all commands that were handed out. */
 void fleet_order (fleet *of, const command_order *order);
-/* Kill the persistent worker that runs the command with this number, now or before the next such call. */
+/* Kill the command with this number, or its persistent worker, now or before the next such call. */
 void fleet_kill (fleet *of, uint32_t number);
 /* With head.is_detached, fleet_begin () only collects commands. Leave them to other peers, and print the id of their
  * job. `is_private`: no journal may have them. False: what is wrong was said. */
@@ -125,24 +151,22 @@ size_t fleet_collected (const fleet *of);
 bool fleet_runs (const fleet *of);
 /* Run a command. Return its serial number, which no other start of a command has. */
 uint64_t fleet_begin (fleet *of, const fleet_command *begun);
-/* Send up to `n` lines or packets to programs that stay together. They leave at the latest when fleet_wait () waits,
- * or, if all slots have work, when it has waited in vain. */
+/* Send up to `n` lines or packets to programs that stay together. */
 void fleet_batch (fleet *of, uint32_t n);
+/* Send an incomplete batch, unless it may still grow. Return when to call this again. */
+uint64_t fleet_flush (fleet *of);
 /* Commit the files of an end, unless that is decided. */
 void fleet_commit (fleet *of, fleet_end *ended);
 /* Decide an end whose files could not be committed now. Any other stays undecided. */
 void fleet_validate (fleet *of, fleet_end *ended);
 /* Forget a start whose end was taken. */
 void fleet_forget (fleet *of, uint64_t serial);
-/* Say which command's turn it is, as desk_tick () wants it. */
-void fleet_turn (fleet *of, uint64_t number);
+/* Say which command's turn it is, and return the next deadline, as with desk_tick (). */
+uint64_t fleet_turn (fleet *of, uint64_t number);
 /* Cancel all commands. Their ends follow. */
 void fleet_cancel (fleet *of);
-/* Wait for the end of any command. False: `until_ns` of px_now_ns () came first, or fleet_wake () was called, or no
- * command runs any more. */
-bool fleet_wait (fleet *of, uint64_t until_ns, fleet_end *end);
-/* Any thread: have fleet_wait () return. */
-void fleet_wake (void *fleet);
+/* Take the end of any command. False: there is none, and the next one will end wakeup_wait (). */
+bool fleet_take (fleet *of, fleet_end *end);
 /* End the job, in which no command runs, and list the peers that did not help, as px_job_bystanders () does. */
 size_t fleet_finish (fleet *of, px_bystander *bystanders, size_t n_max);
 /* True if the peer of this name has the slots of this host. */

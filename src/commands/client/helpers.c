@@ -71,7 +71,7 @@ bool helpers_report (struct run *in, int exit_code)
     bool is_whole, is_told = in->fleet && fleet_is_over (in->fleet);
     bool has_others = in->fleet && !fleet_is_alone (&in->settings.fleet) && !loop_interrupted;
     bool lacks_key = has_others && !in->verdicts.n && !is_told && fleet_lacks_key (in->fleet);
-    report_finish (in->report, queue_count (in->queue, &is_whole), queue_skipped (in->queue));
+    report_finish (in->report, run_count (in, &is_whole), queue_skipped (in->queue));
     if (in->fleet && (in->cancel_ns || in->has_no_hosts))
         fleet_cancel (in->fleet);
     size_t n = has_others ? fleet_finish (in->fleet, all, BYSTANDERS_MAX) : 0, n_left = 0;

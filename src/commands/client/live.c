@@ -39,12 +39,15 @@ static void take_line (struct run *in, const char *line, const char *end)
     }
 }
 
-void live_hear (void *context, const px_output *printed)
+bool live_hear (struct run *in)
 {
-    const char *at = printed->text, *end = at + printed->text_size;
+    text printed = fleet_take_output (in->fleet);
+    const char *at = printed.size ? printed.bytes : "", *end = at + printed.size;
     for (const char *next; at < end && (next = memchr (at, '\n', (size_t)(end - at)));
          at = next + 1)
-        take_line (context, at, next);
+        take_line (in, at, next);
+    free (printed.bytes);
+    return printed.size != 0;
 }
 
 static void print_new (struct run *in, struct command *command, int which)
@@ -53,8 +56,14 @@ static void print_new (struct run *in, struct command *command, int which)
     const text *all = &of->bytes[which];
     size_t at = of->n_printed[which];
     const char *last = all->size > at ? memrchr (all->bytes + at, '\n', all->size - at) : NULL;
-    if (!last)
+    if (!last || (in->settings.driver && !which)) /* standard output is part of the completion */
         return;
+    if (in->settings.driver) {
+        of->n_printed[which] = (size_t)(last + 1 - all->bytes);
+        driver_notify (in, DRIVER_ERRORS, command->item.number, all->bytes + at,
+                       of->n_printed[which] - at);
+        return;
+    }
     const template_values values = run_values (in, &command->item, 1);
     char *head = in->settings.heads && !of->n_printed[0] && !of->n_printed[1]
                      ? run_line (in, &command->item, 1)
@@ -71,7 +80,7 @@ static void print_new (struct run *in, struct command *command, int which)
 
 void live_print (struct run *in)
 {
-    uint64_t first = loop_first (in);
+    uint64_t first = run_first (in);
     EACH_COMMAND (at, in)
     {
         for (int i = 0; i < 2 && at->item.number; i++) {

@@ -40,11 +40,13 @@ struct queue {
     size_t n_bytes;     /* of their inputs */
     uint64_t n_answers; /* with inputs, ever */
     bool ended;         /* there are no more */
-    bool all;           /* the ring grows */
-    bool is_full;       /* the thread waits, until half of the ring is free */
-    bool waits;         /* the reader of the ring has found nothing */
-    bool is_busy;       /* the thread reads the sources, and may wait for an input */
-    bool is_over;       /* nobody wants more */
+    uint64_t n_total;   /* as sources_total () has counted them; 0 = unknown */
+    bool has_counted;
+    bool all;     /* the ring grows beyond BYTES_MAX */
+    bool is_full; /* the thread waits, until half of the ring is free */
+    bool waits;   /* the reader of the ring has found nothing */
+    bool is_busy; /* the thread reads the sources, and may wait for an input */
+    bool is_over; /* nobody wants more */
 };
 
 /* Double the ring. */
@@ -63,14 +65,20 @@ static bool grow (queue *grown)
 /* At the limit, or if there is no memory for more, the thread waits until answers are taken. */
 static bool has_room (queue *in)
 {
-    return in->n_bytes <= (in->all ? in->size_max : BYTES_MAX) &&
-           (in->n < in->room || (in->all && grow (in)));
+    return in->n_bytes <= (in->all ? in->size_max : BYTES_MAX) && (in->n < in->room || grow (in));
 }
 
 /* Wait for room and add the answer. Return whether another one is wanted. */
 static bool add (queue *to, answered *added)
 {
     pthread_mutex_lock (&to->lock);
+    if (!to->has_counted && !has_room (to)) {
+        pthread_mutex_unlock (&to->lock);
+        uint64_t n_total = sources_total (to->plan.sources);
+        pthread_mutex_lock (&to->lock);
+        to->n_total = n_total;
+        to->has_counted = true;
+    }
     to->is_busy = false;
     while (!has_room (to) && !to->is_over) {
         to->is_full = true;
@@ -118,7 +126,8 @@ static bool take_answer (queue *of, sources_answer *answer, inputs *next, char *
         of->first = (of->first + 1) % of->room;
         of->n--;
         of->n_bytes -= inputs_size (next);
-        if (of->is_full && of->n <= of->room / 2) {
+        if (of->is_full &&
+            (of->n <= ANSWERS_MAX / 2 || of->n_bytes <= (of->all ? of->size_max : BYTES_MAX) / 2)) {
             of->is_full = false;
             pthread_cond_signal (&of->taken);
         }
@@ -339,7 +348,8 @@ uint64_t queue_count (queue *of, bool *is_whole)
         return of->n_items + of->n_skipped;
     pthread_mutex_lock (&of->lock);
     uint64_t n = of->n_before + of->n_answers;
-    *is_whole = of->ended;
+    *is_whole = of->ended || n < of->n_total;
+    n = *is_whole && !of->ended ? of->n_total : n;
     pthread_mutex_unlock (&of->lock);
     return n;
 }

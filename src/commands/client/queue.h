@@ -45,7 +45,7 @@ bool queue_add (queue *to, queue_item *added);
 queue_answer queue_find_logged (queue *of, char why[PX_WHY_SIZE]);
 /* Read all inputs now. */
 queue_answer queue_read_all (queue *of, char why[PX_WHY_SIZE]);
-/* Have a thread read the inputs: all of them, or as many as soon are needed. It calls `news` when there is something
+/* Have a thread read the inputs: all of them, or the next few megabytes. It calls `news` when there is something
  * again after queue_next () has found nothing. False: errno says why. */
 bool queue_read_ahead (queue *of, bool all, void (*news) (void *context), void *context);
 

@@ -160,14 +160,16 @@ static void show (report *of, uint64_t n_commands, bool is_whole)
     of->is_shown = true;
 }
 
-void report_show (report *of, uint64_t n_commands, uint64_t n_skipped, bool is_whole)
+uint64_t report_show (report *of, uint64_t n_commands, uint64_t n_skipped, bool is_whole)
 {
-    uint64_t now_ns = px_now_ns ();
-    if ((!of->bar && !of->eta) || now_ns < of->next_ns)
-        return;
-    of->n_skipped = n_skipped;
-    of->next_ns = now_ns + (of->is_terminal ? TERMINAL_NS : FILE_NS);
-    show (of, n_commands, is_whole);
+    if (!of->bar && !of->eta)
+        return PX_FOREVER;
+    if (px_now_ns () >= of->next_ns) {
+        of->n_skipped = n_skipped;
+        of->next_ns = px_deadline_ns (of->is_terminal ? TERMINAL_NS : FILE_NS);
+        show (of, n_commands, is_whole);
+    }
+    return of->next_ns;
 }
 
 void report_hide (report *of)

@@ -25,8 +25,8 @@ void report_end (report *to, const char *peer, uint64_t run_ns, bool has_failed)
 void report_limit (report *to, const char *peer, const char *why);
 
 /* Show how far the commands are, if it is time for a new line. `n_commands` are known, of which n_skipped were not run.
- * `is_whole`: there will be no more. */
-void report_show (report *of, uint64_t n_commands, uint64_t n_skipped, bool is_whole);
+ * `is_whole`: there will be no more. Return when the next line is due. */
+uint64_t report_show (report *of, uint64_t n_commands, uint64_t n_skipped, bool is_whole);
 /* Clear the line on the terminal, for what commands print. */
 void report_hide (report *of);
 /* Show the end. */

@@ -15,6 +15,7 @@
 #include "commands/protocol/detached.h"
 #include "commands/protocol/programs.h"
 #include "commands/client/state.h"
+#include "commands/client/wakeup.h"
 #include "cli/output.h"
 #include "module/elf_file.h"
 
@@ -59,77 +60,6 @@ bool commands_lack_dashes (char **argv, const option_table *tasks)
                       !has_tasks (path);
     return is_program || argv[sources_n_command ((const char *const *)argv)] ||
            settings_are_among (argv, tasks, &is_all);
-}
-
-/* ---- for all files of a run ------------------------------------------------------------------- */
-
-int run_complain (const char *what, const char *why)
-{
-    output_tell ("peer-run: %s: %s\n", what, why);
-    return EXIT_OTHER;
-}
-
-void run_fail (struct run *in, const char *what)
-{
-    size_t i = 0;
-    while (i < LOST_MAX - 1 && in->lost[i] && in->lost[i] != what)
-        i++;
-    if (!in->lost[i] && errno != EPIPE) /* a reader may have enough */
-        run_complain (what, strerror (errno));
-    in->lost[i] = what;
-    in->failed = true;
-}
-
-template_values run_values (const struct run *in, const queue_item *of, uint32_t slot)
-{
-    template_values values = queue_values (of, slot);
-    values.repeats = in->settings.fleet.head.repeats;
-    return values;
-}
-
-/* The lines of --dry-run can be run. */
-char *run_line (const struct run *from, const queue_item *of, uint32_t slot)
-{
-    template_values values = run_values (from, of, slot);
-    values.is_shown = !from->settings.dry_run;
-    char **words = template_fill (from->template, &values), *line = NULL;
-    if (words)
-        line = template_print (words);
-    free (words);
-    if (!line)
-        exit (run_complain ("inputs", strerror (ENOMEM)));
-    return line;
-}
-
-queue_answer run_next_item (struct run *in, queue_item *next)
-{
-    char why[PX_WHY_SIZE];
-    queue_answer answer = queue_next (in->queue, next, why);
-    if (answer == QUEUE_FAILED) {
-        run_complain ("inputs", why);
-        in->failed = true;
-    }
-    return answer;
-}
-
-bool run_open_fleet (struct run *in)
-{
-    const struct settings *settings = &in->settings;
-    if (in->fleet || in->has_no_hosts)
-        return in->fleet != NULL;
-    fleet_plan plan = settings->fleet;
-    plan.place = &in->origin.place;
-    in->origin.place.spool = settings->spool_path;
-    plan.exports = in->sharing.exports;
-    plan.earlier = in->sharing.earlier;
-    plan.is_ordered = in->sharing.is_ordered;
-    plan.output = plan.head.streams && !plan.head.is_detached ? live_hear : NULL;
-    plan.output_context = in;
-    plan.head.streams = plan.output != NULL;
-    in->fleet = fleet_open (&plan);
-    in->has_no_hosts = !in->fleet;
-    in->failed |= !in->fleet;
-    return in->fleet != NULL;
 }
 
 /* ---- words and inputs ------------------------------------------------------------------------- */
@@ -221,7 +151,9 @@ static bool read_sources (struct run *in, const char *const *words)
     if (settings->fills)
         measure_places (words, settings->mark, plan);
     bool is_default = !words[sources_n_command (words)] && !settings->files.n;
-    if (is_default && isatty (STDIN_FILENO))
+    if (settings->driver && !is_default)
+        return !run_complain ("--driver", "inputs come from the driver: remove :::, :::: and -a");
+    if (is_default && !settings->driver && isatty (STDIN_FILENO))
         fputs ("peer-run: type the inputs, one a line, and Ctrl-D at the end; or give them behind "
                ":::\n",
                stderr);
@@ -332,7 +264,7 @@ static bool open_queue (struct run *in)
     bool is_whole;
     bool is_told =
         in->shape.n_inputs && !settings->from.packets && template_tells_inputs (in->template);
-    const queue_plan from = {.sources = in->sources,
+    const queue_plan from = {.sources = settings->driver ? NULL : in->sources,
                              .log = in->kept ? NULL : in->log,
                              .line_of = is_told ? line_for_log : NULL,
                              .context = in,
@@ -408,7 +340,9 @@ static bool prepare (struct run *in)
     plan->head.server = settings->from.packets ? COMMAND_PACKETS
                         : settings->from.lines ? COMMAND_LINES
                                                : COMMAND_ENDS;
-    plan->head.is_driven = settings->control && settings->from.packets;
+    plan->head.is_driven =
+        settings->from.packets && (settings->control || (settings->driver && settings->spool));
+    plan->has_driver = settings->driver != 0;
     if (!in->kept)
         plan->join = settings->join.n ? settings->join.items : NULL;
     if (in->results && !results_begin (in->results))
@@ -422,7 +356,7 @@ static bool prepare (struct run *in)
         return false;
     if (settings->fills && in->sources) {
         fleet_settle (in->fleet);
-        sources_spread (in->sources, fleet_slots (in->fleet));
+        sources_spread (in->sources, fleet_slots (in->fleet, 1));
     }
     in->limits.slots = 1;
     in->limits.slots_max = RUNNING_MAX;
@@ -436,18 +370,21 @@ static int run_all (struct run *in)
     const struct settings *settings = &in->settings;
     bool shows = settings->bar || settings->eta;
     if (!in->limits.halt.is_percent &&
-        !queue_read_ahead (in->queue, shows && !settings->pipe, fleet_wake, in->fleet))
+        !queue_read_ahead (in->queue, shows && !settings->pipe, wakeup_ring, NULL))
         return run_complain ("inputs", strerror (errno));
-    if (!driver_open (in))
-        return run_complain ("--control", strerror (errno));
+    if (!wakeup_open () || !driver_open (in))
+        return run_complain ("event loop", strerror (errno));
     loop_run (in);
-    driver_close (in);
     if (in->log && !joblog_end (in->log))
         run_fail (in, settings->joblog);
     report_hide (in->report);
     sharing_tell (&in->sharing, &in->origin);
     int code = in->failed ? EXIT_OTHER : control_exit_code (in->control);
-    return helpers_report (in, code) ? code : EXIT_OTHER;
+    code = helpers_report (in, code) ? code : EXIT_OTHER;
+    if (in->fleet)
+        live_hear (in);
+    driver_close (in);
+    return code;
 }
 
 /* Return true for `--shared DIR -n 0 -- PROGRAM ARGUMENT... ::: x` in a cluster, of which `make -j` starts many. */
@@ -496,7 +433,7 @@ static int clean (struct run *in, int code)
 {
     bool is_free = queue_free (&in->queue);
     for (uint32_t i = 0; i < in->n_used; i++) /* `commands` may be NULL */
-        ends_forget (&in->commands[i]);
+        run_forget (&in->commands[i]);
     copies_close (&in->copies);
     fleet_close (&in->fleet);
     pxi_up_end (&in->up);

@@ -112,11 +112,10 @@ static const option_entry ENTRIES[] = {
     {TEXT ("spool", AT (spool), "DIR",
            "with --packets: each message starts with the names of the files in DIR that its task "
            "needs")},
+    {NUMBER ("driver", AT (driver), "FD", 3, INT_MAX,
+             "take requests from a program that speaks the driver protocol on this socket")},
     {NUMBER ("control", AT (control), "FD", 3, INT_MAX,
-             "with --persistent: the socket through which the Python executor drives this run")},
-    {FLAG ("completions", AT (completions),
-           "with --control and --packets: print one record with the answer or the failure of each "
-           "task, and write no job log")},
+             "with --persistent: the socket of the Python package of release 0.4.0")},
     {TEXT ("shared", AT (shared), "DIR",
            "DIR is a shared file system that contains the current directory: run commands in "
            "place, and copy no files")},
@@ -299,7 +298,8 @@ static bool read_host (struct settings *settings)
 static bool read_reserved (struct settings *settings)
 {
     fleet_plan *plan = &settings->fleet;
-    if (!settings->control && (settings->reserved || plan->head.cpus) && settings->from.lines)
+    if (!settings->control && !settings->driver && (settings->reserved || plan->head.cpus) &&
+        settings->from.lines)
         return output_complain ("--server", "does not go with --cpus or --memory: use -j");
     if (!settings->reserved)
         return true;
@@ -380,6 +380,19 @@ static bool read_texts (struct settings *settings)
     return is_set || output_complain ("--tmpdir", strerror (errno));
 }
 
+static bool check_driver (const struct settings *of)
+{
+    if (!of->driver)
+        return true;
+    if (of->control || of->fleet.head.is_detached || of->pipe || of->take != 1 || of->separator ||
+        of->csv || of->header || of->results || of->resume || of->resume_failed || of->dry_run)
+        return output_complain ("--driver",
+                                "does not work with --control, --detach, --dry-run, --results, "
+                                "--resume, or options that split or group inputs");
+    return isfdtype ((int)of->driver, S_IFSOCK) == 1 ||
+           output_complain ("--driver", "this descriptor is not an open socket");
+}
+
 static bool open_log (struct settings *settings, joblog **log)
 {
     char why[PX_WHY_SIZE];
@@ -433,11 +446,6 @@ static bool is_right (struct settings *settings, control_limits *limits)
         return output_complain ("--control", "needs --persistent, and does not work with --detach");
     if (settings->control && isfdtype ((int)settings->control, S_IFSOCK) != 1)
         return output_complain ("--control", "this descriptor is not an open socket");
-    if (settings->completions && !(settings->control && settings->from.packets))
-        return output_complain ("--completions", "needs --control and --packets");
-    if (settings
-            ->completions) /* all runs of a driver have the same options, and so the same file */
-        settings->joblog = NULL;
     if (settings->spool && !realpath (settings->spool, settings->spool_path))
         return output_complain (settings->spool, strerror (errno));
     if (login_options_are_given (&settings->logins) &&
@@ -493,7 +501,7 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
     bool all_right = read_jobs (read) && read_header (read) && read_delimiter (read) &&
                      read_blocks (read) && read_host (read) && read_reserved (read) &&
                      read_termseq (read) && read_texts (read) && is_right (read, limits) &&
-                     open_log (read, log);
+                     check_driver (read) && open_log (read, log);
     return all_right ? OPTIONS_RUN : OPTIONS_WRONG;
 }
 

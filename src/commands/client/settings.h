@@ -23,8 +23,7 @@ struct settings {
     const char *tag, *results, *block, *json, *load, *memory, *shared;
     const char *mark, *termseq, *reserved, *tmpdir, *software;
     const char *spool, *workdir;
-    uint64_t control; /* a descriptor; 0 = none */
-    bool completions;
+    uint64_t driver, control;   /* descriptors; 0 = none */
     char spool_path[PATH_MAX];  /* absolute; "" = none */
     char need[PXI_NEED_SIZE];   /* with that of --memory */
     bool has_tries, is_counted; /* --retries and -n were given */

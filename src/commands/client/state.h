@@ -1,13 +1,16 @@
-/* One run of peer-run -- COMMAND, for the files that drive it: run.c reads the command line, loop.c starts commands,
- * ends.c takes their ends, live.c prints their lines before, helpers.c names hosts that did not help, and
- * detach.c leaves commands to the cluster. */
+/* One run of peer-run -- COMMAND, for the files that drive it. Each file calls only those that are declared before it
+ * here, and run.c, which reads the command line, comes last. tests/unit/structure.py rejects a cycle. */
 #ifndef PXI_COMMANDS_CLIENT_STATE_H
 #define PXI_COMMANDS_CLIENT_STATE_H
 
-#include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 
+#include <peerexec/report.h>
+
+#include "base/list.h"
+#include "commands/protocol/channel.h"
 #include "commands/input/columns.h"
 #include "commands/client/copies.h"
 #include "commands/client/payoff.h"
@@ -18,7 +21,7 @@
 #include "commands/client/sharing.h"
 #include "commands/client/verdicts.h"
 
-enum { EXIT_OTHER = 255, RUNNING_MAX = 4096, LOST_MAX = 3, DRIVER_THREADS = 4 };
+enum { EXIT_OTHER = 255, RUNNING_MAX = 4096, LOST_MAX = 3 };
 
 /* Lines that a command has printed so far, with --line-buffer. */
 typedef struct live {
@@ -32,7 +35,10 @@ struct command {
     queue_item item;             /* number 0 = none */
     uint64_t serial;             /* of its last start */
     uint64_t start_ns, begun_ns; /* Unix time, and px_now_ns () */
-    int lane;                    /* of its next or last start */
+    int home;                    /* the lane for the options of its request */
+    int lane;                    /* of its next or last start; 0 = `home` */
+    px_resources resources;      /* of its request; all 0 = those of the plan */
+    bool is_cancelled;           /* by the driver */
     bool has_started;
     bool is_away; /* that start has not ended */
     uint32_t n_conflicts;
@@ -85,15 +91,19 @@ struct run {
     uint32_t n_used;          /* of them, ever: the others are free */
     uint64_t loop_ns;         /* when the loop began */
     struct {
-        char told[48]; /* the last line to --control */
-        pthread_t threads[DRIVER_THREADS];
-        uint32_t n_threads;
-        pthread_mutex_t reading; /* of a line */
-        atomic_uint killed;      /* number of the command that is to be killed next; 0 = none */
-        atomic_bool is_over;
+        channel channel;
+        pxi_list pending; /* requests that have not started */
+        uint64_t last_id, n_requests;
+        uint64_t killed, kill_ns; /* the command that was killed last, and when the next one is */
+        driver_hosts hosts;       /* as in the last notice */
+        bool has_ended, is_gone;
+        bool reports; /* it describes the job itself */
     } driver;
-    uint64_t live_ns; /* when to print lines of --line-buffer again */
-    uint64_t look_ns; /* when to count hosts again */
+    text fetches;
+    driver_hosts hosts;
+    uint64_t settled_ns;             /* when the initial search for hosts is over */
+    uint64_t reviewed_ns, review_ns; /* the last and the next review in loop.c */
+    uint64_t n_done, n_failed;
     /* when a command ran lately, or none waited; UINT64_MAX = it was said that some wait */
     uint64_t started_ns;
     uint64_t limited_ns; /* when a host was last over a limit, which `limit` explains */
@@ -121,7 +131,7 @@ struct run {
 #define EACH_COMMAND(at, in)                                                                       \
     for (struct command *at = (in)->commands; at < (in)->commands + (in)->n_used; at++)
 
-/* ---- run.c ------------------------------------------------------------------------------------ */
+/* ---- state.c ---------------------------------------------------------------------------------- */
 
 /* Say what is wrong, and return EXIT_OTHER. */
 int run_complain (const char *what, const char *why);
@@ -133,14 +143,14 @@ char *run_line (const struct run *from, const queue_item *of, uint32_t slot);
 /* Open the fleet, if it is not open. False: what is wrong was said. */
 bool run_open_fleet (struct run *in);
 queue_answer run_next_item (struct run *in, queue_item *next);
-
-/* ---- loop.c ----------------------------------------------------------------------------------- */
-
-/* Hand a command to the fleet, with its files and notes. */
-void loop_send (struct run *in, struct command *sent);
-void loop_run (struct run *in);
+/* Return the number of known commands, as queue_count () does. */
+uint64_t run_count (const struct run *in, bool *is_whole);
+/* Update the job's description for the monitors, with the final end of a command unless that is NULL. */
+void run_report (struct run *in, const struct command *command, const fleet_end *ended,
+                 const control_death *death);
 /* Return the lowest number of a command that runs, or will start again; UINT64_MAX = none does. */
-uint64_t loop_first (const struct run *in);
+uint64_t run_first (const struct run *in);
+void run_forget (struct command *command);
 
 /* ---- stopping.c ------------------------------------------------------------------------------- */
 
@@ -158,49 +168,50 @@ void stopping_expect_commit (void);
 void stopping_begin (struct run *in);
 /* Cancel the commands once they have had their time, unless outputs are still arriving. */
 void stopping_look (struct run *in);
+/* Return when stopping_look () is due. */
+uint64_t stopping_due_ns (const struct run *in);
 /* Name a command whose files will not arrive. `is_returned`: some host has returned it unstarted. */
 void stopping_tell_discarded (struct run *in, const struct command *command, bool is_returned);
 /* Die by the signal that has interrupted the run, if any. */
 void stopping_exit (void);
 
-/* ---- ends.c ----------------------------------------------------------------------------------- */
+/* ---- fetches.c -------------------------------------------------------------------------------- */
 
-/* Take the end of a command, and free it. */
-void ends_take (struct run *in, struct command *command, fleet_end *ended);
-/* The same for what a fleet has returned. */
-void ends_take_next (struct run *in, const fleet_end *ended);
-/* With -j 1, take the ends whose turn has come. */
-void ends_take_due (struct run *in);
-/* The job has ended, and all commands with it. */
-void ends_take_all (struct run *in);
-void ends_forget (struct command *command);
-/* Print what no running command comes before, or everything if the order does not matter. */
-void ends_print (struct run *in);
+void fetches_add (struct run *in, uint64_t id, const px_data *value);
+/* Start fetches, and take one that has finished. False: there is none. */
+bool fetches_next (struct run *in, uint64_t *id, driver_status *status, char why[PX_WHY_SIZE]);
+void fetches_close (struct run *in);
 
-/* ---- helpers.c -------------------------------------------------------------------------------- */
+/* ---- driver.c, released.c --------------------------------------------------------------------- */
 
-/* Say which hosts did not help, and why. Return false if --json could not be written, which was said. */
-bool helpers_report (struct run *in, int exit_code);
+/* Watch the socket of --driver or --control, if there is one. The fleet is open. False: errno says why. */
+bool driver_open (struct run *in);
+void driver_close (struct run *in);
+/* Handle the messages that have arrived, and send the notices that are due. */
+void driver_serve (struct run *in, bool is_readable);
+void released_serve (struct run *in, bool is_readable);
+/* Fill a free command with the next request that can start. */
+queue_answer driver_next (struct run *in, struct command *next);
+void driver_notify (struct run *in, driver_kind kind, uint64_t id, const void *bytes, size_t size);
+/* Send the completion for the final end of a command, which has a result. */
+void driver_complete (struct run *in, const struct command *of, const fleet_end *ended,
+                      const control_death *death);
 
 /* ---- live.c ----------------------------------------------------------------------------------- */
 
-/* Take what tasks print, as a px_output_fn whose context is the run. */
-void live_hear (void *context, const px_output *printed);
+/* Take what tasks have printed. Return true if that is anything. */
+bool live_hear (struct run *in);
 /* Print the lines whose turn it is. */
 void live_print (struct run *in);
 /* Take what was printed already out of the last end of a command. Return true if that is anything. */
 bool live_trim (const struct command *command, fleet_end *ended);
 
-/* ---- driver.c --------------------------------------------------------------------------------- */
+/* ---- send.c ----------------------------------------------------------------------------------- */
 
-/* Serve the socket of --control, if there is one. The fleet is open. False: errno says why. */
-bool driver_open (struct run *in);
-void driver_close (struct run *in);
-/* Report the number of slots, and pass on a request to kill. */
-void driver_look (struct run *in, uint32_t slots);
-/* Print the record of --completions for the final end of a task, which has a result. */
-void driver_complete (struct run *in, uint64_t number, const fleet_end *ended,
-                      const control_death *death);
+/* Adapt the number of commands in flight to the hosts and the run times. */
+void send_resize (struct run *in);
+/* Hand a command to the fleet, with its files and notes. */
+void send_command (struct run *in, struct command *sent);
 
 /* ---- detach.c --------------------------------------------------------------------------------- */
 
@@ -230,5 +241,33 @@ commit_receipt kept_receipt (const struct kept *of, const struct command *comman
                              const command_result *result, uint64_t *entry);
 /* Note that the files of a command are in place, so that a further --attach does not add them again. */
 void kept_settle (struct kept *of, const struct command *command, bool has_failed);
+
+/* ---- replay.c --------------------------------------------------------------------------------- */
+
+/* Commit the log of a command that ran on snapshots, or during --attach. After a conflict, its next
+ * snapshot has that path. */
+void replay_commit (struct run *in, struct command *command, fleet_end *ended);
+
+/* ---- ends.c ----------------------------------------------------------------------------------- */
+
+/* Take the end of a command, and free it. */
+void ends_take (struct run *in, struct command *command, fleet_end *ended);
+/* The same for what a fleet has returned. */
+void ends_take_next (struct run *in, const fleet_end *ended);
+/* With -j 1, take the ends whose turn has come. */
+void ends_take_due (struct run *in);
+/* The job has ended, and all commands with it. */
+void ends_take_all (struct run *in);
+/* Print what no running command comes before, or everything if the order does not matter. */
+void ends_print (struct run *in);
+
+/* ---- helpers.c -------------------------------------------------------------------------------- */
+
+/* Say which hosts did not help, and why. Return false if --json could not be written, which was said. */
+bool helpers_report (struct run *in, int exit_code);
+
+/* ---- loop.c ----------------------------------------------------------------------------------- */
+
+void loop_run (struct run *in);
 
 #endif

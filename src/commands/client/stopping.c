@@ -11,12 +11,14 @@
 #include "base/print.h"
 #include "cli/output.h"
 #include "commands/client/state.h"
+#include "commands/client/wakeup.h"
 #include "core/limits.h"
 #include "wire/text.h"
 
 #define ENDS_NS PXI_SECOND        /* for the end of a command to arrive, after its last signal */
 #define QUIET_NS (3 * PXI_SECOND) /* without progress, after which nothing more is expected */
 #define TELL_NS (500 * PXI_MS)    /* until the user learns what the run waits for */
+#define SAMPLE_NS (100 * PXI_MS)  /* between two measurements of that progress */
 #define DISCARDED "peer-run: discarded the uncommitted files of "
 
 enum {
@@ -54,6 +56,7 @@ static void take_signal (int number)
 {
     static atomic_uint seen = 1U << SIGQUIT | 1U << SIGPIPE;
     loop_interrupted = number;
+    wakeup_ring (NULL);
     if (!(atomic_fetch_or (&seen, 1U << number) >> number & 1))
         return;
     if (is_committing && !atomic_exchange (&deferred, number) && is_committing)
@@ -69,6 +72,7 @@ void stopping_lose_reader (int number)
 {
     if (!loop_interrupted)
         loop_interrupted = number;
+    wakeup_ring (NULL);
 }
 
 void stopping_expect_signals (const struct run *in)
@@ -194,7 +198,7 @@ void stopping_look (struct run *in)
         list_pending (in);
         take_signal (deferred);
     }
-    if (!in->order.stop || !in->fleet)
+    if (in->order.stop != COMMAND_END_ALL || !in->fleet)
         return;
     uint64_t now_ns = px_now_ns ();
     bool expects = list_pending (in), receives = is_receiving (in, now_ns);
@@ -216,11 +220,17 @@ void stopping_look (struct run *in)
                  pending);
 }
 
+uint64_t stopping_due_ns (const struct run *in)
+{
+    return in->order.stop == COMMAND_END_ALL ? px_deadline_ns (SAMPLE_NS) : PX_FOREVER;
+}
+
 void stopping_tell_discarded (struct run *in, const struct command *command, bool is_returned)
 {
     char line[PX_WHY_SIZE];
     const desk_progress heard = progress_of (in, command);
-    if (!in->order.stop || !has_files (in, command, &heard) || (is_returned && !*heard.peer))
+    if (in->order.stop != COMMAND_END_ALL || !has_files (in, command, &heard) ||
+        (is_returned && !*heard.peer))
         return;
     describe (in, command, &heard, &(pxi_printer){line, sizeof line, 0});
     report_hide (in->report);

@@ -22,7 +22,8 @@
 
 #define MS UINT64_C (1000000)
 /* The desk's clock advances by at most this in a tick, so a stopped process (Ctrl-Z) takes no worker for lost. */
-#define TICK_MAX_NS (200 * MS)
+#define TICK_MAX_NS (DESK_TICK_NS + 200 * MS)
+#define RETRY_NS (100 * MS) /* of a deferred question, whose obstacle may expire or die */
 #define SILENT_NS (5 * QUESTION_ALIVE_NS) /* after which an attempt counts as lost, */
 #define OWN_SILENT_NS                                                                              \
     (60 * QUESTION_ALIVE_NS) /* or one of this process's slots, which is more likely slow */
@@ -70,6 +71,15 @@ struct desk {
     uint64_t senders[SENDERS_MAX]; /* serial numbers plus 1 of the tickets that got a sender last */
     bool is_closing;
 };
+
+/* Lock the desk, and advance its clock. */
+static void lock_now (desk *of)
+{
+    pthread_mutex_lock (&of->lock);
+    uint64_t now_ns = pxi_clock_ns ();
+    of->now_ns += pxi_min (now_ns - of->ticked_ns, TICK_MAX_NS);
+    of->ticked_ns = now_ns;
+}
 
 /* ---- tickets ---------------------------------------------------------------------------------- */
 
@@ -361,7 +371,7 @@ static void answer_heartbeats (desk *in, px_question *asked)
     for (const char *one; (one = block_next (&at, end, &size)) && size >= sizeof head;) {
         memcpy (&head, one, sizeof head);
         head.kind = QUESTION_ALIVE;
-        pthread_mutex_lock (&in->lock);
+        lock_now (in);
         ticket *of = head.attempt ? acquire (in, head.serial) : NULL;
         int kind = decide (in, of, &head, asked->peer_name);
         pthread_mutex_unlock (&in->lock);
@@ -388,7 +398,7 @@ static void answer (desk *in, px_question *asked)
         answer_mode (in, asked);
         return;
     }
-    pthread_mutex_lock (&in->lock);
+    lock_now (in);
     ticket *of = asked->size >= sizeof head && head.attempt ? acquire (in, head.serial) : NULL;
     int kind = decide (in, of, &head, asked->peer_name);
     if (kind == WAITS)
@@ -418,16 +428,18 @@ static void *answer_all (void *context)
         PXI_DELAY ("desk.answer");
         commit_prepare ();
         answer (own, asked);
+        pthread_mutex_lock (&own->lock);
+        bool has_waiting = own->waiting.size;
+        pthread_mutex_unlock (&own->lock);
+        if (has_waiting && own->plan.wake)
+            own->plan.wake (own->plan.context);
     }
     return NULL;
 }
 
-void desk_tick (desk *of, uint64_t turn)
+uint64_t desk_tick (desk *of, uint64_t turn)
 {
-    uint64_t now_ns = pxi_clock_ns ();
-    pthread_mutex_lock (&of->lock);
-    of->now_ns += pxi_min (now_ns - of->ticked_ns, TICK_MAX_NS);
-    of->ticked_ns = now_ns;
+    lock_now (of);
     of->turn_ns = turn == of->turn ? of->turn_ns : of->now_ns;
     of->turn = turn;
     text waiting = of->waiting;
@@ -436,6 +448,7 @@ void desk_tick (desk *of, uint64_t turn)
     for (size_t i = 0; i < waiting.size / sizeof (px_question *); i++)
         answer (of, ((px_question **)(void *)waiting.bytes)[i]);
     free (waiting.bytes);
+    return waiting.size ? pxi_clock_ns () + RETRY_NS : PX_FOREVER;
 }
 
 desk_progress desk_progress_of (desk *of, uint64_t serial)

@@ -13,6 +13,8 @@
 #include "commands/files/recall.h"
 #include "commands/protocol/protocol.h"
 
+#define DESK_TICK_NS UINT64_C (1000000000)
+
 typedef struct desk desk;
 
 typedef struct desk_plan {
@@ -26,6 +28,7 @@ typedef struct desk_plan {
     bool is_ordered; /* a command starts in place only in its turn, and listings are validated */
     bool
         is_persistent; /* `finish` commits, and the worker gets the new state of the files that it wrote */
+    void (*wake) (void *context); /* asks for a desk_tick (); may be NULL */
 } desk_plan;
 
 typedef struct desk_ticket {
@@ -65,9 +68,10 @@ void desk_close (desk **of);
 bool desk_add (desk *to, const desk_ticket *added);
 /* Further questions about this ticket get REPLY_DONE. */
 void desk_remove (desk *from, uint64_t serial);
-/* Answer the questions that no longer have to wait. Call this several times a second, and when the turn has changed.
- * `turn` is the number of the first command that is not committed; 0 = none may start. */
-void desk_tick (desk *of, uint64_t turn);
+/* Answer the questions that no longer have to wait. Call this when the turn has changed, by the time that it returns,
+ * and every DESK_TICK_NS while there are tickets. `turn` is the number of the first command that is not committed;
+ * 0 = none may start. */
+uint64_t desk_tick (desk *of, uint64_t turn);
 /* `of` may be NULL. */
 desk_progress desk_progress_of (desk *of, uint64_t serial);
 /* Return a result in a block of its own, followed by both outputs, its files and its note, which are at `more`. A large

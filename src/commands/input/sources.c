@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cgroup.h"
@@ -42,6 +43,8 @@ typedef struct source {
     const char *const *words; /* that are left; NULL = the source is a file */
     const char *name;         /* of the file */
     FILE *file;
+    off_t start; /* offset of its first input */
+    size_t n_words;
     list_file list;   /* how it is read, without -0 */
     uint64_t line;    /* of the last input; 0 = none was read */
     uint64_t n_inner; /* further lines of that input */
@@ -148,6 +151,7 @@ static bool add_file (sources *all, const char *name, bool linked, char *why)
         return false;
     added->name = standard ? "standard input" : name;
     added->file = standard ? stdin : fopen (name, "re");
+    added->start = standard ? lseek (STDIN_FILENO, 0, SEEK_CUR) : 0;
     return added->file || fail (why, "%s: %s", name, strerror (errno));
 }
 
@@ -164,8 +168,10 @@ static bool add_all (sources *all, const sources_plan *plan, char *why)
         source *added = kind->files ? NULL : add_source (all, kind->linked, why);
         if (!kind->files && !added)
             return false;
-        if (added)
+        if (added) {
             added->words = word;
+            added->n_words = n;
+        }
         if (kind->files && !n)
             return fail (why, "%s: want the name of a file behind it", kind->text);
         for (size_t i = 0; kind->files && i < n; i++) {
@@ -781,6 +787,42 @@ bool sources_count (sources *all, uint64_t *n, char why[PX_WHY_SIZE])
         *n += !is_skipped (all, all->loaded.items + i * all->n_sources,
                            pxi_min (take, all->n_order - i) * all->n_sources);
     return true;
+}
+
+/* 0 = unknown */
+static uint64_t count_inputs (const source *of, char end)
+{
+    char chunk[1 << 15], last = end;
+    struct stat status;
+    uint64_t n = 0;
+    if (!of->file || of->list.is_utf16 || fstat (fileno (of->file), &status) != 0 ||
+        !S_ISREG (status.st_mode) || status.st_size > HELD_SIZE_MAX)
+        return of->n_words;
+    for (off_t at = of->start, size; at < status.st_size; at += size) {
+        if ((size = pread (fileno (of->file), chunk, sizeof chunk, at)) <= 0)
+            return 0;
+        for (off_t i = 0; i < size; i++)
+            n += chunk[i] == end;
+        last = chunk[size - 1];
+    }
+    return n + (last != end);
+}
+
+uint64_t sources_total (const sources *all)
+{
+    const sources_plan *plan = &all->plan;
+    uint64_t total = all->is_loaded ? all->n_order : all->n_groups != 0;
+    if (all->blocks || plan->packets || plan->fill_places || plan->csv || plan->header ||
+        plan->record_lines || plan->link)
+        return 0;
+    for (const group *in = all->groups; in < all->groups + all->n_groups; in++) {
+        uint64_t n = UINT64_MAX;
+        for (size_t i = 0; i < in->n_sources; i++)
+            n = pxi_min (n, count_inputs (&in->sources[i], plan->raw ? plan->end : '\n'));
+        if (__builtin_mul_overflow (total, n, &total))
+            return 0;
+    }
+    return total && plan->take ? (total - 1) / plan->take + 1 : total;
 }
 
 /* Go to the next combination, in the order of the commands. */

@@ -87,6 +87,8 @@ size_t sources_n_inputs (const sources *all);
 void sources_need_columns (sources *all, size_t n);
 /* Read all inputs ahead and count the commands. `all` may be NULL. False: `why` says why they cannot be counted. */
 bool sources_count (sources *all, uint64_t *n, char why[PX_WHY_SIZE]);
+/* Count the commands without consuming inputs. 0 unless all sources are lists or regular files of plain lines. */
+uint64_t sources_total (const sources *all);
 /* With -X, share the last inputs among so many commands. Call it before sources_next (). */
 void sources_spread (sources *all, uint32_t n_slots);
 /* Read the inputs of the next command; wait for them if they come from a pipe. The caller frees them. */

@@ -1,14 +1,9 @@
-/* The packets of a run with --control and --packets, whose driver chooses where each task runs and which values stay on
+/* The packets of a run with --driver and --spool, whose driver chooses where each task runs and which values stay on
  * the workers. tools/python/peerexecutor/messages.py is the other side. All numbers are little-endian.
  *
  *     task:    length, driven_task, px_data of each value, driven_file of each large file, the names of --spool,
  *              the driver's own bytes
  *     answer:  length, driven_answer, the worker's own bytes
- *
- * With --completions, peer-run prints exactly one record for each task, after the task's files are committed or it has
- * failed. Without that option, as in release 0.4.0, it prints the answers alone, and the driver reads the job log.
- *
- *     record:  driven_completion, and then the answer with its length, or the reason of the failure as text
  *
  * A value is a file in the store of a host, named by the id of its px_data. A worker has the store open as descriptor
  * DRIVEN_STORE_FD. The store of peer-run's own slots is the directory of --spool.
@@ -71,14 +66,6 @@ typedef struct driven_answer {
         is_suspended; /* the worker keeps this task, and is useless if the answer does not count */
     uint32_t n_suspended; /* tasks that it keeps */
 } driven_answer;
-
-typedef struct driven_completion {
-    uint64_t number;           /* of the task, from 1 on */
-    uint64_t size;             /* bytes that follow */
-    int32_t exit_code, signal; /* as in the job log; both 0 = the answer follows */
-    int32_t error;             /* errno of a failed commit; 0 = none */
-    uint32_t has_effects; /* 1 = that commit has changed files, so the task must not run again */
-} driven_completion;
 
 /* Return the size of the values and files of a task. */
 static inline uint64_t driven_size (const driven_task *head)

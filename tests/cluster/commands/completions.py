@@ -156,8 +156,6 @@ def commands(site):
     place.mkdir()
     done = site.run('--resume', *words)
     yield done.returncode == 0 and (place / 'file').exists(), 'so --resume runs it again', done
-    done = site.run('--completions', '--', 'true', ':::', 1)
-    yield done.returncode == 255 and '--control' in done.stderr, '--completions is for drivers only', done
 
 
 def full_host(site):

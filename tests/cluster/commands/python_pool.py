@@ -22,7 +22,7 @@ import harness  # noqa: E402
 
 PACKAGES = pathlib.Path(__file__).resolve().parents[3] / 'tools/python'
 sys.path.append(str(PACKAGES))
-from peerexecutor import Pool, cluster  # noqa: E402
+from peerexecutor import Pool  # noqa: E402
 
 begun = []
 
@@ -148,7 +148,8 @@ def widths(make, _):
     n_cpus = len(os.sched_getaffinity(0))
     for options, wanted in ('', n_cpus), ('-j 7', 7), ('-j7', 7), ('--jobs=+1', n_cpus + 1), ('-P 200%', 2 * n_cpus), \
             ('--not-here --local 3', 3):
-        found = cluster.count_slots(make.keywords['program'], ['--cluster', 'none', *options.split()])
+        with make(options=options.split()) as pool:
+            found = pool._processes
         yield found == wanted, f'the slots of "{options}"'.replace('%', ' percent'), found
 
 

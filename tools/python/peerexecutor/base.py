@@ -50,6 +50,12 @@ def is_chunk(function: Any) -> bool:
     return type(function) is functools.partial and function.func is run_chunk
 
 
+def name_of_function(function: Any) -> str:
+    while isinstance(function, functools.partial):
+        function = function.args[0] if function.func is run_chunk else function.func
+    return str(getattr(function, '__name__', '') or type(function).__name__)
+
+
 def options_of(function: Any, given: dict[str, Any]) -> Options:
     """The options of the call override those of the function."""
     while isinstance(function, functools.partial) and not hasattr(function, ATTRIBUTE):
@@ -66,6 +72,9 @@ class BaseExecutor(concurrent.futures.Executor):
     def submit_call(self, fn: Callable[..., T], args: tuple[Any, ...], kwargs: dict[str, Any],
                     options: Options) -> Future[T]:
         raise NotImplementedError
+
+    def expect(self, n_more: int) -> None:
+        """Tell the monitors that the job is complete with so many further calls."""
 
     def take(self, ended: 'queue.SimpleQueue[T]') -> T:
         """Wait for an item that a callback of a future adds."""
@@ -93,6 +102,8 @@ class BaseExecutor(concurrent.futures.Executor):
         chunks = cut_chunks((arguments for arguments, _ in zip(zip(*iterables), counter)), chunksize)
         submitted = (self.submit(work, chunk) for chunk in chunks)
         futures = collections.deque(itertools.islice(submitted, buffersize))
+        if not buffersize:
+            self.expect(0)
 
         def results() -> Generator[T, None, None]:
             try:
@@ -142,3 +153,6 @@ class View(BaseExecutor):
 
     def take(self, ended: 'queue.SimpleQueue[T]') -> T:
         return self.executor.take(ended)
+
+    def expect(self, n_more: int) -> None:
+        self.executor.expect(n_more)

@@ -30,6 +30,8 @@ class Call:
     is_alone = False                       # it has been in a batch that failed
     is_local = False                       # it runs on this host only
     memmaps: list[Any] = []                # that it may write to; their files stay open as long as they exist
+    number = request = 0                   # in the job; the id of its last request
+    cpu_seconds = 0.0                      # that were measured before its last answer
     n_awaited = 0                          # inputs that are not ready
     n_failures = n_restarts = 0
     weight = 0                             # in the window

@@ -1,4 +1,4 @@
-"""Starts hosts with `peer-up`, and asks `peer-top` about the cluster."""
+"""Starts hosts with `peer-up`, and asks `peer-top` for the address of the dashboard."""
 
 import contextlib
 import json
@@ -7,12 +7,8 @@ import re
 import shutil
 import socket
 import subprocess
-import time
 from collections.abc import Iterable
 from typing import Any, Optional, Union
-
-FRESH_S = 10  # for which a count of slots is reused
-counted: dict[tuple[str, ...], tuple[float, int]] = {}  # by program and options: when, and the slots of other peers
 
 
 def is_own_address(host: str) -> bool:
@@ -86,37 +82,6 @@ def ask_peers(program: str, options: list[str]) -> list[dict[str, Any]]:
 
 def host_of(peer: dict[str, Any]) -> str:
     return peer['address'].partition('://')[2].rpartition(':')[0]
-
-
-def count_local_slots(options: list[str]) -> int:
-    n_cpus = len(os.sched_getaffinity(0))
-    jobs = ['', *values_of(options, '-j', '-P', '--jobs', '--max-procs')][-1]
-    if keeps_host_free(options):
-        return 0
-    if re.fullmatch(r'\d+%', jobs):
-        return max(int(jobs[:-1]) * n_cpus // 100, 1)
-    if re.fullmatch(r'[+-]\d+', jobs):
-        return max(n_cpus + int(jobs), 1)
-    return int(jobs) if jobs.isdecimal() else n_cpus
-
-
-def count_other_slots(program: str, options: list[str]) -> int:
-    """The peerd of this host runs no calls, unless it was joined as a stand-in for other hosts."""
-    peers = [peer for peer in ask_peers(program, options) if not peer.get('guest') and not peer.get('draining')]
-    remote = [peer for peer in peers if not is_own_address(host_of(peer))]
-    return sum(peer.get('slots', 0) for peer in (remote if remote or not values_of(options, '--join') else peers))
-
-
-def count_slots(program: str, options: list[str]) -> int:
-    """Return how many calls can run at once. Hosts that --need excludes count too: a surplus of calls only waits."""
-    key = program, *options
-    when, n_others = counted.get(key, (None, 0))
-    if when is None or time.monotonic() > when + FRESH_S:
-        with contextlib.suppress(FileNotFoundError):  # of peer-top
-            n_others = count_other_slots(program, options) or n_others  # a late answer does not shrink the cluster
-        counted[key] = time.monotonic(), n_others
-    n_started = sum(int(value) for value in values_of(options, '--local')[-1:] if value.isdecimal())
-    return max(count_local_slots(options) + n_started + n_others, 1)
 
 
 def find_page(program: str, options: list[str]) -> Optional[str]:

@@ -21,12 +21,13 @@ from .values import Handle, Value
 
 
 class Dispatcher:
-    """launch    starts `peer-run` for a client, with further options: for the cluster, or with True for this host alone
-    on_end    is called last"""
+    """launch    starts `peer-run` for a client
+    on_end    is called last
+    name      of the job; empty until it is known"""
 
-    def __init__(self, launch: Callable[[Client, tuple[str, ...], bool], Runner], on_end: Callable[[], None],
-                 spool: Spool, hosts: Hosts, rules: Rules) -> None:
-        self.launch, self.on_end, self.pid = launch, on_end, os.getpid()
+    def __init__(self, launch: Callable[[Client], Runner], on_end: Callable[[], None],
+                 spool: Spool, hosts: Hosts, rules: Rules, name: str) -> None:
+        self.launch, self.on_end, self.pid, self.name = launch, on_end, os.getpid(), name
         self.scheduler = Scheduler(spool, hosts, rules, self.recompute)
         self.loop, self.values = self.scheduler.loop, self.scheduler.values
         self.deeds: queue.SimpleQueue[Optional[list[tuple[Any, ...]]]] = queue.SimpleQueue()
@@ -37,31 +38,37 @@ class Dispatcher:
         self.is_shut = self.cancels = self.has_ended = False
         self.is_fed = False  # calls keep coming, and all slots have some
         self.runners: list[Runner] = []
-        self.lanes = Lanes(self.start_runner)
+        self.lanes = self.start_runner()
 
     def start(self) -> None:
         start_thread(self.run)
         self.completer = start_thread(self.complete)
 
-    def start_runner(self, words: tuple[str, ...], is_local: bool) -> Runner:
+    def start_runner(self) -> Lanes:
         with self.lock:
-            runner = self.launch(self.scheduler, words, is_local)
+            runner = self.launch(self.scheduler)
             self.runners = [*(other for other in self.runners if other.exit_code is None), runner]
-        return runner
+        return Lanes(runner, self.name)
 
     def restart(self) -> None:
         """Replace a runner that has had no call."""
         with self.lock:
-            self.loop.post(self.lanes.main.runner.close_input)
-            self.lanes = Lanes(self.start_runner)
+            self.loop.post(self.lanes.close)
+            self.lanes = self.start_runner()
 
     def renew(self) -> None:
         """Start again if `peer-run` was killed, as by Ctrl-C, which ends all earlier calls. The lock is held."""
-        if self.lanes.main.runner.was_killed():
+        if self.lanes.runner.was_killed():
             self.loop.post(self.lanes.close)
-            self.lanes = Lanes(self.start_runner)
+            self.lanes = self.start_runner()
 
     # ---- on the threads of the user ----
+
+    def rename(self, name: str) -> None:
+        self.name = self.lanes.progress.name = name
+
+    def expect(self, n_more: int) -> None:
+        self.loop.post(self.lanes.progress.expect, n_more)
 
     def is_busy(self) -> bool:
         return bool(self.futures)
@@ -77,11 +84,11 @@ class Dispatcher:
 
     def add(self, call: Call) -> Result[Any]:
         future: Result[Any] = Result(self, call, Handle(call.value))
-        call.future = future
+        call.future, call.lanes = future, self.lanes
         try:
             with self.lock:
                 self.refuse_if_shut()
-                if self.lanes.main.runner.was_killed() and not is_own_thread():
+                if self.lanes.runner.was_killed() and not is_own_thread():
                     self.renew()
                 call.lanes = self.lanes
                 self.n_spooled += call.spooled.size if call.spooled else 0
@@ -115,7 +122,7 @@ class Dispatcher:
             futures = [future for future in list(self.futures) if not future.done()] if cancel_futures else []
         for future in reversed(futures[spares_first:]):
             future.cancel()
-        self.loop.post(lambda: None)
+        self.expect(0)  # which also wakes the loop
         if wait and not is_own_thread():
             self.completer.join()
 
@@ -182,6 +189,7 @@ class Dispatcher:
             self.deeds.put([(future.complete, failed, future.running())])
         for runner in self.runners:
             runner.process.kill()
+            runner.is_settled.set()
         for value in self.values.large:
             value.error = failed.error
 
@@ -191,9 +199,8 @@ class Dispatcher:
                 self.turn()
             with self.lock:
                 self.has_ended = True
-            while runners := [runner for runner in self.runners if runner.exit_code is None]:
-                for runner in runners:
-                    runner.close_input()
+            self.lanes.close()
+            while any(runner.exit_code is None for runner in self.runners):
                 self.turn()
             self.loop.work()
             self.scheduler.memo.trim()

@@ -12,9 +12,9 @@ import weakref
 from typing import Any, Callable, Iterable, Mapping, Optional, TypeVar, Union
 
 from . import bundle, logs, worker
-from .base import BaseExecutor, is_chunk
+from .base import BaseExecutor, is_chunk, name_of_function
 from .calls import Call
-from .cluster import Logins, cluster_options, count_slots, find_page, find_program, keeps_host_free, values_of
+from .cluster import Logins, cluster_options, find_page, find_program, keeps_host_free, values_of
 from .dispatcher import Dispatcher
 from .futures import Result
 from .hosts import Hosts
@@ -31,7 +31,6 @@ from .worker import MIB
 
 T = TypeVar('T')
 FEW_MODULES = 32  # of the user: up to so many are checked for a reload even within a series of calls
-LOCAL_OPTIONS = '-j', '--jobs', '--timeout', '--nice', '--workdir'  # that also hold for calls that are retried locally
 
 executors: set['PeerExecutor'] = set()  # those whose calls have not all ended
 
@@ -71,6 +70,12 @@ def find_version(python: Optional[str]) -> tuple[int, ...]:
     return ()
 
 
+def name_script() -> str:
+    """Return the script or module that Python runs; empty in a session or a notebook."""
+    name, path = find_main()
+    return name or os.path.basename(path)
+
+
 class PeerExecutor(BaseExecutor):
     """Options are those of peer-run, as in PeerExecutor('--join', 'big-host', '--retries', '3').
 
@@ -80,6 +85,7 @@ class PeerExecutor(BaseExecutor):
     ssh            logins to run on, as 'alice@lab1,lab2' or a list; they need only Python. ':' = this host
     launcher       a command in place of ssh, as 'docker exec -i {}'
     priority       order among your own jobs, from -1000 to 1000: hosts run higher ones first
+    job_name       for peer-jobs, peer-top and the dashboard. None = that of the script, or of the first function
     progress       show a bar on standard error
     result_mib     the largest result. Above 64, other hosts need `peerd --result-mib`
     python         runs the functions. None = the one that runs this process
@@ -95,7 +101,7 @@ class PeerExecutor(BaseExecutor):
                  environment: Optional[Mapping[str, str]] = None, import_main: bool = True,
                  max_tasks_per_child: Optional[int] = None, mp_context: object = None,
                  ssh: Union[str, Iterable[str], None] = None, launcher: Optional[str] = None,
-                 priority: Optional[int] = None) -> None:
+                 priority: Optional[int] = None, job_name: Optional[str] = None) -> None:
         if worker.current and worker.current.is_loading:
             raise RuntimeError("each worker runs the script again: put PeerExecutor behind if __name__ == '__main__':")
         if options and isinstance(options[0], int):
@@ -112,7 +118,8 @@ class PeerExecutor(BaseExecutor):
             raise FileNotFoundError(f'{program} is not in PATH: install peerexec, or name it with program=...')
         if ssh is not None and cluster is not None or launcher and ssh is None:
             raise ValueError('ssh does not go with cluster, and launcher needs ssh')
-        options = *options, *Options(**check({'priority': priority})).words()
+        for option, value in ('--priority', check({'priority': priority})['priority']), ('--job-name', job_name):
+            options += () if value is None else (option, value)
         logins = None if ssh is None else Logins(found, ssh, launcher)
         self.release_hosts = weakref.finalize(self, logins.close if logins else lambda: None)
         self.release_hosts.atexit = False  # pending calls are awaited at exit; peer-up notices the exit itself
@@ -142,22 +149,17 @@ class PeerExecutor(BaseExecutor):
         is_bound = keeps_host_free(self.options) or bool(values_of(self.options, '--need'))
         counts = progress or not {'--bar', '--eta', '--progress'}.isdisjoint(self.options)  # peer-run counts requests
         self.dispatcher = Dispatcher(self.launch, self.end, self.files, Hosts(not max_tasks_per_child),
-                                     Rules(max_workers, '--once' in self.options, is_bound, not counts))
+                                     Rules(max_workers, '--once' in self.options, is_bound, not counts), name_script())
         remove_spool.detach()
         executors.add(self)
         self.dispatcher.start()
 
-    def launch(self, client: Client, words: tuple[str, ...], is_local: bool) -> Runner:
-        """Start a `peer-run` with these further options: for the cluster, or for this host alone."""
-        options = [*['--bar'] * (self.progress and not words), *self.options]
-        if is_local:
-            options = ['--cluster', 'none', *(word for name in LOCAL_OPTIONS for value in values_of(options, name)
-                                              for word in (name, value))]
-        options += words
-        if '--need' in words:
-            options += '--need', ' '.join(values_of(options, '--need')[-2:])
-        return Runner([self.found, *self.limit, *options, '--server', '--packets', '--spool', self.spool], self.python,
-                      self.cwd, self.variables, client)
+    def launch(self, client: Client) -> Runner:
+        return Runner([self.found, *self.limit, *['--bar'] * self.progress, *self.options, '--server', '--packets',
+                       '--spool', self.spool], self.python, self.cwd, self.variables, client)
+
+    def expect(self, n_more: int) -> None:
+        self.dispatcher.expect(n_more)
 
     def end(self) -> None:
         remove(self.spool, self.pid)
@@ -166,7 +168,7 @@ class PeerExecutor(BaseExecutor):
 
     @property
     def runner(self) -> Runner:
-        return self.dispatcher.lanes.main.runner
+        return self.dispatcher.lanes.runner
 
     def share(self, value: T) -> Shared[T]:
         """Return what stands for this value in the arguments of any number of calls. Each host gets the value once, as
@@ -222,6 +224,8 @@ class PeerExecutor(BaseExecutor):
         if pickled.awaited and any(other.owner is not self.dispatcher for other in pickled.awaited):
             raise pickle.PicklingError('a future of another executor cannot be an argument: give its result()')
         files = self.find_script(kind)
+        if not self.dispatcher.name:
+            self.dispatcher.rename(name_of_function(fn))
         files = [*files, *dict.fromkeys(pickled.shared)] if pickled.shared else files
         call = Call(self.code, files, pickled.by_value, kind, options, is_chunk(fn))
         if pickled.awaited:
@@ -243,7 +247,11 @@ class PeerExecutor(BaseExecutor):
     @property
     def _max_workers(self) -> int:
         """Dask reads this attribute of the standard executors, and keeps that many calls in flight."""
-        return self.max_workers or count_slots(self.program, self.options)
+        if self.max_workers:
+            return self.max_workers
+        runner = self.runner
+        runner.is_settled.wait()
+        return max(runner.slots, 1)
 
     def _repr_html_(self) -> str:
         page = html.escape(self.page or '')

@@ -3,6 +3,7 @@
 import os
 import sys
 import threading
+import time
 import weakref
 from typing import Any, Iterable, Optional
 
@@ -11,7 +12,6 @@ from joblib._parallel_backends import (AutoBatchingMixin, FallbackToBackend, Par
                                        SequentialBackend)
 
 from . import memmaps, worker
-from .cluster import cluster_options, count_slots
 from .outcomes import AsyncResult, Callback
 from .pickles import Main
 from .pool import Pool
@@ -19,6 +19,8 @@ from .pool import Pool
 NAMES = Main(None, memmaps.reduce)  # workers do not run the script
 lock = threading.RLock()  # protects `idle`, and the pool of each backend
 idle: list[tuple[object, Pool]] = []  # the last pool and its key; the next Parallel reuses its workers
+FRESH_S = 10  # for which a count of slots is reused
+counted: dict[str, tuple[float, int]] = {}  # by the choice of hosts: until when, and their slots
 
 
 def after_fork() -> None:
@@ -56,11 +58,32 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
             return 1
         if n_jobs is not None and n_jobs > 0:
             return n_jobs
-        n_slots = count_slots(self.keywords.get('program', 'peer-run'),
-                              [*cluster_options(self.keywords.get('cluster')), *self.keywords['options']])
+        n_slots = self.count_slots()
         if n_jobs in (None, -1):
             return max(n_slots, 2)  # with 1, joblib would run the calls in this process, even under --not-here
         return max(n_slots + 1 + (n_jobs or 0), 1)
+
+    def count_slots(self) -> int:
+        """Ask a pool of all slots, which the next Parallel with n_jobs=-1 then uses."""
+        hosts = repr([self.keywords.get(name) for name in ('program', 'cluster', 'ssh', 'options')])
+        with lock:
+            if time.monotonic() > counted.get(hosts, (0, 0))[0]:
+                settings = self.settings_for(None)
+                key = self.key_of(settings)
+                pool = next((pool for other, pool in [(self.key, self.pool), *idle] if pool and other == key), None)
+                if not pool:
+                    pool = Pool(**settings)
+                    idle[:] = idle or [(key, pool)]
+                counted[hosts] = time.monotonic() + FRESH_S, pool._processes
+            return counted[hosts][1]
+
+    def settings_for(self, processes: Optional[int]) -> dict[str, Any]:
+        environment = {**self.thread_limits(), **self.keywords.get('environment', {})}
+        return {**self.keywords, 'processes': processes, 'environment': environment, 'import_main': False}
+
+    def key_of(self, settings: dict[str, Any]) -> object:
+        owner = self.identity if settings.get('initargs') else None  # these may not be comparable
+        return {**settings, 'initargs': owner}, os.getcwd(), dict(os.environ)
 
     def thread_limits(self) -> dict[str, str]:
         """A slot stands for one CPU, so BLAS and OpenMP get one thread unless the user has chosen a number."""
@@ -74,9 +97,7 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
             raise FallbackToBackend(SequentialBackend(nesting_level=self.nesting_level))
         self.terminate()
         self.parallel, self.share_above = parallel, max_nbytes if mmap_mode == 'r' else None
-        environment = {**self.thread_limits(), **self.keywords.get('environment', {})}
-        self.settings = {**self.keywords, 'processes': None if n_jobs in (None, -1) else n, 'environment': environment,
-                         'import_main': False}
+        self.settings = self.settings_for(None if n_jobs in (None, -1) else n)
         self.open_pool()
         return n
 
@@ -84,8 +105,7 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         """Workers keep the directory and the environment that they started with, so a change needs new ones."""
         with lock:
             if not self.pool:
-                owner = self.identity if self.settings.get('initargs') else None  # these may not be comparable
-                self.key = {**self.settings, 'initargs': owner}, os.getcwd(), dict(os.environ)
+                self.key = self.key_of(self.settings)
                 key, pool = idle.pop() if idle else (None, None)
                 fits = key == self.key
                 self.pool = pool if pool and fits and not pool.dispatcher.is_closed else Pool(**self.settings)

@@ -1,49 +1,51 @@
-"""Calls that need the same resources share a `peer-run`, its workers, and a queue."""
+"""Calls with similar options share a queue and a window, so those that cannot start do not hold up the others."""
 
 import collections
-import concurrent.futures
-from typing import Callable
 
 from .calls import Call
+from .progress import Progress
+from .settings import DEFAULTS
 from .transport import Runner
 from .window import Window
 
-IDLE_MAX = 8  # lanes for options; beyond that, idle ones are closed
-Launch = Callable[[tuple[str, ...], bool], Runner]
+IDLE_MAX = 64  # lanes; beyond that, one is forgotten with its last call
 
 
 class Lane:
-    def __init__(self, runner: Runner) -> None:
-        self.runner, self.window = runner, Window()
+    def __init__(self, runner: Runner, key: object, cpus: int) -> None:
+        self.runner, self.key, self.cpus, self.window = runner, key, cpus, Window()
         self.resumptions: collections.deque[Call] = collections.deque()
         self.waiting: collections.deque[Call] = collections.deque()  # urgent ones are added in front
-        self.n_calls = 0  # that wait here, run, or are suspended
+        self.n_calls = 0     # that wait here, run, or are suspended
+        self.n_requests = 0  # that peer-run has
 
 
 class Lanes:
-    """The lanes between two interrupts. After Ctrl-C, new calls get new ones, and earlier calls fail with these."""
+    """The lanes of one `peer-run`. After Ctrl-C, new calls get new ones, and earlier calls fail with these."""
 
-    def __init__(self, launch: Launch) -> None:
-        self.launch, self.main = launch, Lane(launch((), False))
-        self.others: dict[tuple[tuple[str, ...], bool], Lane] = {}
+    def __init__(self, runner: Runner, name: str) -> None:
+        self.runner, self.main, self.progress = runner, Lane(runner, None, 1), Progress(runner, name)
+        self.others: dict[object, Lane] = {}
+        runner.loop.post(self.progress.send)
 
-    def find(self, words: tuple[str, ...], is_local: bool) -> Lane:
-        if not (words or is_local) or self.main.runner.was_killed():
+    def find(self, call: Call) -> Lane:
+        """Amounts of memory within a factor of two share a lane."""
+        options = call.options
+        if options is DEFAULTS and not call.is_local:
             return self.main
-        lane = self.others.get((words, is_local))
-        if not lane or not lane.runner.is_open():
-            self.trim()
-            try:
-                lane = self.others[words, is_local] = Lane(self.launch(words, is_local))
-            except (OSError, RuntimeError) as error:
-                raise concurrent.futures.BrokenExecutor(f'cannot start another peer-run: {error}') from error
-        return lane
+        key = options.cpus > 1 and options.cpus, options.memory_bytes().bit_length(), options.gpu, options.need, \
+            options.priority is not None and (options.priority,), call.is_local
+        if not any(key):
+            return self.main
+        if key not in self.others:
+            self.others[key] = Lane(self.runner, key, options.cpus)
+        return self.others[key]
 
-    def trim(self) -> None:
-        for key, lane in list(self.others.items()):
-            if len(self.others) >= IDLE_MAX and not lane.n_calls and not lane.runner.n_values:
-                self.others.pop(key).runner.close_input()
+    def trim(self, idle: Lane) -> None:
+        if len(self.others) > IDLE_MAX:
+            self.others.pop(idle.key, None)
 
     def close(self) -> None:
-        for lane in self.others.values():
-            lane.runner.process.terminate()
+        self.progress.expect(0)
+        self.progress.send()
+        self.runner.end()

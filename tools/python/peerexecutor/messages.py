@@ -1,4 +1,4 @@
-"""The packets between the executor and its workers, through `peer-run --server --packets --control`.
+"""The packets between the executor and its workers, inside the requests and completions of protocol.py.
 
 Each begins with the head that peer-run reads (src/commands/protocol/driven.h). A request goes on with the names of the
 files that it needs in the spool directory, such as this package and the script. Then both have one entry for each call:
@@ -25,11 +25,9 @@ CALL = struct.Struct('<???II')
 # driven_answer: the worker, the px_data of the last result, whether any of these calls is suspended, and how many the
 # worker keeps in all. Then the worker's token and host.
 ANSWER = struct.Struct('<16s64sII8s32s')
-OUTCOME = struct.Struct('<BfII')  # the Status, the seconds, and the sizes of the details and of the pickle
-# driven_completion, which peer-run prints once for each request, after the commit of its files: the request's number,
-# the size of the answer or the error message that follows, the exit code, the signal, the errno of a failed commit, and
-# whether that commit has changed files.
-COMPLETION = struct.Struct('<QQiiiI')
+# The Status; the elapsed and CPU seconds; the peak memory in KiB, or 0 if neither was measured; and the sizes of the
+# details and of the pickle.
+OUTCOME = struct.Struct('<BffIII')
 NO_VALUE = bytes(REFERENCE.size)
 
 ANY, ALL = -1, -2  # in place of the index of an awaited subtask
@@ -96,6 +94,7 @@ class AnswerDetails(NamedTuple):
     suspicion: str = ''        # an error that the host may be to blame for
     suspension: Optional[Suspension] = None
     missing: list[int] = []    # indices of inputs
+    raised: str = ''           # the type of the exception
 
 
 class Answer(NamedTuple):
@@ -105,6 +104,8 @@ class Answer(NamedTuple):
     host: str
     status: int
     seconds: float
+    cpu_seconds: float
+    peak_kib: int
     details: AnswerDetails
     pickle: bytes
 

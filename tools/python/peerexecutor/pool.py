@@ -215,7 +215,9 @@ class Pool:
         result: MapResult[T] = MapResult(callback if calls else None, error_callback)  # as in multiprocessing
         if calls:
             size = -(len(calls) // -(4 * self._processes)) if chunksize is None else chunksize
-            self.dispatcher.request(result, chunk_tasks(func, iter(calls), size))
+            tasks = chunk_tasks(func, iter(calls), size)
+            self.executor.expect(-(len(calls) // -size))
+            self.dispatcher.request(result, tasks)
         else:
             result.finish()
         return result
@@ -229,6 +231,8 @@ class Pool:
     def iterate(self, func: Callable[[Any], T], iterable: Iterable[Any], chunksize: int,
                 is_ordered: bool) -> Iterator[T]:
         results: IMapIterator[Any] = IMapIterator(is_ordered)
+        if isinstance(iterable, (list, tuple)) and chunksize > 0:
+            self.executor.expect(-(len(iterable) // -chunksize))
         if chunksize == 1:
             self.dispatcher.request(results, ((func, [item], {}) for item in iterable))
             return results

@@ -19,6 +19,7 @@ from .lanes import Lane
 from .loop import Loop
 from .memo import Memo
 from .messages import NO_VALUE, NOBODY, REFERENCE, Answer, Status
+from .protocol import NO_OPTIONS
 from .settings import DEFAULTS
 from .spool import Spool
 from .trees import Children
@@ -54,6 +55,10 @@ class Scheduler:
 
     def begin(self, call: Call) -> None:
         self.open.add(call)
+        progress = call.lanes.progress
+        call.number = progress.n_begun = progress.n_begun + 1
+        if not progress.is_due:
+            progress.touch()
         if self.rules.is_once:
             call.options = call.options._replace(once=True, retries=0)
         self.advance(call)
@@ -90,12 +95,11 @@ class Scheduler:
             if call.is_over or (call.arguments or call.delivered or call.options.memoize) and (
                     self.awaits_inputs(call) or not call.resumption and self.ends_early(call)):
                 return
-            if not call.lane:
-                options = call.options._replace(once=False) if self.rules.is_once else call.options
-                call.lane = call.lanes.find(() if options is DEFAULTS else options.words(), call.is_local)
-                call.lane.n_calls += 1
-        except (OSError, concurrent.futures.BrokenExecutor) as error:
+        except OSError as error:
             return self.finish(call, None, error=error)
+        if not call.lane:
+            call.lane = call.lanes.find(call)
+            call.lane.n_calls += 1
         lane = call.lane
         self.lanes[lane] = None
         if call.resumption:
@@ -108,7 +112,7 @@ class Scheduler:
     def fill(self) -> None:
         """Send what fits. A resumption needs no room in the window, since it may wait long for its own worker."""
         for lane in list(self.lanes):
-            lane.window.slots = lane.runner.slots or lane.window.slots
+            lane.window.slots = max(lane.runner.slots // lane.cpus, lane.runner.n_hosts) or lane.window.slots
             if len(lane.resumptions) > 2:
                 lane.resumptions = collections.deque(sorted(lane.resumptions, key=lambda call: call.worker))
             for calls in lane.resumptions, lane.waiting:
@@ -119,7 +123,7 @@ class Scheduler:
 
     def may_grow(self, calls: 'collections.deque[Call]', lane: Lane) -> bool:
         """As in Nagle's algorithm, a small batch waits for further calls or for an answer while all slots have work."""
-        return not self.n_suspended and len(lane.runner.running) >= 2 * lane.window.slots and bool(calls) and \
+        return not self.n_suspended and lane.n_requests >= 2 * lane.window.slots and bool(calls) and \
             len(calls) < lane.window.batch(calls[0].kind)
 
     def take_batch(self, calls: 'collections.deque[Call]', window: Window) -> list[Call]:
@@ -135,7 +139,7 @@ class Scheduler:
             may_share = call.may_share()
             if weight and not window.fits(weight) or batch and not (
                     may_share and len(batch) < n_max and call.worker == batch[0].worker and
-                    call.files == batch[0].files):
+                    call.files == batch[0].files and call.options.memory == batch[0].options.memory):
                 break
             if self.starts(calls.popleft()):
                 batch.append(call)
@@ -161,8 +165,10 @@ class Scheduler:
 
     def send(self, batch: list[Call], lane: Lane) -> None:
         parts: list[bytes] = []
-        by_value = False
-        if batch[0].memmaps and (self.rules.is_bound or batch[0].lanes.main.runner.n_hosts > 1):
+        by_value, first, request = False, batch[0], lane.runner.last_id + 1
+        is_killed = False
+        lane.n_requests += 1
+        if batch[0].memmaps and (self.rules.is_bound or lane.runner.n_hosts > 1):
             self.hosts.note_memmap(batch[0].memmaps[0].filename)
         for call in batch:
             try:
@@ -175,14 +181,20 @@ class Scheduler:
                 parts.append(call.encode_head(self.n_suspended > 0, files, references))
                 by_value = any(file.by_value for file in (*call.files, *files))
             parts.append(call.encode(by_value, self.hosts.barred, inputs))
-            lane.runner.has_cancelled |= call.is_killed
-        lane.runner.send(batch, b''.join(parts))
+            call.request = request
+            is_killed |= call.is_killed
+        options = NO_OPTIONS if first.options is DEFAULTS and not first.is_local else \
+            first.options.encode(first.is_local)
+        lane.runner.send(batch, options, b''.join(parts))
+        if is_killed:
+            lane.runner.cancel(request)
 
     # ---- back from a worker ----
 
     def count_out(self, batch: list[Call]) -> Lane:
         assert batch[0].lane
         batch[0].lane.window.load -= sum([call.weight for call in batch])
+        batch[0].lane.n_requests -= 1
         self.n_sent -= len(batch)
         return batch[0].lane
 
@@ -223,6 +235,7 @@ class Scheduler:
     def suspend(self, call: Call, answer: Answer) -> None:
         assert answer.details.suspension
         self.n_suspended += call.worker == NOBODY
+        call.cpu_seconds += answer.cpu_seconds
         call.worker, call.resumption, call.delivered = answer.worker, None, []
         call.children = call.children or Children(call, self)
         try:
@@ -232,12 +245,16 @@ class Scheduler:
 
     def ended(self, call: Call, lane: Lane, answer: Answer) -> None:
         trace = answer.details.trace
+        if call.children:
+            answer = answer._replace(seconds=call.seconds, cpu_seconds=call.cpu_seconds + answer.cpu_seconds)
+        if answer.cpu_seconds and not trace:
+            call.lanes.progress.measured.append((call.number, answer, '', ''))
         if call.doubt:
             self.hosts.judge(*call.doubt, trace)
             call.doubt = None
         if answer.reference == NO_VALUE:
             if not trace or not (self.moves(call, lane, answer) or self.retries(call)):
-                self.finish(call, answer.pickle, trace)
+                self.finish(call, answer.pickle, trace, None, answer)
         elif not REFERENCE.unpack(answer.reference)[0]:
             self.finish(call, None, error=OSError(f'{answer.host} could not keep the result of this call'))
         elif call.is_cancelled:
@@ -269,6 +286,8 @@ class Scheduler:
     def leave_worker(self, call: Call) -> None:
         if call.lane:
             call.lane.n_calls -= 1
+            if not call.lane.n_calls:
+                call.lanes.trim(call.lane)
             call.lane = None
         if call.worker != NOBODY:
             self.n_suspended -= 1
@@ -330,20 +349,28 @@ class Scheduler:
         if not call.is_cancelled:
             self.values.resolve(call.value, None, error=concurrent.futures.CancelledError())
         call.is_cancelled, call.is_killed = True, call.is_killed or kills
-        if call.lane:
-            call.lane.runner.has_cancelled |= kills
+        if kills:
+            call.lanes.runner.cancel(call.request)
         if call.children:
             self.loop.soon(call.children.cancel, 0, kills)
 
-    def finish(self, call: Call, data: Optional[bytes], trace: str = '', error: Optional[BaseException] = None) -> None:
+    def finish(self, call: Call, data: Optional[bytes], trace: str = '', error: Optional[BaseException] = None,
+               answer: Optional[Answer] = None) -> None:
         if not call.is_over:
             if not call.is_cancelled:
                 self.values.resolve(call.value, data, trace, error)
+                if trace or error is not None and not isinstance(error, concurrent.futures.CancelledError):
+                    kind = answer.details.raised if answer else 'an input has failed' if trace else type(error).__name__
+                    call.lanes.progress.fail(call.number, answer, kind, trace or str(error))
             self.close(call)
 
     def close(self, call: Call) -> None:
         """The call's value has its outcome. Give up all that the call needed."""
         call.is_over = True
+        progress = call.lanes.progress
+        progress.n_done += call.number > 0
+        if not progress.is_due:
+            progress.touch()
         self.leave_worker(call)
         if call.children:
             self.loop.soon(call.children.close)

@@ -14,6 +14,7 @@ import itertools
 import os
 import pickle
 import queue
+import resource
 import sys
 import threading
 import time
@@ -28,6 +29,7 @@ from .pickles import Part, Pickled
 DETACH_S = 0.005  # for which submitted subtasks wait for further ones
 IDLE_MAX = 8      # threads that are kept
 BATCH_S, BATCH_BYTES = 0.02, 1 << 20  # after so much time or output, the rest of a batch is given back
+MEASURE_S = 0.02  # between two measurements; the CPU time of shorter calls counts for the next measured one
 NO_DETAILS = RequestDetails()
 SUSPENDED, DEFERRED = Status.SUSPENDED, Status.DEFERRED  # which are slow to look up
 
@@ -69,6 +71,7 @@ class Server:
         self.host, self.token, self.pid = os.environ.get('PEEREXEC_PEER', ''), os.urandom(8), os.getpid()
         self.forwarder = Forwarder()
         self.has_answered, self.ready_at = False, 0.0
+        self.measure_at, self.cpu_seconds = 0.0, time.process_time()
         self.n_calls = self.calls_max = self.result_max = 0
         self.batch: collections.deque[Request] = collections.deque()  # calls that have not been read
         self.batch_at = self.call_at = 0.0                            # when the batch and its last call began
@@ -119,13 +122,24 @@ class Server:
         self.call_at = time.monotonic()
         return self.batch.popleft()
 
+    def measure(self, now: float) -> tuple[float, int]:
+        """Return the CPU time since the last measurement, and the peak memory of this worker or a child in KiB."""
+        children, before = resource.getrusage(resource.RUSAGE_CHILDREN), self.cpu_seconds
+        self.cpu_seconds = time.process_time() + children.ru_utime + children.ru_stime
+        self.measure_at, peak = now + MEASURE_S, 1
+        # ru_maxrss would include the process that has started this one.
+        with contextlib.suppress(OSError, IndexError), open('/proc/self/status', 'rb', 0) as status:
+            peak = int(status.read(1 << 14).partition(b'VmHWM:')[2].split(None, 1)[0])
+        return max(self.cpu_seconds - before, 0), min(max(peak, children.ru_maxrss), 0xffffffff)
+
     def write(self, reply: Reply, ends_batch: bool = False) -> None:
         """Add the outcome of the last call that was read, and send the answer if the batch is over."""
         status, details, result, reference = reply
         if self.forwarder.lines:
             details = (details or AnswerDetails())._replace(records=self.forwarder.take())
         told, size, now = pickle.dumps(details) if details else b'', result.size if result else 0, time.monotonic()
-        self.parts += OUTCOME.pack(status, now - max(self.call_at, self.ready_at), len(told), size), told
+        cpu, peak = self.measure(now) if now >= self.measure_at else (0, 0)
+        self.parts += OUTCOME.pack(status, now - max(self.call_at, self.ready_at), cpu, peak, len(told), size), told
         self.size += OUTCOME.size + len(told) + size
         self.has_suspended |= status is SUSPENDED
         goes_on = self.batch and not ends_batch and reference is NO_VALUE and now - self.batch_at < BATCH_S and \

@@ -4,8 +4,11 @@ import math
 import re
 from typing import Any, Callable, NamedTuple, Optional, TypeVar, Union
 
+from .protocol import HAS_PRIORITY, LOCAL, ONCE, REQUEST_HEAD
+
 F = TypeVar('F', bound=Callable[..., Any])
 ATTRIBUTE = '_peerexecutor_options'
+UNITS = {'k': 10**3, 'm': 10**6, 'g': 10**9, 't': 10**12, 'K': 1 << 10, 'M': 1 << 20, 'G': 1 << 30, 'T': 1 << 40}
 
 
 class Options(NamedTuple):
@@ -19,11 +22,16 @@ class Options(NamedTuple):
     memoize: Union[bool, str] = False
     priority: Optional[int] = None
 
-    def words(self) -> tuple[str, ...]:
-        """Return the options of the `peer-run` whose workers run such calls."""
-        return (*('--cpus', str(self.cpus)) * (self.cpus > 1), *('--memory', str(self.memory)) * bool(self.memory),
-                *('--gpu',) * self.gpu, *('--need', str(self.need)) * bool(self.need), *('--once',) * self.once,
-                *('--priority', str(self.priority)) * (self.priority is not None))
+    def memory_bytes(self) -> int:
+        size = str(self.memory or 0)
+        return int(min(float(size[:-1]) * UNITS[size[-1]] if size[-1] in UNITS else int(size), 1 << 60))
+
+    def encode(self, is_local: bool) -> bytes:
+        """Return the beginning of a request. `peer-run` refuses a constraint that is invalid or too long."""
+        need = (self.need or '').encode(errors='replace')[:0xffff]
+        flags = ONCE * bool(self.once) | LOCAL * is_local | HAS_PRIORITY * (self.priority is not None)
+        return REQUEST_HEAD.pack(self.cpus * (self.cpus > 1), bool(self.gpu), self.memory_bytes(), self.priority or 0,
+                                 flags, len(need)) + need
 
 
 DEFAULTS = Options()

@@ -1,31 +1,30 @@
-"""One `peer-run` process: its pipes, which the event loop serves, and the thread that passes on what it prints."""
+"""One `peer-run` process: its socket, which the event loop serves, and the thread that passes on what it prints."""
 
 import codecs
-import collections
 import concurrent.futures
 import contextlib
 import fcntl
-import itertools
 import os
 import pickle
+import queue
 import select
 import socket
 import subprocess
 import sys
 import termios
-import time
+import threading
 import tty
 import weakref
 from typing import Any, Callable, Optional, Protocol
 
-from . import logs
+from . import logs, protocol
 from .interrupts import Sentinel
 from .loop import Loop, own_thread, start_thread
-from .messages import ANSWER, COMPLETION, LENGTH, NO_VALUE, OUTCOME, Answer, AnswerDetails, name_of
+from .messages import ANSWER, NO_VALUE, OUTCOME, Answer, AnswerDetails
+from .protocol import COMPLETION, COMPLETION_HEAD, HEADER, REQUEST
 
-KILL_S = 0.15    # between two requests to kill a call, since peer-run takes ten in a second
-FETCHES_MAX = 3  # at once, so that a thread of peer-run is left for such requests
-CHUNK = 1 << 18  # bytes of a pipe
+CHUNK = 1 << 18     # bytes of one read
+PRINTED_MAX = 1024  # texts that wait for sys.stderr, beyond which the executor waits too
 OWN_NAME = 'peerexecutor.py'
 START = f'''import importlib.util, os, sys
 spec = importlib.util.spec_from_file_location({__package__!r}, os.environ["PEEREXEC_SPOOL"] + "/{OWN_NAME}")
@@ -36,7 +35,7 @@ if top is sys:
     del sys.modules[spec.name.partition(".")[0]]
 sys.modules[spec.name + ".worker"].Worker().serve()'''
 NO_DETAILS = AnswerDetails()
-Fetched = Callable[[str, str], None]  # gets 'fetched', 'lost' or 'failed', and the reason of a failure
+Fetched = Callable[[int, str], None]  # gets the status, and the reason of a failure
 
 
 class Client(Protocol):
@@ -52,11 +51,11 @@ runners: 'weakref.WeakSet[Runner]' = weakref.WeakSet()
 
 
 def after_fork() -> None:
-    """Drop a forked child's copies of the inputs, which would keep `peer-run` running after its parent is done."""
+    """Drop a forked child's copies of the sockets, which would keep `peer-run` running after its parent is done."""
     for runner in list(runners):
-        runner.control.close()
-        with contextlib.suppress(ValueError), open(os.devnull, 'wb') as null:
-            os.dup2(null.fileno(), runner.input.fileno(), inheritable=False)
+        runner.socket.close()
+        runner.is_settled = threading.Event()
+        runner.is_settled.set()
     runners.clear()
     own_thread.is_own = False
 
@@ -77,7 +76,7 @@ def open_errors(command: list[str]) -> tuple[int, int]:
 
 def read_some(source: int) -> bytes:
     with contextlib.suppress(OSError):  # the end of a terminal
-        return os.read(source, 1 << 16)
+        return os.read(source, CHUNK)
     return b''
 
 
@@ -85,180 +84,184 @@ def read_answers(view: memoryview, at: int, end: int) -> list[Answer]:
     worker, reference, _, _, token, name = ANSWER.unpack_from(view, at)
     at, host, answers = at + ANSWER.size, name.rstrip(b'\0').decode(), []
     while at < end:
-        status, seconds, told, size = OUTCOME.unpack_from(view, at)
+        status, seconds, cpu, peak, told, size = OUTCOME.unpack_from(view, at)
         at += OUTCOME.size + told + size
         details = pickle.loads(view[at - size - told:at - size]) if told else NO_DETAILS
-        answers.append(Answer(worker, NO_VALUE if at < end else reference, token, host, status, seconds, details,
-                              bytes(view[at - size:at])))
+        answers.append(Answer(worker, NO_VALUE if at < end else reference, token, host, status, seconds, cpu, peak,
+                              details, bytes(view[at - size:at])))
     return answers
 
 
 class Runner:
     """Every call given to send () is completed, whenever and however the process exits. Any thread may construct a
-    runner and ask was_killed (); all else happens in the event loop."""
+    runner, ask was_killed () and wait for `is_settled`; all else happens in the event loop."""
 
     def __init__(self, command: list[str], program: list[str], cwd: str, environment: dict[str, str],
                  client: Client) -> None:
         errors, printed = open_errors(command)
-        self.control, theirs = socket.socketpair()
+        self.socket, theirs = socket.socketpair()
+        self.socket.setblocking(True)  # whatever the script's default timeout is
         self.sentinel = Sentinel()
         with theirs, open(printed, 'wb'):
             self.process = subprocess.Popen(
-                [*command, '--line-buffer', '--control', str(theirs.fileno()), '--completions', '--', *program],
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=printed, pass_fds=[theirs.fileno()], cwd=cwd,
-                env=environment, bufsize=0)
-        assert self.process.stdin and self.process.stdout
-        self.input, self.output, self.client, self.loop = self.process.stdin, self.process.stdout, client, client.loop
+                [*command, '--line-buffer', '--driver', str(theirs.fileno()), '--', *program], stdin=subprocess.DEVNULL,
+                stdout=subprocess.DEVNULL, stderr=printed, pass_fds=[theirs.fileno()], cwd=cwd, env=environment)
+        self.errors, self.client, self.loop = errors, client, client.loop
         runners.add(self)
-        os.set_blocking(self.input.fileno(), False)
-        for pipe in self.input, self.output:
-            with contextlib.suppress(OSError):
-                fcntl.fcntl(pipe, getattr(fcntl, 'F_SETPIPE_SZ', 1031), CHUNK)
-        self.n_sent, self.n_open = 0, 2  # requests; its output and its standard error
-        self.unwritten, self.unread = bytearray(), bytearray()
-        self.running: dict[int, list[Any]] = {}  # calls, by the number of their request
-        self.fetches: dict[str, Fetched] = {}  # by the name of the value
-        self.further: collections.deque[tuple[bytes, Fetched]] = collections.deque()  # fetches that wait
+        self.last_id, self.n_open, self.has_ended = 0, 2, False  # open are the socket and standard error
+        self.unwritten, self.unread = bytearray(HEADER.pack(0, protocol.HELLO, protocol.VERSION)), bytearray()
+        self.running: dict[int, list[Any]] = {}  # calls, by the id of their request
+        self.fetches: dict[int, Fetched] = {}
         self.exit_code: Optional[int] = None  # set once all output is read
         self.slots = self.n_hosts = 0         # of the cluster; 0 = not known
-        self.n_values = 0                     # in the stores of its workers
-        self.has_cancelled = False            # calls may be among the running ones
+        self.is_settled = threading.Event()   # the initial search for hosts is over, or the process has exited
+        self.has_waited = False
+        self.printed: queue.Queue[Optional[bytes]] = queue.Queue(PRINTED_MAX)
         self.decoder = codecs.getincrementaldecoder('utf-8')('replace')
-        self.loop.post(self.loop.watch, self.output.fileno(), select.POLLIN, self.receive)
-        start_thread(self.listen, errors)
+        self.loop.post(self.flush)
+        self.loop.post(self.loop.watch, errors, select.POLLIN, self.read_errors)
+        start_thread(self.print_all)
 
     def was_killed(self) -> bool:
         return self.exit_code is not None and self.exit_code < 0 or self.sentinel.was_interrupted()
 
     def is_open(self) -> bool:
-        return self.exit_code is None and not self.input.closed
+        return self.exit_code is None and not self.has_ended
 
     # ---- requests ----
 
-    def send(self, calls: list[Any], packet: bytes) -> None:
-        """Without calls, the packet's answer is ignored."""
-        self.n_sent += 1
-        if calls:
-            self.running[self.n_sent] = calls
-        if self.exit_code is not None:
-            self.loop.soon(self.fail_all)
-        elif not self.input.closed:
+    def put(self, kind: int, number: int, head: bytes = b'', rest: bytes = b'') -> None:
+        if not self.has_ended:
             if not self.unwritten:
                 self.loop.soon(self.flush)
-            self.unwritten += LENGTH.pack(len(packet))
-            self.unwritten += packet
+            self.unwritten += HEADER.pack(len(head) + len(rest), kind, number) + head
+            self.unwritten += rest
 
-    def flush(self) -> None:
-        if self.input.closed:
-            return
-        try:
-            del self.unwritten[:self.input.write(self.unwritten) or 0]
-        except OSError:  # the process is exiting, and its calls fail
-            self.unwritten.clear()
-        self.loop.watch(self.input.fileno(), select.POLLOUT if self.unwritten else 0, self.flush)
+    def send(self, calls: list[Any], options: bytes, packet: bytes) -> None:
+        """The request gets the next id. Without calls, its answer is ignored."""
+        self.last_id += 1
+        if calls:
+            self.running[self.last_id] = calls
+        if self.exit_code is not None:
+            self.loop.soon(self.fail_all)
+        self.put(REQUEST, self.last_id, options, packet)
 
-    def close_input(self) -> None:
-        """The process exits after the calls that it has."""
-        if not self.input.closed:
-            self.loop.watch(self.input.fileno(), 0, self.flush)
-            self.input.close()
+    def cancel(self, request: int) -> None:
+        if request in self.running:
+            self.put(protocol.CANCEL, request)
 
     def fetch(self, reference: bytes, then: Fetched) -> None:
         """Have a value put into the spool directory."""
         if not self.is_open():
-            self.loop.soon(then, 'lost', '')
-        elif len(self.fetches) >= FETCHES_MAX:
-            self.further.append((reference, then))
-        else:
-            self.fetches[name_of(reference)] = then
-            with contextlib.suppress(OSError):
-                self.control.sendall(b'fetch %s\n' % reference.hex().encode(), socket.MSG_NOSIGNAL)
+            return self.loop.soon(then, protocol.LOST, '')
+        self.last_id += 1
+        self.fetches[self.last_id] = then
+        self.put(protocol.FETCH, self.last_id, reference)
 
-    # ---- answers ----
+    def end(self) -> None:
+        """The process exits after the calls that it has."""
+        self.put(protocol.END, 0)
+        self.has_ended = True
+
+    def flush(self) -> None:
+        try:
+            del self.unwritten[:self.socket.send(self.unwritten, socket.MSG_DONTWAIT | socket.MSG_NOSIGNAL)]
+        except BlockingIOError:
+            pass
+        except OSError:  # the process is exiting, and its calls fail
+            self.unwritten.clear()
+        if (fd := self.socket.fileno()) >= 0:
+            self.loop.watch(fd, select.POLLIN | select.POLLOUT * bool(self.unwritten), self.receive)
+
+    # ---- completions and notices ----
 
     def receive(self) -> None:
-        if not (chunk := self.output.read(CHUNK)):
-            self.loop.watch(self.output.fileno(), 0, self.receive)
-            self.output.close()
+        if self.unwritten:
+            self.flush()
+        try:
+            chunk = self.socket.recv(CHUNK, socket.MSG_DONTWAIT)
+        except BlockingIOError:
+            return
+        except OSError:  # the process has exited with unread requests
+            chunk = b''
+        if not chunk:
+            self.loop.watch(self.socket.fileno(), 0, self.receive)
+            self.socket.close()
+            self.has_ended = True
             return self.count_closed()
         unread, at = self.unread, 0
         unread += chunk
         with memoryview(unread) as view:
-            while (begin := at + COMPLETION.size) <= len(view):
-                number, size, code, signal, error, has_effects = COMPLETION.unpack_from(view, at)
+            while (begin := at + HEADER.size) <= len(view):
+                size, kind, number = HEADER.unpack_from(view, at)
                 if begin + size > len(view):
                     break
-                at, calls = begin + size, self.running.pop(number, None)
-                if calls and (code or signal):
-                    why = str(view[begin:at], errors='replace')
-                    self.client.failed(calls, OSError(error, why) if error else ChildProcessError(why), code == -1,
-                                       bool(has_effects))
-                elif calls:
-                    self.client.answered(calls, read_answers(view, begin + LENGTH.size, at))
+                at = begin + size
+                if kind == COMPLETION:
+                    self.complete(number, view, begin, at)
+                else:
+                    self.take_notice(kind, bytes(view[begin:at]))
         del unread[:at]
 
-    def take_line(self, line: str) -> None:
-        word, name, rest = (line.split(' ', 2) + ['', ''])[:3]
-        if word == 'slots':
-            self.slots, self.n_hosts = int(name), int(rest.split()[-1])
-        elif then := self.fetches.pop(name, None):
-            if self.further:
-                self.fetch(*self.further.popleft())
-            then(word, rest)
+    def complete(self, number: int, view: memoryview, at: int, end: int) -> None:
+        status, errno, has_effects, size = COMPLETION_HEAD.unpack_from(view, at)
+        at, calls = at + COMPLETION_HEAD.size, self.running.pop(number, None)
+        if calls and not status:
+            return self.client.answered(calls, read_answers(view, at + size, end))
+        why = str(view[at:at + size], errors='replace')
+        if calls:
+            error = concurrent.futures.BrokenExecutor(why) if status in (protocol.UNPLACED, protocol.REFUSED) else \
+                OSError(errno, why) if errno else ChildProcessError(why)
+            self.client.failed(calls, error, status == protocol.TIMED_OUT, bool(has_effects))
+        elif then := self.fetches.pop(number, None):
+            then(status, why)
+
+    def take_notice(self, kind: int, body: bytes) -> None:
+        if kind == protocol.HOSTS:
+            self.slots, self.n_hosts, is_settled = protocol.HOSTS_BODY.unpack_from(body)
+            if is_settled:
+                self.is_settled.set()
+        elif kind in (protocol.ERRORS, protocol.WARNING):
+            self.printed.put(body)
+        elif kind == protocol.WAITING and not self.has_waited:
+            self.has_waited = True
+            self.printed.put(b'peer-run: commands wait: %s\n' % body)
+
+    def read_errors(self) -> None:
+        """Standard error has the progress bar, and the reason if the process cannot start."""
+        if chunk := read_some(self.errors):
+            return self.printed.put(chunk)
+        self.loop.watch(self.errors, 0, self.read_errors)
+        os.close(self.errors)
+        self.count_closed()
 
     def count_closed(self) -> None:
         self.n_open -= 1
         if not self.n_open:
-            self.exit_code = self.process.wait()
-            self.sentinel.close()
-            self.close_input()
-            self.fail_all()
+            self.printed.put(None)
+
+    def reap(self) -> None:
+        self.exit_code = self.process.wait()
+        self.sentinel.close()
+        self.is_settled.set()
+        self.fail_all()
 
     def fail_all(self) -> None:
         code = self.process.returncode
         how = f'was stopped by signal {-code}' if code < 0 else f'has ended with exit code {code}'
         while self.running:
             self.client.failed(self.running.popitem()[1], concurrent.futures.BrokenExecutor(f'peer-run {how}'), False)
-        for then in *self.fetches.values(), *(then for _, then in self.further):
-            self.loop.soon(then, 'lost', '')
-        self.fetches.clear()
-        self.further.clear()
+        while self.fetches:
+            self.loop.soon(self.fetches.popitem()[1], protocol.LOST, '')
 
     # ---- on a thread of its own, since handlers of `logging` and sys.stderr may block ----
 
-    def listen(self, errors: int) -> None:
-        """Pass on the standard error of peer-run, and read the socket of --control."""
-        poll, rest, told, turns, kill_at = select.poll(), b'', b'', itertools.count(), 0.0
-        poll.register(errors, select.POLLIN)
-        poll.register(self.control, select.POLLIN)
-        with open(errors, 'rb'), self.control:
-            while True:
-                ready = dict(poll.poll(KILL_S * 1000))
-                if self.control.fileno() in ready:
-                    if not (chunk := read_some(self.control.fileno())):
-                        poll.unregister(self.control)
-                    *lines, told = (told + chunk).split(b'\n')
-                    for line in lines:
-                        self.loop.post(self.take_line, line.decode(errors='replace'))
-                if errors in ready:
-                    if not (chunk := read_some(errors)):
-                        break
-                    rest = self.pass_on(rest + chunk)
-                if self.has_cancelled and time.monotonic() >= kill_at:
-                    kill_at = time.monotonic() + KILL_S
-                    self.kill_one(next(turns))
+    def print_all(self) -> None:
+        rest = b''
+        while (text := self.printed.get()) is not None:
+            rest = self.pass_on(rest + text)
         self.show(rest)
-        self.loop.post(self.count_closed)
-
-    def kill_one(self, turn: int) -> None:
-        """A request holds only until the next, so the oldest cancelled calls take turns until they have ended."""
-        self.has_cancelled = False
-        running = self.running.copy().items()
-        if numbers := [number for number, calls in running if any(call.is_killed for call in calls)]:
-            self.has_cancelled = True
-            with contextlib.suppress(OSError):
-                self.control.send(b'kill %d\n' % numbers[turn % min(len(numbers), self.slots or 1)],
-                                  socket.MSG_DONTWAIT | socket.MSG_NOSIGNAL)
+        self.loop.post(self.reap)
 
     def pass_on(self, text: bytes) -> bytes:
         """Return the end of the text if it may be the beginning of a record."""

@@ -17,6 +17,7 @@ from .hosts import Hosts, describe
 from .loop import Loop
 from .messages import DROPS, IS_ANCHORED, REFERENCE, TASK, Answer, Input, Raised, Stored, name_of
 from .pickles import Pickled, dumps
+from .protocol import LOST, NO_OPTIONS, SUCCEEDED
 from .spool import Shared, Spool, remove
 from .transport import Runner
 
@@ -128,7 +129,6 @@ class Values:
     def add_place(self, value: Value, runner: Runner, worker: bytes) -> None:
         if value.reference and (place := (runner, worker[:8] + bytes(2) + worker[10:])) not in value.places:
             value.places = [*value.places, place]
-            runner.n_values += 1
 
     def keep(self, value: Value, call: 'Call', runner: Runner, answer: Answer) -> None:
         """The result is in a store. If its lineage costs more than two copies of it, one is made instead."""
@@ -162,7 +162,6 @@ class Values:
         if not self.dropped:
             self.loop.soon(self.send_drops)
         for place in value.places:
-            place[0].n_values -= 1
             self.dropped[place].append(value.reference)
         value.places, value.reference = [], b''
 
@@ -170,7 +169,7 @@ class Values:
         for (runner, worker), references in self.dropped.items():
             if runner.is_open():
                 head = TASK.pack(worker, 0, len(references), IS_ANCHORED | DROPS, 0)
-                runner.send([], b''.join([head, *references, b'\0']))
+                runner.send([], NO_OPTIONS, b''.join([head, *references, b'\0']))
             for reference in () if runner.is_open() else references:
                 remove(f'{self.spool.path}/{name_of(reference)}', os.getpid())
         self.dropped.clear()
@@ -198,20 +197,20 @@ class Values:
         value.is_pending = True
         then = functools.partial(self.fetched, self.hold(value))
         if os.path.exists(f'{self.spool.path}/{name_of(value.reference)}'):
-            then('stored', '')
+            then(SUCCEEDED, '', True)
         else:
             value.places[0][0].fetch(value.reference, then)
 
-    def fetched(self, handle: Handle, word: str, why: str) -> None:
+    def fetched(self, handle: Handle, status: int, why: str, is_stored: bool = False) -> None:
         value = handle.value
-        if word == 'lost':
+        if status == LOST:
             self.drop(value)
             value.n_losses += 1
             return self.compute(value)
         try:
-            if word == 'failed':
+            if status != SUCCEEDED:
                 raise OSError(f'a result cannot be fetched from {value.host}: {why}')
-            self.adopt(value, word == 'stored')
+            self.adopt(value, is_stored)
         except OSError as error:
             self.drop(value)
             return self.resolve(value, None, error=error)

@@ -1,0 +1,150 @@
+"""The driver protocol as docs/reference/driver.md specifies it, and the Python executor's use of it."""
+
+import collections
+import concurrent.futures
+import contextlib
+import os
+import pathlib
+import socket
+import struct
+import subprocess
+import sys
+
+import pytest
+
+import harness
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / 'tools/python'))
+from peerexecutor import PeerExecutor  # noqa: E402
+
+HELLO, REQUEST, CANCEL, FETCH, REPORT, END = range(1, 7)
+COMPLETION, ERRORS, HOSTS, WARNING = range(16, 20)
+SUCCEEDED, FAILED, TIMED_OUT, CANCELLED, UNPLACED, LOST, UNCOMMITTED, REFUSED = range(8)
+LOCAL, HAS_PRIORITY = 2, 4
+Completion = collections.namedtuple('Completion', 'status exit_code peer reason output')
+
+
+def message(kind, number, body=b''):
+    return struct.pack('<IIQ', len(body), kind, number) + body
+
+
+def request(number, text, cpus=0, memory=0, priority=0, flags=0, need=b''):
+    return message(REQUEST, number, struct.pack('<IIQiHH', cpus, 0, memory, priority, flags, len(need)) + need + text)
+
+
+class Driver:
+    def __init__(self, ours, process):
+        self.socket, self.process, self.send = ours, process, ours.sendall
+        self.replies, self.unread = ours.makefile('rb'), collections.defaultdict(list)
+
+    def take(self, kind, number=0):
+        while not self.unread[kind, number]:
+            size, *key = struct.unpack('<IIQ', self.replies.read(16))
+            self.unread[tuple(key)].append(self.replies.read(size))
+        return self.unread[kind, number].pop(0)
+
+    def completion(self, number):
+        body = self.take(COMPLETION, number)
+        status, exit_code, size, peer = struct.unpack_from('<Ii12xI24x32s', body)
+        return Completion(status, exit_code, peer.rstrip(b'\0'), body[80:80 + size], body[80 + size:])
+
+
+@pytest.fixture
+def drive(build, scratch):
+    """Without a command, each input is one."""
+    def start(*options, cluster=('--cluster', 'none'), command=(), version=1):
+        ours, theirs = socket.socketpair()
+        ours.settimeout(harness.TIMEOUT_S)
+        with theirs:
+            process = stack.enter_context(harness.start(
+                build / 'tools/peer-run', *cluster, *options, '--driver', theirs.fileno(), '--', *command,
+                pass_fds=[theirs.fileno()], stderr=subprocess.PIPE, text=True, cwd=scratch))
+        stack.callback(ours.shutdown, socket.SHUT_RDWR)
+        ours.sendall(message(HELLO, version))
+        return Driver(ours, process)
+    with contextlib.ExitStack() as stack:
+        yield start
+
+
+def test_completions_are_typed(drive):
+    driver = drive('-j', 3)
+    driver.send(request(1, b'echo out; echo err >&2; exit 3') + request(2, b'true', need=b'colour=blue') +
+                request(3, b'true', need=b'>>') + request(4, b'true', flags=64) + request(5, b'a\0b') +
+                request(6, b'true', memory=1 << 50) + request(7, b'true', priority=5000, flags=HAS_PRIORITY) +
+                request(9, b'printenv OMP_NUM_THREADS PARALLEL_SEQ', cpus=2) + message(END, 0))
+    assert driver.take(HELLO, 1) == b'' and struct.unpack('<3I', driver.take(HOSTS)) == (3, 1, 1)
+    found = list(map(driver.completion, range(1, 8)))
+    assert [each.status for each in found] == [FAILED, UNPLACED, REFUSED, REFUSED, REFUSED, UNPLACED, REFUSED], found
+    assert (found[0].exit_code, found[0].output, driver.take(ERRORS, 1)) == (3, b'out\n', b'err\n')
+    assert all(each.reason for each in found) and b'colour=blue' in found[1].reason
+    assert driver.completion(9).output.decode().split() == [harness.ENVIRONMENT.get('OMP_NUM_THREADS', '2'), '9']
+    assert driver.process.wait(harness.TIMEOUT_S) == 3
+
+
+def test_a_timeout_has_a_warning(drive):
+    driver = drive('--timeout', '0.01')
+    driver.send(request(1, b'sleep 600'))
+    assert driver.completion(1).status == TIMED_OUT and b'--timeout' in driver.take(WARNING)
+
+
+def test_running_and_queued_requests_are_cancelled(drive):
+    driver = drive('-j', 2, '--line-buffer', '--retries', 3)
+    driver.send(request(1, b'echo up >&2; sleep 600') + request(2, b'echo up >&2; sleep 600'))
+    assert driver.take(ERRORS, 1) == driver.take(ERRORS, 2) == b'up\n'
+    driver.send(request(3, b'sleep 600') + b''.join(message(CANCEL, number) for number in (3, 2, 1, 0, 77)))
+    assert [driver.completion(number).status for number in (1, 2, 3)] == [CANCELLED] * 3
+    driver.send(request(4, b'true'))
+    assert driver.completion(4).status == SUCCEEDED
+
+
+def test_more_combinations_of_options_than_lanes(drive):
+    driver = drive('-j', 2, command=['echo'])
+    driver.send(b''.join(request(n, b'%d' % n, priority=n, flags=HAS_PRIORITY) for n in range(1, 101)))
+    assert [int(driver.completion(n).output) for n in range(1, 101)] == list(range(1, 101))
+
+
+def test_a_driver_may_write_everything_before_it_reads(drive):
+    driver, packet = drive('--persistent', '--packets', command=['cat']), os.urandom(1 << 20)
+    driver.send(b''.join(request(number, packet) for number in range(1, 21)))
+    assert all(driver.completion(number).output == packet for number in range(1, 21))
+
+
+def test_only_local_requests_override_not_here(drive, build, scratch):
+    with harness.workers(build, scratch, [None]) as (worker,):
+        driver = drive('--not-here', cluster=('--join', worker.address))
+        driver.send(request(1, b'true', flags=LOCAL))
+        local = driver.completion(1)
+        driver.send(b''.join(request(number, b'true') for number in range(2, 22)))
+        peers = {driver.completion(number).peer for number in range(2, 22)}
+        assert local.status == SUCCEEDED and len(peers) == 1 and local.peer not in peers
+
+
+@pytest.mark.parametrize('version, sent, cause', [
+    (2, b'', 'version 1'), (1, message(99, 1), 'kind 99'), (1, message(REQUEST, 1, b'short'), 'kind 2'),
+    (1, request(2, b'sleep 600') + request(2, b'true'), 'id 2'), (1, message(REPORT, 0, bytes(57)), 'kind 5'),
+    (1, message(FETCH, 1), 'kind 4')], ids='version kind request id report fetch'.split())
+def test_a_violation_ends_the_run_with_its_cause(drive, version, sent, cause):
+    driver = drive(version=version)
+    if sent:
+        driver.send(sent)
+    assert cause in driver.process.communicate(timeout=harness.TIMEOUT_S)[1] and driver.process.returncode == 255
+
+
+def test_wrong_command_lines(build):
+    for words, cause in (['--driver', 99], 'not an open socket'), (['--driver', 99, '--pipe'], 'does not work with'):
+        done = harness.run(build / 'tools/peer-run', *words, '--', 'true')
+        assert done.returncode == 255 and cause in done.stderr
+
+
+def test_all_calls_of_an_executor_share_one_peer_run_and_its_slots(build, scratch):
+    (program := scratch / 'peer-run').write_text(f'#!/bin/sh\necho >>{scratch}/starts\nexec {build}/tools/peer-run "$@"')
+    program.chmod(0o755)
+    options = [{}, {'once': True}, {'priority': 1}, {'need': 'name!=x'}, {'cpus': 2}, {'memory': '10M'}, {'memory': '11M'}]
+    with PeerExecutor('-j', 1, cluster='none', program=str(program), import_main=False) as executor:
+        too_large = executor.with_options(memory='999T').submit(abs, 1)
+        futures = [executor.with_options(**each).submit(os.system, f'cd {scratch}; mkdir slot && sleep 0.1 && rmdir slot')
+                   for each in options]
+        assert [future.result(harness.TIMEOUT_S) for future in futures] == [0] * len(options)
+        assert isinstance(too_large.exception(harness.TIMEOUT_S), concurrent.futures.BrokenExecutor)
+        assert executor._max_workers == 1
+    assert (scratch / 'starts').read_text() == '\n'
