@@ -533,6 +533,8 @@ static bool take_status (pxi_agent *agent, pxi_link link, pxi_bytes *const *fram
         return false;
     if (status.kind == PXI_STATUS_ASK)
         answer_status (agent, link, status.sequence, n_frames > 1 ? frames[1] : NULL, n_frames > 2);
+    if (status.kind == PXI_STATUS && n_frames == 2)
+        pxi_monitor_receive (agent, link, status.from, status.sequence, frames[1]);
     if (status.kind == PXI_TRACE && (n_frames != 2 || !pxi_tracing_receives (agent, frames[1])))
         refuse (agent, "records of a trace that are none");
     if (status.kind == PXI_OUTPUT &&

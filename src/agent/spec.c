@@ -27,6 +27,7 @@ enum { N_MORE = 3 }; /* points that only jobs with copies or a start time have *
 #define LAST "px:last:"
 #define FAILED "px:failed:"
 #define NAME "px:name:"
+#define PART "px:part:"
 #define TOTAL "px:total:"
 enum { VALUES_PART = PXI_POINT_SIZE_MAX - 8 };
 
@@ -186,6 +187,14 @@ px_err pxi_spec_set_label (pxi_bytes **bytes, const pxi_job_label *label)
     return err == PX_EFULL ? PX_OK : err;
 }
 
+px_err pxi_spec_set_part_of (pxi_bytes **bytes, uint64_t number)
+{
+    char name[PXI_POINT_SIZE_MAX + 1];
+    snprintf (name, sizeof name, PART "%" PRIx64, number);
+    const px_err err = add_point (bytes, name, 1, NULL);
+    return err == PX_EFULL ? PX_OK : err;
+}
+
 px_err pxi_spec_set_schedule (pxi_bytes **bytes, const pxi_schedule *schedule, char *why)
 {
     uint8_t encoded[PXI_SCHEDULE_SIZE_MAX];
@@ -264,7 +273,7 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
             return false;
         if (take_bytes (name, VALUES, spec->values, &spec->values_size, sizeof spec->values) ||
             strncmp (name, USER, strlen (USER)) == 0 || strncmp (name, NAME, strlen (NAME)) == 0 ||
-            strncmp (name, TOTAL, strlen (TOTAL)) == 0)
+            strncmp (name, PART, strlen (PART)) == 0 || strncmp (name, TOTAL, strlen (TOTAL)) == 0)
             continue;
         bool has_processes = strcmp (name, PXI_SPEC_PROCESSES) == 0;
         bool prints_once = strcmp (name, PXI_SPEC_PRINTS_ONCE) == 0;
@@ -437,6 +446,11 @@ static void write_digits (pxi_bytes **bytes, const char *prefix, int n_digits, u
     else if (strlen (old) == size)
         memcpy ((char *)pxi_bytes_data (*bytes) + pxi_bytes_size (*bytes) - reader.left - size,
                 name, size);
+}
+
+uint64_t pxi_spec_part_of (const pxi_bytes *bytes)
+{
+    return read_digits (bytes, PART);
 }
 
 pxi_job_label pxi_spec_label (const pxi_bytes *bytes)

@@ -92,6 +92,9 @@ typedef struct pxi_job_label {
 /* Replace the specification by one with as much of the label as it has points for. PX_ENOMEM. */
 px_err pxi_spec_set_label (pxi_bytes **bytes, const pxi_job_label *label);
 pxi_job_label pxi_spec_label (const pxi_bytes *bytes);
+/* The same two for "px:part:", with the hexadecimal number of the job that this one is a part of; 0 = none. */
+px_err pxi_spec_set_part_of (pxi_bytes **bytes, uint64_t number);
+uint64_t pxi_spec_part_of (const pxi_bytes *bytes);
 
 /* The previous occurrence of a periodic job. */
 typedef struct pxi_last_run {

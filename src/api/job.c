@@ -141,6 +141,8 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
                                   options->why);
         err = err == PX_EFULL && !options->priority ? PX_OK : err;
     }
+    if (err == PX_OK && root->part_of)
+        err = pxi_spec_set_part_of (&root->spec, root->part_of);
     /* The specification goes with every subtask, so it has the label only if heirs need it. */
     return err == PX_OK && root->n_copies ? pxi_spec_set_label (&root->spec, &root->label) : err;
 }

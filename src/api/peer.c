@@ -10,7 +10,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <peerexec/report.h>
+
 #include "agent/discovery.h"
+#include "agent/monitor/monitor.h"
 #include "agent/users.h"
 #include "api/bundle.h"
 #include "api/cluster.h"
@@ -599,6 +602,17 @@ px_err px_peer_usage (px_peer *peer, px_usage_fn *told, void *context)
         return PX_EINVAL;
     return pxi_agent_is_here (peer->agent) ? pxi_agent_usage (peer->agent, told, context)
                                            : PX_ESTATE;
+}
+
+px_err px_peer_backlog (px_peer *peer, uint64_t deadline_ns, uint64_t *n_queued)
+{
+    PXI_KEEP_ERRNO;
+    if (!peer || !n_queued)
+        return PX_EINVAL;
+    if (!pxi_agent_is_here (peer->agent))
+        return PX_ESTATE;
+    *n_queued = pxi_backlog_collect (peer->agent, deadline_ns);
+    return PX_OK;
 }
 
 /* The caller's structs may be shorter than ours, or longer: then the rest of each is 0. */

@@ -5,20 +5,65 @@
 #include "core/need.h"
 #include "peer-top/top.h"
 
-static void write_failures (const struct top *top, struct text *text)
+void failures_write (const struct top *top, struct text *text)
 {
-    const json_t *failure;
     char age[16];
-    text_section (text, 2, "%-24s %-16s %8s %5s %s", "FAILED TASK", "PEER", "AGO", "TRY",
-                  "MESSAGE");
-    for (size_t i = 0; (failure = json_array_get (top->cluster.failures, i)); i++) {
-        const char *name = top_kind (top, failure), *peer = text_of (failure, "peer");
+    json_t *failures = failures_join (&top->cluster, top->jobs, top->finished, top->now_ms),
+           *failure;
+    text_section (text, 2, "FAILED TASK\vPEER\v>AGO\v>TRY");
+    for (size_t i = 0; (failure = json_array_get (failures, i)); i++) {
+        const char *name = top_kind (top, failure), *peer = text_of (failure, "peer"),
+                   *job = text_of (failure, "job_name");
+        const bool is_unnamed =
+            top_number (failure, "kind") < 0 || strcmp (name, "command.run") == 0;
         uint64_t at_ms = number_of (failure, "at_ms");
-        if (top_wants (top, name) || top_wants (top, peer))
-            text_row (text, "%-24s %-16s %8s %5lld %s", name, peer,
+        if (top_wants (top, name) || top_wants (top, peer) || top_wants (top, job))
+            text_row (text, "%s\v%s\v%s\v%lld\f%s", is_unnamed && *job ? job : name, peer,
                       top_age (top->now_ms > at_ms ? top->now_ms - at_ms : 0, age),
                       top_number (failure, "attempts"), text_of (failure, "message"));
     }
+    json_decref (failures);
+}
+
+static void write_error (const json_t *description, const json_t *error, struct text *text)
+{
+    const char *at = text_of (error, "detail"), *peer = text_of (error, "peer");
+    text_row (text, "%s #%lld%s%s:\f%s", text_of (description, "name"),
+              top_number (error, "number"), *peer ? " on " : "", peer, text_of (error, "summary"));
+    if (!*at)
+        text_row (text, "\f(no output, or it needs the cluster's key)");
+    for (const char *end; *at; at = end + (*end != '\0')) {
+        end = strchrnul (at, '\n');
+        text_row (text, "\f%.*s", (int)(end - at), at);
+    }
+}
+
+static double last_error (const struct top *top, const json_t *description)
+{
+    return (double)number_of (json_array_get (json_object_get (description, "errors"), 0), "at");
+}
+
+void errors_write (const struct top *top, struct text *text)
+{
+    json_t *wanted = json_array (), *description, *error;
+    for (void *at = json_object_iter (top->errors); at;
+         at = json_object_iter_next (top->errors, at)) {
+        description = json_object_iter_value (at);
+        if (top_wants (top, json_object_iter_key (at)) ||
+            top_wants (top, text_of (description, "name")))
+            json_array_append (wanted, description);
+    }
+    json_t *sorted = top_sorted (wanted, "name", last_error, top);
+    text_section (text, 1, "%s", "");
+    if (!json_array_size (sorted))
+        text_row (text, "no job reports an error");
+    for (size_t i = 0; (description = json_array_get (sorted, i)); i++) {
+        for (size_t k = 0; (error = json_array_get (json_object_get (description, "errors"), k));
+             k++)
+            write_error (description, error, text);
+    }
+    json_decref (sorted);
+    json_decref (wanted);
 }
 
 static bool answers (const struct top *top, const char *name)
@@ -54,11 +99,11 @@ static void write_gone (const struct top *top, struct text *text)
 {
     char age[16];
     json_t *all = join_gone (top);
-    text_section (text, 2, "%-16s %-26s %8s %8s %s", "GONE", "ADDRESS", "HEARD", "RESTARTS", "HOW");
+    text_section (text, 0, "GONE\vADDRESS\v>HEARD\v>RESTARTS\vHOW");
     for (void *at = json_object_iter (all); at; at = json_object_iter_next (all, at)) {
         const json_t *gone = json_object_iter_value (at);
         if (top_wants (top, text_of (gone, "name")))
-            text_row (text, "%-16s %-26s %8s %8lld %s", text_of (gone, "name"),
+            text_row (text, "%s\v%s\v%s\v%lld\v%s", text_of (gone, "name"),
                       text_of (gone, "address"), top_age (number_of (gone, "heard_ms_ago"), age),
                       top_number (gone, "restarts"),
                       is_set (gone, "left") ? "it has left" : "went silent");
@@ -71,13 +116,13 @@ static void write_device (const json_t *peer, const json_t *device, struct text 
     const json_t *task;
     bool fine =
         !strcmp (text_of (device, "state"), "ready") || !strcmp (text_of (device, "state"), "off");
-    text_row (text, "%-16s %-34s %-11s %-11s %4lld %5lld %s", text_of (peer, "name"),
-              text_of (device, "name"), text_of (device, "class"), text_of (device, "state"),
-              top_number (device, "running"), top_number (device, "waiting"),
+    text_row (text, "%s\v%s\v%s\v%lld\v%lld\f%s%s%s", text_of (peer, "name"),
+              text_of (device, "class"), text_of (device, "state"), top_number (device, "running"),
+              top_number (device, "waiting"), text_of (device, "name"), fine ? "" : ": ",
               fine ? "" : text_of (device, "reason"));
     for (size_t i = 0; (task = json_array_get (json_object_get (device, "tasks"), i)); i++) {
         const char *why = text_of (task, "why");
-        text_row (text, "%-16s   %-32s %lld chunks, %.4g items/s%s%.*s", "", text_of (task, "task"),
+        text_row (text, "\f%s  %lld chunks, %.4g items/s%s%.*s", text_of (task, "task"),
                   top_number (task, "chunks"),
                   json_real_value (json_object_get (task, "items_per_s")),
                   is_set (task, "barred") ? "; barred: "
@@ -96,9 +141,9 @@ static void write_devices (const struct top *top, const json_t *peer, struct tex
     for (size_t i = 0; (device = json_array_get (json_object_get (peer, "devices"), i)); i++)
         write_device (peer, device, text);
     if (*text_of (peer, "devices_why"))
-        text_row (text, "%-16s %-34s %-11s %-11s %4s %5s %s", text_of (peer, "name"),
-                  json_array_size (json_object_get (peer, "devices")) ? "missing" : "none", "", "",
-                  "", "", text_of (peer, "devices_why"));
+        text_row (text, "%s\v%s\f%s", text_of (peer, "name"),
+                  json_array_size (json_object_get (peer, "devices")) ? "missing" : "none",
+                  text_of (peer, "devices_why"));
 }
 
 /* Write the attributes that the owner has given to the host. */
@@ -109,7 +154,7 @@ static void write_attributes (const struct top *top, const json_t *peer, struct 
         const char *name = json_object_iter_key (at);
         bool is_of_owner = !pxi_need_is_measured (name) && strncmp (name, "px-", 3) != 0;
         if (is_of_owner && top_wants (top, text_of (peer, "name")))
-            text_row (text, "%-16s %s=%s", text_of (peer, "name"), name, text_of (facts, name));
+            text_row (text, "%s\v%s=%s", text_of (peer, "name"), name, text_of (facts, name));
     }
 }
 
@@ -122,7 +167,7 @@ static void write_costs (const struct top *top, const json_t *peer, struct text 
         bool is_wanted =
             top_wants (top, text_of (peer, "name")) || top_wants (top, text_of (cost, "task"));
         if (n > 0 && is_wanted)
-            text_row (text, "%-16s %-26s %9lld %11.3f %11.3f %11lld %7.2f", text_of (peer, "name"),
+            text_row (text, "%s\v%s\v%lld\v%.3f\v%.3f\v%lld\v%.2f", text_of (peer, "name"),
                       text_of (cost, "task"), n,
                       (double)top_number (cost, "expected_us") / (double)n / 1e3,
                       (double)top_number (cost, "real_us") / (double)n / 1e3,
@@ -134,17 +179,14 @@ static void write_costs (const struct top *top, const json_t *peer, struct text 
 void details_write (const struct top *top, struct text *text)
 {
     const json_t *peer;
-    write_failures (top, text);
     write_gone (top, text);
-    text_section (text, 0, "%-16s %-34s %-11s %-11s %4s %5s %s", "PEER", "DEVICE", "CLASS", "STATE",
-                  "RUNS", "QUEUE", "WHY");
+    text_section (text, 0, "PEER\vDEVICE\vSTATE\v>RUNS\v>QUEUE");
     for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
         write_devices (top, peer, text);
-    text_section (text, 0, "PEER             ATTRIBUTE");
+    text_section (text, 0, "PEER\vATTRIBUTE");
     for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
         write_attributes (top, peer, text);
-    text_section (text, 0, "%-16s %-26s %9s %11s %11s %11s %7s", "PEER", "TASK", "TIMES",
-                  "EXPECTED ms", "REAL ms", "RESULT B", "RATIO");
+    text_section (text, 0, "PEER\vTASK\v>TIMES\v>EXPECTED ms\v>REAL ms\v>RESULT B\v>RATIO");
     for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
         write_costs (top, peer, text);
 }
@@ -156,7 +198,10 @@ void glossary_write (struct text *text)
         {"HOST", "its machine; \" = the same as above. Its peers share its CPUs"},
         {"SLOTS", "tasks that run now, of those that can run at once"},
         {"JOB", "one run of a program; its SUBMITTER is the peer that started it"},
-        {"subtask", "a piece of a job that any peer may run; DONE, OF count them"},
+        {"subtask", "a piece of a job; DONE counts them; /? = no total"},
+        {"QUEUED", "tasks that have not started"},
+        {"MEMORY", "reserved by tasks, as are CPUS and GPUS"},
+        {"PEAK", "most memory that one task has used; a guide for --memory"},
         {"LEFT", "estimated time until the job finishes"},
         {"RUN", "subtasks that the peer has run; SENT: those it gave to others"},
         {"REDONE", "subtasks retried because their peer was lost or straggling"},
@@ -169,7 +214,8 @@ void glossary_write (struct text *text)
         {"GONE", "peers that left or were lost during the last day"},
         {"RATIO", "median of real over expected time of a task"},
     };
-    text_section (text, 0, "%-8s %s", "WORD", "MEANING (? goes back, s sorts, q ends)");
+    text_section (text, 1,
+                  "WORD\vMEANING (? goes back, e opens errors, s sorts, arrows scroll, q ends)");
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        text_row (text, "%-8s %s", words[i][0], words[i][1]);
+        text_row (text, "%s\v%s", words[i][0], words[i][1]);
 }

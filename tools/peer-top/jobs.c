@@ -1,41 +1,95 @@
-/* A row for each job of the cluster, with how far each kind of its tasks is, and the branch numbers in force. */
+/* The tables of running and finished jobs. */
 #include "peer-top/top.h"
 
 static double place (const struct top *top, const json_t *job)
 {
     static const char *const members[ORDERS] = {[ORDER_BUSY] = "peers", [ORDER_DONE] = "done"};
-    return (double)top_number (job, members[top->order] ? members[top->order] : "age_ms");
+    const json_t *description = json_object_get (job, "description");
+    return (double)top_number (description && top->order == ORDER_DONE ? description : job,
+                               members[top->order] ? members[top->order] : "age_ms");
+}
+
+/* Write a count; nothing for 0. */
+static const char *count (const json_t *object, const char *name, char text[24])
+{
+    snprintf (text, 24, "%lld", top_number (object, name));
+    return number_of (object, name) ? text : "";
+}
+
+/* Write a measured time; nothing for 0, which is not known. */
+static const char *measured (uint64_t ms, char text[16])
+{
+    snprintf (text, 16, ms < 1000 ? "%.0f ms" : "%.1f s", (double)ms / (ms < 1000 ? 1 : 1000));
+    return !ms ? "" : ms < 100000 ? text : top_age (ms, text);
+}
+
+/* Write "33/1000", or "33/?" if the total is not known. A job of an earlier release counts only its subtasks. */
+static const char *progress (const json_t *job, char text[48])
+{
+    char total[24];
+    const json_t *description = json_object_get (job, "description");
+    snprintf (text, 48, "%lld%s%s", top_number (description ? description : job, "done"),
+              *count (description, "total", total) ? "/"
+              : json_object_get (job, "ended_ms")  ? ""
+                                                   : "/?",
+              count (description, "total", total));
+    return text;
 }
 
 static void write_job (const json_t *job, struct text *text)
 {
-    char age[16], left[16] = "", share[16] = "";
-    long long done = top_number (job, "done"), known = top_number (job, "known");
-    const char *bystanders = text_of (job, "bystanders");
-    char whose[100] = "";
-    if (*text_of (job, "user"))
-        snprintf (whose, sizeof whose, "%s%s%s", text_of (job, "user"),
-                  *text_of (job, "from") ? "@" : "", text_of (job, "from"));
+    char age[16], left[16] = "", share[16] = "", done[48], failed[24], queued[24];
+    const json_t *description = json_object_get (job, "description");
+    const uint64_t total = number_of (description, "total");
+    const char *bystanders = text_of (job, "bystanders"), *why = text_of (job, "why");
     if (json_object_get (job, "left_ms"))
         top_age (number_of (job, "left_ms"), left);
-    if (known)
-        snprintf (share, sizeof share, "%.0f%%", 100 * (double)done / (double)known);
-    text_row (text, "%-24s %-22s %-8s %8s %10lld %10lld %5s %8s %5lld %-26s %-16s %s%s%s",
-              text_of (job, "name"), text_of (job, "submitter"), text_of (job, "state"),
-              top_age (number_of (job, "age_ms"), age), done, known, share, left,
-              top_number (job, "peers"), text_of (job, "id"), whose, text_of (job, "why"),
-              *bystanders ? "; " : "", bystanders);
+    if (total)
+        snprintf (share, sizeof share, "%u%%",
+                  (unsigned)(100 * number_of (description, "done") / total));
+    text_row (text, "%s\v%s\v%s\v%s\v%s\v%s\v%s\v%s\v%s\f%s%s%s", job_title (job),
+              text_of (job, "user"), text_of (job, "state"),
+              top_age (number_of (job, "age_ms"), age), progress (job, done), share,
+              count (description, "failed", failed), count (description, "queued", queued), left,
+              why, *why && *bystanders ? "; " : "", bystanders);
 }
 
+static void write_finished (const struct top *top, const json_t *job, struct text *text)
+{
+    char ago[16], took[16], cpu[16], memory[16], done[48], failed[24];
+    const json_t *description = json_object_get (job, "description");
+    const uint64_t ended_ms = number_of (job, "ended_ms"), n = number_of (description, "measured");
+    text_row (text, "%s\v%s\v%s\v%s\v%s\v%s\v%s\v%s", job_title (job), text_of (job, "state"),
+              top_age (top->now_ms > ended_ms ? top->now_ms - ended_ms : 0, ago),
+              measured (number_of (job, "run_ms"), took), progress (job, done),
+              count (description, "failed", failed),
+              measured (n ? number_of (description, "cpu_ms") / n : 0, cpu),
+              top_bytes (number_of (description, "memory_max_bytes"), memory));
+}
+
+static void write_heaviest (const json_t *job, struct text *text)
+{
+    char took[16], cpu[16], memory[16];
+    const json_t *task, *tasks = json_object_get (json_object_get (job, "description"), "heaviest");
+    for (size_t i = 0; (task = json_array_get (tasks, i)); i++)
+        text_row (text, "%s\v#%lld\v%s\v%s\v%s\v%s", job_title (job), top_number (task, "number"),
+                  text_of (task, "peer"), measured (number_of (task, "run_ms"), took),
+                  measured (number_of (task, "cpu_ms"), cpu),
+                  top_bytes (number_of (task, "memory_bytes"), memory));
+}
+
+/* The subtasks of a job that counts for itself are batches and retries, which would only mislead. */
 static void write_kinds (const struct top *top, const json_t *job, struct text *text)
 {
     const json_t *kind;
+    if (is_set (json_object_get (job, "description"), "reported"))
+        return;
     for (size_t i = 0; (kind = json_array_get (json_object_get (job, "kinds"), i)); i++) {
         char mean[16] = "";
         if (top_number (kind, "mean_us"))
             snprintf (mean, sizeof mean, "%.3f", (double)top_number (kind, "mean_us") / 1000);
-        text_row (text, "%-24s %-24s %10lld %10lld %7lld %7lld %11s", text_of (job, "name"),
-                  top_kind (top, kind), top_number (kind, "done"), top_number (kind, "known"),
+        text_row (text, "%s\v%s\v%lld\v%lld\v%lld\v%lld\v%s", job_title (job), top_kind (top, kind),
+                  top_number (kind, "done"), top_number (kind, "known"),
                   top_number (kind, "running"), top_number (kind, "failed"), mean);
     }
 }
@@ -44,15 +98,15 @@ static void write_points (const json_t *job, struct text *text)
 {
     const json_t *point;
     for (size_t i = 0; (point = json_array_get (json_object_get (job, "points"), i)); i++)
-        text_row (text, "%-24s %-24s %6lld", text_of (job, "name"), text_of (point, "point"),
+        text_row (text, "%s\v%s\v%lld", job_title (job), text_of (point, "point"),
                   top_number (point, "number"));
 }
 
 static bool is_wanted (const struct top *top, const json_t *job)
 {
-    return top_wants (top, text_of (job, "name")) || top_wants (top, text_of (job, "submitter")) ||
-           top_wants (top, text_of (job, "id")) || top_wants (top, text_of (job, "user")) ||
-           top_wants (top, text_of (job, "from"));
+    return top_wants (top, job_title (job)) || top_wants (top, text_of (job, "name")) ||
+           top_wants (top, text_of (job, "submitter")) || top_wants (top, text_of (job, "id")) ||
+           top_wants (top, text_of (job, "user")) || top_wants (top, text_of (job, "from"));
 }
 
 static void write_users (const struct top *top, struct text *text)
@@ -60,42 +114,66 @@ static void write_users (const struct top *top, struct text *text)
     const json_t *user;
     char time[16];
     json_t *users = cluster_users (&top->cluster, top->now_ms);
-    text_section (text, 0, "%-24s %7s %9s %10s", "USER", "RUNNING", "SUSPENDED", "SLOT TIME");
+    text_section (text, 0, "USER\v>RUNNING\v>SUSPENDED\v>SLOT TIME");
     for (size_t i = 0; (user = json_array_get (users, i)); i++) {
         const char *name = text_of (user, "user");
         if (top_wants (top, name))
-            text_row (text, "%-24s %7lld %9lld %10s", *name ? name : "?",
-                      top_number (user, "running"), top_number (user, "suspended"),
-                      top_age (number_of (user, "slot_ms"), time));
+            text_row (text, "%s\v%lld\v%lld\v%s", *name ? name : "?", top_number (user, "running"),
+                      top_number (user, "suspended"), top_age (number_of (user, "slot_ms"), time));
     }
     json_decref (users);
 }
 
-void jobs_write (struct top *top, struct text *text)
+/* Return a new array of the running jobs that pass the filter, and perhaps the finished ones after them. */
+static json_t *select_jobs (const struct top *top, json_t *finished)
+{
+    json_t *jobs = top_sorted (top->jobs, "id", place, top);
+    json_array_extend (jobs, finished);
+    for (size_t i = json_array_size (jobs); i--;) {
+        if (!is_wanted (top, json_array_get (jobs, i)))
+            json_array_remove (jobs, i);
+    }
+    return jobs;
+}
+
+void jobs_write (const struct top *top, struct text *text)
+{
+    json_t *jobs = select_jobs (top, NULL), *job;
+    text_section (text, 3, "JOB\vUSER\vSTATE\v>AGE\v>DONE\v>\v>FAILED\v>QUEUED\v>LEFT");
+    for (size_t i = 0; (job = json_array_get (jobs, i)); i++)
+        write_job (job, text);
+    if (top->n_jobs_cut)
+        text_row (text, "... %u more", top->n_jobs_cut);
+    json_decref (jobs);
+}
+
+void finished_write (const struct top *top, struct text *text)
 {
     const json_t *job;
-    uint32_t n_cut;
-    json_t *jobs = jobs_join (&top->cluster, top->now_ms, &n_cut),
-           *sorted = top_sorted (jobs, "id", place, top);
-    text_section (text, 3, "%-24s %-22s %-8s %8s %10s %10s %5s %8s %5s %-26s %-16s %s", "JOB",
-                  "SUBMITTER", "STATE", "AGE", "DONE", "OF", "", "LEFT", "PEERS", "ID", "USER",
-                  "WHY IT IS NOT FASTER");
-    for (size_t i = json_array_size (sorted); i--;) {
-        if (!is_wanted (top, json_array_get (sorted, i)))
-            json_array_remove (sorted, i);
+    text_section (text, 2, "FINISHED\vSTATE\v>AGO\v>TOOK\v>DONE\v>FAILED\v>CPU/TASK\v>PEAK");
+    for (size_t i = 0; (job = json_array_get (top->finished, i)); i++) {
+        if (is_wanted (top, job))
+            write_finished (top, job, text);
     }
-    for (size_t i = 0; (job = json_array_get (sorted, i)); i++)
-        write_job (job, text);
-    if (n_cut)
-        text_row (text, "... %u more", n_cut);
-    text_section (text, 0, "%-24s %-24s %10s %10s %7s %7s %11s", "JOB", "TASK", "DONE", "OF",
-                  "RUNNING", "FAILED", "MEAN ms");
-    for (size_t i = 0; (job = json_array_get (sorted, i)); i++)
+}
+
+void job_details_write (const struct top *top, struct text *text)
+{
+    char peers[24];
+    json_t *jobs = select_jobs (top, top->finished), *job;
+    text_section (text, 0, "JOB\vLARGEST\vPEER\v>TOOK\v>CPU\v>PEAK");
+    for (size_t i = 0; (job = json_array_get (jobs, i)); i++)
+        write_heaviest (job, text);
+    text_section (text, 0, "JOB\vSUBMITTER\vHOST\v>PEERS\v>ID");
+    for (size_t i = 0; (job = json_array_get (jobs, i)); i++)
+        text_row (text, "%s\v%s\v%s\v%s\v%s", job_title (job), text_of (job, "submitter"),
+                  text_of (job, "from"), count (job, "peers", peers), text_of (job, "id"));
+    text_section (text, 0, "JOB\vTASK\v>DONE\v>KNOWN\v>RUNNING\v>FAILED\v>MEAN ms");
+    for (size_t i = 0; (job = json_array_get (jobs, i)); i++)
         write_kinds (top, job, text);
-    text_section (text, 0, "%-24s %-24s %6s", "JOB", "BRANCH POINT", "NUMBER");
-    for (size_t i = 0; (job = json_array_get (sorted, i)); i++)
+    text_section (text, 0, "JOB\vBRANCH POINT\v>NUMBER");
+    for (size_t i = 0; (job = json_array_get (jobs, i)); i++)
         write_points (job, text);
     write_users (top, text);
-    json_decref (sorted);
     json_decref (jobs);
 }

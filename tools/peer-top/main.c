@@ -22,7 +22,7 @@ enum { PERIOD_MS = 1000 };
 
 struct settings {
     struct asked asked;
-    bool once, json, only;
+    bool once, json, only, errors;
     const char *sort, *filter;
     uint64_t expect;
 };
@@ -37,6 +37,8 @@ static const option_entry ENTRIES[] = {
     {TEXT ("filter", AT (filter), "TEXT", "show only peers and jobs whose name contains TEXT")},
     {NUMBER ("expect", AT (expect), "N", 1, PXI_STATUS_PEERS_MAX,
              "health check: print one line, and exit with 3 if fewer than N peers respond")},
+    {FLAG ("errors", AT (errors),
+           "print the end of the standard error or the traceback of recent failures, and exit")},
     {FLAG ("json", AT (json), "print the status of all peers as a JSON array")},
 };
 
@@ -47,7 +49,8 @@ static const option_table TABLE = {
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .epilogue =
-        "Keys: ? explains the columns, s changes the sort order, the arrows scroll, q quits.\n"
+        "Keys: ? explains the columns, e opens the failures, s changes the sort order, the arrows\n"
+        "scroll to further tables, q quits.\n"
         "FREE is free memory, and COST% the share of slot time spent on distribution overhead.\n"
         "Flags of a peer: B paused by its owner (--busy-file, --load-max); L leaving; F refusing\n"
         "connections because it has reached its limit of open files.\n"
@@ -73,12 +76,16 @@ static void take_activity (void *context, const char *address, const json_t *ans
         json_object_set (top->activity, text_of (answer, "id"), (json_t *)answer);
 }
 
-/* Ask about everything, and then those that have answered about their activity. */
+/* Ask about everything, and then those that have answered about their activity or their errors. */
 static px_err ask (const struct settings *settings, struct top *top, char *why)
 {
     const pxi_status_question activity = {
         .about = PXI_STATUS_ACTIVITY, .answer = take_activity, .context = top};
-    const pxi_status_question question = {.next = settings->expect ? NULL : &activity,
+    const pxi_status_question errors = {
+        .about = PXI_STATUS_ERRORS, .answer = errors_take, .context = top->errors};
+    const pxi_status_question question = {.next = settings->expect    ? NULL
+                                                  : top->shows_errors ? &errors
+                                                                      : &activity,
                                           .wants_views = settings->json,
                                           .addresses = settings->asked.join.items,
                                           .n_addresses = settings->asked.join.n,
@@ -90,8 +97,13 @@ static px_err ask (const struct settings *settings, struct top *top, char *why)
                                           .context = top->answers};
     json_array_clear (top->answers);
     json_object_clear (top->activity);
+    json_object_clear (top->errors);
     px_err err = pxi_status_collect (&question, NULL, NULL, why);
     top->now_ms = pxi_clock_ns () / PXI_MS;
+    json_decref (top->jobs);
+    json_decref (top->finished);
+    top->jobs = jobs_join (&top->cluster, top->now_ms, &top->n_jobs_cut);
+    top->finished = jobs_finished (&top->cluster, top->jobs, top->now_ms);
     return err;
 }
 
@@ -108,12 +120,16 @@ static void summarize (const struct top *top, struct text *text)
     text_row (text, "%zu peers answer, %" PRIu64 " of %" PRIu64 " slots busy; by %s%s%s%s",
               json_array_size (top->answers), used, slots, orders[top->order],
               top->filter ? "; only " : "", top->filter ? top->filter : "",
-              top->is_live ? "; ? explains the words" : "");
+              top->is_live ? "; e errors, ? help" : "");
 }
 
 static struct text make_text (struct top *top)
 {
     struct text text = {.n = 0};
+    if (top->shows_errors && !top->explains) {
+        errors_write (top, &text);
+        return text;
+    }
     summarize (top, &text);
     if (top->explains) {
         glossary_write (&text);
@@ -121,6 +137,10 @@ static struct text make_text (struct top *top)
     }
     jobs_write (top, &text);
     peers_write (top, &text);
+    failures_write (top, &text);
+    finished_write (top, &text);
+    job_details_write (top, &text);
+    peer_details_write (top, &text);
     details_write (top, &text);
     return text;
 }
@@ -131,7 +151,7 @@ static void print_json (const struct top *top)
     json_t *peer;
     for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
         json_object_set (peer, "activity", (json_t *)top_told (top, peer));
-    json_dumpf (top->answers, stdout, JSON_INDENT (2));
+    json_dumpf (top->shows_errors ? top->errors : top->answers, stdout, JSON_INDENT (2));
     printf ("\n");
     output_send ();
 }
@@ -175,13 +195,17 @@ static bool attend (struct top *top, uint32_t *first)
     uint64_t until_ms = top->now_ms + PERIOD_MS;
     for (uint64_t now_ms; (now_ms = pxi_clock_ns () / PXI_MS) < until_ms;) {
         struct text text = make_text (top);
-        uint32_t n_lines = text_lines (&text);
-        *first = *first < n_lines ? *first : n_lines - 1;
-        screen_show (&text, *first);
+        screen_show (&text, first);
         text_free (&text);
         enum screen_key key = screen_wait ((int)(until_ms - now_ms));
         if (key == KEY_QUIT)
             return false;
+        if (key == KEY_ERRORS) {
+            top->shows_errors = !top->shows_errors;
+            top->explains = false;
+            *first = 0;
+            return true;
+        }
         if (key == KEY_SORT)
             top->order = (top->order + 1) % ORDERS;
         top->explains ^= key == KEY_HELP;
@@ -219,7 +243,7 @@ static bool find_order (const char *name, enum top_order *order)
 static int run (const struct settings *settings, struct top *top)
 {
     int code = show_once (settings, top);
-    if (settings->once || settings->expect || code != EXIT_DONE)
+    if (settings->once || settings->errors || settings->expect || code != EXIT_DONE)
         return code;
     if (!settings->json && screen_begin ())
         return show_live (settings, top);
@@ -243,7 +267,9 @@ int main (int argc, char **argv)
     top.reaches = !settings.only;
     top.answers = json_array ();
     top.activity = json_object ();
-    if (!top.answers || !top.activity || !cluster_init (&top.cluster)) {
+    top.errors = json_object ();
+    top.shows_errors = settings.errors;
+    if (!top.errors || !top.answers || !top.activity || !cluster_init (&top.cluster)) {
         output_tell ("peer-top: %s\n", px_err_text (PX_ENOMEM));
         return EXIT_NOBODY;
     }
@@ -251,6 +277,9 @@ int main (int argc, char **argv)
     code = run (&settings, &top);
     json_decref (top.answers);
     json_decref (top.activity);
+    json_decref (top.errors);
+    json_decref (top.jobs);
+    json_decref (top.finished);
     cluster_fini (&top.cluster);
     return code;
 }

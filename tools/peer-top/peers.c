@@ -23,26 +23,33 @@ static const char *machine_of (const json_t *peer, char text[64])
     return cluster_machine (peer, text_of (peer, "address"), text);
 }
 
+/* Write "3 of 8"; nothing if no task has reserved the resource. */
+static const char *reserved (const json_t *peer, const char *name, bool is_bytes, char text[48])
+{
+    char part[16], whole[16];
+    const json_t *resource = json_object_get (json_object_get (peer, "resources"), name);
+    if (is_bytes)
+        snprintf (text, 48, "%s of %s", top_bytes (number_of (resource, "reserved"), part),
+                  top_bytes (number_of (resource, "total"), whole));
+    else
+        snprintf (text, 48, "%lld of %lld", top_number (resource, "reserved"),
+                  top_number (resource, "total"));
+    return number_of (resource, "reserved") ? text : "";
+}
+
 /* Only the first peer of a host has its name. */
 static void write_peer (const struct top *top, const json_t *peer, const char *host,
                         const json_t *slow, struct text *text)
 {
     const char *how = text_of (slow, text_of (peer, "name"));
-    const json_t *stats = json_object_get (peer, "stats"), *told = top_told (top, peer);
-    char marks[4] = "", memory[16] = "", share[16] = "";
+    char marks[4] = "", free_memory[16], cpus[48], memory[48], gpus[48];
     snprintf (marks, sizeof marks, "%s%s%s", is_set (peer, "host_busy") ? "B" : "",
               is_set (peer, "draining") ? "L" : "", is_set (peer, "files_short") ? "F" : "");
-    if (json_object_get (told, "memory"))
-        top_bytes (available (top, peer), memory);
-    if (json_object_get (told, "distribution_permille"))
-        snprintf (share, sizeof share, "%.1f",
-                  (double)top_number (told, "distribution_permille") / 10);
-    text_row (text, "%-22s %-12s %-26s %3lld/%-3lld %4zu %9lld %9lld %6lld %6s %5s %-3s %s%s%s",
-              text_of (peer, "name"), host, text_of (peer, "address"),
+    text_row (text, "%s\v%s\v%lld/%lld\v%s\v%s\v%s\v%s\v%s\f%s%s%s", text_of (peer, "name"), host,
               top_number (peer, "slots_used"), top_number (peer, "slots"),
-              json_array_size (json_object_get (peer, "jobs")), top_number (stats, "subtasks_run"),
-              top_number (stats, "subtasks_sent"), top_number (stats, "attempts_redone"), memory,
-              share, marks, how, *how ? "; " : "", text_of (peer, "why"));
+              reserved (peer, "cpus", false, cpus), reserved (peer, "memory_bytes", true, memory),
+              reserved (peer, "gpus", false, gpus), top_bytes (available (top, peer), free_memory),
+              marks, how, *how ? "; " : "", text_of (peer, "why"));
 }
 
 /* Return the peers that any peer knows and that have not answered, by id. One that some peer hears counts as heard. */
@@ -69,13 +76,15 @@ static void write_silent (const struct top *top, struct text *text)
     for (void *at = json_object_iter (silent); at; at = json_object_iter_next (silent, at)) {
         char age[16], why[64];
         const json_t *peer = json_object_iter_value (at);
+        const char *address = text_of (peer, "address");
         bool is_lost = is_set (peer, "unresponsive");
         snprintf (why, sizeof why, "unresponsive, heard %s ago",
                   top_age (number_of (peer, "heard_ms_ago"), age));
         if ((is_lost || (top->reaches && !is_set (peer, "leaving"))) &&
             top_wants (top, text_of (peer, "name")))
-            text_row (text, "%-22s %-12s %-26s %s", text_of (peer, "name"), "?",
-                      text_of (peer, "address"), is_lost ? why : cluster_why_unreached (peer));
+            text_row (text, "%s\f%s%s%s", text_of (peer, "name"),
+                      is_lost ? why : cluster_why_unreached (peer),
+                      is_lost || !*address ? "" : "; ", is_lost ? "" : address);
     }
     json_decref (silent);
 }
@@ -100,8 +109,7 @@ void peers_write (const struct top *top, struct text *text)
 {
     const json_t *peer;
     json_t *hosts = group (top), *slow = cluster_slow (&top->cluster);
-    text_section (text, 3, "%-22s %-12s %-26s %7s %4s %9s %9s %6s %6s %5s %-3s %s", "PEER", "HOST",
-                  "ADDRESS", "SLOTS", "JOBS", "RUN", "SENT", "REDONE", "FREE", "COST%", "", "WHY");
+    text_section (text, 3, "PEER\vHOST\v>SLOTS\v>CPUS\v>MEMORY\v>GPUS\v>FREE");
     for (void *at = json_object_iter (hosts); at; at = json_object_iter_next (hosts, at)) {
         for (size_t i = 0; (peer = json_array_get (json_object_iter_value (at), i)); i++) {
             const char *name =
@@ -112,4 +120,23 @@ void peers_write (const struct top *top, struct text *text)
     write_silent (top, text);
     json_decref (hosts);
     json_decref (slow);
+}
+
+void peer_details_write (const struct top *top, struct text *text)
+{
+    json_t *sorted = top_sorted (top->answers, "name", place, top), *peer;
+    text_section (text, 0, "PEER\vADDRESS\v>JOBS\v>RUN\v>SENT\v>REDONE\v>COST%%");
+    for (size_t i = 0; (peer = json_array_get (sorted, i)); i++) {
+        char share[16] = "";
+        const json_t *stats = json_object_get (peer, "stats"), *told = top_told (top, peer);
+        if (json_object_get (told, "distribution_permille"))
+            snprintf (share, sizeof share, "%.1f",
+                      (double)top_number (told, "distribution_permille") / 10);
+        if (top_wants (top, text_of (peer, "name")) || top_wants (top, text_of (peer, "host")))
+            text_row (text, "%s\v%s\v%zu\v%lld\v%lld\v%lld\v%s", text_of (peer, "name"),
+                      text_of (peer, "address"), json_array_size (json_object_get (peer, "jobs")),
+                      top_number (stats, "subtasks_run"), top_number (stats, "subtasks_sent"),
+                      top_number (stats, "attempts_redone"), share);
+    }
+    json_decref (sorted);
 }

@@ -1,10 +1,14 @@
-/* The text of peer-top, in sections: a title, and a row for each thing. */
+/* The text of peer-top, in sections: a title, and a row for each thing.
+ *
+ * A section is a table. In its title and rows, \v separates cells, and \f begins a note after the last cell. A column
+ * whose title begins with '>' is aligned right, and is never shortened. A column without any values is left out. A note
+ * that does not fit beside its row goes onto indented lines below. */
 #ifndef TOOLS_PEER_TOP_ROWS_H
 #define TOOLS_PEER_TOP_ROWS_H
 
 #include <stdint.h>
 
-enum { SECTIONS_MAX = 16, ROW_SIZE_MAX = 1024 };
+enum { SECTIONS_MAX = 16, CELLS_MAX = 12, ROW_SIZE_MAX = 2048 };
 
 struct section {
     char *title; /* NULL = its rows need none */
@@ -26,14 +30,12 @@ void text_section (struct text *text, uint32_t n_least, const char *format, ...)
 void text_row (struct text *text, const char *format, ...) __attribute__ ((format (printf, 2, 3)));
 void text_free (struct text *text);
 
-/* Write all of it, as it is. */
-void text_print (const struct text *text);
 /* Write what fits so many lines and columns, without a newline at the end. Where rows are left out, a line says how
  * many. `first`: rows at the beginning that are not shown; then nothing is left out between. Each line ends
  * with `end`. */
 void text_fit (const struct text *text, uint32_t n_lines, uint32_t n_columns, uint32_t first,
                const char *end);
-/* Return how many lines all of it has. */
-uint32_t text_lines (const struct text *text);
+/* Return how many lines all of it has at this width. */
+uint32_t text_lines (const struct text *text, uint32_t n_columns);
 
 #endif

@@ -58,23 +58,27 @@ static struct winsize size_of_terminal (void)
     return size;
 }
 
-void screen_show (const struct text *text, uint32_t first)
+void screen_show (const struct text *text, uint32_t *first)
 {
-    struct winsize size = size_of_terminal ();
+    const struct winsize size = size_of_terminal ();
+    /* Erasing the rest of a full line would erase its last character. */
+    const uint32_t n_columns = size.ws_col - 1u, n_lines = text_lines (text, n_columns),
+                   last = n_lines > size.ws_row ? n_lines - size.ws_row : 0;
+    struct text shown = *text;
+    *first = *first < last ? *first : last;
+    while (!*first && shown.n && !shown.sections[shown.n - 1].n_least &&
+           text_lines (&shown, n_columns) > size.ws_row)
+        shown.n--;
     printf ("\033[H");
-    text_fit (text, size.ws_row, size.ws_col, first, "\033[K");
+    text_fit (&shown, size.ws_row, n_columns, *first, "\033[K");
     printf ("\033[J");
     output_send ();
 }
 
 void screen_print (const struct text *text)
 {
-    if (isatty (STDOUT_FILENO)) {
-        text_fit (text, UINT32_MAX / 2, size_of_terminal ().ws_col, 0, "");
-        printf ("\n");
-    } else {
-        text_print (text);
-    }
+    text_fit (text, UINT32_MAX / 2, size_of_terminal ().ws_col, 0, "");
+    printf ("\n");
     output_send ();
 }
 
@@ -89,6 +93,7 @@ enum screen_key screen_wait (int timeout_ms)
         return KEY_QUIT; /* the terminal is gone */
     return keys[0] == 'q'                        ? KEY_QUIT
            : keys[0] == '?'                      ? KEY_HELP
+           : keys[0] == 'e'                      ? KEY_ERRORS
            : keys[0] == 's'                      ? KEY_SORT
            : keys[0] == '\033' && keys[2] == 'A' ? KEY_UP
            : keys[0] == '\033' && keys[2] == 'B' ? KEY_DOWN

@@ -80,5 +80,5 @@ const char *top_bytes (uint64_t bytes, char text[16])
         unit++;
     }
     snprintf (text, 16, value < 10 ? "%.1f%c" : "%.0f%c", value, units[unit]);
-    return text;
+    return bytes ? text : "";
 }

@@ -10,9 +10,13 @@
 enum top_order { ORDER_NAME, ORDER_BUSY, ORDER_MEMORY, ORDER_AGE, ORDER_DONE, ORDERS };
 
 struct top {
-    json_t *answers;        /* of all peers, about everything */
-    json_t *activity;       /* their answers about that, by id */
-    struct cluster cluster; /* joined from what they tell of their activity */
+    json_t *answers;         /* of all peers, about everything */
+    json_t *activity;        /* their answers about that, by id */
+    struct cluster cluster;  /* joined from what they tell of their activity */
+    json_t *jobs, *finished; /* joined from `cluster` */
+    uint32_t n_jobs_cut;
+    json_t *errors;    /* as of errors_take () */
+    bool shows_errors; /* these are shown in place of the tables */
     uint64_t now_ms;
     bool is_live;  /* keys are read */
     bool reaches;  /* peers that others name were asked, too */
@@ -34,15 +38,21 @@ json_t *top_sorted (const json_t *array, const char *name,
                     const struct top *top);
 /* Write a time as people say it: 12 s, 3.5 min, 2.1 h, 4 d. */
 const char *top_age (uint64_t ms, char text[16]);
-/* Write a number of bytes: 512M, 3.1G. */
+/* Write a number of bytes: 512M, 3.1G; nothing for 0. */
 const char *top_bytes (uint64_t bytes, char text[16]);
 
 /* Each adds its sections. */
-void jobs_write (struct top *top, struct text *text);
+void jobs_write (const struct top *top, struct text *text);
+void finished_write (const struct top *top, struct text *text);
+void job_details_write (const struct top *top, struct text *text);
+void failures_write (const struct top *top, struct text *text);
+/* The output of failed tasks. */
+void errors_write (const struct top *top, struct text *text);
+void peer_details_write (const struct top *top, struct text *text);
 void peers_write (const struct top *top, struct text *text);
 /* Explain the words of the tables. */
 void glossary_write (struct text *text);
-/* Failures, members that are gone, devices, attributes, costs. */
+/* Members that are gone, devices, attributes, costs. */
 void details_write (const struct top *top, struct text *text);
 
 static inline long long top_number (const json_t *object, const char *name)

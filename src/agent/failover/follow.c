@@ -9,6 +9,7 @@
 #include "agent/jobs.h"
 #include "agent/failover/failover.h"
 #include "agent/failover/state.h"
+#include "agent/monitor/monitor.h"
 #include "agent/process/executors.h"
 #include "agent/progress.h"
 #include "agent/root.h"
@@ -90,7 +91,7 @@ void pxi_follow_masters (pxi_agent *agent)
 {
     uint64_t now_ns = pxi_clock_ns ();
     PXI_LIST_EACH_OF (const pxi_agent_executor, executor, in_agent, &agent->all_executors) {
-        const pxi_job_id job = executor->job_id;
+        const pxi_job_id job = pxi_sheets_owner (agent, executor->job_id);
         const uint64_t words[WORDS] = {job.origin, job.number};
         pxi_followed *entry = place_of (agent, job);
         if (job.origin == agent->id || now_ns - entry->asked_ns < PAUSE_NS)
@@ -136,6 +137,7 @@ bool pxi_follow_answers (pxi_agent *agent, pxi_link link, const pxi_bytes *body)
     const pxi_roster_entry entry = pxi_roster_of (agent, job);
     words[AGE_MS] = entry.age_ms;
     put_name (&words[NAME], entry.name);
+    pxi_summaries_send (agent, link, job);
     pxi_tell_back (agent, link, PXI_JOB_TOLD, words, ANSWER_WORDS);
     return true;
 }

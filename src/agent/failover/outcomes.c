@@ -11,6 +11,7 @@
 #include "agent/failover/failover.h"
 #include "agent/failover/state.h"
 #include "agent/loop.h"
+#include "agent/monitor/monitor.h"
 #include "agent/process/executors.h"
 #include "agent/process/printing.h"
 #include "agent/root.h"
@@ -30,7 +31,7 @@ typedef struct observer {
 
 /* Return a copy of a root's chain with the job's description, and its next start if it has one. */
 static pxi_bytes *complete_chain (pxi_agent *agent, const pxi_agent_job *job, uint32_t code,
-                                  const pxi_bytes *bytes)
+                                  const pxi_bytes *bytes, uint64_t begun_ns)
 {
     pxi_schedule schedule;
     pxi_chain chain;
@@ -43,6 +44,7 @@ static pxi_bytes *complete_chain (pxi_agent *agent, const pxi_agent_job *job, ui
     pxi_description *ended = malloc (sizeof *ended);
     if (ended) {
         pxi_description_end (agent, job, code, &chain, ended);
+        pxi_summaries_publish (agent, job, ended, begun_ns);
         pxi_roster_keep_details (agent, job->id, ended);
         chain.description = text = pxi_description_print (ended, false);
     }
@@ -61,7 +63,8 @@ uint64_t pxi_outcomes_put (pxi_agent *agent, const pxi_agent_run *root, pxi_even
     const pxi_agent_job *job = pxi_jobs_find (agent, root->attempt.job);
     if (root->stopped && blob.code != PX_OK) /* counts as cancelled */
         blob = (pxi_blob){.code = job && job->ended_as != PX_OK ? job->ended_as : PX_ECANCELLED};
-    pxi_bytes *chain = job ? complete_chain (agent, job, blob.code, blob.second) : NULL;
+    pxi_bytes *chain =
+        job ? complete_chain (agent, job, blob.code, blob.second, root->begun_ns) : NULL;
     const pxi_ended ended = {blob.code, blob.first, chain ? chain : blob.second,
                              pxi_printing_last (job)};
     pxi_bytes *frame = pxi_outcome_encode (&ended);

@@ -376,8 +376,14 @@ bool pxi_roster_describe (pxi_agent *agent, pxi_job_id id, pxi_description *to)
         pxi_blobs_get (&agent->blobs, pxi_core_outcome (agent->core, id)).first;
     if (known && outcome && describe_outcome (known, outcome, to))
         return true;
+    const pxi_job_id owner = pxi_sheets_owner (agent, id);
+    if (!pxi_same_job (owner, id)) {
+        memset (to, 0, sizeof *to);
+        to->part_of = owner.number;
+        return true;
+    }
     if (!known || !known->terms.label.name[0])
-        return false;
+        return pxi_summaries_describe (agent, id, to);
     const uint64_t total = root.there ? known->terms.label.total : 0;
     memset (to, 0, sizeof *to);
     memcpy (to->name, known->terms.label.name, sizeof to->name);

@@ -1,5 +1,6 @@
 /* Answers to questions about this peer's activity: the loop reads its own data here, and sends the text that a thread
  * has made. */
+#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -15,6 +16,7 @@
 #include "agent/state.h"
 #include "base/clock.h"
 #include "wire/codec.h"
+#include "wire/id.h"
 
 enum { ANSWERS_MAX = 16 }; /* that wait: further questions are dropped, and asked again */
 
@@ -46,6 +48,7 @@ static void read_jobs (pxi_agent *agent, pxi_activity_look *look)
         pxi_activity_job *read = &look->jobs[i];
         const pxi_agent_job *job = pxi_jobs_find (agent, entries[i].job);
         read->entry = entries[i];
+        read->owner = pxi_sheets_owner (agent, entries[i].job);
         pxi_core_why_job (agent->core, pxi_clock_ns (), entries[i].job, read->why,
                           sizeof read->why);
         pxi_bystanders_read (agent, job ? job->root : NULL, read->bystanders,
@@ -54,12 +57,30 @@ static void read_jobs (pxi_agent *agent, pxi_activity_look *look)
     free (entries);
 }
 
+static void read_descriptions (pxi_agent *agent, pxi_activity_look *look)
+{
+    char id[PXI_ID_SIZE];
+    pxi_description *description = malloc (sizeof *description);
+    look->descriptions = json_object ();
+    for (uint32_t i = 0; description && i < look->n_jobs; i++) {
+        const pxi_job_id job = look->jobs[i].owner;
+        pxi_id_print (job, 0, id);
+        if (!json_object_get (look->descriptions, id) && !pxi_core_outcome (agent->core, job) &&
+            pxi_roster_describe (agent, job, description))
+            json_object_set_new (look->descriptions, id, pxi_description_json (description, false));
+    }
+    free (description);
+    if (look->since_ms <= agent->look->finished_ms)
+        look->finished = pxi_summaries_finished (agent);
+}
+
 static void read_sheets (pxi_agent *agent, pxi_activity_look *look)
 {
     PXI_LIST_EACH_OF (pxi_sheet, sheet, in_agent, &agent->look->sheets.all) {
         if (look->n_sheets < PXI_ACTIVITY_SHEETS_MAX)
-            look->sheets[look->n_sheets++] = (pxi_sheet_look){pxi_sheet_acquire (sheet), sheet->job,
-                                                              sheet->from_ms, sheet->idle_ms};
+            look->sheets[look->n_sheets++] =
+                (pxi_sheet_look){pxi_sheet_acquire (sheet), sheet->job, sheet->from_ms,
+                                 sheet->idle_ms, sheet->owners};
     }
 }
 
@@ -95,6 +116,8 @@ static void look_free (void *dropped)
     pxi_activity_look *look = dropped;
     for (uint32_t i = 0; i < look->n_sheets; i++)
         pxi_sheet_release (look->sheets[i].sheet);
+    json_decref (look->descriptions);
+    json_decref (look->finished);
     free (look->peers);
     free (look);
 }
@@ -142,6 +165,7 @@ bool pxi_activity_asked (pxi_agent *agent, pxi_link link, uint64_t sequence,
     else
         look->n_gone = pxi_members_gone (agent, look->gone, PXI_ACTIVITY_GONE_MAX);
     read_jobs (agent, look);
+    read_descriptions (agent, look);
     read_sheets (agent, look);
     read_failures (agent, look);
     read_usage (agent, look);

@@ -8,7 +8,7 @@
 
 #include "agent/monitor/report.h"
 #include "agent/monitor/state.h"
-#include "wire/id.h"
+#include "base/number.h"
 #include "wire/text.h"
 
 /* Bytes that each list may have. With the members that every answer has they come to less than
@@ -18,8 +18,9 @@ enum {
     JOBS_SIZE = 12 << 10,
     LANES_SIZE = 20 << 10,
     FAILURES_SIZE = 6 << 10,
-    LANE_SIZE = 3, /* an empty lane, */
-    BAR_SIZE = 38, /* a bar with usual numbers */
+    LANE_SIZE = 6, /* an empty lane, */
+    BAR_SIZE = 40, /* a bar with usual numbers */
+    OWNERS_MAX = 48,
     PEERS_WHOLE_MAX = 40,
     PEERS_NAMED_MAX = 120,
     SLOW_MAX = 8,
@@ -33,6 +34,8 @@ typedef struct writer {
     const pxi_activity_look *look;
     pxi_history *history;
     uint32_t n_jobs; /* jobs in the answer, in the order of look->jobs */
+    uint32_t n_owners;
+    pxi_job_id owners[OWNERS_MAX]; /* of bars */
 } writer;
 
 static json_t *number (uint64_t value)
@@ -190,9 +193,9 @@ static json_t *write_points (const pxi_sheet *sheet)
 
 static json_t *write_job (const writer *to, const pxi_activity_job *job)
 {
-    char id[PXI_ID_SIZE];
-    pxi_id_print (job->entry.job, 0, id);
-    return PXI_SET (json_object (), {"id", json_string (id)},
+    const bool is_part = !pxi_same_job (job->owner, job->entry.job);
+    return PXI_SET (json_object (), {"id", pxi_report_job_id (job->entry.job)},
+                    {"part_of", is_part ? pxi_report_job_id (job->owner) : NULL},
                     {"name", json_string (job->entry.name)},
                     {"submitter", json_string (job->entry.submitter.peer)},
                     {"user", json_string (job->entry.terms.user)},
@@ -241,11 +244,27 @@ static json_t *write_lane (const writer *to, const pxi_slot_history *slot, uint3
     return list;
 }
 
+static json_t *write_owners (writer *to, const pxi_slot_history *slot, uint32_t first, json_t *ids)
+{
+    json_t *list = json_array ();
+    for (uint32_t i = first; i < slot->n; i++) {
+        const pxi_job_id owner = slot->bars[i].owner;
+        uint32_t at = 0;
+        while (at < to->n_owners && !pxi_same_job (to->owners[at], owner))
+            at++;
+        if (at == to->n_owners && at < OWNERS_MAX && owner.origin &&
+            json_array_append_new (ids, pxi_report_job_id (owner)) == 0)
+            to->owners[to->n_owners++] = owner;
+        json_array_append_new (list, number (at < to->n_owners ? at + 1 : 0));
+    }
+    return list;
+}
+
 /* Write the bars of each slot. A slot has an equal share of the bytes, and the bytes that earlier slots left. */
-static void write_lanes (const writer *to, json_t *answer)
+static void write_lanes (writer *to, json_t *answer)
 {
     const pxi_history *history = to->history;
-    json_t *lanes = json_array ();
+    json_t *lanes = json_array (), *owners = json_array (), *ids = json_array ();
     bool is_cut = false;
     uint32_t left = (LANES_SIZE - history->n_slots * LANE_SIZE) / BAR_SIZE;
     for (uint32_t i = 0; i < history->n_slots; i++) {
@@ -257,8 +276,9 @@ static void write_lanes (const writer *to, json_t *answer)
         }
         left -= slot->n - first;
         json_array_append_new (lanes, write_lane (to, slot, first));
+        json_array_append_new (owners, write_owners (to, slot, first, ids));
     }
-    json_object_set_new (answer, "lanes", lanes);
+    PXI_SET (answer, {"lanes", lanes}, {"owners", owners}, {"job_ids", ids});
     json_object_set_new (answer, "lanes_cut", json_boolean (is_cut));
 }
 
@@ -274,7 +294,7 @@ static json_t *write_failures (const writer *to)
         json_t *item = PXI_SET (
             json_object (), {"kind", json_integer (pxi_history_kind (to->history, failure->task))},
             {"job", json_integer (index_of (to, failure->job))},
-            {"peer", json_string (look->head.name)},
+            {"job_id", pxi_report_job_id (failure->owner)}, {"peer", json_string (look->head.name)},
             {"attempts", number (failure->attempt + UINT64_C (1))},
             {"message", json_string (failure->message)}, {"at_ms", number (failure->at_ms)});
         if (!append (list, item, &left))
@@ -320,6 +340,27 @@ static json_t *write_names (const pxi_history *history)
     return list;
 }
 
+/* Descriptions get the bytes that the other lists have left, those of running jobs first. */
+static void write_descriptions (const pxi_activity_look *look, json_t *answer)
+{
+    PXI_SET (answer, {"descriptions", json_object ()},
+             {"finished", look->finished ? json_array () : NULL});
+    size_t left = pxi_above (PXI_ACTIVITY_SIZE_MAX - 1, json_dumpb (answer, NULL, 0, JSON_COMPACT));
+    json_t *item;
+    for (void *at = json_object_iter (look->descriptions); at;
+         at = json_object_iter_next (look->descriptions, at)) {
+        const char *id = json_object_iter_key (at);
+        item = json_object_iter_value (at);
+        const size_t size =
+            json_dumpb (item, NULL, 0, JSON_COMPACT) + strlen (id) + strlen ("\"\":,");
+        if (size <= left &&
+            json_object_set (json_object_get (answer, "descriptions"), id, item) == 0)
+            left -= size;
+    }
+    for (size_t i = 0; (item = json_array_get (look->finished, i)); i++)
+        append (json_object_get (answer, "finished"), json_incref (item), &left);
+}
+
 /* Return the history, or begin a new one if its names are used up; NULL = out of memory. */
 static pxi_history *get_history (const pxi_activity_look *look)
 {
@@ -350,5 +391,6 @@ pxi_bytes *pxi_activity_write (const pxi_activity_look *look)
     json_object_set_new (answer, "gone", write_gone (look));
     write_usage (&to, answer);
     json_object_set_new (answer, "kinds", write_names (to.history));
+    write_descriptions (look, answer);
     return pxi_report_pack (answer, PXI_ACTIVITY_SIZE_MAX);
 }

@@ -96,6 +96,10 @@ static void read_lane (pxi_history *history, const pxi_sheet_look *from, uint32_
             bar->task < sheet->n_names ? pxi_history_kind (history, sheet->names[bar->task]) : -1;
         if (bar->begin_ms >= from->from_ms)
             added.bar.job = from->job;
+        for (uint32_t k = PXI_OWNERS_MAX; k--;) {
+            if (bar->begin_ms >= from->owners.all[k].from_ms)
+                added.bar.owner = from->owners.all[k].job;
+        }
         add_new (to, &added);
     }
 }
@@ -157,7 +161,7 @@ static bool join (const pxi_slot_history *slot, const new_bar *added)
     if (!last || bar->begin_ms > last->end_ms + MARGIN_MS || last->kind != bar->kind)
         return false;
     bool is_short = bar->end_ms && bar->end_ms - last->begin_ms <= PXI_ACTIVITY_SHARE_MS;
-    if (!added->grows && !(is_short && last->job.number == bar->job.number))
+    if (!added->grows && !(is_short && pxi_same_job (last->owner, bar->owner)))
         return false;
     last->end_ms = bar->end_ms;
     last->n += bar->n;

@@ -1,4 +1,4 @@
-/* Beginning and end of this folder's data. */
+/* Beginning and end of this directory's data, and its messages between agents. */
 #include "agent/monitor/monitor.h"
 
 #include <stdlib.h>
@@ -13,6 +13,7 @@ bool pxi_look_init (pxi_agent *agent)
     if (!agent->look)
         return false;
     pxi_list_init (&agent->look->sheets.all);
+    pxi_list_init (&agent->look->summaries);
     pxi_list_init (&agent->look->all_asked_tasks);
     pxi_map_init (&agent->look->asked_tasks, PXI_ASKED_TASKS_MAX, agent->config.seed);
     pxi_map_init (&agent->look->traced_sent, PXI_TRACED_SENT_MAX, agent->config.seed);
@@ -30,9 +31,22 @@ void pxi_look_fini (pxi_agent *agent)
     if (!agent->look)
         return;
     pxi_sheets_fini (agent);
+    pxi_summaries_fini (agent);
+    free (agent->look->backlog.sources);
     pxi_why_fini (agent);
     pxi_tracing_fini (agent);
     pxi_history_free (agent->look->history);
     free (agent->look->members);
     free (agent->look);
+}
+
+void pxi_monitor_receive (pxi_agent *agent, pxi_link link, uint64_t from, uint64_t sequence,
+                          const pxi_bytes *body)
+{
+    if (sequence == PXI_MONITOR_SUMMARY)
+        pxi_summaries_receive (agent, body);
+    else if (sequence == PXI_MONITOR_BACKLOG_ASK)
+        pxi_backlog_answer (agent, link, from);
+    else if (sequence == PXI_MONITOR_BACKLOG)
+        pxi_backlog_receive (agent, from, body);
 }

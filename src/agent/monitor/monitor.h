@@ -11,6 +11,7 @@
 #include "exec/port.h"
 #include "module/load.h"
 #include "net/transport.h"
+#include "wire/description.h"
 
 typedef struct pxi_sheet pxi_sheet;
 
@@ -21,6 +22,24 @@ bool pxi_look_init (pxi_agent *agent);
 /* Wait until the thread that answers questions has ended. After this call nothing here posts to the agent. */
 void pxi_look_stop (pxi_agent *agent);
 void pxi_look_fini (pxi_agent *agent);
+/* Take a PXI_STATUS that another agent has sent. Its sequence number says what it is; unknown ones are ignored. */
+void pxi_monitor_receive (pxi_agent *agent, pxi_link link, uint64_t from, uint64_t sequence,
+                          const pxi_bytes *body);
+
+/* backlog.c: px_peer_backlog (). Not for the loop's thread. */
+uint64_t pxi_backlog_collect (pxi_agent *agent, uint64_t deadline_ns);
+
+/* ---- summaries.c: descriptions of jobs that run elsewhere, or have ended --------------------- */
+
+/* Send the description of a job whose root runs here to a peer that has asked. */
+void pxi_summaries_send (pxi_agent *agent, pxi_link link, const pxi_agent_job *job);
+/* Have a job listed as finished, here and at the daemons. `begun_ns` is the start of its root. */
+void pxi_summaries_publish (pxi_agent *agent, const pxi_agent_job *job,
+                            const pxi_description *ended, uint64_t begun_ns);
+/* Do so for an application's root that has just got its outcome, if it has no copies and is worth listing. */
+void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code);
+/* Copy the last description that this peer has received; false = none. */
+bool pxi_summaries_describe (const pxi_agent *agent, pxi_job_id job, pxi_description *to);
 
 /* ---- activity.c: the work of this peer over the last minutes --------------------------------- */
 
@@ -40,6 +59,8 @@ struct pxi_activity *pxi_sheet_table (const pxi_sheet *sheet, uint32_t *n_lanes)
 /* Return a sheet for an executor that begins or resumes work for its job. `sheet` is that of the executor's process;
  * NULL = it has none. NULL if there is no memory: then the executor tells nothing. */
 pxi_sheet *pxi_sheets_lend (pxi_agent *agent, const pxi_agent_executor *executor, pxi_sheet *sheet);
+/* Return the job that this one is a part of (px_job_options.part_of), or else the job itself. */
+pxi_job_id pxi_sheets_owner (pxi_agent *agent, pxi_job_id job);
 /* The executor has ended. NULL is fine. */
 void pxi_sheets_return (pxi_agent *agent, pxi_sheet *sheet);
 /* Keep a failure that no executor could tell. */

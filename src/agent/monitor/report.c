@@ -30,6 +30,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "wire/id.h"
 #include "wire/text.h"
 
 enum { RUNS_MAX = 4096, AWAY_MAX = 4096 };
@@ -39,6 +40,13 @@ static json_t *id_text (uint64_t id)
     char text[24];
     snprintf (text, sizeof text, "%" PRIu64, id);
     return json_string (text);
+}
+
+json_t *pxi_report_job_id (pxi_job_id job)
+{
+    char id[PXI_ID_SIZE];
+    pxi_id_print (job, 0, id);
+    return json_string (id);
 }
 
 json_t *pxi_report_set (json_t *object, const pxi_report_member *members)
@@ -334,6 +342,19 @@ static json_t *make_users (const pxi_user_usage *users, uint32_t n)
     return array;
 }
 
+static json_t *make_resource (uint64_t reserved, uint64_t total)
+{
+    return PXI_SET (json_object (), {"reserved", number (reserved)}, {"total", number (total)});
+}
+
+static json_t *make_resources (const pxi_resources_look *of)
+{
+    return PXI_SET (json_object (), {"cpus", make_resource (of->reserved.cpus, of->capacity.cpus)},
+                    {"memory_bytes", make_resource ((uint64_t)of->reserved.memory_mib << 20,
+                                                    (uint64_t)of->capacity.memory_mib << 20)},
+                    {"gpus", make_resource (of->reserved.gpus, of->capacity.gpus)});
+}
+
 static void read_identity (const pxi_agent *agent, pxi_identity *to)
 {
     char boot[64] = "", host[sizeof to->host] = "";
@@ -360,6 +381,7 @@ void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
     *head = (pxi_report_head){
         .where = agent->look->identity,
         .shares_host = agent->shares_host,
+        .resources = pxi_core_resources (agent->core),
         .id = agent->id,
         .incarnation = agent->incarnation,
         .age_ms = now_ns > agent->started_ns ? (now_ns - agent->started_ns) / PXI_MS : 0,
@@ -388,6 +410,7 @@ json_t *pxi_report_begin (const pxi_report_head *head)
         {"why", json_string (head->why)}, {"host", json_string (head->where.host)},
         {"host_id", id_text (head->where.host_id)}, {"user", json_string (head->where.user)},
         {"shares_host", json_boolean (head->shares_host)},
+        {"resources", make_resources (&head->resources)},
         {"users", make_users (head->users, head->n_users)});
 }
 
@@ -430,6 +453,21 @@ static json_t *make_roster (pxi_agent *agent, bool is_alone, bool is_trusted)
                     {"roster", roster}, {"roster_left_out", number (n_left_out)});
 }
 
+/* Answer PXI_STATUS_ERRORS; NULL = it is another question. */
+static json_t *make_errors (pxi_agent *agent, const pxi_bytes *question, bool is_alone,
+                            bool with_details)
+{
+    char text[sizeof PXI_STATUS_ERRORS + PXI_ID_SIZE] = "";
+    const size_t size = pxi_bytes_size (question), n = sizeof PXI_STATUS_ERRORS - 1;
+    if (size < n || size >= sizeof text ||
+        memcmp (pxi_bytes_data (question), PXI_STATUS_ERRORS, n) != 0)
+        return NULL;
+    memcpy (text, pxi_bytes_data (question), size);
+    return PXI_SET (json_object (), {"id", id_text (agent->id)},
+                    {"peers", is_alone ? json_array () : make_addresses (agent)},
+                    {"descriptions", pxi_summaries_errors (agent, text + n + 1, with_details)});
+}
+
 /* jansson's calls take NULL for what could not be made, so memory is checked at the end. */
 pxi_bytes *pxi_report_pack (json_t *answer, size_t size_max)
 {
@@ -444,6 +482,9 @@ pxi_bytes *pxi_report_pack (json_t *answer, size_t size_max)
 pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question, bool is_alone,
                             bool is_trusted)
 {
+    json_t *errors = make_errors (agent, question, is_alone, is_trusted);
+    if (errors)
+        return pxi_report_pack (errors, PXI_STATUS_SIZE_MAX);
     size_t size = sizeof PXI_STATUS_JOBS - 1;
     bool is_about_jobs = pxi_bytes_size (question) == size &&
                          memcmp (pxi_bytes_data (question), PXI_STATUS_JOBS, size) == 0;

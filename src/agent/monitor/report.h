@@ -40,6 +40,7 @@ typedef struct pxi_report_head {
     pxi_identity where;
     uint64_t links;
     px_stats stats;
+    pxi_resources_look resources;
     uint32_t n_users;
     pxi_user_usage users[PXI_USERS_TOLD];
     char why[PX_WHY_SIZE];
@@ -48,6 +49,7 @@ typedef struct pxi_report_head {
 void pxi_report_read (pxi_agent *agent, pxi_report_head *head);
 /* Return an object with these members. */
 struct json_t *pxi_report_begin (const pxi_report_head *head);
+struct json_t *pxi_report_job_id (pxi_job_id job);
 struct json_t *pxi_report_peer (const pxi_peer_look *look);
 /* Return only what is needed to ask the peer. */
 struct json_t *pxi_report_address (const pxi_peer_look *look);

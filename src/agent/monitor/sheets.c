@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "agent/jobs.h"
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/state.h"
 #include "agent/process/executors.h"
@@ -76,7 +77,10 @@ static void add_failure (pxi_sheets *sheets, const pxi_failure_note *failure)
 void pxi_sheets_fail (pxi_agent *agent, pxi_job_id job, const char *task, uint32_t attempt,
                       const char *message)
 {
-    pxi_failure_note failure = {.job = job, .attempt = attempt, .at_ms = pxi_clock_ns () / PXI_MS};
+    pxi_failure_note failure = {.job = job,
+                                .owner = pxi_sheets_owner (agent, job),
+                                .attempt = attempt,
+                                .at_ms = pxi_clock_ns () / PXI_MS};
     snprintf (failure.task, sizeof failure.task, "%s", task);
     pxi_text_clean (failure.message, sizeof failure.message - 1, message, strlen (message));
     add_failure (&agent->look->sheets, &failure);
@@ -92,6 +96,7 @@ static void read_failures (pxi_agent *agent, pxi_sheet *sheet)
         uint32_t task = atomic_load (&mishap->task);
         char text[PXI_MISHAP_TEXT_SIZE];
         pxi_failure_note failure = {.job = sheet->job,
+                                    .owner = sheet->owners.all[0].job,
                                     .attempt = atomic_load (&mishap->attempt),
                                     .at_ms = atomic_load (&mishap->at_ms)};
         memcpy (text, mishap->text, sizeof text);
@@ -141,6 +146,28 @@ static void trim (pxi_agent *agent, uint64_t now_ms)
     }
 }
 
+/* While an executor rests, its job has left, and only its sheet knows. */
+pxi_job_id pxi_sheets_owner (pxi_agent *agent, pxi_job_id job)
+{
+    const pxi_agent_job *here = pxi_jobs_find (agent, job);
+    if (here && here->spec) {
+        const uint64_t whole = pxi_spec_part_of (here->spec);
+        return whole ? (pxi_job_id){job.origin, whole} : job;
+    }
+    const pxi_sheet *sheet = PXI_LIST_FIND (const pxi_sheet, at, in_agent, &agent->look->sheets.all,
+                                            pxi_same_job (at->job, job));
+    return sheet ? sheet->owners.all[0].job : job;
+}
+
+static void add_owner (pxi_sheet_owners *to, pxi_job_id job, uint64_t from_ms)
+{
+    if (pxi_same_job (to->all[0].job, job))
+        return;
+    memmove (to->all + 1, to->all, sizeof to->all - sizeof *to->all);
+    to->all[0].job = job;
+    to->all[0].from_ms = from_ms;
+}
+
 pxi_sheet *pxi_sheets_lend (pxi_agent *agent, const pxi_agent_executor *executor, pxi_sheet *sheet)
 {
     const pxi_module *module = executor->module;
@@ -160,8 +187,9 @@ pxi_sheet *pxi_sheets_lend (pxi_agent *agent, const pxi_agent_executor *executor
     }
     pxi_activity_begin_job (sheet->table, sheet->n_lanes);
     sheet->module = module->key;
-    sheet->job = executor->job_id;
     sheet->from_ms = pxi_clock_ns () / PXI_MS;
+    add_owner (&sheet->owners, pxi_sheets_owner (agent, executor->job_id), sheet->from_ms);
+    sheet->job = executor->job_id;
     if (pxi_list_is_empty (&sheet->in_agent)) {
         pxi_sheet_acquire (sheet);
         agent->look->sheets.n++;

@@ -29,7 +29,35 @@ enum {
     PXI_ASKED_TASKS_MAX = 256,   /* for further ones the answer is that nobody has asked before */
     PXI_TRACED_SENT_MAX = 65536, /* attempts in flight, of all jobs together */
     PXI_TRACED_LATE_MAX = 4,
+    PXI_OWNERS_MAX = 8, /* of a sheet; older bars have no known job */
 };
+
+/* Sequence numbers of PXI_STATUS between agents, which releases up to 0.4.0 ignore. The values are on the wire. */
+enum { PXI_MONITOR_SUMMARY = 1, PXI_MONITOR_BACKLOG_ASK = 2, PXI_MONITOR_BACKLOG = 3 };
+
+/* ---- summaries.c, backlog.c ------------------------------------------------------------------ */
+
+void pxi_summaries_receive (pxi_agent *agent, const pxi_bytes *body);
+/* Return `finished` and `descriptions` of agent/monitor/status.h. The latter has the jobs whose id has this prefix. */
+struct json_t *pxi_summaries_finished (const pxi_agent *agent);
+struct json_t *pxi_summaries_errors (pxi_agent *agent, const char *prefix, bool with_details);
+void pxi_summaries_fini (pxi_agent *agent);
+
+typedef struct pxi_backlog_source {
+    uint64_t peer, n_queued;
+    bool is_awaited;
+} pxi_backlog_source;
+
+typedef struct pxi_backlog {
+    uint64_t exporter,
+        until_ns; /* the peer that counts the tasks queued here, and the end of its lease */
+    /* The peers that this one has asked last. The loop writes under agent->lock. */
+    pxi_backlog_source *sources;
+    uint32_t n_sources, n_awaited;
+} pxi_backlog;
+
+void pxi_backlog_answer (pxi_agent *agent, pxi_link link, uint64_t from);
+void pxi_backlog_receive (pxi_agent *agent, uint64_t from, const pxi_bytes *body);
 
 /* ---- sheets.c -------------------------------------------------------------------------------- */
 
@@ -40,6 +68,14 @@ typedef struct pxi_lane_place {
     uint64_t n_open;
     uint64_t begin_ms, end_ms, n; /* of the last bar that had ended; end_ms 0 = there is none */
 } pxi_lane_place;
+
+/* The last jobs that have had a sheet, as of pxi_sheets_owner (), the latest first. */
+typedef struct pxi_sheet_owners {
+    struct {
+        pxi_job_id job;
+        uint64_t from_ms;
+    } all[PXI_OWNERS_MAX];
+} pxi_sheet_owners;
 
 /* A table in which an executor tells of its work. It outlives its executor, so that what has ended is still told. The
  * loop lends sheets to executors; the thread that answers questions reads them, while tasks write. */
@@ -56,6 +92,7 @@ typedef struct pxi_sheet {
     pxi_job_id job;            /* origin 0 = it is not lent */
     uint64_t from_ms, idle_ms; /* since when it is, or is not */
     uint32_t n_mishaps;        /* that have been read */
+    pxi_sheet_owners owners;
     /* The answering thread's. */
     pxi_lane_place *places;
     uint64_t read_ms;
@@ -64,7 +101,7 @@ typedef struct pxi_sheet {
 /* A failure of a task here. */
 typedef struct pxi_failure_note {
     char task[PXI_FULL_NAME_SIZE];
-    pxi_job_id job;
+    pxi_job_id job, owner;
     uint32_t attempt;
     uint64_t at_ms;
     char message[PXI_MISHAP_TEXT_SIZE];
@@ -102,6 +139,7 @@ uint32_t pxi_members_gone (const pxi_agent *agent, pxi_member *gone, uint32_t n_
 
 typedef struct pxi_activity_job {
     pxi_roster_entry entry;
+    pxi_job_id owner;      /* pxi_sheets_owner () */
     char why[PX_WHY_SIZE]; /* it is not faster; "" = not known here */
     char bystanders[512];  /* as of px_job_bystanders (), in one line; "" = none */
 } pxi_activity_job;
@@ -111,6 +149,7 @@ typedef struct pxi_sheet_look {
     pxi_job_id job;   /* that has it; origin 0 = none */
     uint64_t from_ms; /* what began earlier is of other jobs */
     uint64_t idle_ms; /* since when no job has it */
+    pxi_sheet_owners owners;
 } pxi_sheet_look;
 
 /* The data that the loop reads for one answer, in one pass whose length is bounded. Another thread makes the text. */
@@ -123,6 +162,7 @@ typedef struct pxi_activity_look {
     pxi_peer_look *peers;
     uint32_t n_jobs, n_jobs_there; /* n_jobs_there: also those for which there was no room */
     pxi_activity_job jobs[PXI_ACTIVITY_JOBS_MAX];
+    struct json_t *descriptions, *finished; /* finished NULL = it has not changed */
     uint32_t n_sheets;
     pxi_sheet_look sheets[PXI_ACTIVITY_SHEETS_MAX];
     uint32_t n_failures;
@@ -162,7 +202,7 @@ uint32_t pxi_usage_distribution (pxi_distribution *last, uint64_t now_ns, uint64
 typedef struct pxi_slot_bar {
     uint64_t begin_ms, end_ms; /* end_ms 0 = it still runs */
     uint64_t n;
-    pxi_job_id job;
+    pxi_job_id job, owner;
     int32_t kind; /* index in `kinds`; -1 = not known */
 } pxi_slot_bar;
 
@@ -205,6 +245,9 @@ struct pxi_look {
     pxi_errands answers; /* to questions about the activity */
     uint32_t n_answers;  /* that are not given yet */
     pxi_sheets sheets;
+    pxi_list summaries;
+    uint64_t finished_ms; /* last change among those of finished jobs */
+    pxi_backlog backlog;
     pxi_member *members;  /* PXI_MEMBERS_MAX; NULL = none is known yet */
     pxi_history *history; /* NULL = nobody has asked */
     pxi_reasons reasons;

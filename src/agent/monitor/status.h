@@ -20,11 +20,15 @@
  * version, cancel ("cancelled", "told" the submitter's peer, "refused", "unknown": the job does not run there), why}. A
  * peer that does not know the word answers with everything, and cancels nothing. */
 #define PXI_STATUS_CANCEL "cancel"
+/* The body of a question about errors. A blank and the id of a job may follow. The answer has id, peers, and
+ * descriptions {job id: description} of running and finished jobs with errors. Only a trusted link gets their details. */
+#define PXI_STATUS_ERRORS "errors"
 
 enum {
-    PXI_STATUS_SIZE_MAX = 4 << 20, /* bytes of one answer: 1,024 peers and 4,096 runs fit */
-    PXI_STATUS_PEERS_MAX = 1024,   /* asked in one collection */
-    PXI_ROSTER_MAX = 1000,         /* jobs in one answer: 250 KB */
+    PXI_FINISHED_KEPT_MS = 3600000, /* time for which a finished job is listed */
+    PXI_STATUS_SIZE_MAX = 4 << 20,  /* bytes of one answer: 1,024 peers and 4,096 runs fit */
+    PXI_STATUS_PEERS_MAX = 1024,    /* asked in one collection */
+    PXI_ROSTER_MAX = 1000,          /* jobs in one answer: 250 KB */
 };
 
 /* Called once for each peer that answers, in the order of the answers, on the caller's thread.
@@ -33,6 +37,7 @@ enum {
  *                only), slots, slots_used
  *   host, user, host_id (equal for the peers of one host), shares_host (its slots are the processors of that host)
  *   users      [{user, running, suspended, slot_ms}]: the 32 who have had the most slot time here
+ *   resources  {cpus, memory_bytes, gpus: each {reserved (by tasks here), total}}
  *   facts      {what jobs can need of the host (core/need.h): values, apart by blanks}
  *   stats      {each name of PX_STATS: number}
  *   sizes      {runs, subtasks, attempts, branches, leases, reservations, probes, jobs, takes}
@@ -68,20 +73,25 @@ enum {
  *
  * An answer about the peer's activity has at most 64 KiB. It has name, id, incarnation, address, version, age_ms,
  * host_busy, draining, files_short, slots, slots_used, stats, links, why, peers (with many, only as above), and:
- *   host, user, host_id, shares_host, as above
+ *   host, user, host_id, shares_host, resources, as above
  *   slow       [{name, slowness_permille, rtt_ms}]: peers that are slow or far as seen from here; 0 = not in that way
  *   clock_ms   this peer's monotonic clock, which all times below are readings of
  *   kinds      [full names of tasks]: other lists name them by their index here, -1 = not known
  *   jobs       [{id, name, submitter, user, has (as above), age_ms, done, known (subtasks), why (it is not faster;
  *                "" = not known here), bystanders, points [{point, number in force}],
  *                kinds [{kind, done, known, running, failed, mean_us}]}]
+ *                A job that is listed under another one has that one's id as part_of.
+ *   descriptions  {job id: description without details (agent/description.h)}
+ *   finished   [{id, name, submitter, user, state, ended_ms, run_ms, description}], the latest first. It is left out if
+ *                it has not changed since the question's clock_ms.
  *   jobs_cut   jobs for which there was no room
  *   lanes      for each slot, what it has done in the last five minutes, the oldest first: [[kind, job (its place in
  *                `jobs`; -1 = it has ended), begin_ms, end_ms (0 = still runs), n (subtasks that have ended in it)]].
  *                Short tasks that follow each other share a bar. If the question has a clock_ms, bars that have changed
  *                since then come again.
+ *   owners     for each bar of `lanes`, its job even if that has ended: a place in `job_ids`, from 1; 0 = not known
  *   lanes_cut  true = some bars did not fit
- *   failures   [{kind, job, peer, attempts, message, at_ms}] of tasks here, the newest first, at most 32
+ *   failures   [{kind, job, job_id, peer, attempts, message, at_ms}] of tasks here, the newest first, at most 32
  *   gone       members of the last day that are not there: [{name, address, heard_ms_ago, left (true = it has said so),
  *                restarts (since this peer has met it)}], the latest first, at most 32
  *   memory     {total_bytes, available_bytes, jobs_bytes (resident, of executor processes and what they have started)}

@@ -107,6 +107,7 @@ def on_devices(host):
                                     SMALL, SMALL, '--join', peer.address)
             yield good and not is_barred(peer, task), f'{task}: a reduction within work groups is not banned', detail
         shown = harness.run(TOOLS / 'peer-top', '--once', '--join', peer.address).stdout
+        shown = shown.replace('\n  ', ' ')
         yield device['name'] in shown and re.search(r'kernels\.mixed +\d+ chunks, \S+ items/s', shown), \
             'peer-top shows the device and its rates', shown
         yield peer.end() == 0, 'the peer leaves'
@@ -198,6 +199,7 @@ def bad_kernels(host):
                 yield right(found, LARGE)[0] and all(word in found[2] for word in words), \
                     f'{task}: the next job succeeds and reports why the kernel is barred, if {name}', found
             shown = harness.run(TOOLS / 'peer-top', '--once', '--join', peer.address).stdout
+            shown = shown.replace('\n  ', ' ')
             yield re.search(rf'kernels\.{task} .*; barred: .*{words[0]}', shown), f'{task}: peer-top says so', shown
             before = done_of(peer, 'pooled')  # its C version is slow; a device that is no faster gets no chunks
             good, detail, found = until(lambda _, before=before: done_of(peer, 'pooled') > before, host, 'pooled',

@@ -52,8 +52,8 @@ def hosts(build):
 
 
 def commands(build, page, peerd, join):
-    job = submit(build, peerd, join, '--', 'test {} != 2 && test {} -lt 5 || { test {} = 2 && exit 7; sleep 60; }',
-                 ':::', *'123456')
+    job = submit(build, peerd, join, '--job-name', 'commands', '--',
+                 'test {} != 2 && test {} -lt 5 || { test {} = 2 && exit 7; sleep 60; }', ':::', *'123456')
     page.wait('/^4 of 6 .*1 failed/.test (document.querySelector ("#jobs .numbers")?.textContent)')
     page.wait('/commands.*7/.test (document.querySelector ("#failures").textContent)')
     yield True, 'it counts commands, and shows the one that has failed'
@@ -100,12 +100,13 @@ def answer(number, names, hosts):
     part = {'done': 1, 'known': 10 ** 6, 'running': 3, 'failed': 2, 'mean_us': 5000}
     memory = {'total_bytes': 9 ** 11, 'available_bytes': 9 ** 10}
     return {'number': number, 'problem': '', 'now_ms': now_ms, 'window_ms': 300000, 'silent_ms': SILENT_MS,
-            'slots': 4, 'slots_used': 2, 'kinds': names,
+            'slots': 4, 'slots_used': 2, 'kinds': names, 'finished': [],
             'lanes_cut': 5, 'jobs_cut': 6, 'hosts_cut': 7, 'failures_cut': 8,
-            'lanes': [{'host': i, 'slot': 0, 'bars': [[i, i, now_ms - 9000, 0, 1]]} for i in range(len(names))],
+            'lanes': [{'host': i, 'slot': 0, 'bars': [[i, i, now_ms - 9000, 0, 1]], 'owners': [i]}
+                      for i in range(len(names))],
             'jobs': [{'id': str(i) * 26, 'name': name, 'submitter': name, 'state': 'running', 'done': 1,
                       'known': 10 ** 6, 'why': name, 'bystanders': name, 'user': name, 'from': name,
-                      'kinds': [{'kind': i, **part}]}
+                      'age_ms': 12000, 'kinds': [{'kind': i, **part}]}
                      for i, name in enumerate(names)],
             'hosts': [{'name': name, 'address': f'tcp://{i}', 'state': 'ready', 'heard_ms': now_ms, 'runs': [[0, 3]],
                        'slots': 2, 'slots_used': 1, 'age_ms': 10 ** 9, 'why': name, 'memory': memory,
@@ -148,6 +149,10 @@ def names(source):
         page.open(f'http://127.0.0.1:{server.server_port}/')
         page.wait('document.querySelectorAll ("#hosts > li").length === 3')
         yield page.value('document.querySelector("#jobs h3").textContent') == NAME, 'a task named <script> stays text'
+        span = page.value('document.querySelector ("#span").textContent')
+        yield span == 'the last 15 s', 'the timeline fits a young job', span
+        text = page.value('document.querySelector ("#jobs").textContent')
+        yield 'total unknown' in text and '%' not in text, 'subtasks that are known so far give no percentage', text
         found = page.value('[document.title, document.querySelectorAll ("main script, main b, dialog b").length]')
         yield found == ['peerexec', 0], 'and nothing of it is part of the page', found
         width = page.value('document.documentElement.scrollWidth')

@@ -40,7 +40,10 @@ def activity_of(peer, asked):
 
 
 def shown(peer, *options):
-    return run(TOP, '--once', '--join', peer.address, *options, host=peer.host)
+    """Run peer-top, and join the lines of each row."""
+    done = run(TOP, '--once', '--join', peer.address, *options, host=peer.host)
+    done.stdout = done.stdout.replace('\n  ', ' ')
+    return done
 
 
 def submit(peer, module, task, text, *options):
@@ -74,7 +77,7 @@ def works(first, second):
     yield 0 < found[0]['done'] < N_TASKS, 'how far the job is', found
     runs = wait_for(lambda: harness.top(BUILD, second.address, '--only', host=second.host)[0]['stats']['subtasks_run'])
     yield runs > 0, 'counters move while the job runs'
-    line = r'\nwork\.loads +submitter +running +\d+ s +\d+ +\d+ +\d+%'
+    line = r'\nwork\.loads +\S+ +running +\d+ s +\d+/\?(?s:.*)\nwork\.loads +submitter '
     text = harness.observe(lambda shows: re.search(line, shows), lambda: shown(first).stdout)
     yield re.search(line, text), \
         'peer-top names the job, who has submitted it, and how far it is', text
@@ -97,7 +100,7 @@ def fails(first):
     yield found and found[0][0] == 'pricing.price_one' and 'volatility' in found[0][1]['message'], \
         'the task that has failed, and why; not those that needed it', found
     text = shown(first).stdout
-    yield re.search(r'\npricing.price_one +(first|second) +\d+ s +1 instrument 17', text), 'peer-top shows it', text
+    yield re.search(r'\npricing.price_one +(first|second) +\d+ s +1 +instrument 17', text), 'peer-top shows it', text
 
 
 def goes(scratch, first, lan):
@@ -137,7 +140,7 @@ def hidden(scratch, first, lan):
     host = lan.host()
     with Peerd(BUILD, scratch, 'hidden', '--cluster', 'none', '--listen', f'tcp://{host.address}:*', '--announce',
                f'tcp://{host.address}:1', '--join', first.address, host=host):
-        line = r'\nhidden .* no answer at its address, although other peers hear it'
+        line = r'\nhidden +no answer at its address, although other peers hear it'
         text = harness.observe(lambda shows: re.search(line, shows), lambda: shown(first).stdout)
         yield re.search(line, text), 'a peer that does not answer is listed, with the reason', text
 
@@ -146,7 +149,7 @@ def grouped(scratch, first):
     with Peerd(BUILD, scratch, 'zeta', '--cluster', 'none', '--listen', f'tcp://{first.host.address}:*', '--join',
                first.address, host=first.host):
         wait_for(lambda: 'zeta' in told(first))
-        rows = [(name, host == '"') for name, host in re.findall(r'^(\w+) +(\S+) +tcp', shown(first).stdout, re.M)]
+        rows = [(name, host == '"') for name, host in re.findall(r'^(\w+) +(\S+) +\d+/', shown(first).stdout, re.M)]
         yield rows[:3] == [('first', False), ('zeta', True), ('second', False)], 'peers are grouped by host', rows
 
 

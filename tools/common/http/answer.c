@@ -19,7 +19,7 @@
 #define METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8"
 
 enum { CANCEL_ID_SIZE = 40, CANCEL_TOLD_SIZE = PX_WHY_SIZE + 200 };
-enum place { PLACE_NONE, PLACE_FILE, PLACE_METRICS, PLACE_CLUSTER, PLACE_CANCEL };
+enum place { PLACE_NONE, PLACE_FILE, PLACE_METRICS, PLACE_CLUSTER, PLACE_CANCEL, PLACE_ERRORS };
 
 struct cancel {
     const char *address, *key; /* of the own peer; key NULL = none */
@@ -35,6 +35,7 @@ struct request {
     pthread_t thread;
     bool has_thread, is_done; /* is_done: written before the connection is resumed */
     struct cancel cancel;
+    char *errors; /* the response of PLACE_ERRORS; NULL = `cancel` has the status and the reason */
 };
 
 /* Takes the response. NULL = out of memory. */
@@ -195,14 +196,42 @@ static void *run_cancel (void *argument)
     return NULL;
 }
 
-/* Read the id of "/api/v1/jobs/ID/cancel". */
-static bool read_id (const char *url, char id[CANCEL_ID_SIZE])
+/* ---- requests about one job, which wait for the peers in a thread ----------------------------- */
+
+static void *run_errors (void *argument)
+{
+    struct request *request = argument;
+    struct cancel *job = &request->cancel;
+    char about[sizeof PXI_STATUS_ERRORS + CANCEL_ID_SIZE], why[PX_WHY_SIZE];
+    json_t *by_id = json_object ();
+    const pxi_status_question question = {.addresses = &job->address,
+                                          .n_addresses = 1,
+                                          .reach = true,
+                                          .key = job->key,
+                                          .about = about,
+                                          .timeout_ns = ASK_NS,
+                                          .answer = errors_take,
+                                          .context = by_id};
+    snprintf (about, sizeof about, PXI_STATUS_ERRORS " %s", job->id);
+    if (pxi_status_collect (&question, NULL, NULL, why) == PX_OK)
+        note (job, 404, "no responding peer has errors of this job");
+    else
+        note (job, 503, why);
+    request->errors = json_dumps (json_object_get (by_id, job->id), JSON_COMPACT);
+    json_decref (by_id);
+    request->is_done = true;
+    watch_resume (request->connection, request->wake);
+    return NULL;
+}
+
+/* Read the id of "/api/v1/jobs/ID/ACTION". */
+static bool read_id (const char *url, const char *action, char id[CANCEL_ID_SIZE])
 {
     const char *begin = url + sizeof JOBS_URL - 1;
     pxi_job_id job;
     uint64_t secret;
     size_t length = strcspn (begin, "/");
-    if (length >= CANCEL_ID_SIZE || strcmp (begin + length, "/cancel") != 0)
+    if (length >= CANCEL_ID_SIZE || strcmp (begin + length, action) != 0)
         return false;
     snprintf (id, CANCEL_ID_SIZE, "%.*s", (int)length, begin);
     if (pxi_id_read (id, &job, &secret, NULL) != PX_OK)
@@ -211,22 +240,26 @@ static bool read_id (const char *url, char id[CANCEL_ID_SIZE])
     return true;
 }
 
-static enum MHD_Result cancel_job (struct answerer *answerer, struct request *request,
-                                   const char *url)
+static enum MHD_Result ask_about_job (struct answerer *answerer, struct request *request,
+                                      const char *url, bool cancels)
 {
+    if (request->errors)
+        return send_bytes (request->connection, MHD_HTTP_OK, "application/json",
+                           strdup (request->errors), strlen (request->errors));
     if (request->is_done)
         return say (request->connection, request->cancel.status, request->cancel.told);
-    if (!read_id (url, request->cancel.id))
+    if (!read_id (url, cancels ? "/cancel" : "/errors", request->cancel.id))
         return say (request->connection, MHD_HTTP_BAD_REQUEST,
-                    "wants POST " JOBS_URL
-                    "ID/cancel, where ID is one that /api/v1/cluster or peer-jobs lists");
+                    "wants POST " JOBS_URL "ID/cancel or GET " JOBS_URL
+                    "ID/errors, where ID is one that /api/v1/cluster or peer-jobs lists");
     request->cancel.address = px_peer_address (answerer->peer);
     request->cancel.key = answerer->key;
     if (answerer->n_cancels == CANCELS_MAX)
         return say (request->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
-                    "too many jobs are being cancelled: try again in a second");
+                    "too many requests about jobs are in progress: try again in a second");
     MHD_suspend_connection (request->connection);
-    request->has_thread = pthread_create (&request->thread, NULL, run_cancel, request) == 0;
+    request->has_thread =
+        pthread_create (&request->thread, NULL, cancels ? run_cancel : run_errors, request) == 0;
     if (!request->has_thread) {
         note (&request->cancel, MHD_HTTP_SERVICE_UNAVAILABLE,
               "no thread can be started: try again later");
@@ -246,8 +279,9 @@ static enum place find_place (const char *url)
     return find_file (url)                                     ? PLACE_FILE
            : strcmp (url, "/metrics") == 0                     ? PLACE_METRICS
            : strcmp (url, "/api/v1/cluster") == 0              ? PLACE_CLUSTER
-           : strncmp (url, JOBS_URL, sizeof JOBS_URL - 1) == 0 ? PLACE_CANCEL
-                                                               : PLACE_NONE;
+           : strncmp (url, JOBS_URL, sizeof JOBS_URL - 1) != 0 ? PLACE_NONE
+           : strcmp (strrchr (url, '/'), "/errors") == 0       ? PLACE_ERRORS
+                                                               : PLACE_CANCEL;
 }
 
 static const char *header (struct MHD_Connection *connection, const char *name)
@@ -268,7 +302,7 @@ static unsigned check (const struct answerer *answerer, struct MHD_Connection *c
                                    .authorization =
                                        header (connection, MHD_HTTP_HEADER_AUTHORIZATION),
                                    .is_page = place == PLACE_FILE && reads,
-                                   .changes = !reads};
+                                   .needs_token = !reads || place == PLACE_ERRORS};
     unsigned status = guard_check (&answerer->guard, &request, why);
     if (status)
         return status;
@@ -326,7 +360,8 @@ enum MHD_Result answer_take (void *context, struct MHD_Connection *connection, c
     case PLACE_CLUSTER:
         return watch_answer (answerer->watch, connection, after ? strtoull (after, NULL, 10) : 0);
     case PLACE_CANCEL:
-        return cancel_job (answerer, request, url);
+    case PLACE_ERRORS:
+        return ask_about_job (answerer, request, url, place == PLACE_CANCEL);
     default:
         return MHD_NO;
     }
@@ -344,6 +379,7 @@ void answer_ends (void *context, struct MHD_Connection *connection, void **state
         pxi_list_remove (&request->in_answerer);
         answerer->n_cancels--;
     }
+    free (request->errors);
     free (request);
     *state = NULL;
 }

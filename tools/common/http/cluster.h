@@ -49,7 +49,7 @@ struct progress {
     uint64_t at_ms[2], done[2]; /* the older one first */
 };
 
-enum { JOBS_MAX = 400, PROGRESS_MAX = 512 };
+enum { JOBS_MAX = 400, FINISHED_MAX = 50, PROGRESS_MAX = 512 };
 
 struct cluster {
     struct host *hosts[PXI_STATUS_PEERS_MAX]; /* the own one is the first */
@@ -96,12 +96,22 @@ void lanes_forget (struct host *host, uint64_t now_ms);
 /* older.c: a peer that does not know the question tells what it runs at this moment. */
 void older_take (struct cluster *cluster, struct host *host, const json_t *answer, uint64_t now_ms);
 
+/* errors.c: a pxi_status_fn for PXI_STATUS_ERRORS. Keep the best description of each job in the object `by_id`. */
+void errors_take (void *by_id, const char *address, const json_t *answer);
+
 /* failures.c */
+/* Return a new array with the failures that workers report and the errors of the jobs, each once, the newest first. */
+json_t *failures_join (const struct cluster *cluster, const json_t *jobs, const json_t *finished,
+                       uint64_t now_ms);
 void failures_take (struct cluster *cluster, const struct host *host, const json_t *answer);
 void failures_forget (struct cluster *cluster, uint64_t now_ms);
 
 /* jobs.c: return the jobs of all peers, each once, the oldest first; *n_cut = those for which there was no room. */
 json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut);
+/* Return a new array of the jobs that have ended recently and are not in `running`, the latest first. */
+json_t *jobs_finished (const struct cluster *cluster, const json_t *running, uint64_t now_ms);
+/* Return the name that a job has given itself, or else that of its root task. */
+const char *job_title (const json_t *job);
 /* Return a number for the id of a job; 0 = it is empty. */
 uint64_t job_key (const char *id);
 
@@ -130,6 +140,15 @@ static inline uint64_t number_of (const json_t *object, const char *name)
 static inline bool is_set (const json_t *object, const char *name)
 {
     return json_is_true (json_object_get (object, name));
+}
+
+/* Insert an item into an array that is sorted by the time `member`, the newest first. Takes the item. */
+static inline void insert_by_time (json_t *array, json_t *item, const char *member)
+{
+    size_t place = 0;
+    while (number_of (json_array_get (array, place), member) > number_of (item, member))
+        place++;
+    json_array_insert_new (array, place, item);
 }
 
 #endif

@@ -1,6 +1,9 @@
 /* Failures at all peers. A submitter's peer often leaves soon after a failure, so failures are kept here. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "common/http/cluster.h"
 
 enum { FAILURES_MAX = 50, KEPT_MS = 3600000 };
@@ -10,12 +13,14 @@ static json_t *make (const struct host *host, const json_t *told, uint64_t at_ms
     json_int_t kind = json_integer_value (json_object_get (told, "kind"));
     json_int_t job = json_integer_value (json_object_get (told, "job"));
     const json_t *jobs = json_object_get (host->told, "jobs");
+    const char *id = text_of (told, "job_id"); /* releases up to 0.4.0 have only the index */
+    if (!*id && job >= 0)
+        id = text_of (json_array_get (jobs, (size_t)job), "id");
     return json_pack ("{s:i, s:s, s:I, s:s, s:I, s:s}", "kind",
                       kind >= 0 && kind < (json_int_t)host->n_kinds ? host->kinds[kind] : -1,
                       "peer", text_of (told, "peer"), "attempts",
                       (json_int_t)number_of (told, "attempts"), "message",
-                      text_of (told, "message"), "at_ms", (json_int_t)at_ms, "job",
-                      job >= 0 ? text_of (json_array_get (jobs, (size_t)job), "id") : "");
+                      text_of (told, "message"), "at_ms", (json_int_t)at_ms, "job", id);
 }
 
 /* A task that fails at each attempt, or for many inputs, is one failure: its last one counts. When the job has ended, a
@@ -31,7 +36,6 @@ static bool is_same (const json_t *a, const json_t *b)
 static void add (json_t *failures, json_t *added)
 {
     const json_t *known;
-    size_t place = 0;
     for (size_t i = 0; (known = json_array_get (failures, i)); i++) {
         if (!is_same (known, added))
             continue;
@@ -42,10 +46,7 @@ static void add (json_t *failures, json_t *added)
         json_array_remove (failures, i);
         break;
     }
-    while (place < json_array_size (failures) &&
-           number_of (json_array_get (failures, place), "at_ms") > number_of (added, "at_ms"))
-        place++;
-    json_array_insert_new (failures, place, added);
+    insert_by_time (failures, added, "at_ms");
 }
 
 void failures_take (struct cluster *cluster, const struct host *host, const json_t *answer)
@@ -71,4 +72,69 @@ void failures_forget (struct cluster *cluster, uint64_t now_ms)
         json_array_remove (cluster->failures, n - 1);
         cluster->n_failures_cut = 0;
     }
+}
+
+/* ---- errors in the descriptions of jobs ------------------------------------------------------- */
+
+/* Return the entry that a worker has made for the same failure; NULL = none. That of a command ends with its number. */
+static json_t *find_reported (const json_t *failures, const json_t *job, const json_t *error)
+{
+    char end[32] = "";
+    json_t *failure;
+    if (is_set (json_object_get (job, "description"), "reported"))
+        snprintf (end, sizeof end, " (#%" PRIu64 ")", number_of (error, "number"));
+    for (size_t i = 0; (failure = json_array_get (failures, i)); i++) {
+        const char *message = text_of (failure, "message");
+        if (strcmp (text_of (failure, "job"), text_of (job, "id")) == 0 &&
+            strlen (message) >= strlen (end) &&
+            strcmp (message + strlen (message) - strlen (end), end) == 0)
+            return failure;
+    }
+    return NULL;
+}
+
+static void add_error (json_t *failures, const json_t *job, const json_t *error, uint64_t now_ms)
+{
+    const uint64_t unix_ms = pxi_clock_unix_ns () / 1000000, at_ms = number_of (error, "at") * 1000,
+                   age_ms = unix_ms > at_ms ? unix_ms - at_ms : 0,
+                   number = number_of (error, "number");
+    json_t *known = find_reported (failures, job, error);
+    if (!known)
+        insert_by_time (
+            failures,
+            json_pack ("{s:i, s:s, s:i, s:o, s:I, s:s, s:I}", "kind", -1, "peer",
+                       text_of (error, "peer"), "attempts", 1, "message",
+                       json_sprintf ("%s (#%" PRIu64 ")", text_of (error, "summary"), number),
+                       "at_ms", (json_int_t)(now_ms > age_ms ? now_ms - age_ms : 0), "job",
+                       text_of (job, "id"), "number", (json_int_t)number),
+            "at_ms");
+    else if (is_set (json_object_get (job, "description"), "reported"))
+        json_object_set (known, "number", json_object_get (error, "number"));
+}
+
+static void add_errors (json_t *failures, const json_t *jobs, uint64_t now_ms)
+{
+    const json_t *job, *error;
+    json_t *failure;
+    for (size_t i = 0; (job = json_array_get (jobs, i)); i++) {
+        const json_t *errors = json_object_get (json_object_get (job, "description"), "errors");
+        for (size_t k = json_array_size (errors); k && (error = json_array_get (errors, k - 1));
+             k--)
+            add_error (failures, job, error, now_ms);
+        for (size_t k = 0; (failure = json_array_get (failures, k)); k++) {
+            if (strcmp (text_of (failure, "job"), text_of (job, "id")) == 0)
+                json_object_set_new (failure, "job_name", json_string (job_title (job)));
+        }
+        while (json_array_size (failures) > 2 * FAILURES_MAX)
+            json_array_remove (failures, 2 * FAILURES_MAX);
+    }
+}
+
+json_t *failures_join (const struct cluster *cluster, const json_t *jobs, const json_t *finished,
+                       uint64_t now_ms)
+{
+    json_t *failures = json_deep_copy (cluster->failures);
+    add_errors (failures, jobs, now_ms);
+    add_errors (failures, finished, now_ms);
+    return failures;
 }

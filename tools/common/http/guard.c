@@ -87,7 +87,7 @@ unsigned guard_check (const struct guard *guard, const guard_request *request, c
         *why = "the request comes from a page of another site: open this server's own page instead";
         return 403;
     }
-    if (request->is_page || (guard->is_open && !request->changes) || is_trusted)
+    if (request->is_page || (guard->is_open && !request->needs_token) || is_trusted)
         return 0;
     *why =
         request->authorization

@@ -15,7 +15,7 @@
 
 enum { TOKEN_SIZE = 129 };
 
-/* The administrator's token allows to cancel jobs, and to read from other hosts. */
+/* The administrator's token allows to cancel jobs, to read the output of failed tasks, and to read from other hosts. */
 struct token {
     char path[PATH_MAX];
     char text[TOKEN_SIZE];
@@ -37,8 +37,8 @@ struct guard {
 /* Headers of a request; NULL = it has none. */
 typedef struct guard_request {
     const char *host, *origin, *site, *mode, *authorization;
-    bool is_page; /* it asks for a file of the page, which anybody may have */
-    bool changes; /* it does more than reading */
+    bool is_page;     /* it asks for a file of the page, which anybody may have */
+    bool needs_token; /* even on loopback: it changes something, or reads the output of tasks */
 } guard_request;
 
 /* Return 0 if the request may go on; otherwise the status to refuse it with, and why. */

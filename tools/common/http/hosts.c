@@ -9,12 +9,16 @@
 enum { CLOCK_JITTER_MS = 500 }; /* an answer may be late by this; then the clocks have not moved */
 
 /* Members of an answer that are kept until the next one. */
-static const char *const kept[] = {
-    "name",        "id",       "version",    "age_ms",    "host_busy",   "draining",
-    "files_short", "slots",    "slots_used", "why",       "memory",      "jobs",
-    "jobs_cut",    "failures", "gone",       "lanes_cut", "clock_ms",    "distribution_permille",
-    "guest",       "host",     "host_id",    "user",      "shares_host", "slow",
-    "users"};
+static const char *const kept[] = {"name",        "id",           "version",
+                                   "age_ms",      "host_busy",    "draining",
+                                   "files_short", "slots",        "slots_used",
+                                   "why",         "memory",       "jobs",
+                                   "jobs_cut",    "failures",     "gone",
+                                   "lanes_cut",   "clock_ms",     "distribution_permille",
+                                   "guest",       "host",         "host_id",
+                                   "user",        "shares_host",  "slow",
+                                   "users",       "descriptions", "finished",
+                                   "resources"};
 
 bool cluster_init (struct cluster *cluster)
 {
@@ -89,6 +93,8 @@ void cluster_take (struct cluster *cluster, const char *address, const json_t *a
     json_t *told = from ? json_object () : NULL;
     if (!told)
         return;
+    /* A peer repeats this list only when it has changed. */
+    json_object_set (told, "finished", json_object_get (from->told, "finished"));
     for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
         json_object_set (told, kept[i], json_object_get (answer, kept[i]));
     if (from == cluster->hosts[0])

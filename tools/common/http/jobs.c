@@ -10,7 +10,7 @@ enum {
 };
 
 /* Words by which a peer says what it has of a job (agent/monitor/status.h), the least first, and what people read. Jobs
- * that have ended well are no longer shown. */
+ * that have ended are in a list of their own. */
 static const struct {
     const char *has;
     px_job_state state;
@@ -35,6 +35,12 @@ uint64_t job_key (const char *id)
     for (const char *at = id; *at; at++)
         key = (key ^ (uint8_t)*at) * UINT64_C (0x100000001b3);
     return *id ? key : 0;
+}
+
+const char *job_title (const json_t *job)
+{
+    const char *name = text_of (json_object_get (job, "description"), "name");
+    return *name ? name : text_of (job, "name");
 }
 
 static void add_number (json_t *to, const char *name, uint64_t value)
@@ -125,10 +131,12 @@ static struct progress *find_progress (struct cluster *cluster, uint64_t key)
     return oldest;
 }
 
-/* Expect the rest to take as long as the last subtasks did; before any have ended while somebody looked, as all did. */
+/* Estimate the time left from the recent rate, or at first from the rate since the start. Without a total there is no
+ * estimate: the tasks that exist so far say nothing about the rest. */
 static void expect_end (struct cluster *cluster, json_t *job, uint64_t now_ms)
 {
-    uint64_t done = number_of (job, "done"), known = number_of (job, "known"),
+    const json_t *description = json_object_get (job, "description");
+    uint64_t done = number_of (description, "done"), total = number_of (description, "total"),
              age_ms = number_of (job, "age_ms");
     struct progress *seen = find_progress (cluster, job_key (text_of (job, "id")));
     if (!seen->begin_ms) /* kept, so that jobs do not change places */
@@ -144,10 +152,10 @@ static void expect_end (struct cluster *cluster, json_t *job, uint64_t now_ms)
         n = done;
         span_ms = age_ms;
     }
-    if (n && known > done)
+    if (n && total > done)
         json_object_set_new (
             job, "left_ms",
-            json_integer ((json_int_t)((double)span_ms / (double)n * (double)(known - done))));
+            json_integer ((json_int_t)((double)span_ms / (double)n * (double)(total - done))));
     if (now_ms - seen->at_ms[1] > STEP_MS) {
         seen->at_ms[0] = seen->at_ms[1];
         seen->done[0] = seen->done[1];
@@ -157,20 +165,50 @@ static void expect_end (struct cluster *cluster, json_t *job, uint64_t now_ms)
     seen->seen_ms = now_ms;
 }
 
+/* Workers repeat what the root's peer has told them earlier, so that peer counts most, and then the latest report. */
+static void join_description (json_t *job, const struct host *host, bool has_root)
+{
+    json_t *told =
+        json_object_get (json_object_get (host->told, "descriptions"), text_of (job, "id"));
+    const json_t *known = json_object_get (job, "description");
+    if (has_root || !known ||
+        (!says (job, "host") && number_of (told, "done") > number_of (known, "done")))
+        json_object_set (job, "description", told);
+}
+
+/* Add the ids of jobs that are not listed to `hidden`: those that have ended, and parts of other jobs. */
+static void find_hidden (json_t *hidden, const struct host *host)
+{
+    const json_t *told;
+    for (size_t i = 0; (told = json_array_get (json_object_get (host->told, "finished"), i)); i++)
+        json_object_set (hidden, text_of (told, "id"), json_true ());
+    for (size_t i = 0; (told = json_array_get (json_object_get (host->told, "jobs"), i)); i++)
+        json_object_set (hidden, text_of (told, "id"), json_object_get (told, "part_of"));
+}
+
 /* A silent host may have lost its work long ago; only a root may still be there. */
-static void join_host (json_t *by_id, const struct host *host, bool is_silent)
+static void join_host (json_t *by_id, const struct host *host, bool is_silent, const json_t *hidden)
 {
     const json_t *told;
     for (size_t i = 0; (told = json_array_get (json_object_get (host->told, "jobs"), i)); i++) {
-        const char *id = text_of (told, "id"), *has = text_of (told, "has");
+        const char *whole = text_of (hidden, text_of (told, "id")), *has = text_of (told, "has"),
+                   *id = *whole ? whole : text_of (told, "id");
         if (!*id || !weigh (has) || (is_silent && strcmp (has, "runs") != 0))
+            continue;
+        /* A root that was stopped at one peer may go on at another. */
+        if (is_set (hidden, id) && (is_silent || weigh (has) < weigh ("waits")))
             continue;
         json_t *job = json_object_get (by_id, id);
         if (!job) {
-            job = json_pack ("{s:s, s:[]}", "id", id, "kinds");
+            job = json_pack ("{s:s, s:[], s:s, s:s, s:s}", "id", id, "kinds", "state", "running",
+                             "name", text_of (told, "name"), "user", text_of (told, "user"));
             json_object_set_new (by_id, id, job);
         }
-        join (job, host, told);
+        if (*whole)
+            join_kinds (json_object_get (job, "kinds"), host, json_object_get (told, "kinds"));
+        else
+            join (job, host, told);
+        join_description (job, host, weigh (has) >= weigh ("waits"));
     }
 }
 
@@ -237,12 +275,15 @@ static void count_failed_commands (const struct cluster *cluster, json_t *job)
 
 json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
 {
-    json_t *by_id = json_object (), *list = json_array ();
+    json_t *by_id = json_object (), *list = json_array (), *hidden = json_object ();
+    for (uint32_t i = 0; i < cluster->n_hosts; i++)
+        find_hidden (hidden, cluster->hosts[i]);
     for (uint32_t i = 0; i < cluster->n_hosts; i++) {
         uint64_t silent_ms = now_ms - cluster->hosts[i]->heard_ms;
         if (silent_ms < WINDOW_MS / 10)
-            join_host (by_id, cluster->hosts[i], silent_ms > silent_after_ms (cluster));
+            join_host (by_id, cluster->hosts[i], silent_ms > silent_after_ms (cluster), hidden);
     }
+    json_decref (hidden);
     uint32_t n = 0, n_all = (uint32_t)json_object_size (by_id);
     json_t **jobs = calloc (n_all + 1, sizeof *jobs);
     for (void *at = jobs ? json_object_iter (by_id) : NULL; at;
@@ -265,5 +306,30 @@ json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
     *n_cut = n_all > JOBS_MAX ? n_all - JOBS_MAX : 0;
     free (jobs);
     json_decref (by_id);
+    return list;
+}
+
+json_t *jobs_finished (const struct cluster *cluster, const json_t *running, uint64_t now_ms)
+{
+    json_t *list = json_array (), *seen = json_object (), *told;
+    for (size_t i = 0; (told = json_array_get (running, i)); i++)
+        json_object_set (seen, text_of (told, "id"), json_true ());
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        const struct host *host = cluster->hosts[i];
+        for (size_t k = 0; (told = json_array_get (json_object_get (host->told, "finished"), k));
+             k++) {
+            const int64_t ended_ms =
+                (int64_t)(number_of (told, "ended_ms") + (uint64_t)host->offset_ms);
+            if (is_set (seen, text_of (told, "id")) ||
+                ended_ms < (int64_t)now_ms - PXI_FINISHED_KEPT_MS)
+                continue;
+            json_t *job = json_copy (told);
+            json_object_set (seen, text_of (told, "id"), json_true ());
+            json_object_set_new (job, "ended_ms", json_integer (ended_ms));
+            insert_by_time (list, job, "ended_ms");
+            json_array_remove (list, FINISHED_MAX);
+        }
+    }
+    json_decref (seen);
     return list;
 }

@@ -58,11 +58,14 @@ static struct bar read_bar (const struct host *host, const json_t *told, const j
 
 /* The answer repeats bars that have changed. A bar that still ran has ended if the answer does not have it. */
 static void take_lane (const struct host *host, struct lane *lane, const json_t *told,
-                       const json_t *jobs, uint64_t now_ms)
+                       const json_t *owners, const json_t *answer, uint64_t now_ms)
 {
     const json_t *bars;
     for (size_t i = 0; (bars = json_array_get (told, i)); i++) {
-        const struct bar added = read_bar (host, bars, jobs);
+        struct bar added = read_bar (host, bars, json_object_get (answer, "jobs"));
+        const char *owner = json_string_value (
+            json_array_get (json_object_get (answer, "job_ids"), item (owners, i) - 1));
+        added.job = owner ? job_key (owner) : added.job;
         while (i == 0 && lane->n && lane->bars[lane->n - 1].begin_ms >= added.begin_ms)
             lane->n--;
         if (lane->n && !lane->bars[lane->n - 1].end_ms)
@@ -76,12 +79,13 @@ static void take_lane (const struct host *host, struct lane *lane, const json_t 
 void lanes_take (struct host *host, const json_t *answer, uint64_t now_ms)
 {
     const json_t *lanes = json_object_get (answer, "lanes"),
-                 *jobs = json_object_get (answer, "jobs");
+                 *owners = json_object_get (answer, "owners");
     uint32_t n = (uint32_t)json_array_size (lanes);
     if (n != host->n_lanes && !lanes_resize (host, n))
         return;
     for (uint32_t i = 0; i < host->n_lanes; i++)
-        take_lane (host, &host->lanes[i], json_array_get (lanes, i), jobs, now_ms);
+        take_lane (host, &host->lanes[i], json_array_get (lanes, i), json_array_get (owners, i),
+                   answer, now_ms);
 }
 
 void lanes_forget (struct host *host, uint64_t now_ms)

@@ -1,10 +1,11 @@
 # The answers of peers, joined: for the page, and for peer-top.
-cluster_src = files('failures.c', 'hosts.c', 'jobs.c', 'lanes.c', 'older.c', '../../../src/cli/job_json.c')
+cluster_src = files('errors.c', 'failures.c', 'hosts.c', 'jobs.c', 'lanes.c', 'older.c', '../../../src/cli/job_json.c')
 # The web server of peerd. Without libmicrohttpd, or with -Dhttp=disabled, peerd --http says that it is missing.
 # 0.9.74 has MHD_HTTP_CONTENT_TOO_LARGE, and deprecates the names that it had before.
 microhttpd_dep = dependency('libmicrohttpd', version: '>=0.9.74', required: get_option('http'))
 if microhttpd_dep.found()
-  page_files = files('page/index.html', 'page/ask.js', 'page/hosts.js', 'page/icon.svg', 'page/jobs.js', 'page/lanes.js',
+  page_files = files('page/index.html', 'page/ask.js', 'page/failures.js', 'page/hosts.js',
+    'page/icon.svg', 'page/jobs.js', 'page/lanes.js',
     'page/page.css', 'page/page.js', 'page/tools.js', 'page/users.js')
   page_embedded = custom_target('page', input: page_files, output: 'page_files.c',
     command: [import('python').find_installation(), files('embed.py'), '@OUTPUT@', '@INPUT@'])

@@ -11,7 +11,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <peerexec/report.h>
+
 #include "base/names.h"
+
+#define BACKLOG_NS UINT64_C (250000000) /* longest wait for the answers of submitters */
 
 /* Counters that also fall. A new one of PX_STATS that does so is added here. */
 static const char *const gauges[] = {"peers_known",
@@ -117,6 +121,16 @@ static void write_users (FILE *to, px_peer *peer)
         px_peer_usage (peer, write_usage, &all[i]);
 }
 
+static void write_backlog (FILE *to, px_peer *peer)
+{
+    uint64_t n_queued;
+    if (px_peer_backlog (peer, px_deadline_ns (BACKLOG_NS), &n_queued) != PX_OK)
+        return;
+    write_head (to, "peerexec_tasks_queued", "gauge",
+                "tasks that have not started; each submitter is counted by one daemon");
+    fprintf (to, "peerexec_tasks_queued %" PRIu64 "\n", n_queued);
+}
+
 static unsigned count_files (void)
 {
     unsigned n = 0;
@@ -172,6 +186,7 @@ char *metrics_write (px_peer *peer, size_t *size)
         memcpy (&value, (const char *)&values + stats[i].offset, sizeof value);
         write_stat (to, stats[i].name, stats[i].text, value);
     }
+    write_backlog (to, peer);
     write_users (to, peer);
     write_process (to);
     bool written = !ferror (to);

@@ -50,9 +50,10 @@ static json_t *count_runs (const struct host *host, bool is_silent)
 static json_t *make_host (const struct host *host, bool is_silent, const json_t *slow)
 {
     char machine[64];
-    static const char *const copied[] = {"name",   "version", "slots",      "slots_used",
-                                         "age_ms", "why",     "memory",     "distribution_permille",
-                                         "host",   "user",    "shares_host"};
+    static const char *const copied[] = {
+        "name",   "version", "slots",       "slots_used",
+        "age_ms", "why",     "memory",      "distribution_permille",
+        "host",   "user",    "shares_host", "resources"};
     json_t *made =
         json_pack ("{s:s, s:s, s:I, s:o, s:b, s:b}", "address", host->address, "state",
                    state_of (host, is_silent), "heard_ms", (json_int_t)host->heard_ms, "runs",
@@ -124,39 +125,60 @@ static bool belongs_to (const struct bar *last, const struct bar *next, uint64_t
            next->begin_ms - last->end_ms <= shortest_ms / 4;
 }
 
-static int32_t find_job (const uint64_t *jobs, uint32_t n_jobs, uint64_t key)
+/* The job_key () of each running job, and then of each finished one. */
+struct job_keys {
+    uint64_t all[JOBS_MAX + FINISHED_MAX];
+    int32_t n, n_running;
+};
+
+static void add_keys (struct job_keys *to, const json_t *jobs)
 {
-    for (uint32_t i = 0; key && i < n_jobs; i++) {
-        if (jobs[i] == key)
-            return (int32_t)i;
+    for (size_t i = 0; i < json_array_size (jobs); i++)
+        to->all[to->n++] = job_key (text_of (json_array_get (jobs, i), "id"));
+}
+
+static int32_t find_job (const struct job_keys *jobs, uint64_t key)
+{
+    for (int32_t i = 0; key && i < jobs->n; i++) {
+        if (jobs->all[i] == key)
+            return i;
     }
     return -1;
 }
 
-/* Write the bars of a slot. An open bar ends at `silent_since_ms`, which is 0 if its host answers. */
-static void write_lane (FILE *to, const struct lane *lane, uint32_t n_max, const uint64_t *jobs,
-                        uint32_t n_jobs, uint64_t silent_since_ms)
+/* Write the bars of a slot and their owners. An open bar ends at `silent_since_ms`, which is 0 if its host answers. */
+static void write_lane (FILE *to, const struct lane *lane, uint32_t n_max,
+                        const struct job_keys *jobs, uint64_t silent_since_ms)
 {
+    int32_t owners[BARS_MAX];
+    uint32_t n = 0;
     uint64_t shortest_ms = lane->n > n_max ? 2 * WINDOW_MS / n_max : 0;
-    for (uint32_t i = 0, n = 0; i < lane->n; n++) {
+    for (uint32_t i = 0; i < lane->n; n++) {
         struct bar shown = lane->bars[i++];
         for (; i < lane->n && belongs_to (&shown, &lane->bars[i], shortest_ms); i++) {
             const struct bar *next = &lane->bars[i];
-            if (next->end_ms - next->begin_ms > shown.end_ms - shown.begin_ms)
+            if (next->end_ms - next->begin_ms > shown.end_ms - shown.begin_ms) {
                 shown.kind = next->kind;
+                shown.job = next->job;
+            }
             shown.end_ms = next->end_ms;
             shown.n += next->n;
         }
         if (!shown.end_ms && silent_since_ms)
             shown.end_ms = silent_since_ms > shown.begin_ms ? silent_since_ms : shown.begin_ms;
+        owners[n] = find_job (jobs, shown.job);
         fprintf (to, "%s[%d,%d,%" PRIu64 ",%" PRIu64 ",%" PRIu64 "]", n ? "," : "", shown.kind,
-                 find_job (jobs, n_jobs, shown.job), shown.begin_ms, shown.end_ms, shown.n);
+                 owners[n] < jobs->n_running ? owners[n] : -1, shown.begin_ms, shown.end_ms,
+                 shown.n);
     }
+    fputs ("],\"owners\":[", to);
+    for (uint32_t i = 0; i < n; i++)
+        fprintf (to, "%s%d", i ? "," : "", owners[i]);
 }
 
 /* Return how many there was no room for. Each host has a part of the room, so none is missing. */
-static uint32_t write_lanes (FILE *to, const struct cluster *cluster, const uint64_t *jobs,
-                             uint32_t n_jobs, uint64_t now_ms)
+static uint32_t write_lanes (FILE *to, const struct cluster *cluster, const struct job_keys *jobs,
+                             uint64_t now_ms)
 {
     uint32_t n_all = 0, n_shown = 0, n_hosts = cluster->n_hosts ? cluster->n_hosts : 1;
     for (uint32_t i = 0; i < cluster->n_hosts; i++)
@@ -168,7 +190,7 @@ static uint32_t write_lanes (FILE *to, const struct cluster *cluster, const uint
         bool is_silent = now_ms - host->heard_ms > silent_after_ms (cluster);
         for (uint32_t k = 0; k < host->n_lanes && k < n_each && n_shown < SHOWN_LANES_MAX; k++) {
             fprintf (to, "%s{\"host\":%u,\"slot\":%u,\"bars\":[", n_shown++ ? "," : "", i, k);
-            write_lane (to, &host->lanes[k], n_bars, jobs, n_jobs, is_silent ? host->heard_ms : 0);
+            write_lane (to, &host->lanes[k], n_bars, jobs, is_silent ? host->heard_ms : 0);
             fputs ("]}", to);
         }
     }
@@ -190,7 +212,6 @@ static uint32_t add_hosts (json_t *to, const struct cluster *cluster, uint64_t n
     json_object_set_new (to, "slots_used", json_integer ((json_int_t)slots_used));
     json_object_set_new (to, "unreached", make_unreached (cluster, now_ms));
     json_object_set_new (to, "failures_cut", json_integer (cluster->n_failures_cut));
-    json_object_set (to, "failures", cluster->failures);
     json_object_set_new (to, "hosts", hosts);
     json_object_set_new (to, "users", cluster_users (cluster, now_ms));
     return cluster->n_hosts > SHOWN_HOSTS_MAX ? cluster->n_hosts - SHOWN_HOSTS_MAX : 0;
@@ -199,23 +220,28 @@ static uint32_t add_hosts (json_t *to, const struct cluster *cluster, uint64_t n
 char *snapshot_write (struct cluster *cluster, uint64_t now_ms, size_t *size)
 {
     char *text = NULL;
-    uint32_t n_jobs_cut, n_jobs;
-    uint64_t keys[PROGRESS_MAX];
+    uint32_t n_jobs_cut;
+    struct job_keys keys = {.n = 0};
     FILE *to = open_memstream (&text, size);
     json_t *jobs = to ? jobs_join (cluster, now_ms, &n_jobs_cut) : NULL;
     if (!jobs)
         return NULL;
-    for (n_jobs = 0; n_jobs < json_array_size (jobs) && n_jobs < PROGRESS_MAX; n_jobs++)
-        keys[n_jobs] = job_key (text_of (json_array_get (jobs, n_jobs), "id"));
+    json_t *finished = jobs_finished (cluster, jobs, now_ms),
+           *failures = failures_join (cluster, jobs, finished, now_ms);
+    add_keys (&keys, jobs);
+    keys.n_running = keys.n;
+    add_keys (&keys, finished);
     json_t *rest = json_pack (
         "{s:I, s:s, s:I, s:I, s:i, s:i, s:O, s:o, s:I, s:o}", "number", (json_int_t)cluster->number,
         "problem", cluster->problem, "now_ms", (json_int_t)now_ms, "unix_ms",
         (json_int_t)(pxi_clock_unix_ns () / 1000000), "window_ms", WINDOW_MS, "silent_ms",
         (int)silent_after_ms (cluster), "kinds", cluster->kinds, "jobs", jobs, "jobs_cut",
         (json_int_t)n_jobs_cut, "gone", make_gone (cluster));
+    json_object_set_new (rest, "failures", failures);
+    json_object_set_new (rest, "finished", finished);
     json_object_set_new (rest, "hosts_cut", json_integer (add_hosts (rest, cluster, now_ms)));
     fputs ("{\"lanes\":[", to);
-    uint32_t n_lanes_cut = write_lanes (to, cluster, keys, n_jobs, now_ms);
+    uint32_t n_lanes_cut = write_lanes (to, cluster, &keys, now_ms);
     fprintf (to, "],\"lanes_cut\":%u,", n_lanes_cut);
     json_dumpf (rest, to, JSON_COMPACT | JSON_EMBED);
     fputc ('}', to);

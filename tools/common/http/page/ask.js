@@ -67,6 +67,19 @@ export function askToCancel (job, title, whose)
          {yes: 'Cancel the job', no: 'Let it run'}, () => cancel (job));
 }
 
+/* Ask for the token to read the output of a failed task. `again` returns what is wrong, or ''. */
+export function askToOpen (again)
+{
+    sessionStorage.removeItem (KEY);
+    ask ('The output needs the token', 'Error output and tracebacks can contain secrets.', {yes: 'Show the output', no: 'Not now'},
+         async () => {
+             const wrong = await again ();
+             if (wrong)
+                 sessionStorage.removeItem (KEY);
+             return wrong;
+         });
+}
+
 /* Ask for the token of a server that is open to other hosts. `again` returns whether the peer answers with that token.
  * Resolves when the dialog is closed. */
 export async function askToRead (again)

@@ -1,37 +1,5 @@
-/* Hosts, those that are gone, and what has failed. */
-import { byHost, byId, bytes, colourClass, count, duration, hostOf, keep, kindName, make, makeKind, setClass, setText, showCut } from './tools.js';
-
-/* ---- failures ----------------------------------------------------------------------------------- */
-
-function createFailure ()
-{
-    const item = make ('li'), box = make ('details'), summary = make ('summary'), what = make ('span', 'what');
-    what.append (make ('span', 'name'), make ('span'));
-    summary.append (what, make ('span', 'muted'));
-    box.append (summary, make ('pre'));
-    item.append (box);
-    return item;
-}
-
-function updateFailure (item, failure, data, clock)
-{
-    const [what, when] = item.querySelector ('summary').children;
-    const tries = failure.attempts > 1 ? `${count (failure.attempts)} attempts, ` : '';
-    setText (what.firstElementChild, kindName (data, failure.kind));
-    setText (what.lastElementChild, failure.message.split ('\n', 1)[0]);
-    setText (when, `${tries}on ${failure.peer}, ${duration (Math.max (1000, clock - failure.at_ms))} ago`);
-    setText (item.querySelector ('pre'), `${failure.message}${failure.job ? `\njob ${failure.job}` : ''}`);
-}
-
-export function drawFailures (data, clock)
-{
-    keep (byId ('failures'), data.failures, (one) => `${one.at_ms} ${one.peer} ${one.kind}`, createFailure,
-          (item, one) => updateFailure (item, one, data, clock));
-    byId ('failures-empty').hidden = data.failures.length > 0;
-    showCut ('failures-cut', data.failures_cut, 'failures are');
-}
-
-/* ---- hosts -------------------------------------------------------------------------------------- */
+/* Hosts, and those that are gone. */
+import { byHost, byId, bytes, count, duration, hostOf, joined, keep, make, setClass, setText, showCut } from './tools.js';
 
 function makeMeter ()
 {
@@ -46,7 +14,7 @@ function createHost ()
     who.append (make ('span', 'name'), ' ', make ('span', 'state'), make ('span', 'note'));
     slots.append (make ('span'), makeMeter ());
     memory.append (make ('span'), makeMeter ());
-    item.append (make ('div', 'host'), who, slots, memory, make ('div', 'runs'), make ('div', 'age muted'));
+    item.append (make ('div', 'host'), who, slots, memory, make ('div', 'reserved'), make ('div', 'age muted'));
     return item;
 }
 
@@ -65,10 +33,17 @@ function stateOf (host, isSilent, silentMs)
     return isSilent ? `no answer for ${duration (silentMs)}` : (!host.guest && words[host.state]) || host.slow || '';
 }
 
+function reservations ({cpus, memory_bytes: memory, gpus} = {})
+{
+    return joined (cpus?.reserved && `${count (cpus.reserved)} of ${count (cpus.total)} CPUs`,
+                   memory?.reserved && `${bytes (memory.reserved)} of ${bytes (memory.total)}`,
+                   gpus?.total && `${count (gpus.reserved)} of ${count (gpus.total)} GPUs`);
+}
+
 function updateHost (item, host, data, clock)
 {
     const silentMs = clock - host.heard_ms, isSilent = !(silentMs <= data.silent_ms);
-    const [machine, who, slots, memory, runs, age] = item.children;
+    const [machine, who, slots, memory, reserved, age] = item.children;
     const {total_bytes: total = 0, available_bytes: free = 0, jobs_bytes: jobs = 0} = host.memory ?? {};
     const note = host.guest || /^nothing waits/.test (host.why) ? '' : host.why; /* a guest's job says it */
     setClass (item, [isSilent && 'silent', host.follows && 'follows'].filter (Boolean).join (' '));
@@ -80,10 +55,7 @@ function updateHost (item, host, data, clock)
     setMeter (slots, host.slots ? `${count (host.slots_used)} of ${count (host.slots)}` : '', host.slots_used / host.slots);
     setMeter (memory, total && !host.follows ? `${bytes (total - free)} of ${bytes (total)}` : '', (total - free) / total);
     memory.title = jobs ? `jobs use ${bytes (jobs)}` : '';
-    keep (runs, isSilent ? [] : host.runs, ([kind]) => kind, ([kind]) => makeKind (data, kind), (label, [kind, n]) => {
-        setClass (label.firstElementChild, `swatch ${colourClass (kind)}`);
-        setText (label.lastElementChild, n > 1 ? `${count (n)} × ${kindName (data, kind)}` : kindName (data, kind));
-    });
+    setText (reserved, isSilent ? '' : reservations (host.resources));
     setText (age, 'age_ms' in host ? duration (Math.max (1000, host.age_ms)) : '');
 }
 

@@ -1,104 +1,102 @@
-/* Jobs: how far each kind of task is, in the colours of the slots above, and why a job is not faster. */
-import { COMMAND, byId, colourClass, count, duration, keep, kindName, make, setClass, setText, showCut } from './tools.js';
+/* Running and finished jobs: their progress, what their tasks use, and why they are not faster. */
+import { byId, bytes, colourClass, count, duration, joined, keep, kindName, make, makeLabel, plural, setClass, setLabel, setText, showCut,
+         titleOf } from './tools.js';
 import { askToCancel } from './ask.js';
 
 const KINDS_SHOWN = 8;
-const JOBS_WHOLE_MAX = 12; /* more jobs have one kind of task each, and no reasons */
+const JOBS_WHOLE_MAX = 12; /* more jobs are shown without reasons */
 
-function createKind ()
+const whose = (job) => job.user ? [job.user, job.from].filter (Boolean).join (' on ') : job.submitter;
+const hasEnded = (job) => 'ended_ms' in job;
+
+/* A job of an earlier release has no description, and so no total. */
+function updateProgress (row, job)
 {
-    const row = make ('li'), meter = make ('span', 'meter');
-    row.append (make ('span', 'kind'), meter, make ('span', 'numbers'));
-    row.firstElementChild.append (make ('span', 'swatch'), make ('span'));
-    meter.append (make ('i'));
-    meter.setAttribute ('role', 'progressbar');
-    return row;
+    const [meter, numbers] = row.children, {done = job.done, total, running, queued, failed} = job.description ?? {};
+    const percent = total ? Math.floor (100 * done / total) : null;
+    setClass (meter, total ? 'meter' : 'meter unknown');
+    setClass (meter.firstElementChild, colourClass (job));
+    meter.firstElementChild.style.transform = `scaleX(${total ? done / total : 0})`;
+    meter.ariaLabel = titleOf (job);
+    meter.ariaValueNow = percent;
+    setText (numbers, joined (total ? `${count (done)} of ${count (total)} (${percent} %)` : `${count (done)} done`,
+                              !total && !hasEnded (job) && 'total unknown', running && `${count (running)} running`,
+                              queued && `${count (queued)} queued`, failed && `${count (failed)} failed`));
 }
 
-function numbersOf (kind)
+/* Return the table of a job: its measured tasks, or else its kinds of subtask. */
+function tableOf (job, data)
 {
-    const parts = [kind.known ? `${count (kind.done)} of ${count (kind.known)}` : count (kind.done)];
-    if (kind.running)
-        parts.push (`${count (kind.running)} run`);
-    if (kind.mean_us)
-        parts.push (`${duration (kind.mean_us / 1000)} each`);
-    if (kind.failed)
-        parts.push (`${count (kind.failed)} failed`);
-    return parts.join (' · ');
+    const {reported, heaviest = [], latest = []} = job.description ?? {}, known = (n, format) => n ? format (n) : '–';
+    const tasks = [...new Map ([...heaviest, ...latest].map ((task) => [task.number, task])).values ()];
+    if (reported)
+        return [['Largest and latest', 'Peer', 'Elapsed', 'CPU time', 'Peak memory'], ...tasks.map ((task) =>
+            [`#${task.number}`, task.peer, known (task.run_ms, duration), known (task.cpu_ms, duration), known (task.memory_bytes, bytes)])];
+    const kinds = (job.kinds ?? []).filter ((kind) => kindName (data, kind.kind)).slice (0, KINDS_SHOWN);
+    return [['Task', 'Done', 'Running', 'Failed', 'Mean time'], ...kinds.map ((kind) =>
+        [kindName (data, kind.kind), count (kind.done), count (kind.running), count (kind.failed), known (kind.mean_us / 1000, duration)])];
 }
 
-function updateKind (row, kind, data)
+function updateTasks (box, job, data)
 {
-    const [name, meter, numbers] = row.children, part = kind.known ? Math.min (1, kind.done / kind.known) : 0;
-    setClass (name.firstElementChild, `swatch ${colourClass (kind.kind)}`);
-    setText (name.lastElementChild, kindName (data, kind.kind));
-    setClass (meter.firstElementChild, colourClass (kind.kind));
-    meter.firstElementChild.style.transform = `scaleX(${part})`;
-    meter.setAttribute ('aria-label', kindName (data, kind.kind));
-    meter.setAttribute ('aria-valuenow', Math.round (100 * part));
-    setText (numbers, numbersOf (kind));
+    const {measured, cpu_ms: cpu, cpu_max_ms: most, memory_max_bytes: memory} = job.description ?? {}, rows = tableOf (job, data);
+    box.hidden = rows.length < 2;
+    setText (box.firstElementChild, joined (cpu && `CPU time per task ${duration (cpu / measured)}, at most ${duration (most)}`,
+                                            memory && `peak memory ${bytes (memory)}`) || 'Tasks');
+    keep (box.lastElementChild, rows.entries (), ([i]) => i, () => make ('tr'), (row, [i, cells]) =>
+        keep (row, cells.entries (), ([k]) => k, () => make (i ? 'td' : 'th'), (cell, [, text]) => setText (cell, text)));
 }
 
 function expectedEnd (job, data)
 {
+    if (hasEnded (job))
+        return job.state;
     if (data.hosts.find ((host) => host.name === job.host)?.state === 'silent')
         return 'its host is silent';
     if (job.state !== 'running')
-        return job.state === 'lost' ? 'lost: no peer can go on with it' : 'waits for its start time';
+        return job.state === 'lost' ? 'lost: no peer can go on with it' : 'waiting';
     return !job.left_ms ? '' : job.left_ms < 1000 ? 'almost done' : `about ${duration (job.left_ms)} left`;
 }
 
-function createJob (job)
+function createJob ()
 {
     const item = make ('li'), head = make ('div', 'job-head'), cancel = make ('button', '', 'Cancel');
     cancel.type = 'button';
     cancel.addEventListener ('click', () => askToCancel (item.job, titleOf (item.job), whose (item.job)));
-    head.append (make ('h3'), make ('span', 'muted'), make ('span', 'end'), cancel);
-    item.append (head, make ('ul', 'kinds plain'), make ('p', 'why'));
-    item.querySelector ('.kinds').setAttribute ('aria-label', 'Progress by kind of task');
+    head.append (makeLabel ('h3'), make ('span', 'muted'), make ('span', 'end'), cancel);
+    const progress = make ('div', 'progress'), meter = make ('span'), tasks = make ('details', 'tasks');
+    meter.append (make ('i'));
+    meter.setAttribute ('role', 'progressbar');
+    progress.append (meter, make ('span', 'numbers'));
+    tasks.append (make ('summary'), make ('table'));
+    item.append (head, progress, make ('p', 'why'), tasks);
     return item;
-}
-
-/* Of a job of peer-run, only the commands count: its other tasks wait, or hold slots for them. */
-const isHelper = (name = '') => name.startsWith ('command.') && name !== COMMAND;
-
-const titleOf = (job) => isHelper (job.name) ? 'commands' : job.name || 'a job';
-
-const whose = (job) => job.user ? [job.user, job.from].filter (Boolean).join (' on ') : job.submitter;
-
-/* The root only waits for the others. A peer that tells no kinds still says how far the whole job is. */
-function kindsOf (job, data)
-{
-    const known = job.kinds.filter ((kind) => (kind.known || kind.done || kind.running) && !isHelper (data.kinds[kind.kind]));
-    const below = known.filter ((kind) => kind.known > 1 || kindName (data, kind.kind) !== job.name);
-    if (known.length)
-        return (below.length ? below : known).sort ((a, b) => a.kind - b.kind);
-    return job.known && !isHelper (job.name) ? [{kind: data.kinds.indexOf (job.name), done: job.done, known: job.known}] : [];
 }
 
 function updateJob (item, job, data)
 {
-    const [title, about, end, cancel] = item.firstElementChild.children, [, kinds, why] = item.children;
-    const all = kindsOf (job, data);
+    const [head, progress, why, tasks] = item.children, [title, about, end, cancel] = head.children;
+    const ago = (ms) => `${duration (Math.max (ms, 1000))} ago`;
     item.job = job;
-    setText (title, titleOf (job));
-    setText (about, [whose (job) && `by ${whose (job)}`, job.user && job.submitter,
-                     job.age_ms && `${duration (Math.max (job.age_ms, 1000))} ago`,
-                     job.peers > 1 && `${count (job.peers)} peers work`].filter (Boolean).join (' · '));
+    item.dataset.state = job.state;
+    setLabel (title, job);
+    title.title = joined (job.id, job.submitter);
+    setText (about, joined (whose (job) && `by ${whose (job)}`, job.age_ms && `submitted ${ago (job.age_ms)}`,
+                            job.peers > 1 && plural (job.peers, 'peer'), job.run_ms && `took ${duration (job.run_ms)}`,
+                            hasEnded (job) && `ended ${ago (data.now_ms - job.ended_ms)}`));
     setText (end, expectedEnd (job, data));
-    cancel.hidden = job.state === 'lost';
-    cancel.setAttribute ('aria-label', `Cancel ${titleOf (job)} of ${whose (job) || 'somebody'}`);
-    keep (kinds, all.slice (0, KINDS_SHOWN), (kind) => kind.kind, createKind, (row, kind) => updateKind (row, kind, data));
-    const unknown = job.state === 'running' && !job.host && 'Its peer takes no connections, so only other hosts tell of this job.';
-    const words = [job.why, job.bystanders, unknown, all.length > KINDS_SHOWN && `${all.length - KINDS_SHOWN} more kinds of task are not shown.`];
-    setText (why, words.filter (Boolean).join (' — '));
+    cancel.hidden = job.state === 'lost' || hasEnded (job);
+    cancel.ariaLabel = `Cancel ${titleOf (job)} of ${whose (job) || 'somebody'}`;
+    updateProgress (progress, job);
+    updateTasks (tasks, job, data);
+    setText (why, joined (job.why, job.bystanders, job.description?.unused));
     why.hidden = !why.textContent;
 }
 
 function matches (job, data, words)
 {
     const text = [titleOf (job), job.name, job.id, job.submitter, job.user, job.from, job.state,
-                  ...job.kinds.map ((kind) => kindName (data, kind.kind))].join (' ').toLowerCase ();
+                  ...(job.kinds ?? []).map ((kind) => kindName (data, kind.kind))].join (' ').toLowerCase ();
     return words.every ((word) => text.includes (word));
 }
 
@@ -106,7 +104,10 @@ export function drawJobs (data)
 {
     const words = byId ('find').value.toLowerCase ().split (/\s+/).filter (Boolean);
     const jobs = data.jobs.filter ((job) => matches (job, data, words));
-    keep (byId ('jobs'), jobs, (job) => job.id, createJob, (item, job) => updateJob (item, job, data));
+    const finished = data.finished.filter ((job) => matches (job, data, words));
+    for (const [id, list] of Object.entries ({jobs, finished}))
+        keep (byId (id), list, (job) => job.id, createJob, (item, job) => updateJob (item, job, data));
+    byId ('finished-box').hidden = !finished.length;
     setClass (byId ('jobs'), jobs.length > JOBS_WHOLE_MAX ? 'plain scrolls brief' : 'plain scrolls');
     setText (byId ('jobs-count'), words.length ? `${count (jobs.length)} of ${count (data.jobs.length)}` : '');
     byId ('jobs-empty').hidden = data.jobs.length > 0;

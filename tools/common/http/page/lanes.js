@@ -1,10 +1,12 @@
 /* A row for each slot and a bar for each task over the last minutes. The bars of a host are one canvas: thousands of
  * elements that move each second would cost the browser too much. Arrow keys go from bar to bar. */
-import { N_COLOURS, byHost, byId, colourClass, count, duration, keep, kindName, make, makeKind, setClass, setText, showCut } from './tools.js';
+import { N_COLOURS, byHost, byId, colourOf, count, duration, joined, keep, kindName, make, makeLabel, setClass, setLabel, setText, showCut,
+         titleOf } from './tools.js';
 
 const GAP = 3;
 const shown = new Map (); /* canvas -> what it shows */
-let data, clock, chosen;
+const SPANS_S = [10, 15, 20, 30, 40, 50, 75, 100, 150, 200, 300]; /* each divides into the five parts of the axis */
+let data, clock, chosen, spanMs;
 
 const rowHeight = (nLanes) => nLanes <= 8 ? 12 : nLanes <= 32 ? 8 : 5;
 
@@ -18,19 +20,19 @@ function readColours ()
             track: read ('--track'), surface: read ('--surface'), text: read ('--text')};
 }
 
-const xOf = (view, ms) => (1 - (clock - ms) / data.window_ms) * view.width;
+const xOf = (view, ms) => (1 - (clock - ms) / spanMs) * view.width;
 
 /* Between two tasks there is always a line, and no task is too short to be seen. */
-function drawBar (context, view, bar, y, colours)
+function drawBar (context, view, bar, colour, y, colours)
 {
-    const [kind, , begin, end] = bar;
+    const [, , begin, end] = bar;
     const x = Math.max (0, xOf (view, begin)), right = xOf (view, end || view.end);
     const width = Math.max (1, right - x - (right - x > 3 ? 1 : 0));
     if (right < 0)
         return;
-    context.fillStyle = kind < 0 ? colours.none : colours.kinds[kind % N_COLOURS];
+    context.fillStyle = colour < 0 ? colours.none : colours.kinds[colour % N_COLOURS];
     context.fillRect (x, y, width, view.height);
-    if (kind >= 0 && Math.floor (kind / N_COLOURS) % 2) {
+    if (colour >= N_COLOURS) {
         context.fillStyle = colours.surface;
         for (let at = x + 3; at < x + width - 1; at += 5)
             context.fillRect (at, y, 1.5, view.height);
@@ -60,8 +62,8 @@ function draw (canvas, host, lanes, height, colours)
         const view = {canvas, width, height, lane: i, end};
         context.fillStyle = colours.track;
         context.fillRect (0, i * (height + GAP), width, height);
-        for (const bar of lane.bars)
-            drawBar (context, view, bar, i * (height + GAP), colours);
+        for (const [k, bar] of lane.bars.entries ())
+            drawBar (context, view, bar, colourOf (data.all[lane.owners[k]]), i * (height + GAP), colours);
     });
 }
 
@@ -69,12 +71,11 @@ function draw (canvas, host, lanes, height, colours)
 
 function describe (host, lane, bar)
 {
-    const [kind, job, begin, end, n] = bar;
+    const [kind, , begin, end, n] = bar, job = data.all[lane.owners[lane.bars.indexOf (bar)]];
     const end_ms = end || Math.min (clock, Math.max (host.heard_ms, begin));
     const many = n > 1 ? `${count (n)} tasks in ` : '';
     const when = end ? `, ended ${duration (clock - end)} ago` : ', runs';
-    const of = data.jobs[job] ? `\njob of ${data.jobs[job].submitter || data.jobs[job].host || '?'}` : '';
-    return `${kindName (data, kind)}\n${many}${duration (end_ms - begin)}${when}\n${host.name}, slot ${lane.slot + 1}${of}`;
+    return `${joined (titleOf (job), kindName (data, kind))}\n${many}${duration (end_ms - begin)}${when}\n${host.name}, slot ${lane.slot + 1}`;
 }
 
 function showTip (text, x, y)
@@ -91,8 +92,8 @@ function pointAt (event)
 {
     const {host, lanes, height} = shown.get (event.currentTarget);
     const lane = lanes[Math.floor (event.offsetY / (height + GAP))];
-    const at = clock - (1 - event.offsetX / event.currentTarget.clientWidth) * data.window_ms;
-    const slack = data.window_ms / event.currentTarget.clientWidth;
+    const at = clock - (1 - event.offsetX / event.currentTarget.clientWidth) * spanMs;
+    const slack = spanMs / event.currentTarget.clientWidth;
     const bar = lane?.bars.find (([, , begin, end]) => at >= begin - slack && at <= (end || clock) + slack);
     showTip (bar ? describe (host, lane, bar) : '', event.clientX, event.clientY);
 }
@@ -149,29 +150,40 @@ function updateHost (row, {host, lanes}, colours)
 {
     const height = rowHeight (lanes.length);
     const isSilent = clock - host.heard_ms > data.silent_ms, [name, used] = row.firstElementChild.children;
-    const canvas = row.lastElementChild, runs = host.runs.map (([kind, n]) => `${n} × ${kindName (data, kind)}`).join (', ');
+    const canvas = row.lastElementChild;
     setClass (row, isSilent ? 'lane-host silent' : 'lane-host');
     setText (name, host.name);
     name.title = host.name;
     setText (used, isSilent ? 'silent' : `${host.slots_used}/${host.slots}`);
-    canvas.setAttribute ('aria-label', `${host.name}: ${host.slots_used} of ${host.slots} slots used. ${runs}. Arrow keys tell of each task.`);
+    canvas.setAttribute ('aria-label', `${host.name}: ${host.slots_used} of ${host.slots} slots used. Arrow keys tell of each task.`);
     shown.set (canvas, {host, lanes, height});
     draw (canvas, host, lanes, height, colours);
 }
 
-/* The kinds that took most of the time come first in memory, but stand in their own order: so none changes its place. */
+/* The timeline reaches back to the start of the oldest running job, or without one to the oldest bar. */
+function drawAxis ()
+{
+    const ages = data.jobs.filter ((job) => job.state === 'running').map ((job) => (job.age_ms ?? 0) + 1000);
+    const neededMs = Math.max (0, ...ages.length ? ages : data.lanes.map (({bars}) => clock - (bars[0]?.[2] ?? clock)));
+    const spanS = SPANS_S.find ((seconds) => seconds * 1000 >= neededMs) ?? SPANS_S.at (-1);
+    const format = (seconds) => spanS === 300 ? `${seconds / 60} min` : `${seconds} s`;
+    spanMs = spanS * 1000;
+    setText (byId ('span'), `the last ${format (spanS)}`);
+    keep (byId ('axis'), [5, 4, 3, 2, 1, 0], (i) => i, () => make ('span'), (tick, i) => setText (tick, i ? `−${format (spanS * i / 5)}` : 'now'));
+}
+
+/* List the jobs that fill most of the timeline. Runs of a periodic job share a name and a colour, and so an entry. */
 function drawLegend ()
 {
-    const times = new Map ();
+    const entries = new Map ();
     for (const lane of data.lanes)
-        for (const [kind, , begin, end] of lane.bars)
-            times.set (kind, (times.get (kind) ?? 0) + (end || clock) - begin);
-    const kinds = [...times].sort ((a, b) => b[1] - a[1]).slice (0, 12).map (([kind]) => kind).sort ((a, b) => a - b);
-    keep (byId ('legend'), kinds, (kind) => kindName (data, kind), (kind) => {
-        const item = make ('li');
-        item.append (makeKind (data, kind));
-        return item;
-    }, (item, kind) => setClass (item.querySelector ('.swatch'), `swatch ${colourClass (kind)}`));
+        for (const [k, [, , begin, end]] of lane.bars.entries ()) {
+            const job = data.all[lane.owners[k]], key = `${titleOf (job)} ${colourOf (job)}`;
+            if (!end || end > clock - spanMs)
+                entries.set (key, {key, job, ms: (entries.get (key)?.ms ?? 0) + (end || clock) - begin});
+        }
+    const largest = [...entries.values ()].sort ((a, b) => b.ms - a.ms).slice (0, 12).sort ((a, b) => a.key.localeCompare (b.key));
+    keep (byId ('legend'), largest, ({key}) => key, () => makeLabel ('li'), (item, {job}) => setLabel (item, job));
 }
 
 export function drawLanes (newData, newClock)
@@ -181,11 +193,14 @@ export function drawLanes (newData, newClock)
     const ofPeer = new Map ();
     for (const lane of data.lanes) {
         const host = data.hosts[lane.host];
+        if (host?.guest && host.state === 'paused') /* it only submits */
+            continue;
         if (host && !ofPeer.has (host))
             ofPeer.set (host, {host, lanes: []});
         ofPeer.get (host)?.lanes.push (lane);
     }
     const colours = readColours ();
+    drawAxis ();
     drawLegend ();
     keep (byId ('lanes'), [...ofPeer.values ()].sort ((a, b) => byHost (a.host, b.host)), ({host}) => host.address, createHost,
           (row, item) => updateHost (row, item, colours));

@@ -1,10 +1,11 @@
 /* The page asks its peer for the state of the cluster, which answers as soon as there is a newer one. Between two answers
  * the page's own clock goes on, so a host that has fallen silent turns grey in time. */
 import { askToRead, takeTokenOfLink, withToken } from './ask.js';
-import { drawFailures, drawHosts } from './hosts.js';
+import { drawFailures } from './failures.js';
+import { drawHosts } from './hosts.js';
 import { drawJobs } from './jobs.js';
 import { drawLanes } from './lanes.js';
-import { byId, count, duration, plural, setText } from './tools.js';
+import { assignColours, byId, count, duration, plural, setText } from './tools.js';
 import { drawUsers } from './users.js';
 
 const PATIENCE_MS = 5000; /* with the peer */
@@ -17,9 +18,10 @@ function summarize ()
 {
     const hosts = new Set (data.hosts.map ((peer) => peer.machine)).size;
     const peers = data.hosts.length + data.hosts_cut + data.unreached.length;
+    const queued = data.jobs.reduce ((sum, job) => sum + (job.description?.queued ?? 0), 0);
     return [plural (hosts, 'host'), peers !== hosts && plural (peers, 'peer'),
             `${count (data.slots_used)} of ${count (data.slots)} slots used`,
-            plural (data.jobs.length + data.jobs_cut, 'job')].filter (Boolean).join (' · ');
+            plural (data.jobs.length + data.jobs_cut, 'job'), queued && `${plural (queued, 'task')} queued`].filter (Boolean).join (' · ');
 }
 
 function drawState (lateMs)
@@ -62,6 +64,8 @@ async function look ()
     if (!answer.ok)
         return false;
     data = await answer.json ();
+    data.all = [...data.jobs, ...data.finished];
+    assignColours (data);
     receivedAt = performance.now ();
     draw ();
     return true;

@@ -84,25 +84,51 @@ export function bytes (n)
     return `${n >= 10 || i === 0 ? Math.round (n) : n.toFixed (1)} ${units[i]}`;
 }
 
-/* ---- colours of kinds: the same everywhere ------------------------------------------------------ */
+/* ---- names and colours of jobs: the same everywhere --------------------------------------------- */
 
-export const N_COLOURS = 7;
+export const N_COLOURS = 7; /* each also has a striped form */
+let colours = new Map (); /* by job id */
 
-export function colourClass (kind)
+export const titleOf = (job) => job?.description?.name || (job?.name?.startsWith ('command') ? 'commands' : job?.name) || 'other jobs';
+
+/* A job keeps its colour while it is listed. It gets the one that its name hashes to, unless another job on the timeline
+ * has that. Older jobs choose first, so that a reloaded page gives the same colours. */
+export function assignColours (data)
 {
-    if (kind < 0)
-        return '';
-    return `k${kind % N_COLOURS}${Math.floor (kind / N_COLOURS) % 2 ? ' striped' : ''}`;
+    const beginOf = (job) => 'ended_ms' in job ? job.ended_ms - job.run_ms : data.now_ms - (job.age_ms ?? 0);
+    const before = colours;
+    colours = new Map (data.all.filter ((job) => before.has (job.id)).map ((job) => [job.id, before.get (job.id)]));
+    for (const job of data.all.filter ((one) => !colours.has (one.id)).sort ((a, b) => beginOf (a) - beginOf (b))) {
+        const competes = (other) => !(other.ended_ms < beginOf (job) - (titleOf (other) === titleOf (job) ? 0 : data.window_ms));
+        const taken = new Set (data.all.filter (competes).map ((other) => colours.get (other.id)));
+        const hash = [...titleOf (job)].reduce ((sum, letter) => (sum * 31 + letter.codePointAt (0)) % 65521, 0);
+        const choices = Array.from ({length: 2 * N_COLOURS}, (_, i) => (hash + i) % N_COLOURS + (i < N_COLOURS ? 0 : N_COLOURS));
+        colours.set (job.id, choices.find ((colour) => !taken.has (colour)) ?? choices[0]);
+    }
 }
 
-/* Each command of peer-run is a subtask of this kind. */
-export const COMMAND = 'command.run';
+export const colourOf = (job) => colours.get (job?.id) ?? -1;
 
-export const kindName = (data, kind) => data.kinds[kind] === COMMAND ? 'commands' : data.kinds[kind] ?? 'other tasks';
-
-export function makeKind (data, kind, text = '')
+export function colourClass (job)
 {
-    const made = make ('span', 'kind');
-    made.append (make ('span', `swatch ${colourClass (kind)}`), make ('span', '', text || kindName (data, kind)));
+    const colour = colourOf (job);
+    return colour < 0 ? '' : `k${colour % N_COLOURS}${colour >= N_COLOURS ? ' striped' : ''}`;
+}
+
+/* Commands and Python calls all run in the tasks of one module, whose names mean nothing to users. */
+export const kindName = (data, kind) => data.kinds[kind]?.startsWith ('command.') ? '' : data.kinds[kind] ?? '';
+
+export function makeLabel (tag)
+{
+    const made = make (tag, 'kind');
+    made.append (make ('span'), make ('span'));
     return made;
 }
+
+export function setLabel (label, job, text = titleOf (job))
+{
+    setClass (label.firstElementChild, `swatch ${colourClass (job)}`);
+    setText (label.lastElementChild, text);
+}
+
+export const joined = (...parts) => parts.filter (Boolean).join (' · ');
