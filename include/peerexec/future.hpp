@@ -140,7 +140,7 @@ template <class Frame> __attribute__ ((noinline)) void defer (Frame *made)
 {
     peer_of_program ();
     made->code = PX_EAGAIN;
-    deferred_calls ().push_back ({made, &Frame::typed});
+    deferred_calls ().push_back ({made, &Frame::typed, required_outside ()});
 }
 
 template <class Result, class Frame, class... Given>
@@ -200,6 +200,41 @@ __attribute__ ((always_inline)) inline auto spawn (F &&function, Args &&...argum
         return detail::not_callable<F> ();
     }
 }
+
+/** Sets the resources of each call that this task or thread starts while the object exists, as px_task_require () does:
+ *
+ *      px::require each ({4, 0, 8 * PX_GIB});    // CPUs, GPUs, bytes of memory
+ *
+ *  These calls are always serialized. If one throws, its caller gets a px::error.
+ *  Since:     0.5 */
+class require
+{
+  public:
+    explicit require (const px_resources &each)
+    {
+        if (const px_call_stack *stack = px_call_stack_now ())
+            task_ = stack->task;
+        if (task_) {
+            before_.each = px_task_required (task_);
+            check (px_task_require (task_, &each));
+        } else {
+            before_ = std::exchange (detail::required_outside (), {each, px_task_require});
+        }
+    }
+    ~require ()
+    {
+        if (task_)
+            px_task_require (task_, &before_.each);
+        else
+            detail::required_outside () = before_;
+    }
+    require (const require &) = delete;
+    require &operator= (const require &) = delete;
+
+  private:
+    px_task *task_ = nullptr;
+    detail::requirement before_ = {};
+};
 
 /** A lambda that gets itself as its first argument: px::recursive ([] (auto self, long n) -> long { ... }). */
 template <class F> struct recursion {

@@ -208,7 +208,10 @@ void in_parts (const Range &range, size_t parts_max, Collect collect, const Args
     if (task)
         body (task);
     else if (n)
-        run_as_root (Frame::typed, body);
+        run_as_root (Frame::typed, [&body, required = required_outside ()] (px_task *root) {
+            check (required.apply (root));
+            body (root);
+        });
 }
 
 struct map_step {

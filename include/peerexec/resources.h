@@ -21,7 +21,7 @@ extern "C" {
 #define PX_MEMORY_MAX (UINT64_C (1) << 50)
 
 typedef struct px_resources {
-    uint32_t cpus;   /* number of slots; 0 = 1 */
+    uint32_t cpus;   /* number of slots, or all slots of a host that has fewer; 0 = 1 */
     uint32_t gpus;   /* number of whole NVIDIA GPUs */
     uint64_t memory; /* bytes, rounded up to MiB */
 } px_resources;
@@ -58,22 +58,21 @@ PX_API int px_granted_gpu (uint32_t index);
  *  PX_MAP_REQUIRING (px_peer * or px_task *, const px_resources *, function, const input_type *, n, result_type *).
  *  Since:     0.5 */
 #define PX_MAP_REQUIRING(where, each, name, items, n, results)                                     \
-    px_map_with_typed (PX_WHERE (where), each, PX_CALLS (name).px_typed, PX_CALLS (name).px_clear, \
-                       PX_ITEMS (PX_CALLS (name).px_items, items), n,                              \
-                       PX_RESULTS (PX_CALLS (name).px_results, results))
+    px_map_requiring (PX_WHERE (where), each, PX_CALLS (name).px_typed, PX_CALLS (name).px_clear,  \
+                      PX_ITEMS (PX_CALLS (name).px_items, items), n,                               \
+                      PX_RESULTS (PX_CALLS (name).px_results, results))
 
 /** Run a typed task for each item, with resources. Use PX_MAP_REQUIRING (), which calls this.
  *  Errors:    as px_task_require () and px_map_typed ()
  *  Threads:   Call it from the task itself, or without a task from any other thread.
  *  Since:     0.5 */
-PX_API px_err px_map_with_typed (px_where where, const px_resources *each,
-                                 const px_typed_task *typed, px_clear_fn *clear, const void *items,
-                                 size_t n_items, void *results);
+PX_API px_err px_map_requiring (px_where where, const px_resources *each,
+                                const px_typed_task *typed, px_clear_fn *clear, const void *items,
+                                size_t n_items, void *results);
 
-/** Set resources as px_task_require () does, for subtasks that adapt to what px_granted () returns, as the commands of
- *  peer-run do. On a host with fewer slots, such a subtask gets all of them. On a host with a release before 0.5, it
- *  gets no reservation.
- *  Units:     `gpu` is a device number that the subtask needs among its GPUs if the host has it; -1 = any.
+/** Set resources as px_task_require () does, but also use hosts with a release before 0.5, where nothing is reserved.
+ *  This is for runtimes that have their own fallback there, as the commands of peer-run do.
+ *  Units:     `gpu` is the device number that a subtask with one GPU must get; -1 = any.
  *  Errors:    as px_task_require ()
  *  Threads:   Call it only from the task itself.
  *  Since:     0.5 */

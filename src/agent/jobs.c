@@ -356,6 +356,8 @@ static void begin_run (pxi_agent *agent, pxi_agent_executor *executor, const pxi
         .repeats = action->repeats, .talks = run->talks, .stays = action->attempt.stays != 0,
         .n_data = action->attempt.n_data, .input = input,
         .shared = pxi_bytes_acquire (shared.second), .shared_id = action->attempt.shared_blob,
+        .granted = {action->attempt.resources.cpus, action->attempt.resources.memory_mib,
+                    action->gpus},
         .trail = action->attempt.trail);
     pxi_executors_submit (executor, command);
     if (run->talks)

@@ -57,6 +57,7 @@ static void step_once (pxi_agent *agent, pxi_event *event)
     pxi_actions actions;
     event->now_ns = pxi_clock_ns ();
     pxi_core_step (agent->core, event, &actions);
+    pxi_neighbours_publish (agent);
     pxi_apply_all (agent, &actions);
 }
 

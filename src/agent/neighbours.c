@@ -5,7 +5,10 @@
  * of used slots to the neighbours that yield. Guests do not yield: a program always has its own slots.
  *
  * A rise is sent at once, and a fall after HOLD_NS, so short tasks cost few datagrams. A count lapses unless it is
- * renewed, so a program that is stopped or killed leaves no processors idle. */
+ * renewed, so a program that is stopped or killed leaves no processors idle.
+ *
+ * Reservations of CPUs, memory and GPUs must be exact, so they are in a table (agent/reservations.h), and a datagram only
+ * announces a change. A peer that dies announces nothing, so the table is also read every RENEW_NS unless it is empty. */
 #include "agent/neighbours.h"
 
 #include <errno.h>
@@ -18,18 +21,20 @@
 
 #include "agent/event_loop.h"
 #include "agent/loop.h"
+#include "agent/reservations.h"
 #include "agent/state.h"
 #include "agent/watch.h"
+#include "base/capacity.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/number.h"
 
-enum { N_SEATS = 64, READ_MAX = 4 * N_SEATS };
-enum { GREETS = 1, YIELDS = 2 };
+enum { N_SEATS = PXI_SEATS_MAX, READ_MAX = 4 * N_SEATS };
+enum { GREETS = 1, YIELDS = 2, RESERVES = 4 };
 #define HOLD_NS (20 * PXI_MS)
 #define RENEW_NS (500 * PXI_MS)
 #define LAPSE_NS (3 * RENEW_NS)
-/* A guest gets only greetings, which need no system call in each pass. */
+/* Until somebody reserves, a guest gets only greetings, which need no system call in each pass. */
 #define GUEST_READS_NS PXI_MS
 
 /* Later versions may add fields at the end. */
@@ -39,6 +44,7 @@ typedef struct datagram {
     uint32_t seat, flags;
     uint32_t slots; /* 0 = set by number, and not counted */
     uint32_t used;
+    uint64_t allocation; /* Slurm's job id; 0 = none. Since 0.5.0 */
 } datagram;
 
 typedef struct pxi_neighbours {
@@ -50,7 +56,11 @@ typedef struct pxi_neighbours {
     uint64_t sent_ns, read_ns;
     uint64_t fell_ns;  /* time since which fewer slots are used than was sent; 0 = as many are */
     uint32_t n_beside; /* as the core knows it */
-    pxi_agent_alarm due, lapse;
+    uint64_t occupied; /* a bit for each seat that has another peer */
+    bool hears_reservations;
+    pxi_reservations *table; /* NULL = this peer reserves alone */
+    pxi_host_use published, beside;
+    pxi_agent_alarm due, lapse, renewal;
 } pxi_neighbours;
 
 static socklen_t name_seat (uint32_t seat, struct sockaddr_un *name)
@@ -73,12 +83,65 @@ static void send_to (pxi_neighbours *all, uint64_t seats, uint32_t flags)
         socklen_t size = name_seat (seat, &name);
         if (sendto (fd, &sent, sizeof sent, MSG_NOSIGNAL, (struct sockaddr *)&name, size) < 0 &&
             errno == ECONNREFUSED)
-            all->yielding &= ~(UINT64_C (1) << seat);
+            all->occupied &= ~(UINT64_C (1) << seat);
     }
+    all->yielding &= all->occupied;
     pxi_descriptor_close (fd);
 }
 
+/* ---- reservations ---------------------------------------------------------------------------- */
+
+static bool is_same_use (const pxi_host_use *one, const pxi_host_use *other)
+{
+    return one->cpus == other->cpus && one->memory_mib == other->memory_mib &&
+           one->busy_memory_mib == other->busy_memory_mib && one->gpus == other->gpus &&
+           one->busy_gpus == other->busy_gpus && one->drain_ticket == other->drain_ticket &&
+           one->drain.cpus == other->drain.cpus && one->drain.gpus == other->drain.gpus &&
+           one->drain.memory_mib == other->drain.memory_mib &&
+           one->drain.flags == other->drain.flags;
+}
+
+static void tell_beside (pxi_agent *agent)
+{
+    const pxi_neighbours *all = agent->neighbours;
+    pxi_agent_step (
+        agent,
+        &(pxi_event){.kind = PXI_EV_NEIGHBOURS, .count = all->n_beside, .beside = &all->beside});
+}
+
+static void exchange (pxi_agent *agent, void *unused)
+{
+    static const pxi_host_use none;
+    pxi_neighbours *all = agent->neighbours;
+    const uint64_t now_ns = pxi_clock_ns ();
+    const pxi_host_use before = all->beside;
+    all->beside =
+        pxi_reservations_exchange (all->table, &all->published, now_ns, now_ns + LAPSE_NS);
+    if (!is_same_use (&all->published, &none) || !is_same_use (&all->beside, &none))
+        pxi_agent_alarm_after (agent, &all->renewal, exchange, NULL, RENEW_NS);
+    if (!is_same_use (&all->beside, &before))
+        tell_beside (agent);
+}
+
+void pxi_neighbours_publish (pxi_agent *agent)
+{
+    pxi_neighbours *all = agent->neighbours;
+    if (!all || !all->table)
+        return;
+    const pxi_host_use use = pxi_core_host_use (agent->core);
+    if (is_same_use (&use, &all->published))
+        return;
+    all->published = use;
+    exchange (agent, NULL);
+    send_to (all, all->occupied, RESERVES);
+}
+
 /* ---- the counts of others -------------------------------------------------------------------- */
+
+static bool shares_cpus (const pxi_neighbours *all, const datagram *other)
+{
+    return other->processors & all->own.processors && other->allocation == all->own.allocation;
+}
 
 /* Tell the core how many of its slots the neighbours use. A neighbour with more slots has processors besides ours,
  * which count first. */
@@ -89,8 +152,7 @@ static void count (pxi_agent *agent, void *unused)
     uint32_t most = all->own.slots;
     for (uint32_t i = 0; i < N_SEATS; i++) {
         const datagram *seat = &all->seats[i];
-        if (!seat->used || now_ns - all->heard_ns[i] >= LAPSE_NS ||
-            !(seat->processors & all->own.processors))
+        if (!seat->used || now_ns - all->heard_ns[i] >= LAPSE_NS || !shares_cpus (all, seat))
             continue;
         used += seat->used;
         most = pxi_max (most, seat->slots);
@@ -111,10 +173,11 @@ static void hear (pxi_agent *agent, const datagram *heard)
     bool yields = heard->flags & YIELDS, is_new = heard->peer != all->seats[heard->seat].peer;
     all->seats[heard->seat] = *heard;
     all->heard_ns[heard->seat] = pxi_clock_ns ();
+    all->occupied |= seat;
     all->yielding = yields ? all->yielding | seat : all->yielding & ~seat;
     if ((heard->flags & GREETS) && (all->own.flags & YIELDS))
         send_to (all, seat, 0);
-    if (yields && is_new && (heard->processors & all->own.processors))
+    if (yields && is_new && shares_cpus (all, heard) && (agent->config.guest || agent->shares_host))
         pxi_agent_step (
             agent,
             &(pxi_event){.kind = PXI_EV_NEIGHBOURS, .peer = heard->peer, .count = all->n_beside});
@@ -129,15 +192,23 @@ void pxi_neighbours_read (pxi_agent *agent)
         return;
     bool yields = all->own.flags & YIELDS;
     uint64_t now_ns = yields ? 0 : pxi_clock_ns ();
-    if (!yields && now_ns - all->read_ns < GUEST_READS_NS)
+    if (!yields && !all->hears_reservations && now_ns - all->read_ns < GUEST_READS_NS)
         return;
     all->read_ns = now_ns;
     datagram heard;
-    uint32_t n = 0;
+    uint32_t n = 0, flags = 0;
     for (ssize_t size; n < READ_MAX && (size = recv (all->fd, &heard, sizeof heard, 0)) >= 0; n++) {
-        if (size == sizeof heard && heard.seat < N_SEATS && heard.seat != all->own.seat)
-            hear (agent, &heard);
+        if ((size_t)size < offsetof (datagram, allocation) || heard.seat >= N_SEATS ||
+            heard.seat == all->own.seat)
+            continue;
+        if (size != sizeof heard)
+            heard.allocation = all->own.allocation;
+        flags |= heard.flags;
+        hear (agent, &heard);
     }
+    all->hears_reservations |= (flags & RESERVES) != 0;
+    if (flags & RESERVES && all->table)
+        exchange (agent, NULL);
     if (n && yields)
         count (agent, NULL);
 }
@@ -194,24 +265,33 @@ static bool take_seat (pxi_neighbours *all)
     return false;
 }
 
-/* A guest whose slots are set by number is not counted. It takes a seat only to learn which peer to ask last. */
+/* Slots that are set by number are not counted, but reservations are. */
 void pxi_neighbours_open (pxi_agent *agent)
 {
     static const pxi_watch watch = {.kind = PXI_WATCH_LOOP};
-    bool is_guest = agent->config.guest;
-    pxi_neighbours *all = is_guest || agent->shares_host ? calloc (1, sizeof *all) : NULL;
+    const bool yields = !agent->config.guest && agent->shares_host;
+    pxi_neighbours *all = calloc (1, sizeof *all);
     if (!all)
         return;
     agent->neighbours = all;
     all->own = (datagram){.peer = agent->id,
                           .processors = fold_affinity (),
-                          .flags = is_guest ? 0 : YIELDS,
+                          .flags = yields ? YIELDS : 0,
+                          .allocation = pxi_capacity_allocation (),
                           .slots = agent->shares_host ? agent->config.slots : 0};
     all->fd = socket (AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (take_seat (all) && pxi_turn_watch (&agent->loop->turn, all->fd, (void *)&watch))
-        send_to (all, ~(UINT64_C (1) << all->own.seat), GREETS);
-    else
+    if (!take_seat (all) || !pxi_turn_watch (&agent->loop->turn, all->fd, (void *)&watch)) {
         pxi_neighbours_close (agent);
+        return;
+    }
+    all->occupied = ~(UINT64_C (1) << all->own.seat);
+    send_to (all, all->occupied, GREETS);
+    all->table = pxi_reservations_new (all->own.seat, all->own.allocation,
+                                       pxi_core_resources (agent->core).capacity);
+    if (!all->table)
+        return;
+    tell_beside (agent); /* a neighbour may start at any moment */
+    exchange (agent, NULL);
 }
 
 void pxi_neighbours_close (pxi_agent *agent)
@@ -221,6 +301,8 @@ void pxi_neighbours_close (pxi_agent *agent)
         return;
     all->own.used = 0;
     send_to (all, all->yielding, 0);
+    pxi_reservations_free (&all->table);
+    pxi_agent_alarm_off (agent, &all->renewal);
     pxi_agent_alarm_off (agent, &all->due);
     pxi_agent_alarm_off (agent, &all->lapse);
     pxi_descriptor_close (all->fd);

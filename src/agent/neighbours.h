@@ -1,4 +1,4 @@
-/* Neighbours: the other peers of this host, with which this one shares its processors. */
+/* Neighbours: the other peers of this host, with which this one shares its CPUs, memory and GPUs. */
 #ifndef PXI_AGENT_NEIGHBOURS_H
 #define PXI_AGENT_NEIGHBOURS_H
 
@@ -11,5 +11,7 @@ void pxi_neighbours_close (pxi_agent *agent);
 void pxi_neighbours_read (pxi_agent *agent);
 /* Send this peer's count if it is due. Call this before messages leave. */
 void pxi_neighbours_send (pxi_agent *agent);
+/* Publish this peer's reservations if they have changed. Call this after each step of the core. */
+void pxi_neighbours_publish (pxi_agent *agent);
 
 #endif

@@ -452,7 +452,7 @@ static bool take_item (pxi_agent *agent, pxi_agent_executor *executor, const pxi
     return false;
 }
 
-/* Take subtasks that make or name data. */
+/* Take subtasks with data or resources. */
 static void on_handed (pxi_agent *agent, pxi_agent_executor *executor, const pxi_note_taken *batch)
 {
     for (uint32_t i = 0; i < batch->n; i++) {

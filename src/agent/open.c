@@ -34,6 +34,7 @@
 #include "agent/users.h"
 #include "base/assert.h"
 #include "base/cgroup.h"
+#include "base/capacity.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/thread.h"
@@ -239,6 +240,11 @@ static px_err open_core (pxi_agent *agent, const pxi_address *address, char *why
     config.self.result_max = (uint32_t)agent->config.result_size_max;
     memcpy (config.self.name, agent->name, sizeof config.self.name);
     fill_modules (agent, &config.self);
+    pxi_gpus gpus;
+    pxi_capacity_gpus (&gpus);
+    config.n_gpus = gpus.n;
+    config.memory_mib = (uint32_t)(pxi_capacity_memory_bytes () >> 20);
+    config.job_memory_mib = (uint32_t)pxi_limits_of (&agent->config).job_memory_mib;
     config.seed = agent->config.seed;
     config.now_ns = pxi_clock_ns ();
     config.detect_ns = agent->config.detect_ns;

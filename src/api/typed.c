@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <peerexec/typed.h>
+#include <peerexec/resources.h>
 
 #include "api/job.h"
 #include "api/peer.h"
@@ -16,7 +16,8 @@
 
 #define ORDER_MARK UINT64_C (0x7265646f207870ff)
 
-typedef enum order_kind { ORDER_MAP = 1, ORDER_SUM } order_kind;
+/* ORDER_REQUIRING has a px_resources in place of the shared bytes. */
+typedef enum order_kind { ORDER_MAP = 1, ORDER_SUM, ORDER_REQUIRING } order_kind;
 
 typedef struct order {
     uint64_t mark;
@@ -88,20 +89,23 @@ typedef struct with_arrays {
     const void *items;
     size_t n;
     void *results;
+    const px_resources *each; /* NULL = none */
 } with_arrays;
 
 static px_err map_arrays (px_task *task, void *context)
 {
     const with_arrays *all = context;
-    return all->n == 1 ? all->typed->typed (task, all->items, all->results)
-                       : pxi_arrays_map (task, all->typed, all->items, all->n, all->results);
+    PX_TRY (px_task_require (task, all->each));
+    return all->n == 1 && !all->each
+               ? all->typed->typed (task, all->items, all->results)
+               : pxi_arrays_map (task, all->typed, all->items, all->n, all->results);
 }
 
 px_err px_run_typed (px_where from, const px_typed_task *typed, const void *input, void *result)
 {
     if (result && module_of_call (from.peer, from.module, typed))
         return px_call_root (from.peer, from.module, typed, map_arrays,
-                             &(with_arrays){typed, input, 1, result}, NULL);
+                             &(with_arrays){typed, input, 1, result, NULL}, NULL);
     return run (from, typed, input, typed->input_size, result, typed->result_size);
 }
 
@@ -148,15 +152,15 @@ static px_err map_in_task (px_task *task, const px_typed_task *typed, px_clear_f
 }
 
 static px_err map_as_job (px_where from, const px_typed_task *typed, px_clear_fn *clear,
-                          const pxi_mapping *all)
+                          const pxi_mapping *all, order_kind kind)
 {
     size_t items_size = all->n_items * all->item_size;
     size_t size = sizeof (order) + items_size + all->shared_size;
     order *root = malloc (size);
     if (!root)
         return refuse (from, typed, PX_ENOMEM, "out of memory while copying the items of a map");
-    *root = (order){
-        .mark = ORDER_MARK, .kind = ORDER_MAP, .begin = all->shared_size, .end = all->n_items};
+    *root =
+        (order){.mark = ORDER_MARK, .kind = kind, .begin = all->shared_size, .end = all->n_items};
     char *items = memcpy (root + 1, all->items, items_size);
     clear_all (clear, items, all->item_size, all->n_items);
     if (all->shared_size)
@@ -166,9 +170,10 @@ static px_err map_as_job (px_where from, const px_typed_task *typed, px_clear_fn
     return err;
 }
 
-px_err px_map_shared_typed (px_where from, const px_typed_task *typed, px_clear_fn *clear,
-                            const void *items, size_t n_items, void *results, const void *shared,
-                            size_t shared_size)
+/* `each` is only for a call from outside of all tasks, without shared bytes. */
+static px_err map (px_where from, const px_resources *each, const px_typed_task *typed,
+                   px_clear_fn *clear, const void *items, size_t n_items, void *results,
+                   const void *shared, size_t shared_size)
 {
     if (!n_items)
         return PX_OK;
@@ -182,13 +187,38 @@ px_err px_map_shared_typed (px_where from, const px_typed_task *typed, px_clear_
         return refuse (from, typed, PX_EINVAL,
                        "a task with arrays takes no broadcast data: add it to the input");
     if (has_arrays)
-        return from.task ? pxi_arrays_map (from.task, typed, items, n_items, results)
-                         : px_call_root (from.peer, from.module, typed, map_arrays,
-                                         &(with_arrays){typed, items, n_items, results}, NULL);
-    const pxi_mapping all = {items,  typed->input_size, n_items, results, typed->result_size,
-                             shared, shared_size};
+        return from.task
+                   ? pxi_arrays_map (from.task, typed, items, n_items, results)
+                   : px_call_root (from.peer, from.module, typed, map_arrays,
+                                   &(with_arrays){typed, items, n_items, results, each}, NULL);
+    const pxi_mapping all = {items,
+                             typed->input_size,
+                             n_items,
+                             results,
+                             typed->result_size,
+                             each ? each : shared,
+                             each ? sizeof *each : shared_size};
     return from.task ? map_in_task (from.task, typed, clear, all)
-                     : map_as_job (from, typed, clear, &all);
+                     : map_as_job (from, typed, clear, &all, each ? ORDER_REQUIRING : ORDER_MAP);
+}
+
+px_err px_map_shared_typed (px_where from, const px_typed_task *typed, px_clear_fn *clear,
+                            const void *items, size_t n_items, void *results, const void *shared,
+                            size_t shared_size)
+{
+    return map (from, NULL, typed, clear, items, n_items, results, shared, shared_size);
+}
+
+px_err px_map_requiring (px_where from, const px_resources *each, const px_typed_task *typed,
+                         px_clear_fn *clear, const void *items, size_t n_items, void *results)
+{
+    if (!from.task)
+        return map (from, each, typed, clear, items, n_items, results, NULL, 0);
+    const px_resources before = px_task_required (from.task);
+    PX_TRY (px_task_require (from.task, each));
+    const px_err err = px_map_typed (from, typed, clear, items, n_items, results);
+    px_task_require (from.task, &before);
+    return err;
 }
 
 px_err px_map_typed (px_where from, const px_typed_task *typed, px_clear_fn *clear,
@@ -245,7 +275,8 @@ static bool is_order (const px_typed_task *typed, const order *given, size_t siz
     if (size < sizeof *given || given->mark != ORDER_MARK)
         return false;
     size_t rest = size - sizeof *given;
-    if (given->kind == ORDER_MAP)
+    if (given->kind == ORDER_MAP ||
+        (given->kind == ORDER_REQUIRING && given->begin == sizeof (px_resources)))
         return typed->input_size && given->begin <= rest &&
                (rest - given->begin) / typed->input_size == given->end &&
                (rest - given->begin) % typed->input_size == 0;
@@ -278,7 +309,7 @@ px_err px_root_typed (px_task *task, const px_typed_task *typed, const void *inp
     if (!is_order (typed, given, input_size))
         return px_task_fail_at (task, "", 0, "an input of %zu bytes, not %u", input_size,
                                 typed->input_size);
-    size_t n_results = given->kind == ORDER_MAP ? given->end : 1;
+    size_t n_results = given->kind == ORDER_SUM ? 1 : given->end;
     px_err err = px_task_result (task, n_results * typed->result_size, &results);
     if (err != PX_OK)
         return err;
@@ -286,7 +317,13 @@ px_err px_root_typed (px_task *task, const px_typed_task *typed, const void *inp
         return px_sum_typed (px_where_task (task), typed, given->begin, given->end,
                              (px_addend)given->number, results);
     const char *shared = given->begin ? (const char *)input + input_size - given->begin : NULL;
-    const pxi_mapping all = {given + 1, typed->input_size, given->end, results, typed->result_size,
-                             shared,    given->begin};
+    if (shared && given->kind == ORDER_REQUIRING) {
+        px_resources each;
+        PX_TRY (px_task_require (task, memcpy (&each, shared, sizeof each)));
+        shared = NULL;
+    }
+    const pxi_mapping all = {
+        given + 1, typed->input_size,        given->end, results, typed->result_size,
+        shared,    shared ? given->begin : 0};
     return pxi_map_shared (task, typed->name, typed->function, &all);
 }

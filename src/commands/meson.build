@@ -32,7 +32,7 @@ commands_dispatch_src = files('cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c', 
 
 px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c',
   'worker/launch.c', 'worker/lead.c', 'worker/limits.c',
-  'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/spooled.c',
+  'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
   'worker/store.c', 'worker/suspend.c', 'worker/upload.c', 'worker/usage.c', 'worker/wait.c', 'worker/watch.c', 'worker/work.c',
   'worker/root/blocks.c', 'worker/root/catalog.c', 'worker/root/content.c', 'worker/root/fuse.c', 'worker/root/locks.c',
   'worker/root/log.c', 'worker/root/mount.c', 'worker/root/proxy.c', 'worker/root/root.c', 'worker/root/tree.c',

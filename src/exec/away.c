@@ -329,10 +329,12 @@ px_err pxi_away_hand (pxi_pool *pool, pxi_item *item)
         return PX_ECANCELLED; /* nothing would withdraw it */
     if (!make_room (&notice.taken, 1) || !hand_over (pool, item, &notice.taken)) {
         pxi_notice_release (&notice);
-        return PX_ENOMEM;
+        return item->is_local ? PX_EINVAL : PX_ENOMEM;
     }
     pxi_attempt *attempt = &notice.taken.items[0].attempt;
-    attempt->stays = item->branch->stays ? PXI_STAYS_THERE : PXI_STAYS_NOT;
+    if (item->has_resources)
+        attempt->resources = item->resources;
+    attempt->stays = !item->typed && item->branch->stays ? PXI_STAYS_THERE : PXI_STAYS_NOT;
     attempt->n_data = (uint32_t)pxi_item_n_data (item);
     pxi_pool_notify (pool, &notice);
     return PX_OK;
@@ -484,7 +486,7 @@ pxi_item *pxi_away_give_back (pxi_pool *pool, const pxi_cmd_give_back *command)
     }
     item->attempts = command->attempts;
     item->crashes = command->crashes;
-    if (pxi_item_has_data (item)) {
+    if (pxi_item_is_handed (item)) {
         item->next = NULL;
         item->code = pxi_away_hand (pool, item);
         return item->code == PX_OK ? NULL : item;
@@ -628,7 +630,8 @@ pxi_item *pxi_away_complete (pxi_pool *pool, pxi_cmd_complete *command)
     if (item->kept)
         item->kept->run_ns = command->run_ns;
     item->next = set_outcome (pool, item, command);
-    if (!command->known && (command->who.peer != pool->config.peer_id || !pxi_item_has_data (item)))
+    if (!command->known &&
+        (command->who.peer != pool->config.peer_id || !pxi_item_is_handed (item)))
         count_point (pool, item, branch_of (pool, item), (px_job_point){.elsewhere = 1});
     if (pxi_item_is_chunk (item))
         pxi_chunk_ended (pool, item, &command->who);
@@ -663,12 +666,30 @@ pxi_item *pxi_away_withdraw_locked (pxi_pool *pool, pxi_open_branch *branch, pxi
     return withdrawn;
 }
 
+/* Spawned subtasks are cancelled one by one. The core drops them when their owner has synced the last one. */
+static pxi_item *withdraw_spawned (pxi_pool *pool, pxi_open_branch *branch, pxi_item *withdrawn)
+{
+    PXI_LIST_EACH_OF_SAFE (pxi_item, item, in_exported, &branch->exported) {
+        if (!item->has_resources || !pxi_item_is_unwanted (item))
+            continue;
+        pxi_away_return (pool, item);
+        item->code = PX_ECANCELLED;
+        item->next = withdrawn;
+        withdrawn = item;
+    }
+    return withdrawn;
+}
+
 pxi_item *pxi_away_withdraw_unwanted (pxi_pool *pool, pxi_pool_run *run)
 {
     pxi_item *withdrawn = NULL;
     PXI_LIST_EACH_OF_SAFE (pxi_open_branch, branch, in_away, &run->away) {
         const pxi_item *first = PXI_LIST_FIRST (pxi_item, in_exported, &branch->exported);
-        if (first && pxi_item_has_data (first) && pxi_item_is_unwanted (first))
+        if (first && first->typed)
+            withdrawn = withdraw_spawned (pool, branch, withdrawn);
+        else if (first && pxi_item_is_unwanted (first) &&
+                 PXI_LIST_FIND (const pxi_item, one, in_exported, &branch->exported,
+                                pxi_item_is_handed (one)))
             withdrawn = pxi_away_withdraw_locked (pool, branch, withdrawn);
     }
     return withdrawn;

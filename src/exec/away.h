@@ -26,9 +26,9 @@ pxi_item *pxi_away_give_back (pxi_pool *pool, const pxi_cmd_give_back *command);
 pxi_item *pxi_away_complete (pxi_pool *pool, pxi_cmd_complete *command);
 /* Take back what has left. Return it with the items of `others` behind it. */
 pxi_item *pxi_away_withdraw_locked (pxi_pool *pool, pxi_open_branch *branch, pxi_item *others);
-/* The same for subtasks with data that are cancelled: no thread looks at them, since they wait in the core. */
+/* The same for cancelled subtasks with data or resources: no thread looks at them, as they wait in the core. */
 pxi_item *pxi_away_withdraw_unwanted (pxi_pool *pool, pxi_pool_run *run);
-/* Hand over a subtask that makes or names data. PX_ECANCELLED, PX_ENOMEM. */
+/* Hand over a subtask with data or resources. PX_ECANCELLED, PX_ENOMEM; PX_EINVAL = a call cannot be packed. */
 px_err pxi_away_hand (pxi_pool *pool, pxi_item *item);
 void pxi_away_cap (pxi_pool *pool, const pxi_cmd_cap *command);
 /* Treat a subtask that is in no deque as if it had left, until it is given back or returned. False = out of memory. */

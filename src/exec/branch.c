@@ -15,6 +15,7 @@
 #include "exec/lanes.h"
 #include "exec/pool.h"
 #include "exec/range.h"
+#include "exec/resources.h"
 #include "exec/reuse.h"
 #include "exec/row.h"
 #include "exec/run.h"
@@ -606,7 +607,7 @@ static px_err push (pxi_open_branch *branch, const void *input, size_t input_siz
     return PX_OK;
 }
 
-/* Give the core a subtask that makes or names data. */
+/* Give the core a subtask with data or resources. Only one without data is memoized. */
 static px_err hand (pxi_open_branch *branch, const void *input, size_t input_size,
                     const px_data *data, size_t n)
 {
@@ -615,7 +616,10 @@ static px_err hand (pxi_open_branch *branch, const void *input, size_t input_siz
     if (!item)
         return PX_ENOMEM;
     px_err err = pxi_data_set_input (item, data, n, input, input_size) ? PX_OK : PX_ENOMEM;
-    if (err == PX_OK && !(branch->keeps && pxi_keep_ask (fiber->pool, item))) {
+    const bool reuses = branch->reuses && !n && !branch->stays;
+    pxi_resources_attach (item);
+    if (err == PX_OK && !(reuses ? pxi_reuse_ask (fiber->pool, item)
+                                 : branch->keeps && pxi_keep_ask (fiber->pool, item))) {
         pthread_mutex_lock (&fiber->pool->lock);
         err = pxi_away_hand (fiber->pool, item);
         pthread_mutex_unlock (&fiber->pool->lock);
@@ -677,6 +681,8 @@ px_err px_branch_add (px_branch handle, px_task_fn *function, const void *input,
     if (__builtin_expect (branch->stays, 0))
         return px_branch_add_data (handle, function, input, input_size, NULL, 0);
     px_err err = prepare (branch, function, input, input_size, branch->subtasks_max);
+    if (err == PX_OK && pxi_task_required (branch->task))
+        return hand (branch, input, input_size, NULL, 0);
     return err != PX_OK ? err : push (branch, input, input_size);
 }
 

@@ -88,6 +88,11 @@ static const char *pack_arrays (const pxi_item *item, px_packing *to)
 static void note_kept (pxi_pool *pool, const pxi_item *item, const char *why, bool is_too_large)
 {
     char name[PX_TASK_NAME_SIZE], message[PXI_TEXT_MAX];
+    if (item->has_resources) { /* its owner is spawning it */
+        px_task_fail_at (item->owner, "", 0, "a call with resources must be serializable, but %s%s",
+                         why, is_too_large ? ": " PXI_INPUT_RAISED : "");
+        return;
+    }
     pxi_pool_name_task (pool, item, name);
     pxi_format (message, sizeof message, PXI_NOTE_WARNS "a call ran locally: %s%s", why,
                 is_too_large ? ": " PXI_INPUT_RAISED : "");

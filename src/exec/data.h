@@ -17,9 +17,10 @@ static inline const px_data *pxi_item_data (const pxi_item *item)
 }
 
 /* Return whether the core places this subtask. It is then never in a deque. */
-static inline bool pxi_item_has_data (const pxi_item *item)
+static inline bool pxi_item_is_handed (const pxi_item *item)
 {
-    return !item->typed && item->branch && (item->branch->stays || pxi_item_n_data (item));
+    return item->has_resources ||
+           (!item->typed && item->branch && (item->branch->stays || pxi_item_n_data (item)));
 }
 
 /* Return PX_EINVAL, and say why in the task's failure, if one of them names nothing. */

@@ -56,7 +56,7 @@ void pxi_item_clean (pxi_item *item)
         pxi_bytes_release (item->packed);
         item->packed = NULL;
     }
-    item->is_local = item->is_result_packed = false;
+    item->is_local = item->is_result_packed = item->has_resources = false;
     if (item->failures.items)
         pxi_failures_fini (&item->failures);
     item->input_bytes = item->result = NULL;

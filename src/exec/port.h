@@ -62,6 +62,12 @@ typedef enum pxi_command_kind {
     PXI_CMD_ANSWER,   /* the answer to a PXI_NOTE_ASK */
 } pxi_command_kind;
 
+/* The resources that the core has reserved for a run; all 0 = one slot. */
+typedef struct pxi_grant {
+    uint32_t cpus, memory_mib;
+    uint64_t gpus; /* a bit for each */
+} pxi_grant;
+
 typedef struct pxi_cmd_run {
     uint64_t run;
     uint32_t task;
@@ -79,6 +85,7 @@ typedef struct pxi_cmd_run {
     pxi_bytes *shared;  /* NULL = its branch has none */
     uint64_t shared_id; /* names the shared bytes while they are known, so that they pass once */
     pxi_trail trail;    /* as in its attempt */
+    pxi_grant granted;
 } pxi_cmd_run;
 
 /* All but token and count describe the taker, as in PXI_DO_TAKE. All 0 = a slot of some peer. */
@@ -223,7 +230,7 @@ typedef struct pxi_note_surplus {
 
 /* If fewer came than were asked for, this counts as SURPLUS 0 told, except for a device. */
 typedef struct pxi_note_taken {
-    uint64_t token;     /* 0 = nobody has asked: the subtasks make or name data */
+    uint64_t token;     /* 0 = nobody has asked: one subtask that has data or resources */
     uint32_t n;         /* subtasks handed over; may be 0 */
     uint32_t n_waiting; /* about how many still wait */
     pxi_taken *items;   /* job and module of each attempt are filled by the receiver */
@@ -445,6 +452,7 @@ typedef struct pxi_executor_config {
     bool devices;       /* this peer has some, or looks for them */
     bool has_data;      /* the agent knows results that stay: those of 0.1.0 and 0.2.0 do not */
     bool has_questions; /* the agent knows PXI_NOTE_ASK and PXI_FILE_PUBLISH, since 0.4.0 */
+    bool has_resources; /* the agent admits subtasks by their resources, since 0.5.0 */
     /* subtasks in one PXI_NOTE_TAKEN, if an agent asks for more; 0 = any number */
     uint32_t taken_max;
     pxi_bests *bests; /* what tasks have found; NULL = the pool has a table of its own */

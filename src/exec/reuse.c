@@ -294,14 +294,20 @@ static void pass_on (pxi_pool *pool, pxi_pool_request *request)
     tell_request (pool, request, next);
 }
 
-/* Have all items that wait compute for themselves, as most tasks that fail once fail again. */
-static void give_up (pxi_pool *pool, pxi_pool_request *request)
+/* Have all items that wait compute for themselves, as most tasks that fail once fail again. Return those that
+ * have ended instead. */
+static pxi_item *give_up (pxi_pool *pool, pxi_pool_request *request)
 {
+    pxi_item *ended = NULL;
     for (pxi_item *next; (next = next_waiting (request));) {
         const pxi_cmd_give_back again = {.subtask = next->subtask};
-        pxi_away_give_back (pool, &again);
+        if (pxi_away_give_back (pool, &again)) {
+            next->next = ended;
+            ended = next;
+        }
     }
     forget (pool, request);
+    return ended;
 }
 
 /* ---- how a request is computed --------------------------------------------------------------- */
@@ -320,8 +326,7 @@ static pxi_item *settle (pxi_pool *pool, pxi_item *item)
     }
     if (item->code != PX_OK) {
         tell_settled (pool, request, item, PXI_RESULT_FAILED);
-        give_up (pool, request);
-        return NULL;
+        return give_up (pool, request);
     }
     tell_settled (pool, request, item, PXI_RESULT_OK);
     keep (pool, request, item);

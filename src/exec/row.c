@@ -179,7 +179,8 @@ void pxi_row_spawned (pxi_fiber *fiber)
 {
     pxi_thread *thread = fiber->thread;
     /* Without the heavy barrier no thief can freeze a row, and below a small limit each input has to be checked. */
-    const bool is_eager = fiber->pool->fences || fiber->inline_max < ITEM_INPUT_INLINE;
+    const bool is_eager =
+        fiber->pool->fences || fiber->inline_max < ITEM_INPUT_INLINE || fiber->n_requiring;
     if (!is_eager && !atomic_load_explicit (&thread->shown, memory_order_relaxed))
         atomic_store_explicit (&thread->shown, fiber, memory_order_release);
     if (is_eager || pxi_thread_is_alert (thread) ||

@@ -368,6 +368,7 @@ void pxi_run_begin (pxi_pool *pool, pxi_cmd_run *command)
     run->id = command->run;
     run->attempt = command->attempt;
     run->trail = command->trail;
+    run->granted = command->granted;
     run->once = command->once;
     run->is_asked = command->is_asked;
     run->stays = command->stays;

@@ -10,6 +10,7 @@
 #include "exec/call.h"
 #include "exec/fiber.h"
 #include "exec/pool.h"
+#include "exec/resources.h"
 #include "exec/reuse.h"
 #include "exec/row.h"
 #include "exec/run.h"
@@ -42,6 +43,8 @@ px_err px_spawned_v1 (px_task *task)
     pxi_fiber *fiber = task->fiber;
     pxi_place *place = fiber->newest;
     px_err err = check_size (task, place->item.typed->input_size);
+    if (err == PX_OK && pxi_task_required (task))
+        return pxi_resources_spawned (task);
     if (err == PX_OK)
         pxi_row_spawned (fiber);
     else
@@ -66,10 +69,11 @@ COLD static px_err spawn_slowly (px_task *task, const px_typed_task *typed, cons
         return PX_ENOMEM;
     if (typed->input_size > ITEM_INPUT_LARGE)
         pxi_cycle_maybe_look (task);
-    subtask->item = (char *)place + (typed->input_size > ITEM_INPUT_INLINE ? NOT_INLINE : 0);
     if (!px_row_push (px_row_of (task), (px_entry_v1 *)place, task, typed))
-        pxi_row_spawned (fiber);
-    return PX_OK;
+        err = px_spawned_v1 (task);
+    if (err == PX_OK)
+        subtask->item = (char *)place + (typed->input_size > ITEM_INPUT_INLINE ? NOT_INLINE : 0);
+    return err;
 }
 
 static inline void copy_word (uint8_t *to, const uint8_t *from)

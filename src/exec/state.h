@@ -113,7 +113,7 @@ typedef struct pxi_pool_run {
     bool once, is_asked;   /* as in pxi_cmd_run */
     bool cannot;           /* its task has called px_task_cannot () */
     bool stays;            /* its result does */
-    _Atomic bool has_data; /* it was given data, or has subtasks that make or name some */
+    _Atomic bool has_data; /* it was given data, or has subtasks with data or resources */
     int result_fd;         /* file that is its result; 0 = none */
     pxi_bytes *shared;     /* shared input of its branch, at its master; NULL = none */
     pxi_trail trail;       /* for subtasks that leave */
@@ -139,6 +139,7 @@ typedef struct pxi_pool_run {
     pxi_failures notes;  /* problems that were worked around; under pool->lock */
     pxi_list waiters;    /* tasks that block (wait.c); under pool->lock */
     _Atomic uint32_t n_waiters;
+    pxi_grant granted;
 } pxi_pool_run;
 
 struct px_task {
@@ -181,12 +182,16 @@ struct pxi_item {
     bool back;             /* chunk that was not done, and is its range's again */
     bool is_local;         /* call that cannot be packed */
     bool is_result_packed; /* call whose result comes from another peer */
-    bool in_block;         /* lies in a large page, with others (stock.c) */
-    uint8_t n_others;      /* items that ended with it; their addresses replace its inline input */
+    bool has_resources;
+    bool in_block;    /* lies in a large page, with others (stock.c) */
+    uint8_t n_others; /* items that ended with it; their addresses replace its inline input */
     size_t result_size;
     pxi_bytes *result; /* NULL = inline, or none */
     pxi_failures failures;
-    uint8_t inline_result[ITEM_RESULT_INLINE] __attribute__ ((aligned (16)));
+    union {
+        uint8_t inline_result[ITEM_RESULT_INLINE] __attribute__ ((aligned (16)));
+        pxi_resources resources; /* with has_resources, until it has an outcome */
+    };
 };
 
 /* An item in a row, and the task that it is when it runs as a plain call. */
@@ -210,7 +215,8 @@ struct pxi_trouble {
     px_task_fn *stranger; /* last function that the task gave to a branch and that is no task */
     pxi_bytes **read;     /* by px_data_read () */
     uint32_t n_read;
-    pxi_bytes *answer; /* of its last px_task_ask (); NULL = none */
+    pxi_bytes *answer;      /* of its last px_task_ask (); NULL = none */
+    pxi_resources required; /* by its next subtasks */
 };
 
 /* A branch. Its memory is reused, but not freed while the pool lives: a stale handle then finds another
@@ -303,6 +309,7 @@ struct pxi_fiber {
     pxi_item *held; /* has ended, and is not completed yet (batch.c); NULL = none */
     pxi_place *row; /* first place for what is spawned here */
     uint32_t n_row;
+    uint32_t n_requiring; /* tasks on this stack that have set resources (resources.c) */
     pxi_heap_node sleep;
     uint32_t n_left;  /* times that it has left its thread */
     uint32_t n_bound; /* calls of pxi_fiber_bind () */

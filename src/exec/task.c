@@ -231,8 +231,10 @@ void pxi_task_end (px_task *task, px_err code)
         if (!is_pointless (task))
             describe_failure (task, code);
     }
-    if ((item->busy & BUSY_SET) && task->trouble)
+    if ((item->busy & BUSY_SET) && task->trouble) {
+        task->fiber->n_requiring -= task->trouble->required.cpus != 0;
         trouble_free (task->trouble);
+    }
     item->busy = 0;
 }
 

@@ -85,6 +85,15 @@ test('cluster-driver', pytest, args: files('commands/test_driver.py'), protocol:
 test('cluster-r-worker', pytest, args: files('commands/test_r_worker.py'), protocol: 'tap', suite: 'cluster', timeout: 120,
   depends: [peer_run, px_command, px_exec])
 
+# ---- CPUs, memory and GPUs of subtasks ----
+cluster_reserves = [executable('reserves', 'programs/reserves.c', dependencies: peerexec_dep)]
+if has_cpp
+  cluster_reserves += executable('reserves-cpp', 'programs/reserves.cpp', dependencies: peerexec_dep,
+    override_options: 'optimization=0')
+endif
+test('cluster-resources', pytest, args: files('sharing/test_resources.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+  depends: [cluster_reserves, peerd, peer_run, peer_top, px_command, px_exec, px_program])
+
 # ---- large files ----
 cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)
 

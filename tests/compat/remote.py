@@ -50,10 +50,11 @@ class Site:
         self.key, self.address = self.home / 'key', None
         harness.run(TODAY / 'tools/peerd', '--new-key', self.key)
 
-    def worker(self, build):
+    def worker(self, build, **variables):
         peer = harness.Peerd(build, self.home, 'worker', '--key', self.key, '--journal', self.home / 'journal',
                              '--listen', f'tcp://{self.far.address}:*', modules=(), slots=2,
-                             host=harness.Masked(self.far, self.project), env=harness.without_programs(self.home))
+                             host=harness.Masked(self.far, self.project),
+                             env={**harness.without_programs(self.home), **variables})
         self.address = peer.address
         return peer
 
@@ -83,6 +84,31 @@ def commands(site, submitter, worker):
         (site.project / 'count').write_text('0\n')
         done = site.run(submitter, '--not-here', '--', 'n=$(cat count); echo $((n + {})) >count', ':::', *range(6))
         yield (site.project / 'count').read_text() == '15\n', 'no update of a file is lost', done
+
+
+ALONE = 'mkdir "$LOCK" && sleep 0.05 && rmdir "$LOCK" && echo {}$CUDA_VISIBLE_DEVICES'
+
+
+def resources(site, submitter, worker):
+    between = f'from {NAMES[submitter]} to {NAMES[worker]}'
+    command = '--shared', site.home, '--', ALONE.replace('$LOCK', f'{site.home}/lock'), ':::', *'xxxx'
+    with site.worker(worker, CUDA_VISIBLE_DEVICES='5'):
+        for options in ('--cpus', 2, '--memory', '1M'), ('--gpu',):
+            done = site.run(submitter, '--not-here', *options, *command)
+            yield done.stdout == 'x5\n' * 4, f'commands with {options[0]} take turns, {between}', done
+        done = site.run(submitter, '--attach', site.run(submitter, '--detach', '--gpu', *command).stdout.strip())
+        yield done.stdout == 'x5\n' * 4, 'and so do detached ones', done
+    with site.worker(worker, CUDA_VISIBLE_DEVICES=''):
+        done = site.run(submitter, '--not-here', '--gpu', *command)
+        yield done.returncode == 255 and 'GPU' in done.stderr, f'a missing GPU ends the run, {between}', done
+
+
+def neighbours(site):
+    environment = dict(site.environment, CUDA_VISIBLE_DEVICES='5', LOCK=f'{site.home}/lock')
+    runs = [harness.start(build / 'tools/peer-run', '--cluster', 'none', '--gpu', '--', f'{ALONE} >/dev/null', ':::',
+                          *range(10), env=environment) for build in (TODAY, RELEASE)]
+    codes = [run.wait(harness.TIMEOUT_S) for run in runs]
+    yield codes == [0, 0], 'two versions on one host take turns at its GPU', codes
 
 
 def calls(site, package, submitter, worker):
@@ -127,9 +153,9 @@ def main():
     with tempfile.TemporaryDirectory() as scratch, harness.Lan() as lan:
         where = scratch, lan.host(), lan.host()
         for pair in (RELEASE, TODAY), (TODAY, RELEASE):
-            tap.run(*(part(Site(*where), *pair) for part in (commands, detached, periodic)))
+            tap.run(*(part(Site(*where), *pair) for part in (commands, resources, detached, periodic)))
             tap.run(calls(Site(*where), pair[0], *pair))
-        tap.run(calls(Site(*where), RELEASE, TODAY, TODAY),
+        tap.run(calls(Site(*where), RELEASE, TODAY, TODAY), neighbours(Site(*where)),
                 *(part(Site(*where), RELEASE, RELEASE) for part in (detached, periodic)))
     return tap.end()
 

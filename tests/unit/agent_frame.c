@@ -253,7 +253,7 @@ Test (frame, what_is_no_notice_is_refused)
         {.sub = PXI_NOTE_CLOSED, .n_parts = 1},
         {.sub = PXI_NOTE_FINISHED, .n_parts = 2, .result = PXI_RESULT_CANNOT + 1},
         {.sub = PXI_NOTE_TAKEN, .n_taken = 1, .n_parts = 2},
-        {.sub = PXI_NOTE_TAKEN, .n_taken = 1, .n_parts = 2, .meta_size = sizeof (pxi_taken)},
+        {.sub = PXI_NOTE_TAKEN, .n_taken = 1, .n_parts = 2, .meta_size = PXI_FRAME_TAKEN_SIZE},
         {.sub = PXI_NOTE_TAKEN, .n_taken = PXI_DISPATCH_MAX + 1},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -50,9 +50,26 @@ template <class Body> void run_as_root (const px_typed_task &typed, Body &&body)
         std::rethrow_exception (job.thrown);
 }
 
+/* The setting of a px::require outside of all tasks. Only programs that use it refer to px_task_require (). */
+struct requirement {
+    px_resources each;
+    decltype (&px_task_require) require;
+    px_err apply (px_task *task, bool is_on = true) const
+    {
+        return require ? require (task, is_on ? &each : nullptr) : PX_OK;
+    }
+};
+
+[[gnu::visibility ("hidden")]] inline requirement &required_outside ()
+{
+    static thread_local requirement current;
+    return current;
+}
+
 struct deferred {
     call *frame;
     const px_typed_task *typed;
+    requirement required;
 };
 
 /* Return the calls that this thread has spawned outside of all tasks, and that have not run. */
@@ -69,8 +86,12 @@ inline void run_deferred ()
     try {
         run_as_root (*all.front ().typed, [&] (px_task *task) {
             px_err failed = PX_OK;
-            for (const deferred &one : all)
-                one.frame->code = px_spawn (task, one.typed, &one.frame, &one.frame->subtask);
+            for (const deferred &one : all) {
+                one.frame->code = one.required.apply (task);
+                if (one.frame->code == PX_OK)
+                    one.frame->code = px_spawn (task, one.typed, &one.frame, &one.frame->subtask);
+                one.required.apply (task, false);
+            }
             for (auto at = all.rbegin (); at != all.rend (); ++at) {
                 if (at->frame->code == PX_OK)
                     at->frame->code = px_sync (task, &at->frame->subtask, nullptr);

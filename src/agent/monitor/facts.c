@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agent/config.h"
+#include "base/capacity.h"
 #include "base/cgroup.h"
 #include "base/prng.h"
 
@@ -18,11 +19,8 @@ enum { NUMBER_SIZE = 12 };
 /* Return the bytes that all tasks of a job may use here. */
 static uint64_t memory_bytes (const pxi_agent_config *config)
 {
-    long pages = sysconf (_SC_PHYS_PAGES), page_size = sysconf (_SC_PAGESIZE);
-    uint64_t bytes = pages > 0 && page_size > 0 ? (uint64_t)pages * (uint64_t)page_size : 0;
-    uint64_t group_bytes = pxi_cgroup_memory (&pxi_cgroup_own);
+    uint64_t bytes = pxi_capacity_memory_bytes ();
     uint64_t job_bytes = pxi_limits_of (config).job_memory_mib << 20;
-    bytes = group_bytes < bytes ? group_bytes : bytes;
     return job_bytes && job_bytes < bytes ? job_bytes : bytes;
 }
 

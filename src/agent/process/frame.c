@@ -15,7 +15,7 @@
 static_assert (PXI_PIPE_TAKEN_MAX * sizeof (pxi_taken) <= PXI_PIPE_META_MAX,
                "a full TAKEN is one frame");
 
-enum { FIELDS_MAX = 16, PARTS_MAX = 2, COMMAND_PARTS = 4 };
+enum { FIELDS_MAX = 20, PARTS_MAX = 2, COMMAND_PARTS = 4 };
 
 /* A number, bool or name of a command or notice, and its place in the header. */
 typedef struct frame_field {
@@ -56,6 +56,9 @@ static const frame_layout commands[] = {
                       {CMD_BIT (run.once, 32)},
                       {CMD_BIT (run.is_asked, 64)},
                       {CMD_BIT (run.stays, 128)},
+                      {CMD (run.granted.cpus, attempts)},
+                      {CMD (run.granted.memory_mib, memory_bytes)},
+                      {CMD (run.granted.gpus, n_items)},
                       {CMD (run.n_data, n_taken)}},
                      {{CMD_PART (run.input, 0)}}},
     [PXI_CMD_STOP] = {{{CMD (stop.run, run)}, {CMD (stop.returns, flag)}}, {{0}}},
@@ -274,6 +277,28 @@ bool pxi_frame_get_command (pxi_frame *frame, pxi_command *command)
 
 /* ---- notices --------------------------------------------------------------------------------- */
 
+/* A subtask with resources comes alone, so they fit into the header. */
+static void put_resources (pxi_frame_header *header, const pxi_resources *resources)
+{
+    header->memory_bytes = resources->memory_mib;
+    header->attempts = resources->cpus;
+    header->n_items = resources->gpus;
+    header->device = resources->pinned_gpu;
+    header->flag = resources->flags;
+}
+
+static pxi_resources get_resources (const pxi_frame_header *header)
+{
+    if (header->token || !(uint16_t)header->attempts || header->n_items > PXI_GPUS_MAX ||
+        header->device > PXI_GPUS_MAX)
+        return (pxi_resources){0};
+    return (pxi_resources){.memory_mib = (uint32_t)header->memory_bytes,
+                           .cpus = (uint16_t)header->attempts,
+                           .gpus = (uint8_t)header->n_items,
+                           .pinned_gpu = (uint8_t)header->device,
+                           .flags = header->flag & PXI_RESOURCES_FALLBACK};
+}
+
 /* The items are the frame's meta, the inputs its first parts, and the shared inputs those after them. */
 static void put_taken (pxi_frame *frame, const pxi_note_taken *taken)
 {
@@ -282,12 +307,16 @@ static void put_taken (pxi_frame *frame, const pxi_note_taken *taken)
     header->token = taken->token;
     header->count = taken->n_waiting;
     header->n_taken = taken->n;
-    header->meta_size = (uint32_t)(taken->n * sizeof *taken->items);
+    header->meta_size = (uint32_t)(taken->n * PXI_FRAME_TAKEN_SIZE);
     header->n_parts = 2 * taken->n;
     frame->meta = taken->items;
+    if (taken->n)
+        put_resources (header, &taken->items[0].attempt.resources);
     for (uint32_t i = 0; i < taken->n; i++) {
         frame->parts[i] = taken->inputs[taken->items[i].attempt.blob];
         frame->parts[taken->n + i] = taken->shared[i];
+        memmove ((char *)frame->meta + i * PXI_FRAME_TAKEN_SIZE, &taken->items[i],
+                 PXI_FRAME_TAKEN_SIZE);
     }
     free (taken->inputs);
     free (taken->shared);
@@ -297,7 +326,7 @@ static bool taken_is_valid (const pxi_frame *frame)
 {
     const pxi_frame_header *header = &frame->header;
     if (header->n_taken > PXI_PIPE_TAKEN_MAX || header->n_parts != 2 * header->n_taken ||
-        header->meta_size != header->n_taken * sizeof (pxi_taken))
+        header->meta_size != header->n_taken * PXI_FRAME_TAKEN_SIZE)
         return false;
     for (uint32_t i = 0; i < header->n_taken; i++) {
         if (!frame->parts[i])
@@ -312,17 +341,20 @@ static bool get_taken (pxi_frame *frame, pxi_notice *notice)
     uint32_t n = frame->header.n_taken;
     pxi_note_taken taken = {.token = frame->header.token, .n_waiting = frame->header.count};
     if (n) {
+        taken.items = calloc (n, sizeof *taken.items);
         taken.inputs = calloc (n, sizeof *taken.inputs);
         taken.shared = calloc (n, sizeof *taken.shared);
     }
-    if (n && (!taken.inputs || !taken.shared)) {
+    if (n && (!taken.items || !taken.inputs || !taken.shared)) {
+        free (taken.items);
         free (taken.inputs);
         free (taken.shared);
         return false;
     }
-    taken.items = frame->meta;
-    frame->meta = NULL;
     for (; taken.n < n; taken.n++) {
+        memcpy (&taken.items[taken.n], (char *)frame->meta + taken.n * PXI_FRAME_TAKEN_SIZE,
+                PXI_FRAME_TAKEN_SIZE);
+        taken.items[taken.n].attempt.resources = get_resources (&frame->header);
         taken.items[taken.n].attempt.blob = taken.n;
         taken.inputs[taken.n] = move_part (frame, taken.n);
         taken.shared[taken.n] = move_part (frame, n + taken.n);

@@ -33,7 +33,8 @@ typedef struct driven_worker {
     uint64_t peer; /* 0 = any */
     uint16_t slot; /* 0 = any */
     uint8_t lane;
-    uint8_t reserved[5];
+    uint8_t gpu; /* its GPU, from 1 on; 0 = none */
+    uint8_t reserved[4];
 } driven_worker;
 
 enum {

@@ -59,6 +59,20 @@ static px_err open_branch (px_task *task, const command_plan *plan, size_t size,
     return px_branch_open (task, "command.all", &options, branch);
 }
 
+#pragma weak px_task_request /* releases up to 0.4.0 lack it: see reserve.c */
+
+/* State the resources of the piece that is added next. A persistent worker keeps its GPU. */
+static px_err request (px_task *task, const command_plan *plan, const void *piece, size_t size)
+{
+    driven_task head = {0};
+    const px_resources needs = work_read_needs (plan, piece, size);
+    if (plan->is_driven && needs.gpus)
+        work_read_driven (piece, size, &head);
+    return px_task_request
+               ? px_task_request (task, &needs, head.worker.slot ? head.worker.gpu - 1 : -1)
+               : PX_OK;
+}
+
 /* The root counts failed commands for peer-top and the page: a worker forgets a job when it has nothing of it. */
 static void count_failure (px_task *task, const px_outcome *outcome)
 {
@@ -104,6 +118,15 @@ static px_err tell_end (void *context, uint64_t index, const px_outcome *outcome
     return px_task_tell (offers->task, &piece, command_result_size (&piece.result));
 }
 
+/* Without a driver, all commands need the same resources. So if one fits no host, the job ends. */
+static px_err tell_end_or_fail (void *context, uint64_t index, const px_outcome *outcome)
+{
+    if (outcome->code != PX_ENOBODY || !outcome->n_failures)
+        return tell_end (context, index, outcome);
+    px_task_fail_at (((spooled_offers *)context)->task, "", 0, "%s", outcome->failures->message);
+    return PX_ENOBODY;
+}
+
 /* The library places the subtask by its values, or by its anchor. */
 static px_err add_driven (px_branch to, spooled_offers *offers, const void *piece, size_t size)
 {
@@ -127,8 +150,12 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
     const void *piece;
     size_t size;
     int64_t n_orders = 0, n_kills = 0;
+    const command_plan *plan = input;
+    if (input_size < sizeof *plan)
+        return px_task_fail (task, "want a command_plan");
     spooled_offers offers = spooled_begin (task, input, input_size);
-    px_err err = open_branch (task, input, input_size, tell_end, &offers, &commands);
+    px_err err = open_branch (task, input, input_size,
+                              plan->is_driven ? tell_end : tell_end_or_fail, &offers, &commands);
     while (err == PX_OK && (err = px_task_hear (task, &piece, &size)) == PX_OK) {
         command_head head = {0};
         memcpy (&head, piece, size < sizeof head ? size : sizeof head);
@@ -136,7 +163,9 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
             announce_kill (task, &n_kills, head.killed);
         else if (head.is_order)
             announce (task, &n_orders, &head.order);
-        else if (input_size >= sizeof (command_plan) && ((const command_plan *)input)->is_driven)
+        else if ((err = request (task, plan, piece, size)) != PX_OK)
+            break;
+        else if (plan->is_driven)
             err = add_driven (commands, &offers, piece, size);
         else
             err = px_branch_add (commands, run, piece, size);
@@ -195,6 +224,7 @@ typedef struct host {
 
 typedef struct root {
     px_task *task;
+    const command_plan *plan;
     control_limits limits;
     px_branch branch;
     entry *entries;
@@ -268,7 +298,9 @@ static px_err start (root *in, entry *command)
     text_add (&piece, command->piece + front + sizeof serial,
               command->size - front - sizeof serial);
     text_add (&in->started, (const char *)&index, sizeof index);
-    px_err err = piece.failed || in->started.failed ? PX_ENOMEM : PX_OK;
+    px_err err = piece.failed || in->started.failed
+                     ? PX_ENOMEM
+                     : request (in->task, in->plan, command->piece, command->size);
     if (err == PX_OK) {
         memcpy (piece.bytes, &head, sizeof head);
         err = px_branch_add (in->branch, run, piece.bytes, piece.size);
@@ -434,6 +466,7 @@ static px_err run_entries (root *in, const char *at, const char *end)
     if (!plan || plan_size < sizeof *plan)
         return px_task_fail (in->task, "want a memo and a command_plan");
     report (in, in->entries, NULL);
+    in->plan = plan;
     in->size = strlen (DETACHED_MAGIC) + memo_size + 2 * sizeof memo_size;
     px_err err = open_branch (in->task, plan, plan_size, NULL, NULL, &in->branch);
     for (uint64_t i = 0; i < in->n_entries && err == PX_OK; i++) {

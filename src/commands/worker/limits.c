@@ -7,6 +7,7 @@
 
 #include "base/cgroup.h"
 #include "base/clock.h"
+#include "base/number.h"
 
 #define SHOW_NS UINT64_C (50000000)  /* for a program to show what it needs */
 #define FRESH_NS UINT64_C (10000000) /* between two looks at the host, if commands are short */
@@ -67,22 +68,42 @@ static bool is_fresh;                                    /* and none has ended s
 static limits_host seen; /* at seen_ns */
 static uint64_t seen_ns;
 
-limits_turn limits_take_turn (const command_limits *limits, char why[LIMITS_WHY_SIZE])
+static bool looks (const command_limits *limits)
 {
-    bool looks = limits->load || limits->load_percent || limits->memory;
-    if (!looks && !limits->delay_ns)
+    return limits->load || limits->load_percent || limits->memory;
+}
+
+/* The lock is held. */
+static bool are_met (const command_limits *limits, char why[LIMITS_WHY_SIZE])
+{
+    if (pxi_clock_ns () - seen_ns >= FRESH_NS) {
+        seen = look ();
+        seen_ns = pxi_clock_ns ();
+    }
+    return limits_allow (limits, &seen, why);
+}
+
+bool limits_are_met (const command_limits *limits, char why[LIMITS_WHY_SIZE])
+{
+    if (!looks (limits))
+        return true;
+    pthread_mutex_lock (&lock);
+    const bool is_allowed = are_met (limits, why);
+    pthread_mutex_unlock (&lock);
+    return is_allowed;
+}
+
+limits_turn limits_take_turn (const command_limits *limits, uint64_t *until_ns)
+{
+    char why[LIMITS_WHY_SIZE];
+    if (!looks (limits) && !limits->delay_ns)
         return LIMITS_START;
     pthread_mutex_lock (&lock);
-    uint64_t now_ns = pxi_clock_ns (), since_ns = last_ns ? now_ns - last_ns : UINT64_MAX;
-    bool is_soon = since_ns < limits->delay_ns || (looks && is_fresh && since_ns < SHOW_NS);
-    limits_turn turn = is_soon ? LIMITS_SOON : LIMITS_START;
-    if (looks && !is_soon) {
-        if (now_ns - seen_ns >= FRESH_NS) {
-            seen = look ();
-            seen_ns = now_ns;
-        }
-        turn = limits_allow (limits, &seen, why) ? LIMITS_START : LIMITS_OVER;
-    }
+    const uint64_t now_ns = pxi_clock_ns ();
+    *until_ns = last_ns + pxi_max (limits->delay_ns, looks (limits) && is_fresh ? SHOW_NS : 0);
+    const limits_turn turn = last_ns && now_ns < *until_ns              ? LIMITS_SOON
+                             : !looks (limits) || are_met (limits, why) ? LIMITS_START
+                                                                        : LIMITS_OVER;
     if (turn == LIMITS_START) {
         last_ns = now_ns;
         is_fresh = true;

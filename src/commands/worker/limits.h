@@ -19,12 +19,14 @@ bool limits_allow (const command_limits *limits, const limits_host *host,
 typedef enum limits_turn {
     LIMITS_START, /* the command may start now, and it will */
     LIMITS_SOON,  /* another one has just started, and goes on */
-    LIMITS_OVER,  /* the host is over a limit: `why` says over which one */
+    LIMITS_OVER,  /* the host is over a limit */
 } limits_turn;
 
+/* Look at this host as limits_allow () does. Any thread. */
+bool limits_are_met (const command_limits *limits, char why[LIMITS_WHY_SIZE]);
 /* Ask for a command that is to start on this host. Commands start one after the other, so that each one sees what those
- * before it need. Any thread. */
-limits_turn limits_take_turn (const command_limits *limits, char why[LIMITS_WHY_SIZE]);
+ * before it need. After LIMITS_SOON, ask again at *until_ns, or when a command has ended. Any thread. */
+limits_turn limits_take_turn (const command_limits *limits, uint64_t *until_ns);
 /* Note that a command has ended, so that the next one does not wait to see what it needs. */
 void limits_end_turn (void);
 

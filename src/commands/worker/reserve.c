@@ -1,36 +1,30 @@
-/* Reservations are locks on ranges of bytes of /dev/null: all users can open it, and the kernel gives up the locks of a
- * process that dies. Each resource of each host has a region of its own, in which a byte stands for a slot or a MiB.
+/* The core reserves CPUs, memory and GPUs, except in releases up to 0.4.0. There, a command takes locks
+ * (base/capacity.h), as it does everywhere for its slot number.
  * If a foreign program locks the whole file, or the system has no such locks, nothing is reserved, and commands run. */
 #include "commands/worker/reserve.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
-#include <poll.h>
 #include <unistd.h>
 
 #include <peerexec/module.h>
 
 #include "agent/process/verdict.h"
-#include "base/cgroup.h"
+#include "base/capacity.h"
 #include "base/descriptor.h"
 #include "base/number.h"
-#include "base/print.h"
-#include "base/prng.h"
 #include "commands/worker/setup.h"
+#include "commands/worker/slots.h"
+#include "commands/worker/wait.h"
 
-#pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
+#pragma weak px_granted
+#pragma weak px_granted_gpu
 
-#define GPU_VARIABLE "CUDA_VISIBLE_DEVICES"
-
-enum { REGION_BITS = 32, LOOK_MS = 10, GPUS_MAX = 64, GPU_NAME_SIZE = 96 };
 enum { NONE_FREE = -1, NO_LOCKS = -2 };
-typedef enum resource { RESOURCE_NUMBERS, RESOURCE_SLOTS, RESOURCE_MEMORY, RESOURCE_GPU } resource;
 
 /* Lock the first range of `size` that is free among `capacity`, and return where it begins. */
-static int64_t lock_first (int fd, uint64_t owner, resource kind, uint64_t size, uint64_t capacity)
+static int64_t lock_first (int fd, off_t region, uint64_t size, uint64_t capacity)
 {
-    off_t region = (off_t)((pxi_mix64 (owner ^ pxi_mix64 (kind)) >> 34 | 1) << REGION_BITS);
     for (uint64_t at = 0; at + size <= capacity;) {
         struct flock range = {
             .l_type = F_WRLCK, .l_start = region + (off_t)at, .l_len = (off_t)size};
@@ -57,65 +51,86 @@ uint32_t reserve_number (reservation *made, const work *of)
 {
     *made = (reservation){.fd = open ("/dev/null", O_RDWR | O_CLOEXEC), .needs_fd = -1};
     uint64_t owner = of->setup->is_same_host ? of->plan->nonce : of->setup->host.network;
-    int64_t at = lock_first (made->fd, owner, RESOURCE_NUMBERS, 1, RUN_SLOTS_MAX);
+    int64_t at =
+        lock_first (made->fd, pxi_capacity_region (owner, PXI_LOCK_NUMBERS, ""), 1, RUN_SLOTS_MAX);
     return at < 0 ? 0 : (uint32_t)at + 1;
 }
 
-static uint64_t memory_mib (void)
+bool reserve_is_needed (const work *of)
 {
-    uint64_t bytes = (uint64_t)sysconf (_SC_PHYS_PAGES) * (uint64_t)sysconf (_SC_PAGESIZE);
-    return pxi_min (bytes, pxi_cgroup_memory (&pxi_cgroup_own)) >> 20;
+    return !of->n_granted && (of->needs.cpus > 1 || of->needs.memory || of->needs.gpus);
 }
 
-/* List the GPUs as CUDA names them: those of the peer's own CUDA_VISIBLE_DEVICES, or else all. */
-static uint32_t list_gpus (const work *of, char names[GPUS_MAX][GPU_NAME_SIZE])
+static uint64_t needed_mib (const work *of)
 {
-    glob_t devices;
-    uint32_t n = 0;
-    const char *at =
-        variables_get (of->setup->environment.all, GPU_VARIABLE, strlen (GPU_VARIABLE));
-    for (size_t size; at && n < GPUS_MAX && *at != '-' && (size = strcspn (at, ","));
-         at += size + !!at[size])
-        pxi_format (names[n++], GPU_NAME_SIZE, "%.*s", (int)size, at);
-    if (at || glob ("/dev/nvidia[0-9]*", GLOB_NOSORT, NULL, &devices) != 0)
-        return n;
-    for (; n < devices.gl_pathc && n < GPUS_MAX; n++)
-        pxi_format (names[n], GPU_NAME_SIZE, "%u", n);
-    globfree (&devices);
-    return n;
+    return (of->needs.memory + PX_MIB - 1) / PX_MIB;
 }
 
-uint32_t reserve_count_gpus (const work *of)
+static uint64_t job_limit_mib (void)
 {
-    char names[GPUS_MAX][GPU_NAME_SIZE];
-    return list_gpus (of, names);
+    const pxi_victims *limit = px_exec_victims ? px_exec_victims () : NULL;
+    return limit && limit->limit_mib ? limit->limit_mib : UINT64_MAX;
 }
 
-/* A persistent worker keeps its GPU, so the GPU's number is its slot. Without locks, the slot chooses the GPU. */
-static bool lock_gpu (int fd, work *of)
+const char *reserve_begin (work *of)
 {
-    char names[GPUS_MAX][GPU_NAME_SIZE];
-    uint32_t n = list_gpus (of, names), wanted = work_wanted_slot (of);
-    for (uint32_t i = 0; i < n; i++) {
-        uint64_t owner = of->setup->host.network;
-        for (const char *at = names[i]; *at; at++)
-            owner = pxi_mix64 (owner ^ (unsigned char)*at);
-        int64_t found =
-            wanted && wanted != i + 1 ? NONE_FREE : lock_first (fd, owner, RESOURCE_GPU, 1, 1);
-        if (found == NONE_FREE || (found == NO_LOCKS && of->result.slot != i + 1))
-            continue;
-        pxi_format (of->gpu, sizeof of->gpu, GPU_VARIABLE "=%s", names[i]);
-        of->result.slot = of->plan->server ? i + 1 : of->result.slot;
+    pxi_gpus gpus;
+    const px_resources granted = px_granted ? px_granted () : (px_resources){0};
+    of->n_granted = granted.cpus;
+    for (uint32_t i = 0; i < granted.gpus; i++)
+        of->gpus |= UINT64_C (1) << px_granted_gpu (i);
+    if (!reserve_is_needed (of))
+        return NULL;
+    pxi_capacity_gpus (&gpus);
+    if (of->needs.gpus > gpus.n)
+        return COMMAND_LACKS "a GPU: there is no /dev/nvidia0, or CUDA_VISIBLE_DEVICES is empty";
+    return needed_mib (of) > pxi_min (pxi_capacity_memory_bytes () / PX_MIB, job_limit_mib ())
+               ? COMMAND_LACKS "the memory that a command asks for"
+               : NULL;
+}
+
+bool reserve_name_gpus (work *of)
+{
+    pxi_gpus gpus;
+    if (!of->gpus)
         return true;
+    pxi_capacity_gpus (&gpus);
+    text_put (&of->gpu_variable, PXI_GPU_VARIABLE "=");
+    for (uint32_t i = 0, n = 0; i < gpus.n; i++) {
+        if (of->gpus >> i & 1) {
+            text_put (&of->gpu_variable, n++ ? "," : "");
+            text_put (&of->gpu_variable, gpus.names[i]);
+        }
     }
-    return false;
+    return !of->gpu_variable.failed;
+}
+
+/* ---- with released peers ---------------------------------------------------------------------- */
+
+static bool lock_gpus (int fd, work *of)
+{
+    pxi_gpus gpus;
+    uint32_t n = 0;
+    const uint32_t wanted =
+        work_wanted_slot (of) && of->needs.gpus == 1 ? of->driven.worker.gpu : 0;
+    pxi_capacity_gpus (&gpus);
+    of->gpus = 0;
+    for (uint32_t i = 0; i < gpus.n && n < of->needs.gpus; i++) {
+        const off_t region =
+            pxi_capacity_region (of->setup->host.network, PXI_LOCK_GPU, gpus.names[i]);
+        if ((wanted && wanted != i + 1) || lock_first (fd, region, 1, 1) == NONE_FREE)
+            continue;
+        of->gpus |= UINT64_C (1) << i;
+        n++;
+    }
+    return n == of->needs.gpus;
 }
 
 /* Keep a slot until the branch is closed. */
 static px_err hold (px_task *task, const void *input, size_t input_size)
 {
     while (!px_task_cancelled (task))
-        poll (NULL, 0, LOOK_MS);
+        wait_poll (task, NULL, 0, UINT64_MAX);
     return PX_OK;
 }
 PX_TASK (hold)
@@ -131,25 +146,22 @@ static void hold_slots (reservation *in, px_task *task, uint64_t n)
     }
 }
 
-/* A command that wants more slots than there are takes all. The need of the job keeps it from hosts with too little
- * memory. */
+/* A command that wants more slots than there are takes all. */
 bool reserve_needs (reservation *in, work *of)
 {
-    const command_plan *plan = of->plan;
-    if (plan->cpus < 2 && !plan->memory && !plan->needs_gpu)
+    if (!reserve_is_needed (of))
         return true;
-    uint64_t host = of->setup->host.network;
-    uint64_t n_slots = px_task_peer_slots ? px_task_peer_slots (of->task) : pxi_processors ();
-    uint64_t n = plan->cpus < 2 ? 0 : pxi_min (plan->cpus, n_slots), all_mib = memory_mib ();
-    uint64_t mib = pxi_min ((plan->memory + (1 << 20) - 1) >> 20, all_mib);
-    const pxi_victims *limit = px_exec_victims ? px_exec_victims () : NULL;
-    if (mib && limit && limit->limit_mib && of->setup->n_running * mib > limit->limit_mib &&
-        of->setup->n_running > 1)
+    const uint64_t host = of->setup->host.network, n_slots = slots_of_peer (of),
+                   mib = needed_mib (of);
+    const uint64_t n = of->needs.cpus < 2 ? 0 : pxi_min (of->needs.cpus, n_slots);
+    if (of->setup->n_running * mib > job_limit_mib ())
         return false;
     int fd = open ("/dev/null", O_RDWR | O_CLOEXEC);
-    bool is_free = (!n || lock_first (fd, host, RESOURCE_SLOTS, n, n_slots) != NONE_FREE) &&
-                   (!mib || lock_first (fd, host, RESOURCE_MEMORY, mib, all_mib) != NONE_FREE) &&
-                   (!plan->needs_gpu || lock_gpu (fd, of));
+    bool is_free = (!n || lock_first (fd, pxi_capacity_region (host, PXI_LOCK_SLOTS, ""), n,
+                                      n_slots) != NONE_FREE) &&
+                   (!mib || lock_first (fd, pxi_capacity_region (host, PXI_LOCK_MEMORY, ""), mib,
+                                        pxi_capacity_memory_bytes () / PX_MIB) != NONE_FREE) &&
+                   (!of->needs.gpus || lock_gpus (fd, of));
     in->needs_fd = fd;
     if (is_free)
         hold_slots (in, of->task, n ? n - 1 : 0);

@@ -1,5 +1,4 @@
-/* The share of a command among all commands of its host, of any job and user: the number of its slot, the slots
- * of --cpus, the memory of --memory, and the GPU of --gpu. */
+/* The share of a command among all commands of its host, of any job and user: its slot number, CPUs, memory and GPUs. */
 #ifndef PXI_COMMANDS_WORKER_RESERVE_H
 #define PXI_COMMANDS_WORKER_RESERVE_H
 
@@ -15,11 +14,14 @@ typedef struct reservation {
 /* Return the lowest number, from 1 on, that no command of this host has, or on the submitting host none of this
  * run; 0 = this host can't tell. */
 uint32_t reserve_number (reservation *made, const work *of);
-/* Return the number of GPUs that commands may use on this host. */
-uint32_t reserve_count_gpus (const work *of);
-/* Reserve what the plan asks for. False: other commands have too much of it now. With a GPU, set of->gpu, and choose
- * the slot of a persistent worker. */
+/* Note in `of` what the peer has reserved. Return why this host can never run the command; NULL = it can. */
+const char *reserve_begin (work *of);
+/* Return whether the command has to reserve for itself, since a peer of a release up to 0.4.0 runs or has sent it. */
+bool reserve_is_needed (const work *of);
+/* Do so, if needed. False: other commands have too much now. */
 bool reserve_needs (reservation *in, work *of);
+/* Set of->gpu_variable. False: out of memory. */
+bool reserve_name_gpus (work *of);
 void reserve_end (reservation *of);
 
 #endif

@@ -26,15 +26,14 @@
 #include "commands/worker/limits.h"
 #include "commands/worker/reserve.h"
 #include "commands/worker/setup.h"
+#include "commands/worker/slots.h"
 #include "commands/worker/store.h"
 #include "commands/worker/upload.h"
 #include "commands/worker/usage.h"
 #include "commands/worker/watch.h"
 
-#pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
-
 enum {
-    FILES_EACH = 16,    /* descriptors that this process may need for a command */
+    PARKED_EACH = 4,    /* commands for each slot that wait for --load or --memfree without one */
     STREAM_SIZE = 2000, /* bytes of --line-buffer in one line, which stays whole up to 4,096 */
 };
 
@@ -42,78 +41,11 @@ enum {
 #define RESERVED_NS UINT64_C (250000000) /* or at one that has no room for it */
 #define REFUSAL_NS UINT64_C (500000000)  /* less than the pause after px_task_cannot () */
 #define LINGER_NS                                                                                  \
-    UINT64_C (2000000000)     /* for processes that a command leaves in its virtual root */
-#define LOOK_OVER_NS 20000000 /* between two looks at the host */
-#define LOOK_SOON_NS 200000   /* at a command that has just started, and may end soon */
-#define LOOK_RESERVED_NS 2000000
+    UINT64_C (2000000000)          /* for processes that a command leaves in its virtual root */
+#define LOOK_OVER_NS (50 * PXI_MS) /* between two looks at the host, by any command */
+#define LOOK_RESERVED_NS (2 * PXI_MS)
 
 PX_MODULE ("command", "1")
-
-/* ---- slots ------------------------------------------------------------------------------------ */
-
-/* All commands of a job run under one process of their host. */
-static atomic_bool slots_used[RUN_SLOTS_MAX];
-static atomic_uint slots_wanted[RUN_SLOTS_MAX]; /* tasks that wait for each */
-
-/* Raise the soft limit of open files, if `n` commands at once need more here. */
-static void make_room (uint32_t n)
-{
-    struct rlimit limit;
-    if (getrlimit (RLIMIT_NOFILE, &limit) != 0 || n * FILES_EACH <= limit.rlim_cur)
-        return;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit (RLIMIT_NOFILE, &limit);
-}
-
-/* Wait for the slot of one persistent worker, without keeping the peer from other work. 0 = the task is cancelled. */
-static uint32_t take_wanted (px_task *task, uint32_t slot)
-{
-    px_err err = PX_OK;
-    slots_wanted[slot - 1]++;
-    for (uint64_t pause_ns = LOOK_SOON_NS;
-         err == PX_OK && atomic_exchange (&slots_used[slot - 1], true);
-         pause_ns = pxi_min (2 * pause_ns, LOOK_RESERVED_NS))
-        err = px_task_sleep (task, pause_ns);
-    slots_wanted[slot - 1]--;
-    return err == PX_OK ? slot : 0;
-}
-
-/* Return the lowest number that no command of this process has or waits for, from 1 on. A further number would start a
- * further persistent worker, so a task lets the one that waits go first. 0 = the task is cancelled. */
-static uint32_t take_any (px_task *task)
-{
-    uint32_t slot = 0, n_slots = px_task_peer_slots ? px_task_peer_slots (task) : 1;
-    /* A suspended task cannot be resumed while its worker runs another one, so such workers come last. */
-    for (uint32_t i = 0; i < pxi_min (n_slots, RUN_SLOTS_MAX); i++) {
-        if (!slots_wanted[i] && !server_has_suspended (i + 1) &&
-            !atomic_exchange (&slots_used[i], true)) {
-            make_room (i + 1);
-            return i + 1;
-        }
-    }
-    for (bool is_awaited = false; slot < RUN_SLOTS_MAX - 1;) {
-        if (slot >= n_slots && is_awaited) {
-            if (px_task_sleep (task, LOOK_SOON_NS) != PX_OK)
-                return 0;
-            slot = is_awaited = 0;
-        } else if (slots_wanted[slot]) {
-            is_awaited |= !slots_used[slot++];
-        } else if (atomic_exchange (&slots_used[slot], true)) {
-            slot++;
-        } else {
-            break;
-        }
-    }
-    make_room (slot + 1);
-    return slot + 1;
-}
-
-/* With --gpu, the reserved GPU chooses the persistent worker. */
-static uint32_t take_slot (const work *of)
-{
-    uint32_t slot = work_wanted_slot (of);
-    return slot && !of->plan->needs_gpu ? take_wanted (of->task, slot) : take_any (of->task);
-}
 
 /* ---- the program ------------------------------------------------------------------------------ */
 
@@ -466,26 +398,49 @@ static bool is_unwanted (const work *of)
     return px_task_cancelled (of->task) || work_order (of->task).stop;
 }
 
-/* Wait until a command may start on this host. False: the host is over a limit, or the command is not wanted. */
-static bool wait_for_turn (const work *of, char *why)
+/* Wait until the host is within --load and --memfree, which no event announces. Other jobs can use the slot meanwhile.
+ * But the free slot also attracts further commands of this job, so those go back sooner, and finally keep their slots. */
+static bool wait_for_host (const work *of, char *why)
 {
-    uint64_t until_ns = pxi_clock_ns () + TURN_NS;
-    limits_turn turn;
-    while ((turn = limits_take_turn (&of->plan->limits, why)) != LIMITS_START) {
-        if (is_unwanted (of) || (turn == LIMITS_OVER && pxi_clock_ns () >= until_ns))
-            return false;
-        nanosleep (&(struct timespec){.tv_nsec = turn == LIMITS_SOON ? LOOK_SOON_NS : LOOK_OVER_NS},
-                   NULL);
+    static atomic_uint n_waiting;
+    if (limits_are_met (&of->plan->limits, why))
+        return true;
+    const uint32_t place = ++n_waiting, n_slots = slots_of_peer (of);
+    const bool parks = place <= PARKED_EACH * n_slots;
+    const uint64_t until_ns = pxi_clock_ns () + (parks && place > n_slots ? RESERVED_NS : TURN_NS);
+    bool are_met = false;
+    for (uint64_t now_ns; !are_met && !is_unwanted (of) && (now_ns = pxi_clock_ns ()) < until_ns;) {
+        const uint64_t pause_ns = pxi_min (n_waiting * LOOK_OVER_NS, until_ns - now_ns);
+        if (parks)
+            px_task_sleep (of->task, pause_ns);
+        else
+            slots_await_release (of, slots_count_releases (), now_ns + pause_ns);
+        are_met = limits_are_met (&of->plan->limits, why);
     }
-    return true;
+    n_waiting--;
+    return are_met;
 }
 
-/* Wait until this host has room for the command, which then counts as running. Another host may have room sooner, so
- * the wait is short. */
+/* Wait until the last start is long enough ago. False: the host is over a limit again, or the command is not wanted. */
+static bool wait_for_turn (const work *of)
+{
+    for (uint64_t until_ns;;) {
+        const uint64_t n_seen = slots_count_releases ();
+        const limits_turn turn = limits_take_turn (&of->plan->limits, &until_ns);
+        if (turn != LIMITS_SOON || is_unwanted (of))
+            return turn == LIMITS_START;
+        slots_await_release (of, n_seen, until_ns);
+    }
+}
+
+/* Count the command as running. It has to wait only with released peers, or after commands were killed for
+ * --job-memory. Another host may have room sooner, so the wait is short. */
 static bool wait_for_room (work *of, reservation *reserved, char *why)
 {
     setup *in = of->setup;
+    *why = '\0';
     for (uint64_t until_ns = pxi_clock_ns () + RESERVED_NS; !is_unwanted (of);) {
+        const uint64_t n_seen = slots_count_releases ();
         uint32_t n = ++in->n_running, most = in->running_max;
         if ((!most || n <= most) && reserve_needs (reserved, of))
             return true;
@@ -495,10 +450,12 @@ static bool wait_for_room (work *of, reservation *reserved, char *why)
             *why = '\0';
         if (pxi_clock_ns () >= until_ns)
             return false;
-        if (of->plan->needs_gpu) /* other jobs can use the slot meanwhile */
+        if (!reserve_is_needed (of))
+            slots_await_release (of, n_seen, until_ns);
+        else if (of->needs.gpus) /* other jobs can use the slot meanwhile */
             px_task_sleep (of->task, LOOK_RESERVED_NS);
         else
-            nanosleep (&(struct timespec){.tv_nsec = LOOK_RESERVED_NS}, NULL);
+            slots_await_release (of, n_seen, pxi_clock_ns () + LOOK_RESERVED_NS);
     }
     return false;
 }
@@ -523,11 +480,19 @@ static px_err run_in_turn (work *of, reservation *reserved)
         return refuse (of, why);
     if (is_back_too_soon (of))
         return refuse (of, "it is over --load or under --memfree");
-    if (of->plan->needs_gpu && !reserve_count_gpus (of))
-        return refuse (of, COMMAND_LACKS
-                       "a GPU: there is no /dev/nvidia0, or CUDA_VISIBLE_DEVICES is empty");
+    const char *lack = reserve_begin (of);
+    if (lack)
+        return refuse (of, lack);
     if (of->is_copied && !of->request->files_size && !of->plan->is_detached)
         return ask_for_copies (of, why);
+    const bool is_limited = !wait_for_host (of, why);
+    of->setup->limited_ns = is_limited ? pxi_clock_ns () : 0;
+    if (is_limited)
+        return return_unstarted (of, why);
+    const bool awaits_gpu =
+        of->plan->server && of->needs.gpus && !of->gpus; /* which chooses the worker */
+    if (!awaits_gpu && !slots_take (of))
+        return PX_ECANCELLED;
     reply_kind claimed = *of->place.folder ? attempt_claim (of) : REPLY_GO;
     if (claimed != REPLY_GO)
         return claimed == REPLY_BACK ? return_unstarted (of, "") : attempt_leave (of);
@@ -538,11 +503,10 @@ static px_err run_in_turn (work *of, reservation *reserved)
     of->store = store_open (of);
     if (!wait_for_room (of, reserved, why))
         return return_unstarted (of, why);
-    bool starts = wait_for_turn (of, why);
-    of->setup->limited_ns = starts ? 0 : pxi_clock_ns ();
-    px_err err = !starts                       ? return_unstarted (of, why)
-                 : setup_list_environment (of) ? run_command (of)
-                                               : PX_ENOMEM;
+    bool starts = (!awaits_gpu || slots_take (of)) && wait_for_turn (of);
+    px_err err = !starts                                                 ? return_unstarted (of, "")
+                 : reserve_name_gpus (of) && setup_list_environment (of) ? run_command (of)
+                                                                         : PX_ENOMEM;
     if (starts)
         limits_end_turn ();
     of->setup->n_running--;
@@ -553,18 +517,16 @@ px_err run (px_task *task, const void *input, size_t input_size)
 {
     work of;
     reservation reserved = {.fd = -1, .needs_fd = -1};
-    uint32_t slot = 0;
-    px_err err = PX_ECANCELLED;
+    px_err err;
     if (!work_open (&of, task, input, input_size)) {
         err = px_task_fail (task, "want a command_plan with a place, and a request");
-    } else if ((slot = take_slot (&of))) {
-        of.result = (command_result){.serial = of.request->serial, .slot = slot};
+    } else {
+        of.result = (command_result){.serial = of.request->serial};
         snprintf (of.result.peer, sizeof of.result.peer, "%s", px_task_peer_name (task));
         err = setup_take (&of) ? run_in_turn (&of, &reserved) : PX_ENOMEM;
     }
     reserve_end (&reserved);
-    if (slot)
-        atomic_store (&slots_used[slot - 1], false);
+    slots_release (&of);
     attempt_end (&of);
     work_close (&of);
     return err;

@@ -561,6 +561,7 @@ static void complete_answer (const exchange *of, const command_result *result)
     head.worker = (driven_worker){px_task_peer_id (of->task),
                                   (uint16_t)result->slot,
                                   (uint8_t)(result->serial >> COMMAND_LANE_SHIFT),
+                                  (uint8_t)__builtin_ffsll ((long long)of->work->gpus),
                                   {0}};
     if (head.value.id) {
         store_publish (of->work, &head.value);

@@ -150,8 +150,8 @@ bool setup_list_environment (work *of)
     if (of->plan->server)
         snprintf (of->number[0], sizeof of->number[0], PEER_VARIABLE "=%s", of->result.peer);
     all[n++] = of->number[0];
-    if (*of->gpu)
-        all[n++] = of->gpu;
+    if (of->gpus)
+        all[n++] = of->gpu_variable.bytes;
     if (of->store)
         all[n++] = has_store;
     for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_VARIABLE, 0}, note));) {

@@ -1,4 +1,4 @@
-/* Suspends the youngest programs of this job when the peer asks for it (pxi_suspension in agent/process/verdict.h).
+/* Suspends whole programs of this job when the peer asks for it (pxi_suspension in agent/process/verdict.h).
  * Their tasks go on, so they still answer the submitter and notice a cancellation. */
 #include <pthread.h>
 #include <signal.h>
@@ -9,7 +9,8 @@
 #include "commands/worker/wait.h"
 #include "commands/worker/work.h"
 
-static pxi_list running = {&running, &running}; /* the oldest first */
+/* The last ones are suspended. The widest come first, as the core assumes, and among equals the oldest. */
+static pxi_list running = {&running, &running};
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 static pxi_suspension *shared (void)
@@ -48,7 +49,11 @@ void suspend_watch (work *of, pid_t pid)
     shared ()->is_handled = 1;
     of->suspension.pid = pid;
     pthread_mutex_lock (&lock);
-    pxi_list_add_last (&running, &of->suspension.in_running);
+    work *narrower = of->n_granted < 2 ? NULL
+                                       : PXI_LIST_FIND (work, one, suspension.in_running, &running,
+                                                        one->n_granted < of->n_granted);
+    pxi_list_add_last (narrower ? &narrower->suspension.in_running : &running,
+                       &of->suspension.in_running);
     wake_running ();
     pthread_mutex_unlock (&lock);
 }

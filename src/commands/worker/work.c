@@ -21,6 +21,25 @@ const char *work_read_driven (const void *piece, size_t size, driven_task *head)
     return driven_read ((const char *)piece + front, size - front, head);
 }
 
+px_resources work_read_needs (const command_plan *plan, const void *piece, size_t size)
+{
+    command_head head = {0};
+    driven_task driven = {0};
+    px_resources needs = {(uint32_t)plan->cpus, plan->needs_gpu, plan->memory};
+    memcpy (&head, piece, pxi_min (size, sizeof head));
+    const char *notes = (const char *)piece + pxi_min (size, sizeof head);
+    const size_t n = pxi_min (head.notes_size, pxi_above (size, sizeof head));
+    for (size_t at = 0; at < n && !notes[n - 1]; at += strlen (notes + at) + 1) {
+        if (notes[at] == NOTE_RESOURCES)
+            sscanf (notes + at + 1, "%" SCNu32 " %" SCNu32 " %" SCNu64, &needs.cpus, &needs.gpus,
+                    &needs.memory);
+    }
+    if (plan->is_driven)
+        work_read_driven (piece, size, &driven);
+    needs.cpus += !needs.cpus;
+    return driven.flags & DRIVEN_DROPS ? (px_resources){.cpus = 1} : needs;
+}
+
 bool work_open (work *made, px_task *task, const void *piece, size_t size)
 {
     size_t shared_size;
@@ -37,6 +56,7 @@ bool work_open (work *made, px_task *task, const void *piece, size_t size)
     made->size = size - sizeof *head - head->notes_size;
     if (made->plan->is_driven)
         work_read_driven (piece, size, &made->driven);
+    made->needs = work_read_needs (made->plan, piece, size);
     made->words = text_strings (&at, end, made->plan->n_words);
     return made->words && (!head->notes_size || !made->notes_end[-1]) &&
            place_read (at, (size_t)(end - at), &made->place);
@@ -49,6 +69,7 @@ void work_close (work *of)
     free (of->words);
     free (of->environment);
     free (of->note.bytes);
+    free (of->gpu_variable.bytes);
 }
 
 const char *work_note (const work *of, const char *kinds, const char *after)

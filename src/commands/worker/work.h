@@ -2,7 +2,7 @@
 #ifndef PXI_COMMANDS_WORKER_WORK_H
 #define PXI_COMMANDS_WORKER_WORK_H
 
-#include <peerexec/task.h>
+#include <peerexec/resources.h>
 
 #include "base/list.h"
 #include "commands/protocol/driven.h"
@@ -33,9 +33,13 @@ typedef struct work {
     size_t size;                    /* of the request with all that follows */
     char **environment;             /* of the command; the strings are not its own */
     char number[2][48];             /* PARALLEL_SEQ or PEER_VARIABLE, and PARALLEL_JOBSLOT */
-    char gpu[128];                  /* CUDA_VISIBLE_DEVICES=...; "" = none is reserved */
-    driven_task driven;             /* the head of the request; zero unless the plan is driven */
-    int store;                      /* commands/worker/store.h; 0 = none */
+    px_resources needs;
+    uint32_t n_granted; /* CPUs that the peer has reserved; 0 = it has reserved nothing */
+    uint32_t slot;      /* commands/worker/slots.h; 0 = none yet */
+    uint64_t gpus;      /* a bit for each reserved GPU, */
+    text gpu_variable;  /* and CUDA_VISIBLE_DEVICES=... */
+    driven_task driven; /* the head of the request; zero unless the plan is driven */
+    int store;          /* commands/worker/store.h; 0 = none */
     command_result result;
     int error;    /* the errno of LAUNCH_HOST_FAULT, if the virtual root has no fault */
     bool is_lost; /* this host shuts down: the result does not count */
@@ -62,6 +66,8 @@ typedef struct work {
 bool work_open (work *made, px_task *task, const void *piece, size_t size);
 /* Read the head of a driven piece's only request, and return where its values begin. */
 const char *work_read_driven (const void *piece, size_t size, driven_task *head);
+/* Return the resources that a piece needs, with at least one CPU. */
+px_resources work_read_needs (const command_plan *plan, const void *piece, size_t size);
 void work_close (work *of);
 /* Return the text of the next note of one of these kinds, behind `after`, which is NULL at first. NULL = none. */
 const char *work_note (const work *of, const char *kinds, const char *after);

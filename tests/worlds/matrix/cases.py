@@ -7,8 +7,8 @@ import random
 INTERFACES = {
     'commands': {'cpus', 'memory', 'priority', 'once', 'not-here'},
     'python': {'cpus', 'memory', 'priority', 'once', 'not-here'},
-    'c': {'memory', 'priority', 'once', 'not-here'},
-    'cpp': {'memory', 'priority', 'not-here'},
+    'c': {'cpus', 'memory', 'priority', 'once', 'not-here'},
+    'cpp': {'cpus', 'memory', 'priority', 'not-here'},
     'make': {'memory'},
     'detached': {'cpus', 'memory', 'priority'},
 }

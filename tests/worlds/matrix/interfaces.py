@@ -53,7 +53,8 @@ def program(case, n_tasks, is_serial):
         *(local_slots(case, '--px-slots') or ['--px-not-here']),
         *chosen(case, {'ssh': ['--px-ssh', logins(case)], 'memory': ['--px-need', 'memory>=10M'],
                        'priority': ['--px-priority', priority(case)]}), case.has('once') or 'parallel']
-    return ['./branch' if case.has('c') else './map', *options, n_tasks, *tables(case)]
+    resources = 2 if case.has('cpus') else 1, 10 if case.has('memory') else 0
+    return ['./branch' if case.has('c') else './map', *options, n_tasks, *resources, *tables(case)]
 
 
 def make(case, n_tasks, is_serial):

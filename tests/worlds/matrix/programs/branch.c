@@ -1,4 +1,4 @@
-/* The matrix's C program: branch serial|parallel|once COUNT [TABLE]
+/* The matrix's C program: branch serial|parallel|once COUNT CPUS MIB [TABLE]
  *
  * It prints a line "NUMBER ANSWER" for each task that succeeds. Tasks add the size of the file TABLE, if it exists. */
 #include "attend.h"
@@ -6,11 +6,14 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#pragma weak px_task_require /* so that cases without resources also use released hosts */
+
 enum { TASKS_MAX = 4096 };
 
 typedef struct item {
     int number, is_once;
     char table[64];
+    px_resources each;
 } item_t;
 
 typedef struct answers {
@@ -41,6 +44,7 @@ static px_err all (px_task *task, const item_t *last, answers_t *answers)
     options.once = last->is_once;
     memset (answers, 0, sizeof *answers);
     PX_TRY (px_branch_open (task, "branch.all", &options, &branch));
+    PX_TRY (px_task_require (task, &last->each));
     item_t item = *last;
     for (item.number = 1; item.number <= last->number; item.number++)
         PX_TRY (px_branch_add (branch, one, &item, sizeof item));
@@ -61,11 +65,13 @@ static px_err all (px_task *task, const item_t *last, answers_t *answers)
 static int run (px_peer *peer, int argc, char **argv)
 {
     static answers_t answers;
-    const int count = argc > 2 ? (int)strtol (argv[2], NULL, 10) : 0;
+    const int count = argc > 4 ? (int)strtol (argv[2], NULL, 10) : 0;
     if (count < 1 || count > TASKS_MAX)
         return 2;
     item_t item = {.number = count, .is_once = strcmp (argv[1], "once") == 0};
-    snprintf (item.table, sizeof item.table, "%s", argc > 3 ? argv[3] : "");
+    snprintf (item.table, sizeof item.table, "%s", argc > 5 ? argv[5] : "");
+    item.each.cpus = (uint32_t)strtoul (argv[3], NULL, 10);
+    item.each.memory = strtoull (argv[4], NULL, 10) * PX_MIB;
     if (strcmp (argv[1], "serial") == 0)
         for (item.number = 1; item.number <= count; item.number++)
             answers.of[item.number - 1] = compute (&item);

@@ -1,4 +1,4 @@
-/* The matrix's C++ program: map serial|parallel COUNT [TABLE]
+/* The matrix's C++ program: map serial|parallel COUNT CPUS MIB [TABLE]
  *
  * Like branch.c, with px::map (), containers and results of up to 200 kB. */
 #include "attend.h"
@@ -6,9 +6,12 @@
 #include <peerexec/peerexec.hpp>
 #include <sys/stat.h>
 
+#pragma weak px_task_require /* so that cases without resources also use released hosts */
+#pragma weak px_task_required
+
 static int run (px_peer *, int argc, char **argv)
 {
-    if (argc < 3)
+    if (argc < 5)
         return 2;
     const auto compute = [] (int number, const std::string &path) {
         struct stat table;
@@ -16,7 +19,9 @@ static int run (px_peer *, int argc, char **argv)
         const long value = number + (stat (path.c_str (), &table) == 0 ? table.st_size : 0);
         return std::vector<long> (number == 10 ? 25000 : 3, value);
     };
-    const std::string path = argc > 3 ? argv[3] : "";
+    const std::string path = argc > 5 ? argv[5] : "";
+    const px::require each (
+        {static_cast<uint32_t> (std::stoul (argv[3])), 0, std::stoul (argv[4]) * PX_MIB});
     std::vector<int> numbers (std::stoul (argv[2]));
     std::iota (numbers.begin (), numbers.end (), 1);
     std::vector<std::vector<long>> results;

@@ -1,0 +1,36 @@
+/* The memory and GPUs that tasks can reserve on this host, and the locks by which its processes show each other their
+ * reservations. These are byte-range locks on /dev/null: all users can open it, and the kernel releases the locks of a
+ * process that dies. */
+#ifndef PXI_BASE_CAPACITY_H
+#define PXI_BASE_CAPACITY_H
+
+#include <stdint.h>
+
+#define PXI_GPU_VARIABLE "CUDA_VISIBLE_DEVICES"
+
+enum { PXI_GPU_NAMES_MAX = 64, PXI_GPU_NAME_SIZE = 96 };
+
+typedef struct pxi_gpus {
+    uint32_t n;
+    char names[PXI_GPU_NAMES_MAX][PXI_GPU_NAME_SIZE];
+} pxi_gpus;
+
+/* Return the physical memory, or the limit of the control group if that is lower. */
+uint64_t pxi_capacity_memory_bytes (void);
+/* List the GPUs in this process's CUDA_VISIBLE_DEVICES, or else all. */
+void pxi_capacity_gpus (pxi_gpus *gpus);
+/* Return the id of the Slurm job that this process belongs to; 0 = none. */
+uint64_t pxi_capacity_allocation (void);
+
+/* Released commands use these values. A byte stands for a slot number, a slot, a MiB or a GPU. */
+typedef enum pxi_lock_kind {
+    PXI_LOCK_NUMBERS,
+    PXI_LOCK_SLOTS,
+    PXI_LOCK_MEMORY,
+    PXI_LOCK_GPU
+} pxi_lock_kind;
+
+/* Return the offset of the 2^32 bytes for one resource of a host, which is below 2^62. `name` is a GPU's, or "". */
+int64_t pxi_capacity_region (uint64_t host, pxi_lock_kind kind, const char *name);
+
+#endif

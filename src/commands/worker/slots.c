@@ -1,0 +1,123 @@
+#include "commands/worker/slots.h"
+
+#include <stdatomic.h>
+#include <sys/resource.h>
+
+#include "base/cgroup.h"
+#include "commands/worker/wait.h"
+
+#pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
+
+enum { FILES_EACH = 16 /* descriptors that this process may need for a command */ };
+
+typedef struct slot {
+    uint64_t nonce; /* of the run whose worker it has. That worker's environment names: */
+    uint64_t gpus;
+    uint32_t cpus;
+    uint32_t n_wanting; /* tasks that wait for this worker */
+    bool is_used;
+} slot;
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static pxi_list waiting = {&waiting, &waiting};
+static slot slots[RUN_SLOTS_MAX];
+static _Atomic uint64_t n_releases;
+
+uint32_t slots_of_peer (const work *of)
+{
+    return px_task_peer_slots ? px_task_peer_slots (of->task) : pxi_processors ();
+}
+
+/* Raise the soft limit of open files, if `n` commands at once need more here. */
+static void make_room (uint32_t n)
+{
+    struct rlimit limit;
+    if (getrlimit (RLIMIT_NOFILE, &limit) != 0 || (rlim_t)n * FILES_EACH <= limit.rlim_cur)
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit (RLIMIT_NOFILE, &limit);
+}
+
+static bool suits (const slot *one, const work *of)
+{
+    return !of->plan->server || one->nonce != of->plan->nonce ||
+           (one->cpus == of->needs.cpus && one->gpus == of->gpus);
+}
+
+/* NULL = wait. A suspended task cannot be resumed while its worker runs another one, so such workers come last. No
+ * worker starts beyond those that can run at once while a free one is about to go to the task that waits for it. The
+ * worker of a GPU has that GPU's number, if possible. */
+static slot *find_free (const work *of)
+{
+    const uint64_t gpus = of->plan->server ? of->gpus : 0;
+    const uint32_t n_at_once = gpus ? 1 : slots_of_peer (of);
+    slot *second = NULL;
+    bool is_awaited = false;
+    for (uint32_t i = gpus ? (uint32_t)__builtin_ctzll (gpus) : 0, n = 0; i < RUN_SLOTS_MAX; i++) {
+        if (!suits (&slots[i], of))
+            continue;
+        if (n++ >= n_at_once && (second || is_awaited))
+            break;
+        if (slots[i].is_used)
+            continue;
+        if (slots[i].n_wanting)
+            is_awaited = true;
+        else if (!server_has_suspended (i + 1))
+            return &slots[i];
+        else if (!second)
+            second = &slots[i];
+    }
+    return second;
+}
+
+static slot *await_wanted (const work *of, slot *wanted)
+{
+    wanted->n_wanting++;
+    while (wanted->is_used && wait_parked (&waiting, &lock, of->task, UINT64_MAX))
+        continue;
+    wanted->n_wanting--;
+    wait_notify (&waiting);
+    return wanted->is_used ? NULL : wanted;
+}
+
+bool slots_take (work *of)
+{
+    const uint32_t wanted = work_wanted_slot (of);
+    pthread_mutex_lock (&lock);
+    slot *taken = wanted ? await_wanted (of, &slots[wanted - 1]) : find_free (of);
+    while (!wanted && !taken && wait_parked (&waiting, &lock, of->task, UINT64_MAX))
+        taken = find_free (of);
+    if (taken && taken->nonce != of->plan->nonce)
+        *taken = (slot){of->plan->nonce, of->gpus, of->needs.cpus, taken->n_wanting, false};
+    if (taken)
+        taken->is_used = true;
+    pthread_mutex_unlock (&lock);
+    of->result.slot = of->slot = taken ? (uint32_t)(taken - slots) + 1 : 0;
+    if (!wanted)
+        make_room (of->slot);
+    return taken != NULL;
+}
+
+void slots_release (work *of)
+{
+    if (!of->slot)
+        return;
+    pthread_mutex_lock (&lock);
+    slots[of->slot - 1].is_used = false;
+    n_releases++;
+    wait_notify (&waiting);
+    pthread_mutex_unlock (&lock);
+}
+
+uint64_t slots_count_releases (void)
+{
+    return n_releases;
+}
+
+void slots_await_release (const work *of, uint64_t n_seen, uint64_t until_ns)
+{
+    pthread_mutex_lock (&lock);
+    if (n_releases == n_seen)
+        wait_on (&waiting, &lock, of->task, until_ns);
+    pthread_mutex_unlock (&lock);
+}
