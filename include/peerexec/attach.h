@@ -64,7 +64,8 @@ PX_API px_err px_job_attach (px_peer *peer, const char *id, px_job **job);
 PX_API px_err px_job_printed (px_job *job, px_output_fn *output, void *context);
 
 /** Detach from a replicated job, so that it continues without this process. The call waits until another peer is ready
- *  to take over, and then frees the handle without cancelling the job.
+ *  to take over, and then frees the handle without cancelling the job. If the cluster has journals, it waits up to two
+ *  more seconds for one to store the job, and logs a warning otherwise.
  *
  *  When this peer is closed, the other peer restarts the root task. If the job was submitted with
  *  px_job_options.leave_ns, that is the root task's first start.
@@ -107,6 +108,10 @@ typedef struct px_job_info {
     px_job_state last_state; /* state of that occurrence, PX_JOB_DONE or PX_JOB_FAILED */
     int32_t priority;
     char user[PX_USER_SIZE]; /* login name of the submitter; "" = unknown */
+    /* The following fields exist since 0.5. */
+    uint64_t failed,
+        last_failed; /* number of failed tasks of the job, and of its previous occurrence */
+    char job_name[PX_JOB_NAME_SIZE]; /* px_job_options.name or its default; "" = unknown */
 } px_job_info;
 
 /** The type of the callback of px_jobs_list (). `job` is valid only during the call. */

@@ -31,7 +31,9 @@ uint32_t pxi_apply_code (pxi_result result, const pxi_bytes *bytes)
 
 static void send (pxi_agent *agent, const pxi_action *action)
 {
-    if (!action->flag || !pxi_recorder_holds (agent, action))
+    if (action->flag)
+        pxi_recorder_confirm (agent, action);
+    else
         pxi_mail_send (agent, action);
 }
 

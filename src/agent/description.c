@@ -109,7 +109,9 @@ void pxi_description_end (pxi_agent *agent, const pxi_agent_job *job, uint32_t c
     to->running = to->queued = 0;
     to->ended_s = pxi_clock_unix_ns () / PXI_SECOND;
     to->code = code;
-    pxi_bystanders_read_unable (agent, job, to->unused, sizeof to->unused);
+    char unused[sizeof to->unused];
+    pxi_bystanders_read_unable (agent, job, unused, sizeof unused);
+    pxi_description_line (to->unused, sizeof to->unused, unused);
     const uint64_t n_failed = code == PX_OK || code == PX_ECANCELLED ? 0 : add_failures (to, chain);
     if (to->is_reported)
         return;

@@ -464,6 +464,8 @@ static void deliver (pxi_agent *agent, pxi_link link, pxi_message *message, pxi_
     pxi_agent_step (agent, &event);
     if (message->kind == PXI_PROBE && message->for_device)
         pxi_bans_send (agent, message->from, message->module, message->task);
+    if (message->kind == PXI_INHERIT)
+        pxi_cancel_remind (agent, message->from, message->job);
     if (message->kind == PXI_HEIR)
         pxi_progress_tell_heirs (agent, message->job);
     pxi_best_hear (agent, message); /* a job that begins with this message is there now */

@@ -5,6 +5,7 @@ agent_src = files(
   'reservations.c', 'users.c', 'description.c', 'description_json.c',
   'device/bans.c', 'device/device_runs.c', 'device/devices.c',
   'failover/cancel.c', 'failover/follow.c', 'failover/journal.c', 'failover/listing.c', 'failover/periodic.c',
+  'failover/durability.c',
   'failover/outcomes.c', 'failover/retention.c', 'failover/roster.c', 'failover/starts.c', 'failover/tell.c',
   'monitor/activity.c', 'monitor/activity_text.c', 'monitor/bystanders.c', 'monitor/describe.c', 'monitor/facts.c',
   'monitor/history.c', 'monitor/monitor.c', 'monitor/members.c', 'monitor/report.c', 'monitor/sheets.c',

@@ -185,8 +185,11 @@ void pxi_progress_tell_heirs (pxi_agent *agent, pxi_job_id id)
     const pxi_agent_job *job = pxi_jobs_find (agent, id);
     if (!job || !job->root)
         return;
+    const uint32_t n_heirs = job->root->n_copies ? pxi_core_root (agent->core, id).n_heirs : 0;
+    const bool is_checked = n_heirs && pxi_durability_check (agent, job->root, true);
     pthread_mutex_lock (&job->root->lock);
-    job->root->n_heirs = job->root->n_copies ? pxi_core_root (agent->core, id).n_heirs : 0;
+    job->root->is_checked |= is_checked;
+    job->root->n_heirs = n_heirs;
     if (job->root->n_heirs)
         pthread_cond_broadcast (&job->root->changed);
     pthread_mutex_unlock (&job->root->lock);

@@ -9,6 +9,7 @@
 
 #include <peerexec/talk.h>
 
+#include "agent/description.h"
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/timeline.h"
 #include "base/assert.h"
@@ -318,7 +319,8 @@ px_err pxi_root_wait (pxi_root *root, uint64_t deadline_ns, px_outcome *outcome)
 px_err pxi_root_wait_heir (pxi_root *root, uint64_t deadline_ns)
 {
     pthread_mutex_lock (&root->lock);
-    while (!root->done && !root->n_heirs && pxi_wait (&root->lock, &root->changed, deadline_ns))
+    while (!root->done && !(root->n_heirs && root->is_checked) &&
+           pxi_wait (&root->lock, &root->changed, deadline_ns))
         continue;
     px_err err = root->done ? PX_ESTATE : root->n_heirs ? PX_OK : PX_ETIMEOUT;
     pthread_mutex_unlock (&root->lock);
@@ -394,8 +396,20 @@ size_t pxi_root_bystanders (pxi_root *root, px_bystander *bystanders, size_t n_m
     return n;
 }
 
+/* The peer where the job has ended has put them into its description. */
+static size_t print_unused (const pxi_root *root, char *text, size_t size)
+{
+    pxi_description *ended = malloc (sizeof *ended);
+    const bool is_known = ended && pxi_description_parse (root->chain.description, ended);
+    const int length = snprintf (text, size, "%s", is_known ? ended->unused : "");
+    free (ended);
+    return (size_t)length;
+}
+
 size_t pxi_root_print_bystanders (pxi_root *root, char *text, size_t size)
 {
+    if (root->is_attached && pxi_root_is_done (root))
+        return print_unused (root, text, size);
     size_t n = pxi_root_bystanders (root, NULL, 0);
     px_bystander *bystanders = n ? malloc (n * sizeof *bystanders) : NULL;
     n = bystanders ? pxi_root_bystanders (root, bystanders, n) : 0;

@@ -69,7 +69,8 @@ typedef struct pxi_root {
     bool is_attached; /* the job was submitted by another application */
     /* Only the loop uses these. */
     pxi_fallback fallback;
-    bool is_cancelled; /* elsewhere, as far as this peer could */
+    uint64_t inherited_ns; /* time of its first heir; 0 = none yet */
+    bool is_cancelled;     /* elsewhere, as far as this peer could */
     /* the peer that runs it, and when that was heard last; 0 = not known */
     uint64_t runner, runner_ns;
     /* Answers of peers about its outcome (agent/failover/retention.c); 0 = none. */
@@ -101,6 +102,7 @@ typedef struct pxi_root {
     char message[PX_WHY_SIZE], full_name[PXI_FULL_NAME_SIZE], peer_name[PXI_NAME_SIZE];
     px_job_progress progress;
     uint32_t n_heirs;                    /* other peers that can go on with it */
+    bool is_checked;                     /* by pxi_durability_check () */
     struct pxi_description *description; /* of px_job_report (); NULL = none */
     px_bystander *bystanders;
     uint32_t n_bystanders;

@@ -49,6 +49,8 @@ px_err pxi_agent_attach (pxi_agent *agent, pxi_root *root)
 static void detach (pxi_agent *agent, void *argument)
 {
     pxi_root *root = argument;
+    if (root->n_copies)
+        pxi_durability_check (agent, root, false);
     pxi_outcomes_forget (agent, root);
     pxi_jobs_detach (agent, root);
     pxi_root_release (root);

@@ -21,10 +21,11 @@ json_t *job_json_info (const px_job_info *job)
         (json_int_t)job->n_heirs, "user", job->user, "priority", (int)job->priority);
     if (job->every_s)
         json_object_set_new (object, "periodic",
-                             json_pack ("{s:I, s:I, s:I, s:s?}", "every", (json_int_t)job->every_s,
-                                        "next", (json_int_t)job->next_s, "last",
-                                        (json_int_t)job->last_s, "last_state",
-                                        job->last_s ? job_json_state (job->last_state) : NULL));
+                             json_pack ("{s:I, s:I, s:I, s:s?, s:I}", "every",
+                                        (json_int_t)job->every_s, "next", (json_int_t)job->next_s,
+                                        "last", (json_int_t)job->last_s, "last_state",
+                                        job->last_s ? job_json_state (job->last_state) : NULL,
+                                        "last_failures", (json_int_t)job->last_failed));
     return object;
 }
 

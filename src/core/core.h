@@ -140,6 +140,20 @@ pxi_root_look pxi_core_root (const pxi_core *core, pxi_job_id job);
 bool pxi_core_is_queued (const pxi_core *core, pxi_job_id job);
 /* Return how many tasks of a job execute here, or have been sent from here and have a slot. */
 uint32_t pxi_core_running (const pxi_core *core, pxi_job_id job);
+/* Return whether this peer has a tombstone of the job or of its series. */
+bool pxi_core_is_cancelled (const pxi_core *core, pxi_job_id job);
+
+/* Whether a journal has a root that runs here. The highest value that is true of any peer counts. */
+typedef enum pxi_durability {
+    PXI_JOURNALS_NONE,
+    PXI_JOURNALS_UNKNOWN, /* an heir of an earlier release does not say whether it has one */
+    PXI_JOURNALS_UNFIT,   /* a peer has one, but does not fit the job */
+    PXI_JOURNALS_PENDING, /* a peer has one, and has not confirmed the root */
+    PXI_JOURNALS_FAILING, /* an heir cannot write to its journal */
+    PXI_JOURNALS_WRITTEN,
+} pxi_durability;
+
+pxi_durability pxi_core_durability (const pxi_core *core, pxi_job_id job);
 /* Return the outcome of a job with copies, if it is here; 0 = it is not. */
 uint64_t pxi_core_outcome (const pxi_core *core, pxi_job_id job);
 

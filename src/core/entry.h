@@ -14,11 +14,13 @@ typedef enum pxi_entry_kind {
      * outcome is kept; 0 = not known) */
     PXI_ENTRY_OUTCOME = 3,
     PXI_ENTRY_GONE = 4, /* other peers have the root, and this one no longer keeps it */
-    /* The driver writes and reads the other kinds itself. Releases before 0.4 read them as PXI_ENTRY_GONE. */
+    /* The driver writes and reads the next three kinds itself. Releases before 0.4 read them as PXI_ENTRY_GONE. */
     /* an outcome in a file of its own (store/outcomes.h): as above, with its checksum as name.digest[0] */
     PXI_ENTRY_OUTCOME_FILE = 5,
     PXI_ENTRY_EXPIRED = 6, /* the outcome is gone: limit_ns (for which that is remembered) */
     PXI_ENTRY_EVICTED = 7, /* the same, for lack of space */
+    /* the core's tombstone of a cancelled job or series: job, with all bits of its origin inverted */
+    PXI_ENTRY_CANCELLED = 8,
 } pxi_entry_kind;
 
 typedef struct pxi_entry {

@@ -117,7 +117,9 @@ typedef enum pxi_event_kind {
      * the one that the job has set. Branches whose number was 0 are not affected */
     PXI_EV_NUMBER,
     PXI_EV_ADVICE, /* job, data, count: a pxi_data_advice of the task that owns this result */
-    PXI_EV_RECUR, /* entry: the root of the next occurrence, in answer to PXI_DO_RECUR. Its blob is the core's */
+    /* in answer to PXI_DO_RECUR. entry: the root of the next occurrence, whose blob is the core's; NULL = the series of
+     * `job` was cancelled */
+    PXI_EV_RECUR,
 } pxi_event_kind;
 
 /* The fate of running tasks on a host that is busy. */
@@ -228,7 +230,7 @@ typedef struct pxi_event {
      * which tells why. banned: it never will do this task, so do not try again here. first: something was compiled in
      * it, its time says nothing. */
     bool device_failed, device_banned, first;
-    uint32_t err; /* px_err */
+    uint32_t err; /* px_err; with `outcome`, its code */
     const char *need;
     const pxi_asked *requests;
     const pxi_request_note *replaced;

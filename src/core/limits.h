@@ -96,6 +96,7 @@ enum {
 #define PXI_OUTCOMES_BYTES                                                                         \
     (UINT64_C (4) << 30) /* of large outcomes that one peer keeps, by default */
 #define PXI_OUTCOMES_MEMORY_BYTES (UINT64_C (64) << 20) /* of those that no disk takes */
+#define PXI_CANCELLED_MAX 1024 /* tombstones of jobs at one peer: 16 KiB, searched in order */
 #define PXI_OUTCOME_SMALL_BYTES (UINT64_C (16) << 10) /* PXI_OUTCOMES_MAX of these fit in 64 MiB */
 #define PXI_OUTCOME_NS (24 * 3600 * PXI_SECOND)       /* for which an outcome is kept, by default */
 #define PXI_FINISHED_BYTES (UINT64_C (64) << 20) /* of results that an heir keeps for one root */

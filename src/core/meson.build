@@ -5,6 +5,7 @@ core_src = core_need_src + files(
   'straggler.c', 'timer.c', 'unable.c', 'verify.c', 'why.c', 'worker.c',
   'data/data.c', 'data/hold.c', 'data/lineage.c', 'data/near.c', 'data/read.c', 'data/recipe.c',
   'devices/ask.c', 'devices/chunk.c', 'devices/cut.c', 'devices/device.c', 'devices/rank.c',
+  'failover/cancelled.c',
   'failover/heir.c', 'failover/inherit.c', 'failover/kept.c', 'failover/periodic.c', 'failover/start.c',
   'members/gossip.c', 'members/handshake.c', 'members/news.c', 'members/view.c',
   'programs/bring.c', 'programs/spread.c',

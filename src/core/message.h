@@ -75,7 +75,8 @@ enum {
 /* Features of a peer. Releases up to 0.4.0 refuse further flags, but skip this field. Unknown bits are ignored. */
 enum {
     PXI_FEATURE_RESOURCES = 1,    /* it admits subtasks by their CPUs, memory and GPUs */
-    PXI_FEATURE_DESCRIPTIONS = 2, /* it understands the descriptions of jobs */
+    PXI_FEATURE_DESCRIPTIONS = 2, /* it understands the descriptions and tombstones of jobs */
+    PXI_FEATURE_JOURNAL = 4,      /* it writes the roots that it keeps to a journal */
     PXI_FEATURES = PXI_FEATURE_RESOURCES | PXI_FEATURE_DESCRIPTIONS,
 };
 
@@ -477,6 +478,7 @@ static inline uint32_t pxi_message_level (pxi_message_kind kind)
  *   HEIR                  job, accepted (the sender has the root), sequence (number of the last result in the INHERIT),
  *                         err (the sender cannot be an heir; PX_ESTALE: the peer `home` has taken over the root, and
  *                         sequence is the number of its run). With sequence UINT64_MAX: does the root run there?
+ *                         Without err, `home` is not 0 if the sender's journal fails. Tombstones: failover/cancelled.c
  *   DATA                  word; keys, or data and sequence (number of the read); err; accepted (bytes come with it:
  *                         blob). For the sender's driver also offset, at which the bytes begin in the blob */
 typedef struct pxi_message {

@@ -10,14 +10,15 @@
  * peer. */
 #include "sim/state.h"
 
-/* Return the outcome of a root, for its heirs. `ended`: it was cancelled or crashed. */
-uint64_t pxi_sim_heir_blob (pxi_sim_peer *peer, const pxi_event *finished)
+/* Return the outcome of a root, for its heirs, and set its code. `ended`: it was cancelled or crashed. */
+uint64_t pxi_sim_heir_blob (pxi_sim_peer *peer, pxi_event *finished)
 {
     const pxi_payload *payload =
         finished->blob ? pxi_map_pointer (&peer->blobs, finished->blob) : NULL;
     pxi_payload outcome =
         payload ? *payload : (pxi_payload){.result = finished->result, .size_bytes = 8};
     outcome.ended = !payload || payload->cancelled;
+    finished->err = outcome.cancelled ? PX_ECANCELLED : PX_OK;
     outcome.cancelled = false;
     return pxi_sim_peer_blob (peer, &outcome);
 }
@@ -193,6 +194,13 @@ static void sweep_job (pxi_world *world, pxi_sim_job *job)
 
 void pxi_sim_heir_sweep (pxi_world *world)
 {
+    for (uint32_t i = 0; i < world->config.n_jobs;
+         i++) { /* tombstones may arrive without the outcome */
+        pxi_sim_job *job = &world->jobs[i];
+        if (job->config->copies && job->cancelled && job->state == PXI_JOB_RUNS &&
+            !is_kept (world, job))
+            pxi_world_job_over (world, job, PXI_JOB_ENDED);
+    }
     for (uint32_t i = 0; i < world->config.n_jobs && world->calm && !world->config.short_of_memory;
          i++) {
         pxi_sim_job *job = &world->jobs[i];

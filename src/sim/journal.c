@@ -146,7 +146,8 @@ void pxi_sim_journal_restore (pxi_sim_peer *peer)
         }
         pxi_entry entry = at->entry;
         entry.need = entry.need ? at->need : NULL;
-        uint64_t blob = pxi_sim_peer_blob (peer, &at->payload);
+        uint64_t blob =
+            entry.kind == PXI_ENTRY_CANCELLED ? 0 : pxi_sim_peer_blob (peer, &at->payload);
         *(entry.kind == PXI_ENTRY_ROOT ? &entry.root.blob : &entry.blob) = blob;
         pxi_sim_peer_event (peer, &(pxi_event){.kind = PXI_EV_RESTORE, .entry = &entry});
     }

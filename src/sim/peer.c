@@ -163,7 +163,7 @@ static void port_notice (void *context, const pxi_event *event)
     pxi_event told = *event;
     if (event->kind == PXI_EV_FINISHED && event->run == executor->root &&
         executor->job->config->copies) {
-        told.outcome = pxi_sim_heir_blob (executor->peer, event);
+        told.outcome = pxi_sim_heir_blob (executor->peer, &told);
         told.outcome_bytes = event->size_bytes;
     }
     pxi_sim_peer_tell (executor->peer, &told);

@@ -7,9 +7,15 @@ void pxi_sim_periodic_recur (pxi_sim_peer *peer, const pxi_action *action)
     const pxi_sim_job *last = pxi_world_job_find (world, action->job);
     if (!last || last->index + 1 == world->config.n_jobs || !last[1].config->recurs)
         return;
+    const pxi_payload *outcome = pxi_map_pointer (&peer->blobs, action->entry->blob);
+    if (last->cancelled && outcome && outcome->ended) {
+        pxi_sim_peer_tell (peer, &(pxi_event){.kind = PXI_EV_RECUR, .job = last->id});
+        return;
+    }
     pxi_sim_job *next = &world->jobs[last->index + 1];
     if (next->state == PXI_JOB_WAITING) {
         next->state = PXI_JOB_RUNS;
+        next->cancelled = last->cancelled;
         next->id = pxi_job_occurrence (last->id, next->index);
         world->peers[next->config->peer].n_roots++;
         pxi_world_say (world, "job", "j%u follows at %s", next->index + 1, peer->name);

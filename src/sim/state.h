@@ -360,7 +360,7 @@ void pxi_sim_verify_told (const pxi_sim_peer *peer, const pxi_action *action);
 
 /* ---- heirs.c ---------------------------------------------------------------------------------- */
 
-uint64_t pxi_sim_heir_blob (pxi_sim_peer *peer, const pxi_event *finished);
+uint64_t pxi_sim_heir_blob (pxi_sim_peer *peer, pxi_event *finished);
 /* The root of a job with copies has ended at this peer. `payload` NULL: without an answer. */
 void pxi_sim_heir_complete (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_action *action,
                             const pxi_payload *payload);

@@ -2,7 +2,7 @@
  *
  * The core decides which outcomes are evicted. The ledger only bounds the entries that say so.
  *
- * Invariants: the first item of a job is its root, its outcome or why that is gone;
+ * Invariants: the first item of a job is its root, its outcome, why that is gone, or its tombstone;
  * `bytes` is the size of all items. */
 #include "store/ledger.h"
 
@@ -232,7 +232,7 @@ bool pxi_ledger_keep (pxi_ledger *ledger, pxi_ledger_item *item)
         of = NULL;
     }
     if (said->kind == PXI_ENTRY_ROOT || said->kind == PXI_ENTRY_OUTCOME ||
-        (said->kind >= PXI_ENTRY_OUTCOME_FILE && said->kind <= PXI_ENTRY_EVICTED))
+        (said->kind >= PXI_ENTRY_OUTCOME_FILE && said->kind <= PXI_ENTRY_CANCELLED))
         of = job_new (ledger, said->job, said->kind);
     if (!of || (adds && of->is_over)) {
         pxi_ledger_item_free (item);

@@ -244,3 +244,53 @@ Test (periodic, each_occurrence_begins_once_while_peers_are_lost)
         pxi_world_free (&in.world);
     }
 }
+
+/* An heir is away from 30 s to 150 s, and the job is cancelled at 40 s. Its outcome has expired when the heir returns.
+ * Return how often a root begins after that. */
+static uint32_t begun_after_return (uint64_t seed, pxi_fault_kind absence, uint32_t n_occurrences,
+                                    bool has_power_cut)
+{
+    static scene in;
+    const pxi_fault faults[] = {
+        {.kind = absence,
+         .at_ns = 30 * PXI_SECOND,
+         .duration_ns = 2 * MINUTE_NS,
+         .peer = 1 + seed % 2},
+        {.kind = PXI_FAULT_CANCEL, .at_ns = 40 * PXI_SECOND},
+        {.kind = PXI_FAULT_CRASH, .at_ns = 100 * PXI_SECOND, .duration_ns = PXI_SECOND},
+        {.kind = PXI_FAULT_CRASH,
+         .at_ns = 100 * PXI_SECOND,
+         .duration_ns = PXI_SECOND,
+         .peer = 2 - seed % 2}};
+    begin (&in, 3, 2);
+    for (uint32_t i = 0; i < n_occurrences; i++)
+        in.jobs[i] = (pxi_world_job){.at_ns = 5 * PXI_SECOND,
+                                     .tree = pxi_workload_loop (2, PXI_SECOND),
+                                     .copies = 2,
+                                     .start_ns = (i + 1 == n_occurrences ? 5 : i + 1) * MINUTE_NS,
+                                     .recurs = i > 0};
+    in.config.seed = seed;
+    in.config.n_jobs = n_occurrences;
+    in.config.faults = faults;
+    in.config.n_faults = has_power_cut ? 4 : 2;
+    in.config.sync_ns = 5 * PXI_MS;
+    in.config.core.outcome_ns = 20 * PXI_SECOND;
+    in.world = pxi_world_new (&in.config);
+    uint32_t n = 0;
+    cr_assert (pxi_world_run_until (in.world, 149 * PXI_SECOND));
+    for (uint32_t i = 0; i < n_occurrences; i++)
+        n -= pxi_world_n_begun (in.world, i);
+    cr_assert (pxi_world_run_until (in.world, 6 * MINUTE_NS));
+    for (uint32_t i = 0; i < n_occurrences; i++)
+        n += pxi_world_n_begun (in.world, i);
+    pxi_world_free (&in.world);
+    return n;
+}
+
+Test (periodic, a_cancelled_job_or_series_never_returns)
+{
+    const pxi_fault_kind absences[] = {PXI_FAULT_ISOLATE, PXI_FAULT_CRASH, PXI_FAULT_PAUSE};
+    for (uint32_t seed = 0; seed < 48; seed++)
+        cr_expect_eq (begun_after_return (seed + 1, absences[seed % 3], seed & 2 ? 3 : 1, seed & 4),
+                      0, "case %u", seed);
+}

@@ -365,6 +365,7 @@ WALL_CLOCK = re.compile(r'\b(CLOCK_REALTIME|pxi_clock_unix_ns|gettimeofday|times
                         r'|\btime \((NULL|0|&)')
 WALL_CLOCK_ALLOWED = {'src/store/rendezvous.c',  # the age of files that other hosts have written
                       'src/base/clock.c', 'src/base/clock.h', 'src/agent/open.c',
+                      'src/agent/description.c', 'src/wire/description.c',  # dates that monitors show
                       'src/api/tuning/self.c',  # the date of a profile
                       'src/agent/failover/starts.c', 'src/agent/failover/periodic.c',
                       'src/api/job.c'}  # a start time that people have set

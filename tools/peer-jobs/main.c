@@ -3,14 +3,17 @@
 #include <jansson.h>
 #include <poll.h>
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
+#include "agent/description.h"
 #include "agent/failover/listing.h"
 #include "cli/cluster.h"
 #include "common/files.h"
 #include "cli/job_json.h"
 #include "cli/options.h"
 #include "cli/output.h"
+#include "wire/id.h"
 
 enum { EXIT_DONE = 0, EXIT_NOBODY = 1, EXIT_USAGE = 2 };
 enum { HEARSAY_MS = 200 }; /* for workers to ask the peer of a job that takes no connections */
@@ -19,12 +22,16 @@ enum { HEARSAY_MS = 200 }; /* for workers to ask the peer of a job that takes no
 struct settings {
     struct asked asked;
     bool all, users, json;
+    const char *show;
 };
 
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
     ASKED_ENTRIES (AT (asked)),
-    {FLAG ("all", AT (all), "include finished jobs whose results are still stored")},
+    {FLAG ("all", AT (all), "include finished jobs")},
+    {TEXT ("show", AT (show), "JOB",
+           "show the last errors, CPU time and peak memory of the jobs with this name, or whose id "
+           "begins so")},
     {FLAG ("users", AT (users),
            "list the slot time of each user instead, on all peers since they started")},
     {FLAG ("json", AT (json), "print JSON")},
@@ -36,14 +43,15 @@ static const option_table TABLE = {
     .purpose = "List the jobs of a cluster.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
-    .epilogue = "DONE counts the finished subtasks, out of those known so far. HEIRS counts the "
+    .epilogue = "DONE counts the finished tasks, out of those known so far. HEIRS counts the "
                 "standby peers\n"
                 "that hold a replica; 'peer-run --attach ID' waits for a job that has any. STATE "
                 "is waiting (for\n"
                 "its start time), running or lost (no peer can continue it), and with --all also "
                 "done, failed\n"
                 "or cancelled.\n"
-                "Exit codes: 0 success; 1 no peer responded; 2 invalid options, or the output "
+                "Exit codes: 0 success; 1 no peer responded, or --show found no job; 2 invalid "
+                "options,\nor the output "
                 "could not be written.\n",
     .lost = EXIT_USAGE,
 };
@@ -51,6 +59,26 @@ static const option_table TABLE = {
 static bool has_ended (const px_job_info *job)
 {
     return job->state >= PX_JOB_DONE;
+}
+
+static const char *name_of (const px_job_info *job)
+{
+    return job->job_name[0] ? job->job_name : job->name;
+}
+
+static bool is_wanted (const struct settings *by, const px_job_info *job,
+                       const pxi_description *about)
+{
+    pxi_job_id series, found;
+    uint64_t secret;
+    if (about->part_of)
+        return false;
+    if (!by->show)
+        return by->all || !has_ended (job);
+    return !strcmp (by->show, name_of (job)) ||
+           !strncmp (by->show, job->id, strnlen (by->show, PXI_ID_NAME_DIGITS)) ||
+           (pxi_id_read (by->show, &series, &secret, NULL) == PX_OK &&
+            pxi_listing_occurrence (job, series, &found));
 }
 
 /* Write a duration as a person would say it. */
@@ -75,6 +103,12 @@ static void print_time (const char *before, uint64_t at_s)
         printf ("%s%s", before, text);
 }
 
+static void print_count (uint64_t n, const char *what)
+{
+    if (n)
+        printf (", %" PRIu64 " %s", n, what);
+}
+
 static void print_schedule (const px_job_info *job)
 {
     const uint64_t s = job->every_s, unit_s = s % 60 ? 1 : s % 3600 ? 60 : s % 86400 ? 3600 : 86400;
@@ -84,15 +118,20 @@ static void print_schedule (const px_job_info *job)
     if (job->last_s) {
         print_time (", last ", job->last_s);
         printf (" %s", job_json_state (job->last_state));
+        print_count (job->last_failed, "failed");
     }
 }
 
-static void print_job (const px_job_info *job, uint64_t now_s)
+static void print_job (const px_job_info *job, const pxi_description *about, uint64_t now_s)
 {
     char age[32] = "?", done[48] = "", state[64];
     if (job->submitted_s)
         print_duration (now_s > job->submitted_s ? now_s - job->submitted_s : 0, age, sizeof age);
-    if (job->subtasks_known)
+    const pxi_task_counts *counts = &about->counts;
+    if (about->is_reported || counts->known > job->subtasks_known)
+        snprintf (done, sizeof done, "%" PRIu64 "/%" PRIu64 "%s", counts->done, counts->known,
+                  about->is_reported && !counts->is_total ? "+" : "");
+    else if (job->subtasks_known)
         snprintf (done, sizeof done, "%" PRIu64 "/%" PRIu64, job->subtasks_done,
                   job->subtasks_known);
     int size = snprintf (state, sizeof state, "%s", job_json_state (job->state));
@@ -100,30 +139,69 @@ static void print_job (const px_job_info *job, uint64_t now_s)
         size += snprintf (state + size, sizeof state - (size_t)size, ", starts in ");
         print_duration (job->starts_s - now_s, state + size, sizeof state - (size_t)size);
     }
-    printf ("%s %-24s %-16s %-12s %7s %13s %5" PRIu32 " %s", job->id, job->name,
+    printf ("%s %-24s %-16s %-12s %7s %13s %5" PRIu32 " %s", job->id, name_of (job),
             job->submitter[0] ? job->submitter : "?", job->user[0] ? job->user : "?", age, done,
             job->n_heirs, state);
+    print_count (counts->failed, "failed");
+    if (job->state == PX_JOB_RUNNING && about->is_reported)
+        print_count (about->queued, "queued");
     if (job->every_s)
         print_schedule (job);
     putchar ('\n');
 }
 
-static void print_table (const pxi_listing *listing, bool all)
+static void print_tasks (const char *title, const pxi_task_usage *tasks)
 {
+    for (const pxi_task_usage *at = tasks; at < tasks + PXI_DESCRIBED_MAX && at->number; at++)
+        printf ("  %-9s task %" PRIu64 " on %s: %.2f s, CPU %.2f s, memory %.1f MiB\n",
+                at == tasks ? title : "", at->number, at->peer, (double)at->run_ns / 1e9,
+                (double)at->cpu_ns / 1e9, (double)at->memory_bytes / (1 << 20));
+}
+
+static void print_details (const pxi_description *about)
+{
+    if (about->n_measured)
+        printf ("  CPU time: %.2f s in all, at most %.2f s per task\n", (double)about->cpu_ns / 1e9,
+                (double)about->cpu_max_ns / 1e9);
+    print_tasks ("largest:", about->heaviest);
+    print_tasks ("latest:", about->latest);
+    if (about->unused[0])
+        printf ("  hosts:    %s\n", about->unused);
+    for (size_t i = 0; i < PXI_DESCRIBED_MAX && about->errors[i].summary[0]; i++) {
+        const pxi_task_error *error = &about->errors[i];
+        printf ("  failed:   task %" PRIu64 " on %s", error->task.number, error->task.peer);
+        print_time (" at ", error->at_s);
+        printf (": %s\n", error->summary);
+        for (const char *line = error->detail; *line; line += *line == '\n') {
+            const int size = (int)strcspn (line, "\n");
+            printf ("    | %.*s\n", size, line);
+            line += size;
+        }
+    }
+}
+
+/* Return the number of jobs that were printed. */
+static size_t print_table (const pxi_listing *listing, const struct settings *settings)
+{
+    pxi_description about;
     uint32_t n_shown = 0;
     uint64_t now_s = (uint64_t)time (NULL);
     for (uint32_t i = 0; i < listing->n; i++) {
         const px_job_info *job = pxi_listing_at (listing, i);
-        if (has_ended (job) && !all)
+        pxi_description_read (pxi_listing_description (listing, i), &about);
+        if (!is_wanted (settings, job, &about))
             continue;
         if (n_shown++ == 0)
             printf ("%-26s %-24s %-16s %-12s %7s %13s %5s %s\n", "ID", "JOB", "SUBMITTER", "USER",
                     "AGE", "DONE", "HEIRS", "STATE");
-        print_job (job, now_s);
+        print_job (job, &about, now_s);
+        if (settings->show)
+            print_details (&about);
     }
-    if (!n_shown)
+    if (!n_shown && !settings->show)
         output_tell ("peer-jobs: no jobs%s\n",
                      listing->n ? "; --all also lists finished jobs" : "");
+    return n_shown;
 }
 
 static void print_users (const json_t *users)
@@ -139,19 +217,28 @@ static void print_users (const json_t *users)
                 (double)slot_ms / 1000);
 }
 
-static void print_json (const pxi_listing *listing, bool all)
+static size_t print_json (const pxi_listing *listing, const struct settings *settings)
 {
+    pxi_description about;
     json_t *jobs = json_array ();
     for (uint32_t i = 0; i < listing->n; i++) {
         const px_job_info *job = pxi_listing_at (listing, i);
-        if (all || !has_ended (job))
-            json_array_append_new (jobs, job_json_info (job));
+        const bool is_described =
+            pxi_description_read (pxi_listing_description (listing, i), &about);
+        if (!is_wanted (settings, job, &about))
+            continue;
+        json_t *info = job_json_info (job);
+        json_object_set_new (info, "description",
+                             is_described ? pxi_description_json (&about, true) : json_null ());
+        json_array_append_new (jobs, info);
     }
+    const size_t n_shown = json_array_size (jobs);
     json_t *object = json_pack ("{s:o, s:I, s:O*}", "jobs", jobs, "left_out",
                                 (json_int_t)listing->n_left_out, "users", listing->users);
     json_dumpf (object, stdout, JSON_INDENT (2));
     printf ("\n");
     json_decref (object);
+    return n_shown;
 }
 
 int main (int argc, char **argv)
@@ -184,17 +271,21 @@ int main (int argc, char **argv)
         output_tell ("peer-jobs: %s\n", *why ? why : px_err_text (err));
         return err == PX_EADDRESS || err == PX_ECONFIG ? EXIT_USAGE : EXIT_NOBODY;
     }
+    size_t n_shown = 0;
     if (settings.json)
-        print_json (&listing, settings.all);
-    else if (settings.users)
+        n_shown = print_json (&listing, &settings);
+    else if (settings.users && !settings.show)
         print_users (listing.users);
     else
-        print_table (&listing, settings.all);
+        n_shown = print_table (&listing, &settings);
     if (listing.n_left_out || listing.is_out_of_memory)
         fprintf (stderr,
                  "peer-jobs: the list is not complete: a peer reports at most %d jobs, and %" PRIu64
                  " more exist\n",
                  PXI_ROSTER_MAX, listing.n_left_out);
     pxi_listing_fini (&listing);
-    return EXIT_DONE;
+    if (n_shown || !settings.show)
+        return EXIT_DONE;
+    output_tell ("peer-jobs: --show: no job has this name or id; --all lists all jobs\n");
+    return EXIT_NOBODY;
 }

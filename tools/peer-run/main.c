@@ -438,6 +438,8 @@ static void print_line (void *context, px_log_level level, const char *scope, co
         pxi_try_note (scope, text);
     bool is_wanted = strcmp (scope, "profile") == 0 || strcmp (scope, "cluster") == 0 ||
                      strcmp (scope, "results") == 0 || strcmp (scope, "tune") == 0;
+    if (level == PX_LOG_WARNING && strcmp (scope, "journal") == 0)
+        say ("peer-run: %s", text);
     if (is_wanted && level != PX_LOG_ERROR && !settings->quiet)
         say ("peer-run: %s: %s", scope, text);
 }
@@ -593,6 +595,9 @@ static int tell_outcome (void *context, px_job *job, const px_outcome *outcome)
         output_tell ("peer-run: %s\n", outcome->failures[0].message); /* no task has failed */
         return exit_code (outcome->code, false);
     }
+    char unused[PX_WHY_SIZE];
+    if (!settings->quiet && px_job_bystanders_print (job, unused, sizeof unused))
+        output_tell ("peer-run: %s\n", unused);
     if (outcome->code == PX_OK && commands_are_kept (outcome->bytes, outcome->bytes_size)) {
         settings->occurrence_s = attached_occurrence (job);
         settings->commands = malloc (settings->commands_size = outcome->bytes_size);

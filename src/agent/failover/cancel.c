@@ -117,6 +117,19 @@ static bool pass_on (pxi_agent *agent, uint64_t origin, const pxi_bytes *questio
                      pxi_bytes_copy (pxi_bytes_data (question), pxi_bytes_size (question)));
 }
 
+void pxi_cancel_remind (pxi_agent *agent, uint64_t runner, pxi_job_id id)
+{
+    char text[sizeof PXI_STATUS_CANCEL + PXI_ID_SIZE] = PXI_STATUS_CANCEL " ";
+    if (pxi_core_has_feature (agent->core, runner, PXI_FEATURE_DESCRIPTIONS) ||
+        !pxi_core_is_cancelled (agent->core, id))
+        return;
+    pxi_id_print (id, 0, text + sizeof PXI_STATUS_CANCEL);
+    pxi_bytes *question = pxi_bytes_copy (text, strlen (text));
+    if (question)
+        pass_on (agent, runner, question);
+    pxi_bytes_release (question);
+}
+
 /* Return the word for the result of the question; for "refused", `why` has the reason. */
 static const char *obey (pxi_agent *agent, pxi_link link, pxi_job_id id, const pxi_bytes *question,
                          const char **why)

@@ -42,8 +42,13 @@ void pxi_recorder_rekey (void *agent);
 void pxi_recorder_write (pxi_agent *agent, const pxi_action *action);
 /* Hand the entries of a step, and of the steps that it has caused, to the journal's thread. */
 void pxi_recorder_flush (pxi_agent *agent);
-/* Return whether the message leaves later, once all that was written before is on disk. */
-bool pxi_recorder_holds (pxi_agent *agent, const pxi_action *send);
+/* Send a HEIR once all that was written before is on disk, or has failed. */
+void pxi_recorder_confirm (pxi_agent *agent, const pxi_action *send);
+
+/* ---- durability.c ---------------------------------------------------------------------------- */
+
+/* A job has an heir: warn if it would not survive a power cut. False: that is not clear yet, so call again. */
+bool pxi_durability_check (pxi_agent *agent, pxi_root *root, bool may_wait);
 
 /* ---- outcomes.c: jobs that other peers may end ----------------------------------------------- */
 
@@ -98,6 +103,8 @@ bool pxi_cancel_receives (pxi_agent *agent, pxi_link link, const pxi_bytes *body
 bool pxi_cancel_hears (pxi_agent *agent, const pxi_bytes *body);
 /* Return whether the process at the other end may run any program here, and so may read the details of errors. */
 bool pxi_link_is_trusted (const pxi_agent *agent, pxi_link link);
+/* A peer runs this root. Have it cancel the job if there is a tombstone here, which released peers do not take. */
+void pxi_cancel_remind (pxi_agent *agent, uint64_t runner, pxi_job_id id);
 /* Carry out an administrator's question, and return the answer; NULL = it is another question, or out of memory. */
 pxi_bytes *pxi_cancel_answer (pxi_agent *agent, pxi_link link, const pxi_bytes *question);
 

@@ -64,9 +64,11 @@ typedef struct pxi_recorder {
     pxi_cache programs;
     pthread_t thread;
     bool has_thread;
-    pxi_list held;      /* messages that wait; only the loop uses this list */
-    pxi_list staged;    /* errands of the current step; only the loop uses this list */
-    uint64_t n_entries; /* written so far; only the loop uses it */
+    bool lacks_program;     /* the last one could not be copied; only the thread uses it */
+    atomic_bool is_failing; /* that, or the last sync has failed */
+    pxi_list held;          /* messages that wait; only the loop uses this list */
+    pxi_list staged;        /* errands of the current step; only the loop uses this list */
+    uint64_t n_entries;     /* written so far; only the loop uses it */
     pthread_mutex_t lock;
     pthread_cond_t changed;
     /* Under lock. */
@@ -103,6 +105,7 @@ static void keep_program (pxi_recorder *recorder, const errand *todo)
 {
     char path[PATH_MAX], why[PX_WHY_SIZE] = "";
     pxi_begun begun;
+    recorder->lacks_program &= todo->program < 0;
     if (todo->program < 0 || !recorder->programs.folder[0] ||
         pxi_cache_has (&recorder->programs, &todo->digest))
         return;
@@ -114,6 +117,7 @@ static void keep_program (pxi_recorder *recorder, const errand *todo)
     } else if (err == PX_OK) {
         err = pxi_cache_end (&recorder->programs, &begun, &todo->digest, path, why);
     }
+    recorder->lacks_program = err != PX_OK;
     if (err != PX_OK)
         pxi_log (&recorder->agent->log, PX_LOG_WARNING, "journal",
                  "%s: the program of a job is not kept: after a restart this peer may not be able "
@@ -201,7 +205,7 @@ static void *run (void *argument)
             carry_out (recorder, todo);
         }
         uint64_t began_ns = pxi_clock_ns ();
-        pxi_journal_sync (recorder->journal);
+        recorder->is_failing = !pxi_journal_sync (recorder->journal) || recorder->lacks_program;
         pxi_log (&recorder->agent->log, PX_LOG_DEBUG, "journal",
                  "%" PRIu64 " entries synced in %" PRIu64 " us", n,
                  (pxi_clock_ns () - began_ns) / 1000);
@@ -242,6 +246,8 @@ void pxi_recorder_flush (pxi_agent *agent)
     if (pxi_list_is_empty (&recorder->staged))
         return;
     pthread_mutex_lock (&recorder->lock);
+    PXI_LIST_EACH_OF (const errand, at, in_recorder, &recorder->staged)
+        recorder->is_awaited |= pxi_ledger_entry (at->item).kind == PXI_ENTRY_CANCELLED;
     pxi_list_move_all (&recorder->errands, &recorder->staged);
     recorder->is_awaited |= !pxi_list_is_empty (&recorder->held);
     pthread_cond_signal (&recorder->changed);
@@ -282,22 +288,30 @@ void pxi_recorder_write (pxi_agent *agent, const pxi_action *action)
         pxi_recorder_flush (agent);
 }
 
-bool pxi_recorder_holds (pxi_agent *agent, const pxi_action *send)
+static void send_confirmation (pxi_agent *agent, pxi_action send)
+{
+    if (agent->recorder->is_failing && !send.message.err)
+        send.message.home = agent->id;
+    pxi_mail_send (agent, &send);
+}
+
+void pxi_recorder_confirm (pxi_agent *agent, const pxi_action *send)
 {
     pxi_recorder *recorder = agent->recorder;
     pthread_mutex_lock (&recorder->lock);
     bool is_done = recorder->n_done == recorder->n_entries;
     pthread_mutex_unlock (&recorder->lock);
     held *kept = is_done ? NULL : malloc (sizeof *kept);
-    if (is_done || !kept)
-        return !is_done; /* out of memory: drop the message, the other peer asks again */
+    if (is_done)
+        send_confirmation (agent, *send);
+    if (!kept)
+        return; /* out of memory: drop the message, the other peer asks again */
     *kept = (held){.send = *send, .n_before = recorder->n_entries};
     pxi_list_add_last (&recorder->held, &kept->in_recorder);
     pthread_mutex_lock (&recorder->lock);
     recorder->is_awaited = true;
     pthread_cond_signal (&recorder->changed);
     pthread_mutex_unlock (&recorder->lock);
-    return true;
 }
 
 /* Free the memory of large outcomes that are on disk now, and try the cache directory for the others. */
@@ -333,7 +347,7 @@ static void release (pxi_agent *agent, void *argument)
         if (next->n_before > n_done)
             return;
         pxi_list_remove (&next->in_recorder);
-        pxi_mail_send (agent, &next->send);
+        send_confirmation (agent, next->send);
         free (next);
     }
 }
@@ -364,6 +378,10 @@ static bool restore (void *context, const pxi_ledger_item *item)
     bool is_root = entry.kind == PXI_ENTRY_ROOT, is_file = entry.kind == PXI_ENTRY_OUTCOME_FILE;
     if (entry.kind == PXI_ENTRY_EXPIRED || entry.kind == PXI_ENTRY_EVICTED) {
         pxi_retention_restore (agent, &entry);
+        return true;
+    }
+    if (entry.kind == PXI_ENTRY_CANCELLED) {
+        pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_RESTORE, .entry = &entry});
         return true;
     }
     pxi_bytes *first = is_file ? read_outcome (agent, &entry) : pxi_bytes_acquire (item->first);

@@ -19,8 +19,9 @@ enum { FIRST_ROOM = 256, JOBS_MAX = 1 << 20 };
 
 typedef struct pxi_listed_job {
     px_job_info info;
-    uint32_t weight; /* place in `parts`, from 1 */
-    uint32_t order;  /* by which equal entries of one job are sorted */
+    json_t *description; /* NULL = none */
+    uint32_t weight;     /* place in `parts`, from 1 */
+    uint32_t order;      /* by which equal entries of one job are sorted */
 } pxi_listed_job;
 
 /* Words by which a peer says what it has of a job, the least first, and the state that the job is in. */
@@ -81,9 +82,29 @@ static void take_schedule (px_job_info *to, const json_t *entry)
     to->every_s = number_of (entry, "every");
     to->next_s = number_of (entry, "next");
     to->last_s = number_of (entry, "last");
+    to->last_failed = number_of (entry, "last_failures");
     if (to->last_s)
         to->last_state =
             json_is_true (json_object_get (entry, "last_failed")) ? PX_JOB_FAILED : PX_JOB_DONE;
+}
+
+/* An heir knows only the name and the total, so a description that comes from the root is better. */
+static int worth_of (const json_t *description)
+{
+    const json_t *error = json_array_get (json_object_get (description, "errors"), 0);
+    return (description != NULL) + (json_object_get (error, "detail") != NULL) +
+           2 * json_is_true (json_object_get (description, "reported")) +
+           4 * (number_of (description, "ended") > 0);
+}
+
+static void take_description (pxi_listed_job *to, json_t *description)
+{
+    if (worth_of (description) <= worth_of (to->description))
+        return;
+    json_decref (to->description);
+    to->description = json_incref (description);
+    to->info.failed = number_of (description, "failed");
+    copy_text (to->info.job_name, sizeof to->info.job_name, text_of (description, "name"));
 }
 
 /* Add an entry, unless the peer uses a word that is not known. */
@@ -108,6 +129,7 @@ static void take_job (pxi_listing *listing, pxi_job_id id, const char *part, con
         added->info.priority = (int32_t)json_integer_value (json_object_get (entry, "priority"));
         if (parts[i].state < PX_JOB_LOST)
             take_schedule (&added->info, entry);
+        take_description (added, json_object_get (entry, "description"));
         listing->n++;
     }
 }
@@ -243,10 +265,13 @@ void pxi_listing_join (pxi_listing *listing)
     pxi_listed_job *jobs = listing->jobs;
     qsort (jobs, listing->n, sizeof *jobs, by_job);
     for (uint32_t i = 0; i < listing->n; i++) {
-        if (n && strcmp (jobs[n - 1].info.id, jobs[i].info.id) == 0)
+        if (n && strcmp (jobs[n - 1].info.id, jobs[i].info.id) == 0) {
             join (&jobs[n - 1].info, &jobs[i].info);
-        else
+            take_description (&jobs[n - 1], jobs[i].description);
+            json_decref (jobs[i].description);
+        } else {
             jobs[n++] = jobs[i];
+        }
     }
     listing->n = n;
     qsort (jobs, n, sizeof *jobs, by_age);
@@ -266,6 +291,11 @@ const px_job_info *pxi_listing_at (const pxi_listing *listing, uint32_t i)
     return &listing->jobs[i].info;
 }
 
+const json_t *pxi_listing_description (const pxi_listing *listing, uint32_t i)
+{
+    return listing->jobs[i].description;
+}
+
 bool pxi_listing_occurrence (const px_job_info *job, pxi_job_id series, pxi_job_id *found)
 {
     uint64_t secret;
@@ -275,6 +305,8 @@ bool pxi_listing_occurrence (const px_job_info *job, pxi_job_id series, pxi_job_
 
 void pxi_listing_fini (pxi_listing *listing)
 {
+    for (uint32_t i = 0; i < listing->n; i++)
+        json_decref (listing->jobs[i].description);
     free (listing->jobs);
     json_decref (listing->users);
     *listing = (pxi_listing){0};

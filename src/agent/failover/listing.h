@@ -29,6 +29,8 @@ void pxi_listing_join (pxi_listing *listing);
 struct json_t *pxi_listing_older (const struct json_t *answer);
 /* After joining; i < n. */
 const px_job_info *pxi_listing_at (const pxi_listing *listing, uint32_t i);
+/* Return its description (agent/description.h), which the listing owns; NULL = no peer has one. */
+const struct json_t *pxi_listing_description (const pxi_listing *listing, uint32_t i);
 /* Add the slot time of the users in a peer's answer to *sums: an array in the order of their names, or NULL at
  * first. */
 void pxi_listing_add_users (struct json_t **sums, const struct json_t *answer);

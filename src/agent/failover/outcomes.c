@@ -70,6 +70,7 @@ uint64_t pxi_outcomes_put (pxi_agent *agent, const pxi_agent_run *root, pxi_even
     pxi_bytes *frame = pxi_outcome_encode (&ended);
     pxi_bytes_release (chain);
     pxi_bytes_release (ended.printed);
+    finished->err = blob.code;
     finished->outcome_bytes = (uint32_t)pxi_bytes_size (frame);
     return frame ? pxi_blobs_put (&agent->blobs, (pxi_blob){.first = frame}) : 0;
 }

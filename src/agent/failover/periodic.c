@@ -40,6 +40,8 @@ void pxi_periodic_recur (pxi_agent *agent, const pxi_action *action)
     const pxi_blob root = pxi_blobs_get (&agent->blobs, next.root.blob);
     pxi_last_run last = {.start_s = (uint32_t)next.job.number};
     const uint32_t next_s = read_outcome (pxi_blobs_get (&agent->blobs, next.blob).first, &last);
+    if (last.code == PX_ECANCELLED)
+        pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_RECUR, .job = next.job});
     if (next_s <= last.start_s || !pxi_spec_schedule (root.first, &schedule))
         return;
     pxi_bytes *spec = pxi_spec_with_last (root.first, &last);

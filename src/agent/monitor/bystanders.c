@@ -187,14 +187,16 @@ void pxi_bystanders_read (pxi_agent *agent, const pxi_root *root, char *text, si
 void pxi_bystanders_read_unable (pxi_agent *agent, const pxi_agent_job *job, char *text,
                                  size_t size)
 {
-    uint32_t n = 0, n_there = 0, n_unable = 0;
+    uint32_t n = 0, n_there;
+    text[0] = '\0';
     const pxi_root root = {.id = job->id, .module = job->module};
     px_bystander *all = job->module ? pxi_bystanders_look (agent, &root, &n, &n_there) : NULL;
     for (uint32_t i = 0; all && i < n; i++) {
+        const size_t used = strlen (text);
         if (all[i].cause < PX_BYSTANDER_BUSY || all[i].cause == PX_BYSTANDER_OLDER)
-            all[n_unable++] = all[i];
+            pxi_format (text + used, size - used, "%s%s %s%s%s", used ? "; " : "", all[i].peer_name,
+                        words[all[i].cause][0], all[i].why[0] ? ": " : "", all[i].why);
     }
-    pxi_bystanders_print (all, n_unable, n_there, text, size);
     free (all);
 }
 

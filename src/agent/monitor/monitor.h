@@ -91,7 +91,7 @@ px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint3
                                    uint32_t *n_there);
 /* Write the bystanders of a job in one line; "" = all peers help, the job needs no help, or `root` is NULL. */
 void pxi_bystanders_read (pxi_agent *agent, const pxi_root *root, char *text, size_t size);
-/* The same for a root without an application, and only for peers that cannot run its program. */
+/* Name the peers that cannot run the program of a root that runs here, with their reasons. */
 void pxi_bystanders_read_unable (pxi_agent *agent, const pxi_agent_job *job, char *text,
                                  size_t size);
 /* Write one line, counted by cause, without a newline. Return its length as snprintf () does; 0 = nothing to say.

@@ -24,6 +24,7 @@ typedef struct pxi_heir {
     uint64_t heard_ns; /* time when it was chosen, or last answered */
     uint64_t sent_ns;  /* time of the last message to it */
     bool has_root;
+    bool has_journal, is_journal_failing;
     const pxi_list *has;  /* last result that it has, */
     const pxi_list *sent; /* and last one that was sent to it; the head of the list = none */
 } pxi_heir;
@@ -48,6 +49,7 @@ typedef struct pxi_kept_root {
     bool is_written;  /* the journal has the root */
     /* it is from the journal: its home is not asked before, as few peers are known yet */
     uint64_t asks_from_ns;
+    uint64_t check_ns;   /* time of the next question for a tombstone */
     uint64_t unknown_ns; /* time since which no peer asked has known the job; 0 = one has, */
     uint64_t asked_ns;   /* when the last one said so, */
     uint64_t took_ns;    /* and how long after the one before */
@@ -77,6 +79,8 @@ typedef struct pxi_lasting {
     uint32_t n_roots, n_finished;
     uint64_t n_asks; /* questions for outcomes so far */
     pxi_timer heir_timer, outcome_timer;
+    uint32_t n_cancelled;
+    pxi_job_id cancelled[PXI_CANCELLED_MAX]; /* tombstones, the oldest first */
 } pxi_lasting;
 
 pxi_kept_root *pxi_kept_find (const pxi_core *core, pxi_job_id job);
@@ -97,6 +101,8 @@ void pxi_kept_add_result (pxi_core *core, pxi_kept_root *kept, const pxi_finishe
 void pxi_kept_forget_results (pxi_core *core, pxi_kept_root *kept);
 void pxi_kept_keep (pxi_core *core, const pxi_event *event);
 void pxi_kept_recall (pxi_core *core, const pxi_event *event);
+/* Have the journal keep an entry. Return false if there is no journal, or no memory. */
+bool pxi_kept_record (pxi_core *core, const pxi_entry *what);
 /* Have the journal keep the root, which `runner` runs. */
 void pxi_kept_write_root (pxi_core *core, pxi_kept_root *kept, uint64_t runner);
 /* This peer no longer keeps the root. Have the journal keep the outcome instead, if it is here. */
@@ -130,6 +136,14 @@ void pxi_inherit_hand_over (pxi_core *core);
 /* The job of a kept root has this outcome. If it is periodic, ask the driver for its next occurrence. */
 void pxi_periodic_ended (pxi_core *core, const pxi_kept_root *kept, uint64_t outcome);
 void pxi_periodic_keep (pxi_core *core, const pxi_event *event);
+
+/* The job has ended as cancelled: keep a tombstone, and send it to all peers. */
+void pxi_cancelled_announce (pxi_core *core, pxi_job_id job);
+void pxi_cancelled_restore (pxi_core *core, const pxi_entry *entry);
+/* Ask other peers for a tombstone of the job, if that is due. */
+void pxi_cancelled_ask (pxi_core *core, pxi_kept_root *kept);
+/* Return false if the HEIR is neither a tombstone nor a question for one. */
+bool pxi_cancelled_message (pxi_core *core, const pxi_peer *from, const pxi_message *heir);
 
 /* Choose heirs for the root, replace those that are lost, and tell all of them what they lack. */
 void pxi_heir_tell_all (pxi_core *core, pxi_kept_root *kept);

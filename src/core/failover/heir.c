@@ -70,6 +70,44 @@ static pxi_peer *former_heir (pxi_core *core, pxi_kept_root *kept)
     return NULL;
 }
 
+static bool has_journal (const pxi_peer *peer)
+{
+    return peer->record.features & PXI_FEATURE_JOURNAL && !(peer->record.flags & PXI_PEER_GUEST);
+}
+
+/* Return whether another peer has a journal, while neither this one nor an heir has. */
+static bool lacks_journal (const pxi_core *core, pxi_kept_root *kept)
+{
+    bool has = core->config.has_journal;
+    for (uint32_t i = 0; i < kept->n_copies; i++)
+        has |= kept->heirs[i].has_journal;
+    for (uint32_t i = 0; !has && kept->n_copies && i < core->n_view; i++) {
+        if (has_journal (core->view[i]) && is_there (kept, core->view[i]))
+            return true;
+    }
+    return false;
+}
+
+pxi_durability pxi_core_durability (const pxi_core *core, pxi_job_id id)
+{
+    pxi_kept_root *kept = pxi_kept_find (core, id);
+    const pxi_job *job = kept ? pxi_job_find ((pxi_core *)core, id) : NULL;
+    pxi_durability best = kept && kept->is_written ? PXI_JOURNALS_WRITTEN : PXI_JOURNALS_NONE;
+    for (uint32_t i = 0; job && i < core->n_view; i++) {
+        const pxi_peer *peer = core->view[i];
+        const pxi_heir *heir = find (kept, peer->record.id);
+        pxi_durability its;
+        if (!has_journal (peer) || !pxi_view_responsive (peer))
+            its = heir && !peer->record.features ? PXI_JOURNALS_UNKNOWN : PXI_JOURNALS_NONE;
+        else if (heir && heir->has_root)
+            its = heir->is_journal_failing ? PXI_JOURNALS_FAILING : PXI_JOURNALS_WRITTEN;
+        else
+            its = pxi_fit_may_ask (core, job, peer) ? PXI_JOURNALS_PENDING : PXI_JOURNALS_UNFIT;
+        best = its > best ? its : best;
+    }
+    return best;
+}
+
 static void adopt (const pxi_core *core, const pxi_kept_root *kept, pxi_heir *heir, pxi_peer *peer,
                    bool has_root)
 {
@@ -78,20 +116,22 @@ static void adopt (const pxi_core *core, const pxi_kept_root *kept, pxi_heir *he
                        .incarnation = peer->record.incarnation,
                        .heard_ns = core->now_ns,
                        .has_root = has_root,
+                       .has_journal = has_journal (peer),
                        .has = &kept->finished,
                        .sent = &kept->finished};
 }
 
 /* Each peer that suits is drawn with the same chance. One that has lately refused subtasks of the job comes last: it
  * may be able to run the root later. */
-static pxi_peer *draw (pxi_core *core, pxi_kept_root *kept, const pxi_job *job)
+static pxi_peer *draw (pxi_core *core, pxi_kept_root *kept, const pxi_job *job, bool needs_journal)
 {
     pxi_peer *chosen[2] = {NULL, NULL};
     uint64_t n[2] = {0, 0};
     for (uint32_t i = 0; i < core->n_view; i++) {
         pxi_peer *peer = core->view[i];
         bool refuses = !pxi_pick_fits (core, peer, job);
-        bool suits = is_there (kept, peer) && pxi_pick_names (peer, job->module) &&
+        bool suits = (!needs_journal || (has_journal (peer) && !refuses)) &&
+                     is_there (kept, peer) && pxi_pick_names (peer, job->module) &&
                      pxi_fit_may_ask (core, job, peer);
         if (suits && pxi_prng_below (&core->prng, ++n[refuses]) == 0)
             chosen[refuses] = peer;
@@ -103,9 +143,20 @@ static void choose (pxi_core *core, pxi_kept_root *kept, pxi_heir *heir)
 {
     const pxi_job *job = pxi_job_find (core, kept->job);
     pxi_peer *former = job ? former_heir (core, kept) : NULL;
-    pxi_peer *chosen = former || !job ? former : draw (core, kept, job);
+    pxi_peer *chosen = former || !job ? former : draw (core, kept, job, false);
     if (chosen)
         adopt (core, kept, heir, chosen, former);
+}
+
+/* Give the place of the last heir to a peer with a journal, so that the job survives a power cut. */
+static void choose_journal (pxi_core *core, pxi_kept_root *kept)
+{
+    const pxi_job *job = pxi_job_find (core, kept->job);
+    pxi_peer *chosen = job && lacks_journal (core, kept) ? draw (core, kept, job, true) : NULL;
+    if (!chosen)
+        return;
+    forget (core, &kept->heirs[kept->n_copies - 1]);
+    adopt (core, kept, &kept->heirs[kept->n_copies - 1], chosen, false);
 }
 
 static pxi_message *send (pxi_core *core, const pxi_kept_root *kept, const pxi_peer *to)
@@ -200,12 +251,12 @@ static bool is_lost (const pxi_core *core, const pxi_heir *heir, const pxi_peer 
 }
 
 /* Bring the program to further peers until there are enough heirs. */
-static void look_for_more (pxi_core *core, const pxi_kept_root *kept)
+static void look_for_more (pxi_core *core, pxi_kept_root *kept)
 {
     pxi_job *job = pxi_job_find (core, kept->job);
     if (!job)
         return;
-    job->bystanders->lacks_heirs = false;
+    job->bystanders->lacks_heirs = lacks_journal (core, kept);
     for (uint32_t i = 0; i < kept->n_copies; i++)
         job->bystanders->lacks_heirs |= !kept->heirs[i].peer;
     core->seek_pending |= job->bystanders->lacks_heirs;
@@ -230,6 +281,8 @@ void pxi_heir_tell_all (pxi_core *core, pxi_kept_root *kept)
         if (!kept->heirs[i].peer && core->now_ns >= kept->choose_ns)
             choose (core, kept, &kept->heirs[i]);
     }
+    if (core->now_ns >= kept->choose_ns)
+        choose_journal (core, kept);
     for (uint32_t i = 0; i < kept->n_copies; i++) {
         pxi_peer *peer = pxi_view_find (core, kept->heirs[i].peer);
         if (peer)
@@ -294,7 +347,7 @@ static void answer_stranger (pxi_core *core, pxi_kept_root *kept, pxi_peer *from
 {
     bool runs = kept->runs && !kept->yields;
     for (uint32_t i = 0; runs && has_root && i < kept->n_copies; i++) {
-        if (kept->heirs[i].has_root)
+        if (kept->heirs[i].has_root || (kept->heirs[i].has_journal && !has_journal (from)))
             continue;
         forget (core, &kept->heirs[i]);
         adopt (core, kept, &kept->heirs[i], from, true);
@@ -306,6 +359,8 @@ static void answer_stranger (pxi_core *core, pxi_kept_root *kept, pxi_peer *from
 
 void pxi_heir_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
+    if (pxi_cancelled_message (core, from, message))
+        return;
     pxi_kept_root *kept = pxi_kept_find (core, message->job);
     const pxi_request_name name = pxi_outcome_name (message->job);
     const pxi_known *outcome = message->sequence == UNASKED ? pxi_known_here (core, &name) : NULL;
@@ -332,6 +387,8 @@ void pxi_heir_message (pxi_core *core, pxi_peer *from, const pxi_message *messag
         return;
     }
     heir->has_root = message->accepted;
+    heir->has_journal = has_journal (from);
+    heir->is_journal_failing = message->home != 0;
     if (!message->accepted)
         heir->has = heir->sent = &kept->finished;
     else if (heir->sent != &kept->finished &&

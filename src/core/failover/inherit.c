@@ -178,8 +178,9 @@ static void take_over (pxi_core *core, pxi_kept_root *kept)
         pxi_inherit_wake_within (core, wait_ns);
         return;
     }
-    bool able = kept->has_root && !core->draining && !core->host_suspends &&
-                pxi_worker_can (core, kept->spec.module) && !PXI_MUTANT (HEIR_NEVER);
+    bool able = kept->has_root && !pxi_core_is_cancelled (core, kept->job) && !core->draining &&
+                !core->host_suspends && pxi_worker_can (core, kept->spec.module) &&
+                !PXI_MUTANT (HEIR_NEVER);
     pxi_job *job = able ? pxi_job_open (core, &kept->spec, kept->need) : NULL;
     kept->runs = job && pxi_worker_root (core, job, &kept->spec);
     kept->number += kept->runs;
@@ -258,10 +259,10 @@ bool pxi_inherit_repeats (pxi_core *core, pxi_job_id job)
     return kept && (!kept->began_here || !pxi_list_is_empty (&kept->finished));
 }
 
-/* Others have the root. If nobody here wants the outcome, the kept root is gone afterwards. */
-static void dismiss (pxi_core *core, pxi_kept_root *kept)
+/* Give up the root. If nobody here wants the outcome, the kept root is gone afterwards. */
+static void dismiss (pxi_core *core, pxi_kept_root *kept, const char *why)
 {
-    SAY (core, "root has other heirs -> no longer kept");
+    SAY (core, "%s -> no longer kept", why);
     kept->due = false;
     pxi_kept_write_end (core, kept);
     if (!kept->wanted) {
@@ -282,7 +283,7 @@ static void has_yielded (pxi_core *core, pxi_kept_root *kept)
     pxi_heir_forget_all (core, kept);
     bool stays = kept->knows_runner || kept->wanted;
     if (!kept->knows_runner)
-        dismiss (core, kept);
+        dismiss (core, kept, "root has other heirs");
     if (stays)
         ask (core, kept);
 }
@@ -318,6 +319,8 @@ bool pxi_inherit_ended (pxi_core *core, const pxi_run *root, const pxi_event *fi
         pxi_kept_write_end (core, kept);
     kept->runs = kept->has_root = false; /* its run forgets the input */
     pxi_kept_free (core, kept);
+    if (!told && !lost && finished->err == PX_ECANCELLED)
+        pxi_cancelled_announce (core, root->job->id);
     return !told;
 }
 
@@ -448,7 +451,7 @@ static bool follow (pxi_core *core, pxi_kept_root *kept, const pxi_peer *from,
         kept->co_heirs[i - 1] = message->heirs[i] != core->self.id ? message->heirs[i] : 0;
     }
     if (direct && !listed) {
-        dismiss (core, kept);
+        dismiss (core, kept, "root has other heirs");
         return false;
     }
     pxi_request_turn_to (core, kept->ask, message->home);
@@ -505,6 +508,7 @@ static void look_at_due (pxi_core *core, pxi_kept_root *kept)
 static void look_at_roots (pxi_core *core, void *owner)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_kept_root, kept, in_core, &core->lasting->roots) {
+        pxi_cancelled_ask (core, kept);
         if (kept->declines) {
             kept->declines = false;
             kept->searches = true;
@@ -513,6 +517,8 @@ static void look_at_roots (pxi_core *core, void *owner)
                 SAY (core, "no peer knows the job -> its application hears that it is lost");
                 ACT (core, PXI_DO_OUTCOME, .job = kept->job);
                 pxi_kept_free (core, kept);
+            } else if (kept->has_root && pxi_core_is_cancelled (core, kept->job)) {
+                dismiss (core, kept, "job was cancelled");
             }
             continue;
         }

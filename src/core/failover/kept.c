@@ -45,6 +45,7 @@ pxi_kept_root *pxi_kept_new (pxi_core *core, pxi_job_id job)
     if (!kept)
         return NULL;
     kept->job = job;
+    kept->check_ns = pxi_job_is_periodic (job) ? 0 : core->now_ns + core->config.outcome_ns / 2;
     kept->ask = PXI_ASK_OF_ROOT | ++core->lasting->n_asks;
     pxi_list_init (&kept->finished);
     pxi_map_init (&kept->finished_by_name, PXI_FINISHED_MAX, core->config.seed);
@@ -131,9 +132,9 @@ void pxi_kept_free_all (pxi_core *core)
     }
 }
 
-/* Have the journal keep an entry with these fields. Returns false if there is no journal, or no memory. */
-#define RECORD(core, kept, ...) record (core, &(pxi_entry){.job = (kept)->job, .kind = __VA_ARGS__})
-static bool record (pxi_core *core, const pxi_entry *what)
+#define RECORD(core, kept, ...)                                                                    \
+    pxi_kept_record (core, &(pxi_entry){.job = (kept)->job, .kind = __VA_ARGS__})
+bool pxi_kept_record (pxi_core *core, const pxi_entry *what)
 {
     pxi_entry *entry = core->config.has_journal ? pxi_core_scratch (core, sizeof *entry) : NULL;
     if (!entry)
@@ -254,6 +255,7 @@ static void restore_root (pxi_core *core, const pxi_entry *entry)
     kept->runner_ns = core->now_ns;
     kept->asks_from_ns = core->now_ns + core->config.detect_ns / 2;
     kept->is_written = true;
+    kept->check_ns = 0;
 }
 
 static void restore_result (pxi_core *core, const pxi_entry *entry)
@@ -290,4 +292,6 @@ void pxi_kept_restore (pxi_core *core, const pxi_event *event)
         restore_result (core, entry);
     else if (entry->kind == PXI_ENTRY_OUTCOME)
         restore_outcome (core, entry);
+    else if (entry->kind == PXI_ENTRY_CANCELLED)
+        pxi_cancelled_restore (core, entry);
 }

@@ -12,7 +12,8 @@
 
 void pxi_periodic_ended (pxi_core *core, const pxi_kept_root *kept, uint64_t outcome)
 {
-    if (!pxi_job_is_periodic (kept->job) || !kept->has_root)
+    if (!pxi_job_is_periodic (kept->job) || !kept->has_root ||
+        pxi_core_is_cancelled (core, kept->job))
         return;
     pxi_entry *entry = pxi_core_scratch (core, sizeof *entry);
     char *need = kept->need ? pxi_core_scratch (core, PXI_NEED_SIZE) : NULL;
@@ -32,6 +33,11 @@ void pxi_periodic_ended (pxi_core *core, const pxi_kept_root *kept, uint64_t out
 void pxi_periodic_keep (pxi_core *core, const pxi_event *event)
 {
     const pxi_entry *next = event->entry;
+    if (!next) { /* a released peer makes no tombstone */
+        if (!pxi_core_is_cancelled (core, event->job))
+            pxi_cancelled_announce (core, event->job);
+        return;
+    }
     pxi_kept_root *found = pxi_kept_find (core, next->job), *kept = NULL;
     if (!(found && found->has_root) && !pxi_core_outcome (core, next->job))
         kept = found ? found : pxi_kept_new (core, next->job);

@@ -22,9 +22,6 @@ FAILED = 'results: the run has failed.*'
 WRONG = 'results: (wrong or repeated answers|task [0-9]+ has succeeded)'
 NO_ROOT = 'no-fuse|0.2.0|0.3.0'  # far1 has no virtual root
 KNOWN = [
-    # ---- reasons
-    Fault('a detached job that has ended does not say why a host was unused',
-          'detached 0.1.0', 'share: .*far1', 'detached+0.1.0'),
     # ---- files of the user
     Fault('remote C and C++ tasks miss the files of the submitting host, without a warning',
           'c|cpp outside', WRONG, 'c+outside'),
