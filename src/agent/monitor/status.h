@@ -67,7 +67,8 @@ enum {
  *   roster     [{id (26 digits: wire/id.h), name (module.task), submitter, since (Unix time in seconds; 0 = not known),
  *                done, known (subtasks), has (what this peer has: it "runs" the root, "keeps" the root, "works" for the
  *                job, knows that the job is "done", "failed" or "cancelled", or has "lost" the master that it worked
- *                for), user, priority; if it is periodic: every, next, last (seconds), last_failed}]
+ *                for), user, priority; if it is periodic: every, next, last (seconds), last_failed, last_failures;
+ *                description (agent/description.h)}]
  *   users      as above
  *   roster_left_out  jobs for which there was no room
  *

@@ -34,6 +34,8 @@ static bool take_word (char name[PX_JOB_NAME_SIZE], const char *word, size_t siz
     const size_t variable = strspn (word, SHELL_NAME);
     if (variable && variable < size && word[variable] == '=')
         return true;
+    if (strcspn (word, "=(`") < size)
+        return false;
     const char *slash = memrchr (word, '/', size), *base = slash ? slash + 1 : word;
     size -= (size_t)(base - word);
     if (!size || strchr ("-#", *word) || strcspn (base, "{}()$`'\"\\=") < size)

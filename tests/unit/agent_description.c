@@ -1,0 +1,74 @@
+/* Descriptions of jobs: their bounds and their encoding. */
+#include <criterion/criterion.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/description.h"
+
+static pxi_description made, parsed;
+
+static void report_six_failures (void)
+{
+    static const uint64_t memory[] = {5, 9, 1, 7, 8, 2};
+    static char detail[3000];
+    memset (detail, 'x', sizeof detail);
+    detail[sizeof detail - 1] = '!';
+    for (uint64_t i = 1; i <= 6; i++) {
+        pxi_task_report copy;
+        const px_report report = {sizeof report,
+                                  20,
+                                  i + 1,
+                                  i,
+                                  1,
+                                  i,
+                                  "far",
+                                  9000000,
+                                  i * 1000000,
+                                  memory[i - 1],
+                                  "two\nlines",
+                                  detail,
+                                  sizeof detail,
+                                  NULL};
+        cr_assert (pxi_task_report_fill (&copy, &report));
+        pxi_description_take (&made, &copy);
+    }
+}
+
+static void encode_and_parse (bool with_details)
+{
+    char *text = pxi_description_print (&made, with_details);
+    cr_assert (pxi_description_parse (text, &parsed));
+    free (text);
+}
+
+Test (description, keeps_totals_and_the_heaviest_and_latest_tasks, .init = report_six_failures)
+{
+    const uint64_t heaviest[] = {2, 5, 4, 1};
+    encode_and_parse (true);
+    cr_expect (parsed.counts.known == 20 && parsed.counts.done == 7 && parsed.counts.failed == 6 &&
+               parsed.counts.is_total);
+    cr_expect (parsed.n_measured == 6 && parsed.cpu_ns == 21000000 && parsed.cpu_max_ns == 6000000);
+    for (uint64_t i = 0; i < PXI_DESCRIBED_MAX; i++) {
+        cr_expect_eq (parsed.heaviest[i].number, heaviest[i]);
+        cr_expect_eq (parsed.latest[i].number, 6 - i);
+        cr_expect_eq (parsed.errors[i].task.number, 6 - i);
+    }
+    cr_expect_str_eq (parsed.errors[0].detail + 1998, "x!");
+}
+
+Test (description, leaves_out_details_on_request, .init = report_six_failures)
+{
+    encode_and_parse (false);
+    cr_expect_str_eq (parsed.errors[0].summary, "two?lines");
+    cr_expect_str_empty (parsed.errors[0].detail);
+}
+
+Test (description, trusts_no_value)
+{
+    cr_expect_not (pxi_description_parse ("{\"version\":2}", &parsed));
+    cr_assert (pxi_description_parse (
+        "{\"version\":1,\"name\":\"\\u001b\",\"known\":-1,\"total\":1,\"failed\":3,\"errors\":[7]}",
+        &parsed));
+    cr_expect_str_eq (parsed.name, "?");
+    cr_expect (parsed.counts.known == 3 && parsed.counts.done == 3 && !parsed.counts.is_total);
+}
