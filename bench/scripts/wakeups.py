@@ -29,7 +29,7 @@ with peerexecutor.PeerExecutor(*sys.argv[1:]) as pool:
     for _ in range({SLOTS}):
         pool.submit(os.system, 'exec sleep 600')'''
 # name: where the commands run, how many are submitted, and the options
-CASES = {
+CASES: dict[str, tuple[str, int, list[str]]] = {
     'local': ('local', SLOTS, []),
     'timeout': ('local', SLOTS, ['--timeout', '900']),
     'line-buffer': ('local', SLOTS, ['--line-buffer']),
@@ -74,12 +74,16 @@ def measure(build: pathlib.Path, case: str, seconds: float) -> collections.Count
         words = ([sys.executable, '-c', PYTHON, *words] if case == 'python' else
                  [build / 'tools/peer-run', *words, '--', 'sleep', ':::', *[600] * n])
         run = stack.enter_context(harness.start(*words, cwd=project, stdout=subprocess.DEVNULL, **user))
-        stack.callback(lambda: harness.signal_all([run.pid, *harness.descendants_of(run.pid)], signal.SIGKILL))
-        harness.wait_for(lambda: sum(name.startswith('sleep ') for name in switches()) >= SLOTS)
+        stack.callback(run.kill)
+        stack.callback(lambda: harness.signal_all(harness.descendants_of(run.pid), signal.SIGKILL))
+        harness.wait_for(lambda: run.poll() or sum(name.startswith('sleep ') for name in switches()) >= SLOTS)
+        if run.returncode:
+            sys.exit(f'{case}: the run failed with exit code {run.returncode}')
         time.sleep(1)
         before = switches()
         time.sleep(seconds)
-        return switches() - before
+        after = switches()
+    return after - before
 
 
 def main() -> int:

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "cli/say.h"
@@ -19,6 +20,7 @@ static void *wait_for_signals (void *argument)
             return NULL;
         if (atomic_exchange (&watch->stopped, true))
             _exit (EXIT_CANCELLED); /* what this process started ends with it */
+        eventfd_write (watch->stopped_fd, 1);
         say ("\n%s", watch->says);
         pthread_mutex_lock (&watch->lock);
         if (watch->job)
@@ -39,6 +41,8 @@ void watch_block (watch_t *watch, const char *says)
 bool watch_begin (watch_t *watch)
 {
     pthread_mutex_init (&watch->lock, NULL);
+    if ((watch->stopped_fd = eventfd (0, EFD_CLOEXEC)) < 0)
+        return false;
     errno = pthread_create (&watch->thread, NULL, wait_for_signals, watch);
     return errno == 0;
 }
@@ -57,6 +61,7 @@ void watch_end (watch_t *watch)
     atomic_store (&watch->over, true);
     pthread_kill (watch->thread, SIGTERM);
     pthread_join (watch->thread, NULL);
+    close (watch->stopped_fd);
 }
 
 #define PAUSE_NS UINT64_C (200000000)
@@ -77,7 +82,7 @@ px_err progress_wait (px_job *job, uint64_t deadline_ns, bool shown, px_outcome 
 {
     px_err err = PX_ETIMEOUT;
     for (uint64_t next_ns = 0; err == PX_ETIMEOUT && next_ns < deadline_ns;) {
-        next_ns = px_deadline_ns (PAUSE_NS);
+        next_ns = shown ? px_deadline_ns (PAUSE_NS) : deadline_ns;
         err = px_job_wait (job, next_ns < deadline_ns ? next_ns : deadline_ns, outcome);
         if (shown && err == PX_ETIMEOUT)
             print (job);

@@ -15,12 +15,13 @@ typedef struct watch {
     pthread_mutex_t lock;
     px_job *job; /* that runs now; under lock */
     _Atomic bool stopped, over;
+    int stopped_fd; /* readable once `stopped` is set */
     pthread_t thread;
 } watch_t;
 
 /* Before the program's first thread: all inherit that the signals are the watch's. */
 void watch_block (watch_t *watch, const char *says);
-/* False: no thread can be had; errno says why. */
+/* False: no thread or descriptor can be had; errno says why. */
 bool watch_begin (watch_t *watch);
 /* The job that runs from now on; NULL = none. Cancelled at once where a signal has come already. */
 void watch_job (watch_t *watch, px_job *job);

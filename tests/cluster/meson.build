@@ -84,6 +84,8 @@ test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), p
   timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-driver', pytest, args: files('commands/test_driver.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
   depends: [peerd, peer_cc, peer_jobs, peer_run, px_command, px_dispatch, px_exec])
+test('cluster-waiting', pytest, args: files('commands/test_waiting.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 180, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-r-worker', pytest, args: files('commands/test_r_worker.py'), protocol: 'tap', suite: 'cluster', timeout: 120,
   depends: [peer_run, px_command, px_exec])
 

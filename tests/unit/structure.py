@@ -398,8 +398,22 @@ def files_are_locked_by_one_function(project):
                 yield '%s does not use pxi_file_lock ()' % project.where(path)
 
 
+POLLING = re.compile(r'\b(poll(_until)? \(NULL|(u|nano)?sleep \([^)]|pxi_backoff_ns|\w*(LOOK|POLL|TICK)_\w*[MN]S\b)')
+
+
+def polling_has_a_documented_reason(project):
+    """A wait blocks on its event. The core has no clock, and its timers are part of the protocol."""
+    listed = read(project.source / 'docs/design/waiting.md').split('## What is periodic')[1]
+    for path in sources(project.source / 'src', '.c') + sources(project.source / 'tools', '.c'):
+        name = project.where(path).removeprefix('src/')
+        is_listed = f'`{name}`' in listed or f'`{name.removesuffix(path.name)}`' in listed
+        if not is_listed and not name.startswith(('core/', 'sim/')) and POLLING.search(read(path)):
+            yield '%s sleeps or polls: block on the event, or give the reason in docs/design/waiting.md' % name
+
+
 CHECKS = [
     layers_include_downwards, layers_of_programs_include_downwards, the_client_of_commands_has_no_cycle,
+    polling_has_a_documented_reason,
     rivals_know_nothing_of_the_core, core_includes_only_what_computes,
     public_headers_include_only_each_other, examples_use_the_public_interface_only,
     public_functions_say_who_may_call_them, public_headers_are_short, the_version_is_the_same_everywhere,

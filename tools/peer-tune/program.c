@@ -14,11 +14,12 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/overhead.h"
+#include "base/wait.h"
 #include "cli/local.h"
 #include "cli/output.h"
 #include "tune.h"
 
-enum { LOOK_MS = 50, PIECE_SIZE = 65536, ERRORS_SHOWN_MAX = 4096 };
+enum { PIECE_SIZE = 65536, ERRORS_SHOWN_MAX = 4096 };
 #define TERMINATE_NS (2 * SECOND) /* from SIGTERM to SIGKILL */
 
 static bool find_in_path (const char *name, char path[PATH_MAX])
@@ -142,10 +143,12 @@ static struct pollfd feed (program_t *program, run_t *run)
 static bool wait_until (program_t *program, run_t *run, const watch_t *watch, uint64_t deadline_ns)
 {
     while (!pxi_child_has_died (&run->child)) {
-        struct pollfd waited[] = {{.fd = run->child.fd, .events = POLLIN}, feed (program, run)};
+        struct pollfd waited[] = {{.fd = run->child.fd, .events = POLLIN},
+                                  feed (program, run),
+                                  {.fd = watch ? watch->stopped_fd : -1, .events = POLLIN}};
         if (px_now_ns () >= deadline_ns || (watch && atomic_load (&watch->stopped)))
             return false;
-        poll (waited, 2, LOOK_MS);
+        pxi_poll_until (waited, 3, deadline_ns);
     }
     return true;
 }

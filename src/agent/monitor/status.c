@@ -19,6 +19,7 @@
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/prng.h"
+#include "base/wait.h"
 #include "net/search.h"
 #include "net/transport.h"
 #include "wire/codec.h"
@@ -211,9 +212,10 @@ bool pxi_status_watch_wait (pxi_status_watch *watch, uint64_t deadline_ns)
         if (now_ns >= deadline_ns)
             return false;
         struct pollfd polled = {.fd = pxi_transport_fd (watch->transport), .events = POLLIN};
-        uint64_t wait_ms = (deadline_ns - now_ns) / PXI_MS + 1;
-        const uint64_t step_ms = is_searching (watch) ? PXI_SEARCH_STEP_MS : 50;
-        poll (&polled, 1, (int)(wait_ms < step_ms ? wait_ms : step_ms));
+        uint64_t until_ns = is_searching (watch) ? now_ns + PXI_SEARCH_STEP_MS * PXI_MS
+                                                 : watch->heard_ns + GRACE_NS;
+        pxi_poll_until (&polled, 1,
+                        until_ns > now_ns ? pxi_min (until_ns, deadline_ns) : deadline_ns);
     }
 }
 
