@@ -57,7 +57,7 @@ PX_API px_err px_job_report (px_job *job, const px_report *report);
 PX_API px_err px_task_report (px_task *task, const px_report *report);
 
 /** Count queued tasks for a metrics exporter: those of this peer's jobs, and of the submitters that use this peer. If
- *  several peers call this at least every two minutes, each task is counted by one of them, so you can add their numbers.
+ *  several peers call this at least every two minutes, only one counts each task, so you can add their numbers.
  *  The call waits for the submitters until the deadline, and for one second at most.
  *  Units:     deadline_ns is absolute, on the clock of px_now_ns ().
  *  Errors:    PX_ESTATE if the peer is closed. Also PX_EINVAL.

@@ -2,12 +2,10 @@
  * their order get what is left. Notes are wrapped only as long as lines remain after that. */
 #include "peer-top/rows.h"
 
-#include <locale.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <wchar.h>
 
 #include "wire/text.h"
 
@@ -93,23 +91,19 @@ struct span {
     size_t size;
 };
 
-/* Remove the first character, and return its width. Without a UTF-8 locale, all but ASCII counts as wide. */
+/* Remove the first character, and return its width. wcwidth () would need a locale. Beyond the alphabets and
+ * punctuation, everything counts as wide: that may misalign a rare symbol, but never makes a line too long. */
 static uint32_t take_character (struct span *from)
 {
-    static locale_t utf8;
     const unsigned char first = (unsigned char)*from->at;
     const size_t size = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-    wchar_t code = first & 0x7f >> size;
+    int code = first & 0x7f >> size;
     for (size_t i = 1; i < size; i++)
         code = code << 6 | (from->at[i] & 0x3f);
     *from = (struct span){from->at + size, from->size - size};
-    if (size == 1)
-        return 1;
-    utf8 = utf8 ? utf8 : newlocale (LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
-    const locale_t before = uselocale (utf8);
-    const int width = wcwidth (code);
-    uselocale (before);
-    return width < 0 ? 2 : (uint32_t)width;
+    if (code >= 0x300 && code < 0x370) /* combining accents */
+        return 0;
+    return code < 0x1100 || (code >= 0x1200 && code < 0x2300) ? 1 : 2;
 }
 
 static uint32_t width_of (struct span text)

@@ -27,7 +27,7 @@ static uint64_t claim (pxi_agent *agent, uint64_t exporter)
     pxi_description *description = malloc (sizeof *description);
     PXI_LIST_EACH_OF (const pxi_agent_job, job, in_agent, &agent->all_jobs) {
         if (!description || !pxi_core_root (agent->core, job->id).runs ||
-            pxi_starts_at_ns (job) > pxi_clock_unix_ns ())
+            (pxi_starts_at_ns (job) && !pxi_core_is_queued (agent->core, job->id)))
             continue;
         pxi_description_of (agent, job, description);
         n += description->part_of ? 0 : description->queued;

@@ -21,7 +21,7 @@
  * peer that does not know the word answers with everything, and cancels nothing. */
 #define PXI_STATUS_CANCEL "cancel"
 /* The body of a question about errors. A blank and the id of a job may follow. The answer has id, peers, and
- * descriptions {job id: description} of running and finished jobs with errors. Only a trusted link gets their details. */
+ * descriptions {job id: description} of running and finished jobs with errors. Only a trusted link gets details. */
 #define PXI_STATUS_ERRORS "errors"
 
 enum {

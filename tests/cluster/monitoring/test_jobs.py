@@ -1,4 +1,4 @@
-"""What peer-top, the dashboard, the HTTP API and the metrics say about running, failing and finished jobs."""
+"""Running, failing and finished jobs in peer-top, the dashboard, the HTTP API and the metrics."""
 import contextlib
 import json
 import os
