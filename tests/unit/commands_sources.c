@@ -285,3 +285,21 @@ Test (commands_sources, a_line_that_ends_with_a_blank_continues_with_max_lines)
           told);
     cr_expect_str_eq (told, "a b,c;d;");
 }
+
+Test (commands_sources, lists_and_files_are_counted_without_consuming_them)
+{
+    char why[PX_WHY_SIZE], path[PATH_SIZE];
+    make_file ("a\n\nc", 4, path);
+    const char *const words[] = {"::::", path,   ":::", "1", "2", "3",
+                                 "4",    ":::+", "x",   "y", "z", NULL};
+    for (uint32_t take = 1; take <= 2; take++) {
+        sources *all = sources_new (&(sources_plan){.words = words, .take = take}, why);
+        uint64_t n = 0, wanted = take == 1 ? 9 : 5;
+        for (inputs next; sources_next (all, &next, why) == SOURCES_MORE; inputs_free (&next)) {
+            if (++n < wanted)
+                cr_expect_eq (sources_total (all), wanted);
+        }
+        cr_expect_eq (n, wanted);
+        sources_free (&all);
+    }
+}

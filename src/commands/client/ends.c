@@ -127,8 +127,7 @@ static bool run_again (struct run *in, struct command *command, fleet_end *ended
     bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;
     if (is_once (in, command) || !run_open_fleet (in))
         return false;
-    int lane =
-        is_conflict && !command->n_conflicts++ ? 0 : fleet_lane (in->fleet, command->home, NULL);
+    int lane = is_conflict && !command->n_conflicts++ ? 0 : run_lane (in, command, NULL);
     if (!lane && (!is_conflict || command->n_conflicts > CONFLICTS_MAX))
         return false;
     if (lane) {
@@ -308,7 +307,7 @@ static bool move_hungry (struct run *in, struct command *command, fleet_end *end
     if (!may_start_again (in, command, result) || !run_open_fleet (in))
         return false;
     snprintf (need, sizeof need, "memory>%uM", result->memory_mib);
-    int lane = result->fault == FAULT_HUNGRY ? fleet_lane (in->fleet, command->home, need) : 0;
+    int lane = result->fault == FAULT_HUNGRY ? run_lane (in, command, need) : 0;
     if (result->fault == FAULT_HUNGRY && !lane)
         return false;
     if (lane)
@@ -333,7 +332,7 @@ static int lane_for_trial (struct run *in, const struct command *command,
                    (settings->has_tries &&
                     (command->is_kept || !control_has_tries (in->control, command->item.number)))))
         return 0;
-    return run_open_fleet (in) ? fleet_lane (in->fleet, command->home, NULL) : 0;
+    return run_open_fleet (in) ? run_lane (in, command, NULL) : 0;
 }
 
 static bool is_aborted (const fleet_end *ended)
@@ -509,33 +508,38 @@ static void take_unplaced (struct run *in, struct command *command)
     ends_take_next (in, &ended);
 }
 
-/* No host fits a lane. Its commands have the ends that they had before. */
+/* A command cannot start in its lane, so it has the end that it had before. */
+static void fall_back (struct run *in, struct command *at)
+{
+    fleet_end before = at->before;
+    leave_lane (in, at, -1);
+    at->was_sent_home = false;
+    if (!before.result) { /* it went there without a remote attempt */
+        if (at->is_away)
+            control_return (in->control, at->item.number);
+        at->is_away = false;
+        return;
+    }
+    at->is_away = false;
+    at->before = (fleet_end){0};
+    at->is_kept = at->was_kept;
+    if (!at->is_kept) {
+        fleet_forget (in->fleet, at->serial);
+        at->serial = before.serial;
+    }
+    control_revive (in->control, at->item.number);
+    ends_take (in, at, &before);
+}
+
+/* No host fits a lane. */
 static void take_refused (struct run *in, int lane)
 {
     EACH_COMMAND (at, in)
     {
         if (at->is_away && !at->lane && at->home == lane)
             take_unplaced (in, at);
-        if (!at->item.number || at->lane != lane || at->is_held)
-            continue;
-        fleet_end before = at->before;
-        leave_lane (in, at, -1);
-        at->was_sent_home = false;
-        if (!before.result) { /* it went there without a remote attempt */
-            if (at->is_away)
-                control_return (in->control, at->item.number);
-            at->is_away = false;
-            continue;
-        }
-        at->is_away = false;
-        at->before = (fleet_end){0};
-        at->is_kept = at->was_kept;
-        if (!at->is_kept) {
-            fleet_forget (in->fleet, at->serial);
-            at->serial = before.serial;
-        }
-        control_revive (in->control, at->item.number);
-        ends_take (in, at, &before);
+        else if (at->item.number && at->lane == lane && !at->is_held)
+            fall_back (in, at);
     }
     release_all (in);
 }
@@ -573,6 +577,13 @@ void ends_take_next (struct run *in, const fleet_end *ended)
     }
     if (!command) {
         free (next.memory);
+        return;
+    }
+    if (next.result && next.result->err == PX_ENOBODY && command->lane) {
+        free (next.memory);
+        command->is_unfit = true;
+        fall_back (in, command);
+        release_all (in);
         return;
     }
     if (next.result && next.result->err == PX_OK && !in->is_alone)

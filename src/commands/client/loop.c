@@ -1,4 +1,4 @@
-/* The loop of a run: start commands, wait for their ends, and end them early. It sleeps until an event or a deadline. */
+/* The loop of a run: start commands, wait for their ends, and end them early. It sleeps between events. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -163,7 +163,7 @@ static void weigh (struct run *in, struct command *sent, fleet_command *command)
         driven->worker.lane = (uint8_t)sent->home;
         driven->flags |= DRIVEN_IS_ANCHORED;
     } else if (keeps) {
-        sent->lane = fleet_lane (in->fleet, sent->home, NULL);
+        sent->lane = run_lane (in, sent, NULL);
     }
     if (kept != (payoff_until_ns (&in->payoff) != 0))
         send_resize (in);
@@ -182,10 +182,10 @@ void send_command (struct run *in, struct command *sent)
     if (in->settings.fleet.head.is_driven)
         driven_read (command.inputs->block, command.inputs->block_size, &command.driven);
     const driven_worker *worker = &command.driven.worker;
-    if (worker->peer && !sent->lane && fleet_has_lane (in->fleet, worker->lane))
+    if (worker->peer && !sent->lane && !sent->is_unfit && fleet_has_lane (in->fleet, worker->lane))
         sent->lane = worker->lane == sent->home ? 0 : worker->lane;
     else if (!sent->lane && sharing_stays_local (&in->sharing))
-        sent->was_sent_home = (sent->lane = fleet_lane (in->fleet, sent->home, NULL)) != 0;
+        sent->was_sent_home = (sent->lane = run_lane (in, sent, NULL)) != 0;
     else if (!sent->lane)
         weigh (in, sent, &command);
     /* If no host fits the lane, the end before is committed after all. */

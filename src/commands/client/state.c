@@ -85,6 +85,11 @@ uint64_t run_first (const struct run *in)
     return first;
 }
 
+int run_lane (const struct run *in, const struct command *command, const char *need)
+{
+    return command->is_unfit ? 0 : fleet_lane (in->fleet, command->home, need);
+}
+
 void run_forget (struct command *command)
 {
     if (command->is_held)

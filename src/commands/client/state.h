@@ -39,6 +39,7 @@ struct command {
     int lane;                    /* of its next or last start; 0 = `home` */
     px_resources resources;      /* of its request; all 0 = those of the plan */
     bool is_cancelled;           /* by the driver */
+    bool is_unfit;               /* its resources fit no host of a lane other than `home` */
     bool has_started;
     bool is_away; /* that start has not ended */
     uint32_t n_conflicts;
@@ -150,6 +151,8 @@ void run_report (struct run *in, const struct command *command, const fleet_end 
                  const control_death *death);
 /* Return the lowest number of a command that runs, or will start again; UINT64_MAX = none does. */
 uint64_t run_first (const struct run *in);
+/* Return a lane for a command, as fleet_lane () does. */
+int run_lane (const struct run *in, const struct command *command, const char *need);
 void run_forget (struct command *command);
 
 /* ---- stopping.c ------------------------------------------------------------------------------- */

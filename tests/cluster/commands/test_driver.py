@@ -137,13 +137,14 @@ def test_wrong_command_lines(build):
 
 
 def test_all_calls_of_an_executor_share_one_peer_run_and_its_slots(build, scratch):
-    (program := scratch / 'peer-run').write_text(f'#!/bin/sh\necho >>{scratch}/starts\nexec {build}/tools/peer-run "$@"')
+    program, alone = scratch / 'peer-run', f'cd {scratch}; mkdir slot && sleep 0.1 && rmdir slot'
+    program.write_text(f'#!/bin/sh\necho >>{scratch}/starts\nexec {build}/tools/peer-run "$@"')
     program.chmod(0o755)
-    options = [{}, {'once': True}, {'priority': 1}, {'need': 'name!=x'}, {'cpus': 2}, {'memory': '10M'}, {'memory': '11M'}]
+    options = [{}, {'once': True}, {'priority': 1}, {'need': 'name!=x'}, {'cpus': 2},
+               {'memory': '10M'}, {'memory': '11M'}]
     with PeerExecutor('-j', 1, cluster='none', program=str(program), import_main=False) as executor:
         too_large = executor.with_options(memory='999T').submit(abs, 1)
-        futures = [executor.with_options(**each).submit(os.system, f'cd {scratch}; mkdir slot && sleep 0.1 && rmdir slot')
-                   for each in options]
+        futures = [executor.with_options(**each).submit(os.system, alone) for each in options]
         assert [future.result(harness.TIMEOUT_S) for future in futures] == [0] * len(options)
         assert isinstance(too_large.exception(harness.TIMEOUT_S), concurrent.futures.BrokenExecutor)
         assert executor._max_workers == 1
