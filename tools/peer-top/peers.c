@@ -43,6 +43,10 @@ static void write_peer (const struct top *top, const json_t *peer, const char *h
 {
     const char *how = text_of (slow, text_of (peer, "name"));
     char marks[4] = "", free_memory[16], cpus[48], memory[48], gpus[48];
+    if (is_set (peer, "guest") && is_set (peer, "host_busy")) { /* its slot is only for waiting */
+        text_row (text, "%s\v%s\fsubmits a job", text_of (peer, "name"), host);
+        return;
+    }
     snprintf (marks, sizeof marks, "%s%s%s", is_set (peer, "host_busy") ? "B" : "",
               is_set (peer, "draining") ? "L" : "", is_set (peer, "files_short") ? "F" : "");
     text_row (text, "%s\v%s\v%lld/%lld\v%s\v%s\v%s\v%s\v%s\f%s%s%s", text_of (peer, "name"), host,

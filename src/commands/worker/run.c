@@ -326,7 +326,8 @@ static px_err finish (work *of, char *const *words, const int streams[3])
         return px_task_fail (of->task, "the files of a command cannot be read: %s",
                              strerror (errno));
     show_failure (of, words);
-    of->result.flags = of->root ? RESULT_HAD_ROOT : of->copy ? RESULT_WAS_COPIED : 0;
+    of->result.flags &= RESULT_HAS_USAGE;
+    of->result.flags |= of->root ? RESULT_HAD_ROOT : of->copy ? RESULT_WAS_COPIED : 0;
     blame_host (of, streams[2]);
     if (vroot_is_aborted (of->root) || copy_is_stale (of->copy)) {
         of->result.flags |= RESULT_IS_ABORTED;

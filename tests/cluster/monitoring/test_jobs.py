@@ -124,8 +124,7 @@ def test_without_a_key_other_hosts_get_no_output(build, scratch, lan):
         def errors(host):
             return harness.run(build / 'tools/peer-top', '--errors', '--join', daemon.address, host=host).stdout
 
-        harness.run(build / 'tools/peer-run', '--join', daemon.address, '--not-here', '--', FAILS, ':::', 7,
-                    host=here, cwd=scratch)
+        harness.run(build / 'tools/peer-run', '--join', daemon.address, '--', FAILS, ':::', 7, host=here, cwd=scratch)
         wait_for(lambda: 'secret-42' in errors(here))
         assert 'secret-42' not in wait_for(lambda: 'exit code 7' in (text := errors(there)) and text)
 

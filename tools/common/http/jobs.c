@@ -273,6 +273,16 @@ static void count_failed_commands (const struct cluster *cluster, json_t *job)
     json_object_set_new (root, "failed", json_integer (0));
 }
 
+/* The core counts only the few subtasks that a submitter has handed over, which would contradict the job's own count. */
+static void drop_subtask_count (json_t *job)
+{
+    static const char word[] = " subtasks ";
+    const char *why = text_of (job, "why"), *rest = why + strspn (why, "0123456789");
+    if (is_set (json_object_get (job, "description"), "reported") &&
+        strncmp (rest, word, sizeof word - 1) == 0)
+        json_object_set_new (job, "why", json_sprintf ("tasks %s", rest + sizeof word - 1));
+}
+
 json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
 {
     json_t *by_id = json_object (), *list = json_array (), *hidden = json_object ();
@@ -300,6 +310,7 @@ json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
     }
     count_running (cluster, list, now_ms);
     for (uint32_t i = 0; i < n && i < JOBS_MAX; i++) {
+        drop_subtask_count (jobs[i]);
         count_by_hearsay (jobs[i]);
         count_failed_commands (cluster, jobs[i]);
     }

@@ -8,8 +8,8 @@ const ONLY_LAST = 'Only the output of the last few failures of a job is kept.';
 /* Show the output. Return why the token was refused, or ''. */
 async function load (item)
 {
-    const {job, number, message} = item.failure, output = item.querySelector ('pre');
-    const show = (text) => setText (output, [message, text].filter (Boolean).join ('\n\n'));
+    const {job, kind, number, message} = item.failure, output = item.querySelector ('pre');
+    const show = (text) => setText (output, [(kind >= 0 || !number) && message, text].filter (Boolean).join ('\n\n'));
     show (number ? 'Loading …' : item.hasOutput && ONLY_LAST);
     if (!number)
         return '';

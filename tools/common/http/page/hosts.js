@@ -52,7 +52,7 @@ function updateHost (item, host, data, clock)
     setText (who.children[1], stateOf (host, isSilent, silentMs));
     setText (who.children[2], [host.address.replace ('tcp://', ''), host.guest && `here for a job of ${host.user || 'its own'}`,
                                 host.older && `release ${host.version} tells less`, note].filter (Boolean).join (' · '));
-    setMeter (slots, host.slots ? `${count (host.slots_used)} of ${count (host.slots)}` : '', host.slots_used / host.slots);
+    setMeter (slots, host.slots && !(host.guest && host.state === 'paused') ? `${count (host.slots_used)} of ${count (host.slots)}` : '', host.slots_used / host.slots);
     setMeter (memory, total && !host.follows ? `${bytes (total - free)} of ${bytes (total)}` : '', (total - free) / total);
     memory.title = jobs ? `jobs use ${bytes (jobs)}` : '';
     setText (reserved, isSilent ? '' : reservations (host.resources));

@@ -87,6 +87,7 @@ export function bytes (n)
 /* ---- names and colours of jobs: the same everywhere --------------------------------------------- */
 
 export const N_COLOURS = 7; /* each also has a striped form */
+const N_DISTINCT = 4; /* the first colours differ most, so they are used first */
 let colours = new Map (); /* by job id */
 
 export const titleOf = (job) => job?.description?.name || (job?.name?.startsWith ('command') ? 'commands' : job?.name) || 'other jobs';
@@ -102,7 +103,7 @@ export function assignColours (data)
         const competes = (other) => !(other.ended_ms < beginOf (job) - (titleOf (other) === titleOf (job) ? 0 : data.window_ms));
         const taken = new Set (data.all.filter (competes).map ((other) => colours.get (other.id)));
         const hash = [...titleOf (job)].reduce ((sum, letter) => (sum * 31 + letter.codePointAt (0)) % 65521, 0);
-        const choices = Array.from ({length: 2 * N_COLOURS}, (_, i) => (hash + i) % N_COLOURS + (i < N_COLOURS ? 0 : N_COLOURS));
+        const choices = Array.from ({length: 2 * N_COLOURS}, (_, i) => i < N_DISTINCT ? (hash + i) % N_DISTINCT : i);
         colours.set (job.id, choices.find ((colour) => !taken.has (colour)) ?? choices[0]);
     }
 }
