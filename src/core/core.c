@@ -726,10 +726,13 @@ uint32_t pxi_core_running (const pxi_core *core, pxi_job_id id)
     if (!job)
         return 0;
     uint32_t n = job->slots.active;
-    PXI_LIST_EACH_OF (const pxi_subtask, subtask, in_job, &job->away.subtasks)
-        n += PXI_LIST_FIND (const pxi_attempt_state, at, in_subtask, &subtask->attempts,
-                            at->peer) != NULL;
-    return (uint32_t)pxi_above (n, job->place.n_carried);
+    for (uint32_t i = 0; job->away.n_attempts && i < core->n_view; i++) {
+        uint32_t n_there = 0; /* some may have been sent early */
+        PXI_LIST_EACH_OF (const pxi_attempt_state, at, at_peer, &core->view[i]->away)
+            n_there += at->subtask->job == job && (!at->carried || at->confirmed);
+        n += pxi_min (n_there, core->view[i]->record.slots);
+    }
+    return n;
 }
 
 pxi_overhead pxi_core_overhead (const pxi_core *core, pxi_job_id id)

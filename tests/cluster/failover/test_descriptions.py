@@ -26,9 +26,9 @@ class Site:
         live = [peer for peer in self.peers if peer.process.poll() is None]
         return [*self.key, *(word for peer in live for word in ('--join', peer.address))]
 
-    def start(self, name, *options, journal=True):
+    def start(self, name, *options, journal=True, host=None):
         options += ('--journal', self.scratch / f'{name}.journal') * journal
-        peer = harness.Peerd(self.build, self.scratch, name, *self.way_in(), *options, modules=())
+        peer = harness.Peerd(self.build, self.scratch, name, *self.way_in(), *options, modules=(), host=host)
         self.peers.append(self.stack.enter_context(peer))
         return peer
 
@@ -71,6 +71,30 @@ def test_failures_are_listed_and_survive_a_restart_without_their_details(site):
     peer.end()
     site.start('a')
     assert site.finished() == before
+
+
+def test_without_a_key_only_the_local_user_gets_details(site, lan):
+    site.key, host = [], lan.host()
+    site.start('a', '--listen', f'tcp://{host.address}:7000', host=host)
+    site.submit('--', 'echo private-text >&2; exit {}', ':::', 3, host=host)
+    wait_for(lambda: 'private-text' in site.tool('peer-jobs', '--all', '--json', host=host).stdout)
+    other = lan.host()
+    listed = wait_for(lambda: site.tool('peer-jobs', '--all', '--json', host=other).stdout)
+    assert 'exit code 3' in listed and 'private-text' not in listed
+
+
+def test_queued_commands_are_counted(site):
+    site.start('a', '--slots', 2)
+    site.submit('--', 'sleep', ':::', *[1000] * 20)
+    site.start('b')
+    wait_for(lambda: [counts(job['description']) for job in site.jobs()] == [['sleep', 20, 0, 0, 17]])
+
+
+def test_commands_that_halt_prevents_are_not_done(site):
+    site.start('a')
+    site.submit('--halt', 'soon,fail=1', '--', 'false', ':::', *range(200))
+    ended = site.finished()
+    assert 0 < ended['failed'] == ended['done'] < ended['total'] == 200
 
 
 def test_a_series_says_that_its_last_occurrence_had_failures(site):
