@@ -34,11 +34,12 @@ CASES: dict[str, tuple[str, int, list[str]]] = {
     'timeout': ('local', SLOTS, ['--timeout', '900']),
     'line-buffer': ('local', SLOTS, ['--line-buffer']),
     'memory': ('local', 4 * SLOTS, ['--memory', '20M']),
-    'peerd': ('peerd', SLOTS, ['--not-here']),
-    'peerd-memory': ('peerd', 4 * SLOTS, ['--not-here', '--memory', '20M']),
-    'remote': ('remote', SLOTS, ['--not-here']),
+    'peerd': ('peerd', SLOTS, ['--need', 'role=worker']),
+    'peerd-memory': ('peerd', 4 * SLOTS, ['--need', 'role=worker', '--memory', '20M']),
+    'remote': ('remote', SLOTS, ['--need', 'role=worker']),
     'detached': ('peerd', SLOTS, ['--detach']),
     'python': ('local', SLOTS, []),
+    'python-remote': ('remote', SLOTS, ['--need', 'role=worker']),
 }
 
 
@@ -66,12 +67,12 @@ def measure(build: pathlib.Path, case: str, seconds: float) -> collections.Count
             host = lan.host() if where == 'remote' else here
             harness.run(build / 'tools/peerd', '--new-key', key, check=True)
             peer = stack.enter_context(harness.Peerd(
-                build, scratch, 'worker', '--key', key, '--listen', f'tcp://{host.address}:*', slots=SLOTS, modules=(),
-                cwd='/', host=here if host is here else harness.Masked(host, home),
-                env=harness.without_programs(scratch)))
+                build, scratch, 'worker', '--key', key, '--listen', f'tcp://{host.address}:*',
+                '--attribute', 'role=worker', slots=SLOTS, modules=(), cwd='/',
+                host=here if host is here else harness.Masked(host, home), env=harness.without_programs(scratch)))
             stack.callback(peer.process.kill)
             words = ['--key', key, '--join', peer.address, *options]
-        words = ([sys.executable, '-c', PYTHON, *words] if case == 'python' else
+        words = (['/usr/bin/python3', '-c', PYTHON, *words] if case.startswith('python') else
                  [build / 'tools/peer-run', *words, '--', 'sleep', ':::', *[600] * n])
         run = stack.enter_context(harness.start(*words, cwd=project, stdout=subprocess.DEVNULL, **user))
         stack.callback(run.kill)

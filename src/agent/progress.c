@@ -20,6 +20,7 @@
 
 enum { AWAY_MAX = 4096 };          /* attempts looked at */
 #define WAITS_NS (10 * PXI_SECOND) /* until an application hears that its job waits for hosts */
+#define STEADY_NS (500 * PXI_MS) /* between two updates while all jobs keep their remote attempts */
 
 static void count_away (pxi_agent *agent, pxi_job_id id, const pxi_away_look *looks, uint32_t n,
                         px_job_progress *progress)
@@ -227,11 +228,16 @@ void pxi_progress_alarm (pxi_agent *agent, void *unused)
         return;
     uint32_t n = pxi_core_away (agent->core, looks, AWAY_MAX);
     n = n < AWAY_MAX ? n : AWAY_MAX;
+    bool is_steady = true;
     PXI_LIST_EACH_OF (pxi_agent_job, job, in_agent, &agent->all_jobs) {
         if (!job->root)
             continue;
         pthread_mutex_lock (&job->root->lock);
+        const uint64_t n_before = job->root->progress.attempts_away;
         count_away (agent, job->id, looks, n, &job->root->progress);
+        is_steady &= n_before && n_before == job->root->progress.attempts_away &&
+                     !job->root->fallback.point &&
+                     pxi_clock_ns () > job->root->started_ns + PXI_SECOND;
         job->root->progress.redone = job->redone;
         pthread_mutex_unlock (&job->root->lock);
         tell_waits (agent, job);
@@ -239,5 +245,6 @@ void pxi_progress_alarm (pxi_agent *agent, void *unused)
         pxi_progress_tell_heirs (agent, job->id); /* one may be lost */
     }
     free (looks);
-    pxi_agent_alarm_after (agent, &agent->progress, pxi_progress_alarm, agent, PXI_PROGRESS_NS);
+    pxi_agent_alarm_after (agent, &agent->progress, pxi_progress_alarm, agent,
+                           is_steady ? STEADY_NS : PXI_PROGRESS_NS);
 }

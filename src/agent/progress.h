@@ -7,7 +7,7 @@
 #include "agent/types.h"
 #include "core/message.h"
 
-/* Tell applications how far their jobs are, and again after PXI_PROGRESS_NS while there are any. */
+/* Tell applications how far their jobs are, and again after PXI_PROGRESS_NS or more while there are any. */
 void pxi_progress_alarm (pxi_agent *agent, void *unused);
 #define PXI_PROGRESS_NS (100 * PXI_MS)
 /* Call this when a root has begun here that another peer has submitted. */

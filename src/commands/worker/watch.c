@@ -17,7 +17,9 @@ enum {
     /* A read set is deferred if the heartbeat has so many bytes for each beat that the set has waited. */
     DEFERRAL_BYTES = 64 << 10,
 };
-#define OUTPUT_POLL_NS (125 * PXI_MS)
+#define OUTPUT_POLL_NS (50 * PXI_MS)
+#define QUIET_POLL_NS (250 * PXI_MS) /* for a command that has printed nothing for QUIET_NS */
+#define QUIET_NS (500 * PXI_MS)
 
 /* The lock protects these, and the `watch` and the virtual root of each attempt on the list. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -32,7 +34,9 @@ static bool is_same_run (const work *a, const work *b)
 
 static uint64_t due_ns (const work *of)
 {
-    return pxi_min (of->plan->streams ? of->watch.tick_ns + OUTPUT_POLL_NS : UINT64_MAX,
+    uint64_t period_ns =
+        of->watch.tick_ns - of->watch.printed_ns < QUIET_NS ? OUTPUT_POLL_NS : QUIET_POLL_NS;
+    return pxi_min (of->plan->streams ? of->watch.tick_ns + period_ns : UINT64_MAX,
                     of->watch.beats ? of->watch.beat_ns + QUESTION_ALIVE_NS : UINT64_MAX);
 }
 
@@ -49,6 +53,7 @@ static void sample_output (work *of)
     if (size == of->watch.output_size)
         return;
     of->watch.output_size = size;
+    of->watch.printed_ns = of->watch.tick_ns;
     of->watch.has_output = true;
     wait_wake (of->task);
 }
@@ -129,7 +134,7 @@ static uint64_t enter (work *of)
 {
     uint64_t now_ns = pxi_clock_ns ();
     if (!of->watch.tick_ns)
-        of->watch.tick_ns = of->watch.beat_ns = now_ns;
+        of->watch.tick_ns = of->watch.beat_ns = of->watch.printed_ns = now_ns;
     if (of->err)
         resign (of);
     of->watch.beats = attempt_has_heartbeats (of);

@@ -52,7 +52,7 @@ typedef struct work {
     struct {
         int outputs[2]; /* files to sample for --line-buffer; 0 = none. The rest is watch.c's own */
         pxi_list in_waiting;
-        uint64_t tick_ns, beat_ns, n_beats, validated_beat, output_size;
+        uint64_t tick_ns, beat_ns, printed_ns, n_beats, validated_beat, output_size;
         bool beats, has_ticked, follows, has_output, is_cancelled;
     } watch;
     /* attempt.c's own: */
