@@ -121,6 +121,7 @@ static bool note (pxi_agent *agent, pxi_agent_executor *executor, const pxi_note
     if (executor->computes_again)
         ask->lasting = *name;
     ask->task = request->task;
+    ask->run = request->run;
     ask->version = request->version;
     ask->shared = request->shared;
     ask->parent = pxi_requests_parent (agent, request->parent, request->run);
@@ -147,8 +148,11 @@ static void ask_core (pxi_agent *agent, pxi_job_id job, const pxi_asked *asked)
 
 static void ask_for (pxi_agent *agent, pxi_job_id job, const pxi_agent_ask *ask)
 {
-    pxi_asked asked = {
-        .subtask = ask->subtask, .task = ask->task, .name = ask->name, .parent = ask->parent};
+    pxi_asked asked = {.subtask = ask->subtask,
+                       .task = ask->task,
+                       .name = ask->name,
+                       .parent = ask->parent,
+                       .run = ask->run};
     memcpy (asked.step, ask->step, sizeof asked.step);
     ask_core (agent, job, &asked);
 }
@@ -161,6 +165,7 @@ static void ask_again (pxi_agent *agent, const pxi_agent_executor *executor,
                              .task = request->task,
                              .name = pxi_requests_name (agent, request->subtask),
                              .parent = pxi_requests_parent (agent, request->parent, request->run),
+                             .run = request->run,
                              .again = true};
     if (pxi_is_request (&asked.name) && pxi_is_request (&asked.parent))
         ask_core (agent, executor->job_id, &asked);

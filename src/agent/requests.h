@@ -20,7 +20,8 @@ typedef struct pxi_agent_ask {
     uint32_t task;
     uint64_t version, shared; /* as in pxi_note_request */
     bool from_disk;           /* the result */
-    pxi_request_name parent;  /* this and step: as in pxi_asked */
+    uint64_t run;
+    pxi_request_name parent; /* this, run and step: as in pxi_asked */
     char step[PXI_REQUEST_STEP_SIZE];
     pxi_list in_executor;
 } pxi_agent_ask;

@@ -58,7 +58,7 @@ typedef enum pxi_action_kind {
      * stays the core's. blob 0: no peer in reach knows the job */
     PXI_DO_OUTCOME,
     /* job may execute up to count threads at once; over it, yield at the next task boundary.
-     * run: if not 0, the slot is an extra one for this root. Tasks may resume in it, but no other task starts */
+     * run: if not 0, the slot is a permit for this root. Tasks may resume in it, but no other task starts */
     PXI_DO_SLOTS,
     PXI_DO_CLOSE_JOB, /* job has nothing left here: its executor may go */
     /* blob: no longer needed (an input whose subtask is done, a late result). For the outcome of a job, count is a

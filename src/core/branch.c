@@ -8,6 +8,7 @@
  * Invariants: branch->held is the number of attempts at other peers, and no attempt is made beyond branch->number, the
  * number in force (core/adapt.h); an attempt is at one peer (in peer->away) or here (a redo run). */
 #include "core/adapt.h"
+#include "core/admission/admission.h"
 #include "core/branch.h"
 #include "core/bystander.h"
 #include "core/data/data.h"
@@ -139,6 +140,8 @@ pxi_subtask *pxi_branch_subtask_new (pxi_core *core, pxi_job *job, const pxi_tak
     subtask->expect_ns = taken->expect_ns;
     pxi_list_init (&subtask->attempts);
     subtask->run = taken->run;
+    if (pxi_sized_awaits (core, taken->run))
+        subtask->spec.resources.flags |= PXI_RESOURCES_NESTED;
     pxi_list_init (&subtask->in_retry);
     pxi_list_add_last (&subtask->branch->subtasks, &subtask->in_branch);
     pxi_list_add_last (&job->away.subtasks, &subtask->in_job);
@@ -164,6 +167,7 @@ static void subtask_free (pxi_core *core, pxi_subtask *subtask)
     pxi_branch *branch = subtask->branch;
     pxi_job *job = subtask->job;
     pxi_verify_forget (core, subtask);
+    pxi_sized_remove (core, subtask);
     pxi_list_remove (&subtask->in_branch);
     pxi_list_remove (&subtask->in_job);
     pxi_list_remove (&subtask->in_retry);
@@ -218,7 +222,8 @@ pxi_attempt_state *pxi_branch_attempt (pxi_core *core, pxi_subtask *subtask, pxi
     core->n_attempts++;
     core->stats.attempts_redone += speculative;
     core->stats.attempts_speculative += speculative;
-    pxi_straggler_watch (core, subtask->job);
+    if (peer || !subtask->spec.resources.cpus)
+        pxi_straggler_watch (core, subtask->job);
     if (peer) {
         core->stats.subtasks_sent++;
         pxi_estimate_sent (core, attempt);
@@ -243,6 +248,8 @@ void pxi_branch_attempt_free (pxi_core *core, pxi_attempt_state *attempt)
     subtask->job->away.n_extra -= attempt->speculative;
     core->slots_pending |= !pxi_branch_room (core); /* there is some for others again */
     core->n_attempts--;
+    if (subtask->job->sized->n_queued)
+        subtask->job->sized->has_changed = core->seek_pending = true;
     if (attempt->peer && attempt->device)
         pxi_ask_count (attempt->peer, -1);
     if (attempt->peer) {
@@ -363,24 +370,27 @@ void pxi_branch_complete (pxi_core *core, pxi_subtask *subtask, const pxi_return
     bool again = PXI_MUTANT (RESULT_TWICE) && subtask->n_attempts > 0;
     if (!again)
         cancel_all_attempts (core, subtask, true);
-    pxi_action complete = {
-        .kind = PXI_DO_COMPLETE,
-        .job = subtask->job->id,
-        .subtask = subtask->id,
-        .run = subtask->run,
-        .branch = subtask->branch->id,
-        .task = subtask->spec.task,
-        .result = returned->result,
-        .run_ns = returned->run_ns,
-        .blob = returned->blob,
-        .size_bytes = returned->size_bytes,
-        .device = returned->device,
-        .first = returned->first,
-        .attempts = subtask->spec.key.attempt,
-        .peer = peer ? peer->record.id : core->self.id,
-        .err = subtask->over_limit ? PX_ETIMEOUT : pxi_branch_err (returned->result),
-        .flag = subtask->first != NULL,
-        .other_blob = returned->result == PXI_RESULT_OK ? subtask->crash.blob : 0};
+    pxi_action complete = {.kind = PXI_DO_COMPLETE,
+                           .job = subtask->job->id,
+                           .subtask = subtask->id,
+                           .run = subtask->run,
+                           .branch = subtask->branch->id,
+                           .task = subtask->spec.task,
+                           .result = returned->result,
+                           .run_ns = returned->run_ns,
+                           .blob = returned->blob,
+                           .size_bytes = returned->size_bytes,
+                           .device = returned->device,
+                           .first = returned->first,
+                           .attempts = subtask->spec.key.attempt,
+                           .peer = peer ? peer->record.id : core->self.id,
+                           .err = subtask->over_limit ? PX_ETIMEOUT
+                                  : subtask->unfit    ? PX_ENOBODY
+                                                      : pxi_branch_err (returned->result),
+                           .steps = subtask->unfit,
+                           .flag = subtask->first != NULL,
+                           .other_blob =
+                               returned->result == PXI_RESULT_OK ? subtask->crash.blob : 0};
     if (!subtask->recipe || pxi_recipe_done (core, subtask, returned, &complete))
         pxi_core_act (core, &complete);
     if (subtask->first)
@@ -473,6 +483,8 @@ static void lost (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned
     if (!subtask->spec.once)
         pxi_core_forget (core, why->blob);
     core->stats.attempts_lost++;
+    if (subtask->spec.resources.cpus)
+        pxi_demand_result (attempt, PXI_RESULT_LOST);
     count_extra (core, attempt);
     pxi_branch_attempt_free (core, attempt);
     if (subtask->first) {
@@ -567,6 +579,9 @@ void pxi_branch_result (pxi_core *core, pxi_attempt_state *attempt, const pxi_re
         pxi_verify_result (core, attempt, returned);
         return;
     }
+    if (subtask->spec.resources.cpus)
+        pxi_demand_result (attempt, was_too_large (core, where, returned) ? PXI_RESULT_CANNOT
+                                                                          : returned->result);
     switch (returned->result) {
     case PXI_RESULT_OK:
     case PXI_RESULT_FAILED:

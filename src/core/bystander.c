@@ -9,6 +9,7 @@
  * Invariants: a peer has at most one entry of a job; only jobs that were submitted here have entries. */
 #include <peerexec/job.h>
 
+#include "core/admission/admission.h"
 #include "core/bystander.h"
 #include "core/data/data.h"
 #include "core/devices/devices.h"
@@ -32,7 +33,7 @@ enum {
 
 static bool waits (const pxi_job *job)
 {
-    return (job->place.surplus && !job->place.dry) || job->data->n_queued;
+    return (job->place.surplus && !job->place.dry) || job->data->n_queued || job->sized->n_queued;
 }
 
 /* Return for how long subtasks of the job have waited in all. */
@@ -68,7 +69,7 @@ static void note (pxi_job *job, const pxi_peer *peer, uint32_t cause)
     job->bystanders->of[at].was_unable = was_unable && cause != HELPED && before != HELPED;
     job->bystanders->n += at == job->bystanders->n;
     job->bystanders->of[at].peer = peer->record.id;
-    job->bystanders->of[at].refuses = cause < OFFERED && !is_busy;
+    job->bystanders->of[at].refuses = cause < OFFERED && !is_busy && cause != PX_BYSTANDER_UNFIT;
     if (before != HELPED && !(before == OFFERED && is_busy))
         job->bystanders->of[at].cause = cause;
 }
@@ -78,6 +79,12 @@ void pxi_bystander_helped (const pxi_core *core, pxi_job *job, const pxi_peer *p
     if (job->need)
         job->need->fitted_ns = core->now_ns;
     note (job, peer, HELPED);
+}
+
+void pxi_bystander_too_small (pxi_job *job, const pxi_peer *peer)
+{
+    note (job, peer,
+          peer->record.features & PXI_FEATURE_RESOURCES ? PX_BYSTANDER_UNFIT : PX_BYSTANDER_OLDER);
 }
 
 void pxi_bystander_cannot (pxi_job *job, const pxi_peer *peer, uint32_t err)
@@ -161,6 +168,8 @@ static bool is_able (const pxi_core *core, const pxi_job *job, const pxi_peer *p
 static bool is_open (const pxi_core *core, const pxi_job *job, const pxi_peer *peer, uint32_t cause)
 {
     pxi_fit fit = pxi_fit_of (core, job, peer);
+    if (cause == PX_BYSTANDER_UNFIT && fit == PXI_FITS)
+        return true; /* it is too small only for some subtasks */
     if (cause == PX_BYSTANDER_SILENT)
         return (job->need && fit == PXI_FITS) ||
                ((fit == PXI_FITS || fit == PXI_FIT_OPEN) &&

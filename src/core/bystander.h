@@ -25,6 +25,8 @@ void pxi_bystander_answered (pxi_core *core, const pxi_peer *from, const pxi_pro
                              const pxi_message *message);
 /* A result of the peer was used. */
 void pxi_bystander_helped (const pxi_core *core, pxi_job *job, const pxi_peer *peer);
+/* No waiting subtask fits the peer's resources, or the peer is too old to reserve them. */
+void pxi_bystander_too_small (pxi_job *job, const pxi_peer *peer);
 /* The peer cannot run subtasks of the job; err says why. */
 void pxi_bystander_cannot (pxi_job *job, const pxi_peer *peer, uint32_t err);
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/adapt.h"
+#include "core/admission/admission.h"
 #include "core/branch.h"
 #include "core/bystander.h"
 #include "core/cost.h"
@@ -37,6 +38,7 @@ enum {
     TIMERS_MAX = 1 << 20,  /* one for each peer, probe and lease, and two for each job: far below */
     FIRST_ITEMS = 4,       /* of an array that grows: most steps ask for no more */
     ENTRIES_MAX = 1 << 18, /* of any map: attempts_max with room for relations */
+    SUBTASKS_MAX = 1 << 26, /* those with resources all wait in the core: memory runs out first */
 };
 
 const char *pxi_message_name (pxi_message_kind kind)
@@ -94,6 +96,7 @@ typedef struct whole_core {
     pxi_requests requests;
     pxi_lasting lasting;
     pxi_core_data data;
+    pxi_admission admission;
     pxi_reservation ring[PXI_RESERVATIONS_MAX];
     pxi_shares shares;
     pxi_unable unable[PXI_PEER_MODULES_MAX];
@@ -113,6 +116,8 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     core->lasting = &whole->lasting;
     core->data = &whole->data;
     core->ring = whole->ring;
+    core->admission = &whole->admission;
+    pxi_list_init (&core->admission->claims);
     core->shares = &whole->shares;
     core->unable = whole->unable;
     core->config = *config;
@@ -134,6 +139,7 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
                        &core->sent_by_key, &core->shared};
     for (size_t i = 0; i < sizeof maps / sizeof *maps; i++)
         pxi_map_init (maps[i], ENTRIES_MAX, config->seed);
+    pxi_map_init (&core->subtasks, SUBTASKS_MAX, config->seed);
     pxi_list *lists[] = {&core->all_peers,     &core->all_jobs,      &core->all_runs,
                          &core->all_probes,    &core->all_takes,     &core->leases,
                          &core->sent,          &core->all_shared,    &core->kept,
@@ -178,6 +184,7 @@ static void free_subtasks (pxi_list *subtasks)
 static void job_clear (pxi_core *core, pxi_job *job)
 {
     pxi_fit_end (core, job);
+    pxi_demand_free (core, job);
     free (job->adapts);
     free (job->verify->others);
     free (job->verify->root);
@@ -212,6 +219,7 @@ void pxi_core_free (pxi_core **core_p)
     PXI_CORE_FREE_ALL (&core->all_peers, pxi_peer, in_core);
     pxi_request_free_all (core->requests);
     pxi_kept_free_all (core);
+    pxi_claims_free_all (core);
     pxi_shares_free_all (core);
     pxi_fit_clear (core);
     pxi_map *maps[] = {&core->peers,       &core->jobs,   &core->subtasks,     &core->branches,
@@ -583,6 +591,8 @@ static void finish_step (pxi_core *core)
         pxi_slots_deal (core);
     if (core->seek_pending)
         pxi_place_seek_all (core);
+    if (core->slots_pending && pxi_admission_is_active (core))
+        pxi_slots_deal (core);
     while (core->n_unneeded && core->n_actions < FORGETS_MAX)
         ACT (core, PXI_DO_FORGET, .blob = core->unneeded[--core->n_unneeded]);
     check_drained (core);
@@ -646,6 +656,8 @@ void pxi_core_stats (const pxi_core *core, px_stats *stats)
     stats->leases = core->slots_leased;
     stats->attempts_away = core->n_attempts;
     stats->jobs = core->n_jobs;
+    stats->slots_used += core->admission->n_extra;
+    stats->waiting += core->admission->n_queued;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
         stats->slots_used += job->slots.active;
         stats->waiting += job->place.surplus + job->data->n_queued;
@@ -766,7 +778,7 @@ void pxi_core_sizes_read (const pxi_core *core, pxi_core_sizes *sizes)
         .attempts = core->n_attempts,
         .branches = pxi_map_size (&core->branches),
         .leases = pxi_map_size (&core->leases_by_id),
-        .reservations = core->n_ring,
+        .reservations = core->n_ring + core->admission->n_claims,
         .probes = pxi_map_size (&core->probes),
         .jobs = core->n_jobs,
         .takes = pxi_map_size (&core->takes),

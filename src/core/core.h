@@ -39,9 +39,9 @@ typedef struct pxi_core_config {
     const pxi_weight *weights; /* the driver's */
     uint32_t n_weights;
     uint32_t memory_mib, n_gpus; /* that subtasks can reserve; n_gpus <= PXI_GPUS_MAX */
-    uint32_t job_memory_mib; /* that several subtasks of one job can reserve together; 0 = all */
-    uint32_t view_max;       /* <= PXI_VIEW_MAX */
-    uint32_t attempts_max;   /* <= PXI_ATTEMPTS_MAX */
+    uint32_t job_memory_mib;     /* that the subtasks of one job can reserve together; 0 = all */
+    uint32_t view_max;           /* <= PXI_VIEW_MAX */
+    uint32_t attempts_max;       /* <= PXI_ATTEMPTS_MAX */
     uint32_t redo_percent; /* budget of speculation: extra attempts per running ones; default 10 */
     /* of this host, see core/need.h; NULL = none. The driver may change the text between steps */
     const char *facts;
@@ -294,6 +294,8 @@ typedef void pxi_trace_sink (void *context, uint64_t now_ns, const char *line);
 /* The facts of this host have changed: the text takes the place of config.facts. */
 void pxi_core_use_facts (pxi_core *core, const char *facts);
 void pxi_core_use_weights (pxi_core *core, const pxi_weight *weights, uint32_t n);
+/* While hosts are starting, subtasks whose resources fit no known host keep waiting. */
+void pxi_core_expect_hosts (pxi_core *core, bool are_starting);
 void pxi_core_trace (pxi_core *core, pxi_trace_sink *sink, void *context);
 
 #endif

@@ -192,6 +192,7 @@ typedef struct pxi_asked {
     pxi_request_name parent; /* nearest request above it, which needs it; all 0 = none */
     bool again;              /* the subtask has asked before, and is now needed by `parent`, too */
     char step[PXI_REQUEST_STEP_SIZE]; /* names the request for people */
+    uint64_t run;                     /* that the subtask is below */
 } pxi_asked;
 
 typedef struct pxi_event {

@@ -8,6 +8,7 @@
  * which stays known because of it; job->slots.claims counts its entries. */
 #include <string.h>
 
+#include "core/admission/admission.h"
 #include "core/devices/devices.h"
 #include "core/lease.h"
 #include "core/members/handshake.h"
@@ -53,6 +54,8 @@ pxi_lease *pxi_lease_give (pxi_core *core, pxi_peer *master, uint32_t n_slots, u
     core->slots_leased += device ? 0 : n_slots;
     lease->given_ns = core->now_ns;
     pxi_list_add_last (&core->leases, &lease->in_core);
+    if (!master)
+        return lease;
     master->n_leases++;
     if (!PXI_MUTANT (LEASE_FOREVER))
         pxi_timer_set (core, &lease->timer, lease_over, lease,
@@ -72,7 +75,8 @@ void pxi_lease_offer (pxi_core *core, const pxi_lease *lease, uint64_t probe, px
 {
     pxi_worker_flush (core); /* what made the slot free comes first */
     SEND (core, lease->master, PXI_OFFER, .probe = probe, .job = job, .lease = lease->id,
-          .n_slots = lease->n_slots, .duration_ns = pxi_lease_ttl_ns (lease->master));
+          .n_slots = lease->n_slots, .resources = lease->resources,
+          .duration_ns = pxi_lease_ttl_ns (lease->master));
 }
 
 /* The timer of a lease that is found may be due: the slots are held until it runs, so the lease is as good as any. */
@@ -88,7 +92,7 @@ pxi_lease *pxi_lease_find (pxi_core *core, const pxi_peer *master, uint64_t id)
 pxi_lease *pxi_lease_other (const pxi_core *core, const pxi_peer *master)
 {
     PXI_LIST_EACH_OF (pxi_lease, lease, in_core, &core->leases) {
-        if (lease->master == master && !lease->device)
+        if (lease->master == master && !lease->device && !lease->resources.cpus)
             return lease;
     }
     return NULL;
@@ -110,8 +114,11 @@ void pxi_lease_end (pxi_core *core, pxi_lease *lease)
     pxi_list_remove (&lease->in_core);
     pxi_map_remove (&core->leases_by_id, lease->id, NULL);
     pxi_peer *master = lease->master;
-    master->n_leases--;
+    core->admission->n_leases -= lease->resources.cpus > 0;
     pxi_core_release (core, lease, sizeof *lease);
+    if (!master)
+        return;
+    master->n_leases--;
     pxi_view_unref (core, master);
 }
 
@@ -125,6 +132,10 @@ static void lease_over (pxi_core *core, void *owner)
         return;
     }
     SAY (core, "lease lapsed -> slots free");
+    /* Until then the resources are offered again, so one late answer does not waste a drain. */
+    if (lease->resources.cpus && master->n_lapsed == LAPSED_MAX &&
+        lease->given_ns > master->lapsed_ns)
+        pxi_claims_withdraw (core, master, 0);
     master->n_lapsed += master->n_lapsed < LAPSED_MAX;
     master->lapsed_ns = lease->given_ns;
     pxi_lease_end (core, lease);

@@ -7,11 +7,13 @@
 /* A lease that this peer gave. */
 typedef struct pxi_lease {
     uint64_t id, given_ns;
-    pxi_peer *master;
+    pxi_peer *master; /* NULL = this peer, for a subtask with resources */
     uint32_t n_slots;
     uint32_t device;             /* device whose slots are leased; 0 = slots of the peer */
     uint64_t device_key;         /* task that a device is leased for */
     struct pxi_account *account; /* that its slots count for; NULL = none */
+    pxi_resources resources; /* of the one subtask that it is for; no CPUs = for ordinary ones */
+    uint64_t gpus;
     pxi_timer timer;
     pxi_list in_core;
 } pxi_lease;

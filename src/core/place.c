@@ -14,6 +14,7 @@
  * Only one question to a peer is in flight at a time. Takes count as questions, because they pin their peer
  * (n_questions). */
 #include "core/adapt.h"
+#include "core/admission/admission.h"
 #include "core/branch.h"
 #include "core/bystander.h"
 #include "core/data/data.h"
@@ -148,7 +149,7 @@ static bool has_work (const pxi_job *job)
 
 bool pxi_place_has_work (const pxi_job *job)
 {
-    return has_work (job) || job->data->n_queued;
+    return has_work (job) || job->data->n_queued || job->sized->n_queued;
 }
 
 /* Set the timer for the time when the job may ask again. */
@@ -509,6 +510,8 @@ void pxi_place_seek_all (pxi_core *core)
             seek (core, job);
         if (job->data->n_queued)
             pxi_near_seek (core, job);
+        if (job->sized->n_queued || job->sized->has_changed)
+            pxi_demand_seek (core, job);
         if (pxi_place_has_work (job) || job->range->n_items || pxi_spread_wants (job))
             pxi_spread_seek (core, job);
         if (job->range->n_items)
@@ -725,6 +728,8 @@ static pxi_job *job_with_straggler (pxi_core *core, const pxi_peer *peer)
 
 static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_message *offer)
 {
+    if (pxi_demand_offered (core, job, from, offer))
+        return;
     const pxi_job *fed = pxi_feed_job (core, from);
     if (fed && (!job || job == fed)) {
         SAY (core, "%s free, and fed already -> declined", pxi_core_name (from));
@@ -835,7 +840,7 @@ static void probe_free (pxi_core *core, pxi_probe *probe)
 {
     if (probe->early)
         probe->peer->feed.n_probes--;
-    else if (probe->spreads || probe->repeats || probe->overdue)
+    else if (probe->spreads || probe->repeats || probe->claims || probe->overdue)
         probe->peer->n_questions--;
     else
         uncount (core, probe);
@@ -865,7 +870,7 @@ static void on_offer (pxi_core *core, pxi_peer *from, pxi_probe *probe, const px
         if (probe && core->busy_ratio < BUSY_RATIO_HIGH)
             job->place.n_busy = 0; /* else the earlier questions count for all subtasks */
         /* A peer of release 0.1.0 that offers nothing has no slot to spare: do not ask it again soon. */
-        if (probe || message->lease)
+        if (probe || (message->lease && !message->resources.cpus))
             pxi_reserve_end_at (job, from);
     }
     from->busy_until_ns = 0;
@@ -948,9 +953,12 @@ void pxi_place_message (pxi_core *core, pxi_peer *from, const pxi_message *messa
     pxi_fit_answered (core, from, probe, message);
     if (!of_device)
         pxi_bystander_answered (core, from, probe, message);
+    if (probe && probe->claims)
+        pxi_demand_answered (core, probe, message);
     if (of_device)
         pxi_ask_answered (core, from, probe, message);
-    else if (pxi_spread_answered (core, from, probe, message))
+    else if (pxi_spread_answered (core, from, probe, message) ||
+             (probe && probe->claims && message->kind == PXI_BUSY))
         probe_free (core, probe);
     else if (message->kind == PXI_OFFER)
         on_offer (core, from, probe, message);
@@ -1001,6 +1009,7 @@ void pxi_place_probe_lost (pxi_core *core, void *owner)
     } else {
         inline_lost (core, probe);
         pxi_spread_lost (core, probe);
+        pxi_demand_answered (core, probe, NULL);
         probe_free (core, probe);
     }
     core->seek_pending = true;

@@ -8,6 +8,7 @@
  * over again. pxi_branch_return (), the only way back, asks pxi_retry_keeps (). */
 #include "core/branch.h"
 #include "core/crashers.h"
+#include "core/data/data.h"
 #include "core/fit.h"
 #include "core/members/view.h"
 #include "core/pick.h"
@@ -21,6 +22,10 @@ static void wait_for_another (pxi_core *core, pxi_subtask *subtask)
     PXI_ASSERT (pxi_list_is_empty (&subtask->attempts));
     PXI_ASSERT (!pxi_list_holds (&subtask->in_retry));
     core->stats.attempts_redone++;
+    if (subtask->spec.resources.cpus) {
+        pxi_near_queue (core, subtask);
+        return;
+    }
     subtask->state = SUBTASK_RETRY;
     pxi_list_add_last (&subtask->job->away.retry, &subtask->in_retry);
     pxi_straggler_watch (core, subtask->job);

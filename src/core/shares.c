@@ -7,6 +7,7 @@
  * the greatest lags get the remainder. A user also makes up lag over CATCH_UP_NS, and that lag decays. */
 #include <stdlib.h>
 
+#include "core/admission/admission.h"
 #include "core/shares.h"
 
 enum {
@@ -126,6 +127,7 @@ void pxi_shares_release (pxi_core *core, pxi_account *account)
         return;
     pxi_shares_charge (core);
     account->lag.drift = 0;
+    account->senior = 0;
     pxi_list_remove (&account->in_shares);
     pxi_list_add_last (&shares->idle, &account->in_shares);
     shares->n_accounts--;
@@ -161,7 +163,8 @@ void pxi_shares_charge (pxi_core *core)
         return;
     shares->charged_ns = core->now_ns;
     PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
-        job->account->user->used_ns += job->slots.active * passed_ns;
+        job->account->user->used_ns +=
+            (job->slots.active + job->sized->cpus - job->sized->n_granted) * passed_ns;
         job->slots.suspended_ns += job->slots.suspended ? passed_ns : 0;
     }
     decay (core);
@@ -370,6 +373,78 @@ bool pxi_shares_deal (pxi_core *core, pxi_claimant *all, uint32_t n, uint32_t *n
     return is_contended;
 }
 
+/* ---- tasks of several slots ------------------------------------------------------------------ */
+
+static void set_standings (party *all, uint32_t n, int64_t amount, bool are_users)
+{
+    int64_t sum_ns = 0, n_counted = 0;
+    entitle (all, n, amount);
+    for (const party *one = all; one < all + n; one++) {
+        const pxi_account *account = one->first->account;
+        bool counts = false;
+        for (uint32_t i = 0; i < one->n; i++)
+            counts |= one->first[i].demand > 0;
+        sum_ns += !counts ? 0 : are_users ? account->user->lag.ns : account->lag.ns;
+        n_counted += counts;
+    }
+    for (const party *one = all; one < all + n; one++) {
+        pxi_account *account = one->first->account;
+        const int64_t lag_ns = are_users ? account->user->lag.ns : account->lag.ns;
+        *(are_users ? &account->user->standing : &account->standing) =
+            (pxi_standing){.unused = one->entitled - (int64_t)one->held * ONE,
+                           .is_alone = n == 1,
+                           .is_behind = !n_counted || lag_ns >= sum_ns / n_counted};
+    }
+}
+
+/* A priority shares what the higher ones leave: they may be waiting for another resource. */
+static void weigh_jobs (const party *user)
+{
+    party jobs[PXI_CLAIMANTS_MAX];
+    int64_t amount = user->entitled;
+    bool is_outranked = false;
+    for (pxi_claimant *first = user->first, *end = first + user->n; first < end;) {
+        uint32_t n = 0;
+        for (; first + n < end && first[n].account->priority == first->account->priority; n++) {
+            jobs[n] = party_of (first + n, 1, 1);
+            first[n].account->is_outranked = is_outranked;
+        }
+        const int64_t held = (int64_t)party_of (first, n, 1).held * ONE;
+        set_standings (jobs, n, amount > ONE ? amount : ONE, false);
+        entitle (jobs, n, held);
+        for (uint32_t i = 0; i < n; i++) {
+            first[i].account->lag.drift = jobs[i].entitled - (int64_t)jobs[i].held * ONE;
+            is_outranked |= first[i].account->n_unmet > 0;
+        }
+        amount -= held;
+        first += n;
+    }
+}
+
+void pxi_shares_weigh (pxi_core *core, pxi_claimant *all, uint32_t n)
+{
+    party users[PXI_USERS_MAX];
+    const party together = party_of (all, n, 1);
+    stop_drift (core->shares);
+    sort (core, all, n);
+    const uint32_t n_users = list_users (all, n, users);
+    entitle (users, n_users, (int64_t)together.held * ONE);
+    for (party *user = users; user < users + n_users; user++)
+        user->first->account->user->lag.drift = user->entitled - (int64_t)user->held * ONE;
+    set_standings (users, n_users, (int64_t)pxi_max (core->self.slots, together.held) * ONE, true);
+    for (const party *user = users; user < users + n_users; user++)
+        weigh_jobs (user);
+    core->shares->drifts = n > 1 && together.wanted > together.held;
+    core->shares->has_rivals = core->shares->drifts && n_users > 1;
+}
+
+/* A task that is larger than the entitlement gets its share in turns. */
+bool pxi_shares_is_due (const pxi_standing *standing, uint32_t share)
+{
+    return standing->is_alone || standing->unused >= (int64_t)share * ONE ||
+           (standing->unused > 0 && standing->is_behind);
+}
+
 /* ---- preemption ------------------------------------------------------------------------------ */
 
 /* Note that the user lacks a slot now, and return for how long that has been so. */
@@ -379,6 +454,19 @@ static uint64_t note_short (const pxi_core *core, pxi_user *user)
         user->short_since_ns = core->now_ns;
     user->short_last_ns = core->now_ns;
     return core->now_ns - user->short_since_ns;
+}
+
+bool pxi_shares_has_waited (const pxi_core *core, pxi_user *user)
+{
+    return core->config.preempt_ns && note_short (core, user) >= core->config.preempt_ns;
+}
+
+bool pxi_shares_gives_way (const pxi_core *core, const pxi_user *holder, const pxi_user *user,
+                           uint32_t cpus)
+{
+    return holder != user &&
+           (holder->standing.unused < 0 || user->standing.unused < (int64_t)(cpus - 1) * ONE + 1) &&
+           user->lag.ns - holder->lag.ns >= (int64_t)(core->config.preempt_ns / 2);
 }
 
 bool pxi_shares_will_preempt (const pxi_core *core, const pxi_account *account)

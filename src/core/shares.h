@@ -10,11 +10,20 @@ typedef struct pxi_lag {
     int64_t drift; /* slots by which it grows now, in units of 1 / PXI_RATIO_ONE */
 } pxi_lag;
 
+/* A user among users, or a job among those of its user and priority, as of pxi_shares_weigh (). */
+typedef struct pxi_standing {
+    int64_t unused; /* entitlement minus dominant share held, in units of 1 / PXI_RATIO_ONE slots */
+    bool is_alone;
+    bool is_behind; /* its lag is at least the mean of those that hold or want slots */
+} pxi_standing;
+
 typedef struct pxi_user {
     pxi_list in_shares;
     uint32_t id, weight, n_accounts;
     pxi_lag lag;
     uint64_t used_ns;
+    pxi_standing standing;
+    uint32_t n_suspended; /* tasks, which resume before another one starts */
     /* first and last time of the current period in which it held fewer slots than it was dealt */
     uint64_t short_since_ns, short_last_ns;
 } pxi_user;
@@ -30,6 +39,15 @@ typedef struct pxi_account {
     uint16_t n_claims, n_leased;
     bool nests; /* as pxi_job.nests, when the job was last here */
     pxi_lag lag;
+    /* For core/admission/admit.c. */
+    pxi_standing standing;
+    uint32_t n_unmet;   /* slots that its ordinary subtasks lack */
+    uint64_t senior;    /* class of the size that CPUs are drained for; 0 = none */
+    bool has_candidate; /* a subtask with resources waits */
+    bool is_outranked;  /* ordinary subtasks of a higher priority wait */
+    bool is_at_limit;   /* of the memory of one job */
+    bool owes_slot;     /* to its own ordinary subtasks */
+    bool defers;        /* to a larger subtask of its user, and starts nothing */
 } pxi_account;
 
 typedef struct pxi_shares {
@@ -64,6 +82,15 @@ void pxi_shares_charge (pxi_core *core);
 bool pxi_shares_deal (pxi_core *core, pxi_claimant *all, uint32_t n, uint32_t *n_slots);
 /* After a deal: return the job that should give up a slot for a user who has waited too long; NULL = none. */
 pxi_job *pxi_shares_victim (pxi_core *core, pxi_claimant *all, uint32_t n);
+/* Set the standings, and how the lags change, without dealing slots. */
+void pxi_shares_weigh (pxi_core *core, pxi_claimant *all, uint32_t n);
+/* Return whether a task of this dominant share goes before those of rivals. */
+bool pxi_shares_is_due (const pxi_standing *standing, uint32_t share);
+/* Note that the user lacks CPUs now, and return whether it is time to preempt. */
+bool pxi_shares_has_waited (const pxi_core *core, pxi_user *user);
+/* Return whether tasks of `holder` may be suspended for one of `user` with so many CPUs. */
+bool pxi_shares_gives_way (const pxi_core *core, const pxi_user *holder, const pxi_user *user,
+                           uint32_t cpus);
 /* Return whether the job's user is about to get a slot by preemption, if it keeps waiting. */
 bool pxi_shares_will_preempt (const pxi_core *core, const pxi_account *account);
 /* Return whether a slot should wait for the job's next subtask, which is a round trip away. */

@@ -6,17 +6,20 @@
  *
  * Every job that is here or has a reservation is a claimant, and core/shares.c deals the slots to them. An executor
  * over its allowance yields at the next task boundary. If that keeps another user waiting for too long, a task is
- * suspended. It resumes before its job starts anything new. Slots that are left over are lent to the jobs here, so that
- * they can grow without asking.
+ * suspended. It resumes before its user starts anything new. Slots that are left over are lent to the jobs here, so
+ * that they can grow without asking.
  *
  * Other peers of this host may use the same processors. Those slots are not offered, and jobs of other peers leave them
  * at their next task boundary, except for one. A peer with a job of its own keeps all slots.
  *
- * Invariants: no more slots are allowed or leased than there are, except one for each root. Subtasks of a
- * detached job wait for ordinary slots. */
+ * Subtasks with resources are admitted first (core/admission/). Their CPUs, and those of a drain, are not dealt.
+ *
+ * Invariant: no more slots are allowed or leased than there are, except for the permits of roots (core/permit.c). */
+#include "core/admission/admission.h"
 #include "core/bystander.h"
 #include "core/lease.h"
 #include "core/members/view.h"
+#include "core/permit.h"
 #include "core/shares.h"
 #include "core/slots.h"
 #include "core/state.h"
@@ -44,14 +47,20 @@ static uint32_t slots_used (const pxi_core *core)
 {
     uint32_t used = 0;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
-        used += pxi_slots_busy (job);
+        used += pxi_max (pxi_slots_busy (job), job->sized->n_granted);
     return used;
 }
 
-/* Return the slots whose processors no other peer of this host uses. */
+/* Return the slots that are neither further CPUs of wide tasks nor drained. */
+static uint32_t n_ordinary (const pxi_core *core)
+{
+    return pxi_above (core->self.slots, core->admission->n_extra + core->admission->n_withheld);
+}
+
+/* Return those of them whose processors no other peer of this host uses. */
 static uint32_t n_open (const pxi_core *core)
 {
-    return pxi_above (core->self.slots, core->n_beside);
+    return pxi_above (n_ordinary (core), core->n_beside);
 }
 
 /* Return the slots that are dealt to the jobs here. */
@@ -60,33 +69,26 @@ static uint32_t n_dealt (const pxi_core *core)
     if (core->host_suspends)
         return 0;
     if (!core->n_beside)
-        return core->self.slots;
+        return n_ordinary (core);
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
         if (job->runs.root)
-            return core->self.slots;
+            return n_ordinary (core);
     }
-    return pxi_max (n_open (core), 1);
+    return pxi_max (n_open (core), n_ordinary (core) > 0 && !core->admission->n_withheld);
 }
 
 /* A job with waiting subtasks is about to use all that it may. */
 uint32_t pxi_core_slots_held (const pxi_core *core)
 {
-    uint32_t held = core->slots_leased;
+    uint32_t held = core->slots_leased + core->admission->n_extra;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
         bool grows = job->place.surplus && !job->place.dry && !job->unfit_here;
-        held += pxi_max (pxi_slots_busy (job), grows ? job->slots.allowed : 0);
+        /* Runs that a drain keeps waiting must not hold up that drain. */
+        const uint32_t n_busy =
+            core->admission->n_withheld ? job->slots.active : pxi_slots_busy (job);
+        held += pxi_max (pxi_max (n_busy, job->sized->n_granted), grows ? job->slots.allowed : 0);
     }
     return pxi_min (held, core->self.slots);
-}
-
-pxi_host_use pxi_core_host_use (const pxi_core *core)
-{
-    return (pxi_host_use){0};
-}
-
-pxi_resources_look pxi_core_resources (const pxi_core *core)
-{
-    return (pxi_resources_look){.capacity.cpus = core->self.slots};
 }
 
 void pxi_slots_beside (pxi_core *core, const pxi_event *event)
@@ -98,6 +100,10 @@ void pxi_slots_beside (pxi_core *core, const pxi_event *event)
     if (event->count != core->n_beside)
         SAY (core, "other peers of this host use %u slots", event->count);
     core->n_beside = event->count;
+    if (event->beside) {
+        core->admission->beside = *event->beside;
+        core->admission->has_neighbours = true;
+    }
     core->slots_pending = true;
 }
 
@@ -122,6 +128,7 @@ bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe)
 {
     const pxi_job *job = pxi_job_find (core, probe->job);
     if (!job || !probe->has_inline || !probe->duration_ns || !n_open (core) ||
+        pxi_admission_is_active (core) ||
         core->n_ring > (probe->early ? job->account->n_claims : 0) ||
         job->runs.n >= PXI_EARLY_MAX + (uint32_t)core->self.slots)
         return false;
@@ -156,7 +163,7 @@ bool pxi_slots_idle (const pxi_core *core, const pxi_job *job)
 
 static uint32_t n_held (const pxi_core *core)
 {
-    uint32_t held = core->slots_leased;
+    uint32_t held = core->slots_leased + core->admission->n_extra;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
         held += job->slots.active;
     return held;
@@ -188,10 +195,8 @@ static void note_full (pxi_core *core)
 /* Return the slots for runs that have just come and that no thread has taken up. A run that waits for longer, because
  * its job has had its share, does not keep slots from others. But a job's first subtask keeps its slot while the
  * executor starts: if the slot were offered again, one of two subtasks would queue here while other peers are idle. */
-static uint32_t promised (const pxi_core *core, const pxi_job *job)
+static uint32_t n_arrived (const pxi_core *core, const pxi_job *job)
 {
-    if (!job)
-        return 0;
     const uint64_t age_ns = core->now_ns - job->runs.came_ns;
     const uint32_t n_waiting = pxi_slots_busy (job) - job->slots.active;
     if (age_ns < core->config.quantum_ns)
@@ -201,26 +206,110 @@ static uint32_t promised (const pxi_core *core, const pxi_job *job)
     return is_starting && has_slot && age_ns < STARTUP_NS ? pxi_min (n_waiting, 1) : 0;
 }
 
-/* List the claimants, and give them the slots that are leased or promised to them. A subtask that travels in a question
- * may come back at once, so its job also demands a slot for it. Otherwise peers with one subtask each would lend each
- * other their slots for ever. */
-static uint32_t claimants (pxi_core *core, pxi_claimant *all, uint32_t *n_slots)
+/* Return whether a further thread of the job could resume a task with resources, and so needs a grant. */
+static bool lacks_grant (const pxi_job *job)
+{
+    return job->sized->n_granted < job->sized->n_runs;
+}
+
+/* Return the slots that are kept for threads which do not execute yet. */
+static uint32_t promised (const pxi_core *core, const pxi_job *job)
+{
+    return pxi_max (pxi_above (job->sized->n_granted, job->slots.active),
+                    lacks_grant (job) ? 0 : n_arrived (core, job));
+}
+
+uint32_t pxi_slots_promised (const pxi_core *core)
+{
+    uint32_t held = core->slots_leased;
+    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
+        held += job->slots.active + promised (core, job);
+    return held;
+}
+
+/* Return the slots of the job's allowance beyond `n` and its threads. */
+static uint32_t n_unused (const pxi_job *job, uint32_t n)
+{
+    return job->slots.allowed == UINT32_MAX
+               ? 0
+               : pxi_above (job->slots.allowed, pxi_max (n, job->slots.active));
+}
+
+static uint32_t n_revoked (const pxi_core *core)
+{
+    return core->now_ns < core->admission->revoked_ns ? core->admission->n_revoked : 0;
+}
+
+uint32_t pxi_slots_uncertain (const pxi_core *core)
+{
+    uint32_t n = n_revoked (core);
+    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
+        const uint32_t n_sure = job->slots.active + promised (core, job);
+        if (!job->permit.is_held && n_unused (job, n_sure))
+            n += lacks_grant (job) ? core->self.slots : n_unused (job, n_sure);
+    }
+    return n;
+}
+
+/* Return whether the job's user has a suspended or a larger task that goes first. */
+static bool defers (const pxi_core *core, const pxi_account *account)
+{
+    return account->user->n_suspended || (account->defers && pxi_admission_is_active (core));
+}
+
+bool pxi_slots_defers (const pxi_core *core, const pxi_message *probe)
+{
+    return pxi_admission_is_active (core) &&
+           PXI_LIST_FIND (
+               const pxi_account, account, in_shares, &core->shares->accounts,
+               account->user->id == probe->owner.user && defers (core, account) &&
+                   (account->user->n_suspended || account->priority >= probe->owner.priority));
+}
+
+/* Return the most threads that a job may have, whatever is free. */
+static uint32_t n_threads_max (const pxi_core *core, const pxi_job *job)
+{
+    if (lacks_grant (job))
+        return job->sized->n_granted;
+    if (!defers (core, job->account))
+        return UINT32_MAX;
+    if (job->slots.suspended)
+        return job->slots.active + job->slots.suspended;
+    return pxi_min (job->slots.active, job->sized->n_granted) + promised (core, job);
+}
+
+/* A subtask that travels in a question may come back at once, so its job also demands a slot for it. Otherwise peers
+ * with one subtask each would lend each other their slots for ever. */
+static void add_threads (const pxi_core *core, pxi_claimant *one, uint32_t *n_slots)
+{
+    const pxi_job *job = one->account->job;
+    const uint32_t n_granted = job->sized->n_granted, active = job->slots.active;
+    const uint32_t n_due = pxi_above (n_granted, active);
+    const uint32_t first = pxi_min (promised (core, job) - n_due, *n_slots);
+    const uint32_t n_wanted = pxi_slots_busy (job) + job->slots.wanted + job->place.n_carried;
+    *n_slots -= first;
+    one->held += active + n_due + first;
+    one->demand += pxi_max (pxi_min (n_wanted, n_threads_max (core, job)), active + n_due + first);
+    one->fill += n_granted + first;
+}
+
+uint32_t pxi_slots_claimants (pxi_core *core, pxi_claimant *all, uint32_t *n_slots)
 {
     uint32_t n = 0;
     /* Else a reservation would be dealt a slot that cannot be offered. */
     bool may_claim = n_dealt (core) == n_open (core);
+    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
+        *n_slots = pxi_above (*n_slots, job->sized->n_granted);
     PXI_LIST_EACH_OF (pxi_account, account, in_shares, &core->shares->accounts) {
-        const pxi_job *job = account->job;
-        const uint32_t n_leased = account->n_leased, n_promised = promised (core, job);
-        const uint32_t first = pxi_min (n_promised, *n_slots);
-        *n_slots -= first;
-        all[n++] = (pxi_claimant){
-            .account = account,
-            .held = n_leased + first + (job ? job->slots.active : 0),
-            .demand = n_leased +
-                      (job ? pxi_slots_busy (job) + job->slots.wanted + job->place.n_carried : 0),
-            .claims = may_claim ? account->n_claims : 0,
-            .fill = n_leased + first};
+        all[n] =
+            (pxi_claimant){.account = account,
+                           .held = account->n_leased,
+                           .demand = account->n_leased,
+                           .claims = may_claim && !defers (core, account) ? account->n_claims : 0,
+                           .fill = account->n_leased};
+        if (account->job)
+            add_threads (core, &all[n], n_slots);
+        n++;
     }
     return n;
 }
@@ -245,15 +334,6 @@ static uint32_t next_reservation (const pxi_core *core, const pxi_claimant *all,
     return best;
 }
 
-/* Return the slots that no claimant holds or was promised. Runs that have waited for longer do not count here. */
-static uint32_t free_for_due (const pxi_core *core)
-{
-    uint32_t held = core->slots_leased;
-    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
-        held += job->slots.active + promised (core, job);
-    return pxi_above (n_open (core), held);
-}
-
 /* Return how many free slots are reserved for jobs that run here. They are not leased. */
 static uint32_t dealt_here (const pxi_claimant *all, uint32_t n)
 {
@@ -266,7 +346,7 @@ static uint32_t dealt_here (const pxi_claimant *all, uint32_t n)
 /* Offer a free slot to a reservation whose job is due. */
 static bool serve_reservation (pxi_core *core, const pxi_claimant *all, uint32_t n)
 {
-    uint32_t n_slots = with_room (core, free_for_due (core));
+    uint32_t n_slots = with_room (core, pxi_above (n_open (core), pxi_slots_promised (core)));
     uint32_t n_kept = dealt_here (all, n);
     if (!n_slots || core->draining || core->host_busy)
         return false;
@@ -299,7 +379,16 @@ void pxi_slots_anticipate (pxi_core *core, pxi_peer *master, const pxi_job *job)
     pxi_lease_keep (core, master, &next);
 }
 
-static void set_suspended (pxi_core *core, pxi_job *job, uint32_t n)
+/* A root whose permit has run out never had a slot, so it keeps no other job waiting. */
+static void count_suspended (const pxi_core *core)
+{
+    PXI_LIST_EACH_OF (const pxi_account, account, in_shares, &core->shares->accounts)
+        account->user->n_suspended = 0;
+    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
+        job->account->user->n_suspended += job->permit.is_paused ? 0 : job->slots.suspended;
+}
+
+void pxi_slots_suspend (pxi_core *core, pxi_job *job, uint32_t n)
 {
     if (n == job->slots.suspended)
         return;
@@ -307,6 +396,10 @@ static void set_suspended (pxi_core *core, pxi_job *job, uint32_t n)
     job->slots.active += job->slots.suspended - n;
     job->slots.wanted += n - job->slots.suspended;
     job->slots.suspended = n;
+    job->permit.is_paused &= n > 0;
+    pxi_ledger_grant (core, job, 0);
+    count_suspended (core);
+    core->slots_pending |= !n; /* other jobs of its user may go on */
     ACT (core, PXI_DO_SUSPEND, .job = job->id, .count = n);
 }
 
@@ -317,7 +410,7 @@ static bool preempt (pxi_core *core, pxi_claimant *all, uint32_t n)
     if (!victim || pxi_slots_unheld (core) || core->draining || core->host_busy)
         return false;
     SAY (core, "another user has waited too long for a slot -> a task is suspended");
-    set_suspended (core, victim, victim->slots.suspended + 1);
+    pxi_slots_suspend (core, victim, victim->slots.suspended + 1);
     return true;
 }
 
@@ -327,6 +420,11 @@ static void allow (pxi_core *core, pxi_job *job, uint32_t allowed, uint64_t extr
     if ((job->slots.allowed == allowed && job->slots.extra_for == extra_for) ||
         job->runs.n_waiting == job->slots.sent)
         return;
+    if (n_unused (job, allowed) && !job->slots.extra_for) {
+        const uint32_t n = lacks_grant (job) ? core->self.slots : n_unused (job, allowed);
+        core->admission->n_revoked = pxi_min (n_revoked (core) + n, core->self.slots);
+        core->admission->revoked_ns = core->now_ns + PXI_REVOKE_NS;
+    }
     job->slots.allowed = allowed;
     job->slots.extra_for = extra_for;
     ACT (core, PXI_DO_SLOTS, .job = job->id, .count = allowed, .run = extra_for);
@@ -339,57 +437,58 @@ void pxi_slots_unsent (pxi_core *core, pxi_job *job)
     job->slots.sent--;
 }
 
-/* Return whether a root here waits for a thread: it has not begun, or its subtasks have ended and it could go on. It
- * then goes on beside other tasks. Otherwise its user would wait for tasks of strangers before the job begins, and
- * again before it ends. Others make room at their next boundary. */
-static bool root_waits (const pxi_core *core, const pxi_job *job)
+/* Return the granted threads that do not execute yet. */
+static uint32_t n_starting (const pxi_core *core)
 {
-    const pxi_run *root = job->runs.root ? pxi_map_pointer (&core->runs, job->runs.root) : NULL;
-    bool begins = job->slots.taken < job->slots.sent,
-         goes_on = job->slots.wanted && !job->place.surplus;
-    return root && !root->held && !job->slots.active && !job->slots.suspended &&
-           !core->host_suspends && (begins || goes_on);
+    uint32_t n = 0;
+    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
+        n += pxi_above (job->sized->n_granted, job->slots.active);
+    return n;
 }
 
-/* Return the job's root if its subtasks must stay out of its extra slot, else 0. That holds for jobs from other peers,
- * of which any number may queue here. An unfit host starts only subtasks that are cancelled or cannot leave. */
-static uint64_t confined_root (const pxi_core *core, const pxi_job *job)
+/* If threads were reported late, the CPUs of a grant may be in use. Its run then asks for them again. */
+static void withdraw_grants (pxi_core *core)
 {
-    return job->id.origin != core->self.id && !job->unfit_here ? job->runs.root : 0;
-}
-
-/* Return whether the job's only thread runs beyond the peer's slots. The job may have been dealt a slot meanwhile, but
- * another job's task still holds that one. */
-static bool root_is_extra (const pxi_core *core, const pxi_job *job)
-{
-    return confined_root (core, job) && job->slots.active == 1 &&
-           (job->slots.extra_for || !job->slots.allowed) && n_held (core) > core->self.slots;
+    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
+        while (job->sized->n_granted > job->slots.active &&
+               (job->sized->n_granted > job->slots.allowed || job->slots.allowed == UINT32_MAX) &&
+               n_held (core) + n_starting (core) > core->self.slots)
+            pxi_ledger_grant (core, job, job->sized->n_granted - 1);
+    }
 }
 
 static void allow_all (pxi_core *core, const pxi_claimant *all, uint32_t n, uint32_t n_left)
 {
     /* A job whose share fell keeps its threads until their next task boundary: what it still holds cannot be given to
      * another yet. Its ACTIVE event brings the rest. */
-    uint32_t unheld = pxi_slots_unheld (core);
+    uint32_t unheld = pxi_above (core->self.slots,
+                                 n_held (core) + n_starting (core) + core->admission->n_withheld);
     for (uint32_t i = 0; i < n; i++) {
         pxi_job *job = all[i].account->job;
         if (!job)
             continue;
         uint32_t lent = pxi_min ((n_left + core->n_jobs - 1) / core->n_jobs, n_left);
         n_left -= lent;
-        uint32_t target = own_slots (&all[i]) + lent, active = job->slots.active;
-        if (target > active) {
-            uint32_t more = pxi_min (target - active, unheld);
+        uint32_t target = pxi_min (own_slots (&all[i]) + lent, n_threads_max (core, job));
+        const uint32_t n_has = pxi_max (job->slots.active, job->sized->n_granted);
+        if (target > n_has) {
+            uint32_t more = pxi_min (target - n_has, unheld);
             unheld -= more;
-            target = active + more;
-            set_suspended (core, job, pxi_above (job->slots.suspended, more));
+            target = n_has + more;
+            pxi_slots_suspend (core, job, pxi_above (job->slots.suspended, more));
         }
-        if (core->host_suspends)
-            set_suspended (core, job, job->slots.suspended + active);
-        if (target ? root_is_extra (core, job) : root_waits (core, job))
-            allow (core, job, 1, confined_root (core, job));
+        if (job->sized->n_granted &&
+            target <= job->slots.active) /* threads that were reported late yield */
+            target = pxi_above (target, pxi_above (n_held (core), core->self.slots));
+        if (core->host_suspends) {
+            pxi_slots_suspend (core, job, job->slots.suspended + job->slots.active);
+            target = 0;
+        }
+        if (pxi_permit_update (core, job, target,
+                               job->permit.is_held && n_held (core) > core->self.slots))
+            allow (core, job, 1, pxi_permit_run (core, job));
         else
-            allow (core, job, target, 0);
+            allow (core, job, job->permit.is_paused ? 0 : target, 0);
     }
 }
 
@@ -408,25 +507,41 @@ static void look_again (pxi_core *core, bool futile)
         pxi_timer_set (core, &core->quantum, quantum_over, core, at_ns);
 }
 
-void pxi_slots_deal (pxi_core *core)
+static void deal (pxi_core *core)
 {
     pxi_claimant all[PXI_CLAIMANTS_MAX];
     uint32_t n, n_left, n_actions = core->n_actions;
     bool contended, timed = core->quantum_due;
-    core->slots_pending = core->quantum_due = false;
+    core->quantum_due = false;
     pxi_shares_charge (core);
     pxi_lease_lapse (core);
+    count_suspended (core);
+    if (pxi_admission_is_active (core)) {
+        withdraw_grants (core);
+        pxi_admit (core, all);
+    }
+    core->slots_pending = false;
     do {
         n_left = pxi_above (n_dealt (core), core->slots_leased);
-        n = claimants (core, all, &n_left);
+        n = pxi_slots_claimants (core, all, &n_left);
         contended = pxi_shares_deal (core, all, n, &n_left);
     } while (serve_reservation (core, all, n) || preempt (core, all, n));
     if (core->n_jobs)
         allow_all (core, all, n, n_left);
+    if (pxi_admission_is_active (core))
+        contended |= pxi_admit_weigh (core, all);
     note_full (core);
     pxi_worker_volunteer_soon (core, 0); /* also when a job or a lease has just gone */
     if (contended && n > 1)
         look_again (core, timed && core->n_actions == n_actions);
+}
+
+void pxi_slots_deal (pxi_core *core)
+{
+    deal (core);
+    if (core->slots_pending) /* a task has resumed */
+        deal (core);
+    core->slots_pending = false;
 }
 
 void pxi_slots_active (pxi_core *core, const pxi_event *event)
@@ -435,13 +550,16 @@ void pxi_slots_active (pxi_core *core, const pxi_event *event)
     if (!job)
         return;
     pxi_shares_charge (core);
-    set_suspended (core, job, pxi_min (job->slots.suspended, event->count));
+    pxi_slots_suspend (core, job, pxi_min (job->slots.suspended, event->count));
+    if (event->count < job->slots.active + job->slots.suspended)
+        core->admission->settles_ns = 0;
     job->slots.active = event->count - job->slots.suspended;
     job->slots.wanted = pxi_min (event->wanted, core->self.slots) + job->slots.suspended;
     pxi_bystander_waits (core, job);
     job->place.dry |= event->flag;
     if (event->runs > job->slots.taken && event->runs <= job->slots.sent)
         job->slots.taken = event->runs;
+    pxi_ledger_grant (core, job, job->sized->n_granted);
     core->slots_pending = true;
     core->seek_pending |=
         core->devices && !job->slots.active; /* a trial of a device may wait for it */

@@ -2,6 +2,7 @@
 #ifndef PXI_CORE_SLOTS_H
 #define PXI_CORE_SLOTS_H
 
+#include "core/shares.h"
 #include "core/state.h"
 
 void pxi_slots_deal (pxi_core *core); /* jobs, leases, reservations; at the end of a step */
@@ -18,6 +19,16 @@ bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe);
 uint32_t pxi_slots_free_soon (const pxi_core *core, const pxi_job *job);
 /* Return the number of slots without a thread and without a lease. */
 uint32_t pxi_slots_unheld (const pxi_core *core);
+/* Return the slots of threads that execute or are about to, and of leases. */
+uint32_t pxi_slots_promised (const pxi_core *core);
+/* Return the further slots that threads may have taken without the core having heard of it. */
+uint32_t pxi_slots_uncertain (const pxi_core *core);
+/* List the claimants, and give them those of *n_slots that are promised to them. */
+uint32_t pxi_slots_claimants (pxi_core *core, pxi_claimant *all, uint32_t *n_slots);
+/* Set the number of the job's tasks that are suspended. */
+void pxi_slots_suspend (pxi_core *core, pxi_job *job, uint32_t n);
+/* Return whether the job of this probe must wait for an earlier task of its user, even if a slot is free. */
+bool pxi_slots_defers (const pxi_core *core, const pxi_message *probe);
 /* The driver holds back a run of the job that it was given. */
 void pxi_slots_unsent (pxi_core *core, pxi_job *job);
 /* A run for this master has ended. Keep its slot for the job's next subtask if pxi_shares_is_owed () says so. */

@@ -142,10 +142,16 @@ typedef struct pxi_job {
         uint32_t suspended;    /* further threads whose tasks stand still */
         uint32_t wanted;       /* further threads that could execute, including these */
         uint32_t allowed;      /* slots that the job may use */
-        uint64_t extra_for;    /* root for which `allowed` is an extra slot; 0 = none */
+        uint64_t extra_for;    /* root for which `allowed` is a permit; 0 = none */
         uint64_t sent, taken;  /* runs given to the executor, and taken up by a thread */
         uint64_t suspended_ns; /* time in which any task was suspended */
     } slots;
+    /* The permit of its root (core/permit.c). */
+    struct {
+        bool is_held, is_timed, is_paused;
+        uint32_t n_pauses;
+        pxi_timer timer;
+    } permit;
     struct pxi_account *account; /* core/shares.c */
     /* Subtasks away, and their attempts (core/branch.c). */
     struct {
@@ -195,6 +201,7 @@ typedef struct pxi_job {
     struct pxi_job_range *range;
     struct pxi_job_straggler *straggler;
     struct pxi_job_data *data;
+    struct pxi_job_sized *sized;
 } pxi_job;
 
 typedef struct pxi_branch {
@@ -217,7 +224,7 @@ typedef enum subtask_state {
     SUBTASK_AWAY,     /* at least one attempt is in hand somewhere */
     SUBTASK_RETRY,    /* it crashed, and waits for another peer */
     SUBTASK_REPEATED, /* it has its outcome, and is repeated or waits for that */
-    SUBTASK_QUEUED,   /* it makes or names data, and waits in the core */
+    SUBTASK_QUEUED,   /* it has data or resources, and waits in the core */
 } subtask_state;
 
 typedef struct pxi_subtask {
@@ -240,11 +247,14 @@ typedef struct pxi_subtask {
     bool over_limit;
     pxi_list attempts;
     uint32_t n_attempts;
-    bool sampled;              /* its result will be compared with that of a repeat */
-    struct pxi_first *first;   /* NULL = it has no outcome yet */
-    struct pxi_recipe *recipe; /* NULL = it neither makes nor names data */
-    bool is_anchored;          /* it names a px_data_anchor () */
-    bool is_redone;            /* it computes a lost result again */
+    bool sampled;                 /* its result will be compared with that of a repeat */
+    struct pxi_first *first;      /* NULL = it has no outcome yet */
+    struct pxi_recipe *recipe;    /* NULL = it has neither data nor resources */
+    bool is_anchored;             /* it names a px_data_anchor () */
+    bool is_redone;               /* it computes a lost result again */
+    struct pxi_size_queue *queue; /* in which it waits for resources; NULL = none */
+    pxi_list in_sized;
+    const char *unfit; /* why it fails: no host has its resources */
 } pxi_subtask;
 
 /* One attempt at a subtask of ours: at another peer, on a device, or (local != 0) repeated here. */
@@ -297,6 +307,7 @@ typedef struct pxi_probe {
     bool spreads; /* asks a peer that lacks the program; not counted in the job's questions */
     /* asks for an idle slot in which a subtask is repeated; not counted there either */
     bool repeats;
+    bool claims; /* carries demands; not counted there either */
     /* its answer may still say that subtasks did not start that start at most once; nor is it counted */
     bool overdue;
     uint64_t device_key; /* task that it asks a device for; 0 = it asks for slots */
@@ -338,8 +349,11 @@ typedef struct pxi_run {
     bool waits;      /* for its shared input; the driver does not know the run yet */
     bool held;       /* a root that waits for the start time of its job, and takes no slot */
     bool is_stock;   /* its master takes it for short, so it goes back if it has to wait long */
+    bool awaits;     /* it has had subtasks outside its executor, or asked for results */
     struct pxi_shared *shared;
     pxi_list in_shared;
+    pxi_list in_sized; /* if it has resources, as is the next field */
+    uint64_t gpus;
 } pxi_run;
 
 enum { PXI_RATIO_ONE = 1024 }; /* 100 %, of all ratios below */
@@ -420,6 +434,7 @@ struct pxi_core {
     struct pxi_requests *requests;
     struct pxi_lasting *lasting;
     struct pxi_core_data *data;
+    struct pxi_admission *admission;
 
     struct pxi_devices *devices; /* NULL = none reported yet */
     pxi_timer device_timer;

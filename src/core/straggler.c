@@ -18,6 +18,7 @@
  * Zaharia and others, 2008.) */
 #include <stdlib.h>
 
+#include "core/admission/admission.h"
 #include "core/branch.h"
 #include "core/crashers.h"
 #include "core/devices/devices.h"
@@ -307,7 +308,7 @@ static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi
         return false;
     if (target &&
         (pxi_branch_full (subtask->branch) || (subtask->spec.wants & ~target->record.flags) ||
-         pxi_estimate_moves_much (core, subtask, target)))
+         !pxi_demand_fits (subtask, target) || pxi_estimate_moves_much (core, subtask, target)))
         return false;
     if (silent (subtask) || is_stuck (core, subtask))
         return true;

@@ -19,6 +19,7 @@
  * Invariants: a subtask in job->verify->repeats has `first` and is unknown to its executor; n_chosen counts those that
  * are in the sample, and is 0 after pxi_verify_end (). */
 
+#include "core/admission/admission.h"
 #include "core/branch.h"
 #include "core/crashers.h"
 #include "core/estimate.h"
@@ -311,7 +312,8 @@ static bool is_like (const pxi_core *core, const pxi_subtask *subtask, const pxi
     if (peer && !core->config.isolated && is_here (core, subtask->job))
         return false;
     return record->id != subtask->first->peer &&
-           (!peer || !(subtask->spec.wants & ~record->flags)) &&
+           (!peer ||
+            (!(subtask->spec.wants & ~record->flags) && pxi_demand_fits (subtask, peer))) &&
            (record->processor == subtask->first->processor || PXI_MUTANT (PROCESSOR_IGNORED));
 }
 

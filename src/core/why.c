@@ -2,6 +2,7 @@
  * here. */
 #include <stdio.h>
 
+#include "core/admission/admission.h"
 #include "core/data/data.h"
 #include "core/programs/programs.h"
 #include "core/slots.h"
@@ -75,14 +76,17 @@ static void print_inactive (const pxi_core *core, const pxi_job *job, char *text
         snprintf (text, text_size, "a job waits for %s",
                   pxi_core_is_queued (core, job->id) ? "earlier jobs of its user"
                                                      : "its start time");
+    else if (job->permit.is_paused)
+        snprintf (text, text_size, "the root task is suspended: other jobs have the slots here");
     else if (job->slots.suspended)
         snprintf (text, text_size, "%u tasks are suspended: %s", job->slots.suspended,
                   core->host_suspends ? "the owner uses this host" : "it is another user's turn");
     else if (lacks_slot (job))
         snprintf (text, text_size, "%u attempts wait for a slot: %s", n_ready (job),
-                  core->host_busy  ? "this host's owner wants it for himself"
-                  : core->n_beside ? "other programs of this host use its processors"
-                                   : "other jobs have the slots here");
+                  core->host_busy               ? "this host's owner wants it for himself"
+                  : core->admission->n_withheld ? "this host is draining for a larger task"
+                  : core->n_beside              ? "other programs of this host use its processors"
+                                                : "other jobs have the slots here");
     else if (n_ready (job))
         snprintf (text, text_size, "%u attempts are starting", n_ready (job));
     else if (job->runs.n_waiting)
@@ -99,6 +103,10 @@ void pxi_core_why (const pxi_core *core, uint64_t now_ns, char *text, uint32_t t
 {
     const pxi_job *inactive = NULL; /* one that is short of slots matters most */
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs) {
+        if (job->sized->n_queued) {
+            pxi_sized_why (job, text, text_size);
+            return;
+        }
         if (n_waiting (job)) {
             snprintf (text, text_size, "%u subtasks wait: %s", n_waiting (job),
                       why_waiting (core, job));
@@ -125,7 +133,9 @@ void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id id, cha
     text[0] = 0;
     if (!job)
         return;
-    if (n_waiting (job))
+    if (job->sized->n_queued)
+        pxi_sized_why (job, text, text_size);
+    else if (n_waiting (job))
         snprintf (text, text_size, "%u subtasks wait: %s", n_waiting (job),
                   why_waiting (core, job));
     else if (job->runs.n && !job->slots.active && !job->away.n_attempts)

@@ -3,6 +3,7 @@
  * Invariants: runs.n of a job is the number of its runs; a stopped run has no master any more. */
 #include <string.h>
 
+#include "core/admission/admission.h"
 #include "core/branch.h"
 #include "core/bystander.h"
 #include "core/crashers.h"
@@ -45,7 +46,8 @@ bool pxi_worker_can (const pxi_core *core, uint64_t module)
 
 /* ---- runs ----------------------------------------------------------------------------------- */
 
-static pxi_run *run_new (pxi_core *core, pxi_job *job, pxi_peer *master, const pxi_attempt *spec)
+static pxi_run *run_new (pxi_core *core, pxi_job *job, pxi_peer *master, const pxi_attempt *spec,
+                         const pxi_lease *lease)
 {
     uint64_t id = pxi_core_new_id (core);
     pxi_run *run = pxi_core_alloc_in (core, &core->runs, id, sizeof *run);
@@ -75,6 +77,8 @@ static pxi_run *run_new (pxi_core *core, pxi_job *job, pxi_peer *master, const p
     job->runs.n++;
     job->slots.sent += !run->spec.device; /* no thread takes it up */
     job->runs.came_ns = core->now_ns;
+    if (spec->resources.cpus)
+        pxi_ledger_add (core, run, lease);
     if (master) {
         if (!master->n_runs)
             master->mastered_ns = core->now_ns;
@@ -97,7 +101,7 @@ void pxi_worker_begin (pxi_core *core, pxi_run *run)
     const pxi_crasher *crasher = in_slot ? pxi_crashers_find (core, &run->spec) : NULL;
     pxi_action *action =
         ACT (core, PXI_DO_RUN, .run = run->id, .job = job->id, .attempt = run->spec,
-             .peer = run->master ? run->master->record.id : 0, .root = is_root,
+             .gpus = run->gpus, .peer = run->master ? run->master->record.id : 0, .root = is_root,
              .elsewhere = is_root && job->unfit_here,
              .repeats = is_root && pxi_inherit_repeats (core, job->id),
              .limit_ns = pxi_start_limit_ns (core, kept),
@@ -109,19 +113,24 @@ void pxi_worker_begin (pxi_core *core, pxi_run *run)
              SAY_KEY (run->spec.key), crasher->count);
 }
 
-pxi_run *pxi_worker_run (pxi_core *core, pxi_job *job, pxi_peer *master, const pxi_attempt *spec)
+static pxi_run *run_if_room (pxi_core *core, pxi_job *job, pxi_peer *master,
+                             const pxi_attempt *spec, const pxi_lease *lease)
 {
-    return pxi_branch_room (core) ? run_new (core, job, master, spec) : NULL;
+    const bool has_room = pxi_branch_room (core) && pxi_ledger_admits (core, job, spec, lease);
+    return has_room ? run_new (core, job, master, spec, lease) : NULL;
 }
 
-pxi_run *pxi_worker_redo (pxi_core *core, pxi_subtask *subtask, uint32_t device, bool speculative)
+static pxi_run *run_ours (pxi_core *core, pxi_subtask *subtask, uint32_t device, bool speculative,
+                          const pxi_lease *lease)
 {
+    if (!pxi_ledger_admits (core, subtask->job, &subtask->spec, lease))
+        return NULL;
     pxi_attempt_state *attempt = pxi_branch_attempt (core, subtask, NULL, speculative);
     if (!attempt)
         return NULL;
     pxi_attempt spec = subtask->spec;
     spec.device = attempt->device = device;
-    pxi_run *run = pxi_worker_run (core, subtask->job, NULL, &spec);
+    pxi_run *run = run_if_room (core, subtask->job, NULL, &spec, lease);
     if (!run) {
         pxi_branch_attempt_free (core, attempt);
         return NULL;
@@ -130,6 +139,16 @@ pxi_run *pxi_worker_redo (pxi_core *core, pxi_subtask *subtask, uint32_t device,
     run->ours = true;
     attempt->local = run->id;
     return run;
+}
+
+pxi_run *pxi_worker_redo (pxi_core *core, pxi_subtask *subtask, uint32_t device, bool speculative)
+{
+    return run_ours (core, subtask, device, speculative, NULL);
+}
+
+pxi_run *pxi_worker_admit (pxi_core *core, pxi_subtask *subtask, const pxi_lease *lease)
+{
+    return run_ours (core, subtask, 0, false, lease);
 }
 
 static void run_detach (pxi_run *run)
@@ -149,6 +168,8 @@ static void run_free (pxi_core *core, pxi_run *run)
     pxi_map_remove (&core->runs, run->id, NULL);
     run->job->runs.n--;
     run->job->runs.ended_ns = core->now_ns;
+    if (run->spec.resources.cpus)
+        pxi_ledger_remove (core, run);
     if (run->repeats)
         run->job->verify->n_here--;
     else
@@ -186,6 +207,7 @@ void pxi_worker_stop (pxi_core *core, pxi_run *run)
     }
     run_detach (run);
     run->stopped = true;
+    core->slots_pending |= run->id == run->job->runs.root; /* for its permit */
     if (PXI_MUTANT (STOP_NOT_TOLD))
         return;
     ACT (core, PXI_DO_STOP, .run = run->id, .job = run->job->id);
@@ -198,7 +220,7 @@ pxi_run *pxi_worker_root (pxi_core *core, pxi_job *job, const pxi_attempt *spec)
         job->bystanders->n_wanted = job->unfit_here;
     core->seek_pending |= job->bystanders->n_wanted > 0;
     job->runs.root = core->next_id; /* the run's, so that its action says root */
-    pxi_run *root = pxi_worker_run (core, job, NULL, spec);
+    pxi_run *root = run_if_room (core, job, NULL, spec, NULL);
     PXI_ASSERT (!root || root->id == job->runs.root);
     core->close_pending |= !root;
     job->runs.root = root ? root->id : 0;
@@ -400,7 +422,8 @@ static void finished_for_master (pxi_core *core, pxi_run *run, const pxi_event *
                                   .result = pxi_once_unless (&run->spec, PXI_RESULT_CANNOT)};
     }
     gather (core, run->master, &returned);
-    pxi_slots_anticipate (core, run->master, run->job);
+    if (!run->spec.resources.cpus)
+        pxi_slots_anticipate (core, run->master, run->job);
     core->returning_slots = pxi_slots_free_soon (core, run->job);
     if (core->n_returning == PXI_RESULTS_MAX || returned.size_bytes > PXI_INLINE_SIZE_MAX)
         pxi_worker_flush (core);
@@ -420,7 +443,7 @@ static bool root_again (pxi_core *core, pxi_run *root, const pxi_event *event)
     uint64_t before = job->runs.root;
     job->runs.root = core->next_id;
     root->spec.key.attempt++;
-    pxi_run *again = run_new (core, job, NULL, &root->spec); /* in the place of this one */
+    pxi_run *again = run_new (core, job, NULL, &root->spec, NULL); /* in the place of this one */
     if (!again) {
         job->runs.root = before;
         return false;
@@ -601,11 +624,12 @@ static void return_stale (pxi_core *core, void *unused)
     }
 }
 
-static bool start (pxi_core *core, pxi_peer *master, const pxi_message *message, uint32_t at)
+static bool start (pxi_core *core, pxi_peer *master, const pxi_message *message, uint32_t at,
+                   const pxi_lease *lease)
 {
     const pxi_attempt *spec = &message->attempts[at];
     pxi_job *job = pxi_job_open (core, spec, message->need);
-    pxi_run *run = job ? pxi_worker_run (core, job, master, spec) : NULL;
+    pxi_run *run = job ? run_if_room (core, job, master, spec, lease) : NULL;
     core->close_pending |= job && !job->runs.n; /* no room: nobody may come to use it */
     if (!run)
         return false;
@@ -648,13 +672,13 @@ static bool has_come (pxi_core *core, const pxi_peer *from, pxi_key key)
  * already is not started again: the same probe may come twice, when the first subtask has ended. */
 static bool start_all (pxi_core *core, pxi_peer *from, const pxi_message *probe)
 {
-    if (!probe->has_inline || !start (core, from, probe, 0))
+    if (!probe->has_inline || !start (core, from, probe, 0, NULL))
         return false;
     for (uint32_t i = 1; i < probe->n_attempts && !PXI_MUTANT (BATCH_BY_ITS_FIRST); i++) {
         const pxi_attempt *spec = &probe->attempts[i];
         if (has_come (core, from, spec->key))
             pxi_core_forget (core, spec->blob);
-        else if (!start (core, from, probe, i))
+        else if (!start (core, from, probe, i, NULL))
             hand_back (core, from, spec, PXI_RESULT_RETURNED);
     }
     return true;
@@ -690,11 +714,13 @@ void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_message *messag
         pxi_worker_cannot (core, from, message, PX_ETOOBIG, CANNOT_NS);
     } else if (message->for_device) {
         pxi_device_asked (core, from, message);
+    } else if (message->n_demands) {
+        pxi_claims_probe (core, from, message);
     } else if (core->host_busy) {
         pxi_worker_busy (core, from, message, false, HOST_BUSY_RETRY_NS);
     } else if (pxi_device_is_in_the_way (core, message->job)) {
         pxi_worker_busy (core, from, message, false, core->config.quantum_ns);
-    } else if ((message->quiet && core->n_ring) ||
+    } else if ((message->quiet && core->n_ring) || pxi_slots_defers (core, message) ||
                (!pxi_slots_free (core) && !pxi_slots_take_early (core, message))) {
         bool reserved = message->reserve && pxi_lease_reserve (core, from, message);
         if (reserved && message->quiet)
@@ -740,11 +766,14 @@ static uint32_t slots_without_lease (pxi_core *core, pxi_peer *master, const pxi
 /* Subtasks beyond the leased slots wait for these: the master knows that they are short. */
 void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
-    pxi_lease *lease = pxi_lease_find (core, from, message->lease);
+    const bool is_sized = message->n_attempts == 1 && message->attempts[0].resources.cpus;
+    pxi_lease *sized =
+        is_sized ? pxi_claims_lease (core, from, message->lease, message->attempts) : NULL;
+    pxi_lease *lease = sized ? sized : pxi_lease_find (core, from, message->lease);
     uint32_t n_slots = lease ? lease->n_slots : slots_without_lease (core, from, message);
     uint32_t device = lease ? lease->device : 0;
     uint32_t n_most = device ? n_slots : n_slots * PXI_BATCH_MAX;
-    if (lease)
+    if (lease && !sized)
         pxi_lease_end (core, lease);
     if (!pxi_fit_here (core, message) && !PXI_MUTANT (NEED_IGNORED))
         n_most = 0; /* this peer was started again, with other facts */
@@ -762,8 +791,12 @@ void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_message *mes
         else if (spec->shared.size_bytes > core->config.shared_size_max)
             hand_back (core, from, spec, PXI_RESULT_CANNOT);
         else if ((i >= n_most && !PXI_MUTANT (LEASE_LAPSED)) || spec->device != device ||
-                 !start (core, from, message, i))
+                 !start (core, from, message, i, sized))
             hand_back (core, from, spec, PXI_RESULT_RETURNED);
+    }
+    if (sized) {
+        pxi_claims_update (core, sized, message);
+        pxi_lease_end (core, sized);
     }
     core->slots_pending = true;
 }
@@ -771,8 +804,10 @@ void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_message *mes
 void pxi_worker_decline (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
     pxi_lease *lease = message->lease ? pxi_lease_find (core, from, message->lease) : NULL;
-    if (lease)
+    if (lease) {
+        pxi_claims_update (core, lease, message);
         pxi_lease_end (core, lease);
+    }
     if (message->device)
         pxi_device_declined (core, from, message);
     for (uint32_t i = 0; i < core->n_ring && message->probe; i++) {
@@ -781,8 +816,10 @@ void pxi_worker_decline (pxi_core *core, pxi_peer *from, const pxi_message *mess
             break;
         }
     }
-    if (message->probe)
+    if (message->probe) {
         pxi_bring_declined (core, from, message->probe);
+        pxi_claims_withdraw (core, from, message->probe);
+    }
     core->slots_pending = true;
     pxi_worker_volunteer_soon (core, 0);
 }
@@ -817,6 +854,7 @@ void pxi_worker_forget_peer (pxi_core *core, pxi_peer *peer)
         if (lease->master == peer)
             pxi_lease_end (core, lease);
     }
+    pxi_claims_withdraw (core, peer, 0);
     pxi_shared_forget_peer (core, peer);
     pxi_bring_forget_peer (core, peer);
     core->slots_pending = true;

@@ -19,7 +19,10 @@ enum {
     PXI_SENT_SIZE_MAX = 65536, /* bytes of such a result: a larger one is computed again if lost */
 };
 
-pxi_run *pxi_worker_run (pxi_core *core, pxi_job *job, pxi_peer *master, const pxi_attempt *spec);
+struct pxi_lease;
+
+/* Run a subtask of ours here, in the resources of this lease. NULL = no room. */
+pxi_run *pxi_worker_admit (pxi_core *core, pxi_subtask *subtask, const struct pxi_lease *lease);
 /* Run a subtask of ours here, in a slot (device 0) or on a device. NULL = no room. */
 pxi_run *pxi_worker_redo (pxi_core *core, pxi_subtask *subtask, uint32_t device, bool speculative);
 /* Run the root of a job here. NULL = no room. */

@@ -23,7 +23,7 @@
  *   bounded     timers and memory, programs on their way
  *   quiet       nothing is left when all is over
  *
- * and those of sim/custody, sim/data and sim/sweep. */
+ * and those of sim/custody, sim/data, sim/resources and sim/sweep. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -703,6 +703,7 @@ void pxi_check_turn (pxi_sim_peer *peer)
                           sizes.slots_leased, slots);
     check_bounds (peer, &sizes);
     pxi_sim_data_check (peer);
+    pxi_sim_resources_check (peer, sizes.roots);
     if (n_away != sizes.subtasks)
         pxi_check_broken (peer, "conserved: %u subtasks away, %u in the core's hands", n_away,
                           sizes.subtasks);

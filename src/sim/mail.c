@@ -69,11 +69,13 @@ static pxi_parcel *parcel_new (pxi_sim_peer *from, uint32_t to, const pxi_messag
     size_t reports = message->n_reports * sizeof *message->reports;
     size_t results = message->n_results * sizeof *message->results;
     size_t requests = message->n_requests * sizeof *message->requests;
+    size_t demands = message->n_demands * sizeof *message->demands;
     size_t need = message->need ? strlen (message->need) + 1 : 0;
     size_t steps = message->steps ? strlen (message->steps) + 1 : 0;
     size_t size = padded (sizeof (pxi_parcel)) + padded (records) + padded (attempts) +
                   padded (keys) + padded (reports) + padded (results) + padded (requests) +
-                  padded (need) + padded (steps) + n_payloads * sizeof (pxi_payload);
+                  padded (demands) + padded (need) + padded (steps) +
+                  n_payloads * sizeof (pxi_payload);
     pxi_parcel *parcel = pxi_sim_zeroed (1, size);
     *parcel = (pxi_parcel){.alarm = {.frees_owner = true},
                            .world = from->world,
@@ -91,6 +93,7 @@ static pxi_parcel *parcel_new (pxi_sim_peer *from, uint32_t to, const pxi_messag
     parcel->results = place (&at, message->results, results);
     parcel->message.results = parcel->results;
     parcel->message.requests = place (&at, message->requests, requests);
+    parcel->message.demands = place (&at, message->demands, demands);
     parcel->message.need = need ? place (&at, message->need, need) : NULL;
     parcel->message.steps = steps ? place (&at, message->steps, steps) : NULL;
     parcel->payloads = (pxi_payload *)at;
@@ -133,6 +136,7 @@ pxi_parcel *pxi_mail_copy (const pxi_parcel *parcel)
     copy->results = moved (parcel, copy, parcel->results);
     copy->message.results = copy->results;
     copy->message.requests = moved (parcel, copy, parcel->message.requests);
+    copy->message.demands = moved (parcel, copy, parcel->message.demands);
     if (parcel->message.need)
         copy->message.need = moved (parcel, copy, parcel->message.need);
     if (parcel->message.steps)

@@ -211,9 +211,12 @@ static void port_burst (void *context, pxi_burst *burst)
     length_ns = length_ns * 1000 / peer->speed_permille;
     if (goes_wrong (peer->world, PXI_WRONG_HANG))
         length_ns = UINT64_MAX / 2;
+    peer->world->longest_ns = pxi_max (peer->world->longest_ns, length_ns);
     burst->from_ns = pxi_sim_peer_own_ns (peer);
     pxi_sim_peer_set_burst (peer, burst, peer->world->time.now_ns + (length_ns ? length_ns : 1));
     burst->left_ns = 0;
+    burst->has_raced = false;
+    executor->job->served |= pxi_workload_size_bit (burst->cpus);
     pxi_list_add_first (&executor->bursts, &burst->in_executor);
     pxi_sim_suspension_apply (executor);
 }
@@ -241,6 +244,7 @@ static bool port_crashes (void *context, uint64_t state)
     pxi_sim_executor *executor = context;
     pxi_sim_job *job = executor->job;
     executor->peer->world->report.n_tasks_run++;
+    job->served |= job->config->tree.sized_ppm ? 0 : pxi_workload_size_bit (0);
     if (!job->crashes_left || state != job->serial.pick_state)
         return false;
     job->crashes_left -= job->crashes_left != UINT32_MAX;
@@ -385,7 +389,8 @@ void pxi_sim_peer_run (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_action *a
     if (action->flag)
         pxi_virtual_refuse (executor->virtual, action->run, PXI_RESULT_CRASHED);
     else if (peer->unable && !executor->root &&
-             (action->peer || !(action->attempt.stays || action->attempt.n_data)))
+             (action->peer ||
+              !(action->attempt.stays || action->attempt.n_data || action->attempt.resources.cpus)))
         cannot_run (peer, executor, action);
     else if (peer->config->other_user && action->peer)
         pxi_virtual_refuse (executor->virtual, action->run, PXI_RESULT_CANNOT);
@@ -403,6 +408,7 @@ static void do_run (pxi_sim_peer *peer, const pxi_action *action)
     }
     pxi_sim_program_runs (peer, action->attempt.module);
     pxi_sim_need_runs (peer, job, action);
+    pxi_sim_resources_run (peer, job, action);
     peer->n_runs++;
     if (action->attempt.device) {
         run_on_device (peer, action);
@@ -519,6 +525,7 @@ static void for_executor (pxi_sim_peer *peer, const pxi_action *action)
         do_read (peer, virtual, action);
         break;
     case PXI_DO_SLOTS:
+        pxi_sim_resources_slots (executor, action->count);
         pxi_virtual_slots (virtual, action->count, action->run);
         break;
     case PXI_DO_SUSPEND:
@@ -623,6 +630,8 @@ static void step (pxi_sim_peer *peer, const pxi_event *event)
     now.now_ns = pxi_sim_peer_now_ns (peer);
     world->report.n_events++;
     pxi_sim_data_before_step (peer, &now);
+    if (event->kind == PXI_EV_FINISHED)
+        pxi_sim_resources_release (peer, event->run);
     if (!world->config.unchecked)
         pxi_check_before_step (peer, &now, &before);
     pxi_core_step (peer->core, &now, &actions);
@@ -711,7 +720,11 @@ static bool is_refused (const pxi_sim_peer *peer, const pxi_parcel *parcel)
 static void unpack (pxi_sim_peer *peer, pxi_parcel *parcel)
 {
     pxi_message *message = &parcel->message;
+    if (peer->config->older) /* it skips the fields that it does not know */
+        message->n_demands = 0;
     for (uint32_t i = 0; i < message->n_attempts; i++) {
+        if (peer->config->older)
+            parcel->attempts[i].resources = (pxi_resources){0};
         parcel->attempts[i].blob = pxi_sim_peer_blob (peer, &parcel->payloads[i]);
         parcel->attempts[i].digest = pxi_virtual_digest (&parcel->payloads[i].node);
         const pxi_sim_job *job = pxi_world_job_find (peer->world, parcel->attempts[i].job);
@@ -823,7 +836,7 @@ void pxi_sim_peer_init (pxi_world *world, pxi_sim_peer *peer, uint32_t index)
     pxi_sim_program_start (peer);
     pxi_prng_init (&peer->prng, pxi_mix64 (world->config.seed + 31 * (peer->id + 1)));
     PXI_LISTS_INIT (&peer->held, &peer->notices, &peer->executors, &peer->chunks, &peer->starts,
-                    &peer->leases, &peer->journal.entries, &peer->journal.held);
+                    &peer->leases, &peer->holdings, &peer->journal.entries, &peer->journal.held);
     peer->wall_ahead_ns = peer->config->wall_ahead_ns;
     pxi_map *maps[] = {&peer->blobs,    &peer->came,    &peer->arrived,   &peer->crashed,
                        &peer->unwanted, &peer->nowhere, &peer->idle_there};
@@ -915,6 +928,8 @@ void pxi_sim_peer_start (pxi_sim_peer *peer)
     config.has_journal = world->config.sync_ns != 0;
     config.now_ns = pxi_sim_peer_now_ns (peer);
     config.facts = peer->config->facts;
+    config.memory_mib = peer->config->memory_mib;
+    config.n_gpus = peer->config->n_gpus;
     peer->core = pxi_core_new (&config);
     PXI_ASSERT (peer->core);
     if (world->config.sink)
@@ -985,6 +1000,7 @@ void pxi_sim_peer_stop (pxi_sim_peer *peer)
     pxi_map_fini (&peer->blobs);
     peer->data_bytes = peer->disk_bytes = 0;
     pxi_check_forget (peer);
+    pxi_sim_resources_release (peer, 0);
     pxi_core_free (&peer->core);
     end_its_jobs (peer);
     pxi_sim_heir_peer_lost (world);

@@ -92,6 +92,7 @@ struct pxi_sim_peer {
     uint64_t data_bytes, disk_bytes; /* check: of data, in memory for other peers, and on disk */
     uint64_t resumed_own_ns;         /* check: its own time when it last resumed */
     uint64_t paused_until_ns, frozen_ns; /* 0 = not paused; sum of all pauses */
+    pxi_list holdings;                   /* check: resources of its runs */
     pxi_list leases;                     /* check */
     /* check: leases that should have lapsed, less those that have */
     uint32_t n_leases_due;
@@ -138,6 +139,7 @@ struct pxi_sim_job {
     uint64_t done_ns;
     pxi_verified verified;
     pxi_names names;
+    uint64_t waiting, served, starving; /* check: sets of sizes (sim/resources.c) */
     pxi_alarm alarm;
 };
 
@@ -186,6 +188,8 @@ struct pxi_world {
     uint64_t slowest_ns;      /* the longest way of a message so far */
     pxi_list transfers;       /* parcels that travel in parts, in the order in which they began */
     uint64_t calm_since_ns;
+    uint64_t longest_ns,
+        period_ns; /* check: the longest burst; start of the period of starvation */
     pxi_prng damage_prng;
     uint32_t n_jobs_over;
     struct pxi_sim_wish *wishes; /* one for each large file */
@@ -339,6 +343,14 @@ void pxi_sim_need_given_back (const pxi_sim_peer *peer, const pxi_sim_job *job,
                               const pxi_action *back);
 void pxi_sim_need_sent (const pxi_sim_peer *from, const pxi_sim_peer *to,
                         const pxi_message *message);
+
+/* ---- resources.c ------------------------------------------------------------------------------ */
+
+void pxi_sim_resources_run (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_action *run);
+void pxi_sim_resources_release (pxi_sim_peer *peer, uint64_t run); /* 0 = all */
+void pxi_sim_resources_slots (pxi_sim_executor *executor, uint32_t allowed);
+void pxi_sim_resources_check (const pxi_sim_peer *peer, uint32_t n_roots);
+void pxi_sim_resources_sweep (pxi_world *world);
 
 /* ---- best.c ----------------------------------------------------------------------------------- */
 

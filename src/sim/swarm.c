@@ -881,14 +881,65 @@ static void draw_shares (pxi_swarm *swarm, uint64_t seed)
     }
 }
 
+/* One host without faults, a long stream of small subtasks, and a few large ones that could starve behind it. */
+static void draw_stream (pxi_swarm *swarm, pxi_prng *prng)
+{
+    swarm->config = pxi_world_config_one_job (swarm->config.seed, swarm->peers, 1, swarm->jobs);
+    swarm->config.n_jobs = 2;
+    swarm->peers[0] =
+        (pxi_world_peer){.slots = 4, .speed_permille = 1000, .memory_mib = 4, .n_gpus = 4};
+    for (uint32_t i = 0; i < 2; i++) {
+        pxi_world_job *job = &swarm->jobs[i];
+        const uint8_t n = i ? 4 : 1;
+        *job = (pxi_world_job){.at_ns = (1 + i) * PXI_SECOND,
+                               .tree = pxi_workload_loop (i ? 20 : 3000, 150 * PXI_MS),
+                               .owner.user = (uint32_t)between (prng, 1, 2)};
+        job->tree.seed = pxi_prng_next (prng);
+        job->tree.leaf.kind = PXI_LAW_UNIFORM;
+        job->tree.sized_ppm = i ? 1000000 : 500000 * (uint32_t)between (prng, 0, 2);
+        job->tree.least.cpus = one_in (prng, 3) ? 1 : n;
+        job->tree.least.memory_mib = one_in (prng, 2) ? 0 : n;
+        job->tree.least.gpus = one_in (prng, 2) ? 0 : n;
+        job->tree.most = job->tree.least;
+    }
+}
+
+/* A scenario of another kind whose subtasks state resources. Each fits every host, so the answer stays the same. */
+static void draw_sized (pxi_swarm *swarm, uint64_t seed)
+{
+    static void (*const kinds[]) (pxi_swarm * swarm, uint64_t seed) = {
+        draw_shares, draw_shares, draw_programs, draw_needs, draw_requests,
+        draw_verify, draw_heirs,  draw_once,     draw_data,  draw_users};
+    pxi_prng prng = drawn_from (seed, UINT64_C (0x73697a6564));
+    if (one_in (&prng, 12)) {
+        draw_stream (swarm, &prng);
+        return;
+    }
+    kinds[pxi_prng_below (&prng, sizeof kinds / sizeof *kinds)](swarm, seed);
+    for (uint32_t i = 0; i < swarm->config.n_peers; i++) {
+        swarm->peers[i].liar = PXI_LIAR_NONE;
+        swarm->peers[i].memory_mib = (uint32_t)between (&prng, 1000, 3000);
+        swarm->peers[i].n_gpus = (uint32_t)between (&prng, 2, 4);
+    }
+    for (uint32_t i = 0; i < swarm->config.n_jobs; i++) {
+        pxi_tree *tree = &swarm->jobs[i].tree;
+        tree->sized_ppm = 500000 * (uint32_t)between (&prng, !i, 2);
+        tree->least =
+            (pxi_resources){.cpus = 1, .flags = one_in (&prng, 2) ? PXI_RESOURCES_FALLBACK : 0};
+        tree->most.cpus = (uint16_t)between (&prng, 1, 6);
+        tree->most.memory_mib = one_in (&prng, 2) ? 0 : 1000;
+        tree->most.gpus = (uint8_t)between (&prng, 0, 2);
+    }
+}
+
 void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
 {
     static void (*const kinds[]) (pxi_swarm * swarm, uint64_t seed) = {
-        draw_ranges,   draw_large, draw_hidden,
-        draw_programs, draw_needs, draw_requests,
-        draw_verify,   draw_heirs, draw_heirs_with_journals,
-        draw_once,     draw_files, draw_data,
-        draw_users,    draw_shares};
+        draw_ranges,   draw_large,  draw_hidden,
+        draw_programs, draw_needs,  draw_requests,
+        draw_verify,   draw_heirs,  draw_heirs_with_journals,
+        draw_once,     draw_files,  draw_data,
+        draw_users,    draw_shares, draw_sized};
     enum { N_KINDS = sizeof kinds / sizeof *kinds };
     uint64_t kind = seed / PXI_SWARM_FROM (1); /* 0 = none of these */
     draw (swarm, seed);
@@ -946,6 +997,7 @@ static const struct part {
     {JOBS ("data", tree.data_ppm)},
     {PEERS ("other-users", other_user)},
     {JOBS ("rounds", tree.rounds)},
+    {JOBS ("resources", tree.sized_ppm)},
 };
 enum { N_PARTS = sizeof parts / sizeof *parts };
 

@@ -212,6 +212,7 @@ void pxi_sweep_all (pxi_world *world)
         }
     }
     sweep_idle (world);
+    pxi_sim_resources_sweep (world);
     pxi_sim_heir_sweep (world);
     pxi_map_fini (&world->wanted);
     pxi_map_fini (&world->held);

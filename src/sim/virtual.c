@@ -51,6 +51,7 @@ typedef struct vsubtask {
     pxi_made made;
     bool computes; /* its request, so that the core is told its outcome */
     uint64_t answered_ns;
+    uint64_t size_bit;             /* of a leaf with resources, once it was handed over */
     uint32_t first_named, n_named; /* as in pxi_node */
     pxi_list in_chunks;            /* of a range: in memory of its own */
 } vsubtask;
@@ -123,7 +124,7 @@ struct pxi_virtual {
     pxi_map answered;  /* ids of subtasks that no longer ask, until the core knows */
     pxi_map cancelled; /* ids whose branch closed while they were away, until the core knows */
     pxi_list all_away;
-    uint64_t extra_for; /* root for which `allowed` is an extra slot; 0 = none */
+    uint64_t extra_for; /* root for which `allowed` is a permit; 0 = none */
     uint32_t n_runs, n_executing, allowed, n_waiting, n_takeable, n_branches;
     uint32_t reported_executing, reported_wanted;
     uint32_t n_new; /* runs that no thread has taken up yet */
@@ -424,6 +425,7 @@ static bool request_name (const pxi_virtual *executor, const vsubtask *subtask, 
     const pxi_tree *tree = executor->config.tree;
     pxi_node node = node_of (executor, subtask);
     asked->subtask = subtask->id;
+    asked->run = subtask->branch->owner->run->id;
     if (!pxi_workload_request (tree, &node, &asked->name))
         return false;
     pxi_workload_request (tree, &subtask->branch->owner->node, &asked->parent);
@@ -553,14 +555,15 @@ static void name_data (pxi_virtual *executor, vsubtask *subtask)
                    owner->made_data[oldest + pxi_prng_below (&prng, n_made - oldest)], &prng);
 }
 
-static bool has_data (const vsubtask *subtask)
+static bool waits_in_core (const pxi_virtual *executor, const vsubtask *subtask)
 {
-    return subtask->branch->stays || subtask->n_named;
+    return subtask->branch->stays || subtask->n_named ||
+           (executor->config.tree->sized_ppm && node_of (executor, subtask).is_sized);
 }
 
 static void hand_over (pxi_virtual *executor, vsubtask *subtask, pxi_taken *taken);
 
-/* Hand over a subtask that makes or names data. */
+/* Hand over a subtask with data or resources. */
 static void hand_to_core (pxi_virtual *executor, vsubtask *subtask)
 {
     pxi_taken *taken = pxi_sim_zeroed (1, sizeof *taken);
@@ -573,13 +576,14 @@ static void hand_to_core (pxi_virtual *executor, vsubtask *subtask)
     notice (executor, (pxi_event){.kind = PXI_EV_HANDED, .taken = taken, .data = named});
 }
 
-/* Hand over the subtasks of a new branch that make or name data. Return how many do. */
+/* Hand over the subtasks of a new branch that have data or resources. Return how many do. */
 static uint32_t hand_data (pxi_virtual *executor, vbranch *branch)
 {
     struct frame *owner = branch->owner;
     const pxi_shape *shape = &owner->shape;
     uint32_t n = 0;
-    if (!executor->config.names || !executor->config.tree->data_ppm)
+    if (!executor->config.names ||
+        !(executor->config.tree->data_ppm || executor->config.tree->sized_ppm))
         return 0;
     branch->stays = shape->stays && owner->round + 1 < shape->n_rounds;
     if (branch->stays && !owner->made_data)
@@ -588,9 +592,10 @@ static uint32_t hand_data (pxi_virtual *executor, vbranch *branch)
     for (uint32_t i = 0; i < branch->n_subtasks; i++) {
         vsubtask *subtask = &branch->subtasks[i];
         name_data (executor, subtask);
-        if (has_data (subtask))
-            hand_to_core (executor, subtask);
-        n += has_data (subtask);
+        if (subtask->state == ASKING || !waits_in_core (executor, subtask))
+            continue;
+        hand_to_core (executor, subtask);
+        n++;
     }
     return n;
 }
@@ -648,8 +653,8 @@ static void branch_open (pxi_virtual *executor, struct frame *frame)
     }
     if (frame->subtask)
         tell_nests (executor);
-    count_waiting (executor, branch,
-                   (int32_t)(n - ask (executor, branch) - hand_data (executor, branch)));
+    n -= ask (executor, branch);
+    count_waiting (executor, branch, (int32_t)(n - hand_data (executor, branch)));
     executor->hint = branch;
 }
 
@@ -941,6 +946,8 @@ static pxi_node node_of (const pxi_virtual *executor, const vsubtask *subtask)
         pxi_workload_child (executor->config.tree, &owner->node, &owner->shape, index_of (subtask));
     node.first_named = subtask->first_named;
     node.n_named = subtask->n_named;
+    node.is_sized =
+        executor->config.names && pxi_workload_resources (executor->config.tree, &node).cpus;
     return node;
 }
 
@@ -1140,6 +1147,9 @@ static void execute (pxi_virtual *executor, struct frame *frame)
     }
     take_slot (executor, frame);
     frame->burst.executor = executor;
+    frame->burst.cpus = frame->node.is_sized
+                            ? pxi_workload_resources (executor->config.tree, &frame->node).cpus
+                            : 0;
     frame->burst.length_ns = length_ns;
     frame->burst.work = pxi_mix64 (frame->node.state + frame->node.begin + (frame->phase == AFTER));
     executor->port->burst (context, &frame->burst);
@@ -1310,6 +1320,11 @@ static void hand_over (pxi_virtual *executor, vsubtask *subtask, pxi_taken *take
                     .once = pxi_workload_is_once (executor->config.tree, &input.node)},
     };
     pxi_workload_request (executor->config.tree, &input.node, &taken->attempt.request);
+    if (input.node.is_sized) {
+        taken->attempt.resources = pxi_workload_resources (executor->config.tree, &input.node);
+        subtask->size_bit =
+            shape.n_rounds ? 0 : pxi_workload_size_bit (taken->attempt.resources.cpus);
+    }
     if (branch->range)
         taken->expect_ns = branch->range->cut.chunks[subtask->index].expect_ns;
     if (!input.node.shared.size_bytes)
@@ -1386,7 +1401,7 @@ void pxi_virtual_give_back (pxi_virtual *executor, uint64_t id, uint32_t attempt
     subtask->state = WAITING;
     subtask->attempts = attempts;
     subtask->crashes = crashes;
-    if (has_data (subtask)) {
+    if (waits_in_core (executor, subtask)) {
         hand_to_core (executor, subtask);
         return;
     }
@@ -1483,8 +1498,12 @@ void pxi_virtual_answer (pxi_virtual *executor, const pxi_action *answer, const 
         if (!subtask->computes)
             pxi_map_remove (&executor->asking, id, NULL);
         subtask->state = WAITING;
-        pxi_list_add_last (&subtask->branch->waiting, &subtask->in_waiting);
-        count_waiting (executor, subtask->branch, 1);
+        if (waits_in_core (executor, subtask)) {
+            hand_to_core (executor, subtask);
+        } else {
+            pxi_list_add_last (&subtask->branch->waiting, &subtask->in_waiting);
+            count_waiting (executor, subtask->branch, 1);
+        }
     }
     settle (executor, false);
 }
@@ -1642,6 +1661,14 @@ void pxi_virtual_read (const pxi_virtual *executor, pxi_virtual_look *look)
         .takeable = executor->n_takeable,
         .branches = executor->n_branches,
     };
+}
+
+uint64_t pxi_virtual_waiting_sizes (const pxi_virtual *executor)
+{
+    uint64_t sizes = find_open (executor, false) ? pxi_workload_size_bit (0) : 0;
+    PXI_LIST_EACH_OF (const vsubtask, subtask, in_away, &executor->all_away)
+        sizes |= subtask->size_bit;
+    return sizes;
 }
 
 bool pxi_virtual_runs (const pxi_virtual *executor, uint64_t id)

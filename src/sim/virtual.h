@@ -67,6 +67,8 @@ typedef struct pxi_burst {
     pxi_list in_executor;
     uint64_t left_ns; /* not 0: it is suspended, and from_ns is minus the time that it has run */
     bool cancelled;   /* nobody wants it any more */
+    uint16_t cpus;    /* that its task has stated */
+    bool has_raced;   /* check: it may have taken a slot that the core was just withdrawing */
 } pxi_burst;
 
 /* Functions of the peer that a virtual executor calls. */
@@ -97,7 +99,7 @@ typedef struct pxi_virtual_config {
     uint32_t processor; /* its kind */
     bool devices;       /* of the peer: its slots wait for the word whether they take chunks */
     uint32_t slots;     /* threads at most */
-    pxi_names *names;   /* NULL = its peer knows no data */
+    pxi_names *names;   /* NULL = its peer knows neither data nor resources */
     uint64_t *next_id;  /* of subtasks and branches; the peer's */
     const pxi_virtual_port *port;
 } pxi_virtual_config;
@@ -156,6 +158,8 @@ typedef struct pxi_virtual_look {
 } pxi_virtual_look;
 
 void pxi_virtual_read (const pxi_virtual *executor, pxi_virtual_look *look);
+/* Return the sizes of the leaves that the core has, and size 0 if ordinary subtasks could run here. */
+uint64_t pxi_virtual_waiting_sizes (const pxi_virtual *executor);
 /* False: no such run, or it was told to stop. */
 bool pxi_virtual_runs (const pxi_virtual *executor, uint64_t run);
 /* The most that the number may be of a branch of which something is away; false: no such branch. */

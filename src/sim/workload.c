@@ -80,6 +80,23 @@ pxi_tree pxi_workload_loop (uint32_t n, uint64_t run_ns)
                       .number_most = PXI_NUMBER_MAX};
 }
 
+pxi_resources pxi_workload_resources (const pxi_tree *tree, const pxi_node *node)
+{
+    pxi_resources size = {0};
+    pxi_prng prng;
+    if (!tree->sized_ppm || node->n_items)
+        return size;
+    pxi_prng_init (&prng, node->state ^ UINT64_C (0x73697a6564));
+    if (!pxi_prng_chance (&prng, tree->sized_ppm))
+        return size;
+    size.cpus = (uint16_t)pxi_prng_between (&prng, tree->least.cpus, tree->most.cpus);
+    size.memory_mib =
+        (uint32_t)pxi_prng_between (&prng, tree->least.memory_mib, tree->most.memory_mib);
+    size.gpus = (uint8_t)pxi_prng_between (&prng, tree->least.gpus, tree->most.gpus);
+    size.flags = tree->least.flags;
+    return size;
+}
+
 pxi_node pxi_workload_root (const pxi_tree *tree)
 {
     return (pxi_node){

@@ -87,6 +87,8 @@ typedef struct pxi_tree {
         n_named; /* by each subtask: 0 = up to three drawn parts; 1 = the whole result before it, as in a pipeline;
                          more = its own part of each result of the branch before, as in an exchange */
     pxi_rounds rounds;
+    uint32_t sized_ppm;        /* subtasks that state resources, */
+    pxi_resources least, most; /* each drawn between these; the flags are those of `least` */
 } pxi_tree;
 
 typedef struct pxi_node {
@@ -94,6 +96,7 @@ typedef struct pxi_node {
     uint64_t work_ns; /* SPLIT, LIST */
     uint32_t depth;
     bool stays;                    /* its result does */
+    bool is_sized;                 /* its master has stated its resources */
     uint32_t first_named, n_named; /* data that it reads, in the names of its job */
     pxi_shared_name shared;        /* its branch's, which it must be given */
     uint64_t begin, n_items;       /* of a chunk; 0 = it is none */
@@ -121,6 +124,12 @@ pxi_node pxi_workload_child (const pxi_tree *tree, const pxi_node *node, const p
 bool pxi_workload_shares (const pxi_tree *tree);
 /* Name the request that a subtask is. False: it shares its result with none. */
 bool pxi_workload_request (const pxi_tree *tree, const pxi_node *node, pxi_request_name *name);
+pxi_resources pxi_workload_resources (const pxi_tree *tree, const pxi_node *node);
+/* Return the bit of subtasks that state so many CPUs, in a set of sizes. */
+static inline uint64_t pxi_workload_size_bit (uint32_t cpus)
+{
+    return UINT64_C (1) << (cpus < 63 ? cpus : 63);
+}
 bool pxi_workload_is_once (const pxi_tree *tree, const pxi_node *node);
 bool pxi_workload_is_impure (const pxi_tree *tree, const pxi_node *node);
 /* Have a request ask for one above it, so that it waits for itself. Return the tree that has this cycle. */

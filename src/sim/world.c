@@ -518,6 +518,8 @@ static uint64_t speed_for (const pxi_world *world, const pxi_sim_job *job)
     const pxi_tree *tree = &job->config->tree;
     uint64_t sum = 0;
     uint32_t known = world->config.core.view_max; /* perhaps nobody among them who can */
+    if (tree->sized_ppm) /* its tasks may have to run one after the other */
+        return slowest_permille (world);
     if (job->config->need || job->config->copies) /* its root may run anywhere */
         return slowest_fit (world, job->config);
     if (job->config->program) /* nobody else may take it */
@@ -599,11 +601,12 @@ uint64_t pxi_world_patience_ns (const pxi_world *world)
            pxi_sim_start_left_ns (world) + pxi_sim_files_left_ns (world);
 }
 
-/* Return how long peers keep the shared inputs of jobs, and copies of their data; 0 = no job has any. */
+/* Return how long peers keep the shared inputs of jobs, copies of their data, and claims; 0 = no job has any. */
 static uint64_t shared_kept_ns (const pxi_world *world)
 {
     for (uint32_t i = 0; i < world->config.n_jobs; i++) {
-        if (world->config.jobs[i].tree.shared_ppm || world->config.jobs[i].tree.data_ppm)
+        if (world->config.jobs[i].tree.shared_ppm || world->config.jobs[i].tree.data_ppm ||
+            world->config.jobs[i].tree.sized_ppm)
             return PXI_SHARED_KEPT_NS;
     }
     return 0;

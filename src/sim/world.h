@@ -61,9 +61,10 @@ typedef struct pxi_world_peer {
     int64_t wall_ahead_ns;
     uint32_t n_devices;
     pxi_world_device devices[PXI_WORLD_DEVICES_MAX];
-    const char *facts;   /* as in pxi_core_config */
-    uint32_t processor;  /* its kind, up to 31; others may give other results */
-    uint64_t disk_bytes; /* for data that does not fit its memory */
+    const char *facts;           /* as in pxi_core_config */
+    uint32_t processor;          /* its kind, up to 31; others may give other results */
+    uint64_t disk_bytes;         /* for data that does not fit its memory */
+    uint32_t memory_mib, n_gpus; /* that subtasks can reserve; fewer than 64 GPUs */
 } pxi_world_peer;
 
 typedef struct pxi_world_job {

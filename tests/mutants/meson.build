@@ -17,7 +17,8 @@ if is_plain
   test('mutants', mutants, protocol: 'tap', suite: 'sim', timeout: 240)
 endif
 # The worlds of further kinds begin at another seed (sim/swarm.h).
-foreach name, kind : {'': '', ' devices': '1', ' requests': '6', ' once': '10', ' heirs': '8', ' data': '12'}
+foreach name, kind : {'': '', ' devices': '1', ' requests': '6', ' once': '10', ' heirs': '8', ' data': '12',
+    ' sized': '15'}
   if kind == ''
     seeds = is_plain ? '1..300' : '1..30'
   else

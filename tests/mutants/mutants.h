@@ -70,6 +70,11 @@
     X (DATA_HELD_FOREVER, 33, "the data of a lost owner is dropped")                               \
     X (USERS_RETRY_GIVEN_BACK, 13, "a crashed subtask that is refused waits for another peer")     \
     X (USERS_GUEST_SERVES_ALL, 13, "a guest runs only its own jobs")                               \
+    X (SIZED_ONE_SLOT, 1, "a wide task holds all its CPUs")                                        \
+    X (SIZED_SPACE_IGNORED, 1, "memory and GPUs are given out once")                               \
+    X (SIZED_NO_DRAIN, 1, "a host drains for a large task")                                        \
+    X (SIZED_NEVER_RESUMED, 1, "a task that has waited gets its CPUs back")                        \
+    X (SIZED_NOT_LENT, 1, "a task that waits for subtasks lends them its memory and GPUs")         \
     X (DEVICE_LEASE_KEPT, 2, "a lease of a device ends with its slots")                            \
     X (DEVICE_OVERBOOKED, 2, "a device has no more chunks than slots")
 

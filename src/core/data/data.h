@@ -83,6 +83,11 @@ void pxi_read_end_run (pxi_core *core, uint64_t run);
 /* ---- placing ---- */
 /* Let a subtask without an attempt wait for a slot. */
 void pxi_near_queue (pxi_core *core, pxi_subtask *subtask);
+/* Return the time from which a subtask may run at another peer than that of its queue; UINT64_MAX = never. */
+uint64_t pxi_near_moves_ns (pxi_core *core, const pxi_queue *queue, const pxi_subtask *subtask,
+                            const pxi_peer *peer);
+/* If a subtask that has left its queue names a lost result, let it wait for that and return true. */
+bool pxi_near_blocks (pxi_core *core, const pxi_subtask *subtask);
 /* Start subtasks in free slots of this peer. */
 void pxi_near_start_here (pxi_core *core);
 /* Ask peers for slots. */

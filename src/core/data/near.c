@@ -12,6 +12,7 @@
  *
  * Invariants: no queue of a peer is empty; n_queued counts the subtasks in queues. */
 #include "core/adapt.h"
+#include "core/admission/admission.h"
 #include "core/branch.h"
 #include "core/bystander.h"
 #include "core/cost.h"
@@ -128,6 +129,10 @@ void pxi_near_queue (pxi_core *core, pxi_subtask *subtask)
     pxi_job *job = subtask->job;
     PXI_ASSERT (!pxi_list_holds (&recipe->in_queue));
     uint64_t anchor = anchor_of (recipe);
+    if (subtask->spec.resources.cpus) {
+        pxi_sized_queue (core, subtask, anchor ? anchor : find_nearest (core, recipe));
+        return;
+    }
     pxi_queue *queue =
         must_stay (recipe)
             ? &job->data->here
@@ -210,10 +215,10 @@ static bool will_take (const pxi_core *core, const pxi_peer *peer, const pxi_job
            peer->busy_until_ns <= core->now_ns + PAUSED_QUANTA * core->config.quantum_ns;
 }
 
-/* Return the time from which the newest subtask of a queue may run at another peer; UINT64_MAX = never. */
-static uint64_t moves_from_ns (pxi_core *core, const pxi_queue *queue, const pxi_recipe *last,
-                               const pxi_peer *peer)
+uint64_t pxi_near_moves_ns (pxi_core *core, const pxi_queue *queue, const pxi_subtask *subtask,
+                            const pxi_peer *peer)
 {
+    const pxi_recipe *last = subtask->recipe;
     const pxi_job *job = last->job;
     const pxi_peer *holder = pxi_view_find (core, queue->peer);
     if (anchor_of (last)) {
@@ -248,7 +253,7 @@ static pxi_recipe *choose (pxi_core *core, pxi_job *job, const pxi_peer *peer)
         pxi_recipe *last = PXI_LIST_ENTRY (queue->recipes.previous, pxi_recipe, in_queue);
         if ((chosen && chosen->queue->n >= queue->n) || !may_run (last, peer))
             continue;
-        uint64_t from_ns = moves_from_ns (core, queue, last, peer);
+        uint64_t from_ns = pxi_near_moves_ns (core, queue, last->subtask, peer);
         if (from_ns <= core->now_ns)
             chosen = last;
         else if (from_ns != UINT64_MAX && (!pxi_timer_is_set (&job->data->timer) ||
@@ -258,9 +263,9 @@ static pxi_recipe *choose (pxi_core *core, pxi_job *job, const pxi_peer *peer)
     return chosen;
 }
 
-/* Return the last result that the subtask names and that is being computed again; NULL = it may start. */
-static pxi_recipe *find_lost (pxi_core *core, const pxi_recipe *recipe)
+bool pxi_near_blocks (pxi_core *core, const pxi_subtask *subtask)
 {
+    pxi_recipe *recipe = subtask->recipe;
     pxi_recipe *lost = NULL;
     for (uint32_t i = 0; i < recipe->n_named; i++) {
         pxi_recipe *named = pxi_recipe_find (core, recipe->named[i].id);
@@ -268,7 +273,11 @@ static pxi_recipe *find_lost (pxi_core *core, const pxi_recipe *recipe)
             named->subtask->is_redone)
             lost = named;
     }
-    return lost;
+    if (!lost)
+        return false;
+    SAY (core, "s%llu names a lost result -> waits", SAY_ID (subtask->id));
+    pxi_list_add_last (&lost->blocked, &recipe->in_queue);
+    return true;
 }
 
 /* Take the subtask for a free slot out of its queue. NULL = there is none. */
@@ -278,11 +287,8 @@ static pxi_subtask *take (pxi_core *core, pxi_job *job, const pxi_peer *peer)
         if (recipe->queue->peer == id_of (core, peer))
             recipe->queue->moved_ns = core->now_ns;
         pxi_near_remove (core, recipe);
-        pxi_recipe *lost = find_lost (core, recipe);
-        if (!lost)
+        if (!pxi_near_blocks (core, recipe->subtask))
             return recipe->subtask;
-        SAY (core, "s%llu names a lost result -> waits", SAY_ID (recipe->subtask->id));
-        pxi_list_add_last (&lost->blocked, &recipe->in_queue);
     }
     return NULL;
 }

@@ -15,6 +15,7 @@
  * Invariants: a read follows another one, or has its timer set; copy_bytes is the size of all copies. */
 #include <stdlib.h>
 
+#include "core/admission/admission.h"
 #include "core/branch.h"
 #include "core/data/state.h"
 #include "core/members/handshake.h"
@@ -449,6 +450,7 @@ static bool begin (pxi_core *core, const pxi_read *what)
 
 void pxi_read_event (pxi_core *core, const pxi_event *event)
 {
+    pxi_sized_awaits (core, event->run);
     if (event->flag) {
         pxi_read *read =
             PXI_LIST_FIND (pxi_read, one, in_core, &core->data->all_reads,

@@ -315,6 +315,8 @@ static void begin (pxi_core *core, pxi_recipe *recipe, pxi_subtask *subtask)
  * peer that owns the maximum of results can still use them. */
 static bool is_full (const pxi_core *core, const pxi_subtask *subtask)
 {
+    if (!subtask->spec.stays && !subtask->spec.n_data)
+        return false;
     uint32_t n_owned = pxi_map_size (&core->data->recipes);
     return (subtask->spec.stays ? n_owned : core->data->n_recipes - n_owned) >= PXI_DATA_MAX;
 }
@@ -472,6 +474,7 @@ static void redo (pxi_core *core, pxi_recipe *recipe)
     pxi_taken again = recipe->taken;
     again.branch |= PXI_REDONE_BRANCHES;
     again.point = 0;
+    again.attempt.resources.flags |= PXI_RESOURCES_NESTED; /* its reader may hold resources */
     again.number = again.number ? PXI_NUMBER_MAX : 0;
     pxi_subtask *subtask = pxi_branch_subtask_new (core, recipe->job, &again);
     if (!subtask)

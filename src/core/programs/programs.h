@@ -78,6 +78,8 @@ bool pxi_bring_is_wasted (const pxi_core *core, const pxi_peer *master);
 
 /* True if the peer takes programs that it lacks. */
 bool pxi_spread_takes (const pxi_peer *peer);
+/* Return whether the peer takes programs, and has not lately refused that of the job. */
+bool pxi_spread_may_get (const pxi_core *core, const pxi_job *job, const pxi_peer *peer);
 /* Return whether other peers are to have the program of the job, whatever waits. */
 bool pxi_spread_wants (const pxi_job *job);
 /* Look for peers at once: there may be more of them that take programs. */

@@ -11,6 +11,7 @@
  *
  * Invariants: a peer has at most one entry of a job; a probe from here counts in n_questions of its peer, not in the
  * questions of its job. */
+#include "core/admission/admission.h"
 #include "core/bystander.h"
 #include "core/estimate.h"
 #include "core/fit.h"
@@ -30,11 +31,24 @@ bool pxi_spread_takes (const pxi_peer *peer)
            pxi_view_understands (peer, PXI_LEVEL_PROGRAMS);
 }
 
+static bool has_refused (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
+{
+    return peer->programs &&
+           pxi_refusals_hold (&peer->programs->refused, job->module, core->now_ns);
+}
+
+bool pxi_spread_may_get (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
+{
+    return pxi_spread_takes (peer) && !has_refused (core, job, peer);
+}
+
 void pxi_spread_look_soon (pxi_core *core)
 {
     core->seek_pending = true;
-    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs)
+    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
         job->spread->look_ns = 0;
+        job->sized->has_changed = true;
+    }
 }
 
 /* Note that the peer has the program, until its next record says so. */
@@ -129,10 +143,9 @@ static bool may_take (const pxi_core *core, pxi_job *job, const pxi_peer *peer)
     return (for_slots || (peer->record.flags & PXI_PEER_DEVICES)) &&
            pxi_fit_may_ask (core, job, peer) && (has_it ? has_to_say : pxi_spread_takes (peer)) &&
            pxi_view_responsive (peer) && !peer->n_questions &&
-           !pxi_pick_is_early (core, job, peer) &&
-           !(peer->programs &&
-             pxi_refusals_hold (&peer->programs->refused, job->module, core->now_ns)) &&
-           pxi_estimate_leaves (core, job, peer, NULL, job->place.surplus);
+           !pxi_pick_is_early (core, job, peer) && !has_refused (core, job, peer) &&
+           (job->sized->n_queued ||
+            pxi_estimate_leaves (core, job, peer, NULL, job->place.surplus));
 }
 
 /* Return the probe; 0 = out of memory. */

@@ -15,6 +15,7 @@
  * were told to run and have no outcome. */
 #include <stdlib.h>
 
+#include "core/admission/admission.h"
 #include "core/branch.h"
 #include "core/failover/failover.h"
 #include "core/members/handshake.h"
@@ -174,6 +175,8 @@ static pxi_ask *ask_new (pxi_core *core, pxi_job_id job, const pxi_asked *asked)
 
 void pxi_request_asked (pxi_core *core, const pxi_event *event)
 {
+    for (uint32_t i = 0; core->admission->n_runs && i < event->n_requests; i++)
+        pxi_sized_awaits (core, event->requests[i].run);
     for (uint32_t i = 0; i < event->n_requests; i++) {
         const pxi_asked *asked = &event->requests[i];
         if (asked->again) {

@@ -1,0 +1,484 @@
+/* Admission: which sized subtask this peer starts next, and for which one it drains.
+ *
+ * The candidates are the claims of other peers, this peer's own queues, and runs that need their CPUs back. They are
+ * ordered by their user's share and then by priority. One that is within its share (core/shares.c) goes before ordinary
+ * subtasks, and if it does not fit, later ones must leave it room. It acquires GPUs, then memory, then CPUs, so no CPU
+ * is idle while it waits for a GPU. Any other candidate takes only what nobody else wants.
+ *
+ * *Equals* have the same user and priority. Among them the largest that fits goes first (best fit), until another has
+ * fallen far behind or is overdue. CPUs are drained for one of them at a time, the *senior*, and after each such drain
+ * comes a pause in proportion to the CPU time that it has cost. */
+#include <stdlib.h>
+
+#include "core/admission/state.h"
+#include "core/branch.h"
+#include "core/slots.h"
+#include "core/worker.h"
+
+enum {
+    PACKING_RUNS =
+        32, /* run times of lag, for each slot of its size, by which a larger equal is preferred */
+    PAUSE_FACTOR = 32, /* so drains among equals cost about 3 % */
+    OVERDUE_PAUSE_FACTOR = 4,
+    TICKET_BITS = 0xfff, /* of the peer's id, which break a tie between neighbours */
+};
+#define CONFIRM_NS PXI_MS /* until the neighbours' leases of the same moment are known */
+#define RETRY_NS (10 * PXI_MS)
+#define RUN_MAX_NS (3600 * PXI_SECOND)
+
+typedef struct candidate {
+    pxi_account *account;
+    pxi_peer *master;  /* NULL = this peer */
+    pxi_demand demand; /* without CPUs: a run that is here already */
+    uint32_t cpus, share, order;
+    int64_t score;
+} candidate;
+
+/* One pass over the candidates. */
+typedef struct pass {
+    candidate *all;
+    uint32_t n;
+    pxi_space free, lent; /* `lent` is for nested subtasks */
+    bool has_lender;
+    uint32_t cpus, n_unmet; /* free, and wanted by ordinary subtasks */
+    pxi_resources drain;
+    const candidate *short_of_cpus; /* the first one that drains them */
+    bool has_senior;
+} pass;
+
+/* ---- candidates ------------------------------------------------------------------------------ */
+
+static bool resumes (const candidate *one)
+{
+    return !one->demand.each.cpus;
+}
+
+static bool is_nested (const candidate *one)
+{
+    return one->demand.each.flags & PXI_RESOURCES_NESTED;
+}
+
+static bool is_senior (const candidate *one)
+{
+    return !resumes (one) && one->demand.may_drain &&
+           one->account->senior == pxi_size_class (&one->demand.each);
+}
+
+static uint32_t n_offered (const pxi_core *core, const candidate *one)
+{
+    uint32_t n = 0;
+    PXI_LIST_EACH_OF (const pxi_lease, lease, in_core, &core->leases)
+        n += lease->account == one->account && lease->master == one->master &&
+             lease->resources.cpus &&
+             pxi_size_class (&lease->resources) == pxi_size_class (&one->demand.each);
+    return n;
+}
+
+static void add (const pxi_core *core, pass *in, pxi_account *account, pxi_peer *master,
+                 const pxi_demand *demand)
+{
+    candidate one = {.account = account, .master = master, .demand = *demand, .order = in->n};
+    const uint32_t n_leases = account->n_leased ? n_offered (core, &one) : 0;
+    const uint64_t run_ns = core->admission->run_ns ? core->admission->run_ns : PXI_SECOND;
+    if (n_leases >= demand->count)
+        return;
+    account->has_candidate = true;
+    if (account->user->n_suspended && !resumes (&one))
+        return;
+    one.demand.is_overdue &= !n_leases;
+    one.cpus = pxi_ledger_cost (core, account->job, demand->each.cpus);
+    one.share = pxi_ledger_share (core, one.cpus, demand->each.memory_mib, demand->each.gpus);
+    one.score = account->lag.ns;
+    if (!one.demand.is_overdue)
+        one.score += (int64_t)(pxi_min (run_ns, RUN_MAX_NS) * PACKING_RUNS * one.share);
+    in->all[in->n++] = one;
+}
+
+static void list_candidates (pxi_core *core, pass *in)
+{
+    pxi_demand demands[PXI_DEMANDS_MAX];
+    PXI_LIST_EACH_OF (pxi_account, account, in_shares, &core->shares->accounts)
+        account->has_candidate = account->is_at_limit = account->defers = false;
+    if (core->host_suspends)
+        return;
+    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
+        if (job->sized->n_granted <
+                pxi_min (job->sized->n_runs, pxi_slots_busy (job) + job->slots.wanted) &&
+            !PXI_MUTANT (SIZED_NEVER_RESUMED))
+            add (core, in, job->account, NULL, &(pxi_demand){.count = 1, .may_drain = true});
+        for (uint32_t i = 0, n = pxi_sized_demands (core, job, NULL, demands); i < n; i++)
+            add (core, in, job->account, NULL, &demands[i]);
+    }
+    if (core->host_busy || !pxi_branch_room (core))
+        return;
+    PXI_LIST_EACH_OF (const pxi_claim, claim, in_core, &core->admission->claims) {
+        for (uint32_t i = 0; i < claim->n; i++)
+            add (core, in, claim->account, claim->master, &claim->demands[i]);
+    }
+}
+
+static int by_rank (const void *first, const void *second)
+{
+    const candidate *a = first, *b = second;
+#define GREATER_FIRST(of_a, of_b)                                                                  \
+    if ((of_a) != (of_b))                                                                          \
+    return (of_a) > (of_b) ? -1 : 1
+    GREATER_FIRST (a->account->user->lag.ns, b->account->user->lag.ns);
+    GREATER_FIRST (b->account->user->id, a->account->user->id);
+    GREATER_FIRST (a->account->priority, b->account->priority);
+    GREATER_FIRST (resumes (a), resumes (b));
+    GREATER_FIRST (is_senior (a), is_senior (b));
+    GREATER_FIRST (a->demand.is_overdue, b->demand.is_overdue);
+    GREATER_FIRST (is_nested (a), is_nested (b));
+    GREATER_FIRST (a->score, b->score);
+    GREATER_FIRST (b->order, a->order);
+    return 0;
+}
+
+/* Charge all jobs by their dominant resource. Return the slots that ordinary subtasks lack. */
+static uint32_t weigh (pxi_core *core, pxi_claimant *all)
+{
+    uint32_t n_slots = core->self.slots, n_unmet = 0;
+    const uint32_t n = pxi_slots_claimants (core, all, &n_slots);
+    for (pxi_claimant *one = all; one < all + n; one++) {
+        pxi_account *account = one->account;
+        const pxi_job *job = account->job;
+        account->n_unmet = pxi_above (one->demand + one->claims, one->held);
+        account->owes_slot &=
+            account->n_unmet && !(job && job->slots.active > job->sized->n_granted);
+        n_unmet += account->n_unmet;
+        one->held = pxi_ledger_charge (core, account, one->held);
+        one->demand = one->held + account->n_unmet;
+        one->claims += account->has_candidate;
+    }
+    pxi_shares_weigh (core, all, n);
+    return n_unmet;
+}
+
+bool pxi_admit_weigh (pxi_core *core, pxi_claimant *all)
+{
+    weigh (core, all);
+    return core->shares->drifts;
+}
+
+/* ---- starting -------------------------------------------------------------------------------- */
+
+/* Turn a lease of this peer for itself into a run. Return false if the subtask has to wait on. */
+static bool start_here (pxi_core *core, pxi_lease *lease)
+{
+    pxi_job *job = lease->account->job;
+    pxi_subtask *subtask = job ? pxi_sized_take (core, job, NULL, &lease->resources) : NULL;
+    core->data->overdraws = true; /* the attempts that fill the room may all wait for this one */
+    const bool has_failed = subtask && !pxi_worker_admit (core, subtask, lease);
+    core->data->overdraws = false;
+    if (has_failed)
+        pxi_near_queue (core, subtask);
+    else if (subtask)
+        SAY (core, "room here -> s%llu runs", SAY_ID (subtask->id));
+    pxi_lease_end (core, lease);
+    core->slots_pending = true;
+    return !has_failed;
+}
+
+static void confirm (pxi_core *core, void *lease)
+{
+    start_here (core, lease);
+}
+
+/* Return false if out of memory. */
+static bool admit (pxi_core *core, const candidate *one, uint64_t gpus)
+{
+    pxi_job *job = one->account->job;
+    if (resumes (one)) {
+        const uint32_t n_granted = job->sized->n_granted + 1;
+        pxi_slots_suspend (core, job, pxi_above (job->slots.suspended, 1));
+        pxi_ledger_grant (core, job, n_granted);
+        return true;
+    }
+    pxi_lease *lease = pxi_lease_give (core, one->master, one->cpus, 0, 0);
+    if (!lease)
+        return false;
+    pxi_lease_assign (lease, one->account);
+    lease->resources = one->demand.each;
+    lease->gpus = gpus;
+    core->admission->n_leases++;
+    one->account->owes_slot = true;
+    if (one->master) {
+        SAY (core, "room for %u CPUs -> offered to %s", one->cpus, pxi_core_name (one->master));
+        pxi_lease_offer (core, lease, 0, one->account->id);
+    } else if (core->admission->has_neighbours) {
+        pxi_timer_set (core, &lease->timer, confirm, lease, core->now_ns + CONFIRM_NS);
+    } else {
+        return start_here (core, lease);
+    }
+    return true;
+}
+
+/* ---- choosing -------------------------------------------------------------------------------- */
+
+/* Keep these resources from all later candidates. */
+static void keep (const pxi_core *core, pass *in, const pxi_resources *size)
+{
+    uint64_t gpus;
+    if (PXI_MUTANT (SIZED_NO_DRAIN))
+        return;
+    pxi_ledger_choose_gpus (core, size, in->free.gpus, &gpus);
+    in->free.gpus &= ~gpus;
+    in->free.memory_mib = pxi_above (in->free.memory_mib, size->memory_mib);
+    in->cpus = pxi_above (in->cpus, size->cpus);
+    in->drain.gpus = (uint8_t)pxi_min (in->drain.gpus + size->gpus, core->config.n_gpus);
+    in->drain.memory_mib =
+        pxi_min ((uint64_t)in->drain.memory_mib + size->memory_mib, core->config.memory_mib);
+    in->drain.cpus = (uint16_t)pxi_min (in->drain.cpus + size->cpus, core->self.slots);
+}
+
+static void drain_cpus (const pxi_core *core, pass *in, const candidate *one)
+{
+    pxi_resources size = one->demand.each;
+    size.cpus = (uint16_t)one->cpus;
+    keep (core, in, &size);
+    in->short_of_cpus = in->short_of_cpus ? in->short_of_cpus : one;
+}
+
+/* Return whether the candidate's memory and GPUs are free. If not, `drains` keeps them for it. A nested subtask passes
+ * the drains while there is a lender, since they may be waiting for that lender. */
+static bool has_space (const pxi_core *core, pass *in, const candidate *one, bool drains,
+                       uint64_t *gpus)
+{
+    pxi_resources size = one->demand.each;
+    const pxi_space *space = is_nested (one) && in->has_lender ? &in->lent : &in->free;
+    if (!pxi_ledger_is_within_limit (core, one->account, &size) ||
+        (one->account->is_at_limit && size.memory_mib && !is_nested (one))) {
+        one->account->is_at_limit |= one->demand.may_drain;
+        return false;
+    }
+    const bool has_gpus = pxi_ledger_choose_gpus (core, &size, in->free.gpus, gpus) ||
+                          pxi_ledger_choose_gpus (core, &size, space->gpus, gpus);
+    if (has_gpus && size.memory_mib <= space->memory_mib)
+        return true;
+    size.cpus = 0;
+    size.memory_mib = has_gpus ? size.memory_mib : 0;
+    if (drains)
+        keep (core, in, &size);
+    return false;
+}
+
+/* Return whether the candidate goes before the ordinary subtasks of its user. Within a job the two kinds take turns. */
+static bool is_due (const pxi_core *core, const candidate *one)
+{
+    const pxi_account *account = one->account;
+    if (resumes (one) && account->job->slots.suspended)
+        return core->now_ns >= account->job->sized->preempted_ns + core->config.preempt_ns / 2;
+    return !account->is_outranked && !account->owes_slot &&
+           pxi_shares_is_due (&account->standing, one->share);
+}
+
+static bool may_become_senior (const pxi_core *core, const candidate *one)
+{
+    const pxi_admission *all = core->admission;
+    return core->now_ns >=
+           all->drained_ns +
+               all->lost_ns * (one->demand.is_overdue ? OVERDUE_PAUSE_FACTOR : PAUSE_FACTOR);
+}
+
+/* The user is over its share with this candidate. Its other jobs wait, too, or they would keep it there. */
+static void defer_others (const pxi_core *core, const pxi_account *waiting)
+{
+    PXI_LIST_EACH_OF (pxi_account, account, in_shares, &core->shares->accounts)
+        account->defers |= account->user == waiting->user && account->priority <= waiting->priority;
+}
+
+/* Return the one of these equals that starts now; NULL = none. */
+static const candidate *choose_equal (pxi_core *core, pass *in, const candidate *first,
+                                      const candidate *end, bool is_user_due, uint64_t *gpus)
+{
+    const candidate *waiting = NULL;
+    bool has_drained = false;
+    for (const candidate *one = first; one < end; one++) {
+        const bool is_its_turn = is_due (core, one), drains = is_its_turn && one->demand.may_drain;
+        if (!has_space (core, in, one, drains, gpus))
+            continue;
+        if (one->cpus + (is_user_due && is_its_turn ? 0 : in->n_unmet) <= in->cpus &&
+            (!one->account->defers || resumes (one)))
+            return one;
+        if (!drains || waiting)
+            continue;
+        waiting = one;
+        if (!is_user_due) {
+            defer_others (core, one->account);
+        } else if (resumes (one) || is_senior (one) || may_become_senior (core, one)) {
+            if (!resumes (one) && !is_senior (one)) {
+                one->account->senior = pxi_size_class (&one->demand.each);
+                core->admission->lost_ns = 0;
+            }
+            in->has_senior = has_drained = true;
+            drain_cpus (core, in, one);
+        }
+    }
+    if (waiting && is_user_due && !has_drained)
+        drain_cpus (core, in, waiting);
+    return NULL;
+}
+
+/* Go through the users who are within their share, or through the others. */
+static const candidate *choose (pxi_core *core, pass *in, bool of_due_users, uint64_t *gpus)
+{
+    const candidate *chosen = NULL, *end = in->all + in->n;
+    bool is_user_due = false;
+    for (const candidate *first = in->all, *next = first; first < end && !chosen; first = next) {
+        const pxi_account *account = first->account;
+        if (first == in->all || first[-1].account->user != account->user)
+            is_user_due = pxi_shares_is_due (&account->user->standing, first->share);
+        while (next < end && next->account->user == account->user &&
+               next->account->priority == account->priority)
+            next++;
+        if (is_user_due == of_due_users)
+            chosen = choose_equal (core, in, first, next, is_user_due, gpus);
+    }
+    return chosen;
+}
+
+/* ---- preemption ------------------------------------------------------------------------------ */
+
+/* Suspend whole tasks of other users until `cpus` are free, if that is possible. Return whether any was suspended. */
+static bool preempt_for (pxi_core *core, pxi_user *user, uint32_t cpus, bool only_sized)
+{
+    bool has_suspended = false;
+    if (pxi_ledger_free_cpus (core) >= cpus || !pxi_shares_has_waited (core, user))
+        return false;
+    for (uint32_t n_free; (n_free = pxi_ledger_free_cpus (core)) < cpus; has_suspended = true) {
+        pxi_job *victim = NULL;
+        PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
+            const pxi_user *holder = job->account->user;
+            if (!job->slots.active || job->permit.is_held ||
+                (only_sized && !job->sized->n_granted) ||
+                !pxi_shares_gives_way (core, holder, user, cpus))
+                continue;
+            n_free += job->slots.active + job->sized->cpus - job->sized->n_granted;
+            if (!victim || holder->standing.unused <= victim->account->user->standing.unused)
+                victim = job;
+        }
+        if (!victim || n_free < cpus)
+            break;
+        SAY (core, "another user has waited too long for %u CPUs -> a task is suspended", cpus);
+        pxi_slots_suspend (core, victim, victim->slots.suspended + 1);
+        victim->sized->preempted_ns = core->now_ns;
+        victim->account->user->short_last_ns = 0;
+    }
+    return has_suspended;
+}
+
+static bool preempt (pxi_core *core, const pass *in)
+{
+    if (!core->shares->has_rivals || core->draining || core->host_busy)
+        return false;
+    if (in->short_of_cpus &&
+        preempt_for (core, in->short_of_cpus->account->user, in->short_of_cpus->cpus, false))
+        return true;
+    PXI_LIST_EACH_OF (const pxi_account, account, in_shares, &core->shares->accounts) {
+        if (account->n_unmet && account->user->standing.unused > 0 &&
+            preempt_for (core, account->user, 1, true))
+            return true;
+    }
+    return false;
+}
+
+/* ---- all together ---------------------------------------------------------------------------- */
+
+/* Of the peers of a host, the one that began to drain first is served first. */
+static void begin_pass (pxi_core *core, pass *in, pxi_claimant *claimants)
+{
+    pxi_admission *all = core->admission;
+    *in = (pass){.all = in->all,
+                 .free = pxi_ledger_space (core, false),
+                 .lent = pxi_ledger_space (core, true),
+                 .cpus = pxi_ledger_free_cpus (core)};
+    const pxi_host_use own = pxi_core_host_use (core);
+    in->has_lender = own.memory_mib != own.busy_memory_mib ||
+                     all->beside.memory_mib != all->beside.busy_memory_mib ||
+                     in->lent.gpus != in->free.gpus;
+    if (all->beside.drain_ticket &&
+        (!all->drain_ticket || all->beside.drain_ticket < all->drain_ticket))
+        keep (core, in, &all->beside.drain);
+    all->n_withheld = in->drain.cpus;
+    in->drain = (pxi_resources){0};
+    list_candidates (core, in);
+    in->n_unmet = weigh (core, claimants);
+    qsort (in->all, in->n, sizeof *in->all, by_rank);
+}
+
+static void end_pass (pxi_core *core, const pass *in)
+{
+    pxi_admission *all = core->admission;
+    const bool drains = in->drain.cpus || in->drain.memory_mib || in->drain.gpus;
+    all->drain = in->drain;
+    all->n_withheld += in->drain.cpus;
+    all->n_idle = in->has_senior ? pxi_ledger_free_cpus (core) : 0;
+    if (!drains)
+        all->drain_ticket = 0;
+    else if (!all->drain_ticket)
+        all->drain_ticket = (core->now_ns | TICKET_BITS) + 1 + (core->self.id & TICKET_BITS);
+}
+
+/* Keep all free slots from ordinary subtasks for a moment, and return its end. */
+static uint64_t hold_until (pxi_core *core, uint64_t until_ns)
+{
+    core->admission->n_withheld = pxi_max (core->admission->n_withheld, pxi_slots_unheld (core));
+    return until_ns;
+}
+
+/* Return when to try again; UINT64_MAX = when something changes. */
+static uint64_t admit_all (pxi_core *core, pxi_claimant *claimants)
+{
+    pxi_admission *all = core->admission;
+    const size_t size =
+        (1 + (size_t)(core->n_jobs + all->n_claims) * (PXI_DEMANDS_MAX + 1)) * sizeof (candidate);
+    pass in = {.all = malloc (size)};
+    bool is_fine = in.all != NULL;
+    uint64_t next_ns = UINT64_MAX;
+    for (bool may_preempt = true; is_fine;) {
+        uint64_t gpus = 0;
+        begin_pass (core, &in, claimants);
+        const candidate *chosen = choose (core, &in, true, &gpus);
+        if (chosen || (chosen = choose (core, &in, false, &gpus))) {
+            if (chosen->cpus + pxi_slots_uncertain (core) > pxi_ledger_free_cpus (core)) {
+                next_ns = hold_until (core, core->now_ns + PXI_REVOKE_NS);
+                break;
+            }
+            if (!in.drain.cpus && !in.drain.memory_mib && !in.drain.gpus)
+                all->drain_ticket = 0; /* it is a neighbour's turn now */
+            is_fine = admit (core, chosen, gpus);
+        } else if (may_preempt && preempt (core, &in)) {
+            may_preempt = false;
+        } else {
+            end_pass (core, &in);
+            break;
+        }
+    }
+    free (in.all);
+    return is_fine ? next_ns : core->now_ns + RETRY_NS;
+}
+
+static void look_again (pxi_core *core, void *unused)
+{
+    core->slots_pending = true;
+}
+
+void pxi_admit (pxi_core *core, pxi_claimant *claimants)
+{
+    pxi_admission *all = core->admission;
+    uint64_t next_ns = pxi_claims_lapse (core);
+    if (all->n_idle) {
+        all->lost_ns += (core->now_ns - all->counted_ns) / core->self.slots * all->n_idle;
+        all->drained_ns = core->now_ns;
+    }
+    all->counted_ns = core->now_ns;
+    if (core->now_ns < all->settles_ns) /* or the gap would be filled in two pieces */
+        next_ns = hold_until (core, all->settles_ns);
+    else
+        next_ns = pxi_min (next_ns, admit_all (core, claimants));
+    if (next_ns == UINT64_MAX)
+        pxi_timer_clear (core, &all->timer);
+    else
+        pxi_timer_set (core, &all->timer, look_again, core, next_ns);
+}

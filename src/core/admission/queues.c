@@ -1,0 +1,247 @@
+/* The queues in which sized subtasks wait at their master. Subtasks share a queue only if they can run at the same
+ * peers, so a large one never blocks a small one.
+ *
+ * Invariants: no queue in a job's list is empty; n_queued counts their subtasks. */
+#include "base/print.h"
+#include "core/admission/state.h"
+#include "core/branch.h"
+#include "core/bystander.h"
+#include "core/members/view.h"
+
+enum {
+    MEMORY_STEPS = 32, /* a class spans at most a sixteenth of its memory */
+    /* A queue is overdue when the job's running subtasks were replaced so often without it. */
+    OVERDUE_TURNS = 2,
+    OVERDUE_MIN = 4,
+};
+#define AVOID_NS PXI_SECOND /* for which other peers come first after a crash */
+
+/* ---- sizes ----------------------------------------------------------------------------------- */
+
+uint64_t pxi_size_class (const pxi_resources *size)
+{
+    uint64_t shift = 0;
+    while (size->memory_mib >> shift >= MEMORY_STEPS)
+        shift++;
+    return shift << 48 | (uint64_t)(size->memory_mib >> shift) << 40 | (uint64_t)size->flags << 32 |
+           (uint64_t)size->pinned_gpu << 24 | (uint64_t)size->gpus << 16 | size->cpus;
+}
+
+bool pxi_size_covers (const pxi_resources *offered, const pxi_resources *size)
+{
+    return pxi_size_class (offered) == pxi_size_class (size) &&
+           size->memory_mib <= offered->memory_mib;
+}
+
+bool pxi_size_fits (const pxi_resources *capacity, const pxi_resources *size)
+{
+    if (!capacity->cpus)
+        return size->flags & PXI_RESOURCES_FALLBACK;
+    return size->memory_mib <= capacity->memory_mib && size->gpus <= capacity->gpus;
+}
+
+void pxi_size_print (const pxi_resources *size, char *text, size_t text_size)
+{
+    pxi_printer to = {.text = text, .size = text_size};
+    pxi_print (&to, "%u CPU%s", size->cpus, size->cpus == 1 ? "" : "s");
+    if (size->memory_mib)
+        pxi_print (&to, "%s %u MiB of memory", size->gpus ? "," : " and", size->memory_mib);
+    if (size->gpus)
+        pxi_print (&to, " and %u GPU%s", size->gpus, size->gpus == 1 ? "" : "s");
+}
+
+/* ---- queues ---------------------------------------------------------------------------------- */
+
+void pxi_sized_init (const pxi_core *core, pxi_job *job)
+{
+    PXI_LISTS_INIT (&job->sized->runs, &job->sized->queues, &job->sized->workers);
+    job->sized->largest.cpus = 1;
+    pxi_map_init (&job->sized->workers_by_id, 2 * PXI_VIEW_MAX, core->config.seed);
+}
+
+bool pxi_sized_awaits (pxi_core *core, uint64_t id)
+{
+    pxi_run *run = pxi_map_pointer (&core->runs, id);
+    if (!run)
+        return false;
+    core->slots_pending |= run->spec.resources.cpus && !run->awaits;
+    run->awaits = true;
+    return run->spec.resources.cpus || (run->spec.resources.flags & PXI_RESOURCES_NESTED);
+}
+
+static bool is_nested (const pxi_subtask *subtask)
+{
+    return subtask->spec.resources.flags & PXI_RESOURCES_NESTED;
+}
+
+static void enlist (pxi_core *core, pxi_size_queue *queue, const pxi_subtask *member)
+{
+    pxi_job_sized *sized = member->job->sized;
+    queue->served_ns = core->now_ns;
+    queue->served_at = sized->n_started;
+    (is_nested (member) ? pxi_list_add_first : pxi_list_add_last) (&sized->queues,
+                                                                   &queue->base.in_job);
+}
+
+static pxi_size_queue *ensure_queue (pxi_core *core, const pxi_subtask *subtask, uint64_t near)
+{
+    pxi_job_sized *sized = subtask->job->sized;
+    const uint64_t places = pxi_mix64 (near ^ pxi_mix64 (subtask->crashed_at)) +
+                            2 * subtask->is_anchored + !subtask->branch->given;
+    const uint64_t key = pxi_size_class (&subtask->spec.resources) ^ pxi_mix64 (places);
+    pxi_size_queue *queue =
+        PXI_LIST_FIND (pxi_size_queue, one, base.in_job, &sized->queues, one->key == key);
+    if (!queue && !(queue = pxi_core_alloc (core, sizeof *queue)))
+        queue = &sized->spare;
+    if (queue->base.n)
+        return queue;
+    *queue = (pxi_size_queue){
+        .base = {.peer = near, .moved_ns = core->now_ns}, .key = key, .hoped_ns = core->now_ns};
+    pxi_list_init (&queue->base.recipes);
+    enlist (core, queue, subtask);
+    return queue;
+}
+
+static void count (pxi_core *core, const pxi_subtask *subtask, int32_t change)
+{
+    pxi_bystander_waits (core, subtask->job);
+    subtask->queue->base.n += (uint32_t)change;
+    subtask->job->sized->n_queued += (uint32_t)change;
+    core->admission->n_queued += (uint32_t)change;
+    subtask->job->sized->has_changed = core->seek_pending = core->slots_pending = true;
+}
+
+/* Children go first, so that a tree is walked in depth. Any task may be waiting for a memoized result. */
+void pxi_sized_queue (pxi_core *core, pxi_subtask *subtask, uint64_t near)
+{
+    const bool goes_first = is_nested (subtask) || subtask->spec.key.attempt;
+    if (pxi_is_request (&subtask->spec.request) || pxi_is_request (&subtask->spec.parent))
+        subtask->spec.resources.flags |= PXI_RESOURCES_NESTED;
+    subtask->state = SUBTASK_QUEUED;
+    subtask->queue = ensure_queue (core, subtask, subtask->branch->given ? near : 0);
+    (goes_first ? pxi_list_add_first : pxi_list_add_last) (&subtask->queue->base.recipes,
+                                                           &subtask->in_sized);
+    count (core, subtask, 1);
+}
+
+void pxi_sized_remove (pxi_core *core, pxi_subtask *subtask)
+{
+    pxi_size_queue *queue = subtask->queue;
+    if (!queue)
+        return;
+    pxi_list_remove (&subtask->in_sized);
+    count (core, subtask, -1);
+    subtask->queue = NULL;
+    if (queue->base.n)
+        return;
+    pxi_list_remove (&queue->base.in_job);
+    if (queue != &subtask->job->sized->spare)
+        pxi_core_release (core, queue, sizeof *queue);
+}
+
+/* ---- what a peer may get --------------------------------------------------------------------- */
+
+pxi_asked_worker *pxi_sized_worker (const pxi_job *job, const pxi_peer *peer)
+{
+    pxi_asked_worker *worker = pxi_map_pointer (&job->sized->workers_by_id, peer->record.id);
+    return worker && worker->incarnation == peer->record.incarnation ? worker : NULL;
+}
+
+bool pxi_sized_may_fit (const pxi_core *core, const pxi_subtask *subtask, const pxi_peer *peer)
+{
+    const bool may_leave = subtask->branch->given;
+    if (!peer) {
+        const pxi_resources capacity = pxi_ledger_capacity (core);
+        return (!subtask->job->unfit_here || !may_leave) &&
+               (!subtask->crashes || core->config.isolated) &&
+               pxi_size_fits (&capacity, &subtask->spec.resources);
+    }
+    const pxi_asked_worker *worker = pxi_sized_worker (subtask->job, peer);
+    return may_leave && (!worker || !worker->has_answered ||
+                         pxi_size_fits (&worker->capacity, &subtask->spec.resources));
+}
+
+/* Return whether the first subtask of the queue may start at the peer now. If it may later, the job looks again. */
+static bool may_start (pxi_core *core, const pxi_size_queue *queue, const pxi_peer *peer)
+{
+    const pxi_subtask *first = pxi_sized_first (queue);
+    const uint64_t id = peer ? peer->record.id : core->self.id, near = queue->base.peer;
+    uint64_t from_ns = 0;
+    if (!pxi_sized_may_fit (core, first, peer) || (peer && pxi_branch_full (first->branch)))
+        return false;
+    if (first->crashed_at == id && core->n_responsive)
+        from_ns = queue->base.moved_ns + AVOID_NS;
+    else if (near && near != id && pxi_sized_may_fit (core, first, pxi_view_find (core, near)))
+        from_ns = pxi_near_moves_ns (core, &queue->base, first, peer);
+    if (from_ns > core->now_ns)
+        first->job->sized->due_ns = pxi_min (first->job->sized->due_ns, from_ns);
+    return from_ns <= core->now_ns;
+}
+
+uint32_t pxi_sized_demands (pxi_core *core, pxi_job *job, const pxi_peer *peer,
+                            pxi_demand demands[PXI_DEMANDS_MAX])
+{
+    const pxi_asked_worker *worker = peer ? pxi_sized_worker (job, peer) : NULL;
+    const uint64_t n_running = job->away.n_attempts;
+    uint32_t n = 0;
+    PXI_LIST_EACH_OF (const pxi_size_queue, queue, base.in_job, &job->sized->queues) {
+        if (n == PXI_DEMANDS_MAX)
+            break;
+        if (!may_start (core, queue, peer))
+            continue;
+        const bool is_home = !peer || peer->record.id == queue->base.peer;
+        const bool is_overdue = (!n && !n_running) || job->sized->n_started - queue->served_at >=
+                                                          OVERDUE_TURNS * n_running + OVERDUE_MIN;
+        demands[n++] = (pxi_demand){
+            .each = pxi_sized_first (queue)->spec.resources,
+            .count = (uint16_t)pxi_min (queue->base.n, PXI_SLOTS_MAX),
+            .may_drain = is_home || (worker && worker->rank < queue->n_drain),
+            .is_overdue = is_overdue && (is_home || (worker && worker->rank < queue->n_overdue))};
+    }
+    return n;
+}
+
+/* Subtasks whose data is at the peer come first. */
+static pxi_size_queue *choose (pxi_core *core, const pxi_job *job, const pxi_peer *peer,
+                               const pxi_resources *offered)
+{
+    pxi_size_queue *chosen = NULL;
+    PXI_LIST_EACH_OF (pxi_size_queue, queue, base.in_job, &job->sized->queues) {
+        if ((offered && !pxi_size_covers (offered, &pxi_sized_first (queue)->spec.resources)) ||
+            !may_start (core, queue, peer))
+            continue;
+        if (queue->base.peer == (peer ? peer->record.id : core->self.id)) {
+            queue->base.moved_ns = core->now_ns;
+            return queue;
+        }
+        chosen = chosen ? chosen : queue;
+    }
+    return chosen;
+}
+
+pxi_subtask *pxi_sized_take (pxi_core *core, pxi_job *job, const pxi_peer *peer,
+                             const pxi_resources *offered)
+{
+    for (pxi_size_queue *queue; (queue = choose (core, job, peer, offered));) {
+        pxi_subtask *subtask = pxi_sized_first (queue);
+        job->sized->n_started++;
+        pxi_list_remove (&queue->base.in_job);
+        enlist (core, queue, subtask);
+        pxi_sized_remove (core, subtask);
+        if (pxi_near_blocks (core, subtask))
+            continue;
+        subtask->state = SUBTASK_AWAY;
+        return subtask;
+    }
+    return NULL;
+}
+
+void pxi_sized_why (const pxi_job *job, char *text, uint32_t text_size)
+{
+    char size[64];
+    const pxi_subtask *first =
+        pxi_sized_first (PXI_LIST_ENTRY (job->sized->queues.next, pxi_size_queue, base.in_job));
+    pxi_size_print (&first->spec.resources, size, sizeof size);
+    pxi_format (text, text_size, "%u subtasks wait: no usable host has %s free",
+                job->sized->n_queued, size);
+}

@@ -1,0 +1,86 @@
+/* A root mostly coordinates. If it had to queue for a slot, its job could neither spread nor end while long tasks of
+ * others fill its peer. So it gets a permit to execute beside them, under which no subtask starts.
+ *
+ * The permit is short. A root that computes for longer is suspended until it is dealt a slot, if it has a process of
+ * its own. It may have been about to spread, so it gets further permits after growing pauses. */
+#include "core/permit.h"
+
+#include "core/admission/admission.h"
+#include "core/slots.h"
+
+enum { DOUBLINGS_MAX = 6 };
+#define PERMIT_NS PXI_SECOND
+#define PAUSE_NS (15 * PXI_SECOND)
+
+static const pxi_run *root_of (const pxi_core *core, const pxi_job *job)
+{
+    return job->runs.root ? pxi_map_pointer (&core->runs, job->runs.root) : NULL;
+}
+
+/* Return whether the job was submitted here, and only other peers' jobs have the slots. It may then start one subtask:
+ * a program does not wait for the guests of its own peer. */
+static bool is_sole_submission (const pxi_core *core, const pxi_job *job)
+{
+    return job->id.origin == core->self.id &&
+           !PXI_LIST_FIND (const pxi_job, other, in_core, &core->all_jobs,
+                           other != job && other->runs.root &&
+                               (other->slots.active || other->sized->n_runs ||
+                                (other->permit.is_held && !other->slots.extra_for)));
+}
+
+/* Cancelled subtasks need a thread to end. On a host that does not fit the job, the executor starts hardly any other. */
+uint64_t pxi_permit_run (const pxi_core *core, const pxi_job *job)
+{
+    const pxi_run *root = root_of (core, job);
+    return !root || root->stopped || job->unfit_here || is_sole_submission (core, job) ? 0
+                                                                                       : root->id;
+}
+
+static void look_again (pxi_core *core, void *job)
+{
+    core->slots_pending = true;
+}
+
+static void end_after (pxi_core *core, pxi_job *job, uint64_t ns)
+{
+    pxi_timer_set (core, &job->permit.timer, look_again, job, core->now_ns + ns);
+}
+
+/* Suspend a root whose permit has run out, or give it the next one. A root with subtasks away is coordinating. */
+static void limit (pxi_core *core, pxi_job *job, const pxi_run *root)
+{
+    const bool is_paused = job->permit.is_paused;
+    if (!core->config.isolated ||
+        (pxi_timer_is_set (&job->permit.timer) && !(is_paused && root->stopped)))
+        return;
+    if (is_paused || !job->permit.is_timed || job->away.n_attempts || root->stopped) {
+        pxi_slots_suspend (core, job, 0);
+        job->permit.is_timed = true;
+        end_after (core, job, PERMIT_NS);
+        return;
+    }
+    SAY (core, "root computes without a slot -> suspended");
+    job->permit.is_paused = true;
+    pxi_slots_suspend (core, job, 1);
+    end_after (core, job, PAUSE_NS << job->permit.n_pauses);
+    job->permit.n_pauses += job->permit.n_pauses < DOUBLINGS_MAX;
+}
+
+bool pxi_permit_update (pxi_core *core, pxi_job *job, uint32_t n_slots, bool is_over)
+{
+    const pxi_run *root = root_of (core, job);
+    /* A sized run could resume under the permit, so its grant has to bring the thread. */
+    const bool may = root && !root->held && !core->host_suspends && !job->sized->n_runs;
+    const bool executes = job->slots.active == 1 && !job->slots.suspended && is_over;
+    if (may && job->permit.is_held && (executes || job->permit.is_paused)) {
+        limit (core, job, root);
+        return !job->permit.is_paused && (n_slots || pxi_permit_run (core, job));
+    }
+    pxi_timer_clear (core, &job->permit.timer);
+    job->permit.is_timed = false;
+    job->permit.is_held = may && !n_slots && !job->slots.active && !job->slots.suspended &&
+                          (job->slots.taken < job->slots.sent ||
+                           (job->slots.wanted &&
+                            (!job->place.surplus || root->stopped || pxi_permit_run (core, job))));
+    return job->permit.is_held;
+}
