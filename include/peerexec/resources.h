@@ -4,7 +4,7 @@
  *     PX_TRY (px_task_require (task, &(px_resources){.cpus = 4, .memory = 8 * PX_GIB}));
  *     PX_TRY (PX_MAP (task, solve, problems, n, solutions));
  *
- * From main (), use PX_MAP_REQUIRING (). Resources are reserved, not enforced: a subtask that uses more is not stopped. */
+ * From main (), use PX_MAP_REQUIRING (). Resources are reserved, but not enforced. */
 #ifndef PEEREXEC_RESOURCES_H
 #define PEEREXEC_RESOURCES_H
 

@@ -7,8 +7,8 @@
  * A rise is sent at once, and a fall after HOLD_NS, so short tasks cost few datagrams. A count lapses unless it is
  * renewed, so a program that is stopped or killed leaves no processors idle.
  *
- * Reservations of CPUs, memory and GPUs must be exact, so they are in a table (agent/reservations.h), and a datagram only
- * announces a change. A peer that dies announces nothing, so the table is also read every RENEW_NS unless it is empty. */
+ * Reservations of CPUs, memory and GPUs must be exact, so they are in a table (agent/reservations.h), and a datagram
+ * only announces a change. A peer that dies announces nothing, so a table in use is also read every RENEW_NS. */
 #include "agent/neighbours.h"
 
 #include <errno.h>

@@ -459,6 +459,7 @@ static void on_handed (pxi_agent *agent, pxi_agent_executor *executor, const pxi
         if (!take_item (agent, executor, batch, i))
             continue;
         const pxi_taken *taken = &batch->items[i];
+        executor->job->has_resources |= taken->attempt.resources.cpus != 0;
         const pxi_bytes *input = pxi_blobs_get (&agent->blobs, taken->attempt.blob).second;
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_HANDED,
                                             .job = executor->job_id,

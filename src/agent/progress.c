@@ -86,13 +86,21 @@ typedef struct expectation {
     bool are_starting, are_elastic, has_waiting;
 } expectation;
 
+/* Subtasks with resources wait in the core, and so are no surplus of their executor. */
+static bool awaits_resources (const pxi_agent *agent, const pxi_agent_job *job)
+{
+    return job->has_resources && pxi_core_resources (agent->core).n_waiting;
+}
+
 static void expect (pxi_agent *agent, void *argument)
 {
     expectation *of = argument;
     agent->has_elastic_hosts = of->are_elastic;
     agent->has_starting_hosts = of->are_starting;
-    of->has_waiting = PXI_LIST_FIND (const pxi_agent_job, job, in_agent, &agent->all_jobs,
-                                     job->root && job->surplus) != NULL;
+    pxi_core_expect_hosts (agent->core, of->are_starting);
+    of->has_waiting =
+        PXI_LIST_FIND (const pxi_agent_job, job, in_agent, &agent->all_jobs,
+                       job->root && (job->surplus || awaits_resources (agent, job))) != NULL;
 }
 
 bool pxi_agent_expect_hosts (pxi_agent *agent, bool are_starting, bool are_elastic)
@@ -146,8 +154,10 @@ static bool lacks_peers (pxi_agent *agent, pxi_agent_job *job)
 static void tell_waits (pxi_agent *agent, pxi_agent_job *job)
 {
     uint64_t nearest, now_ns = pxi_clock_ns ();
-    bool waits = job->surplus && !job->root->progress.attempts_away &&
-                 !pxi_core_fits (agent->core, job->id, &nearest);
+    const bool lacks_resources = !job->active && awaits_resources (agent, job);
+    bool waits =
+        !job->root->progress.attempts_away &&
+        (lacks_resources || (job->surplus && !pxi_core_fits (agent->core, job->id, &nearest)));
     if (!waits || !job->helped_ns)
         job->helped_ns = now_ns;
     if (job->helped_ns == UINT64_MAX || now_ns - job->helped_ns < WAITS_NS)
@@ -156,6 +166,10 @@ static void tell_waits (pxi_agent *agent, pxi_agent_job *job)
     if (agent->has_elastic_hosts || agent->has_starting_hosts || job->root->is_only_absent)
         pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
                  "%s waits for hosts, which are busy or still starting", job->root->full_name);
+    else if (lacks_resources)
+        pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
+                 "%s waits: the CPUs, memory or GPUs that its subtasks need are not free",
+                 job->root->full_name);
     else
         pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
                  "%s waits: hosts that fit --need '%s' are busy, or paused by their owners",

@@ -207,6 +207,7 @@ static void take_over (pxi_agent *agent, void *argument)
     agent->config.busy_file = change->busy_file;
     change->busy_file = (char *)busy_file;
     agent->config.load_max = config->load_max;
+    pxi_core_limit_jobs (agent->core, (uint32_t)pxi_limits_of (config).job_memory_mib);
     pxi_weights *weights = &agent->users->weights;
     pxi_users_read_weights (config->shares, weights, NULL); /* checked */
     pxi_core_use_weights (agent->core, weights->all, weights->n);

@@ -1,3 +1,4 @@
+/* GPUs are counted by their device files, since loading the CUDA library would slow down each start of a peer. */
 #include "base/capacity.h"
 
 #include <glob.h>

@@ -296,6 +296,8 @@ void pxi_core_use_facts (pxi_core *core, const char *facts);
 void pxi_core_use_weights (pxi_core *core, const pxi_weight *weights, uint32_t n);
 /* While hosts are starting, subtasks whose resources fit no known host keep waiting. */
 void pxi_core_expect_hosts (pxi_core *core, bool are_starting);
+/* Replace pxi_core_config.job_memory_mib. */
+void pxi_core_limit_jobs (pxi_core *core, uint32_t memory_mib);
 void pxi_core_trace (pxi_core *core, pxi_trace_sink *sink, void *context);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/jobs.h"
+#include "agent/jobs.h"
 #include "agent/monitor/facts.h"
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/state.h"
@@ -87,6 +88,13 @@ static void fill (pxi_agent *agent, const pxi_bystander_look *look, const pxi_ro
     snprintf (bystander->peer_name, sizeof bystander->peer_name, "%s",
               pxi_mail_name (agent, look->peer));
     snprintf (bystander->why, sizeof bystander->why, "%s", why && !lacks_values ? why : "");
+    const pxi_agent_job *job = pxi_jobs_find (agent, root->id);
+    if (job && job->has_resources && look->cause == PX_BYSTANDER_UNFIT && !why) {
+        bystander->cause = PX_BYSTANDER_UNABLE;
+        strcpy (bystander->why, "the program lacks the memory or GPUs that the tasks need");
+    } else if (job && job->has_resources && look->cause == PX_BYSTANDER_OLDER) {
+        strcpy (bystander->why, "tasks with resources need release 0.5");
+    }
     if (root->module->libraries[0])
         name_libraries (root->module, bystander);
 }

@@ -14,6 +14,7 @@
 
 static_assert (PXI_PIPE_TAKEN_MAX * sizeof (pxi_taken) <= PXI_PIPE_META_MAX,
                "a full TAKEN is one frame");
+static_assert (sizeof (void *) != 8 || PXI_FRAME_TAKEN_SIZE == 280, "a released layout");
 
 enum { FIELDS_MAX = 20, PARTS_MAX = 2, COMMAND_PARTS = 4 };
 

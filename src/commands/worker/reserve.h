@@ -1,4 +1,4 @@
-/* The share of a command among all commands of its host, of any job and user: its slot number, CPUs, memory and GPUs. */
+/* The share of a command among all commands of its host: its slot number, CPUs, memory and GPUs. */
 #ifndef PXI_COMMANDS_WORKER_RESERVE_H
 #define PXI_COMMANDS_WORKER_RESERVE_H
 

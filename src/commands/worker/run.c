@@ -400,7 +400,7 @@ static bool is_unwanted (const work *of)
 }
 
 /* Wait until the host is within --load and --memfree, which no event announces. Other jobs can use the slot meanwhile.
- * But the free slot also attracts further commands of this job, so those go back sooner, and finally keep their slots. */
+ * But a free slot also attracts more commands of this job, so those go back sooner, and finally keep their slots. */
 static bool wait_for_host (const work *of, char *why)
 {
     static atomic_uint n_waiting;

@@ -28,6 +28,11 @@ pxi_resources pxi_ledger_capacity (const pxi_core *core)
                            .gpus = (uint8_t)pxi_min (core->config.n_gpus, PXI_GPUS_MAX)};
 }
 
+void pxi_core_limit_jobs (pxi_core *core, uint32_t memory_mib)
+{
+    core->config.job_memory_mib = memory_mib;
+}
+
 static void add_use (pxi_host_use *use, uint64_t memory_mib, uint64_t gpus, bool is_busy)
 {
     use->memory_mib = pxi_min (use->memory_mib + memory_mib, UINT32_MAX);

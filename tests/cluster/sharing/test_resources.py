@@ -167,7 +167,7 @@ def test_detached_commands_take_turns(build, scratch, worker, exclusive):
 # ---- peers of one host
 
 def test_neighbours_never_overcommit(submit, exclusive):
-    runs = [submit(*ALONE, *exclusive, '--', 'mkdir in && sleep 0.02 && rmdir in # {}', ':::', *range(10))
+    runs = [submit(*ALONE, *exclusive, '--', 'mkdir in && sleep 0.02 && rmdir in && : {}', ':::', *range(10))
             for _ in range(3)]
     assert [process.wait(TIMEOUT_S) for process in runs] == [0] * 3
 
