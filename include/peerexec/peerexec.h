@@ -45,7 +45,8 @@
  *     device.h     loops over arrays, in C and on OpenCL devices
  *     resources.h  CPUs, memory and GPUs of subtasks
  *     cost.h       what a task can declare about its work
- *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run (); px_main ()
+ *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run ()
+ *     main.h       px_main (): a complete program with `--px-` options
  *     attach.h     jobs that outlive the process that submitted them
  *     talk.h       root tasks that get inputs and tell results while they run
  *     wait.h       blocking calls that return when their task is cancelled
@@ -74,6 +75,7 @@
 #include <peerexec/fork.h>
 #include <peerexec/job.h>
 #include <peerexec/key.h>
+#include <peerexec/main.h>
 #include <peerexec/module.h>
 #include <peerexec/peer.h>
 #include <peerexec/publish.h>

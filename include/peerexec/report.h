@@ -49,7 +49,7 @@ typedef struct px_report {
  *  Since:     0.5 */
 PX_API px_err px_job_report (px_job *job, const px_report *report);
 
-/** Report the progress of a job from its root task. This also works for a detached job. Reports of subtasks are ignored.
+/** Report the progress of a job from its root task, even if the job is detached. Reports of subtasks are ignored.
  *  Ownership: The library copies the report.
  *  Errors:    PX_EINVAL and PX_ENOMEM.
  *  Threads:   Call it only from the task itself.

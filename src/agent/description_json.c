@@ -1,4 +1,4 @@
-/* The encoding of a description, for other peers, tools and journals. Readers ignore unknown keys and trust no value. */
+/* The encoding of a description, for peers, tools and journals. Readers ignore unknown keys and trust no value. */
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* What monitors show of a job of commands (peerexec/report.h). Everybody can read names and error summaries, so they
+/* The description of a job of commands (peerexec/report.h). Everybody can read names and error summaries, so they
  * contain no arguments, values of variables or output. */
 #ifndef PXI_COMMANDS_PROTOCOL_DESCRIBE_H
 #define PXI_COMMANDS_PROTOCOL_DESCRIBE_H
