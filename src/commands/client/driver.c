@@ -27,18 +27,16 @@ typedef struct pending {
 /* ---- to the driver ---------------------------------------------------------------------------- */
 
 /* Requests that are read meanwhile no longer make the socket readable. */
-static void drain (struct run *in)
+static void drain (struct run *in, const char *bytes, size_t size)
 {
-    if (channel_flush (&in->driver.channel))
-        return;
-    channel_drain (&in->driver.channel);
-    wakeup_ring (NULL);
+    if (channel_drain (&in->driver.channel, bytes, size))
+        wakeup_ring (NULL);
 }
 
 void driver_notify (struct run *in, driver_kind kind, uint64_t id, const void *bytes, size_t size)
 {
     channel_put (&in->driver.channel, kind, id, bytes, size, NULL, 0);
-    drain (in);
+    drain (in, NULL, 0);
 }
 
 static void warn (void *context, const char *message)
@@ -92,8 +90,8 @@ void driver_complete (struct run *in, const struct command *of, const fleet_end 
                      0);
     size_t size = head.status == DRIVER_UNCOMMITTED ? 0 : result->output_size;
     size_t skipped = in->settings.from.packets ? pxi_min (size, COMMAND_PACKET_HEAD) : 0;
-    channel_complete (to, of->item.number, head, why, ended->output + skipped, size - skipped);
-    drain (in);
+    channel_complete (to, of->item.number, head, why, NULL, size - skipped);
+    drain (in, ended->output + skipped, size - skipped);
     if (of->item.number == in->driver.killed)
         in->driver.kill_ns = 0;
 }
@@ -232,7 +230,7 @@ static bool take_message (struct run *in, channel_message *message)
 static void kill_next (struct run *in)
 {
     uint64_t first = UINT64_MAX, next = UINT64_MAX;
-    uint32_t n = 0, n_before = 0;
+    uint32_t n = 0;
     EACH_COMMAND (at, in)
     {
         if (!at->is_cancelled)
@@ -241,10 +239,8 @@ static void kill_next (struct run *in)
         first = pxi_min (first, at->item.number);
         if (at->item.number > in->driver.killed)
             next = pxi_min (next, at->item.number);
-        else
-            n_before++;
     }
-    in->driver.killed = n_before < n ? next : first;
+    in->driver.killed = next < UINT64_MAX ? next : first;
     in->driver.kill_ns = n > 1 ? px_deadline_ns (KILL_NS) : PX_FOREVER;
     if (n)
         fleet_kill (in->fleet, (uint32_t)in->driver.killed);
@@ -293,7 +289,7 @@ void driver_serve (struct run *in, bool is_readable)
     }
     if (in->driver.kill_ns != PX_FOREVER && px_now_ns () >= in->driver.kill_ns)
         kill_next (in);
-    drain (in);
+    drain (in, NULL, 0);
 }
 
 /* ---- starting requests ------------------------------------------------------------------------ */
@@ -327,7 +323,7 @@ queue_answer driver_next (struct run *in, struct command *next)
         int home = fleet_home (in->fleet, &at->options, at->need, is_lane_used, in, why);
         if (home == FLEET_REFUSED) {
             complete_unstarted (in, at, DRIVER_REFUSED, why);
-            drain (in);
+            drain (in, NULL, 0);
         }
         if (home < 0)
             continue;

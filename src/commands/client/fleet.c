@@ -468,7 +468,6 @@ static void add_end (fleet *to, const fleet_end *added)
         to->first = heard;
     to->last = heard;
     pthread_mutex_unlock (&to->lock);
-    wakeup_ring (NULL);
 }
 
 uint64_t fleet_begin (fleet *of, const fleet_command *begun)
@@ -630,6 +629,7 @@ static void add_results (const lane *from, const char *at, const char *end,
             add_end (to, &added);
         }
     }
+    wakeup_ring (NULL);
 }
 
 /* On a thread of the desk. A persistent worker waits for the verdict, so its log is committed at once. */

@@ -119,6 +119,9 @@ void run_report (struct run *in, const struct command *command, const fleet_end 
     told.failed = in->n_failed += has_ended && (death->exit_code || death->signal);
     if (!in->fleet || in->driver.reports)
         return;
+    if (has_ended && !death->exit_code && !death->signal && !command_cpu_ns (ended->result) &&
+        !command_peak_bytes (ended->result))
+        return; /* the next review has the counts */
     if (has_ended) {
         describe_result (&told, ended->result, error);
         told.number = command->item.number;

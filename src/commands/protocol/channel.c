@@ -26,7 +26,7 @@ void channel_close (channel *of)
 
 static void add (channel *to, const void *bytes, size_t size)
 {
-    if (size)
+    if (bytes && size)
         text_add (&to->out, bytes, size);
 }
 
@@ -81,13 +81,24 @@ bool channel_flush (channel *of)
     return true;
 }
 
-void channel_drain (channel *of)
+/* Large outputs go in chunks, which saves a copy in fresh memory. */
+bool channel_drain (channel *of, const char *bytes, size_t size)
 {
-    while (!channel_flush (of)) {
-        struct pollfd event = {.fd = of->fd, .events = of->is_closed ? POLLOUT : POLLOUT | POLLIN};
-        if (poll (&event, 1, -1) > 0 && event.revents & POLLIN)
-            channel_read (of);
-    }
+    bool has_read = false;
+    size_t at = 0;
+    do {
+        if (size)
+            add (of, bytes + at, size - at < CHUNK_SIZE ? size - at : CHUNK_SIZE);
+        while (!channel_flush (of)) {
+            struct pollfd event = {.fd = of->fd,
+                                   .events = of->is_closed ? POLLOUT : POLLOUT | POLLIN};
+            if (poll (&event, 1, -1) > 0 && event.revents & POLLIN) {
+                channel_read (of);
+                has_read = true;
+            }
+        }
+    } while ((at += CHUNK_SIZE) < size);
+    return has_read;
 }
 
 void channel_read (channel *from)

@@ -25,15 +25,16 @@ typedef struct channel_message {
 channel channel_open (int fd);
 void channel_close (channel *of);
 
-/* Queue a message with a body of two parts. */
+/* Queue a message with a body of two parts. If the last one is NULL, the caller gives it to channel_drain (). */
 void channel_put (channel *to, driver_kind kind, uint64_t id, const void *head, size_t head_size,
                   const void *rest, size_t rest_size);
 void channel_complete (channel *to, uint64_t id, driver_completion head, const char *reason,
                        const void *output, size_t output_size);
 /* Send what the socket takes. Return true if nothing is left. After an error, both sides read the end of the stream. */
 bool channel_flush (channel *of);
-/* Send everything. It reads meanwhile, so two sides that both write cannot deadlock. */
-void channel_drain (channel *of);
+/* Send everything, and then these bytes. It reads meanwhile, so two sides that both write cannot deadlock. Return true
+ * if it has read. */
+bool channel_drain (channel *of, const char *bytes, size_t size);
 
 /* Read what has arrived. */
 void channel_read (channel *from);

@@ -3,12 +3,15 @@
 import collections
 import concurrent.futures
 import contextlib
+import json
 import os
 import pathlib
+import signal
 import socket
 import struct
 import subprocess
 import sys
+import time
 
 import pytest
 
@@ -149,3 +152,54 @@ def test_all_calls_of_an_executor_share_one_peer_run_and_its_slots(build, scratc
         assert isinstance(too_large.exception(harness.TIMEOUT_S), concurrent.futures.BrokenExecutor)
         assert executor._max_workers == 1
     assert (scratch / 'starts').read_text() == '\n'
+
+
+def described(build, options, wanted, **more):
+    """Wait until the only job has this description."""
+    def read():
+        listed = harness.run(build / 'tools/peer-jobs', '--all', '--json', *options, **more).stdout or '{"jobs": []}'
+        return [job['description'] or {} for job in json.loads(listed)['jobs']]
+
+    def matches(found):
+        return len(found) == 1 and wanted.items() <= found[0].items()
+    found = harness.observe(matches, read)
+    assert matches(found), found
+    return found[0]
+
+
+def test_an_executor_is_one_job_with_its_queue_errors_and_usage(build, scratch):
+    with harness.workers(build, scratch, [None]) as (worker,), contextlib.ExitStack() as stack:
+        join = '--join', worker.address
+        executor = stack.enter_context(PeerExecutor(*join, '--not-here', job_name='sweep', import_main=False,
+                                                    program=str(build / 'tools/peer-run')))
+        stack.callback(executor.terminate_workers)
+        executor.with_options(priority=1).submit(eval, 'len(b"x" * (100 << 20))').result()
+        executor.with_options(priority=2).submit(int, 'text').exception()
+        found = described(build, join, {'name': 'sweep', 'total': None, 'done': 2, 'failed': 1})
+        assert found['memory_max_bytes'] > 100 << 20 and found['cpu_max_ms'] > 0
+        assert found['errors'][0]['summary'] == 'ValueError' and 'Traceback' in found['errors'][0]['detail']
+        executor.map(time.sleep, [600] * 500)
+        described(build, join, {'total': 502, 'queued': 500 - executor._max_workers})
+
+
+def test_the_calls_of_a_build_are_one_job(build, scratch, lan):
+    if not harness.has_virtual_root():
+        pytest.skip('no virtual root here')
+    here, there, key = lan.host(), lan.host(), scratch / 'key'
+    harness.run(build / 'tools/peerd', '--new-key', key, check=True)
+    os.mkfifo(scratch / 'gate')
+    (scratch / 'held.c').write_text('#include "gate"\n')
+    (scratch / 'good.c').write_text('int x;\n')
+    (scratch / 'bad.c').write_text('#error no\n')
+    with harness.Peerd(build, scratch, 'far', '--key', key, '--listen', f'tcp://{there.address}:*', host=there,
+                       modules=()) as worker, contextlib.ExitStack() as stack:
+        stack.callback(harness.wait_for, lambda: not harness.dispatchers())
+        stack.callback(lambda: harness.signal_all(harness.dispatchers(), signal.SIGTERM))
+        join, where = ('--key', key, '--join', worker.address), {'host': here, 'cwd': scratch}
+        compiler = build / 'tools/peer-cc', *join, '--jobs', 1, 'gcc', '-c'
+        assert harness.run(*compiler, 'bad.c', **where).returncode == 1
+        with harness.start(*compiler, 'held.c', **where), open(scratch / 'gate', 'w'):  # it has the local slot
+            for _ in range(3):
+                harness.run(*compiler, 'good.c', check=True, **where)
+            found = described(build, join, {'name': 'gcc', 'known': 5, 'done': 4, 'failed': 1}, host=here)
+        assert found['latest'][0]['peer'] == 'far' and found['errors'][0]['summary'] == 'exit code 1'
