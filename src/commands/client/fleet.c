@@ -931,7 +931,7 @@ static bool begin (fleet *made)
     made->lanes[0].in = made;
     made->lanes[0].terms = (fleet_terms){.priority = plan->terms.priority, .once = plan->head.once};
     add_need (&made->lanes[0].terms, plan->need);
-    if (plan->has_driver && plan->not_here)
+    if (plan->head.has_driver && plan->not_here)
         pxi_format (made->reserve, sizeof made->reserve, "local-%d", (int)getpid ());
     pthread_mutex_init (&made->lock, NULL);
     if (plan->head.is_detached)

@@ -42,7 +42,6 @@ typedef struct fleet_plan {
     /* Called when the peers of this process are there, to change the plan. False: something is wrong, and was said. */
     bool (*prepare) (void *context, px_peer *submitter, struct fleet_plan *plan);
     void *context;
-    bool has_driver;
     const exports *exports; /* of the job; NULL = no files are served, and no command is claimed */
     recall *earlier;
     bool is_ordered; /* commands are committed in the order of their numbers */

@@ -77,6 +77,7 @@ typedef struct command_plan {
     bool is_driven; /* packets have the heads of commands/protocol/driven.h */
     bool needs_gpu; /* --gpu */
     char own_peer[PX_NAME_SIZE_MAX + 1]; /* with the slots of peer-run; "" = none */
+    bool has_driver;                     /* --driver: each request has its own resources */
 } command_plan;
 
 /* The form of the messages that a program with --server gets, and of its answers. */

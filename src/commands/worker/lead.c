@@ -155,7 +155,7 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
         return px_task_fail (task, "want a command_plan");
     spooled_offers offers = spooled_begin (task, input, input_size);
     px_err err = open_branch (task, input, input_size,
-                              plan->is_driven ? tell_end : tell_end_or_fail, &offers, &commands);
+                              plan->has_driver ? tell_end : tell_end_or_fail, &offers, &commands);
     while (err == PX_OK && (err = px_task_hear (task, &piece, &size)) == PX_OK) {
         command_head head = {0};
         memcpy (&head, piece, size < sizeof head ? size : sizeof head);
