@@ -616,9 +616,9 @@ static void complete_subtask (pxi_agent *agent, const pxi_action *action)
     if (is_lost)
         outcome.chain = pxi_notices_lost (agent, executor->module, action, blob.second);
     else if (!action->blob)
-        outcome.chain =
-            pxi_notices_failure (agent, executor->module, UINT32_MAX, action->attempts, code,
-                                 action->steps ? action->steps : px_err_text (code));
+        outcome.chain = pxi_notices_failure (
+            agent, executor->module, code == PX_ENOBODY ? action->task : UINT32_MAX,
+            action->attempts, code, action->steps ? action->steps : px_err_text (code));
     else if (action->other_blob)
         outcome.chain = pxi_notices_survived (
             blob.second, pxi_blobs_get (&agent->blobs, action->other_blob).second);

@@ -222,7 +222,9 @@ pxi_reservations *pxi_reservations_new (uint32_t seat, uint64_t allocation, pxi_
     const uint64_t host =
         (stat ("/proc/self/ns/net", &network) == 0 ? network.st_ino : 0) ^ allocation << 32;
     const int64_t first = INT64_C (1) << 62, n_tables = first / TABLE_SIZE - 1;
-    pxi_capacity_gpus (&gpus);
+    gpus.n = 0;
+    if (capacity.gpus)
+        pxi_capacity_gpus (&gpus);
     table->capacity = capacity;
     table->begin = first + (int64_t)(mix_affinity (host) % (uint64_t)n_tables) * TABLE_SIZE;
     table->row = table->begin + CELL_SIZE * N_COLUMNS * seat;

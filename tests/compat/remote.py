@@ -50,10 +50,10 @@ class Site:
         self.key, self.address = self.home / 'key', None
         harness.run(TODAY / 'tools/peerd', '--new-key', self.key)
 
-    def worker(self, build, **variables):
+    def worker(self, build, is_shared=False, **variables):
         peer = harness.Peerd(build, self.home, 'worker', '--key', self.key, '--journal', self.home / 'journal',
                              '--listen', f'tcp://{self.far.address}:*', modules=(), slots=2,
-                             host=harness.Masked(self.far, self.project),
+                             host=self.far if is_shared else harness.Masked(self.far, self.project),
                              env={**harness.without_programs(self.home), **variables})
         self.address = peer.address
         return peer
@@ -92,13 +92,13 @@ ALONE = 'mkdir "$LOCK" && sleep 0.05 && rmdir "$LOCK" && echo {}$CUDA_VISIBLE_DE
 def resources(site, submitter, worker):
     between = f'from {NAMES[submitter]} to {NAMES[worker]}'
     command = '--shared', site.home, '--', ALONE.replace('$LOCK', f'{site.home}/lock'), ':::', *'xxxx'
-    with site.worker(worker, CUDA_VISIBLE_DEVICES='5'):
+    with site.worker(worker, is_shared=True, CUDA_VISIBLE_DEVICES='5'):
         for options in ('--cpus', 2, '--memory', '1M'), ('--gpu',):
             done = site.run(submitter, '--not-here', *options, *command)
             yield done.stdout == 'x5\n' * 4, f'commands with {options[0]} take turns, {between}', done
         done = site.run(submitter, '--attach', site.run(submitter, '--detach', '--gpu', *command).stdout.strip())
         yield done.stdout == 'x5\n' * 4, 'and so do detached ones', done
-    with site.worker(worker, CUDA_VISIBLE_DEVICES=''):
+    with site.worker(worker, is_shared=True, CUDA_VISIBLE_DEVICES=''):
         done = site.run(submitter, '--not-here', '--gpu', *command)
         yield done.returncode == 255 and 'GPU' in done.stderr, f'a missing GPU ends the run, {between}', done
 

@@ -34,6 +34,20 @@ def commands(at):
     yield starts == ['\n'] * 4, 'no command has started twice', starts
 
 
+def wide(at):
+    peer, gate = at.peer('lab', '--preempt-after', 1, slots=2), at.close_gate()
+    first = at.start(ALICE, *REMOTE, '--cpus', 2, '--', 'sh', '-c', HELD, ':::', 'a')
+    (pid,) = wait_for(lambda: states(peer, 'flock'))
+    later = at.start(ALICE, *REMOTE, '--', 'sh', '-c', HELD, ':::', 'b')
+    at.start(BOB, *REMOTE, '-n', 0, '--', 'sleep', 0.3, ':::', *range(2000))
+    for state, what in ('T', 'a command with two CPUs is suspended for another user'), ('S', 'and gets its turn again'):
+        yield observe(lambda now: now == state, lambda: states(peer, 'flock')[pid]) == state, what
+    yield not (at.project / 'started-b').exists(), 'before its user starts another'
+    gate.close()
+    outputs = [job.communicate(timeout=harness.TIMEOUT_S)[0] for job in (first, later)]
+    yield outputs == ['a\n', 'b\n'], 'both finish', outputs
+
+
 def tasks(at):
     at.peer('lab', '--preempt-after', 0.2, slots=2)
     first = at.start(ALICE, '--need', 'name=lab', WORK, 'lingers', '4 600000')
@@ -135,4 +149,4 @@ def queue(at):
     yield outputs == [f'{i}\n' for i in range(n)], 'all of them run', outputs
 
 
-main(commands, tasks, priorities, interfaces, mistakes, accounting, queue)
+main(commands, wide, tasks, priorities, interfaces, mistakes, accounting, queue)

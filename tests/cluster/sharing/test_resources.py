@@ -83,11 +83,12 @@ def test_a_task_may_return_before_its_subtasks_start(build):
 
 
 @pytest.mark.parametrize('arguments, reason', [
-    (('failing', 2, 0, 0), 'negative'), (('main', 1, 2, 0), '2 GPUs'), (('spawn', 1, 0, 1 << 29), 'memory'),
-    (('memoized', 1, 2, 0), '2 GPUs'), (('map', 1025, 0, 0), 'the limits are 1024 CPUs')])
+    (('failing', 2, 0, 0), 'negative'), (('main', 1, 2, 0), 'reserves.look #.*2 GPUs'),
+    (('spawn', 1, 0, 1 << 29), 'memory'), (('memoized', 1, 2, 0), 'reserves.known #.*2 GPUs'),
+    (('map', 1025, 0, 0), 'the limits are 1024 CPUs')])
 def test_failures_have_their_reason(build, arguments, reason):
     done = reserves(build, *arguments)
-    assert done.returncode > 0 and reason in done.stderr
+    assert done.returncode > 0 and re.search(reason, done.stderr), done.stderr
 
 
 @pytest.mark.parametrize('way', ['spawn', 'nested'])
@@ -96,6 +97,11 @@ def test_subtasks_go_to_the_peer_that_has_gpus(build, scratch, way):
                env={**ENVIRONMENT, 'CUDA_VISIBLE_DEVICES': '1,2'}) as peer:
         done = reserves(build, way, 1, 2, 7, join=('--px-join', peer.address))
     assert done.stdout == '1 2 7 0 1\n' * 6, done.stderr
+
+
+def test_subtasks_can_be_verified(build, worker):
+    done = reserves(build, '--px-verify', '100%', 'nested', 3, 0, 0, join=('--px-join', worker.address))
+    assert done.stdout == '3 0 0 -1 1\n' * 6, done.stderr
 
 
 def test_nested_subtasks_of_neighbours_finish(build, most_mib):
@@ -198,6 +204,17 @@ def test_neighbours_know_gpus_by_name(scratch, submit):
     for visible in '4,5', '5,4':
         other = submit(*ALONE, '--gpu', '--', '[ $CUDA_VISIBLE_DEVICES = {} ]', ':::', 4, CUDA_VISIBLE_DEVICES=visible)
         assert other.wait(TIMEOUT_S) == 0
+
+
+def test_cpu_sets_are_separate(scratch, submit):
+    cpus = os.sched_getaffinity(0)
+    try:
+        for cpu in sorted(cpus)[:2]:
+            os.sched_setaffinity(0, [cpu])
+            submit(*ALONE, '--cpus', 4, '--', HOLD, ':::', cpu)
+            wait_for((scratch / f'{cpu}.began').exists)
+    finally:
+        os.sched_setaffinity(0, cpus)
 
 
 def test_slurm_allocations_are_separate(scratch, submit, exclusive):
