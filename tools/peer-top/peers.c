@@ -1,4 +1,6 @@
 /* A row for each peer that answers, and one for each that others know and that does not. */
+#include <float.h>
+
 #include "peer-top/top.h"
 
 static uint64_t available (const struct top *top, const json_t *peer)
@@ -6,10 +8,18 @@ static uint64_t available (const struct top *top, const json_t *peer)
     return number_of (json_object_get (top_told (top, peer), "memory"), "available_bytes");
 }
 
+/* The peer that submits commands has a slot only for waiting. */
+static bool only_submits (const json_t *peer)
+{
+    return is_set (peer, "guest") && is_set (peer, "host_busy");
+}
+
 static double place (const struct top *top, const json_t *peer)
 {
     double slots = (double)top_number (peer, "slots"),
            used = (double)top_number (peer, "slots_used");
+    if (only_submits (peer))
+        return -DBL_MAX;
     return top->order == ORDER_BUSY     ? (slots > 0 ? used / slots : 0)
            : top->order == ORDER_MEMORY ? -(double)available (top, peer)
            : top->order == ORDER_AGE    ? (double)top_number (peer, "age_ms")
@@ -43,7 +53,7 @@ static void write_peer (const struct top *top, const json_t *peer, const char *h
 {
     const char *how = text_of (slow, text_of (peer, "name"));
     char marks[4] = "", free_memory[16], cpus[48], memory[48], gpus[48];
-    if (is_set (peer, "guest") && is_set (peer, "host_busy")) { /* its slot is only for waiting */
+    if (only_submits (peer)) {
         text_row (text, "%s\v%s\fsubmits a job", text_of (peer, "name"), host);
         return;
     }

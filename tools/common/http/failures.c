@@ -85,8 +85,13 @@ static json_t *find_reported (const json_t *failures, const json_t *job, const j
         snprintf (end, sizeof end, " (#%" PRIu64 ")", number_of (error, "number"));
     for (size_t i = 0; (failure = json_array_get (failures, i)); i++) {
         const char *message = text_of (failure, "message");
-        if (strcmp (text_of (failure, "job"), text_of (job, "id")) == 0 &&
-            strlen (message) >= strlen (end) &&
+        /* A worker of release 0.4.0 no longer names a job that has ended. */
+        const bool may_match =
+            *text_of (failure, "job")
+                ? strcmp (text_of (failure, "job"), text_of (job, "id")) == 0
+                : *end && strcmp (text_of (failure, "peer"), text_of (error, "peer")) == 0 &&
+                      strstr (message, text_of (error, "summary"));
+        if (may_match && strlen (message) >= strlen (end) &&
             strcmp (message + strlen (message) - strlen (end), end) == 0)
             return failure;
     }
@@ -99,6 +104,7 @@ static void add_error (json_t *failures, const json_t *job, const json_t *error,
                    age_ms = unix_ms > at_ms ? unix_ms - at_ms : 0,
                    number = number_of (error, "number");
     json_t *known = find_reported (failures, job, error);
+    json_object_set (known, "job", json_object_get (job, "id"));
     if (!known)
         insert_by_time (
             failures,
