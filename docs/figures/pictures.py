@@ -78,7 +78,7 @@ def photograph(build: pathlib.Path, scratch: pathlib.Path, out: pathlib.Path) ->
             time.sleep(seconds)
 
         (scratch / 'sweep.py').write_text(SWEEP)
-        run = ['peer-run', *join, '--not-here', '--memory', '100M', '--job-name']
+        run = ['peer-run', *join, '--not-here', '--job-name']
         work = 'dd if=/dev/zero of=/dev/null status=none count=1 bs=$((30 + {} % 23))M; sleep $((1 + {} % 3)).{}'
         start(4, *run, 'render', '--', work, ':::', *range(10000))
         start(10, *run, 'thumbnails', '--', work, ':::', *range(12))

@@ -96,7 +96,7 @@ static void write_silent (const struct top *top, struct text *text)
                   top_age (number_of (peer, "heard_ms_ago"), age));
         if ((is_lost || (top->reaches && !is_set (peer, "leaving"))) &&
             top_wants (top, text_of (peer, "name")))
-            text_row (text, "%s\f%s%s%s", text_of (peer, "name"),
+            text_row (text, "%s\v?\f%s%s%s", text_of (peer, "name"),
                       is_lost ? why : cluster_why_unreached (peer),
                       is_lost || !*address ? "" : "; ", is_lost ? "" : address);
     }

@@ -140,7 +140,7 @@ def hidden(scratch, first, lan):
     host = lan.host()
     with Peerd(BUILD, scratch, 'hidden', '--cluster', 'none', '--listen', f'tcp://{host.address}:*', '--announce',
                f'tcp://{host.address}:1', '--join', first.address, host=host):
-        line = r'\nhidden +no answer at its address, although other peers hear it'
+        line = r'\nhidden .* no answer at its address, although other peers hear it'
         text = harness.observe(lambda shows: re.search(line, shows), lambda: shown(first).stdout)
         yield re.search(line, text), 'a peer that does not answer is listed, with the reason', text
 

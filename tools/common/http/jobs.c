@@ -273,7 +273,7 @@ static void count_failed_commands (const struct cluster *cluster, json_t *job)
     json_object_set_new (root, "failed", json_integer (0));
 }
 
-/* The core counts only the few subtasks that a submitter has handed over, which would contradict the job's own count. */
+/* The core counts only the few subtasks that a submitter has handed over, which contradicts the job's own count. */
 static void drop_subtask_count (json_t *job)
 {
     static const char word[] = " subtasks ";
