@@ -77,7 +77,7 @@ test('cluster-manual-mistakes', python, protocol: 'tap', suite: 'cluster', timeo
 test('cluster-lost-reader', pytest, args: files('commands/test_lost_reader.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peer_run, peer_top, px_command, px_exec])
 test('cluster-descriptions', pytest, args: files('failover/test_descriptions.py'), protocol: 'tap', suite: 'cluster',
-  timeout: 300, depends: [peerd, peer_jobs, peer_run, px_command, px_exec])
+  timeout: 300, depends: [example_apps['queens'], px_program, peerd, peer_jobs, peer_run, px_command, px_exec])
 test('cluster-torn-journal', pytest, args: files('failover/test_torn_journal.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_jobs, peer_run, px_command, px_exec])
 test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), protocol: 'tap', suite: 'cluster',

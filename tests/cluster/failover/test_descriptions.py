@@ -83,6 +83,18 @@ def test_without_a_key_only_the_local_user_gets_details(site, lan):
     assert 'exit code 3' in listed and 'private-text' not in listed
 
 
+@pytest.mark.parametrize('options, name', [([], 'renamed'), (['--px-job-name', 'board'], 'board')])
+def test_a_c_program_names_its_job(site, options, name):
+    peer = site.start('a')
+    (program := site.scratch / 'renamed').symlink_to(site.build / 'examples/queens')
+    process = harness.start(program, '--px-join', peer.address, '--px-key', site.key[1], '--px-slots', 1, *options,
+                            '--size', 20)
+    site.stack.callback(process.wait)
+    site.stack.callback(process.kill)
+    about, = wait_for(lambda: [job['description'] for job in site.jobs() if job['description']])
+    assert (about['name'], about['total']) == (name, None)
+
+
 def test_queued_commands_are_counted(site):
     site.start('a', '--slots', 2)
     site.submit('--', 'sleep', ':::', *[1000] * 20)
