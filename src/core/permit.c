@@ -17,23 +17,26 @@ static const pxi_run *root_of (const pxi_core *core, const pxi_job *job)
     return job->runs.root ? pxi_map_pointer (&core->runs, job->runs.root) : NULL;
 }
 
-/* Return whether the job was submitted here, and only other peers' jobs have the slots. It may then start one subtask:
- * a program does not wait for the guests of its own peer. */
-static bool is_sole_submission (const pxi_core *core, const pxi_job *job)
+/* Return whether the job was submitted here, and would have a slot but for the tasks of other peers. It may then start
+ * one subtask, so that a cluster does not make it wait on its own host. */
+static bool is_displaced (const pxi_core *core, const pxi_job *job)
 {
-    return job->id.origin == core->self.id &&
-           !PXI_LIST_FIND (const pxi_job, other, in_core, &core->all_jobs,
-                           other != job && other->runs.root &&
-                               (other->slots.active || other->sized->n_runs ||
-                                (other->permit.is_held && !other->slots.extra_for)));
+    uint32_t n_own = 0;
+    PXI_LIST_EACH_OF (const pxi_job, other, in_core, &core->all_jobs) {
+        if (other != job && other->id.origin == core->self.id)
+            n_own +=
+                pxi_max (other->slots.active, other->slots.allowed != UINT32_MAX &&
+                                                  other->slots.allowed && !other->slots.extra_for);
+    }
+    return job->id.origin == core->self.id && n_own < core->self.slots &&
+           !pxi_admission_is_active (core);
 }
 
 /* Cancelled subtasks need a thread to end. On a host that does not fit the job, the executor starts hardly any other. */
 uint64_t pxi_permit_run (const pxi_core *core, const pxi_job *job)
 {
     const pxi_run *root = root_of (core, job);
-    return !root || root->stopped || job->unfit_here || is_sole_submission (core, job) ? 0
-                                                                                       : root->id;
+    return !root || root->stopped || job->unfit_here || is_displaced (core, job) ? 0 : root->id;
 }
 
 static void look_again (pxi_core *core, void *job)
@@ -71,7 +74,8 @@ bool pxi_permit_update (pxi_core *core, pxi_job *job, uint32_t n_slots, bool is_
     const pxi_run *root = root_of (core, job);
     /* A sized run could resume under the permit, so its grant has to bring the thread. */
     const bool may = root && !root->held && !core->host_suspends && !job->sized->n_runs;
-    const bool executes = job->slots.active == 1 && !job->slots.suspended && is_over;
+    const bool is_limited = job->slots.extra_for || job->unfit_here;
+    const bool executes = is_limited && job->slots.active == 1 && !job->slots.suspended && is_over;
     if (may && job->permit.is_held && (executes || job->permit.is_paused)) {
         limit (core, job, root);
         return !job->permit.is_paused && (n_slots || pxi_permit_run (core, job));

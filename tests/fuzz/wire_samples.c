@@ -15,6 +15,38 @@ static pxi_report reports[PXI_KEYS_MAX];
 static pxi_returned results[PXI_RESULTS_MAX];
 static pxi_request_note requests[PXI_REQUESTS_MAX];
 
+static const pxi_resources LARGEST = {UINT32_MAX, UINT16_MAX, UINT8_MAX, PXI_GPUS_MAX, 3};
+
+static bool resources_same (const pxi_resources *a, const pxi_resources *b)
+{
+    return a->memory_mib == b->memory_mib && a->cpus == b->cpus && a->gpus == b->gpus &&
+           a->pinned_gpu == b->pinned_gpu && a->flags == b->flags;
+}
+
+static bool demands_same (const pxi_message *a, const pxi_message *b)
+{
+    bool same = a->n_demands == b->n_demands && resources_same (&a->resources, &b->resources);
+    for (uint32_t i = 0; same && i < a->n_demands; i++) {
+        const pxi_demand *x = &a->demands[i], *y = &b->demands[i];
+        same = resources_same (&x->each, &y->each) && x->count == y->count &&
+               x->may_drain == y->may_drain && x->is_overdue == y->is_overdue;
+    }
+    return same;
+}
+
+static void add_demands (pxi_message *message)
+{
+    static pxi_demand demands[PXI_DEMANDS_MAX];
+    if (message->kind == PXI_OFFER || message->kind == PXI_BUSY)
+        message->resources = LARGEST;
+    if (message->kind != PXI_PROBE && message->kind != PXI_DISPATCH && message->kind != PXI_DECLINE)
+        return;
+    for (uint32_t i = 0; i < PXI_DEMANDS_MAX; i++)
+        demands[i] = (pxi_demand){LARGEST, (uint16_t)(UINT16_MAX - i), i % 2, i % 3};
+    message->demands = demands;
+    message->n_demands = PXI_DEMANDS_MAX;
+}
+
 static void fill_records (void)
 {
     for (uint32_t i = 0; i < PXI_RECORDS_MAX; i++) {
@@ -31,6 +63,7 @@ static void fill_records (void)
         record->input_max = i % 2 ? UINT32_MAX : 0;
         record->result_max = i % 3 ? UINT32_MAX : 0;
         record->processor = i % 2 ? UINT32_MAX - i : 0;
+        record->features = i % 2 ? UINT32_MAX : 0;
         record->flags = (uint16_t)(i == 15 ? PXI_PEER_UNREACHED : i);
         record->level = i % 3 ? UINT32_MAX >> i : PXI_LEVEL_0_1_0;
         record->n_modules = i % (PXI_PEER_MODULES_MAX + 1);
@@ -58,6 +91,7 @@ static void fill_arrays (void)
             .trail = {i % 2 ? UINT32_MAX : i, {{i % 2 ? UINT64_MAX : 0, i % 2 ? i : 0}}},
             .verify_ppm = i % 2 ? 1000000 : 0,
             .once = i % 3 == 1,
+            .resources = i % 2 ? LARGEST : (pxi_resources){.flags = (uint8_t)i},
         };
     for (uint32_t i = 0; i < PXI_KEYS_MAX; i++) {
         keys[i] = (pxi_key){UINT64_MAX - i, UINT32_MAX - i};
@@ -288,6 +322,7 @@ static void make_for_device (pxi_message *message)
         message->fixed_ns = message->queue_ns = 3600 * PXI_SECOND;
     }
     for (uint32_t i = 0; i < message->n_attempts; i++) {
+        attempts[i].resources = (pxi_resources){0};
         attempts[i].device = 1 + i % PXI_DEVICES_MAX;
         attempts[i].n_items = UINT64_MAX - i;
     }
@@ -306,6 +341,7 @@ void wire_sample (uint32_t index, pxi_message *message, uint32_t *n_payloads)
 {
     fill_arrays ();
     *message = (pxi_message){.kind = samples[index].kind};
+    add_demands (message);
     message->from = 11;
     message->from_incarnation = 22;
     message->to = message->kind == PXI_HELLO ? 0 : 33;
@@ -451,8 +487,8 @@ static bool records_same (const pxi_peer_record *a, const pxi_peer_record *b)
 {
     return a->id == b->id && a->incarnation == b->incarnation &&
            memcmp (&a->address, &b->address, sizeof a->address) == 0 && a->slots == b->slots &&
-           a->flags == b->flags && a->level == b->level && a->processor == b->processor &&
-           a->n_modules == b->n_modules &&
+           a->flags == b->flags && a->features == b->features && a->level == b->level &&
+           a->processor == b->processor && a->n_modules == b->n_modules &&
            memcmp (a->modules, b->modules, sizeof a->modules) == 0 &&
            strcmp (a->name, b->name) == 0;
 }
@@ -471,7 +507,7 @@ static bool attempts_same (const pxi_attempt *a, const pxi_attempt *b)
            pxi_same_request (&a->request, &b->request) &&
            pxi_same_request (&a->parent, &b->parent) && a->trail.n_hops == b->trail.n_hops &&
            pxi_same_request (&a->trail.kept, &b->trail.kept) && a->verify_ppm == b->verify_ppm &&
-           a->once == b->once;
+           a->once == b->once && resources_same (&a->resources, &b->resources);
 }
 
 static bool arrays_same (const pxi_message *a, const pxi_message *b)
@@ -531,7 +567,8 @@ bool wire_message_same (const pxi_message *a, const pxi_message *b)
            a->home == b->home && a->n_heirs == b->n_heirs &&
            memcmp (a->heirs, b->heirs, a->n_heirs * sizeof *a->heirs) == 0 &&
            pxi_same_shared (&a->shared, &b->shared) &&
-           memcmp (&a->verified, &b->verified, sizeof a->verified) == 0 && arrays_same (a, b);
+           memcmp (&a->verified, &b->verified, sizeof a->verified) == 0 && arrays_same (a, b) &&
+           demands_same (a, b);
 }
 
 /* ---- chains ---------------------------------------------------------------------------------- */

@@ -52,7 +52,7 @@ units = {
     'define': {'TEST_MODULES': test_modules_dir, 'TEST_SOURCE': stories / 'module.c'}, 'depends': test_modules, 'env': stored},
   'core': {'sources': ['core.c', 'core_adapt.c', 'core_bring.c', 'core_chunk.c', 'core_cost.c', 'core_cut.c', 'core_data.c', 'core_device.c',
       'core_fit.c', 'core_heirs.c', 'core_held.c', 'core_job.c', 'core_need.c', 'core_reach.c', 'core_once.c', 'core_requests.c',
-      'core_moves.c', 'core_sizes.c', 'core_users.c'], 'needs': [core_dep], 'timeout': 120},
+      'core_moves.c', 'core_resources.c', 'core_sizes.c', 'core_users.c'], 'needs': [core_dep], 'timeout': 120},
   'exec': {'sources': ['exec_batches.c', 'exec_best.c', 'exec_cycle.c', 'exec_elsewhere.c', 'exec_extra_slot.c', 'exec_pool.c', 'exec_ranges.c',
       'exec_reuse.c', 'exec_slips.c', 'exec_spawn.c', 'exec_fork.c',
       'exec_deque.c', 'exec_handover.c', 'exec_keep.c', 'exec_once.c',

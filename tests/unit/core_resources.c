@@ -1,0 +1,131 @@
+/* Subtasks with resources: neighbours, late masters, and sizes that fit no host. tests/sim/resources.c has the rest. */
+#include "core_rig.h"
+
+static const pxi_resources ONE_GPU = {.cpus = 1, .gpus = 1};
+
+/* A root waits for its subtasks, on a peer with one slot, 1000 MiB and two GPUs. */
+static struct rig rig_waiting (void)
+{
+    pxi_core_config config = pxi_core_config_default ();
+    config.memory_mib = 1000;
+    config.n_gpus = 2;
+    struct rig rig = rig_configured (config);
+    submit_with_surplus (&rig, 0);
+    active (&rig, ME, 1, 0, 0, 1);
+    return rig;
+}
+
+static void hand (struct rig *rig, pxi_resources size)
+{
+    const pxi_taken taken = {
+        .subtask = 1,
+        .branch = 900,
+        .number = 8,
+        .attempt = {.job = {ME, 1}, .module = MODULE, .blob = 1, .resources = size}};
+    step (rig, (pxi_event){.kind = PXI_EV_HANDED, .job = {ME, 1}, .taken = &taken, .n_taken = 1});
+}
+
+static void beside (struct rig *rig, pxi_host_use use)
+{
+    step (rig, (pxi_event){.kind = PXI_EV_NEIGHBOURS, .beside = &use});
+}
+
+/* Let time pass until the core takes such an action; NULL = it does not within `ms`. */
+static const pxi_action *await (struct rig *rig, pxi_action_kind kind, uint64_t ms)
+{
+    const uint64_t until_ns = rig->now_ns + ms * PXI_MS;
+    while (!did (rig, kind) && pxi_core_wake_ns (rig->core) <= until_ns) {
+        rig->now_ns = pxi_core_wake_ns (rig->core);
+        step (rig, (pxi_event){.kind = PXI_EV_TICK});
+    }
+    return did (rig, kind);
+}
+
+Test (core_resources, a_gpu_that_a_neighbour_takes_at_the_same_moment_is_not_used)
+{
+    struct rig rig = rig_waiting ();
+    beside (&rig, (pxi_host_use){0});
+    hand (&rig, ONE_GPU);
+    cr_assert_null (await (&rig, PXI_DO_RUN, 1));
+    cr_assert_eq (pxi_core_host_use (rig.core).gpus, 1);
+    beside (&rig, (pxi_host_use){.gpus = 1, .busy_gpus = 1});
+    const pxi_action *run = await (&rig, PXI_DO_RUN, 10);
+    cr_assert (run && run->gpus == 2);
+    rig_free (&rig);
+}
+
+Test (core_resources, of_two_neighbours_the_older_drain_wins)
+{
+    const pxi_resources large = {.cpus = 1, .memory_mib = 800};
+    for (int is_older = 0; is_older < 2; is_older++) {
+        struct rig rig = rig_waiting ();
+        beside (&rig, (pxi_host_use){.memory_mib = 500, .busy_memory_mib = 500});
+        hand (&rig, large);
+        const uint64_t ticket = pxi_core_host_use (rig.core).drain_ticket;
+        cr_assert_gt (ticket, 1);
+        beside (&rig,
+                (pxi_host_use){.drain = large, .drain_ticket = is_older ? ticket + 1 : ticket - 1});
+        cr_assert_eq (await (&rig, PXI_DO_RUN, 100) != NULL, is_older);
+        rig_free (&rig);
+    }
+}
+
+Test (core_resources, a_pinned_task_waits_for_its_gpu)
+{
+    struct rig rig = rig_waiting ();
+    beside (&rig, (pxi_host_use){.gpus = 2, .busy_gpus = 2});
+    hand (&rig, (pxi_resources){.cpus = 1, .gpus = 1, .pinned_gpu = 2});
+    cr_assert_null (await (&rig, PXI_DO_RUN, 100));
+    beside (&rig, (pxi_host_use){0});
+    const pxi_action *run = await (&rig, PXI_DO_RUN, 10);
+    cr_assert (run && run->gpus == 2);
+    rig_free (&rig);
+}
+
+Test (core_resources, resources_stay_offered_after_a_lapsed_lease_but_not_to_a_dead_master)
+{
+    struct rig rig = rig_waiting ();
+    const pxi_demand demand = {.each = ONE_GPU, .count = 1};
+    pxi_message probe = probe_from (THEM, 1, NULL, 2);
+    probe.demands = &demand;
+    probe.n_demands = 1;
+    hear (&rig, probe);
+    cr_assert_eq (sent (&rig, PXI_BUSY)->resources.memory_mib, 1000);
+    advance (&rig, 500 * PXI_MS);
+    cr_assert_eq (pxi_core_resources (rig.core).reserved.gpus, 1);
+    advance (&rig, 3 * PXI_SECOND);
+    cr_assert_eq (pxi_core_resources (rig.core).reserved.gpus, 0);
+    rig_free (&rig);
+}
+
+Test (core_resources, a_subtask_that_fits_no_host_fails_once_no_more_are_expected)
+{
+    struct rig rig = rig_waiting ();
+    pxi_core_expect_hosts (rig.core, true);
+    hand (&rig, (pxi_resources){.cpus = 1, .memory_mib = 1001});
+    cr_assert_null (await (&rig, PXI_DO_COMPLETE, 60000));
+    pxi_core_expect_hosts (rig.core, false);
+    const pxi_action *outcome = await (&rig, PXI_DO_COMPLETE, 2000);
+    cr_assert (outcome && outcome->err == PX_ENOBODY);
+    cr_assert (strstr (outcome->steps, "1001 MiB") && strstr (outcome->steps, "at most 1000 MiB"));
+    rig_free (&rig);
+}
+
+Test (core_resources, features_survive_a_record_that_a_released_peer_relays)
+{
+    struct rig rig = rig_waiting ();
+    pxi_peer_record records[] = {record_of (2), record_of (3)};
+    pxi_message gossip = from (2, PXI_GOSSIP);
+    gossip.records = records;
+    gossip.n_records = 2;
+    records[1].features = PXI_FEATURE_RESOURCES;
+    hear (&rig, gossip);
+    records[1].features = 0;
+    records[1].beat++;
+    hear (&rig, gossip);
+    cr_assert (pxi_core_has_feature (rig.core, 3, PXI_FEATURE_RESOURCES));
+    records[1].incarnation++;
+    hear (&rig, gossip);
+    cr_assert_not (pxi_core_has_feature (rig.core, 3, PXI_FEATURE_RESOURCES));
+    rig_free (&rig);
+}
