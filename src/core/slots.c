@@ -212,10 +212,19 @@ static bool lacks_grant (const pxi_job *job)
     return job->sized->n_granted < job->sized->n_runs;
 }
 
+/* Return the threads that a job needs beyond its grants, because ordinary subtasks occupy these while admitted runs wait. */
+static uint32_t n_displaced (const pxi_job *job)
+{
+    const uint32_t n_new = lacks_grant (job) || job->slots.suspended
+                               ? 0
+                               : pxi_above (job->sized->n_new, job->runs.n_waiting);
+    return pxi_above (n_new, pxi_above (job->sized->n_granted, job->slots.active));
+}
+
 /* Return the slots that are kept for threads which do not execute yet. */
 static uint32_t promised (const pxi_core *core, const pxi_job *job)
 {
-    return pxi_max (pxi_above (job->sized->n_granted, job->slots.active),
+    return pxi_max (pxi_above (job->sized->n_granted, job->slots.active) + n_displaced (job),
                     lacks_grant (job) ? 0 : n_arrived (core, job));
 }
 
@@ -461,8 +470,10 @@ static void allow_all (pxi_core *core, const pxi_claimant *all, uint32_t n, uint
 {
     /* A job whose share fell keeps its threads until their next task boundary: what it still holds cannot be given to
      * another yet. Its ACTIVE event brings the rest. */
-    uint32_t unheld = pxi_above (core->self.slots,
-                                 n_held (core) + n_starting (core) + core->admission->n_withheld);
+    uint32_t unheld = pxi_above (core->self.slots, n_held (core) + n_starting (core)), n_kept = 0;
+    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
+        n_kept = pxi_min (n_kept + n_displaced (job), unheld);
+    unheld = pxi_above (unheld, n_kept + core->admission->n_withheld);
     for (uint32_t i = 0; i < n; i++) {
         pxi_job *job = all[i].account->job;
         if (!job)
@@ -470,7 +481,10 @@ static void allow_all (pxi_core *core, const pxi_claimant *all, uint32_t n, uint
         uint32_t lent = pxi_min ((n_left + core->n_jobs - 1) / core->n_jobs, n_left);
         n_left -= lent;
         uint32_t target = pxi_min (own_slots (&all[i]) + lent, n_threads_max (core, job));
-        const uint32_t n_has = pxi_max (job->slots.active, job->sized->n_granted);
+        const uint32_t n_added = pxi_min (n_displaced (job), n_kept);
+        const uint32_t n_has = pxi_max (job->slots.active, job->sized->n_granted) + n_added;
+        n_kept -= n_added;
+        target = n_added ? pxi_max (target, n_has) : target;
         if (target > n_has) {
             uint32_t more = pxi_min (target - n_has, unheld);
             unheld -= more;
@@ -479,7 +493,8 @@ static void allow_all (pxi_core *core, const pxi_claimant *all, uint32_t n, uint
         }
         if (job->sized->n_granted &&
             target <= job->slots.active) /* threads that were reported late yield */
-            target = pxi_above (target, pxi_above (n_held (core), core->self.slots));
+            target =
+                pxi_above (target, pxi_above (n_held (core) + n_starting (core), core->self.slots));
         if (core->host_suspends) {
             pxi_slots_suspend (core, job, job->slots.suspended + job->slots.active);
             target = 0;

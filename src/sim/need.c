@@ -15,7 +15,10 @@ bool pxi_sim_need_fits (const pxi_world *world, uint32_t peer, const pxi_world_j
 
 void pxi_sim_need_runs (const pxi_sim_peer *peer, const pxi_sim_job *job, const pxi_action *run)
 {
-    if (!run->root && !pxi_sim_need_fits (peer->world, peer->index, job->config))
+    bool may_stay = false; /* with a branch number of 0 */
+    for (uint32_t i = 0; i < job->config->tree.n_numbers; i++)
+        may_stay |= !job->config->tree.numbers[i] && run->attempt.resources.cpus && !run->peer;
+    if (!run->root && !may_stay && !pxi_sim_need_fits (peer->world, peer->index, job->config))
         pxi_check_broken (peer, "need: a subtask at a peer without %s", job->config->need);
     if (peer->config->guest && job->config->peer != peer->index)
         pxi_check_broken (peer, "guest: runs a subtask of j%u", job->index + 1);

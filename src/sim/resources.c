@@ -17,15 +17,18 @@ typedef struct holding {
     pxi_list in_peer;
     uint64_t run, gpus;
     uint32_t memory_mib;
-    bool may_lend;
+    bool may_lend, may_borrow;
 } holding;
 
 static void check_space (const pxi_sim_peer *peer, const pxi_action *run)
 {
     const pxi_resources *size = &run->attempt.resources;
     uint64_t memory_mib = size->memory_mib, gpus = 0;
+    const bool has_borrower =
+        (size->flags & PXI_RESOURCES_NESTED) ||
+        PXI_LIST_FIND (const holding, other, in_peer, &peer->holdings, other->may_borrow);
     PXI_LIST_EACH_OF (const holding, other, in_peer, &peer->holdings) {
-        if (other->may_lend && (size->flags & PXI_RESOURCES_NESTED))
+        if (other->may_lend && has_borrower)
             continue;
         memory_mib += other->memory_mib;
         gpus |= other->gpus;
@@ -61,6 +64,7 @@ void pxi_sim_resources_run (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_acti
     *held = (holding){.run = run->run,
                       .gpus = run->gpus,
                       .memory_mib = got->memory_mib,
+                      .may_borrow = got->flags & PXI_RESOURCES_NESTED,
                       .may_lend = shape.n_rounds || input->node.n_named};
     pxi_list_add_last (&peer->holdings, &held->in_peer);
 }
@@ -96,7 +100,7 @@ void pxi_sim_resources_check (const pxi_sim_peer *peer, uint32_t n_roots)
                 cpus += burst->cpus && !peer->config->older ? pxi_min (burst->cpus, slots) : 1;
         }
     }
-    if (cpus > slots + n_roots)
+    if (cpus > slots + n_roots && !peer->world->config.notice_ns)
         pxi_check_broken (peer, "overcommit: tasks compute on %u CPUs of %u", cpus, slots);
 }
 

@@ -18,6 +18,9 @@ worlds = {
   'large': ['2000000000001..2000000000500', '2000000000001..2000000000020'],
   'large twice': ['2000000000501..2000000000510', '2000000000501..2000000000510', '--twice'],
   'large wire': ['2000000000511..2000000000540', '2000000000511..2000000000540', '--wire'],
+  # subtasks with CPUs, memory and GPUs
+  'sized': ['15000000000001..15000000000200', '15000000000001..15000000000010'],
+  'sized wire': ['15000000000201..15000000000220', '15000000000201..15000000000205', '--wire'],
   # a peer that others cannot connect to
   'hidden': ['3000000000001..3000000000250', '3000000000001..3000000000010'],
 }
@@ -36,7 +39,6 @@ foreach kind, number : {
     'data': '12',    # results that stay
     'users': '13',   # guests, and peers of another user that refuse subtasks
     'shares': '14',  # users who preempt each other, and owners who suspend tasks
-    'sized': '15',   # subtasks with CPUs, memory and GPUs
   }
   first = number + '000000000'
   worlds += {kind: [first + '001..' + first + '500', first + '001..' + first + '020'],

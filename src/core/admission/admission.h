@@ -1,4 +1,4 @@
-/* Subtasks that state CPUs, memory or GPUs, called *sized* here (docs/protocol.md, "Resources").
+/* Subtasks that state CPUs, memory or GPUs, called *sized* here (docs/protocol.md, rule 22).
  *
  * They wait at their master, in a queue for each size (queues.c). The master tells the workers which sizes wait
  * (demand.c), and each worker keeps that as a *claim* (claims.c). A peer admits claims and its own queues by the same
@@ -20,6 +20,7 @@ typedef struct pxi_admission {
     uint32_t n_withheld; /* CPUs that ordinary subtasks must leave for a drain */
     pxi_resources drain;
     uint64_t drain_ticket;
+    bool drains_wide; /* for a subtask of several CPUs */
     bool has_neighbours, expects_hosts;
     pxi_host_use beside;
     uint64_t run_ns; /* moving mean of the run times */
@@ -47,7 +48,9 @@ typedef struct pxi_job_sized {
     pxi_list runs; /* the widest first */
     uint32_t n_runs;
     uint32_t n_granted,
-        cpus; /* threads that may execute them, and the CPUs of so many of the widest */
+        cpus;       /* threads that may execute them, and the CPUs of so many of the widest */
+    uint32_t n_new; /* runs that no thread has taken up, at most */
+    uint64_t sent;  /* pxi_job.slots.sent with the last of them */
     uint64_t preempted_ns;
     /* As a master. */
     pxi_list queues;      /* nested ones first, then the least recently served */

@@ -412,6 +412,7 @@ static void end_pass (pxi_core *core, const pass *in)
     pxi_admission *all = core->admission;
     const bool drains = in->drain.cpus || in->drain.memory_mib || in->drain.gpus;
     all->drain = in->drain;
+    all->drains_wide = in->short_of_cpus && in->short_of_cpus->cpus > 1;
     all->n_withheld += in->drain.cpus;
     all->n_idle = in->has_senior ? pxi_ledger_free_cpus (core) : 0;
     if (!drains)

@@ -43,12 +43,16 @@ static void add_use (pxi_host_use *use, uint64_t memory_mib, uint64_t gpus, bool
     use->busy_gpus |= gpus;
 }
 
+/* Tasks of one CPU count among neighbours as ordinary tasks do (agent/neighbours.c), so use->cpus leaves them out. */
 static void add_runs (pxi_host_use *use, const pxi_job *job)
 {
     const bool is_dormant = !job->sized->n_granted && !job->slots.suspended;
-    use->cpus += job->sized->cpus;
-    PXI_LIST_EACH_OF (const pxi_run, run, in_sized, &job->sized->runs)
-        add_use (use, run->spec.resources.memory_mib, run->gpus, !is_dormant || !run->awaits);
+    uint32_t n = 0;
+    PXI_LIST_EACH_OF (const pxi_run, run, in_sized, &job->sized->runs) {
+        const pxi_resources *size = &run->spec.resources;
+        use->cpus += n++ < job->sized->n_granted && size->cpus > 1 ? size->cpus : 0;
+        add_use (use, size->memory_mib, run->gpus, !is_dormant || !run->awaits);
+    }
 }
 
 /* `account` NULL = of all jobs. */
@@ -57,7 +61,7 @@ static void add_leases (pxi_host_use *use, const pxi_core *core, const pxi_accou
     PXI_LIST_EACH_OF (const pxi_lease, lease, in_core, &core->leases) {
         if (!lease->resources.cpus || (account && lease->account != account))
             continue;
-        use->cpus += lease->n_slots;
+        use->cpus += lease->n_slots > 1 ? lease->n_slots : 0;
         add_use (use, lease->resources.memory_mib, lease->gpus, true);
     }
 }
@@ -66,6 +70,7 @@ pxi_host_use pxi_core_host_use (const pxi_core *core)
 {
     const pxi_admission *all = core->admission;
     pxi_host_use use = {.drain = all->drain, .drain_ticket = all->drain_ticket};
+    use.drain.cpus = all->drains_wide ? use.drain.cpus : 0;
     if (!all->n_runs && !all->n_leases)
         return use;
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
@@ -78,13 +83,16 @@ pxi_resources_look pxi_core_resources (const pxi_core *core)
 {
     const pxi_host_use use = pxi_core_host_use (core);
     pxi_resources capacity = pxi_ledger_capacity (core);
+    uint32_t cpus = 0;
+    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
+        cpus += job->sized->cpus;
     capacity.memory_mib = core->config.memory_mib;
     return (pxi_resources_look){
         .capacity = capacity,
-        .reserved = {.cpus = (uint16_t)use.cpus,
+        .reserved = {.cpus = (uint16_t)cpus,
                      .memory_mib = pxi_min (use.memory_mib, core->config.memory_mib),
                      .gpus = (uint8_t)count_bits (use.gpus)},
-        .drain = use.drain,
+        .drain = core->admission->drain,
         .n_waiting = core->admission->n_queued};
 }
 
@@ -152,6 +160,8 @@ void pxi_ledger_grant (pxi_core *core, pxi_job *job, uint32_t n)
     n = pxi_min (n, pxi_slots_busy (job) + job->slots.wanted - job->slots.suspended);
     core->admission->n_extra -= sized->cpus - sized->n_granted;
     sized->n_granted = pxi_min (pxi_max (n, job->slots.active), sized->n_runs);
+    sized->n_new = pxi_min (pxi_min (sized->n_new, sized->n_runs),
+                            pxi_above (pxi_min (sized->sent, job->slots.sent), job->slots.taken));
     sized->cpus = cpus_of_widest (job, sized->n_granted);
     core->admission->n_extra += sized->cpus - sized->n_granted;
 }
@@ -207,7 +217,8 @@ static bool is_contested (const pxi_core *core, const pxi_lease *lease)
     const uint64_t theirs_mib = borrows ? beside->busy_memory_mib : beside->memory_mib;
     const uint64_t ours_mib = borrows ? own.busy_memory_mib : own.memory_mib;
     return (lease->gpus & (borrows ? beside->busy_gpus : beside->gpus)) ||
-           (beside->cpus && (uint64_t)beside->cpus + own.cpus > core->self.slots) ||
+           (lease->n_slots > 1 && beside->cpus &&
+            (uint64_t)beside->cpus + own.cpus > core->self.slots) ||
            (theirs_mib && lease->resources.memory_mib &&
             theirs_mib + ours_mib > core->config.memory_mib);
 }
@@ -245,6 +256,8 @@ void pxi_ledger_add (pxi_core *core, pxi_run *run, const pxi_lease *lease)
         after = after->previous;
     pxi_list_add_after (after, &run->in_sized);
     sized->n_runs++;
+    sized->n_new++;
+    sized->sent = run->job->slots.sent;
     core->admission->n_runs++;
     pxi_ledger_grant (core, run->job, sized->n_granted + is_paid);
     if (run->job->account->senior == pxi_size_class (lease ? &lease->resources : size))
