@@ -359,6 +359,15 @@ static void look_next (pxi_thread *thread)
     thread->n_until_look = 1;
 }
 
+/* A C++ call returns no value to have its caller run it again, which would be outside its reservation. */
+static bool is_bounced (const pxi_fiber *fiber, const pxi_item *root)
+{
+    const pxi_module *module = fiber->pool->config.module;
+    if (!fiber->run->granted.cpus || root->result_size || !module->n_calls)
+        return false;
+    return module->call_of[root->task] && module->call_of[root->task]->pack;
+}
+
 /* On the current stack, whoever's it is. */
 void pxi_task_execute (pxi_fiber *fiber, pxi_item *item)
 {
@@ -378,6 +387,8 @@ void pxi_task_execute (pxi_fiber *fiber, pxi_item *item)
     if (runs)
         code = item->typed ? call_typed (&task, item)
                            : item->function (&task, item->input, item->input_size);
+    if (__builtin_expect (!item->owner, 0) && code == PX_OK && is_bounced (fiber, item))
+        code = PX_EFAILED;
     if (__builtin_expect (is_over_limit (&task), 0))
         code = fail_over_limit (&task);
     bool nests = (item->busy & BUSY_BRANCHED) || pxi_task_spawned (&task) ||

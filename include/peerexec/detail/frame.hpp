@@ -5,7 +5,7 @@
  *
  * If a remote call throws, or its result cannot be shipped, the host returns no value, and the frame runs locally. So
  * the caller gets the exception itself, with its type, wherever the call has run first. A call with resources must not
- * run outside its reservation, so it fails instead. */
+ * run outside its reservation, so the library makes it fail instead. */
 #ifndef PEEREXEC_FRAME_HPP
 #define PEEREXEC_FRAME_HPP
 
@@ -15,17 +15,8 @@
 #include <exception>
 #include <peerexec/detail/tables.hpp>
 
-/* Weak, so that programs without resources also run with the library of release 0.4.0. */
-static px_resources px_granted_if_known () __attribute__ ((weakref ("px_granted"), unused));
-
 namespace px::detail
 {
-inline bool has_resources ()
-{
-    px_resources (*const volatile granted) () = px_granted_if_known;
-    return granted && granted ().cpus;
-}
-
 /* Return the error with which a task ends in place of this exception; PX_OK = the exception is for its caller. */
 inline px_err code_of_current (std::exception_ptr &thrown) noexcept
 {
@@ -212,16 +203,16 @@ template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>>
             void *room;
             detail::save_whole<Result> (to, value);
             to.room = std::exchange (to.size, 0);
-            if (const px_err err = px_task_result (task, to.room, &room); err != PX_OK)
-                return has_resources () ? err : PX_OK;
+            if (px_task_result (task, to.room, &room) != PX_OK)
+                return PX_OK;
             to.to = static_cast<char *> (room);
             to (value);
             return PX_OK;
         } catch (...) {
             std::exception_ptr thrown;
             const px_err code = code_of_current (thrown);
-            if (code == PX_OK && has_resources ())
-                throw;
+            if (code == PX_OK)
+                px_task_fail_caught (task); /* the message, if the call has resources */
             return code != PX_OK ? code : px_task_return (task, nullptr, 0);
         }
     }

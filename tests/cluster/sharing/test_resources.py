@@ -178,6 +178,12 @@ def test_neighbours_never_overcommit(submit, exclusive):
     assert [process.wait(TIMEOUT_S) for process in runs] == [0] * 3
 
 
+def test_memory_alone_reserves_no_cpus_of_neighbours(scratch, submit):
+    for names in 'abcdef', 'ghijkl':
+        submit(*ALONE, '--memory', '1M', '--', HOLD, ':::', *names)
+    wait_for(lambda: len(list(scratch.glob('*.began'))) == 8)
+
+
 def test_a_dead_neighbour_holds_nothing(scratch, submit, exclusive):
     holder = submit(*ALONE, *exclusive, '--', HOLD, ':::', 'a')
     wait_for((scratch / 'a.began').exists)
