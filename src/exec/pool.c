@@ -4,8 +4,8 @@
  * ready fibers, the thread's own deque, subtasks given back, new runs, subtasks of other threads, chunks of ranges.
  *
  * A thread executes only while it holds one of the `allowed` slots. If the allowance falls below the number of active
- * threads, some of them give up their slots at their next join, or when their fiber leaves. In the extra slot that a
- * detached root gets on a full peer, that root starts and tasks resume, but subtasks stay in their queues.
+ * threads, some of them give up their slots at their next join, or when their fiber leaves. Under the permit that a
+ * root gets on a full peer, that root starts and tasks resume, but subtasks stay in their queues.
  *
  * A thread without work first asks the other threads to share, then takes work by force, then gives up its slot and
  * sleeps. A push reads only one word. A thread that goes to sleep pays for that: between announcing itself and its last
@@ -729,6 +729,8 @@ static void set_slots (pxi_pool *pool, uint32_t allowed, uint64_t extra_for)
     set_over (pool);
     for (uint32_t i = 0; i < more && anything_to_do (pool, NULL); i++)
         pxi_pool_wake (pool);
+    if (more && pool->told_wanted && !anything_to_do (pool, NULL))
+        pxi_pool_tell_active (pool); /* or CPUs would stay granted for work that has left */
     set_wakeable (pool);
     pxi_pool_tell_surplus (pool);
 }

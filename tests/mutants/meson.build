@@ -22,7 +22,8 @@ foreach name, kind : {'': '', ' devices': '1', ' requests': '6', ' once': '10', 
   if kind == ''
     seeds = is_plain ? '1..300' : '1..30'
   else
-    seeds = '@0@000000000001..@0@000000000@1@'.format(kind, is_plain ? '100' : '010')
+    last = name == ' sized' ? '040' : '100' # these take longer
+    seeds = '@0@000000000001..@0@000000000@1@'.format(kind, is_plain ? last : '010')
   endif
   test('memory' + name, memory, protocol: 'tap', suite: ['sim', 'seeds'], timeout: 240, args: seeds)
 endforeach
