@@ -237,6 +237,7 @@ void pxi_core_free (pxi_core **core_p)
         free (core->costs[i]);
     free (core->costs);
     free (core->crashers);
+    free (core->lasting->cancelled);
     free (core->devices);
     free (core);
 }

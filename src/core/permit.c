@@ -17,9 +17,9 @@ static const pxi_run *root_of (const pxi_core *core, const pxi_job *job)
     return job->runs.root ? pxi_map_pointer (&core->runs, job->runs.root) : NULL;
 }
 
-/* Return whether the job was submitted here, and would have a slot but for the tasks of other peers. It may then start
- * one subtask, so that a cluster does not make it wait on its own host. */
-static bool is_displaced (const pxi_core *core, const pxi_job *job)
+/* Return whether the job was submitted here and may start one subtask, so that a cluster does not make it wait on its
+ * own host. All jobs of this peer together exceed its slots by one at most, and not at all without other peers. */
+static bool may_overdraw (const pxi_core *core, const pxi_job *job)
 {
     uint32_t n_own = 0;
     PXI_LIST_EACH_OF (const pxi_job, other, in_core, &core->all_jobs) {
@@ -28,15 +28,16 @@ static bool is_displaced (const pxi_core *core, const pxi_job *job)
                 pxi_max (other->slots.active, other->slots.allowed != UINT32_MAX &&
                                                   other->slots.allowed && !other->slots.extra_for);
     }
-    return job->id.origin == core->self.id && n_own < core->self.slots &&
+    return job->id.origin == core->self.id &&
+           n_own < core->self.slots + (uint32_t)(core->n_responsive > 0) &&
            !pxi_admission_is_active (core);
 }
 
-/* Cancelled subtasks need a thread to end. On a host that does not fit the job, the executor starts hardly any other. */
+/* Cancelled subtasks need a thread to end. On a host that does not fit the job, hardly any other starts. */
 uint64_t pxi_permit_run (const pxi_core *core, const pxi_job *job)
 {
     const pxi_run *root = root_of (core, job);
-    return !root || root->stopped || job->unfit_here || is_displaced (core, job) ? 0 : root->id;
+    return !root || root->stopped || job->unfit_here || may_overdraw (core, job) ? 0 : root->id;
 }
 
 static void look_again (pxi_core *core, void *job)

@@ -34,7 +34,7 @@ typedef struct pxi_demand {
     bool is_overdue; /* many younger subtasks of their job have overtaken them */
 } pxi_demand;
 
-/* What the tasks with resources of one or more peers hold on their host. */
+/* The resources that the tasks of one or more peers hold on their host. */
 typedef struct pxi_host_use {
     uint64_t gpus, busy_gpus; /* a bit for each. Busy: its holder is not waiting for subtasks */
     uint32_t memory_mib, busy_memory_mib;

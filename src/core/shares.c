@@ -391,7 +391,7 @@ static void set_standings (party *all, uint32_t n, int64_t amount, bool are_user
         pxi_account *account = one->first->account;
         const int64_t lag_ns = are_users ? account->user->lag.ns : account->lag.ns;
         *(are_users ? &account->user->standing : &account->standing) =
-            (pxi_standing){.unused = one->entitled - (int64_t)one->held * ONE,
+            (pxi_standing){.unused = (int32_t)(one->entitled - (int64_t)one->held * ONE),
                            .is_alone = n == 1,
                            .is_behind = !n_counted || lag_ns >= sum_ns / n_counted};
     }

@@ -12,7 +12,7 @@ typedef struct pxi_lag {
 
 /* A user among users, or a job among those of its user and priority, as of pxi_shares_weigh (). */
 typedef struct pxi_standing {
-    int64_t unused; /* entitlement minus dominant share held, in units of 1 / PXI_RATIO_ONE slots */
+    int32_t unused; /* entitlement minus dominant share held, in units of 1 / PXI_RATIO_ONE slots */
     bool is_alone;
     bool is_behind; /* its lag is at least the mean of those that hold or want slots */
 } pxi_standing;
@@ -38,16 +38,16 @@ typedef struct pxi_account {
     uint16_t n_references; /* the job, its reservations, and leases that came of these */
     uint16_t n_claims, n_leased;
     bool nests; /* as pxi_job.nests, when the job was last here */
-    pxi_lag lag;
-    /* For core/admission/admit.c. */
-    pxi_standing standing;
-    uint32_t n_unmet;   /* slots that its ordinary subtasks lack */
-    uint64_t senior;    /* class of the size that CPUs are drained for; 0 = none */
+    /* From here to `senior`: for core/admission/admit.c. */
     bool has_candidate; /* a subtask with resources waits */
     bool is_outranked;  /* ordinary subtasks of a higher priority wait */
     bool is_at_limit;   /* of the memory of one job */
     bool owes_slot;     /* to its own ordinary subtasks */
     bool defers;        /* to a larger subtask of its user, and starts nothing */
+    pxi_standing standing;
+    uint32_t n_unmet; /* slots that its ordinary subtasks lack */
+    uint32_t senior;  /* pxi_size_tag () of the size that CPUs are drained for; 0 = none */
+    pxi_lag lag;
 } pxi_account;
 
 typedef struct pxi_shares {

@@ -212,7 +212,7 @@ static bool lacks_grant (const pxi_job *job)
     return job->sized->n_granted < job->sized->n_runs;
 }
 
-/* Return the threads that a job needs beyond its grants, because ordinary subtasks occupy these while admitted runs wait. */
+/* Return the threads that a job needs beyond its grants, if ordinary subtasks occupy these. */
 static uint32_t n_displaced (const pxi_job *job)
 {
     const uint32_t n_new = lacks_grant (job) || job->slots.suspended

@@ -30,10 +30,10 @@ typedef struct pxi_peer {
     bool gone;            /* evicted from the view; kept so that hearsay does not bring it back */
     bool needs_more;      /* its last probe was for hosts that this one does not fit */
     bool unreached;       /* nobody takes connections at the address of its record */
+    uint16_t missed;      /* rounds of gossip without an answer */
     uint64_t holds_ns;    /* time when it last said that it holds results of ours */
     uint64_t silent_ns;   /* time when it had left several questions unanswered; 0 = it answers */
     uint64_t leaves_ns;   /* time when it was first heard that it leaves */
-    uint32_t missed;      /* rounds of gossip without an answer */
     uint64_t heard_ns;    /* time of its last message; 0 = known from others only */
     uint64_t arriving_ns; /* time when bytes of a large message from it last came */
     uint64_t shared_key, shared_ns; /* shared input that was last sent to it, and when */

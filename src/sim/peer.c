@@ -215,7 +215,6 @@ static void port_burst (void *context, pxi_burst *burst)
     burst->from_ns = pxi_sim_peer_own_ns (peer);
     pxi_sim_peer_set_burst (peer, burst, peer->world->time.now_ns + (length_ns ? length_ns : 1));
     burst->left_ns = 0;
-    burst->has_raced = false;
     executor->job->served |= pxi_workload_size_bit (burst->cpus);
     pxi_list_add_first (&executor->bursts, &burst->in_executor);
     pxi_sim_suspension_apply (executor);

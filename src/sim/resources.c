@@ -84,10 +84,9 @@ void pxi_sim_resources_slots (pxi_sim_executor *executor, uint32_t allowed)
 {
     pxi_virtual_look look;
     pxi_virtual_read (executor->virtual, &look);
-    if (look.executing <= pxi_max (allowed, executor->heard_active))
-        return;
-    PXI_LIST_EACH_OF (pxi_burst, burst, in_executor, &executor->bursts)
-        burst->has_raced = true;
+    executor->has_raced =
+        look.executing &&
+        (executor->has_raced || look.executing > pxi_max (allowed, executor->heard_active));
 }
 
 void pxi_sim_resources_check (const pxi_sim_peer *peer, uint32_t n_roots)
@@ -96,7 +95,7 @@ void pxi_sim_resources_check (const pxi_sim_peer *peer, uint32_t n_roots)
     uint32_t cpus = 0;
     PXI_LIST_EACH_OF (const pxi_sim_executor, executor, in_peer, &peer->executors) {
         PXI_LIST_EACH_OF (const pxi_burst, burst, in_executor, &executor->bursts) {
-            if (!burst->left_ns && !burst->cancelled && !burst->has_raced)
+            if (!burst->left_ns && !burst->cancelled && !executor->has_raced)
                 cpus += burst->cpus && !peer->config->older ? pxi_min (burst->cpus, slots) : 1;
         }
     }

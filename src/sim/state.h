@@ -24,6 +24,7 @@ typedef struct pxi_sim_executor {
     uint32_t n_suspended;
     uint32_t heard_active; /* check: threads executing, as the core was told last */
     uint64_t root;         /* check: the run of the job's root; 0 = it is elsewhere */
+    bool has_raced;        /* check: a thread has taken a slot that the core was just withdrawing */
 } pxi_sim_executor;
 
 /* A lease that the checker saw being offered. */

@@ -68,7 +68,6 @@ typedef struct pxi_burst {
     uint64_t left_ns; /* not 0: it is suspended, and from_ns is minus the time that it has run */
     bool cancelled;   /* nobody wants it any more */
     uint16_t cpus;    /* that its task has stated */
-    bool has_raced;   /* check: it may have taken a slot that the core was just withdrawing */
 } pxi_burst;
 
 /* Functions of the peer that a virtual executor calls. */

@@ -31,7 +31,7 @@ static void expect_utilisation (uint32_t n_jobs)
     begin (&in, 100, 16);
     in.config.known = 4 * in.config.n_peers;
     in.config.sweep_ns = PXI_SECOND;
-    for (uint16_t i = 1; i <= n_jobs; i++) {
+    for (uint16_t i = 1; i <= (uint16_t)n_jobs; i++) {
         pxi_tree *tree = &add_sized (&in, (pxi_job_owner){.user = ALICE}, 3, 6400 / n_jobs,
                                      PXI_SECOND, (pxi_resources){.cpus = i})
                               ->tree;
@@ -187,6 +187,7 @@ Test (resources, roots_and_their_subtasks_obey_the_slots)
         for (uint32_t i = 0; i < 12; i++) {
             pxi_world_job *job = add (&in, (pxi_job_owner){.user = ALICE}, 2, 1, MINUTE_NS);
             job->peer = 0;
+            in.config.n_peers = 1;
             job->at_ns += i * 100 * PXI_MS;
             job->tree.depth_max = !computes;
         }

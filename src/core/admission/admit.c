@@ -61,7 +61,7 @@ static bool is_nested (const candidate *one)
 static bool is_senior (const candidate *one)
 {
     return !resumes (one) && one->demand.may_drain &&
-           one->account->senior == pxi_size_class (&one->demand.each);
+           one->account->senior == pxi_size_tag (&one->demand.each);
 }
 
 static uint32_t n_offered (const pxi_core *core, const candidate *one)
@@ -308,7 +308,7 @@ static const candidate *choose_equal (pxi_core *core, pass *in, const candidate 
             defer_others (core, one->account);
         } else if (resumes (one) || is_senior (one) || may_become_senior (core, one)) {
             if (!resumes (one) && !is_senior (one)) {
-                one->account->senior = pxi_size_class (&one->demand.each);
+                one->account->senior = pxi_size_tag (&one->demand.each);
                 core->admission->lost_ns = 0;
             }
             in->has_senior = has_drained = true;
@@ -385,7 +385,7 @@ static bool preempt (pxi_core *core, const pass *in)
 
 /* ---- all together ---------------------------------------------------------------------------- */
 
-/* Of the peers of a host, the one that began to drain first is served first. */
+/* The neighbour that began to drain first is served first. */
 static void begin_pass (pxi_core *core, pass *in, pxi_claimant *claimants)
 {
     pxi_admission *all = core->admission;

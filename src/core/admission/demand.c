@@ -6,7 +6,8 @@
  *
  * A released peer reads such a probe as a question for a slot. Its answer lacks a capacity, and it then gets only
  * subtasks that reserve their resources themselves. */
-#include "base/print.h"
+#include <stdio.h>
+
 #include "core/adapt.h"
 #include "core/admission/state.h"
 #include "core/branch.h"
@@ -136,10 +137,10 @@ static void fail (pxi_core *core, pxi_subtask *subtask, const pxi_resources *mos
         subtask->crashed_at ? subtask->crash : (pxi_returned){.result = PXI_RESULT_FAILED};
     pxi_size_print (&subtask->spec.resources, size, sizeof size);
     if (why)
-        pxi_format (why, WHY_SIZE,
-                    "no usable host has %s: hosts have at most %u MiB and %u GPUs. Request less, "
-                    "or add a larger host",
-                    size, most->memory_mib, most->gpus);
+        snprintf (why, WHY_SIZE,
+                  "no usable host has %s: hosts have at most %u MiB and %u GPUs. Request less, "
+                  "or add a larger host",
+                  size, most->memory_mib, most->gpus);
     SAY (core, "no host has %s -> s%llu fails", size, SAY_ID (subtask->id));
     subtask->unfit = subtask->crashed_at ? NULL : why ? why : "no usable host has its resources";
     subtask->crash.blob = 0;

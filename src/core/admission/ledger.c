@@ -1,4 +1,4 @@
-/* What sized runs and their leases hold at this peer.
+/* The resources that sized runs and their leases hold at this peer.
  *
  * A run holds its memory and GPUs until it ends, and its CPUs only while it executes. Executors report how many threads
  * execute, but not which tasks. So a job is *granted* a number of threads, and pays for that many of its widest runs.
@@ -260,7 +260,7 @@ void pxi_ledger_add (pxi_core *core, pxi_run *run, const pxi_lease *lease)
     sized->sent = run->job->slots.sent;
     core->admission->n_runs++;
     pxi_ledger_grant (core, run->job, sized->n_granted + is_paid);
-    if (run->job->account->senior == pxi_size_class (lease ? &lease->resources : size))
+    if (run->job->account->senior == pxi_size_tag (lease ? &lease->resources : size))
         run->job->account->senior = 0;
 }
 

@@ -2,7 +2,8 @@
  * peers, so a large one never blocks a small one.
  *
  * Invariants: no queue in a job's list is empty; n_queued counts their subtasks. */
-#include "base/print.h"
+#include <stdio.h>
+
 #include "core/admission/state.h"
 #include "core/branch.h"
 #include "core/bystander.h"
@@ -42,12 +43,14 @@ bool pxi_size_fits (const pxi_resources *capacity, const pxi_resources *size)
 
 void pxi_size_print (const pxi_resources *size, char *text, size_t text_size)
 {
-    pxi_printer to = {.text = text, .size = text_size};
-    pxi_print (&to, "%u CPU%s", size->cpus, size->cpus == 1 ? "" : "s");
+    char memory[32] = "", gpus[16] = "";
     if (size->memory_mib)
-        pxi_print (&to, "%s %u MiB of memory", size->gpus ? "," : " and", size->memory_mib);
+        snprintf (memory, sizeof memory, "%s %u MiB of memory", size->gpus ? "," : " and",
+                  size->memory_mib);
     if (size->gpus)
-        pxi_print (&to, " and %u GPU%s", size->gpus, size->gpus == 1 ? "" : "s");
+        snprintf (gpus, sizeof gpus, " and %u GPU%s", size->gpus, size->gpus == 1 ? "" : "s");
+    snprintf (text, text_size, "%u CPU%s%s%s", size->cpus, size->cpus == 1 ? "" : "s", memory,
+              gpus);
 }
 
 /* ---- queues ---------------------------------------------------------------------------------- */
@@ -242,6 +245,6 @@ void pxi_sized_why (const pxi_job *job, char *text, uint32_t text_size)
     const pxi_subtask *first =
         pxi_sized_first (PXI_LIST_ENTRY (job->sized->queues.next, pxi_size_queue, base.in_job));
     pxi_size_print (&first->spec.resources, size, sizeof size);
-    pxi_format (text, text_size, "%u subtasks wait: no usable host has %s free",
-                job->sized->n_queued, size);
+    snprintf (text, text_size, "%u subtasks wait: no usable host has %s free", job->sized->n_queued,
+              size);
 }

@@ -1,4 +1,4 @@
-/* What the files of this directory share. */
+/* Structs and functions for the files of this directory. */
 #ifndef PXI_CORE_ADMISSION_STATE_H
 #define PXI_CORE_ADMISSION_STATE_H
 
@@ -17,7 +17,7 @@ typedef struct pxi_claim {
     pxi_demand demands[PXI_DEMANDS_MAX];
 } pxi_claim;
 
-/* What a master knows of a peer that it has asked for a job. */
+/* A peer that a master has asked for a job. */
 typedef struct pxi_asked_worker {
     pxi_list in_job;
     uint64_t peer, incarnation;
@@ -42,6 +42,11 @@ static inline pxi_subtask *pxi_sized_first (const pxi_size_queue *queue)
 /* ---- queues.c. `peer` NULL = this one ---- */
 /* Return a number that is equal for sizes whose memory differs by a few percent at most. */
 uint64_t pxi_size_class (const pxi_resources *size);
+/* Return a short hash of the class, never 0. */
+static inline uint32_t pxi_size_tag (const pxi_resources *size)
+{
+    return (uint32_t)pxi_mix64 (pxi_size_class (size)) | 1;
+}
 bool pxi_size_covers (const pxi_resources *offered, const pxi_resources *size);
 /* CPUs always fit: a subtask that asks for too many takes all. */
 bool pxi_size_fits (const pxi_resources *capacity, const pxi_resources *size);

@@ -40,7 +40,11 @@ bool pxi_core_is_cancelled (const pxi_core *core, pxi_job_id job)
 /* Without room, the oldest tombstone of a single job goes first: a series that returns would run for ever. */
 static bool add (pxi_core *core, pxi_job_id job)
 {
+    if (!core->lasting->cancelled)
+        core->lasting->cancelled = pxi_core_alloc (core, PXI_CANCELLED_MAX * sizeof (pxi_job_id));
     pxi_job_id *all = core->lasting->cancelled;
+    if (!all)
+        return false;
     if (pxi_core_is_cancelled (core, job))
         return false;
     if (core->lasting->n_cancelled == PXI_CANCELLED_MAX) {

@@ -80,7 +80,8 @@ typedef struct pxi_lasting {
     uint64_t n_asks; /* questions for outcomes so far */
     pxi_timer heir_timer, outcome_timer;
     uint32_t n_cancelled;
-    pxi_job_id cancelled[PXI_CANCELLED_MAX]; /* tombstones, the oldest first */
+    pxi_job_id
+        *cancelled; /* room for PXI_CANCELLED_MAX tombstones, the oldest first; NULL = none yet */
 } pxi_lasting;
 
 pxi_kept_root *pxi_kept_find (const pxi_core *core, pxi_job_id job);
