@@ -27,7 +27,7 @@
     X (BATCH_UNCOUNTED, 75, "each subtask of a batch counts as a worker of its branch")            \
     X (BATCH_BY_ITS_FIRST, 75, "what comes in a batch starts or goes back, each of it")            \
     X (CRASHES_FOREVER, 19, "what crashed PXI_CRASHES_MAX times is not tried again")               \
-    X (CRASHERS_FORGOTTEN, 257, "what crashed a peer PXI_CRASHES_MAX times is not started there")  \
+    X (CRASHERS_FORGOTTEN, 110, "what crashed a peer PXI_CRASHES_MAX times is not started there")  \
     X (CANCEL_NOT_SENT, 1, "what is no longer wanted is cancelled")                                \
     X (STOP_NOT_TOLD, 1, "a run that is stopped is told to the executor")                          \
     X (NEVER_ABANDONS, 24, "a worker abandons a silent master's attempts")                         \
@@ -64,7 +64,7 @@
     X (DATA_ANY_BYTES, 41, "a holder sends only the computation that is asked for")                \
     X (DATA_ANY_PART, 5, "a copy serves only the bytes that it has")                               \
     X (DATA_ROOM_IGNORED, 1, "results without room go to disk, or travel home")                    \
-    X (DATA_SLOT_KEPT, 85, "a task that waits for lost data gives its slot back")                  \
+    X (DATA_SLOT_KEPT, 408, "a task that waits for lost data gives its slot back")                 \
     X (DATA_NOT_REDONE, 7, "a lost result is computed again")                                      \
     X (DATA_ASKED_ONCE, 1, "data that has not come is asked for again")                            \
     X (DATA_HELD_FOREVER, 35, "the data of a lost owner is dropped")                               \
