@@ -44,8 +44,11 @@ static pxi_bytes *complete_chain (pxi_agent *agent, const pxi_agent_job *job, ui
     pxi_description *ended = malloc (sizeof *ended);
     if (ended) {
         pxi_description_end (agent, job, code, &chain, ended);
-        pxi_summaries_publish (agent, job, ended, begun_ns);
-        pxi_roster_keep_details (agent, job->id, ended);
+        /* A root that has stopped in favour of another peer's does not end the job. */
+        if (pxi_core_root (agent->core, job->id).runs) {
+            pxi_summaries_publish (agent, job, ended, begun_ns);
+            pxi_roster_keep_details (agent, job->id, ended);
+        }
         chain.description = text = pxi_description_print (ended, false);
     }
     pxi_bytes *made = pxi_chain_encode (&chain);
