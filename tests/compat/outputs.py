@@ -102,9 +102,6 @@ def of_busy_peers(scratch, wanted):
         endless = start(TOOLS / 'peer-run', '--quiet', '--join', first.address, '--slots', 1, '--fixed-numbers',
                         '--branch-number', 'bogosity.children=1', *SLEEPS[:2], '--width 10000 --depth 1 --sleep 200',
                         stdout=-3, stderr=-3)
-        # Only a job with a known total has an estimated end.
-        counted = start(TOOLS / 'peer-run', '--join', first.address, '-j', 2, '--', 'sleep', ':::', *[0.2] * 10000,
-                        stdout=-3, stderr=-3)
         jobs = []
         while not jobs or (not wanted <= seen and time.monotonic() < until):
             if not jobs or all(job.poll() is not None for job in jobs):
@@ -116,8 +113,7 @@ def of_busy_peers(scratch, wanted):
             if any(peer['devices_why'] for peer in found['peer-top']):  # there is no OpenCL device here
                 wanted = {key for key in wanted if 'devices[]' not in key}
         endless.terminate()
-        counted.terminate()
-        for job in endless, counted, *jobs:
+        for job in endless, *jobs:
             job.wait(timeout=WAIT_S)
     return wanted - seen, seen
 

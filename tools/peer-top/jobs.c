@@ -42,7 +42,7 @@ static void write_job (const json_t *job, struct text *text)
     const json_t *description = json_object_get (job, "description");
     const uint64_t total = number_of (description, "total");
     const char *bystanders = text_of (job, "bystanders"), *why = text_of (job, "why");
-    if (json_object_get (job, "left_ms"))
+    if (total && json_object_get (job, "left_ms"))
         top_age (number_of (job, "left_ms"), left);
     if (total)
         snprintf (share, sizeof share, "%u%%",

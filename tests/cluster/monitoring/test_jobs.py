@@ -104,6 +104,25 @@ def test_open_input_gives_no_percentage(cluster):
     cluster.top(r'^sleep .* 2/3 +66%')
 
 
+def test_subtasks_keep_their_released_estimate_only_in_the_api(cluster, build):
+    cluster.start(build / 'tools/peer-run', *cluster.join, '--slots', 1, build / 'examples/bogosity.so', 'tree',
+                  '--width 10000 --depth 1 --sleep 200')
+    wait_for(lambda: cluster.job('bogosity.tree', total=None).get('left_ms'))
+    assert 'LEFT' not in cluster.top(r'^bogosity.* running .* [1-9]\d*/\?')
+
+
+def test_a_job_that_moves_to_another_peer_has_not_finished(cluster, build):
+    def finished():
+        peers = json.loads(harness.run(build / 'tools/peer-top', '--once', '--json', *cluster.join).stdout or '[]')
+        return {(job['description']['name'], job['state'])
+                for one in peers for job in one.get('activity', {}).get('finished', [])}
+
+    _, job = [cluster.run(name, '--detach', '--at', '+1h', '--', 'true', ':::', 1).stdout.strip()
+              for name in ('moved', 'dropped')]
+    harness.run(build / 'tools/peer-run', *cluster.join, '--cancel', job, check=True)
+    assert wait_for(finished) == {('dropped', 'cancelled')}
+
+
 @pytest.mark.parametrize('options', [(), ('--detach',)])
 def test_the_output_of_a_failure_outlives_its_submitter_and_needs_the_token(cluster, options):
     cluster.run('broken', *options, '--', FAILS, ':::', 0, 7)

@@ -131,12 +131,14 @@ static struct progress *find_progress (struct cluster *cluster, uint64_t key)
     return oldest;
 }
 
-/* Estimate the time left from the recent rate, or at first from the rate since the start. Without a total there is no
- * estimate: the tasks that exist so far say nothing about the rest. */
+/* Estimate the time left from the recent rate, or at first from the rate since the start. A job without counts of its
+ * own gets the released estimate, for its known subtasks. The monitors show an estimate only with a total. */
 static void expect_end (struct cluster *cluster, json_t *job, uint64_t now_ms)
 {
     const json_t *description = json_object_get (job, "description");
-    uint64_t done = number_of (description, "done"), total = number_of (description, "total"),
+    const bool has_counts = is_set (description, "reported") || number_of (description, "total");
+    uint64_t done = number_of (has_counts ? description : job, "done"),
+             total = has_counts ? number_of (description, "total") : number_of (job, "known"),
              age_ms = number_of (job, "age_ms");
     struct progress *seen = find_progress (cluster, job_key (text_of (job, "id")));
     if (!seen->begin_ms) /* kept, so that jobs do not change places */

@@ -55,7 +55,9 @@ function expectedEnd (job, data)
         return 'its host is silent';
     if (job.state !== 'running')
         return job.state === 'lost' ? 'lost: no peer can go on with it' : 'waiting';
-    return !job.left_ms ? '' : job.left_ms < 1000 ? 'almost done' : `about ${duration (job.left_ms)} left`;
+    if (!job.left_ms || !job.description?.total)
+        return '';
+    return job.left_ms < 1000 ? 'almost done' : `about ${duration (job.left_ms)} left`;
 }
 
 function createJob ()
