@@ -104,9 +104,10 @@ static bool is_same_use (const pxi_host_use *one, const pxi_host_use *other)
 static void tell_beside (pxi_agent *agent)
 {
     const pxi_neighbours *all = agent->neighbours;
-    pxi_agent_step (
-        agent,
-        &(pxi_event){.kind = PXI_EV_NEIGHBOURS, .count = all->n_beside, .beside = &all->beside});
+    pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_NEIGHBOURS,
+                                        .count = all->n_beside,
+                                        .beside = &all->beside,
+                                        .flag = !(all->own.flags & YIELDS)});
 }
 
 static void exchange (pxi_agent *agent, void *unused)

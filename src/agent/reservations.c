@@ -11,8 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/capacity.h"
+#include "base/descendants.h"
 #include "base/descriptor.h"
 #include "base/number.h"
 #include "base/prng.h"
@@ -32,6 +34,7 @@ enum {
     DRAIN_FLAGS,
     TICKET_HIGH,
     TICKET_LOW,
+    PID,
     N_COLUMNS = 16
 };
 enum { GPU_HELD, GPU_BUSY, GPU_AWAITED, N_GPU_BYTES };
@@ -45,6 +48,8 @@ struct pxi_reservations {
     int64_t begin, row, memory, gpus[PXI_GPUS_MAX]; /* offsets */
     uint32_t own[N_COLUMNS];                        /* as published */
     uint32_t rows[PXI_SEATS_MAX][N_COLUMNS];        /* of the other peers, as last read */
+    uint32_t pids[PXI_SEATS_MAX];                   /* for which is_ancestor is known */
+    bool is_ancestor[PXI_SEATS_MAX];
 };
 
 /* ---- locks ----------------------------------------------------------------------------------- */
@@ -75,7 +80,7 @@ static struct flock find (const pxi_reservations *table, short type, int64_t beg
 
 static void write_row (pxi_reservations *table, const pxi_host_use *own, uint64_t until_ns)
 {
-    const bool is_used = own->cpus || own->memory_mib || own->drain_ticket;
+    const bool is_used = own->cpus || own->memory_mib || own->gpus || own->drain_ticket;
     const uint32_t row[N_COLUMNS] = {[UNTIL] = (uint32_t)(until_ns / TICK_NS),
                                      [ALL_CPUS] = table->capacity.cpus,
                                      [ALL_MEMORY] = table->capacity.memory_mib,
@@ -87,7 +92,8 @@ static void write_row (pxi_reservations *table, const pxi_host_use *own, uint64_
                                      [DRAIN_GPUS] = own->drain.gpus,
                                      [DRAIN_FLAGS] = own->drain.flags,
                                      [TICKET_HIGH] = (uint32_t)(own->drain_ticket >> 32),
-                                     [TICKET_LOW] = (uint32_t)own->drain_ticket};
+                                     [TICKET_LOW] = (uint32_t)own->drain_ticket,
+                                     [PID] = (uint32_t)getpid ()};
     for (int i = 0; i < N_COLUMNS; i++) {
         const int64_t cell = table->row + i * CELL_SIZE;
         const uint32_t before = table->own[i], now = is_used ? row[i] : 0;
@@ -167,6 +173,24 @@ static pxi_host_use sum_rows (const pxi_reservations *table, uint64_t now_ns)
     return sum;
 }
 
+/* A peer that a neighbour's task has started runs on that task's CPUs. It also passes all drains, since they may be
+ * waiting for that task to end. */
+static void exempt_nested (pxi_reservations *table, pxi_host_use *sum)
+{
+    for (int i = 0; i < PXI_SEATS_MAX; i++) {
+        const uint32_t *row = table->rows[i];
+        if (row[PID] && row[PID] != table->pids[i]) {
+            table->pids[i] = row[PID];
+            table->is_ancestor[i] = pxi_is_descendant (getpid (), (pid_t)row[PID]);
+        }
+        if (!row[PID] || !table->is_ancestor[i])
+            continue;
+        sum->cpus = row[CPUS] ? 0 : sum->cpus;
+        sum->drain = (pxi_resources){0};
+        sum->drain_ticket = 0;
+    }
+}
+
 /* ---- GPUs ------------------------------------------------------------------------------------ */
 
 static void exchange_gpus (const pxi_reservations *table, const pxi_host_use *own,
@@ -199,6 +223,7 @@ pxi_host_use pxi_reservations_exchange (pxi_reservations *table, const pxi_host_
     read_rows (table);
     pxi_host_use sum = sum_rows (table, now_ns);
     exchange_gpus (table, own, &sum);
+    exempt_nested (table, &sum);
     return sum;
 }
 

@@ -103,6 +103,7 @@ void pxi_slots_beside (pxi_core *core, const pxi_event *event)
     if (event->beside) {
         core->admission->beside = *event->beside;
         core->admission->has_neighbours = true;
+        core->admission->keeps_slots = event->flag;
     }
     core->slots_pending = true;
 }

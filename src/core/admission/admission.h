@@ -22,6 +22,7 @@ typedef struct pxi_admission {
     uint64_t drain_ticket;
     bool drains_wide; /* for a subtask of several CPUs */
     bool has_neighbours, expects_hosts;
+    bool keeps_slots; /* `flag` of PXI_EV_NEIGHBOURS: their drains do not stop ordinary subtasks */
     pxi_host_use beside;
     uint64_t run_ns; /* moving mean of the run times */
     uint64_t

@@ -400,7 +400,7 @@ static void begin_pass (pxi_core *core, pass *in, pxi_claimant *claimants)
     if (all->beside.drain_ticket &&
         (!all->drain_ticket || all->beside.drain_ticket < all->drain_ticket))
         keep (core, in, &all->beside.drain);
-    all->n_withheld = in->drain.cpus;
+    all->n_withheld = all->keeps_slots ? 0 : in->drain.cpus;
     in->drain = (pxi_resources){0};
     list_candidates (core, in);
     in->n_unmet = weigh (core, claimants);

@@ -184,6 +184,19 @@ def test_memory_alone_reserves_no_cpus_of_neighbours(scratch, submit):
     wait_for(lambda: len(list(scratch.glob('*.began'))) == 8)
 
 
+@pytest.mark.parametrize('inner', ['', '--cpus 2 --memory 1M'])
+def test_a_command_with_resources_can_start_a_peer(build, submit, exclusive, inner):
+    nested = f'{build}/tools/peer-run --cluster none -j 2 {inner} -- true ::: {{}}'
+    assert submit('--cluster', 'none', '-j', 3, *exclusive, '--', nested, ':::', 1, 2, 3).wait(TIMEOUT_S) == 0
+
+
+def test_a_submitter_keeps_its_slots_while_a_neighbour_drains(scratch, worker, submit):
+    submit(*worker.options, '--cpus', 4, '--', HOLD, ':::', *'abc')
+    wait_for(lambda: list(scratch.glob('*.began')))
+    submit(*ALONE, '--', HOLD, ':::', *range(4))
+    wait_for(lambda: len(list(scratch.glob('*.began'))) == 5)
+
+
 def test_a_dead_neighbour_holds_nothing(scratch, submit, exclusive):
     holder = submit(*ALONE, *exclusive, '--', HOLD, ':::', 'a')
     wait_for((scratch / 'a.began').exists)
