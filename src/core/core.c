@@ -184,7 +184,6 @@ static void free_subtasks (pxi_list *subtasks)
 static void job_clear (pxi_core *core, pxi_job *job)
 {
     pxi_fit_end (core, job);
-    pxi_demand_free (core, job);
     free (job->adapts);
     free (job->verify->others);
     free (job->verify->root);
@@ -201,6 +200,8 @@ void pxi_core_free (pxi_core **core_p)
     if (!core)
         return;
     *core_p = NULL;
+    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs)
+        pxi_demand_free (core, job); /* returns the waiting subtasks to the job's list */
     pxi_data_free_all (core);
     PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs)
         job_clear (core, job);

@@ -1,4 +1,5 @@
 /* Subtasks with resources: neighbours, late masters, and sizes that fit no host. tests/sim/resources.c has the rest. */
+#include "core/state.h"
 #include "core_rig.h"
 
 static const pxi_resources ONE_GPU = {.cpus = 1, .gpus = 1};
@@ -15,14 +16,19 @@ static struct rig rig_waiting (void)
     return rig;
 }
 
-static void hand (struct rig *rig, pxi_resources size)
+static void hand_as (struct rig *rig, uint64_t id, pxi_resources size)
 {
     const pxi_taken taken = {
-        .subtask = 1,
+        .subtask = id,
         .branch = 900,
         .number = 8,
-        .attempt = {.job = {ME, 1}, .module = MODULE, .blob = 1, .resources = size}};
+        .attempt = {.job = {ME, 1}, .module = MODULE, .blob = id, .resources = size}};
     step (rig, (pxi_event){.kind = PXI_EV_HANDED, .job = {ME, 1}, .taken = &taken, .n_taken = 1});
+}
+
+static void hand (struct rig *rig, pxi_resources size)
+{
+    hand_as (rig, 1, size);
 }
 
 static void beside (struct rig *rig, pxi_host_use use)
@@ -108,6 +114,56 @@ Test (core_resources, a_subtask_that_fits_no_host_fails_once_no_more_are_expecte
     const pxi_action *outcome = await (&rig, PXI_DO_COMPLETE, 2000);
     cr_assert (outcome && outcome->err == PX_ENOBODY);
     cr_assert (strstr (outcome->steps, "1001 MiB") && strstr (outcome->steps, "at most 1000 MiB"));
+    rig_free (&rig);
+}
+
+/* The actions of one step are limited, and the number of waiting subtasks is not. */
+Test (core_resources, many_subtasks_that_fit_no_host_fail_in_several_steps)
+{
+    struct rig rig = rig_waiting ();
+    for (uint64_t id = 1; id <= 5000; id++)
+        hand_as (&rig, id, (pxi_resources){.cpus = 1, .memory_mib = 1001});
+    cr_assert_not_null (await (&rig, PXI_DO_COMPLETE, 2000));
+    cr_assert_gt (pxi_core_resources (rig.core).n_waiting, 0);
+    advance (&rig, 0);
+    cr_assert_eq (pxi_core_resources (rig.core).n_waiting, 0);
+    rig_free (&rig);
+}
+
+Test (core_resources, waiting_subtasks_are_not_searched_for_stragglers)
+{
+    struct rig rig = rig_waiting ();
+    uint32_t n_listed = 0;
+    for (uint64_t id = 1; id <= 100; id++)
+        hand_as (&rig, id, ONE_GPU);
+    advance (&rig, 10 * PXI_MS);
+    const pxi_job *job = PXI_LIST_FIRST (pxi_job, in_core, &rig.core->all_jobs);
+    PXI_LIST_EACH_OF (const pxi_subtask, subtask, in_job, &job->away.subtasks)
+        n_listed++;
+    cr_assert_eq (n_listed, 1);
+    rig_free (&rig);
+}
+
+Test (core_resources, a_suspended_root_resumes_when_its_subtask_takes_the_last_slot)
+{
+    pxi_core_config config = pxi_core_config_default ();
+    config.isolated = true;
+    struct rig rig = rig_configured (config);
+    step (&rig,
+          (pxi_event){.kind = PXI_EV_SUBMIT,
+                      .attempt = {.key = {0, 1}, .job = {ME, 2}, .module = MODULE, .blob = 501}});
+    const uint64_t other = did (&rig, PXI_DO_RUN)->run;
+    active (&rig, ME, 2, 1, 0, 1);
+    submit_with_surplus (&rig, 0);
+    hand (&rig, (pxi_resources){.cpus = 1});
+    const pxi_action *suspend = await (&rig, PXI_DO_SUSPEND, 2000);
+    cr_assert (suspend && suspend->job.number == 1 && suspend->count == 1);
+    finish (&rig, other, 502);
+    suspend = await (&rig, PXI_DO_SUSPEND, 60000);
+    cr_assert (suspend && suspend->count == 0, "the root stays suspended");
+    cr_assert_not_null (did (&rig, PXI_DO_RUN));
+    const pxi_action *slots = did (&rig, PXI_DO_SLOTS);
+    cr_assert (slots && slots->count == 1 && !slots->run);
     rig_free (&rig);
 }
 

@@ -20,8 +20,9 @@
 #include "core/programs/programs.h"
 
 enum {
-    ASKED_EACH = 3, /* probes in flight for each waiting subtask */
-    CANNOT_MAX = 3, /* refused subtasks in a row, after which nobody waits for that worker */
+    ASKED_EACH = 3,    /* probes in flight for each waiting subtask */
+    CANNOT_MAX = 3,    /* refused subtasks in a row, after which nobody waits for that worker */
+    FAILED_MAX = 1024, /* subtasks of a job in one step, whose actions are limited */
     WHY_SIZE = 256,
 };
 #define TELL_EACH_NS (PXI_MS / 10) /* between two passes over the workers, for each of them */
@@ -270,11 +271,12 @@ void pxi_demand_seek (pxi_core *core, pxi_job *job)
         look_at (job, sized->told_ns + TELL_EACH_NS * core->n_view);
     if (sized->n_queued && core->now_ns >= sized->due_ns) {
         list_workers (core, job);
-        while (fail_one (core, job))
-            continue;
+        uint32_t n_failed = 0;
+        while (n_failed < FAILED_MAX && fail_one (core, job))
+            n_failed++;
         sized->has_changed = false;
         sized->told_ns = core->now_ns;
-        sized->due_ns = core->now_ns + LOOK_NS;
+        sized->due_ns = core->now_ns + (n_failed < FAILED_MAX ? LOOK_NS : 0);
         PXI_LIST_EACH_OF (pxi_size_queue, queue, base.in_job, &sized->queues)
             choose_drains (core, job, queue);
         tell_workers (core, job);
@@ -300,10 +302,9 @@ void pxi_demand_free (pxi_core *core, pxi_job *job)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_asked_worker, worker, in_job, &job->sized->workers)
         forget (core, job, worker);
-    PXI_LIST_EACH_OF_SAFE (pxi_size_queue, queue, base.in_job, &job->sized->queues) {
-        if (queue != &job->sized->spare)
-            pxi_core_release (core, queue, sizeof *queue);
-    }
+    for (const pxi_size_queue *queue;
+         (queue = PXI_LIST_FIRST (pxi_size_queue, base.in_job, &job->sized->queues));)
+        pxi_sized_remove (core, pxi_sized_first (queue));
     pxi_map_fini (&job->sized->workers_by_id);
 }
 

@@ -248,6 +248,8 @@ void pxi_ledger_add (pxi_core *core, pxi_run *run, const pxi_lease *lease)
     const bool is_paid = !lease || pxi_ledger_cost (core, run->job, size->cpus) <= lease->n_slots;
     pxi_list *after = sized->runs.previous;
     pxi_shares_charge (core);
+    if (run->job->permit.is_paused) /* the run may take the slot that its executor waits for */
+        pxi_slots_suspend (core, run->job, 0);
     size->cpus = (uint16_t)pxi_min (size->cpus, core->self.slots);
     pxi_ledger_choose_gpus (core, size, lease ? lease->gpus : pxi_ledger_space (core, false).gpus,
                             &run->gpus);

@@ -1,7 +1,8 @@
 /* The queues in which sized subtasks wait at their master. Subtasks share a queue only if they can run at the same
  * peers, so a large one never blocks a small one.
  *
- * Invariants: no queue in a job's list is empty; n_queued counts their subtasks. */
+ * Invariants: no queue in a job's list is empty; n_queued counts their subtasks. These are not in the job's
+ * away.subtasks, which is searched for stragglers many times a second. */
 #include <stdio.h>
 
 #include "core/admission/state.h"
@@ -124,6 +125,7 @@ void pxi_sized_queue (pxi_core *core, pxi_subtask *subtask, uint64_t near)
     subtask->queue = ensure_queue (core, subtask, subtask->branch->given ? near : 0);
     (goes_first ? pxi_list_add_first : pxi_list_add_last) (&subtask->queue->base.recipes,
                                                            &subtask->in_sized);
+    pxi_list_remove (&subtask->in_job);
     count (core, subtask, 1);
 }
 
@@ -133,6 +135,7 @@ void pxi_sized_remove (pxi_core *core, pxi_subtask *subtask)
     if (!queue)
         return;
     pxi_list_remove (&subtask->in_sized);
+    pxi_list_add_last (&subtask->job->away.subtasks, &subtask->in_job);
     count (core, subtask, -1);
     subtask->queue = NULL;
     if (queue->base.n)
