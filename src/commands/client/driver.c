@@ -169,7 +169,7 @@ static void cancel (struct run *in, uint64_t id)
         return;
     }
     EACH_COMMAND (at, in)
-    at->is_cancelled |= id && at->item.number == id;
+    at->is_cancelled |= id && id <= UINT32_MAX && at->item.number == id; /* as fleet_kill () */
     if (in->driver.kill_ns == PX_FOREVER)
         in->driver.kill_ns = 0;
 }

@@ -436,6 +436,7 @@ static void count (struct run *in, struct command *command, fleet_end *ended)
     if (!take_files (in, command, ended, &death))
         return;
     in->limited_ns = 0;
+    in->started_ns = in->started_ns == UINT64_MAX ? UINT64_MAX : 0;
     uint64_t run_ns = ended->result ? ended->result->run_ns : 0;
     control_end_kind kind =
         control_end (in->control, command->item.number, &death, command->begun_ns + run_ns);

@@ -708,12 +708,14 @@ static void stop_lane (lane *of)
         pthread_join (of->threads[--of->n_threads], NULL);
 }
 
-/* The next lane in this place has the same serial numbers, so no end may be left. */
+/* The next lane in this place has the same serial numbers, so no end or ticket may be left. */
 static void close_lane (lane *closed)
 {
     fleet *of = closed->in;
     const int index = (int)(closed - of->lanes);
     stop_lane (closed);
+    for (uint64_t i = 0; of->desk && of->plan.head.server && i < closed->n_sent; i++)
+        desk_remove (of->desk, (uint64_t)index << COMMAND_LANE_SHIFT | i * COMMAND_BATCH_MAX);
     px_job_free (&closed->job);
     pthread_mutex_lock (&of->lock);
     of->last = NULL;

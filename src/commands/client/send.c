@@ -58,7 +58,7 @@ static void add_note (text *to, char kind, const char *note)
 static bool fits_here (const struct run *in, const struct command *sent)
 {
     return in->local.slots && !*fleet_terms_of (in->fleet, sent->home)->need &&
-           !sent->resources.memory && !sent->resources.gpus;
+           !sent->resources.memory && !sent->resources.gpus && !in->settings.fleet.head.needs_gpu;
 }
 
 /* Return true if a command must stay away from a host with an outage, which other commands keep trying. It may be the

@@ -24,6 +24,7 @@ HELLO, REQUEST, CANCEL, FETCH, REPORT, END = range(1, 7)
 COMPLETION, ERRORS, HOSTS, WARNING = range(16, 20)
 SUCCEEDED, FAILED, TIMED_OUT, CANCELLED, UNPLACED, LOST, UNCOMMITTED, REFUSED = range(8)
 LOCAL, HAS_PRIORITY = 2, 4
+PACKAGES = str(pathlib.Path(__file__).resolve().parents[3] / 'tools/python')
 Completion = collections.namedtuple('Completion', 'status exit_code peer reason output')
 
 
@@ -203,3 +204,37 @@ def test_the_calls_of_a_build_are_one_job(build, scratch, lan):
                 harness.run(*compiler, 'good.c', check=True, **where)
             found = described(build, join, {'name': 'gcc', 'known': 5, 'done': 4, 'failed': 1}, host=here)
         assert found['latest'][0]['peer'] == 'far' and found['errors'][0]['summary'] == 'exit code 1'
+
+
+def test_queued_calls_that_fit_no_host_fail_together(build):
+    with PeerExecutor('-j', 1, cluster='none', program=str(build / 'tools/peer-run'), import_main=False) as executor:
+        gate = executor.submit(abs, 1)
+        futures = [executor.with_options(**each).submit(abs, gate)
+                   for each in [{'memory': '999T'}, {'need': 'colour=blue'}] * 40]
+        assert {type(future.exception(harness.TIMEOUT_S)) for future in futures} == {concurrent.futures.BrokenExecutor}
+        assert executor.runner.last_id < 40 and executor.submit(abs, -2).result(harness.TIMEOUT_S) == 2
+
+
+def test_a_call_keeps_its_exception_if_it_cannot_be_tried_here(build, scratch, lan):
+    here, there, key = lan.host(), lan.host(), scratch / 'key'
+    harness.run(build / 'tools/peerd', '--new-key', key, check=True)
+    script = """import sys, time, peerexecutor
+with peerexecutor.PeerExecutor(*sys.argv[2:], '--gpu', program=sys.argv[1], import_main=False) as executor:
+    while executor.runner.n_hosts < 2:
+        time.sleep(0.01)
+    print(type(executor.submit(exec, 'import absent').exception()).__name__)"""
+    with harness.Peerd(build, scratch, 'far', '--key', key, '--listen', f'tcp://{there.address}:*', host=there,
+                       modules=(), env={**harness.ENVIRONMENT, 'CUDA_VISIBLE_DEVICES': '5'}) as worker:
+        done = harness.run(sys.executable, '-B', '-c', script, build / 'tools/peer-run', '--key', key, '--join',
+                           worker.address, host=here, cwd=scratch,
+                           env={**harness.ENVIRONMENT, 'CUDA_VISIBLE_DEVICES': '', 'PYTHONPATH': PACKAGES})
+    assert done.stdout == 'ModuleNotFoundError\n', done
+
+
+def test_the_lanes_of_unplaced_requests_are_reused(drive, build, scratch):
+    with harness.workers(build, scratch, [None]) as (worker,):
+        driver = drive('--persistent', cluster=('--join', worker.address), command=['cat'])
+        driver.send(b''.join(request(n, b'x', need=b'colour=c%d' % n) for n in range(1, 10)))
+        assert {driver.completion(n).status for n in range(1, 10)} == {UNPLACED}
+        driver.send(request(10, b'x', priority=1, flags=HAS_PRIORITY) + message(END, 0))
+        assert driver.completion(10).status == SUCCEEDED and driver.process.wait(harness.TIMEOUT_S) == 9

@@ -29,6 +29,7 @@ class Call:
     is_cancelled = is_killed = False       # after it had begun; its worker is to be killed
     is_alone = False                       # it has been in a batch that failed
     is_local = False                       # it runs on this host only
+    fits_here = True                       # False once this host has lacked its memory or GPU
     memmaps: list[Any] = []                # that it may write to; their files stay open as long as they exist
     number = request = 0                   # in the job; the id of its last request
     cpu_seconds = 0.0                      # that were measured before its last answer

@@ -275,6 +275,20 @@ class Scheduler:
             else:
                 self.fail(call, error, is_late)
 
+    def unplaced(self, batch: list[Call], why: str) -> None:
+        """No host fits. That takes a second to find out, so it also counts for queued calls that need as much.
+        A call that was only to be tried on this host goes back to the others."""
+        lane, least, calls = self.count_out(batch), batch[0].options.memory_bytes(), list(batch)
+        for _ in range(0 if batch[0].resumption else len(lane.waiting)):
+            call = lane.waiting.popleft()
+            (calls if call.options.memory_bytes() >= least else lane.waiting).append(call)
+        for call in calls:
+            if call.is_local and not call.is_cancelled:
+                call.is_local, call.fits_here, call.doubt = False, False, None
+                self.start_again(call)
+            else:
+                self.finish(call, None, error=concurrent.futures.BrokenExecutor(why))
+
     def fail(self, call: Call, error: BaseException, is_late: bool) -> None:
         if is_late and call.options.timeout:
             error = concurrent.futures.TimeoutError(f'the call exceeded its timeout of {call.options.timeout} s')
@@ -301,7 +315,7 @@ class Scheduler:
         self.advance(call)
 
     def may_be_local(self, call: Call) -> bool:
-        return not (self.rules.is_bound or call.options.need or call.options.gpu)
+        return call.fits_here and not (self.rules.is_bound or call.options.need or call.options.gpu)
 
     def retries(self, call: Call) -> bool:
         if call.n_failures >= call.options.retries or call.is_cancelled:

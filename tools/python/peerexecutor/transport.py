@@ -44,6 +44,7 @@ class Client(Protocol):
     records: logs.Receiver
 
     def answered(self, calls: list[Any], answers: list[Answer]) -> None: ...
+    def unplaced(self, calls: list[Any], why: str) -> None: ...
     def failed(self, calls: list[Any], error: BaseException, is_late: bool, has_effects: bool = False) -> None: ...
 
 
@@ -110,6 +111,7 @@ class Runner:
         runners.add(self)
         self.last_id, self.n_open, self.has_ended = 0, 2, False  # open are the socket and standard error
         self.unwritten, self.unread = bytearray(HEADER.pack(0, protocol.HELLO, protocol.VERSION)), bytearray()
+        self.chunk, self.events = memoryview(bytearray(CHUNK)), 0  # for reading; what the loop watches the socket for
         self.running: dict[int, list[Any]] = {}  # calls, by the id of their request
         self.fetches: dict[int, Fetched] = {}
         self.exit_code: Optional[int] = None  # set once all output is read
@@ -131,11 +133,16 @@ class Runner:
     # ---- requests ----
 
     def put(self, kind: int, number: int, head: bytes = b'', rest: bytes = b'') -> None:
-        if not self.has_ended:
-            if not self.unwritten:
-                self.loop.soon(self.flush)
-            self.unwritten += HEADER.pack(len(head) + len(rest), kind, number) + head
-            self.unwritten += rest
+        """Messages of one turn of the loop leave together. The only request leaves at once, which saves a turn."""
+        if self.has_ended:
+            return
+        is_first = not self.unwritten
+        self.unwritten += HEADER.pack(len(head) + len(rest), kind, number) + head
+        self.unwritten += rest
+        if is_first and kind == REQUEST and len(self.running) == 1:
+            self.flush()
+        elif is_first:
+            self.loop.soon(self.flush)
 
     def send(self, calls: list[Any], options: bytes, packet: bytes) -> None:
         """The request gets the next id. Without calls, its answer is ignored."""
@@ -170,8 +177,10 @@ class Runner:
             pass
         except OSError:  # the process is exiting, and its calls fail
             self.unwritten.clear()
-        if (fd := self.socket.fileno()) >= 0:
-            self.loop.watch(fd, select.POLLIN | select.POLLOUT * bool(self.unwritten), self.receive)
+        events = select.POLLIN | select.POLLOUT if self.unwritten else select.POLLIN
+        if events != self.events and (fd := self.socket.fileno()) >= 0:
+            self.events = events
+            self.loop.watch(fd, events, self.receive)
 
     # ---- completions and notices ----
 
@@ -179,18 +188,18 @@ class Runner:
         if self.unwritten:
             self.flush()
         try:
-            chunk = self.socket.recv(CHUNK, socket.MSG_DONTWAIT)
+            n_read = self.socket.recv_into(self.chunk, CHUNK, socket.MSG_DONTWAIT)
         except BlockingIOError:
             return
         except OSError:  # the process has exited with unread requests
-            chunk = b''
-        if not chunk:
+            n_read = 0
+        if not n_read:
             self.loop.watch(self.socket.fileno(), 0, self.receive)
             self.socket.close()
             self.has_ended = True
             return self.count_closed()
         unread, at = self.unread, 0
-        unread += chunk
+        unread += self.chunk[:n_read]
         with memoryview(unread) as view:
             while (begin := at + HEADER.size) <= len(view):
                 size, kind, number = HEADER.unpack_from(view, at)
@@ -209,8 +218,10 @@ class Runner:
         if calls and not status:
             return self.client.answered(calls, read_answers(view, at + size, end))
         why = str(view[at:at + size], errors='replace')
-        if calls:
-            error = concurrent.futures.BrokenExecutor(why) if status in (protocol.UNPLACED, protocol.REFUSED) else \
+        if calls and status == protocol.UNPLACED:
+            self.client.unplaced(calls, why)
+        elif calls:
+            error = concurrent.futures.BrokenExecutor(why) if status == protocol.REFUSED else \
                 OSError(errno, why) if errno else ChildProcessError(why)
             self.client.failed(calls, error, status == protocol.TIMED_OUT, bool(has_effects))
         elif then := self.fetches.pop(number, None):
