@@ -305,9 +305,13 @@ static bool read_reserved (struct settings *settings)
         return true;
     if (!units_read_size (settings->reserved, &plan->head.memory) || !plan->head.memory)
         return output_complain ("--memory", UNITS_SIZE_WANTED);
-    int size = snprintf (settings->need, sizeof settings->need, "%s%smemory>=%lluM",
+    /* A size in a constraint has at most six digits. */
+    const unsigned long long mib = ((plan->head.memory - 1) >> 20) + 1, most = 999999;
+    if (mib >> 10 > most)
+        return output_complain ("--memory", "is too large: the limit is 999999G");
+    int size = snprintf (settings->need, sizeof settings->need, "%s%smemory>=%llu%c",
                          plan->need ? plan->need : "", plan->need ? " " : "",
-                         (unsigned long long)(plan->head.memory + (1 << 20) - 1) >> 20);
+                         mib > most ? mib >> 10 : mib, mib > most ? 'G' : 'M');
     plan->need = settings->need;
     return size < (int)sizeof settings->need || output_complain ("--need", "is too long");
 }

@@ -133,6 +133,12 @@ def test_waiting_commands_leave_the_slots_to_others(build, scratch, worker, subm
     assert len(list(scratch.glob('*.began'))) == 1
 
 
+@pytest.mark.parametrize('size, reason', [('900T', 'memory>=921600G'), ('1000T', '--memory: is too large')])
+def test_terabytes_of_memory_are_refused_with_the_reason(build, size, reason):
+    done = run(build / 'tools/peer-run', *ALONE, '--memory', size, '--', 'true', ':::', 1)
+    assert done.returncode > 0 and reason in done.stderr, done.stderr
+
+
 def test_commands_that_wait_for_free_memory_hold_no_slot(build, worker, submit):
     submit(*worker.options, '--memfree', '9999G', '--', 'true', ':::', *range(20))
     wait_for(lambda: (found := look(build, worker.address, None))['sizes']['runs'] > 4 and
