@@ -70,6 +70,12 @@ static void limit (pxi_core *core, pxi_job *job, const pxi_run *root)
     job->permit.n_pauses += job->permit.n_pauses < DOUBLINGS_MAX;
 }
 
+void pxi_permit_end_pause (pxi_core *core, pxi_job *job)
+{
+    if (job->permit.is_paused)
+        end_after (core, job, 0);
+}
+
 bool pxi_permit_update (pxi_core *core, pxi_job *job, uint32_t n_slots, bool is_over)
 {
     const pxi_run *root = root_of (core, job);

@@ -73,7 +73,7 @@
     X (SIZED_ONE_SLOT, 7, "a wide task holds all its CPUs")                                        \
     X (SIZED_SPACE_IGNORED, 3, "memory and GPUs are given out once")                               \
     X (SIZED_NO_DRAIN, 13, "a host drains for a large task")                                       \
-    X (SIZED_NEVER_RESUMED, 4, "a task that has waited gets its CPUs back")                        \
+    X (SIZED_NEVER_RESUMED, 6, "a task that has waited gets its CPUs back")                        \
     X (SIZED_NOT_LENT, 4, "a task that waits for subtasks lends them its memory and GPUs")         \
     X (DEVICE_LEASE_KEPT, 2, "a lease of a device ends with its slots")                            \
     X (DEVICE_OVERBOOKED, 2, "a device has no more chunks than slots")

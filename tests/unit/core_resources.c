@@ -1,4 +1,5 @@
 /* Subtasks with resources: neighbours, late masters, and sizes that fit no host. tests/sim/resources.c has the rest. */
+#include "core/admission/admission.h"
 #include "core/state.h"
 #include "core_rig.h"
 
@@ -144,7 +145,8 @@ Test (core_resources, waiting_subtasks_are_not_searched_for_stragglers)
     rig_free (&rig);
 }
 
-Test (core_resources, a_suspended_root_resumes_when_its_subtask_takes_the_last_slot)
+/* Another root, the run *other, has the only slot. Ours is suspended while its subtask waits. */
+static struct rig rig_suspended (uint64_t *other)
 {
     pxi_core_config config = pxi_core_config_default ();
     config.isolated = true;
@@ -152,18 +154,149 @@ Test (core_resources, a_suspended_root_resumes_when_its_subtask_takes_the_last_s
     step (&rig,
           (pxi_event){.kind = PXI_EV_SUBMIT,
                       .attempt = {.key = {0, 1}, .job = {ME, 2}, .module = MODULE, .blob = 501}});
-    const uint64_t other = did (&rig, PXI_DO_RUN)->run;
+    *other = did (&rig, PXI_DO_RUN)->run;
     active (&rig, ME, 2, 1, 0, 1);
     submit_with_surplus (&rig, 0);
     hand (&rig, (pxi_resources){.cpus = 1});
     const pxi_action *suspend = await (&rig, PXI_DO_SUSPEND, 2000);
     cr_assert (suspend && suspend->job.number == 1 && suspend->count == 1);
+    return rig;
+}
+
+Test (core_resources, a_suspended_root_resumes_when_its_subtask_takes_the_last_slot)
+{
+    uint64_t other;
+    struct rig rig = rig_suspended (&other);
     finish (&rig, other, 502);
-    suspend = await (&rig, PXI_DO_SUSPEND, 60000);
+    const pxi_action *suspend = await (&rig, PXI_DO_SUSPEND, 60000);
     cr_assert (suspend && suspend->count == 0, "the root stays suspended");
     cr_assert_not_null (did (&rig, PXI_DO_RUN));
     const pxi_action *slots = did (&rig, PXI_DO_SLOTS);
     cr_assert (slots && slots->count == 1 && !slots->run);
+    rig_free (&rig);
+}
+
+/* Peer 2 offers one CPU. Return the subtask that it gets; 0 = none. */
+static uint64_t offer_cpu (struct rig *rig, uint64_t lease)
+{
+    pxi_message offer = from (2, PXI_OFFER);
+    offer.job = (pxi_job_id){ME, 1};
+    offer.lease = lease;
+    offer.n_slots = offer.resources.cpus = 1;
+    hear (rig, offer);
+    const pxi_message *dispatch = sent (rig, PXI_DISPATCH);
+    return dispatch ? dispatch->attempts[0].key.subtask : 0;
+}
+
+Test (core_resources, a_suspended_root_resumes_when_its_subtask_starts_elsewhere)
+{
+    uint64_t other;
+    struct rig rig = rig_suspended (&other);
+    meet_at (&rig, 2, PXI_LEVEL);
+    cr_assert_eq (offer_cpu (&rig, 1), 1);
+    const pxi_action *suspend = await (&rig, PXI_DO_SUSPEND, 10);
+    cr_assert (suspend && suspend->count == 0, "the root stays suspended");
+    rig_free (&rig);
+}
+
+Test (core_resources, a_full_branch_does_not_block_other_branches)
+{
+    struct rig rig = rig_waiting ();
+    active (&rig, ME, 1, 1, 0, 1);
+    meet_at (&rig, 2, PXI_LEVEL);
+    for (uint64_t id = 1; id <= 4; id++) {
+        const pxi_taken taken = {
+            .subtask = id,
+            .branch = id <= 2 ? 900 : 901,
+            .number = 1,
+            .attempt = {.job = {ME, 1}, .module = MODULE, .blob = id, .resources = {.cpus = 1}}};
+        step (&rig,
+              (pxi_event){.kind = PXI_EV_HANDED, .job = {ME, 1}, .taken = &taken, .n_taken = 1});
+    }
+    cr_assert_eq (offer_cpu (&rig, 1), 1);
+    cr_assert_eq (offer_cpu (&rig, 2), 3);
+    cr_assert_eq (offer_cpu (&rig, 3), 0);
+    rig_free (&rig);
+}
+
+Test (core_resources, one_subtask_at_a_time_runs_beside_a_neighbour_that_uses_all_cpus)
+{
+    struct rig rig = rig_new (4);
+    submit_with_surplus (&rig, 0);
+    active (&rig, ME, 1, 0, 0, 1);
+    step (&rig, (pxi_event){.kind = PXI_EV_NEIGHBOURS, .count = 4, .beside = &(pxi_host_use){0}});
+    for (uint64_t id = 1; id <= 3; id++)
+        hand_as (&rig, id, (pxi_resources){.cpus = 1});
+    const pxi_job *job = PXI_LIST_FIRST (pxi_job, in_core, &rig.core->all_jobs);
+    for (uint32_t i = 1; i <= 3; i++) {
+        cr_assert_not_null (await (&rig, PXI_DO_RUN, 100));
+        const uint64_t run = did (&rig, PXI_DO_RUN)->run;
+        cr_assert_geq (job->slots.allowed, 1);
+        active (&rig, ME, 1, 1, 0, 1 + i);
+        cr_assert_null (await (&rig, PXI_DO_RUN, 100));
+        finish (&rig, run, 600 + i);
+        active (&rig, ME, 1, 0, 0, 1 + i);
+    }
+    rig_free (&rig);
+}
+
+Test (core_resources, an_overdue_claim_is_served_late_beside_a_neighbour_that_uses_all_cpus)
+{
+    for (int is_overdue = 0; is_overdue < 2; is_overdue++) {
+        struct rig rig = rig_waiting ();
+        const pxi_demand demand = {
+            .each = ONE_GPU, .count = 1, .may_drain = true, .is_overdue = is_overdue};
+        step (&rig, (pxi_event){.kind = PXI_EV_NEIGHBOURS, .count = 1});
+        for (uint64_t i = 0; i < 1200 && !pxi_core_resources (rig.core).reserved.gpus; i++) {
+            pxi_message probe = probe_from (THEM, 1 + i, NULL, 2);
+            probe.demands = &demand;
+            probe.n_demands = 1;
+            hear (&rig, probe);
+            advance (&rig, 10 * PXI_MS);
+        }
+        cr_assert_geq (rig.now_ns, 10 * PXI_SECOND);
+        cr_assert_eq (pxi_core_resources (rig.core).reserved.gpus, is_overdue);
+        rig_free (&rig);
+    }
+}
+
+Test (core_resources, a_neighbour_with_wide_tasks_on_all_cpus_is_asked_to_drain_one)
+{
+    struct rig rig = rig_new (4);
+    submit_with_surplus (&rig, 0);
+    active (&rig, ME, 1, 0, 0, 1);
+    step (&rig,
+          (pxi_event){.kind = PXI_EV_NEIGHBOURS, .count = 4, .beside = &(pxi_host_use){.cpus = 4}});
+    hand (&rig, (pxi_resources){.cpus = 1});
+    cr_assert_null (await (&rig, PXI_DO_RUN, 100));
+    cr_assert_eq (pxi_core_host_use (rig.core).drain.cpus, 1);
+    step (&rig, (pxi_event){.kind = PXI_EV_NEIGHBOURS, .count = 4, .beside = &(pxi_host_use){0}});
+    cr_assert_not_null (await (&rig, PXI_DO_RUN, 100));
+    rig_free (&rig);
+}
+
+Test (core_resources, the_pause_after_a_drain_ends_after_ten_minutes)
+{
+    for (uint64_t minutes = 9; minutes <= 11; minutes += 2) {
+        struct rig rig = rig_new (2);
+        submit_with_surplus (&rig, 0);
+        rig.core->admission->lost_ns = 3600 * PXI_SECOND;
+        advance (&rig, minutes * 60 * PXI_SECOND);
+        hand_as (&rig, 1, (pxi_resources){.cpus = 2});
+        hand_as (&rig, 2, (pxi_resources){.cpus = 1});
+        cr_assert_eq (await (&rig, PXI_DO_RUN, 100) != NULL, minutes < 10);
+        rig_free (&rig);
+    }
+}
+
+Test (core_resources, the_reason_begins_with_what_a_subtask_waits_for)
+{
+    char why[128];
+    struct rig rig = rig_waiting ();
+    beside (&rig, (pxi_host_use){.gpus = 3, .busy_gpus = 3});
+    hand (&rig, ONE_GPU);
+    pxi_core_why (rig.core, rig.now_ns, why, sizeof why);
+    cr_assert_str_eq (why, "waits for 1 CPU and 1 GPU to be free (1 queued)");
     rig_free (&rig);
 }
 

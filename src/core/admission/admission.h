@@ -20,7 +20,7 @@ typedef struct pxi_admission {
     uint32_t n_withheld; /* CPUs that ordinary subtasks must leave for a drain */
     pxi_resources drain;
     uint64_t drain_ticket;
-    bool drains_wide; /* for a subtask of several CPUs */
+    bool drains_wide; /* for a subtask of several CPUs, or against those of neighbours */
     bool has_neighbours, expects_hosts;
     bool keeps_slots; /* `flag` of PXI_EV_NEIGHBOURS: their drains do not stop ordinary subtasks */
     pxi_host_use beside;

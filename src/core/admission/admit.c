@@ -24,6 +24,8 @@ enum {
 };
 #define CONFIRM_NS PXI_MS /* until the neighbours' leases of the same moment are known */
 #define RETRY_NS (10 * PXI_MS)
+#define PAUSE_MAX_NS (600 * PXI_SECOND)
+#define CROWDED_NS (10 * PXI_SECOND) /* until a claim may share a CPU */
 #define RUN_MAX_NS (3600 * PXI_SECOND)
 
 typedef struct candidate {
@@ -41,6 +43,7 @@ typedef struct pass {
     pxi_space free, lent; /* `lent` is for nested subtasks */
     bool has_lender;
     uint32_t cpus, n_unmet; /* free, and wanted by ordinary subtasks */
+    uint32_t shared_cpus;   /* n_shared (), less the drains */
     pxi_resources drain;
     const candidate *short_of_cpus; /* the first one that drains them */
     bool has_senior;
@@ -216,6 +219,24 @@ static bool admit (pxi_core *core, const candidate *one, uint64_t gpus)
 
 /* ---- choosing -------------------------------------------------------------------------------- */
 
+/* Neighbours may never drain their tasks of one CPU. If they use all CPUs, one sized task at a time runs beside them.
+ * Return the CPUs that it can choose from. */
+static uint32_t n_shared (const pxi_core *core)
+{
+    if (core->n_beside < core->self.slots || core->admission->n_leases ||
+        PXI_LIST_FIND (const pxi_job, job, in_core, &core->all_jobs, job->sized->n_granted))
+        return 0;
+    return pxi_above (core->self.slots, core->admission->beside.cpus + pxi_slots_promised (core));
+}
+
+/* Return whether the candidate could starve without such a CPU. A ticket is the time at which its drain began. */
+static bool may_share (const pxi_core *core, const candidate *one)
+{
+    const uint64_t ticket = core->admission->drain_ticket;
+    return (resumes (one) || is_nested (one) || one->demand.is_overdue) &&
+           (!one->master || (ticket && core->now_ns >= ticket + CROWDED_NS));
+}
+
 /* Keep these resources from all later candidates. */
 static void keep (const pxi_core *core, pass *in, const pxi_resources *size)
 {
@@ -226,6 +247,7 @@ static void keep (const pxi_core *core, pass *in, const pxi_resources *size)
     in->free.gpus &= ~gpus;
     in->free.memory_mib = pxi_above (in->free.memory_mib, size->memory_mib);
     in->cpus = pxi_above (in->cpus, size->cpus);
+    in->shared_cpus = pxi_above (in->shared_cpus, size->cpus);
     in->drain.gpus = (uint8_t)pxi_min (in->drain.gpus + size->gpus, core->config.n_gpus);
     in->drain.memory_mib =
         pxi_min ((uint64_t)in->drain.memory_mib + size->memory_mib, core->config.memory_mib);
@@ -276,9 +298,8 @@ static bool is_due (const pxi_core *core, const candidate *one)
 static bool may_become_senior (const pxi_core *core, const candidate *one)
 {
     const pxi_admission *all = core->admission;
-    return core->now_ns >=
-           all->drained_ns +
-               all->lost_ns * (one->demand.is_overdue ? OVERDUE_PAUSE_FACTOR : PAUSE_FACTOR);
+    const uint64_t factor = one->demand.is_overdue ? OVERDUE_PAUSE_FACTOR : PAUSE_FACTOR;
+    return core->now_ns >= all->drained_ns + pxi_min (all->lost_ns * factor, PAUSE_MAX_NS);
 }
 
 /* The user is over its share with this candidate. Its other jobs wait, too, or they would keep it there. */
@@ -298,7 +319,8 @@ static const candidate *choose_equal (pxi_core *core, pass *in, const candidate 
         const bool is_its_turn = is_due (core, one), drains = is_its_turn && one->demand.may_drain;
         if (!has_space (core, in, one, drains, gpus))
             continue;
-        if (one->cpus + (is_user_due && is_its_turn ? 0 : in->n_unmet) <= in->cpus &&
+        const uint32_t cpus = in->shared_cpus && may_share (core, one) ? 1 : in->cpus;
+        if (one->cpus + (is_user_due && is_its_turn ? 0 : in->n_unmet) <= cpus &&
             (!one->account->defers || resumes (one)))
             return one;
         if (!drains || waiting)
@@ -392,7 +414,8 @@ static void begin_pass (pxi_core *core, pass *in, pxi_claimant *claimants)
     *in = (pass){.all = in->all,
                  .free = pxi_ledger_space (core, false),
                  .lent = pxi_ledger_space (core, true),
-                 .cpus = pxi_ledger_free_cpus (core)};
+                 .cpus = pxi_ledger_free_cpus (core),
+                 .shared_cpus = n_shared (core)};
     const pxi_host_use own = pxi_core_host_use (core);
     in->has_lender = own.memory_mib != own.busy_memory_mib ||
                      all->beside.memory_mib != all->beside.busy_memory_mib ||
@@ -412,7 +435,8 @@ static void end_pass (pxi_core *core, const pass *in)
     pxi_admission *all = core->admission;
     const bool drains = in->drain.cpus || in->drain.memory_mib || in->drain.gpus;
     all->drain = in->drain;
-    all->drains_wide = in->short_of_cpus && in->short_of_cpus->cpus > 1;
+    all->drains_wide =
+        in->short_of_cpus && (in->short_of_cpus->cpus > 1 || all->beside.cpus >= core->self.slots);
     all->n_withheld += in->drain.cpus;
     all->n_idle = in->has_senior ? pxi_ledger_free_cpus (core) : 0;
     if (!drains)
@@ -442,7 +466,8 @@ static uint64_t admit_all (pxi_core *core, pxi_claimant *claimants)
         begin_pass (core, &in, claimants);
         const candidate *chosen = choose (core, &in, true, &gpus);
         if (chosen || (chosen = choose (core, &in, false, &gpus))) {
-            if (chosen->cpus + pxi_slots_uncertain (core) > pxi_ledger_free_cpus (core)) {
+            if (chosen->cpus + pxi_slots_uncertain (core) >
+                pxi_ledger_free_cpus (core) + n_shared (core)) {
                 next_ns = hold_until (core, core->now_ns + PXI_REVOKE_NS);
                 break;
             }

@@ -15,6 +15,7 @@
 #include "core/estimate.h"
 #include "core/fit.h"
 #include "core/members/view.h"
+#include "core/permit.h"
 #include "core/pick.h"
 #include "core/place.h"
 #include "core/programs/programs.h"
@@ -271,6 +272,7 @@ void pxi_demand_seek (pxi_core *core, pxi_job *job)
         look_at (job, sized->told_ns + TELL_EACH_NS * core->n_view);
     if (sized->n_queued && core->now_ns >= sized->due_ns) {
         list_workers (core, job);
+        pxi_sized_skip_full (job);
         uint32_t n_failed = 0;
         while (n_failed < FAILED_MAX && fail_one (core, job))
             n_failed++;
@@ -385,6 +387,8 @@ static pxi_message *dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const 
         return NULL;
     }
     pxi_adapt_widen (core, subtask->branch, 1);
+    pxi_sized_skip_full (job);
+    pxi_permit_end_pause (core, job);
     *spec = subtask->spec;
     SAY (core, "%s has room -> s%llu.%u sent", pxi_core_name (to), SAY_KEY (spec->key));
     return SEND (core, to, PXI_DISPATCH, .lease = offer->lease, .attempts = spec, .n_attempts = 1,

@@ -15,6 +15,7 @@ enum {
     /* A queue is overdue when the job's running subtasks were replaced so often without it. */
     OVERDUE_TURNS = 2,
     OVERDUE_MIN = 4,
+    SEARCHED_MAX = 64, /* waiting subtasks of a branch, for one of a given queue */
 };
 #define AVOID_NS PXI_SECOND /* for which other peers come first after a crash */
 
@@ -167,6 +168,35 @@ bool pxi_sized_may_fit (const pxi_core *core, const pxi_subtask *subtask, const 
                          pxi_size_fits (&worker->capacity, &subtask->spec.resources));
 }
 
+/* Return a subtask of the queue whose branch is below its number; NULL = none was found. */
+static pxi_subtask *find_below_number (const pxi_job *job, const pxi_size_queue *queue)
+{
+    PXI_LIST_EACH_OF (const pxi_branch, branch, in_job, &job->away.branches) {
+        uint32_t n = 0;
+        PXI_LIST_EACH_OF (pxi_subtask, subtask, in_branch, &branch->subtasks) {
+            if (pxi_branch_full (branch) || n == SEARCHED_MAX)
+                break;
+            if (subtask->queue == queue)
+                return subtask;
+            n += subtask->state == SUBTASK_QUEUED;
+        }
+    }
+    return NULL;
+}
+
+void pxi_sized_skip_full (pxi_job *job)
+{
+    PXI_LIST_EACH_OF (pxi_size_queue, queue, base.in_job, &job->sized->queues) {
+        const pxi_branch *branch = pxi_sized_first (queue)->branch;
+        pxi_subtask *other =
+            branch->held && pxi_branch_full (branch) ? find_below_number (job, queue) : NULL;
+        if (!other)
+            continue;
+        pxi_list_remove (&other->in_sized);
+        pxi_list_add_first (&queue->base.recipes, &other->in_sized);
+    }
+}
+
 /* Return whether the first subtask of the queue may start at the peer now. If it may later, the job looks again. */
 static bool may_start (pxi_core *core, const pxi_size_queue *queue, const pxi_peer *peer)
 {
@@ -248,6 +278,5 @@ void pxi_sized_why (const pxi_job *job, char *text, uint32_t text_size)
     const pxi_subtask *first =
         pxi_sized_first (PXI_LIST_ENTRY (job->sized->queues.next, pxi_size_queue, base.in_job));
     pxi_size_print (&first->spec.resources, size, sizeof size);
-    snprintf (text, text_size, "%u subtasks wait: no usable host has %s free", job->sized->n_queued,
-              size);
+    snprintf (text, text_size, "waits for %s to be free (%u queued)", size, job->sized->n_queued);
 }
