@@ -62,3 +62,10 @@ Test (top, wraps_notes_only_while_no_row_has_to_go)
     text_row (&text, "c\fone two three four");
     expect_shown (6, 12, "JOB\na    fits\nb\n  one two\n  three four\nc    one two");
 }
+
+Test (top, leaves_room_for_the_reason_of_a_failure)
+{
+    text_section (&text, 1, "JOB\f");
+    text_row (&text, "a-name-that-fills-nearly-the-whole-line\fexit code 3");
+    expect_shown (2, 40, "JOB\na-name-that-f~he-whole-line exit code 3");
+}

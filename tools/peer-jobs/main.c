@@ -152,10 +152,13 @@ static void print_job (const px_job_info *job, const pxi_description *about, uin
 
 static void print_tasks (const char *title, const pxi_task_usage *tasks)
 {
-    for (const pxi_task_usage *at = tasks; at < tasks + PXI_DESCRIBED_MAX && at->number; at++)
-        printf ("  %-9s task %" PRIu64 " on %s: %.2f s, CPU %.2f s, memory %.1f MiB\n",
-                at == tasks ? title : "", at->number, at->peer, (double)at->run_ns / 1e9,
-                (double)at->cpu_ns / 1e9, (double)at->memory_bytes / (1 << 20));
+    for (const pxi_task_usage *at = tasks; at < tasks + PXI_DESCRIBED_MAX && at->number; at++) {
+        printf ("  %-9s task %" PRIu64 " on %s: %.2f s, CPU %.2f s", at == tasks ? title : "",
+                at->number, at->peer, (double)at->run_ns / 1e9, (double)at->cpu_ns / 1e9);
+        if (at->memory_bytes)
+            printf (", memory %.1f MiB", (double)at->memory_bytes / (1 << 20));
+        putchar ('\n');
+    }
 }
 
 static void print_details (const pxi_description *about)
@@ -165,11 +168,14 @@ static void print_details (const pxi_description *about)
                 (double)about->cpu_max_ns / 1e9);
     print_tasks ("largest:", about->heaviest);
     print_tasks ("latest:", about->latest);
+    if (about->code != PX_OK && about->code != PX_ECANCELLED)
+        printf ("  error:    %s\n", px_err_text ((px_err)about->code));
     if (about->unused[0])
         printf ("  hosts:    %s\n", about->unused);
     for (size_t i = 0; i < PXI_DESCRIBED_MAX && about->errors[i].summary[0]; i++) {
         const pxi_task_error *error = &about->errors[i];
-        printf ("  failed:   task %" PRIu64 " on %s", error->task.number, error->task.peer);
+        printf ("  failed:   task %" PRIu64 "%s%s", error->task.number,
+                error->task.peer[0] ? " on " : "", error->task.peer);
         print_time (" at ", error->at_s);
         printf (": %s\n", error->summary);
         for (const char *line = error->detail; *line; line += *line == '\n') {
@@ -250,7 +256,10 @@ int main (int argc, char **argv)
     if (!asked_read (&TABLE, argc, argv, &settings, &settings.asked, &code))
         return code;
     files_raise_limit ();
-    const pxi_status_question question = {.addresses = settings.asked.join.items,
+    const pxi_status_question finished = {
+        .about = PXI_STATUS_FINISHED, .answer = pxi_listing_take_finished, .context = &listing};
+    const pxi_status_question question = {.next = settings.show ? &finished : NULL,
+                                          .addresses = settings.asked.join.items,
                                           .n_addresses = settings.asked.join.n,
                                           .is_any_enough = settings.asked.is_any_enough,
                                           .reach = true,
@@ -286,6 +295,6 @@ int main (int argc, char **argv)
     pxi_listing_fini (&listing);
     if (n_shown || !settings.show)
         return EXIT_DONE;
-    output_tell ("peer-jobs: --show: no job has this name or id; --all lists all jobs\n");
+    output_tell ("peer-jobs: --show: no job has this name or id; see --all, or peer-top\n");
     return EXIT_NOBODY;
 }

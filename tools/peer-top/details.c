@@ -10,7 +10,7 @@ void failures_write (const struct top *top, struct text *text)
     char age[16];
     json_t *failures = failures_join (&top->cluster, top->jobs, top->finished, top->now_ms),
            *failure;
-    text_section (text, 2, "FAILED TASK\vPEER\v>AGO\v>TRY");
+    text_section (text, 2, "FAILED TASK\vPEER\v>AGO\v>TRY\f");
     for (size_t i = 0; (failure = json_array_get (failures, i)); i++) {
         const char *name = top_kind (top, failure), *peer = text_of (failure, "peer"),
                    *job = text_of (failure, "job_name");
@@ -25,13 +25,15 @@ void failures_write (const struct top *top, struct text *text)
     json_decref (failures);
 }
 
-static void write_error (const json_t *description, const json_t *error, struct text *text)
+static void write_error (const struct top *top, const json_t *description, const json_t *error,
+                         struct text *text)
 {
     const char *at = text_of (error, "detail"), *peer = text_of (error, "peer");
     text_row (text, "%s #%lld%s%s:\f%s", text_of (description, "name"),
               top_number (error, "number"), *peer ? " on " : "", peer, text_of (error, "summary"));
     if (!*at)
-        text_row (text, "\f(no output, or it needs the cluster's key)");
+        text_row (text, "\f(no standard error was recorded%s)",
+                  top->has_key ? "; see the job's own output" : ", or it needs a cluster key");
     for (const char *end; *at; at = end + (*end != '\0')) {
         end = strchrnul (at, '\n');
         text_row (text, "\f%.*s", (int)(end - at), at);
@@ -60,7 +62,7 @@ void errors_write (const struct top *top, struct text *text)
     for (size_t i = 0; (description = json_array_get (sorted, i)); i++) {
         for (size_t k = 0; (error = json_array_get (json_object_get (description, "errors"), k));
              k++)
-            write_error (description, error, text);
+            write_error (top, description, error, text);
     }
     json_decref (sorted);
     json_decref (wanted);

@@ -95,6 +95,7 @@ static px_err ask (const struct settings *settings, struct top *top, char *why)
                                           .timeout_ns = ASK_NS,
                                           .answer = collect,
                                           .context = top->answers};
+    top->has_key = question.key != NULL;
     json_array_clear (top->answers);
     json_object_clear (top->activity);
     json_object_clear (top->errors);

@@ -166,8 +166,12 @@ static void shrink (struct layout *layout, uint32_t n_columns)
 static struct layout lay_out (const struct section *section, uint32_t n_columns)
 {
     struct layout layout = {.title = split (section->title ? section->title : ""), .gap = 2};
+    const bool reserves = section->title && strchr (section->title, '\f');
+    uint32_t reserved = 0;
     for (uint32_t k = 0; k < section->n; k++) {
         const struct row row = split (section->rows[k]);
+        if (reserves && width_of (row.note) + layout.gap > reserved)
+            reserved = width_of (row.note) + layout.gap;
         for (uint32_t i = 0; i < row.n; i++) {
             const uint32_t width = width_of (row.cells[i]);
             layout.widths[i] = width > layout.widths[i] ? width : layout.widths[i];
@@ -180,7 +184,7 @@ static struct layout lay_out (const struct section *section, uint32_t n_columns)
         if (layout.widths[i] && name->size > layout.widths[i])
             layout.widths[i] = (uint32_t)name->size;
     }
-    shrink (&layout, n_columns);
+    shrink (&layout, n_columns - (reserved < n_columns / 3 ? reserved : n_columns / 3));
     return layout;
 }
 

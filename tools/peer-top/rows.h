@@ -2,7 +2,8 @@
  *
  * A section is a table. In its title and rows, \v separates cells, and \f begins a note after the last cell. A column
  * whose title begins with '>' is aligned right, and is never shortened. A column without any values is left out. A note
- * that does not fit beside its row goes onto indented lines below. */
+ * that does not fit beside its row goes onto indented lines below. If the title ends with \f, the columns leave up to a
+ * third of the width for the notes. */
 #ifndef TOOLS_PEER_TOP_ROWS_H
 #define TOOLS_PEER_TOP_ROWS_H
 

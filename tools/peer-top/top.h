@@ -15,6 +15,7 @@ struct top {
     struct cluster cluster;  /* joined from what they tell of their activity */
     json_t *jobs, *finished; /* joined from `cluster` */
     uint32_t n_jobs_cut;
+    bool has_key;
     json_t *errors;    /* as of errors_take () */
     bool shows_errors; /* these are shown in place of the tables */
     uint64_t now_ms;

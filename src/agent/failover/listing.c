@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "agent/monitor/status.h"
+#include "base/number.h"
 #include "wire/id.h"
 #include "wire/text.h"
 
@@ -20,6 +21,7 @@ enum { FIRST_ROOM = 256, JOBS_MAX = 1 << 20 };
 typedef struct pxi_listed_job {
     px_job_info info;
     json_t *description; /* NULL = none */
+    bool is_summary;     /* from PXI_STATUS_FINISHED */
     uint32_t weight;     /* place in `parts`, from 1 */
     uint32_t order;      /* by which equal entries of one job are sorted */
 } pxi_listed_job;
@@ -214,6 +216,39 @@ void pxi_listing_take (void *context, const char *address, const json_t *answer)
     json_decref (roster);
     pxi_listing_add_users (&listing->users, answer);
     listing->n_left_out += number_of (answer, "roster_left_out");
+}
+
+/* Return whether a peer has the job's root, a replica or its outcome. Each is more reliable than a summary. */
+static bool is_held (const pxi_listing *listing, const char *id)
+{
+    for (uint32_t i = 0; i < listing->n && !listing->jobs[i].is_summary; i++) {
+        const pxi_listed_job *at = &listing->jobs[i];
+        if (strcmp (at->info.id, id) == 0 && at->info.state != PX_JOB_LOST &&
+            strcmp (parts[at->weight - 1].name, "works") != 0)
+            return true;
+    }
+    return false;
+}
+
+void pxi_listing_take_finished (void *context, const char *address, const json_t *answer)
+{
+    pxi_listing *listing = context;
+    const json_t *entry;
+    size_t i;
+    json_array_foreach (json_object_get (answer, "finished"), i, entry) {
+        pxi_job_id id;
+        uint64_t secret;
+        const uint32_t at = listing->n;
+        if (pxi_id_read (text_of (entry, "id"), &id, &secret, NULL) == PX_OK &&
+            !is_held (listing, text_of (entry, "id")))
+            take_job (listing, id, text_of (entry, "state"), entry);
+        if (listing->n == at)
+            continue;
+        pxi_listed_job *added = &listing->jobs[at];
+        added->is_summary = true;
+        added->info.submitted_s =
+            pxi_above (number_of (added->description, "ended"), number_of (entry, "run_ms") / 1000);
+    }
 }
 
 /* ---- joining --------------------------------------------------------------------------------- */

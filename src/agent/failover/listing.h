@@ -23,6 +23,8 @@ typedef struct pxi_listing {
 
 /* Take the answer of a peer to a question about jobs: for pxi_status_question.answer, with the listing as context. */
 void pxi_listing_take (void *listing, const char *address, const struct json_t *answer);
+/* The same for PXI_STATUS_FINISHED, afterwards: add the jobs that have ended without a stored outcome. */
+void pxi_listing_take_finished (void *listing, const char *address, const struct json_t *answer);
 /* Make one entry of what was told of each job, the oldest job first. */
 void pxi_listing_join (pxi_listing *listing);
 /* Return the jobs of an older peer's answer, which tells everything that the peer does, as newer peers tell them. */

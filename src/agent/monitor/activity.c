@@ -54,6 +54,9 @@ static void read_jobs (pxi_agent *agent, pxi_activity_look *look)
         pxi_bystanders_read (agent, job ? job->root : NULL, read->bystanders,
                              sizeof read->bystanders);
     }
+    PXI_LIST_EACH_OF (const pxi_agent_job, job, in_agent, &agent->all_jobs)
+        look->n_roots += pxi_core_root (agent->core, job->id).runs &&
+                         pxi_same_job (pxi_sheets_owner (agent, job->id), job->id);
     free (entries);
 }
 
@@ -71,7 +74,7 @@ static void read_descriptions (pxi_agent *agent, pxi_activity_look *look)
     }
     free (description);
     if (look->since_ms <= agent->look->finished_ms)
-        look->finished = pxi_summaries_finished (agent);
+        look->finished = pxi_summaries_finished (agent, false);
 }
 
 static void read_sheets (pxi_agent *agent, pxi_activity_look *look)

@@ -216,6 +216,10 @@ static void write_jobs (writer *to, json_t *answer)
         to->n_jobs++;
     json_object_set_new (answer, "jobs", list);
     json_object_set_new (answer, "jobs_cut", number (look->n_jobs_there - to->n_jobs));
+    uint32_t n_listed = 0;
+    for (const pxi_activity_job *at = look->jobs; at < look->jobs + to->n_jobs; at++)
+        n_listed += at->entry.runs && pxi_same_job (at->owner, at->entry.job);
+    json_object_set_new (answer, "roots_cut", number (pxi_above (look->n_roots, n_listed)));
 }
 
 /* ---- slots ----------------------------------------------------------------------------------- */

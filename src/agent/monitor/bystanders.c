@@ -15,6 +15,8 @@
 #include "base/print.h"
 #include "wire/text.h"
 
+#define TOO_SMALL "lacks the memory or GPUs that the tasks need"
+
 /* ---- words ----------------------------------------------------------------------------------- */
 
 static uint32_t place_of (const pxi_reasons *reasons, uint64_t peer, uint64_t module)
@@ -90,7 +92,7 @@ static void fill (pxi_agent *agent, const pxi_bystander_look *look, const pxi_ro
     const pxi_agent_job *job = pxi_jobs_find (agent, root->id);
     if (job && job->has_resources && look->cause == PX_BYSTANDER_UNFIT && !why) {
         bystander->cause = PX_BYSTANDER_UNABLE;
-        strcpy (bystander->why, "the program lacks the memory or GPUs that the tasks need");
+        strcpy (bystander->why, "the program " TOO_SMALL);
     } else if (job && job->has_resources && look->cause == PX_BYSTANDER_OLDER) {
         strcpy (bystander->why, "tasks with resources need release 0.5");
     }
@@ -200,7 +202,10 @@ void pxi_bystanders_read_unable (pxi_agent *agent, const pxi_agent_job *job, cha
     px_bystander *all = job->module ? pxi_bystanders_look (agent, &root, &n, &n_there) : NULL;
     for (uint32_t i = 0; all && i < n; i++) {
         const size_t used = strlen (text);
-        if (all[i].cause < PX_BYSTANDER_BUSY || all[i].cause == PX_BYSTANDER_OLDER)
+        if (strcmp (all[i].why, "the program " TOO_SMALL) == 0)
+            pxi_format (text + used, size - used, "%s%s " TOO_SMALL, used ? "; " : "",
+                        all[i].peer_name);
+        else if (all[i].cause < PX_BYSTANDER_BUSY || all[i].cause == PX_BYSTANDER_OLDER)
             pxi_format (text + used, size - used, "%s%s %s%s%s", used ? "; " : "", all[i].peer_name,
                         words[all[i].cause][0], all[i].why[0] ? ": " : "", all[i].why);
     }

@@ -479,15 +479,23 @@ pxi_bytes *pxi_report_pack (json_t *answer, size_t size_max)
     return bytes;
 }
 
+static bool is_about (const pxi_bytes *question, const char *word)
+{
+    return pxi_bytes_size (question) == strlen (word) &&
+           memcmp (pxi_bytes_data (question), word, strlen (word)) == 0;
+}
+
 pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question, bool is_alone,
                             bool is_trusted)
 {
     json_t *errors = make_errors (agent, question, is_alone, is_trusted);
     if (errors)
         return pxi_report_pack (errors, PXI_STATUS_SIZE_MAX);
-    size_t size = sizeof PXI_STATUS_JOBS - 1;
-    bool is_about_jobs = pxi_bytes_size (question) == size &&
-                         memcmp (pxi_bytes_data (question), PXI_STATUS_JOBS, size) == 0;
+    if (is_about (question, PXI_STATUS_FINISHED))
+        return pxi_report_pack (PXI_SET (json_object (), {"id", id_text (agent->id)},
+                                         {"finished", pxi_summaries_finished (agent, is_trusted)}),
+                                PXI_STATUS_SIZE_MAX);
+    const bool is_about_jobs = is_about (question, PXI_STATUS_JOBS);
     return pxi_report_pack (is_about_jobs ? make_roster (agent, is_alone, is_trusted)
                                           : make (agent, is_alone),
                             PXI_STATUS_SIZE_MAX);

@@ -39,7 +39,7 @@ enum { PXI_MONITOR_SUMMARY = 1, PXI_MONITOR_BACKLOG_ASK = 2, PXI_MONITOR_BACKLOG
 
 void pxi_summaries_receive (pxi_agent *agent, const pxi_bytes *body);
 /* Return `finished` and `descriptions` of agent/monitor/status.h. The latter has the jobs whose id has this prefix. */
-struct json_t *pxi_summaries_finished (const pxi_agent *agent);
+struct json_t *pxi_summaries_finished (const pxi_agent *agent, bool with_details);
 struct json_t *pxi_summaries_errors (pxi_agent *agent, const char *prefix, bool with_details);
 void pxi_summaries_fini (pxi_agent *agent);
 
@@ -161,6 +161,7 @@ typedef struct pxi_activity_look {
     uint32_t n_peers, n_known; /* those that the answer names; all */
     pxi_peer_look *peers;
     uint32_t n_jobs, n_jobs_there; /* n_jobs_there: also those for which there was no room */
+    uint32_t n_roots;              /* all that run or wait here, without parts of other jobs */
     pxi_activity_job jobs[PXI_ACTIVITY_JOBS_MAX];
     struct json_t *descriptions, *finished; /* finished NULL = it has not changed */
     uint32_t n_sheets;

@@ -23,6 +23,8 @@
 /* The body of a question about errors. A blank and the id of a job may follow. The answer has id, peers, and
  * descriptions {job id: description} of running and finished jobs with errors. Only a trusted link gets details. */
 #define PXI_STATUS_ERRORS "errors"
+/* The body of a question whose answer has only id and `finished` (see below), with details for a trusted link. */
+#define PXI_STATUS_FINISHED "finished"
 
 enum {
     PXI_FINISHED_KEPT_MS = 3600000, /* time for which a finished job is listed */
@@ -86,6 +88,7 @@ enum {
  *   finished   [{id, name, submitter, user, state, ended_ms, run_ms, description}], the latest first. It is left out if
  *                it has not changed since the question's clock_ms.
  *   jobs_cut   jobs for which there was no room
+ *   roots_cut  those of them whose root runs or waits here, without parts of other jobs
  *   lanes      for each slot, what it has done in the last five minutes, the oldest first: [[kind, job (its place in
  *                `jobs`; -1 = it has ended), begin_ms, end_ms (0 = still runs), n (subtasks that have ended in it)]].
  *                Short tasks that follow each other share a bar. If the question has a clock_ms, bars that have changed

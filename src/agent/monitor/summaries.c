@@ -216,25 +216,25 @@ void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code)
 
 /* ---- for monitors ---------------------------------------------------------------------------- */
 
-/* An application may cancel its job once it has all results. */
+/* As in peer-jobs, failed tasks do not change the state. An application may cancel its job once it has all results. */
 static const char *state_of (const pxi_description *of)
 {
     const bool is_complete =
         of->is_reported && of->counts.is_total && of->counts.done == of->counts.known;
     if (of->code == PX_ECANCELLED && !is_complete)
         return "cancelled";
-    return of->counts.failed || (of->code != PX_OK && of->code != PX_ECANCELLED) ? "failed"
-                                                                                 : "done";
+    return of->code != PX_OK && of->code != PX_ECANCELLED ? "failed" : "done";
 }
 
-json_t *pxi_summaries_finished (const pxi_agent *agent)
+json_t *pxi_summaries_finished (const pxi_agent *agent, bool with_details)
 {
     json_t *list = json_array ();
     PXI_LIST_EACH_OF (const summary, at, in_agent, &agent->look->summaries) {
         if (has_ended (at) && !is_expired (at))
             json_array_insert_new (
                 list, 0,
-                PXI_SET (encode (at, false), {"state", json_string (state_of (&at->description))},
+                PXI_SET (encode (at, with_details),
+                         {"state", json_string (state_of (&at->description))},
                          {"ended_ms", json_integer ((json_int_t)at->received_ms)}));
     }
     return list;

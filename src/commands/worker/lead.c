@@ -400,6 +400,8 @@ static px_err wait_for_all (root *in)
     px_outcome outcome;
     px_err err;
     while ((err = px_branch_next (in->branch, &number, &outcome)) == PX_OK) {
+        if (px_task_cancelled (in->task))
+            return PX_ECANCELLED; /* the command was stopped, and has not failed */
         memcpy (&index, in->started.bytes + number * sizeof index, sizeof index);
         entry *of = &in->entries[index];
         const command_result *result = outcome.bytes;

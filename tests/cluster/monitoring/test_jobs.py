@@ -63,6 +63,9 @@ class Cluster:
         return wait_for(lambda: [job for job in self.web.cluster()[among]
                                  if wanted.items() <= job.get('description', {}).items()])[0]
 
+    def listed(self, *options):
+        return wait_for(lambda: harness.run(self.build / 'tools/peer-jobs', *self.join, *options).stdout)
+
     def top(self, pattern, *options):
         """Wait until peer-top prints a line with the pattern. Return all text."""
         text = harness.observe(lambda text: re.search(pattern, text, re.M), lambda: harness.run(
@@ -127,7 +130,10 @@ def test_a_job_that_moves_to_another_peer_has_not_finished(cluster, build):
 def test_the_output_of_a_failure_outlives_its_submitter_and_needs_the_token(cluster, options):
     cluster.run('broken', *options, '--', FAILS, ':::', 0, 7)
     job = cluster.job('broken', 'finished', done=2, failed=1)
-    assert job['state'] == 'failed'
+    assert job['state'] == 'done'
+    shown = cluster.listed('--show', 'broken')
+    assert shown.count('done, 1 failed\n') == 1 and '| <b>secret-42</b>' in shown and ' 0.0 MiB' not in shown
+    wait_for(lambda: len(json.loads(cluster.listed('--all', '--json'))['jobs']) == len(options))
     state = cluster.web.cluster()
     assert [(one['job_name'], one['number']) for one in state['failures']] == [('broken', 2)]
     assert 'secret-42' not in json.dumps(state) + cluster.top('exit code 7')
@@ -135,6 +141,32 @@ def test_the_output_of_a_failure_outlives_its_submitter_and_needs_the_token(clus
     assert cluster.web.ask(url)[0] == 401
     wait_for(lambda: 'secret-42' in cluster.web.ask(url, **cluster.web.token)[1])
     cluster.top('^  <b>secret-42</b>$', '--errors')
+
+
+def test_a_silent_failure_does_not_ask_for_the_key(cluster):
+    cluster.run('silent', '--', 'false', ':::', 1)
+    assert 'key' not in cluster.top('no standard error was recorded', '--errors')
+
+
+def test_cancelled_commands_have_not_failed(cluster, build):
+    job = cluster.run('stopped', '--detach', '--cpus', 2, '--', 'sleep', ':::', 600, 600, 600).stdout.strip()
+    wait_for(lambda: cluster.job('stopped')['description']['running'])
+    harness.run(build / 'tools/peer-run', *cluster.join, '--cancel', job, check=True)
+    ended = cluster.job('stopped', 'finished')['description']
+    assert (ended['done'], ended['failed'], ended['errors']) == (0, 0, [])
+
+
+def test_a_job_that_fits_no_host_says_so(cluster):
+    cluster.run('big', '--detach', '--memory', '900000G', '--', 'echo', ':::', 1)
+    cluster.job('big', 'finished', done=0, failed=0)
+    shown = cluster.listed('--show', 'big')
+    assert '  error: ' in shown and 'cancelled' not in shown
+
+
+def test_jobs_that_peers_leave_out_are_counted_once(cluster):
+    for _ in range(130):
+        assert cluster.run('later', '--detach', '--at', '+1h', '--', 'true', ':::', 1).returncode == 0
+    wait_for(lambda: (state := cluster.web.cluster())['jobs_cut'] == 130 - len(state['jobs']) > 0)
 
 
 def test_without_a_key_other_hosts_get_no_output(build, scratch, lan):
@@ -146,6 +178,9 @@ def test_without_a_key_other_hosts_get_no_output(build, scratch, lan):
         harness.run(build / 'tools/peer-run', '--join', daemon.address, '--', FAILS, ':::', 7, host=here, cwd=scratch)
         wait_for(lambda: 'secret-42' in errors(here))
         assert 'secret-42' not in wait_for(lambda: 'exit code 7' in (text := errors(there)) and text)
+        show = build / 'tools/peer-jobs', '--show', 'echo', '--join', daemon.address
+        shown = wait_for(lambda: harness.run(*show, host=there).stdout)
+        assert 'exit code 7' in shown and 'secret-42' not in shown
 
 
 def test_usage_is_the_commands_own_and_small_jobs_do_not_displace_it(cluster):

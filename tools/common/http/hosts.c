@@ -18,7 +18,7 @@ static const char *const kept[] = {"name",        "id",           "version",
                                    "guest",       "host",         "host_id",
                                    "user",        "shares_host",  "slow",
                                    "users",       "descriptions", "finished",
-                                   "resources"};
+                                   "resources",   "roots_cut"};
 
 bool cluster_init (struct cluster *cluster)
 {

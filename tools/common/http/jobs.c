@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "cli/job_json.h"
 #include "common/http/cluster.h"
 
@@ -285,6 +286,20 @@ static void drop_subtask_count (json_t *job)
         json_object_set_new (job, "why", json_sprintf ("tasks %s", rest + sizeof word - 1));
 }
 
+/* Count the jobs that no peer had room for. A peer's `jobs_cut` includes replicas and outcomes, so add up the roots,
+ * except for those that a standby peer has listed. */
+static uint32_t count_unlisted (const struct cluster *cluster, json_t *by_id, uint64_t now_ms)
+{
+    uint64_t n_roots = 0, n_replicas = 0;
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        if (now_ms - cluster->hosts[i]->heard_ms <= silent_after_ms (cluster))
+            n_roots += number_of (cluster->hosts[i]->told, "roots_cut");
+    }
+    for (void *at = json_object_iter (by_id); at; at = json_object_iter_next (by_id, at))
+        n_replicas += (int)number_of (json_object_iter_value (at), "weight") == weigh ("keeps");
+    return (uint32_t)pxi_above (n_roots, n_replicas);
+}
+
 json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
 {
     json_t *by_id = json_object (), *list = json_array (), *hidden = json_object ();
@@ -296,6 +311,7 @@ json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
             join_host (by_id, cluster->hosts[i], silent_ms > silent_after_ms (cluster), hidden);
     }
     json_decref (hidden);
+    *n_cut = count_unlisted (cluster, by_id, now_ms);
     uint32_t n = 0, n_all = (uint32_t)json_object_size (by_id);
     json_t **jobs = calloc (n_all + 1, sizeof *jobs);
     for (void *at = jobs ? json_object_iter (by_id) : NULL; at;
@@ -316,7 +332,7 @@ json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
         count_by_hearsay (jobs[i]);
         count_failed_commands (cluster, jobs[i]);
     }
-    *n_cut = n_all > JOBS_MAX ? n_all - JOBS_MAX : 0;
+    *n_cut += n_all > JOBS_MAX ? n_all - JOBS_MAX : 0;
     free (jobs);
     json_decref (by_id);
     return list;

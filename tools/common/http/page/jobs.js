@@ -80,7 +80,7 @@ function updateJob (item, job, data)
     const [head, progress, why, tasks] = item.children, [title, about, end, cancel] = head.children;
     const ago = (ms) => `${duration (Math.max (ms, 1000))} ago`;
     item.job = job;
-    item.dataset.state = job.state;
+    item.dataset.state = job.state === 'done' && job.description?.failed ? 'failed' : job.state;
     setLabel (title, job);
     title.title = joined (job.id, job.submitter);
     setText (about, joined (whose (job) && `by ${whose (job)}`, job.age_ms && `submitted ${ago (job.age_ms)}`,
