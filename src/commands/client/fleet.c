@@ -383,7 +383,9 @@ void fleet_explain (const fleet *of, int index, char *why, size_t size)
     const char *need = of->lanes[index].terms.need;
     px_job_wait (job, 0, &outcome);
     if (outcome.code == PX_ENOBODY) {
-        if (!px_job_bystanders_print (job, details, sizeof details) && outcome.n_failures)
+        /* The job's own constraint has words that the user did not type, so it is not quoted. */
+        if (!px_job_bystanders_print (job, details, sizeof details) && outcome.n_failures &&
+            !strstr (outcome.failures[0].message, "--need '"))
             pxi_format (details, sizeof details, "%s", outcome.failures[0].message);
         pxi_format (why, size, "no host in reach can run the commands%s%s%s%s",
                     *need ? " and fits --need " : "", need, *details ? ": " : "", details);
