@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import pathlib
+import shutil
 import signal
 import socket
 import struct
@@ -197,7 +198,8 @@ def test_the_calls_of_a_build_are_one_job(build, scratch, lan):
         stack.callback(harness.wait_for, lambda: not harness.dispatchers())
         stack.callback(lambda: harness.signal_all(harness.dispatchers(), signal.SIGTERM))
         join, where = ('--key', key, '--join', worker.address), {'host': here, 'cwd': scratch}
-        compiler = build / 'tools/peer-cc', *join, '--jobs', 1, 'gcc', '-c'
+        gcc = shutil.which('gcc', path=os.defpath)  # not ccache, which would open the gate twice
+        compiler = build / 'tools/peer-cc', *join, '--jobs', 1, gcc, '-c'
         assert harness.run(*compiler, 'bad.c', **where).returncode == 1
         with harness.start(*compiler, 'held.c', **where), open(scratch / 'gate', 'w'):  # it has the local slot
             for _ in range(3):
