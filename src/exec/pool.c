@@ -205,10 +205,20 @@ void pxi_pool_tell_active (pxi_pool *pool)
     pxi_pool_notify (pool, &notice);
 }
 
+static void notify_surplus (pxi_pool *pool, uint32_t count)
+{
+    const pxi_range *range = pxi_chunks_for_devices (pool);
+    pxi_notice notice = PXI_NOTICE (SURPLUS, surplus, count, range ? range->task : 0,
+                                    range ? pxi_cut_left (&range->cut) : 0);
+    change_alert (pool, ALERT_SURPLUS, !count);
+    pxi_pool_notify (pool, &notice);
+}
+
 void pxi_pool_tell_surplus (pxi_pool *pool)
 {
-    if (atomic_load (&pool->alerts) & ALERT_SURPLUS && pxi_pool_surplus (pool))
-        pxi_pool_tell_ranges (pool);
+    uint32_t count = atomic_load (&pool->alerts) & ALERT_SURPLUS ? pxi_pool_surplus (pool) : 0;
+    if (count)
+        notify_surplus (pool, count);
 }
 
 /* The thread takes no more of the subtasks that wait, so they may be surplus. Either this call sees what another thread
@@ -233,12 +243,7 @@ void pxi_pool_tell_none (pxi_pool *pool)
 
 void pxi_pool_tell_ranges (pxi_pool *pool)
 {
-    uint32_t count = pxi_pool_surplus (pool);
-    const pxi_range *range = pxi_chunks_for_devices (pool);
-    pxi_notice notice = PXI_NOTICE (SURPLUS, surplus, count, range ? range->task : 0,
-                                    range ? pxi_cut_left (&range->cut) : 0);
-    change_alert (pool, ALERT_SURPLUS, !count);
-    pxi_pool_notify (pool, &notice);
+    notify_surplus (pool, pxi_pool_surplus (pool));
 }
 
 /* ---- waking (with the lock) ------------------------------------------------------------------ */
