@@ -129,3 +129,20 @@ Test (core, a_slot_is_held_until_the_timer_of_its_lease_has_run)
     cr_assert_eq (n_leases (&rig), 0);
     rig_free (&rig);
 }
+
+Test (core, better_values_of_two_jobs_are_both_sent)
+{
+    struct rig rig = rig_new (1);
+    const pxi_attempt attempt = attempt_of (1, 1);
+    meet (&rig, A);
+    hear (&rig, probe_from (A, 1, &attempt, 1));
+    step (&rig, (pxi_event){.kind = PXI_EV_BETTER, .job = {A, 1}});
+    step (&rig, (pxi_event){.kind = PXI_EV_BETTER, .job = {A, 2}});
+    for (uint64_t job = 1; job <= 2; job++) {
+        const pxi_message *message = sent (&rig, PXI_HANDSHAKE_ACK);
+        cr_assert (message && message->job.number == job);
+        rig.now_ns += 50 * PXI_MS;
+        step (&rig, (pxi_event){.kind = PXI_EV_TICK});
+    }
+    rig_free (&rig);
+}

@@ -226,7 +226,8 @@ static bool take_message (struct run *in, channel_message *message)
     return true;
 }
 
-/* Workers see only the latest request to kill, so the cancelled commands take turns until they have ended. */
+/* Workers see only the latest request to kill, and may miss it. So the cancelled commands take turns until they have
+ * ended. */
 static void kill_next (struct run *in)
 {
     uint64_t first = UINT64_MAX, next = UINT64_MAX;
@@ -241,7 +242,7 @@ static void kill_next (struct run *in)
             next = pxi_min (next, at->item.number);
     }
     in->driver.killed = next < UINT64_MAX ? next : first;
-    in->driver.kill_ns = n > 1 ? px_deadline_ns (KILL_NS) : PX_FOREVER;
+    in->driver.kill_ns = n ? px_deadline_ns (KILL_NS) : PX_FOREVER;
     if (n)
         fleet_kill (in->fleet, (uint32_t)in->driver.killed);
 }

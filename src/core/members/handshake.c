@@ -148,6 +148,8 @@ static void tell_better (pxi_core *core, void *owner)
  * else. */
 void pxi_handshake_better (pxi_core *core, const pxi_event *event)
 {
+    if (pxi_timer_is_set (&core->better_timer) && !pxi_same_job (core->better, event->job))
+        tell_better (core, core); /* a message has the values of one job only */
     core->better = event->job;
     uint64_t next_ns = core->better_ns + BETTER_NS;
     if (!pxi_timer_is_set (&core->better_timer))

@@ -240,3 +240,20 @@ def test_the_lanes_of_unplaced_requests_are_reused(drive, build, scratch):
         assert {driver.completion(n).status for n in range(1, 10)} == {UNPLACED}
         driver.send(request(10, b'x', priority=1, flags=HAS_PRIORITY) + message(END, 0))
         assert driver.completion(10).status == SUCCEEDED and driver.process.wait(harness.TIMEOUT_S) == 9
+
+
+def test_a_cancellation_reaches_its_worker_beside_other_lanes(drive, build, scratch):
+    with harness.workers(build, scratch, [None]) as (worker,):
+        driver = drive('--not-here', cluster=('--join', worker.address))
+        for number in range(1, 12, 4):
+            driver.send(request(number, b'true', priority=number, flags=HAS_PRIORITY))
+            assert driver.completion(number).status == SUCCEEDED
+            os.kill(worker.process.pid, signal.SIGSTOP)  # so it has not accepted the request when that is cancelled
+            try:
+                driver.send(request(number + 1, b'sleep 600') + request(number + 2, b'true', flags=LOCAL))
+                driver.completion(number + 2)
+                driver.send(message(CANCEL, number + 1) + request(number + 3, b'true', flags=LOCAL))
+                driver.completion(number + 3)
+            finally:
+                os.kill(worker.process.pid, signal.SIGCONT)
+            assert driver.completion(number + 1).status == CANCELLED
