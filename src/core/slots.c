@@ -424,14 +424,22 @@ static bool preempt (pxi_core *core, pxi_claimant *all, uint32_t n)
     return true;
 }
 
+/* Return the slots that a thread may still take when the allowance falls to `n`. Those in use count, too: a thread may
+ * have left its slot and taken it again, and the slot looks free between the two reports. */
+static uint32_t n_withdrawn (const pxi_job *job, uint32_t n)
+{
+    return job->runs.n && job->slots.allowed != UINT32_MAX ? pxi_above (job->slots.allowed, n)
+                                                           : n_unused (job, n);
+}
+
 /* The driver does not know a job yet whose runs have all waited so far. */
 static void allow (pxi_core *core, pxi_job *job, uint32_t allowed, uint64_t extra_for)
 {
     if ((job->slots.allowed == allowed && job->slots.extra_for == extra_for) ||
         job->runs.n_waiting == job->slots.sent)
         return;
-    if (n_unused (job, allowed) && !job->slots.extra_for) {
-        const uint32_t n = lacks_grant (job) ? core->self.slots : n_unused (job, allowed);
+    if (n_withdrawn (job, allowed) && !job->slots.extra_for) {
+        const uint32_t n = lacks_grant (job) ? core->self.slots : n_withdrawn (job, allowed);
         core->admission->n_revoked = pxi_min (n_revoked (core) + n, core->self.slots);
         core->admission->revoked_ns = core->now_ns + PXI_REVOKE_NS;
     }
