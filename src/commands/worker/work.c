@@ -37,7 +37,9 @@ px_resources work_read_needs (const command_plan *plan, const void *piece, size_
     if (plan->is_driven)
         work_read_driven (piece, size, &driven);
     needs.cpus += !needs.cpus;
-    return driven.flags & DRIVEN_DROPS ? (px_resources){.cpus = 1} : needs;
+    if (driven.flags & DRIVEN_DROPS)
+        return (px_resources){.cpus = 1};
+    return needs;
 }
 
 bool work_open (work *made, px_task *task, const void *piece, size_t size)

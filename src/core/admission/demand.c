@@ -75,7 +75,8 @@ static void list_workers (pxi_core *core, pxi_job *job)
         if (!worker)
             continue;
         *worker = (pxi_asked_worker){
-            .peer = peer->record.id, .incarnation = peer->record.incarnation, .rank = rank++};
+            .peer = peer->record.id, .incarnation = peer->record.incarnation, .rank = rank};
+        rank++;
         pxi_list_add_last (&sized->workers, &worker->in_job);
     }
 }
