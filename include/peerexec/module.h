@@ -95,21 +95,43 @@ extern const struct px_global_def *const __stop_px_global_defs[]
  * The attribute is on this declaration because C++ does not accept it on the definition of a constant. */
 PX_EXTERN_C __attribute__ ((visibility ("default"))) const px_module_def px_module_v1;
 
+/* px_module_v1 for the headers. Its address is NULL in a program of px_start () that has no PX_MODULE (). */
+static px_module_def px_module_if_defined __attribute__ ((weakref ("px_module_v1"), unused));
+
+/* Return the name of the module. "" stands for the module that px_start () makes for a program without one. */
+PX_INLINE const char *px_module_name (void)
+{
+    const px_module_def *const module = &px_module_if_defined;
+    return module ? module->name : "";
+}
+
 /* The list of tasks that register themselves at program start. C++ templates need it, because they cannot place entries
- * in a linker section. */
-PX_EXTERN_C __attribute__ ((visibility ("hidden"))) const struct px_call_def *px_linked_calls;
+ * in a linker section. In C++, it also exists without PX_MODULE (). */
+PX_EXTERN_C __attribute__ ((visibility ("hidden"), weak)) const struct px_call_def *px_linked_calls;
+#ifdef __cplusplus
+const struct px_call_def *px_linked_calls; /* NOLINT(misc-definitions-in-headers): it is weak */
+#define PX_DEFINE_LINKED_CALLS
+#else
+#define PX_DEFINE_LINKED_CALLS const struct px_call_def *px_linked_calls;
+#endif
+
+#define PX_MODULE_DEF(module_name, module_version)                                                 \
+    {                                                                                              \
+        PX_MODULE_ABI, sizeof (px_module_def), module_name, module_version, __start_px_task_defs,  \
+            __stop_px_task_defs, __start_px_range_defs, __stop_px_range_defs,                      \
+            __start_px_cost_defs, __stop_px_cost_defs, __start_px_catch_defs,                      \
+            __stop_px_catch_defs, __start_px_reuse_defs, __stop_px_reuse_defs,                     \
+            __start_px_global_defs, __stop_px_global_defs, &px_linked_calls                        \
+    }
+
+/* The version of the module that px_start () makes. */
+#define PX_IMPLICIT_VERSION "(no PX_MODULE)"
 
 /** Define the module of a program or shared object. Use this macro exactly once in each program or shared object that
- *  contains tasks, outside any function. */
+ *  contains tasks, outside any function. In a program that calls px_start (), it is optional. */
 #define PX_MODULE(module_name, module_version)                                                     \
-    const struct px_call_def *px_linked_calls;                                                     \
-    const px_module_def px_module_v1 = {                                                           \
-        PX_MODULE_ABI,         sizeof (px_module_def), module_name,                                \
-        module_version,        __start_px_task_defs,   __stop_px_task_defs,                        \
-        __start_px_range_defs, __stop_px_range_defs,   __start_px_cost_defs,                       \
-        __stop_px_cost_defs,   __start_px_catch_defs,  __stop_px_catch_defs,                       \
-        __start_px_reuse_defs, __stop_px_reuse_defs,   __start_px_global_defs,                     \
-        __stop_px_global_defs, &px_linked_calls};
+    PX_DEFINE_LINKED_CALLS                                                                         \
+    const px_module_def px_module_v1 = PX_MODULE_DEF (module_name, module_version);
 
 /** Register a function of type px_task_fn as a task with the same name. In C++, an exception that escapes from the
  *  function makes the task fail. */
@@ -167,8 +189,8 @@ typedef struct px_global_def {
 #define PX_GLOBALS_SIZE_MAX 2048
 
 /** Send the value of a global variable to every host that works on a job. Write `PX_GLOBAL (variable);` after the
- *  variable's definition, in a program that uses px_main (). Without this macro, remote tasks see the variable's
- *  initial value.
+ *  variable's definition, in a program that uses px_start () or px_main (). Without this macro, remote tasks see the
+ *  variable's initial value.
  *
  *  With it, tasks on every host see the value that the variable had when the program submitted their job. Set the
  *  variable before you submit a job, and do not change it while a job runs.

@@ -46,7 +46,7 @@
  *     resources.h  CPUs, memory and GPUs of subtasks
  *     cost.h       what a task can declare about its work
  *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run ()
- *     main.h       px_main (): a complete program with `--px-` options
+ *     main.h       px_start () and px_main (): a program with a peer and `--px-` options
  *     attach.h     jobs that outlive the process that submitted them
  *     talk.h       root tasks that get inputs and tell results while they run
  *     wait.h       blocking calls that return when their task is cancelled

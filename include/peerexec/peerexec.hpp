@@ -292,7 +292,7 @@ result run (px_peer *peer, const function<result, input> &root,
         }
     } held = {nullptr};
     px_outcome outcome;
-    const std::string name = std::string (px_module_v1.name) + "." + root.name;
+    const std::string name = std::string (px_module_name ()) + "." + root.name;
     check (px_job_submit (peer, name.c_str (), bytes_of<input>::data (in),
                           bytes_of<input>::size (in), options, &held.job));
     check (px_job_wait (held.job, PX_FOREVER, &outcome));

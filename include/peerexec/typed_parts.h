@@ -156,7 +156,7 @@ PX_INLINE px_where px_where_peer (px_peer *peer)
 {
     px_where where = {NULL, NULL, NULL};
     where.peer = peer;
-    where.module = px_module_v1.name;
+    where.module = px_module_name ();
     return where;
 }
 

@@ -84,7 +84,7 @@ def table_of_programs(program: pathlib.Path) -> Table:
     options = [Option(name, [], 'text', argument, about, 0, 0)
                for name, argument, about in re.findall(r'^  --(\S+)(?: (\S+))?  +(.*)', lines, re.M)]
     assert len(options) == len(lines.splitlines())
-    purpose = purpose.replace('This program', 'A C or C++ program that uses PX_PROGRAM or px_main ()')
+    purpose = purpose.replace('This program', 'A C or C++ program that uses px_start (), PX_PROGRAM or px_main ()')
     return Table('PROGRAM', usage[usage.index('[--px-'):], purpose, options, epilogue, [])
 
 

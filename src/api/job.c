@@ -209,6 +209,7 @@ static void end_for_program (px_job *job, const px_outcome *outcome)
         check_globals (peer, pxi_globals_end, px_job_shares (job, NULL, 0) > 1);
     pxi_log_deliver (pxi_agent_log (peer->agent), PXI_LOG_DELIVER_NS);
     pxi_console_end (peer->console, outcome);
+    peer->n_unfinished--;
 }
 
 static px_err submit_task (px_peer *peer, const char *task, const void *input, size_t input_size,
@@ -252,7 +253,9 @@ static px_err submit_task (px_peer *peer, const char *task, const void *input, s
     char unused[PX_WHY_SIZE];
     if (peer->globals)
         check_globals (peer, pxi_globals_begin, pxi_agent_wait_peers (agent, 1, 0) == PX_OK);
+    peer->n_unfinished++; /* before a task can call exit () */
     err = submit (peer, root, input, input_size, options, job_p);
+    peer->n_unfinished -= err != PX_OK;
     if (err == PX_OK)
         (*job_p)->program = peer->console ? peer : NULL;
     else if (peer->globals)

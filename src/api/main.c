@@ -1,6 +1,7 @@
-/* px_main: one program that is its own job and its own cluster. A program's main, in all but its
- * place: it handles signals while it serves, prints what is wrong with its options, and starts
- * copies of the program itself. */
+/* The life of a program's peer, for px_main () and px_start (). This file does what only a program's main () may do: it
+ * handles signals while it serves, prints what is wrong with its options, and starts copies of the program itself. */
+#include "api/main.h"
+
 #include <dlfcn.h>
 #include <errno.h>
 #include <limits.h>
@@ -20,17 +21,10 @@
 
 #include "api/fault.h"
 #include "api/joining.h"
-#include "api/main_settings.h"
 #include "api/peer.h"
-#include "api/try.h"
-#include "api/up.h"
-#include "base/child.h"
 #include "core/limits.h"
-#include "module/globals.h"
 #include "store/rendezvous.h"
 
-enum { RESULTS_MIB_DEFAULT = 64 };
-enum { EXIT_OPEN = 1, EXIT_USAGE = 2, EXIT_NOBODY = 5, EXIT_IMPURE = 6 };
 #define DRAIN_NS (5 * PXI_SECOND)
 #define WANTED_NS (2 * PXI_SECOND) /* for the peers that are wanted to be heard of */
 #define START_NS (10 * PXI_SECOND) /* for the local copies to join */
@@ -70,19 +64,24 @@ static void print_line (void *context, px_log_level level, const char *scope, co
 {
     main_settings *settings = context;
     bool is_want = strcmp (scope, "want") == 0; /* "help" follows if any peer is there */
+    bool is_help = is_want || strcmp (scope, "help") == 0;
     bool is_impure = strcmp (scope, "impure") == 0;
+    pthread_mutex_lock (&settings->lock);
     settings->lacks_peers |= is_want;
     settings->has_impure |= is_impure;
+    if (is_help)
+        snprintf (settings->help, sizeof settings->help, "%s", text);
+    pthread_mutex_unlock (&settings->lock);
     bool is_noted = settings->is_tried && level <= PX_LOG_WARNING;
     if (is_noted)
         pxi_try_note (scope, text);
-    if (is_want || strcmp (scope, "help") == 0)
-        snprintf (settings->help, sizeof settings->help, "%s", text);
-    else if (level <= PX_LOG_ERROR || is_noted || is_impure || strcmp (scope, "verify") == 0 ||
-             strcmp (scope, "results") == 0 || is_tuning_shown (settings, level, scope) ||
-             (level <= PX_LOG_WARNING &&
-              (strcmp (scope, "cluster") == 0 || strcmp (scope, "globals") == 0 ||
-               strcmp (scope, "unchecked") == 0)))
+    if (is_help)
+        return;
+    if (level <= PX_LOG_ERROR || is_noted || is_impure || strcmp (scope, "verify") == 0 ||
+        strcmp (scope, "results") == 0 || is_tuning_shown (settings, level, scope) ||
+        (level <= PX_LOG_WARNING &&
+         (strcmp (scope, "cluster") == 0 || strcmp (scope, "globals") == 0 ||
+          strcmp (scope, "unchecked") == 0 || strcmp (scope, "loop") == 0)))
         fprintf (stderr, "%s: %s\n", settings->rest[0], text);
 }
 
@@ -143,12 +142,12 @@ typedef struct peer_paths {
 } peer_paths;
 
 /* Have tasks run as those of a cluster do: in executors, which start this program again, and may crash. */
-static void use_executor (px_peer_options *given, peer_paths *paths)
+static void use_executor (px_peer_options *given, peer_paths *paths, const px_module_def *module)
 {
     ssize_t length = readlink ("/proc/self/exe", paths->program, PATH_MAX - 1);
     paths->program[length > 0 ? length : 0] = '\0';
     find_program ("px_exec", paths->executor);
-    paths->modules[0] = paths->program;
+    paths->modules[0] = module ? paths->program : NULL;
     paths->modules[1] = NULL;
     given->module = NULL;
     given->modules = paths->modules;
@@ -203,7 +202,7 @@ static px_peer *open_peer (main_settings *from, const px_module_def *module)
     find_program ("px_device", paths.device_helper);
     given.device_helper = paths.device_helper;
     if (numbers[SERVE] && (from->is_tried || numbers[PROCESSES]))
-        use_executor (&given, &paths);
+        use_executor (&given, &paths, module);
     if (numbers[SERVE] && from->is_tried)
         pxi_try_watch (paths.executor);
     else
@@ -234,12 +233,12 @@ static px_peer *open_peer (main_settings *from, const px_module_def *module)
 }
 
 /* With --px-processes, only roots run in this process. A second peer has the slots of this host, in executors. */
-static px_peer *open_processes (main_settings *from, px_peer *first)
+static px_peer *open_processes (main_settings *from, const px_module_def *module, px_peer *first)
 {
     peer_paths paths;
     const char *join[] = {px_peer_address (first), NULL};
     px_peer_options given = options_of (from);
-    use_executor (&given, &paths);
+    use_executor (&given, &paths, module);
     given.join = join;
     given.guest_of = px_peer_name (first);
     given.return_output = 1;
@@ -332,19 +331,53 @@ static void end_copies (pxi_child *copies, unsigned long n)
         end_copy (&copies[i], deadline_ns);
 }
 
-/* Begin the check for forgotten global variables. NULL = out of memory. */
-static pxi_globals *watch_globals (const main_settings *from, const px_peer *peer,
-                                   const px_module_def *module)
+/* ---- the session ----------------------------------------------------------------------------- */
+
+/* Begin the check for forgotten global variables. A faulty module is reported when the peer opens. */
+static void watch_globals (pxi_session *session)
 {
-    const pxi_module *own =
-        module ? pxi_registry_find (pxi_agent_registry (peer->agent), module->name) : NULL;
-    pxi_globals *globals =
-        own ? pxi_globals_new (own, from->rest + (&px_program_init ? from->n_rest : 1),
-                               from->texts[KEEP_RESULTS] != NULL)
-            : NULL;
-    if (own && !globals)
+    const main_settings *from = &session->settings;
+    if (!session->module || pxi_module_known (session->module, NULL, &session->own, NULL) != PX_OK)
+        return;
+    pxi_kept_close (&session->own->file); /* the application may close all descriptors */
+    session->globals =
+        pxi_globals_new (session->own, from->rest + (&px_program_init ? from->n_rest : 1),
+                         from->texts[KEEP_RESULTS] != NULL);
+    if (!session->globals)
         fprintf (stderr, "%s: cannot check global variables: out of memory\n", from->rest[0]);
-    return globals;
+}
+
+bool pxi_session_init (pxi_session *session, int argc, char **argv, const px_module_def *module,
+                       int *code)
+{
+    *session = (pxi_session){.module = module};
+    main_settings *settings = &session->settings;
+    *code = pxi_main_settings_init (settings, argc, argv);
+    if (*code)
+        return false;
+    if (settings->numbers[HELP]) {
+        *code = pxi_main_settings_help (argv[0]) ? 0 : EXIT_OPEN;
+        return false;
+    }
+    if (!settle_trial (settings)) {
+        *code = pxi_try (argv[0], argv, "--px-with");
+        return false;
+    }
+    if (!settings->n_hosts)
+        pxi_main_settings_find_key (settings);
+    if (settings->numbers[SERVE]) {
+        *code = serve (settings, module);
+        return false;
+    }
+    watch_globals (session);
+    return true;
+}
+
+void pxi_session_fini (pxi_session *session)
+{
+    pxi_globals_free (&session->globals);
+    pxi_module_free (&session->own);
+    pxi_main_settings_fini (&session->settings);
 }
 
 /* Wait for the peers of --px-want. An ssh login can take longer than WANTED_NS; peer-up bounds that wait. */
@@ -358,91 +391,101 @@ static void wait_for_wanted (const main_settings *from, px_peer *peer, uint32_t 
     while (px_peer_wait (peer, n_wanted, px_deadline_ns (WANTED_NS)) != PX_OK && are_starting);
 }
 
-static int run_job (main_settings *from, const px_module_def *module, px_main_fn *run)
-{
-    pxi_child copies[LOCAL_MAX];
-    pxi_trouble trouble = {0};
-    unsigned long n = 0, n_local = from->numbers[LOCAL], n_wanted = from->numbers[WANT];
-    px_peer *peer = open_peer (from, module);
-    if (!peer)
-        return EXIT_OPEN;
-    if (n_local) /* copies write to the same file */
-        setvbuf (stdout, NULL, _IOLBF, 0);
-    while (n < n_local && start_copy (from, peer, &copies[n]))
-        n++;
-    const bool has_processes = from->numbers[PROCESSES] && !peer->stays_free;
-    px_peer *processes = has_processes ? open_processes (from, peer) : NULL;
-    bool ready = n == n_local && (processes || !has_processes);
-    uint32_t n_own = (uint32_t)n + (processes != NULL);
-    if (ready && n_own && px_peer_wait (peer, n_own, px_deadline_ns (START_NS)) != PX_OK) {
-        fprintf (stderr, "%s: the local peers did not start\n", from->rest[0]);
-        ready = false;
-    }
-    if (ready && n_wanted) /* if they do not come, the first job fails, and says why */
-        wait_for_wanted (from, peer, (uint32_t)n_wanted);
-    peer->lent = true;
-    peer->on_fault = on_fault;
-    pxi_globals *globals = watch_globals (from, peer, module);
-    peer->globals = globals;
-    if (from->is_tried && ready)
-        pxi_trouble_begin (&trouble, peer, copies[0].pid, copies[1].pid);
-    errno = from->error;
-    int code = ready ? run (peer, from->n_rest, from->rest) : EXIT_OPEN;
-    pxi_trouble_end (&trouble);
-    peer->lent = false;
-    px_peer_close (&peer, px_deadline_ns (DRAIN_NS));
-    pxi_globals_free (&globals);
-    px_peer_close (&processes, 0);
-    if (from->help[0])
-        fprintf (stderr, "%s: %s\n", from->rest[0], from->help);
-    end_copies (copies, n);
-    bool is_impure = from->has_impure && from->verify > 0;
-    if (!code && atomic_load (&from->console.misses_text))
-        code = EXIT_OPEN;
-    return from->lacks_peers ? EXIT_NOBODY : is_impure && !code ? EXIT_IMPURE : code;
-}
-
-static int run_with_hosts (main_settings *from, const px_module_def *module, px_main_fn *run)
+static bool start_hosts (main_settings *from, pxi_up *hosts)
 {
     char program[PATH_MAX];
-    pxi_up hosts;
     find_program ("peer-up", program);
-    if (!pxi_up_start (&hosts, program, from->hosts))
+    from->texts[CLUSTER] = hosts->cluster;
+    return pxi_up_start (hosts, program, from->hosts);
+}
+
+/* Start the peers of --px-local and --px-processes, and wait until they have joined. */
+static bool start_local_peers (pxi_session *session)
+{
+    main_settings *from = &session->settings;
+    pxi_running *running = &session->running;
+    const unsigned long n_local = from->numbers[LOCAL];
+    if (n_local) /* copies write to the same file */
+        setvbuf (stdout, NULL, _IOLBF, 0);
+    for (; running->n_copies < n_local; running->n_copies++) {
+        if (!start_copy (from, running->peer, &running->copies[running->n_copies]))
+            return false;
+    }
+    if (from->numbers[PROCESSES] && !running->peer->stays_free) {
+        running->processes = open_processes (from, session->module, running->peer);
+        if (!running->processes)
+            return false;
+    }
+    const uint32_t n = (uint32_t)n_local + (running->processes != NULL);
+    if (!n || px_peer_wait (running->peer, n, px_deadline_ns (START_NS)) == PX_OK)
+        return true;
+    fprintf (stderr, "%s: the local peers did not start\n", from->rest[0]);
+    return false;
+}
+
+/* In a child of fork (): leave the parent's peer and processes to the parent. */
+static void forget_parent (pxi_session *session)
+{
+    main_settings *from = &session->settings;
+    pxi_agent *inherited = session->running.peer ? session->running.peer->agent : NULL;
+    if (inherited)
+        pxi_agent_forget (&inherited);
+    pthread_mutex_init (&from->lock, NULL);
+    from->lacks_peers = from->has_impure = false;
+    from->help[0] = '\0';
+}
+
+int pxi_session_open (pxi_session *session)
+{
+    main_settings *from = &session->settings;
+    pxi_running *running = &session->running;
+    if (running->process)
+        forget_parent (session);
+    *running = (pxi_running){.process = getpid ()};
+    if (from->n_hosts && !start_hosts (from, &running->hosts))
         return EXIT_USAGE;
-    from->texts[CLUSTER] = hosts.cluster;
-    const int code = run_job (from, module, run);
-    from->texts[CLUSTER] = NULL;
-    pxi_up_end (&hosts);
+    px_peer *peer = running->peer = open_peer (from, session->module);
+    if (!peer || !start_local_peers (session))
+        return EXIT_OPEN;
+    if (from->numbers[WANT]) /* if they do not come, the first job fails, and says why */
+        wait_for_wanted (from, peer, (uint32_t)from->numbers[WANT]);
+    peer->lent = true;
+    peer->on_fault = on_fault;
+    peer->globals = session->globals;
+    if (from->is_tried)
+        pxi_trouble_begin (&running->trouble, peer, running->copies[0].pid, running->copies[1].pid);
+    return 0;
+}
+
+int pxi_session_report (pxi_session *session, int code)
+{
+    main_settings *from = &session->settings;
+    pthread_mutex_lock (&from->lock);
+    if (from->help[0])
+        fprintf (stderr, "%s: %s\n", from->rest[0], from->help);
+    if (!code && atomic_load (&from->console.misses_text))
+        code = EXIT_OPEN;
+    if (!code && from->has_impure && from->verify > 0)
+        code = EXIT_IMPURE;
+    if (from->lacks_peers)
+        code = EXIT_NOBODY;
+    pthread_mutex_unlock (&from->lock);
     return code;
 }
 
-int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run)
+int pxi_session_close (pxi_session *session, int code)
 {
-    main_settings settings = {.numbers[RESULTS_MIB] = RESULTS_MIB_DEFAULT, .error = errno};
-    settings.rest = calloc ((size_t)argc + 2, sizeof *settings.rest);
-    settings.with = calloc ((size_t)argc + 1, sizeof *settings.with);
-    settings.also = calloc ((size_t)argc + 1, sizeof *settings.also);
-    settings.copy = calloc ((size_t)argc + COPY_WORDS + 3, sizeof *settings.copy);
-    settings.hosts = calloc ((size_t)argc + 1, sizeof *settings.hosts);
-    bool has_room =
-        settings.hosts && settings.rest && settings.with && settings.also && settings.copy;
-    int code = has_room ? EXIT_USAGE : EXIT_OPEN;
-    bool is_right = code == EXIT_USAGE && pxi_main_settings_read (&settings, argc, argv);
-    if (is_right && settings.numbers[HELP]) {
-        code = pxi_main_settings_help (argv[0]) ? 0 : EXIT_OPEN;
-    } else if (is_right && !settle_trial (&settings)) {
-        code = pxi_try (argv[0], argv, "--px-with");
-    } else if (is_right && settings.n_hosts) {
-        code = run_with_hosts (&settings, module, run);
-    } else if (is_right) {
-        pxi_main_settings_find_key (&settings);
-        code =
-            settings.numbers[SERVE] ? serve (&settings, module) : run_job (&settings, module, run);
-    }
-    free (settings.hosts);
-    free (settings.copy);
-    free (settings.also);
-    free (settings.with);
-    free (settings.rest);
+    pxi_running *running = &session->running;
+    if (running->process != getpid ())
+        return code;
+    pxi_trouble_end (&running->trouble);
+    if (running->peer)
+        running->peer->lent = false;
+    px_peer_close (&running->peer, px_deadline_ns (DRAIN_NS));
+    px_peer_close (&running->processes, 0);
+    code = pxi_session_report (session, code);
+    end_copies (running->copies, running->n_copies);
+    pxi_up_end (&running->hosts);
+    running->process = 0;
     return code;
 }

@@ -1,6 +1,7 @@
-/* One table says what px_main () accepts, what its copies get, and what --px-help lists. */
+/* One table says what px_main () and px_start () accept, what its copies get, and what --px-help lists. */
 #include "api/main_settings.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,9 +13,9 @@
 #include "core/limits.h"
 #include "core/need.h"
 #include "wire/text.h"
-#include "wire/text.h"
 
-enum { RESULTS_MIB_MAX = 1 << 24 };
+#define VARIABLE "PX_OPTIONS"
+enum { RESULTS_MIB_DEFAULT = 64, RESULTS_MIB_MAX = 1 << 24 };
 
 static const struct {
     const char *name, *value;
@@ -102,7 +103,8 @@ bool pxi_main_settings_help (const char *program)
         printf ("  %s %-*s%s\n", name, 27 - (int)strlen (name), options[order[i]].value,
                 options[order[i]].help);
     }
-    printf ("\n'peerd --new-cluster' makes a cluster. 'man 3 px_main' has the exit codes.\n");
+    printf ("\nThe environment variable " VARIABLE " can hold these options, too.\n"
+            "'peerd --new-cluster' makes a cluster. 'man 3 px_main' has the exit codes.\n");
     return fflush (stdout) == 0;
 }
 
@@ -192,25 +194,70 @@ static bool check_profile (const main_settings *of)
     return complain (why, "--px-profile");
 }
 
-bool pxi_main_settings_read (main_settings *to, int argc, char **argv)
+/* Read words that end with NULL. Those that are no options are the program's own, if it may have any. */
+static bool read_words (main_settings *to, char **words, int n, bool has_own)
 {
-    const unsigned long *given = to->numbers;
-    to->n_copy = COPY_WORDS;
-    for (int i = 0; i < argc; i++) {
-        if (i == 0 || strncmp (argv[i], "--px-", 5) != 0) {
-            to->rest[to->n_rest++] = argv[i];
+    for (int i = 0; i < n; i++) {
+        if (strncmp (words[i], "--px-", 5) != 0) {
+            if (!has_own)
+                return complain (VARIABLE " may contain only options: see --px-help", words[i]);
+            to->rest[to->n_rest++] = words[i];
             continue;
         }
         int option = 0;
-        while (option < N_OPTIONS && strcmp (argv[i], options[option].name) != 0)
+        while (option < N_OPTIONS && strcmp (words[i], options[option].name) != 0)
             option++;
         if (option == N_OPTIONS)
-            return complain ("no such option: see --px-help", argv[i]);
+            return complain (has_own ? "no such option: see --px-help"
+                                     : "no such option in " VARIABLE ": see --px-help",
+                             words[i]);
+        to->has_options = true;
         if (option >= HELP)
             take_switch (to, option);
-        else if (!take_option (to, option, argv[++i])) /* argv ends with NULL */
+        else if (!take_option (to, option, words[++i]))
             return false;
     }
+    return true;
+}
+
+/* Split `text` in place, at white space outside of single and double quotes. Return the number of words; -1 = a quote
+ * is not closed. */
+static int split (char *text, char **words)
+{
+    int n = 0;
+    char quote = 0, *to = text;
+    bool is_in_word = false;
+    for (const char *at = text; *at; at++) {
+        const char next = *at;
+        const bool is_space = !quote && isspace ((unsigned char)next);
+        if (!is_space && !is_in_word)
+            words[n++] = to;
+        if (is_space && is_in_word)
+            *to++ = '\0';
+        is_in_word = !is_space;
+        if (quote ? next == quote : next == '\'' || next == '"')
+            quote = (char)(quote ? 0 : next);
+        else if (!is_space)
+            *to++ = next;
+    }
+    *to = '\0';
+    return quote ? -1 : n;
+}
+
+/* Local copies get their options from the program that starts them. */
+static const char *variable_for (int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        if (strcmp (argv[i], options[WITH_PARENT].name) == 0)
+            return "";
+    }
+    const char *text = secure_getenv (VARIABLE);
+    return text ? text : "";
+}
+
+static bool check_combination (const main_settings *to)
+{
+    const unsigned long *given = to->numbers;
     if (given[SERVE] && given[LOCAL])
         return complain ("does not go with --px-serve", "--px-local");
     if (given[TRY] && (given[SERVE] || to->n_joins || given[LOCAL] || to->texts[KEEP_RESULTS]))
@@ -222,6 +269,44 @@ bool pxi_main_settings_read (main_settings *to, int argc, char **argv)
                          "or --px-cluster",
                          "--px-ssh");
     return check_profile (to);
+}
+
+int pxi_main_settings_init (main_settings *to, int argc, char **argv)
+{
+    const char *variable = variable_for (argc, argv);
+    const size_t n_max = (size_t)argc + strlen (variable) + 2;
+    char **words = calloc (n_max, sizeof *words);
+    *to = (main_settings){.numbers[RESULTS_MIB] = RESULTS_MIB_DEFAULT,
+                          .variable = strdup (variable),
+                          .rest = calloc (n_max, sizeof *to->rest),
+                          .with = calloc (n_max, sizeof *to->with),
+                          .also = calloc (n_max, sizeof *to->also),
+                          .copy = calloc (n_max + COPY_WORDS + 1, sizeof *to->copy),
+                          .hosts = calloc (n_max, sizeof *to->hosts),
+                          .n_copy = COPY_WORDS,
+                          .lock = PTHREAD_MUTEX_INITIALIZER};
+    if (!words || !to->variable || !to->rest || !to->with || !to->also || !to->copy || !to->hosts) {
+        free (words);
+        return EXIT_OPEN;
+    }
+    if (argc)
+        to->rest[to->n_rest++] = argv[0];
+    const int n = split (to->variable, words);
+    const bool is_right = (n >= 0 || complain ("a quote is not closed", VARIABLE)) &&
+                          read_words (to, words, n, false) &&
+                          read_words (to, argv + 1, argc - 1, true) && check_combination (to);
+    free (words);
+    return is_right ? 0 : EXIT_USAGE;
+}
+
+void pxi_main_settings_fini (main_settings *settings)
+{
+    free (settings->hosts);
+    free (settings->copy);
+    free (settings->also);
+    free (settings->with);
+    free (settings->rest);
+    free (settings->variable);
 }
 
 void pxi_main_settings_find_key (main_settings *of)

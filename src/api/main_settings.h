@@ -1,8 +1,9 @@
-/* The options of a program of px_main (), and what it has learnt while it runs. */
+/* The options of a program of px_main () or px_start (), and what it has learnt while it runs. */
 #ifndef PXI_API_MAIN_SETTINGS_H
 #define PXI_API_MAIN_SETTINGS_H
 
 #include <limits.h>
+#include <pthread.h>
 #include <stdbool.h>
 
 #include "api/console.h"
@@ -10,6 +11,7 @@
 
 #define STACK_OPTION "--px-stack-kib"
 enum { LOCAL_MAX = 64 };
+enum { EXIT_OPEN = 1, EXIT_USAGE = 2, EXIT_NOBODY = 5, EXIT_IMPURE = 6 };
 
 /* Options: texts, then numbers, of which the last are sizes, then those without a value. */
 enum {
@@ -60,7 +62,9 @@ enum {
 enum { COPY_WORDS = 7 }; /* of each copy, before the options that are for copies */
 
 typedef struct main_settings {
-    bool is_tried; /* this is the run of --px-try with other peers, or one of these */
+    bool is_tried;    /* this is the run of --px-try with other peers, or one of these */
+    bool has_options; /* at least one is given */
+    char *variable;   /* the words of PX_OPTIONS, each with a NUL; NULL = none */
     const char *texts[N_TEXTS];
     /* 0 = the default, or none; 1 for an option without a value */
     unsigned long numbers[N_OPTIONS];
@@ -73,18 +77,18 @@ typedef struct main_settings {
         **hosts; /* each ends with NULL; the last are options of peer-up */
     int n_with, n_also, n_copy, n_hosts;
     pxi_console console;
-    int error;   /* the errno that `run` finds */
     char **rest; /* the program's own arguments, its name first */
     int n_rest;
-    bool has_impure;  /* two results of a subtask differ; set as `help` is */
-    bool lacks_peers; /* a job has failed because fewer than wanted can run it; set as `help` is */
-    /* which peers did not help with the latest job that missed any; the loop's until the peer is
-     * closed */
-    char help[PX_WHY_SIZE];
+    pthread_mutex_t lock;   /* for the fields below, which the peer's log sets */
+    bool has_impure;        /* two results of a subtask differ */
+    bool lacks_peers;       /* a job has failed because fewer than wanted can run it */
+    char help[PX_WHY_SIZE]; /* which peers were not used by the latest job that missed any */
 } main_settings;
 
-/* Read the options among the arguments, and keep the others in `rest`. False: a line has said what is wrong. */
-bool pxi_main_settings_read (main_settings *to, int argc, char **argv);
+/* Read the options in PX_OPTIONS and among the arguments, and keep the other arguments in `rest`. Return 0, or print
+ * what is wrong and return an exit code. Call pxi_main_settings_fini () in both cases. */
+int pxi_main_settings_init (main_settings *to, int argc, char **argv);
+void pxi_main_settings_fini (main_settings *settings);
 /* Take the usual cluster file as the key, if the peers to join want one and none is given. */
 void pxi_main_settings_find_key (main_settings *of);
 /* List the options on standard output. False: they could not be written. */

@@ -18,7 +18,8 @@ struct px_peer {
     const char *job_name;        /* the same */
     int compute_again;           /* in all jobs */
     double verify;               /* the same */
-    bool lent;                   /* px_main () closes it, after the program's `run` */
+    bool lent;                   /* px_main () or exit () closes it */
+    atomic_uint n_unfinished;    /* jobs of a peer with a console whose outcome nobody has seen */
     pxi_globals *globals;        /* of the program of px_main (); NULL = there is none */
     pxi_fault_fn *on_fault; /* handles SIGSEGV while the application has jobs; NULL = none does */
     struct pxi_tuning *tuning;     /* NULL = no profile applies, and nothing is measured */

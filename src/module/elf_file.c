@@ -247,8 +247,11 @@ static const char *fault_of (const pxi_elf *file)
         return "is linked statically: leave -static out";
     if (calls (file, "px_main"))
         return NULL;
+    if (calls (file, "px_start")) /* the macro of main.h also refers to px_main () */
+        return "has no tasks: it calls px_start () without peerexec's header";
     return calls (file, "px_peer_open")
-               ? "does not call px_main (), so only its own process can run its tasks"
+               ? "calls neither px_start () nor px_main (), so only its own process can run its "
+                 "tasks"
                : "is not linked with the shared library of peerexec, libpeerexec.so";
 }
 

@@ -58,6 +58,11 @@ static size_t count_tasks (const px_module_def *def)
     return n;
 }
 
+bool pxi_module_has_tasks (const px_module_def *def)
+{
+    return def && count_tasks (def);
+}
+
 static px_err check_def (const px_module_def *def, const char *path, char *why)
 {
     if (def->abi != PX_MODULE_ABI)
@@ -308,6 +313,7 @@ static px_err make (const px_module_def *def, char *path, const char *file, void
     if (err == PX_OK) {
         module->name = def->name;
         module->version = def->version;
+        module->is_implicit = strcmp (def->version, PX_IMPLICIT_VERSION) == 0;
         err = add_tasks (module, def, why);
     }
     if (err == PX_OK)

@@ -39,7 +39,8 @@ typedef struct pxi_module {
     void *image;     /* of dlopen (); NULL when compiled in */
     bool is_first;   /* nobody in this process had loaded image before */
     bool is_program; /* its file is an executable: only its px_main () can make an executor of it */
-    bool is_told;    /* by an executor (module/told.h): there are names only, and no functions */
+    bool is_implicit; /* px_start () has made it, because the program has no PX_MODULE () */
+    bool is_told;     /* by an executor (module/told.h): there are names only, and no functions */
     char interface[PXI_INTERFACE_SIZE]; /* of one that is told; "" = none */
     char *table;                        /* the text that was told; NULL = none */
     void *kernels;                      /* range_of points into, if it was told; NULL = none */
@@ -68,6 +69,8 @@ typedef struct pxi_module {
     size_t n_globals, values_size;
 } pxi_module;
 
+/* Return whether there is a module, and it has a task. */
+bool pxi_module_has_tasks (const px_module_def *def);
 /* Load a shared object. `why` as for pxi_fail ().
  * PX_ENOMODULE no such file, not a shared object, or no module in it; PX_EABI; PX_ENOTASK none in
  * it; PX_EDUPLICATE; PX_EINVAL a name; PX_ETOOBIG; PX_ESYSTEM; PX_ENOMEM. */

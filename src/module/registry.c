@@ -73,6 +73,8 @@ static const pxi_module *find (const pxi_registry *registry, const char *name, s
 {
     for (uint32_t i = 0; i < registry->n_modules; i++) {
         const pxi_module *module = registry->modules[i];
+        if (!name_size && module->is_implicit) /* see px_module_name () */
+            return module;
         if (strlen (module->name) == name_size && memcmp (module->name, name, name_size) == 0)
             return module;
     }
@@ -117,7 +119,7 @@ px_err pxi_registry_task (const pxi_registry *registry, const char *full_name,
                           const pxi_module **module_p, uint32_t *task, char *why)
 {
     const char *dot = strchr (full_name, '.');
-    if (!dot || dot == full_name || !dot[1])
+    if (!dot || (dot == full_name && !find (registry, "", 0)) || !dot[1])
         return pxi_fail (PX_EINVAL, why, "'%.64s' is not of the form MODULE.TASK", full_name);
     const pxi_module *module = find (registry, full_name, (size_t)(dot - full_name));
     if (!module)

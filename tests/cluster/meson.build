@@ -98,6 +98,18 @@ endif
 test('cluster-resources', pytest, args: files('sharing/test_resources.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
   depends: [cluster_reserves, peerd, peer_run, peer_top, px_command, px_exec, px_program])
 
+# ---- px_start () ----
+cluster_started = []
+foreach name, arguments : {'started': [], 'started-module': '-DMODULE', 'started-plain': '-DPLAIN'}
+  cluster_started += executable(name, 'programs/started.c', c_args: arguments, dependencies: [peerexec_dep, thread_dep])
+endforeach
+if has_cpp
+  cluster_started += executable('started-cpp', 'programs/started.cpp', dependencies: peerexec_dep,
+    override_options: 'optimization=0')
+endif
+test('cluster-start', pytest, args: files('library/test_start.py'), protocol: 'tap', suite: 'cluster', timeout: 240,
+  depends: [cluster_started, peerd, px_exec, px_program])
+
 # ---- large files ----
 cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)
 

@@ -165,8 +165,8 @@ Test (programs, that_cannot_serve_say_why, .timeout = 60)
         {FILE_OF ("crashes"), "the program ended by signal 6 before px_main (): before px_main ()"},
         {FILE_OF ("hangs"), "the program has not called px_main () in 10 s: before px_main ()"},
         {FILE_OF ("lacks"), "the program lacks libabsent.so.27"},
-        {FILE_OF ("embeds"),
-         "the program does not call px_main (), so only its own process can run its tasks"},
+        {FILE_OF ("embeds"), "the program calls neither px_start () nor px_main (), so only its "
+                             "own process can run its tasks"},
         {FILE_OF ("has_library"),
          "the program is not linked with the shared library of peerexec, libpeerexec.so"},
         {"/bin/true",

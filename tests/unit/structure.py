@@ -34,7 +34,7 @@ CORE_SYMBOLS = {'malloc', 'calloc', 'realloc', 'free', 'abort', 'qsort', 'bsearc
 FORTIFIED = re.compile(r'^__(\w+)_chk$')
 
 # Calls that a library must leave to its host: to print, exit, read or change its environment and signals.
-# Only px_main (), which is a program's main, and the program that hosts an executor do some of it.
+# Only px_main () and px_start (), which act for a program's main, and the program that hosts an executor do some of it.
 HOST_SYMBOLS = {'printf', 'vprintf', 'puts', 'putchar', 'perror', 'exit', '_exit', 'quick_exit', 'getenv',
                 'secure_getenv', 'setenv', 'putenv', 'unsetenv', 'signal', 'sigaction', 'sleep',
                 'usleep', 'nanosleep', 'system', 'popen', 'fork', 'chdir', 'setlocale', 'atexit',
@@ -43,7 +43,8 @@ HOST_ALLOWED = {
     # (layer, object): symbols
     ('api', 'fault.c.o'): {'sigaction'},
     ('api', 'main.c.o'): {'signal', 'exit', '_exit', 'printf', 'puts', 'fork'},
-    ('api', 'main_settings.c.o'): {'printf', 'puts'},  # --px-help
+    ('api', 'main_settings.c.o'): {'printf', 'puts', 'secure_getenv'},  # --px-help, PX_OPTIONS
+    ('api', 'start.c.o'): {'exit'},
     ('api', 'try.c.o'): {'getenv', 'setenv', 'signal', 'printf', 'puts', 'putchar'},  # a part of px_main ()
     # Where the user's files are, and only if the application names a cluster, or takes programs of other peers.
     ('store', 'cluster.c.o'): {'getenv'}, ('store', 'cache.c.o'): {'getenv'},
@@ -53,6 +54,11 @@ HOST_ALLOWED = {
     ('base', 'compat.c.o'): {'strerror_l'},  # with the C locale
     ('exec', 'guard.c.o'): {'_exit'},  # a child that a task has forked
     ('base', 'delay.c.o'): {'secure_getenv', 'nanosleep'},  # only in test builds
+}
+
+GLOBALS_ALLOWED = {
+    ('api', 'start.c.o'),  # the default peer
+    ('base', 'delay.c.o'),  # only in test builds
 }
 
 # Thread-local words of the library, each with its reason in the file that has it.
@@ -241,7 +247,7 @@ def library_has_no_mutable_globals(project):
             if not match:
                 continue
             section, name = match[1], match[2]
-            if section == name or (layer, member) == ('base', 'delay.c.o'):  # only in test builds
+            if section == name or (layer, member) in GLOBALS_ALLOWED:
                 continue
             if section.startswith(('.tbss', '.tdata')):
                 if layer not in THREAD_LOCALS_ALLOWED:

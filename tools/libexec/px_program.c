@@ -1,6 +1,6 @@
-/* px_program.so: makes an executor of a program that calls px_main (). px_exec has the dynamic linker load it into the
- * program, before all other libraries (exec/execute.c). So the program calls the px_main () below, which runs the tasks
- * of its module and never returns. */
+/* px_program.so: makes an executor of a program that calls px_main () or px_start (). px_exec has the dynamic linker
+ * load it into the program, before all other libraries (execute.c). So the program calls the functions below, which run
+ * the tasks of its module and never return. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -64,7 +64,7 @@ static void take_outputs (const handover *from, char printed[PRINTED_MAX + 1])
     close (from->printed);
 }
 
-int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run)
+static _Noreturn void execute_module (const px_module_def *module)
 {
     static char printed[PRINTED_MAX + 1];
     static scratch folder;
@@ -83,4 +83,14 @@ int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run
                          .page_size = page_size,
                          .folder = &folder,
                          .printed = printed});
+}
+
+int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run)
+{
+    execute_module (module);
+}
+
+void px_start_module (int *argc, char ***argv, const px_module_def *module)
+{
+    execute_module (module);
 }

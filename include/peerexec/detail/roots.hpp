@@ -9,9 +9,11 @@ namespace px::detail
 inline px_peer *peer_of_program ()
 {
     px_peer *peer = module ().peer;
+    if (!peer && px_default_peer)
+        peer = px_default_peer ();
     if (!peer)
-        throw std::logic_error ("px::spawn () and px::map () need a peer: call them below "
-                                "PX_PROGRAM (), or within a px::scope");
+        throw std::logic_error ("px::spawn () and px::map () need a peer: call them after "
+                                "px_start (), below PX_PROGRAM (), or within a px::scope");
     return peer;
 }
 
@@ -33,8 +35,9 @@ template <class Body> void run_as_root (const px_typed_task &typed, Body &&body)
         std::exception_ptr thrown;
     } job = {body, nullptr};
     char why[PX_WHY_SIZE] = "";
+    (void)is_module_made<std::void_t<Body>>;
     const px_err code = px_call_root (
-        peer_of_program (), px_module_v1.name, &typed,
+        peer_of_program (), px_module_name (), &typed,
         [] (px_task *task, void *context) {
             try {
                 static_cast<root *> (context)->body (task);

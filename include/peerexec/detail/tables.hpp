@@ -28,6 +28,10 @@ struct module_state {
     return *state;
 }
 
+/* Makes the state before main (). Otherwise the check for forgotten globals would name the pointer to it. */
+template <class>
+[[gnu::visibility ("hidden")]] inline const bool is_module_made = (module (), true);
+
 /* The checksum tells a table from its earlier contents. */
 inline void checksum (std::string_view bytes, uint64_t sums[2])
 {

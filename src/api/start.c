@@ -1,0 +1,205 @@
+/* The entry points of a program, and its default peer. This is the only state of the library that belongs to the whole
+ * process.
+ *
+ * px_start () opens the peer at once if an option is given, so that mistakes are reported before the application's own
+ * work, and relative paths are read before it changes its directory. Otherwise the first use opens the peer.
+ *
+ * The weak references of main.h find these functions in the static library because px_main () is in the same file. */
+#include <errno.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "api/keep.h"
+#include "api/main.h"
+#include "api/peer.h"
+#include "module/load.h"
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static pxi_session *current; /* under the lock; NULL = there is no default peer */
+static pxi_session started;  /* of px_start (); never freed, because the application has its argv */
+static bool has_started;     /* under the lock */
+static pthread_key_t user_key; /* not NULL in threads that have asked for the peer of px_start () */
+static atomic_uint n_users;    /* such threads that are alive */
+
+static pxi_session *replace_current (pxi_session *session)
+{
+    pthread_mutex_lock (&lock);
+    pxi_session *before = current;
+    current = session;
+    pthread_mutex_unlock (&lock);
+    return before;
+}
+
+/* ---- threads that use the peer ---------------------------------------------------------------- */
+
+static void count_user (void)
+{
+    if (!pthread_getspecific (user_key) && pthread_setspecific (user_key, &n_users) == 0)
+        n_users++;
+}
+
+static void forget_user (void *value)
+{
+    n_users--;
+}
+
+/* Return whether another thread may use the peer while this one closes it, or a task may keep it from closing. */
+static bool is_in_use (const px_peer *peer)
+{
+    return n_users > (pthread_getspecific (user_key) != NULL) || (peer && peer->n_unfinished);
+}
+
+/* Only the thread that forked exists in a child. */
+static void after_fork (void)
+{
+    pthread_mutex_init (&lock, NULL);
+    n_users = pthread_getspecific (user_key) != NULL;
+}
+
+/* ---- px_start () ------------------------------------------------------------------------------ */
+
+/* A peer that is in use stays open: other peers see its connections close. The lock is only tried, because a signal
+ * handler may call exit () while the peer opens. glibc lets an exit handler change the status by calling exit (), and
+ * still runs the remaining handlers. */
+static void end (int status, void *context)
+{
+    int code = status & 0xff;
+    const bool is_locked = pthread_mutex_trylock (&lock) == 0;
+    const bool is_open = started.running.process == getpid ();
+    const bool closes = is_locked && !(is_open && is_in_use (started.running.peer));
+    if (closes)
+        current = NULL;
+    if (is_locked)
+        pthread_mutex_unlock (&lock);
+    if (is_open)
+        code = closes ? pxi_session_close (&started, code) : pxi_session_report (&started, code);
+    if (code != (status & 0xff))
+        exit (code);
+}
+
+static _Noreturn void lack_memory (void)
+{
+    fprintf (stderr, "%s: px_start (): out of memory\n", program_invocation_name);
+    exit (EXIT_OPEN);
+}
+
+/* Return the arguments of this process, and set *argc. Without /proc, that is only the program's name. */
+static char **read_arguments (int *argc)
+{
+    FILE *file = fopen ("/proc/self/cmdline", "re");
+    char **argv = NULL;
+    for (*argc = 0;; ++*argc) {
+        size_t size = 0;
+        argv = realloc (argv, ((size_t)*argc + 2) * sizeof *argv);
+        if (!argv)
+            lack_memory ();
+        argv[*argc] = argv[*argc + 1] = NULL;
+        if (!file || getdelim (&argv[*argc], &size, '\0', file) < 0)
+            break;
+    }
+    free (argv[*argc]);
+    argv[*argc] = NULL;
+    if (file)
+        fclose (file);
+    if (!*argc)
+        argv[(*argc)++] = program_invocation_name;
+    return argv;
+}
+
+/* The results of a task with a version are stored under its module's name. Many programs are called "main". */
+static void check_versions (const pxi_module *own)
+{
+    for (uint32_t i = 0; own && own->is_implicit && i < own->n_tasks; i++) {
+        if (!own->reuse_of[i] || !own->reuse_of[i]->version[0])
+            continue;
+        fprintf (stderr,
+                 "%s: the memoized task '%s' has a version, so its program needs a name: "
+                 "add PX_MODULE (...)\n",
+                 program_invocation_name, own->task_names[i]);
+        exit (EXIT_OPEN);
+    }
+}
+
+static bool is_first_start (void)
+{
+    pthread_mutex_lock (&lock);
+    const bool is_first = !has_started && !current;
+    has_started |= is_first;
+    pthread_mutex_unlock (&lock);
+    return is_first;
+}
+
+void px_start_module (int *argc, char ***argv, const px_module_def *module)
+{
+    PXI_KEEP_ERRNO;
+    static char **words; /* the session points into them */
+    int n_words, code;
+    if (!is_first_start ())
+        return;
+    const bool has_arguments = argc && argv && *argv && *argc > 0;
+    n_words = has_arguments ? *argc : 0;
+    words = has_arguments ? *argv : read_arguments (&n_words);
+    if (!pxi_session_init (&started, n_words, words, pxi_module_has_tasks (module) ? module : NULL,
+                           &code))
+        exit (code);
+    check_versions (started.own);
+    if (has_arguments) {
+        *argc = started.settings.n_rest;
+        *argv = started.settings.rest;
+    }
+    if (pthread_key_create (&user_key, forget_user) || pthread_atfork (NULL, NULL, after_fork) ||
+        on_exit (end, NULL))
+        lack_memory ();
+    code = started.settings.has_options ? pxi_session_open (&started) : 0;
+    if (code)
+        exit (code);
+    replace_current (&started);
+}
+
+void (px_start) (int *argc, char ***argv)
+{
+    px_start_module (argc, argv, NULL);
+}
+
+px_peer *px_default_peer (void)
+{
+    PXI_KEEP_ERRNO;
+    pthread_mutex_lock (&lock);
+    pxi_session *session = current;
+    if (session == &started)
+        count_user ();
+    int code = session && session->running.process != getpid () ? pxi_session_open (session) : 0;
+    px_peer *peer = session && !code ? session->running.peer : NULL;
+    if (code) {
+        current = NULL;
+        code = pxi_session_close (session, code);
+    }
+    pthread_mutex_unlock (&lock);
+    if (code)
+        exit (code);
+    return peer;
+}
+
+/* ---- px_main () ------------------------------------------------------------------------------- */
+
+int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run)
+{
+    const int error = errno;
+    pxi_session session;
+    int code;
+    if (pxi_session_init (&session, argc, argv, module, &code)) {
+        code = pxi_session_open (&session);
+        if (!code) {
+            pxi_session *before = replace_current (&session);
+            errno = error;
+            code = run (session.running.peer, session.settings.n_rest, session.settings.rest);
+            replace_current (before);
+        }
+        code = pxi_session_close (&session, code);
+    }
+    pxi_session_fini (&session);
+    return code;
+}
