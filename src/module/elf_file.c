@@ -10,7 +10,7 @@
 
 #include "base/file.h"
 
-enum { SYMBOLS_AT_ONCE = 32 };
+enum { SYMBOLS_AT_ONCE = 32, WANTED_NAME_SIZE = 128 };
 
 bool pxi_elf_has (const pxi_elf *file, uint64_t offset, uint64_t size)
 {
@@ -70,25 +70,20 @@ static bool read_section (const pxi_elf *file, uint64_t index, ElfW (Shdr) * sec
            pxi_elf_read (file, offset, section, sizeof *section);
 }
 
-static bool is_wanted (const pxi_elf *file, const ElfW (Shdr) * names, const ElfW (Sym) * symbol,
-                       pxi_symbol *wanted)
+bool pxi_elf_symbol_name (const pxi_elf_symbol *entry, char *name, size_t size)
 {
-    /* The same bits in both classes. */
-    bool fits = wanted->is_import
-                    ? symbol->st_shndx == SHN_UNDEF
-                    : ELF64_ST_TYPE (symbol->st_info) == STT_FUNC && symbol->st_shndx != SHN_UNDEF;
-    if (!fits || (!wanted->name && symbol->st_value != wanted->address))
+    const uint64_t at = entry->symbol->st_name;
+    const uint64_t room = entry->names->sh_size > at ? entry->names->sh_size - at : 0;
+    size = room < size - 1 ? (size_t)room : size - 1;
+    if (!pxi_elf_has (entry->file, entry->names->sh_offset + at, size) ||
+        !pxi_elf_read (entry->file, entry->names->sh_offset + at, name, size))
         return false;
-    uint64_t room = names->sh_size > symbol->st_name ? names->sh_size - symbol->st_name : 0;
-    size_t size = room < PXI_SYMBOL_NAME_SIZE - 1 ? (size_t)room : PXI_SYMBOL_NAME_SIZE - 1;
-    if (!pxi_elf_has (file, names->sh_offset + symbol->st_name, size) ||
-        !pxi_elf_read (file, names->sh_offset + symbol->st_name, wanted->found, size))
-        return false;
-    wanted->found[size] = '\0';
-    return wanted->found[0] && (!wanted->name || strcmp (wanted->found, wanted->name) == 0);
+    name[size] = '\0';
+    return name[0] != '\0';
 }
 
-static bool find_in_table (const pxi_elf *file, const ElfW (Shdr) * table, pxi_symbol *wanted)
+static bool find_in_table (const pxi_elf *file, const ElfW (Shdr) * table, pxi_elf_symbol_fn *take,
+                           void *context)
 {
     ElfW (Shdr) names;
     ElfW (Sym) symbols[SYMBOLS_AT_ONCE];
@@ -101,7 +96,7 @@ static bool find_in_table (const pxi_elf *file, const ElfW (Shdr) * table, pxi_s
         if (!pxi_elf_read (file, offset, symbols, n * sizeof *symbols))
             return false;
         for (size_t i = 0; i < n; i++) {
-            if (is_wanted (file, &names, &symbols[i], wanted))
+            if (take (&(pxi_elf_symbol){file, &names, &symbols[i]}, context))
                 return true;
         }
         n_left -= n;
@@ -110,14 +105,36 @@ static bool find_in_table (const pxi_elf *file, const ElfW (Shdr) * table, pxi_s
     return false;
 }
 
-bool pxi_elf_find_symbol (const pxi_elf *file, pxi_symbol *wanted)
+bool pxi_elf_each_symbol (const pxi_elf *file, uint32_t type, pxi_elf_symbol_fn *take,
+                          void *context)
 {
     ElfW (Shdr) section;
-    uint32_t type = wanted->is_import ? SHT_DYNSYM : SHT_SYMTAB;
     bool found = false;
     for (uint64_t i = 0; !found && read_section (file, i, &section); i++)
-        found = section.sh_type == type && find_in_table (file, &section, wanted);
+        found = section.sh_type == type && find_in_table (file, &section, take, context);
     return found;
+}
+
+static bool is_named (const pxi_elf_symbol *entry, const char *wanted)
+{
+    char name[WANTED_NAME_SIZE];
+    return pxi_elf_symbol_name (entry, name, sizeof name) && strcmp (name, wanted) == 0;
+}
+
+static bool is_import (const pxi_elf_symbol *entry, void *name)
+{
+    return entry->symbol->st_shndx == SHN_UNDEF && is_named (entry, name);
+}
+
+static bool is_function (const pxi_elf_symbol *entry, void *name)
+{
+    return ELF64_ST_TYPE (entry->symbol->st_info) == STT_FUNC && /* the same bits in both classes */
+           entry->symbol->st_shndx != SHN_UNDEF && is_named (entry, name);
+}
+
+bool pxi_elf_has_function (const pxi_elf *file, const char *name)
+{
+    return pxi_elf_each_symbol (file, SHT_SYMTAB, is_function, (void *)name);
 }
 
 /* Return the bytes of a section, with a NUL behind them; NULL = they are not all there. */
@@ -235,7 +252,7 @@ bool pxi_is_executable (const char *path)
 
 static bool calls (const pxi_elf *file, const char *name)
 {
-    return pxi_elf_find_symbol (file, &(pxi_symbol){.name = name, .is_import = true});
+    return pxi_elf_each_symbol (file, SHT_DYNSYM, is_import, (void *)name);
 }
 
 static const char *fault_of (const pxi_elf *file)

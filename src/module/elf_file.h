@@ -7,21 +7,20 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { PXI_SYMBOL_NAME_SIZE = 128 };
-
 typedef struct pxi_elf {
     int fd;
     uint64_t size;
     ElfW (Ehdr) header;
 } pxi_elf;
 
-/* A function that is looked for: by its address, or by `name` if that is not NULL. */
-typedef struct pxi_symbol {
-    const char *name;
-    bool is_import; /* the file calls it in a library */
-    uint64_t address;
-    char found[PXI_SYMBOL_NAME_SIZE];
-} pxi_symbol;
+/* An entry of a symbol table. */
+typedef struct pxi_elf_symbol {
+    const pxi_elf *file;
+    const ElfW (Shdr) * names;
+    const ElfW (Sym) * symbol;
+} pxi_elf_symbol;
+
+typedef bool pxi_elf_symbol_fn (const pxi_elf_symbol *entry, void *context);
 
 /* Open a file and read its header. False: it is no ELF file. */
 bool pxi_elf_open (const char *path, pxi_elf *file);
@@ -33,8 +32,13 @@ bool pxi_elf_read (const pxi_elf *file, uint64_t offset, void *to, size_t size);
 bool pxi_elf_is_for_us (const pxi_elf *file);
 /* Whether both are for the same kind of processor. */
 bool pxi_elf_is_like (const pxi_elf *file, const pxi_elf *other);
-/* Find a function, and its name if it was looked for by its address. */
-bool pxi_elf_find_symbol (const pxi_elf *file, pxi_symbol *wanted);
+/* Call `take` for the symbols of the table SHT_SYMTAB or SHT_DYNSYM until it returns true. Return whether it has. */
+bool pxi_elf_each_symbol (const pxi_elf *file, uint32_t type, pxi_elf_symbol_fn *take,
+                          void *context);
+/* Read the name of a symbol, cut to `size`. False: it has none. */
+bool pxi_elf_symbol_name (const pxi_elf_symbol *entry, char *name, size_t size);
+/* Return whether the file defines a function of this name, static or not. */
+bool pxi_elf_has_function (const pxi_elf *file, const char *name);
 /* Read the table of all symbols, and their names, for the caller to free. False: there is none, or no memory. */
 bool pxi_elf_read_symbols (const pxi_elf *file, ElfW (Sym) * *symbols, size_t *n, char **names,
                            size_t *names_size);

@@ -6,8 +6,6 @@
  * variable that it has found. */
 #include "module/globals.h"
 
-#include <ctype.h>
-#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -24,6 +22,7 @@
 #include "module/load.h"
 #include "module/pages.h"
 #include "module/reads.h"
+#include "module/symbols.h"
 
 enum {
     GIVEN_MAX = 1 << 12, /* bytes of a variable that are compared with the arguments */
@@ -279,19 +278,10 @@ static bool can_travel (const pxi_variable *variable)
 /* Write the name as people do. Return its size. */
 static size_t print_name (FILE *to, const char *name)
 {
-    char *(*demangle) (const char *, char *, size_t *, int *) = NULL;
-    void *found = strncmp (name, "_Z", 2) == 0 ? dlsym (RTLD_DEFAULT, "__cxa_demangle") : NULL;
-    memcpy (&demangle, &found, sizeof demangle);
-    char *plain = found ? demangle (name, NULL, NULL, NULL) : NULL;
-    /* Static variables of a function, and those of several files, have numbers behind a dot. */
-    const char *dot = strchr (name, '.'); /* clang: "function.variable" */
-    if (dot && isalpha ((unsigned char)dot[1]) && strncmp (dot, ".lto_", 5) != 0 &&
-        strncmp (dot, ".llvm.", 6) != 0)
-        name = dot + 1;
-    size_t size = plain ? strcspn (plain, "[") : strcspn (name, ".");
-    fprintf (to, "%.*s", (int)size, plain ? plain : name);
-    free (plain);
-    return size;
+    char plain[PXI_SYMBOL_SIZE];
+    pxi_symbol_plain (name, false, plain, sizeof plain);
+    fputs (plain, to);
+    return strlen (plain);
 }
 
 static bool tell (pxi_globals *globals, pxi_reads *reads, moment since, bool is_end, char *text,

@@ -14,6 +14,7 @@
 
 #include "base/error.h"
 #include "module/elf_file.h"
+#include "module/symbols.h"
 
 /* ---- whether it can be loaded ----------------------------------------------------------------- */
 
@@ -81,40 +82,30 @@ px_err pxi_image_check (const char *path, char *why)
 
 /* ---- names of functions ----------------------------------------------------------------------- */
 
-static bool find_symbol (const char *path, pxi_symbol *wanted)
+bool pxi_image_has_function (const char *path, const char *name)
 {
     pxi_elf file;
     if (!pxi_elf_open (path, &file))
         return false;
-    bool found = pxi_elf_find_symbol (&file, wanted);
+    bool found = pxi_elf_has_function (&file, name);
     pxi_elf_close (&file);
     return found;
 }
 
-bool pxi_image_has_function (const char *path, const char *name)
-{
-    pxi_symbol wanted = {.name = name};
-    return find_symbol (path, &wanted);
-}
-
+/* Names stay mangled, because demangling needs more stack than a task may have. */
 void pxi_image_name_function (px_task_fn *function, char text[PXI_FUNCTION_TEXT_SIZE])
 {
     const void *address = (const void *)(uintptr_t)function;
-    struct link_map *image = NULL;
-    Dl_info info;
-    if (!dladdr1 (address, &info, (void **)&image, RTLD_DL_LINKMAP) || !image) {
+    const char *path;
+    uint64_t in_file;
+    pxi_symbol_found found;
+    if (!pxi_symbol_file_of (address, &path, &in_file))
         snprintf (text, PXI_FUNCTION_TEXT_SIZE, "the function at %p", address);
-        return;
-    }
-    const char *path = image->l_name[0] ? image->l_name : "/proc/self/exe";
-    pxi_symbol wanted = {.address = (uint64_t)(uintptr_t)address - image->l_addr};
-    if (info.dli_sname && info.dli_saddr == address)
-        snprintf (text, PXI_FUNCTION_TEXT_SIZE, "%s", info.dli_sname);
-    else if (find_symbol (path, &wanted))
-        snprintf (text, PXI_FUNCTION_TEXT_SIZE, "%s", wanted.found);
+    else if (pxi_symbol_find (path, in_file, &found) && !found.offset)
+        snprintf (text, PXI_FUNCTION_TEXT_SIZE, "%.127s", found.name);
     else
         snprintf (text, PXI_FUNCTION_TEXT_SIZE, "the function at %.100s+0x%llx", path,
-                  (unsigned long long)wanted.address);
+                  (unsigned long long)in_file);
 }
 
 /* ---- keeping it in memory --------------------------------------------------------------------- */

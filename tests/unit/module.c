@@ -1,5 +1,6 @@
 /* module/load and module/registry: a good module, and one file per mistake. */
 #include <criterion/criterion.h>
+#include <dlfcn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 #include "module/image.h"
 #include "module/load.h"
 #include "module/registry.h"
+#include "module/symbols.h"
 
 #define FILE_OF(name) TEST_MODULES "/" name ".so"
 
@@ -394,4 +396,35 @@ Test (registry, full_names_lead_to_tasks)
     pxi_registry_free (&registry);
     pxi_registry_free (&registry);
     TEST_NO_LEAKS ();
+}
+
+Test (module, an_address_is_named_after_the_symbol_that_contains_it)
+{
+    static int counters[8];
+    char name[64];
+    size_t offset;
+    cr_assert (pxi_symbol_at (&counters[3], name, sizeof name, &offset));
+    cr_assert_str_eq (name, "counters");
+    cr_assert_eq (offset, 3 * sizeof *counters);
+    cr_assert (pxi_symbol_at ((const char *)(uintptr_t)compiled_task + 1, name, 9, NULL));
+    cr_assert_str_eq (name, "compiled");
+    cr_assert (pxi_symbol_at (dlsym (RTLD_DEFAULT, "a64l"), name, sizeof name, NULL));
+    cr_assert_str_eq (name, "a64l");
+    cr_assert_not (pxi_symbol_at (&offset, name, sizeof name, NULL));
+}
+
+Test (module, symbols_are_written_as_in_the_source)
+{
+    static const struct {
+        const char *symbol;
+        bool is_function;
+        const char *plain;
+    } cases[] = {{"count.0", false, "count"},          {"solve.count", false, "count"},
+                 {"table.lto_priv.0", false, "table"}, {"stdout@GLIBC_2.2.5", false, "stdout"},
+                 {"solve.constprop.0", true, "solve"}, {"__grid_MOD_cells", false, "grid::cells"}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char name[64];
+        pxi_symbol_plain (cases[i].symbol, cases[i].is_function, name, sizeof name);
+        cr_expect_str_eq (name, cases[i].plain);
+    }
 }
