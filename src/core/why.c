@@ -14,6 +14,16 @@ static uint32_t n_waiting (const pxi_job *job)
     return job->place.surplus + job->data->n_queued;
 }
 
+/* Return whether the view has a peer that has not announced its departure. */
+static bool knows_staying_peer (const pxi_core *core)
+{
+    for (uint32_t i = 0; i < core->n_view; i++) {
+        if (!core->view[i]->leaving)
+            return true;
+    }
+    return false;
+}
+
 /* Return why subtasks of the job that wait do not leave. */
 static const char *why_waiting (const pxi_core *core, const pxi_job *job)
 {
@@ -23,7 +33,7 @@ static const char *why_waiting (const pxi_core *core, const pxi_job *job)
         return "every peer asked was busy; reservations wait there";
     if (core->now_ns < job->place.backoff_until_ns)
         return "every peer asked was busy; waiting to ask again";
-    if (!core->n_view)
+    if (!knows_staying_peer (core))
         return "no other peer is known";
     if (!core->n_responsive)
         return "no known peer answers";
@@ -35,10 +45,10 @@ static const char *why_waiting (const pxi_core *core, const pxi_job *job)
                      : "no responsive peer has the module";
 }
 
-/* The job's subtasks at other peers. */
+/* The job's subtasks at other peers; there is at least one. */
 static void print_away (const pxi_job *job, uint64_t now_ns, char *text, uint32_t text_size)
 {
-    const pxi_subtask *subtask = PXI_LIST_FIRST (pxi_subtask, in_job, &job->away.subtasks);
+    const pxi_subtask *subtask = PXI_LIST_ENTRY (job->away.subtasks.next, pxi_subtask, in_job);
     const pxi_attempt_state *first =
         PXI_LIST_FIRST (pxi_attempt_state, in_subtask, &subtask->attempts);
     snprintf (text, text_size, "waits for %u attempts at other peers, the oldest at %s for %u ms",

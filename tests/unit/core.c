@@ -524,6 +524,18 @@ Test (core, a_peer_that_left_is_of_no_account_when_it_is_silent)
     rig_free (&rig);
 }
 
+Test (core, a_peer_that_left_is_not_the_reason_why_subtasks_wait)
+{
+    char why[128];
+    struct rig rig = rig_new (1);
+    meet (&rig, 11);
+    hear (&rig, from (11, PXI_LEAVE));
+    submit_with_surplus (&rig, 2);
+    pxi_core_why (rig.core, rig.now_ns, why, sizeof why);
+    cr_assert_str_eq (why, "2 subtasks wait: no other peer is known");
+    rig_free (&rig);
+}
+
 /* A service that is started anew joins nobody if its host was the first of the cluster. */
 Test (core, a_peer_that_is_alone_asks_one_that_left)
 {
