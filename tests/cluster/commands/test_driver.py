@@ -156,6 +156,14 @@ def test_all_calls_of_an_executor_share_one_peer_run_and_its_slots(build, scratc
     assert (scratch / 'starts').read_text() == '\n'
 
 
+@pytest.mark.parametrize('n_combinations', [8, 9])
+def test_idle_workers_are_kept_for_eight_combinations_of_options(build, caplog, n_combinations):
+    with PeerExecutor('-j', 1, cluster='none', program=str(build / 'tools/peer-run'), import_main=False) as executor:
+        each = [executor, *(executor.with_options(priority=n) for n in range(1, n_combinations))]
+        first, second = [[one.submit(os.getpid).result(harness.TIMEOUT_S) for one in each] for _ in range(2)]
+    assert (first != second) == ('more than 8 combinations' in caplog.text) == (n_combinations > 8)
+
+
 def described(build, options, wanted, **more):
     """Wait until the only job has this description."""
     def read():

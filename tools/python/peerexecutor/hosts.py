@@ -56,8 +56,9 @@ class Hosts:
         self.workers.add(token)
         if slot in self.slots and host not in self.reported:
             self.reported.add(host)
-            log.warning('peerexecutor: a worker on %s was restarted after a crash, a conflict or a cancelled call: it '
-                        'ran the script and the initializer again, and lost its other state', host)
+            log.warning('peerexecutor: a worker on %s was restarted after a crash, a conflict or a cancelled call, or '
+                        'because calls use more than 8 combinations of need, priority and once: it ran the script and '
+                        'the initializer again, and lost its other state', host)
         self.slots.add(slot)
 
     def note_loss(self, host: str) -> None:
