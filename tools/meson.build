@@ -7,7 +7,7 @@ exec_serve_src = files('common/signals.c', 'libexec/begin.c', 'libexec/crash.c',
   'libexec/serve.c') + exec_linker_src
 exec_args = ['-DLIBRARY="libpeerexec.so.0"']
 # px_exec has it loaded into programs, where it takes the place of px_main ().
-px_program = shared_module('px_program', 'libexec/px_program.c', exec_serve_src, name_prefix: '',
+px_program = shared_module('px_program', 'libexec/px_program.c', 'libexec/used_files.c', exec_serve_src, name_prefix: '',
   include_directories: [src_inc, inc], link_with: base_lib, dependencies: [thread_dep, dl_dep],
   c_args: exec_args + '-ftls-model=initial-exec', gnu_symbol_visibility: 'hidden', install: true,
   install_dir: libexecdir)

@@ -211,6 +211,24 @@ typedef struct px_global_def {
     PX_IN_SECTION ("px_global_defs")                                                               \
     static const px_global_def *const px_global_entry_##number = &px_global_def_##number
 
+/* Internal to PX_SCRATCH (). The library finds these records in the program's data by their mark. */
+typedef struct px_scratch_def {
+    uint64_t mark[2];
+    const volatile void *address;
+} px_scratch_def;
+#define PX_SCRATCH_MARK_0 UINT64_C (0x7461726373207870)
+#define PX_SCRATCH_MARK_1 UINT64_C (0x9c41e7b35d026863)
+
+/** Declare that a global or static variable does not affect results, because it is a cache, a buffer or a statistic.
+ *  Write `PX_SCRATCH (variable);` after the variable's definition, at file scope or in its function. The program then
+ *  does not warn if remote tasks change the variable, or if its value differs between hosts.
+ *  Since:     0.5 */
+#define PX_SCRATCH(variable) PX_SCRATCH_NUMBERED (variable, __COUNTER__)
+#define PX_SCRATCH_NUMBERED(variable, number) PX_SCRATCH_PARTS (variable, number)
+#define PX_SCRATCH_PARTS(variable, number)                                                         \
+    __attribute__ ((used)) static px_scratch_def px_scratch_def_##number = {                       \
+        {PX_SCRATCH_MARK_0, PX_SCRATCH_MARK_1}, &(variable)}
+
 #ifdef __cplusplus
 }
 

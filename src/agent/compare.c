@@ -183,7 +183,8 @@ static void print_counts (pxi_printer *to, const pxi_compared *compared)
     print_part (to, of->exempt,
                 "exempt: results that depend on their job, or on several kinds of hosts");
     print_part (to, of->alone,
-                "not compared: no other peer has the same processor features and C library");
+                "not compared: no second peer may run them and has the same CPU features and C "
+                "library");
     print_part (to, of->late + (n_chosen > ended ? n_chosen - ended : 0),
                 "not compared: no idle slot in time, or no room for the results");
 }

@@ -279,7 +279,9 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
         bool prints_once = strcmp (name, PXI_SPEC_PRINTS_ONCE) == 0;
         spec->has_processes |= has_processes;
         spec->prints_once |= prints_once;
-        if (has_processes || prints_once)
+        bool wants_effects = strcmp (name, PXI_SPEC_EFFECTS) == 0;
+        spec->wants_effects |= wants_effects;
+        if (has_processes || prints_once || wants_effects)
             continue;
         spec->points[spec->n_points++] = name;
         spec->compute_again |= strcmp (name, AGAIN) == 0;
@@ -296,6 +298,7 @@ void pxi_spec_configure (const pxi_spec *spec, const pxi_module *module,
                          pxi_executor_config *config)
 {
     config->module = module;
+    config->effects = spec->wants_effects ? module->effects : NULL;
     config->points = spec->points;
     config->numbers = spec->numbers;
     config->n_points = spec->n_points;

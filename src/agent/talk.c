@@ -10,6 +10,7 @@
 #include "agent/jobs.h"
 #include "agent/loop.h"
 #include "agent/process/executors.h"
+#include "agent/process/printing.h"
 #include "agent/root.h"
 #include "agent/state.h"
 #include "base/thread.h"
@@ -65,6 +66,10 @@ static void pass_letter (pxi_agent *agent, void *argument)
 void pxi_talk_told (pxi_agent *agent, const pxi_agent_executor *executor, pxi_note_told *told)
 {
     pxi_root *root = executor->job ? executor->job->root : NULL;
+    if (!told->run && !told->n_heard) {
+        pxi_printing_effects (agent, executor->job_id, told->bytes);
+        return;
+    }
     if (!told->run) {
         const pxi_agent_run *run = pxi_map_pointer (&agent->runs, told->n_heard);
         if (run && run->root && run->executor == executor)

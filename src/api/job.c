@@ -141,6 +141,8 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
                                   options->why);
         err = err == PX_EFULL && !options->priority ? PX_OK : err;
     }
+    if (err == PX_OK && peer->findings) /* without room for it, there are no warnings */
+        pxi_spec_set (&root->spec, PXI_SPEC_EFFECTS, NULL);
     if (err == PX_OK && root->part_of)
         err = pxi_spec_set_part_of (&root->spec, root->part_of);
     /* The specification goes with every subtask, so it has the label only if heirs need it. */
@@ -207,6 +209,10 @@ static void end_for_program (px_job *job, const px_outcome *outcome)
         return;
     if (peer->globals)
         check_globals (peer, pxi_globals_end, px_job_shares (job, NULL, 0) > 1);
+    char *effects = pxi_root_take_effects (job->root);
+    if (effects && peer->findings)
+        pxi_findings_judge (peer->findings, effects, pxi_agent_log (peer->agent));
+    free (effects);
     pxi_log_deliver (pxi_agent_log (peer->agent), PXI_LOG_DELIVER_NS);
     pxi_console_end (peer->console, outcome);
     peer->n_unfinished--;

@@ -41,7 +41,7 @@ static bool settle_trial (main_settings *to)
         to->numbers[SLOTS] = pxi_try_slots ();
     if (to->is_tried && !to->numbers[SERVE]) {
         to->numbers[LOCAL] = PXI_TRY_PEERS;
-        to->verify = 1;
+        to->verify = pxi_try_repeats ();
     }
     return !to->numbers[TRY] || role != PXI_TRY_LEADS;
 }
@@ -81,7 +81,8 @@ static void print_line (void *context, px_log_level level, const char *scope, co
         strcmp (scope, "results") == 0 || is_tuning_shown (settings, level, scope) ||
         (level <= PX_LOG_WARNING &&
          (strcmp (scope, "cluster") == 0 || strcmp (scope, "globals") == 0 ||
-          strcmp (scope, "unchecked") == 0 || strcmp (scope, "loop") == 0)))
+          strcmp (scope, "unchecked") == 0 || strcmp (scope, "loop") == 0 ||
+          strcmp (scope, PXI_FINDINGS_VARIABLES) == 0 || strcmp (scope, PXI_FINDINGS_FILES) == 0)))
         fprintf (stderr, "%s: %s\n", settings->rest[0], text);
 }
 
@@ -343,7 +344,9 @@ static void watch_globals (pxi_session *session)
     session->globals =
         pxi_globals_new (session->own, from->rest + (&px_program_init ? from->n_rest : 1),
                          from->texts[KEEP_RESULTS] != NULL);
-    if (!session->globals)
+    if (session->globals)
+        session->findings = pxi_findings_new (session->own, session->globals, from->is_tried);
+    if (!session->findings)
         fprintf (stderr, "%s: cannot check global variables: out of memory\n", from->rest[0]);
 }
 
@@ -375,6 +378,7 @@ bool pxi_session_init (pxi_session *session, int argc, char **argv, const px_mod
 
 void pxi_session_fini (pxi_session *session)
 {
+    pxi_findings_free (&session->findings);
     pxi_globals_free (&session->globals);
     pxi_module_free (&session->own);
     pxi_main_settings_fini (&session->settings);
@@ -452,6 +456,7 @@ int pxi_session_open (pxi_session *session)
     peer->lent = true;
     peer->on_fault = on_fault;
     peer->globals = session->globals;
+    peer->findings = session->findings;
     if (from->is_tried)
         pxi_trouble_begin (&running->trouble, peer, running->copies[0].pid, running->copies[1].pid);
     return 0;

@@ -5,6 +5,9 @@
  * with a scope in front. Executors have px_try.so loaded, which notes what tasks call. The report is made of these
  * notes.
  *
+ * The repeats also make the writes that the submitting process would miss on a cluster. So if this run shows nothing,
+ * the program runs with peers once more, without repeats.
+ *
  * Outputs may differ in each run, for example by the time that it took. So if they do, the program runs alone once
  * more, and only lines that both runs alone have in common must be there with other peers.
  *
@@ -31,10 +34,12 @@
 #include "base/log.h"
 #include "base/slice.h"
 #include "core/limits.h"
+#include "module/findings.h"
 #include "wire/text.h"
 
 #define VARIABLE "PX_TRY"
 #define ALONE "alone"
+#define UNREPEATED "PX_TRY_UNREPEATED" /* set in the second run with other peers */
 #define ALONE_MAX_NS (300 * PXI_SECOND)
 #define HELPED_MIN_NS (30 * PXI_SECOND) /* and HELPED_TIMES as long as alone */
 #define LATE_MS 300
@@ -48,6 +53,12 @@ pxi_try_role pxi_try_begin (void)
         return PXI_TRY_LEADS;
     prctl (PR_SET_PDEATHSIG, SIGKILL);
     return strcmp (value, ALONE) == 0 ? PXI_TRY_ALONE : PXI_TRY_HELPED;
+}
+
+bool pxi_try_repeats (void)
+{
+    pxi_try_note ("in process", "");
+    return !getenv (UNREPEATED);
 }
 
 uint32_t pxi_try_slots (void)
@@ -308,6 +319,7 @@ static void list_causes (tried_program *trial)
               ", which other hosts may lack: add %s FILE, and open it by px_task_file ()",
               trial->with);
     bool has_globals = list (trial, "globals", "", "");
+    has_globals |= list (trial, PXI_FINDINGS_VARIABLES, "", "");
     if (list (trial, "crash", "other peers crash: ", "") && !has_globals &&
         has_note (trial, "\tsignal 11 "))
         printf ("%s", pointer);
@@ -317,7 +329,8 @@ static void list_causes (tried_program *trial)
         printf ("%s", reads_clock || draws || has_globals ? "" : unknown);
     }
     list (trial, "verify", "", "");
-    list (trial, "file", "tasks read ", travels);
+    if (!list (trial, "file", "tasks read ", travels))
+        list (trial, PXI_FINDINGS_FILES, "", "");
 }
 
 /* Report what shows only in the end of the program, if no cause was found. */
@@ -346,6 +359,45 @@ static void compare (tried_program *trial, const attempt *alone, const attempt *
     }
 }
 
+/* Run the program with other peers, and read what they note. False: a line says why that is not possible. */
+static bool run_helped (tried_program *trial, const attempt *alone, attempt *helped)
+{
+    char path[48];
+    int notes = pxi_descriptor_memory ("notes");
+    if (notes < 0 || !pxi_file_write (notes, "\0\n", 2)) { /* px_try.so counts processes there */
+        fprintf (stderr, "%s: not tried: %s\n", trial->name, strerror (errno));
+        pxi_descriptor_close (notes);
+        return false;
+    }
+    snprintf (path, sizeof path, "/proc/%d/fd/%d", (int)getpid (), notes);
+    const bool has_run = run (trial, path, HELPED_MIN_NS + HELPED_TIMES * alone->took_ns, helped);
+    if (has_run)
+        note_crashes (helped->printed[1]);
+    trial->notes = pxi_slice_map (notes);
+    pxi_descriptor_close (notes);
+    return has_run;
+}
+
+static void find_faults (tried_program *trial, const attempt *alone, const attempt *helped)
+{
+    list_causes (trial);
+    if (!trial->n_found)
+        compare (trial, alone, helped);
+}
+
+/* Return false if the run cannot be started. */
+static bool try_unrepeated (tried_program *trial, const attempt *alone)
+{
+    attempt helped;
+    const text notes = trial->notes;
+    setenv (UNREPEATED, "1", 1);
+    const bool has_run = run_helped (trial, alone, &helped);
+    if (has_run)
+        find_faults (trial, alone, &helped);
+    trial->notes = notes;
+    return has_run;
+}
+
 static int report (tried_program *trial, const attempt *alone, const attempt *helped)
 {
     text rest = trial->notes;
@@ -354,9 +406,10 @@ static int report (tried_program *trial, const attempt *alone, const attempt *he
         show (helped->printed[1], stderr);
         return FAILED;
     }
-    list_causes (trial);
-    if (!trial->n_found)
-        compare (trial, alone, helped);
+    find_faults (trial, alone, helped);
+    if (!trial->n_found && has_note (trial, "helped\t") && has_note (trial, "in process\t") &&
+        !try_unrepeated (trial, alone))
+        return FAILED;
     if (trial->n_found)
         return NOT_READY;
     if (!has_note (trial, "helped\t")) {
@@ -376,7 +429,6 @@ static int report (tried_program *trial, const attempt *alone, const attempt *he
 
 int pxi_try (const char *name, char *const *argv, const char *with)
 {
-    char path[48];
     attempt alone, helped;
     tried_program trial = {.name = name, .argv = argv, .with = with};
     struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
@@ -387,12 +439,6 @@ int pxi_try (const char *name, char *const *argv, const char *with)
         return USAGE;
     }
     signal (SIGCHLD, SIG_DFL); /* if it is ignored, which is inherited, exit codes are lost */
-    int notes = pxi_descriptor_memory ("notes");
-    if (notes < 0 || !pxi_file_write (notes, "\0\n", 2)) { /* px_try.so counts processes there */
-        fprintf (stderr, "%s: not tried: %s\n", name, strerror (errno));
-        return FAILED;
-    }
-    snprintf (path, sizeof path, "/proc/%d/fd/%d", (int)getpid (), notes);
     if (!run (&trial, ALONE, ALONE_MAX_NS, &alone))
         return FAILED;
     if (alone.is_late || alone.death.code != 0) {
@@ -403,10 +449,5 @@ int pxi_try (const char *name, char *const *argv, const char *with)
         show (alone.printed[1], stderr);
         return alone.death.code == USAGE ? USAGE : FAILED;
     }
-    if (!run (&trial, path, HELPED_MIN_NS + HELPED_TIMES * alone.took_ns, &helped))
-        return FAILED;
-    note_crashes (helped.printed[1]);
-    trial.notes = pxi_slice_map (notes);
-    pxi_descriptor_close (notes);
-    return report (&trial, &alone, &helped);
+    return run_helped (&trial, &alone, &helped) ? report (&trial, &alone, &helped) : FAILED;
 }

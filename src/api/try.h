@@ -20,6 +20,9 @@ typedef enum pxi_try_role {
 
 /* Return what this process is for. One that another process has started for a trial ends with that one. */
 pxi_try_role pxi_try_begin (void);
+/* Return whether this run with other peers repeats their subtasks. Only a program that repeats them in its own process
+ * asks, and gets a further run without repeats. */
+bool pxi_try_repeats (void);
 /* Return how many slots each peer of the run with other peers has. */
 uint32_t pxi_try_slots (void);
 

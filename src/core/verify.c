@@ -305,11 +305,12 @@ static bool waits (const pxi_subtask *subtask)
 }
 
 /* Return whether the peer could repeat the subtask; NULL = this one. If tasks run in the program that has submitted the
- * job, only that process can: others agree with each other on what the program has set, and they lack. */
+ * job, only that process can: others agree with each other on what the program has set, and they lack. If
+ * that process may not run subtasks, the others are all there is. */
 static bool is_like (const pxi_core *core, const pxi_subtask *subtask, const pxi_peer *peer)
 {
     const pxi_peer_record *record = peer ? &peer->record : &core->self;
-    if (peer && !core->config.isolated && is_here (core, subtask->job))
+    if (peer && !core->config.isolated && is_here (core, subtask->job) && !subtask->job->unfit_here)
         return false;
     return record->id != subtask->first->peer &&
            (!peer ||

@@ -686,6 +686,8 @@ static void serve (pxi_thread *thread)
     pxi_pool *pool = thread->pool;
     if (pool->config.thread_begin)
         pool->config.thread_begin (pool->config.thread_context);
+    if (pool->config.effects)
+        pxi_effects_begin (pool->config.effects);
     pthread_mutex_lock (&pool->lock);
     pool->n_starting--;
     while (wait_for_work (pool, thread)) {

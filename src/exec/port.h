@@ -20,6 +20,7 @@
 #include "base/prng.h"
 #include "core/event.h"
 #include "core/limits.h"
+#include "module/effects.h"
 #include "module/load.h"
 
 /* A task's outcome as it travels: value (code PX_OK) and, encoded by wire/chain, the failures and
@@ -318,8 +319,9 @@ typedef struct pxi_note_kept {
 } pxi_note_kept;
 
 typedef struct pxi_note_told {
-    uint64_t
-        run; /* 0 = the bytes are a pxi_task_report of the run `n_heard`, which released agents drop */
+    /* 0 = the bytes are a pxi_task_report of the run `n_heard`, or a report of side effects if that is 0, too.
+     * Released agents drop both. */
+    uint64_t run;
     pxi_bytes *bytes; /* NULL = none */
     uint64_t n_heard; /* bytes that the task has heard since the last TOLD */
 } pxi_note_told;
@@ -458,9 +460,11 @@ typedef struct pxi_executor_config {
     pxi_bests *bests; /* what tasks have found; NULL = the pool has a table of its own */
     /* time so far in which tasks were suspended, which their limits do not count; NULL = none */
     const _Atomic uint64_t *suspended_ns;
-    pxi_activity *activity;   /* what its threads tell of their work; NULL = nothing */
-    uint32_t n_lanes;         /* in `activity`: the threads that have one */
-    const pxi_origin *origin; /* of the process that runs the pool; NULL = not known */
+    pxi_activity *activity;     /* what its threads tell of their work; NULL = nothing */
+    uint32_t n_lanes;           /* in `activity`: the threads that have one */
+    const pxi_origin *origin;   /* of the process that runs the pool; NULL = not known */
+    pxi_effects *effects;       /* which are reported after each run; NULL = nobody wants them */
+    px_used_file_fn *used_file; /* for that report; NULL = files are not known */
     pxi_notify_fn *notify;
     void *notify_context;
     pxi_receiver receiver; /* all NULL = the threads of the pool do not run the loop */

@@ -402,6 +402,8 @@ pxi_item *pxi_run_next (pxi_pool *pool)
     pxi_item *item = pxi_item_pop (&pool->queued);
     if (item) {
         pool->n_started++;
+        if (pool->config.effects)
+            atomic_fetch_add (&pool->n_running, 1);
         if (atomic_load (&pool->queued.n) <
             pool->config.slots) /* else all slots are taken anyway */
             pxi_pool_tell_active (pool);
@@ -462,12 +464,29 @@ static uint64_t delay_of_result (pxi_pool *pool, uint64_t run_ns, size_t size)
                     pxi_watch_gather_ns (pool));
 }
 
+/* Send what the program has done besides computing results. The report precedes the run's result on its way. */
+static void report_effects (pxi_pool *pool)
+{
+    pxi_pool_check_process (pool);
+    const bool is_idle = atomic_fetch_sub (&pool->n_running, 1) == 1;
+    pxi_bytes *report = pxi_effects_report (pool->config.effects, is_idle, pool->config.used_file,
+                                            &pool->effects_told);
+    if (!report)
+        return;
+    pxi_notice notice = PXI_NOTICE (TOLD, told, .bytes = report);
+    pthread_mutex_lock (&pool->lock);
+    pxi_pool_notify (pool, &notice);
+    pthread_mutex_unlock (&pool->lock);
+}
+
 void pxi_run_finished (pxi_pool *pool, pxi_item *item)
 {
     pxi_pool_run *run = item->run;
     pxi_note_finished stayed = {0};
     if (run->stays)
         pxi_data_finish (item, &stayed);
+    if (pool->config.effects)
+        report_effects (pool);
     pthread_mutex_lock (&pool->lock);
     if (run->failed.n)
         tell_failed (pool, item);

@@ -447,8 +447,10 @@ struct pxi_pool {
     pxi_open_branch *free_branches; /* reserve for spawned subtasks that leave */
     pxi_list ranges;                /* oldest first */
     uint8_t *range_uses;            /* by task: a pxi_rank_use */
-    pxi_map requests;               /* shared results that are computed or known, by name */
-    pxi_list known;                 /* those that are known, last used last */
+    atomic_uint n_running; /* runs that have started and not ended; only with config.effects */
+    pxi_effects_told effects_told; /* under the lock of config.effects */
+    pxi_map requests;              /* shared results that are computed or known, by name */
+    pxi_list known;                /* those that are known, last used last */
     uint64_t known_bytes;
     uint64_t told_chunk_ns;
     pxi_file_ask *file_asks; /* of tasks that wait for files */

@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "module/effects.h"
 #include "module/load.h"
 #include "module/pages.h"
 #include "module/reads.h"
@@ -133,8 +134,7 @@ static bool was_set (const pxi_globals *globals, const pxi_variable *variable, m
             differs (globals, variable, globals->is_at_rest ? AT_REST : since, NOW));
 }
 
-/* Return whether the variable is one of a function. */
-static bool is_in_function (const char *name)
+bool pxi_globals_is_in_function (const char *name)
 {
     const char *dot = strchr (name, '.');
     return strncmp (name, "_ZZ", 3) == 0 || (dot && strncmp (dot, ".lto_", 5) != 0);
@@ -236,6 +236,11 @@ static void search_once (pxi_globals *globals, search *in)
     pxi_reads_find (globals->module, is_shared, globals->reached,
                     is_shared ? 0 : globals->n_reached, &in->reads);
     find_given (globals, &in->reads);
+    for (size_t i = 0; !is_shared && i < in->reads.n; i++) {
+        pxi_variable *variable = &in->reads.variables[i];
+        variable->initial =
+            pxi_effects_portable (bytes_at (globals, variable, AT_START), variable->size);
+    }
 }
 
 static void take_checksums (pxi_globals *globals, search *in, moment when)
@@ -300,7 +305,7 @@ static bool tell (pxi_globals *globals, pxi_reads *reads, moment since, bool is_
             !is_certain (globals, variable, is_end))
             continue;
         /* perhaps no task has run */
-        if (is_shared && variable->is_written && is_in_function (variable->name))
+        if (is_shared && variable->is_written && pxi_globals_is_in_function (variable->name))
             continue;
         variable->is_told = true;
         if (variable->name == last) /* without symbols, all have one name */
@@ -440,4 +445,18 @@ const char *pxi_globals_obstacle (pxi_globals *globals)
     globals->is_obstacle_told |= obstacle != NULL;
     pthread_mutex_unlock (&globals->lock);
     return obstacle;
+}
+
+bool pxi_globals_began_otherwise (pxi_globals *globals, uint64_t offset, uint64_t checksum)
+{
+    const pxi_reads *reads = &globals->of_all.reads;
+    bool found = false;
+    pthread_mutex_lock (&globals->lock);
+    search_once (globals, &globals->of_all);
+    for (size_t i = 0; i < reads->n; i++) {
+        const pxi_variable *variable = &reads->variables[i];
+        found |= variable->offset == offset && !variable->is_told && variable->initial != checksum;
+    }
+    pthread_mutex_unlock (&globals->lock);
+    return found;
 }

@@ -9,6 +9,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 typedef struct pxi_module pxi_module;
 
@@ -32,5 +33,11 @@ bool pxi_globals_end (pxi_globals *globals, bool has_peers, char *text, size_t s
 void pxi_globals_reach (pxi_globals *globals, const void *function);
 /* Return why the calls above could not check all variables. Return it only once; NULL = there is nothing to report. */
 const char *pxi_globals_obstacle (pxi_globals *globals);
+/* Return whether tasks read the variable at this offset, it has not been named yet, and it began with another value
+ * than the one with this pxi_effects_portable (). */
+bool pxi_globals_began_otherwise (pxi_globals *globals, uint64_t offset, uint64_t checksum);
+
+/* Return whether the symbol is that of a function's static variable. */
+bool pxi_globals_is_in_function (const char *name);
 
 #endif

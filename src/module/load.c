@@ -15,6 +15,7 @@
 
 #include "base/error.h"
 #include "base/sized.h"
+#include "module/effects.h"
 #include "module/files.h"
 #include "module/image.h"
 #include "module/range.h"
@@ -434,13 +435,18 @@ static px_err find_compiled_in (const px_module_def *def, bool with_digest, pxi_
         path = strdup (file); /* replaced while it runs: the old file can still be read */
     if (!path)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
-    px_err err = make (def, path, with_digest ? file : NULL, NULL, module_p, why);
-    if (err == PX_OK) {
-        pxi_module *module = *module_p;
-        module->is_program = !holder->l_name[0];
-        module->file = pxi_kept_open (module->is_program ? PROGRAM : module->path);
+    pxi_module *module = NULL;
+    px_err err = make (def, path, with_digest ? file : NULL, NULL, &module, why);
+    if (err != PX_OK)
+        return err;
+    module->is_program = !holder->l_name[0];
+    module->file = pxi_kept_open (module->is_program ? PROGRAM : module->path);
+    if (module->is_program && !(module->effects = pxi_effects_new (module))) {
+        pxi_module_free (&module);
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     }
-    return err;
+    *module_p = module;
+    return PX_OK;
 }
 
 px_err pxi_module_load (const char *path, pxi_module **module_p, char *why)
@@ -474,6 +480,7 @@ void pxi_module_free (pxi_module **module_p)
     free (module->cost_of);
     free (module->reuse_of);
     free (module->call_of);
+    pxi_effects_free (&module->effects);
     if (module->roots) {
         pthread_mutex_destroy (&module->roots->lock);
         pthread_cond_destroy (&module->roots->returned);

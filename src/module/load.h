@@ -67,6 +67,7 @@ typedef struct pxi_module {
     pxi_map by_function;                 /* address -> index */
     const px_global_def *const *globals; /* variables whose values travel: module/values.h */
     size_t n_globals, values_size;
+    struct pxi_effects *effects; /* of its tasks, if it is compiled into this program; else NULL */
 } pxi_module;
 
 /* Return whether there is a module, and it has a task. */

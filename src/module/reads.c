@@ -37,7 +37,7 @@ typedef struct symbol {
     size_t size;
     uint32_t name;          /* in the table of names */
     uint8_t access, others; /* by tasks, and by other code */
-    bool is_function, is_waiting, is_done;
+    bool is_function, is_waiting, is_done, is_scratch;
     bool is_whole; /* a function that is entered only at its beginning, unlike a cold part */
 } symbol;
 
@@ -282,17 +282,20 @@ static int access_of (const operation *of)
     uint8_t code = of->code;
     if (of->map > 1)
         return READ;
+    /* exchanges, which return the old value */
+    if (of->map == 1 ? (code | 1) == 0xb1 || (code | 1) == 0xc1 : (code | 1) == 0x87)
+        return READ | WRITE;
     if (of->map == 1) {
-        static const uint8_t stores[] = {0x11, 0x13, 0x17, 0x29, 0x2b, 0x7f, 0xab, 0xb0,
-                                         0xb1, 0xb3, 0xbb, 0xc0, 0xc1, 0xc3, 0xd6, 0xe7};
+        static const uint8_t stores[] = {0x11, 0x13, 0x17, 0x29, 0x2b, 0x7f,
+                                         0xab, 0xb3, 0xbb, 0xc3, 0xd6, 0xe7};
         bool is_store = memchr (stores, code, sizeof stores) || (code & 0xf0) == 0x90 ||
                         (code == 0x7e && !of->has_f3) || (code == 0xba && of->field > 4);
         return is_store ? WRITE : READ;
     }
     if (code < 0x40)
         return (code & 7) < 2 && code < 0x38 ? WRITE : READ;
-    static const uint8_t stores[] = {0x86, 0x87, 0x88, 0x89, 0x8f, 0xc0, 0xc1,
-                                     0xc6, 0xc7, 0xd0, 0xd1, 0xd2, 0xd3};
+    static const uint8_t stores[] = {0x88, 0x89, 0x8f, 0xc0, 0xc1, 0xc6,
+                                     0xc7, 0xd0, 0xd1, 0xd2, 0xd3};
     if (code == 0x8d)
         return READ | WRITE; /* takes the address */
     bool is_store = memchr (stores, code, sizeof stores) != NULL;
@@ -581,9 +584,11 @@ static bool is_imported (uintptr_t at)
  * have names of their own. */
 static bool is_own (const char *name)
 {
-    static const char *const others[] = {"__",   "px_",   "_ZGV",   "_ZN2px", "_ZZN2px",
-                                         "_ZSt", "_ZNSt", "_ZZNSt", "_ZZNKSt"};
+    static const char *const others[] = {"__",   "px_",   "_ZGV",   "_ZN2px",  "_ZZN2px",
+                                         "_ZSt", "_ZNSt", "_ZZNSt", "_ZZNKSt", "_ZZNK2px"};
     bool is_others = strchr (name, '@') != NULL;
+    if (strstr (name, "_MOD_")) /* of a Fortran module */
+        return true;
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         is_others |= strncmp (name, others[i], strlen (others[i])) == 0;
     const char *space =
@@ -591,15 +596,41 @@ static bool is_own (const char *name)
     return !is_others && strncmp (space, "__", 2) != 0;
 }
 
-static void take_found (search *in, const pxi_module *module, size_t names_size, pxi_reads *reads)
+/* Mark the variables that PX_SCRATCH () names. */
+PXI_UNCHECKED static void find_scratch (search *in)
 {
+    for (size_t i = 0; i < in->n_segments; i++) {
+        const ElfW (Phdr) *part = &in->segments[i];
+        const uintptr_t begin = in->base + part->p_vaddr, step = _Alignof(px_scratch_def);
+        if (part->p_type != PT_LOAD || !(part->p_flags & PF_W))
+            continue;
+        for (uintptr_t at = begin + -begin % step;
+             at + sizeof (px_scratch_def) <= begin + part->p_filesz; at += step) {
+            const px_scratch_def *def = (const px_scratch_def *)at;
+            symbol *found = def->mark[0] == PX_SCRATCH_MARK_0 && def->mark[1] == PX_SCRATCH_MARK_1
+                                ? find (in, (uintptr_t)def->address)
+                                : NULL;
+            if (found)
+                found->is_scratch = true;
+        }
+    }
+}
+
+static void take_found (search *in, const pxi_module *module, size_t names_size, bool wants_all,
+                        pxi_reads *reads)
+{
+    if (wants_all)
+        find_scratch (in);
+    reads->is_stripped = in->is_stripped;
     reads->variables = calloc (in->n + 1, sizeof *reads->variables);
     if (!reads->variables)
         in->obstacle = NO_MEMORY;
     for (size_t i = 0; i < in->n && reads->variables; i++) {
         const symbol *from = &in->symbols[i];
-        bool is_wanted = !from->is_function && (from->access & READ) && (from->others & WRITE) &&
-                         from->name < names_size;
+        bool is_alias = i && from[-1].at == from->at;
+        bool is_wanted =
+            !from->is_function && !is_alias && from->name < names_size &&
+            (wants_all ? !from->is_scratch : (from->access & READ) && (from->others & WRITE));
         const ElfW (Phdr) *part = is_wanted ? segment_of (in, PF_W, from->at, from->size) : NULL;
         if (!part || (in->is_stripped && is_imported (from->at)) ||
             !is_own (reads->names + from->name) || pxi_values_has (module, (const void *)from->at))
@@ -610,7 +641,11 @@ static void take_found (search *in, const pxi_module *module, size_t names_size,
             .at = (const void *)from->at,
             .size = from->size,
             .file_at = offset < part->p_filesz ? (off_t)(part->p_offset + offset) : -1,
-            .is_written = (from->access & WRITE) != 0};
+            .is_written = (from->access & WRITE) != 0,
+            .offset = from->at - in->base,
+            .is_read = NO_DECODER || (from->access & READ),
+            .is_read_outside = NO_DECODER || (from->others & READ),
+            .is_set_outside = NO_DECODER || (from->others & WRITE)};
     }
 }
 
@@ -682,9 +717,26 @@ void pxi_reads_find (const pxi_module *module, bool only_shared, const void *con
             begin_at (&in, reached[i]);
         look_at_tasks (&in, module, only_shared);
         look_at_others (&in);
-        take_found (&in, module, names_size, reads);
+        take_found (&in, module, names_size, false, reads);
     }
     reads->obstacle = in.obstacle;
+    forget_symbols (&in);
+}
+
+void pxi_reads_find_all (const pxi_module *module, pxi_reads *reads)
+{
+    search in = {.n = 0};
+    size_t names_size = 0;
+    *reads = (pxi_reads){0};
+    in.obstacle = find_symbols (&in, module, reads, &names_size);
+    const bool has_symbols = !in.obstacle && !(NO_DECODER && in.is_stripped);
+    if (has_symbols && !NO_DECODER) {
+        look_at_tasks (&in, module, false);
+        look_at_others (&in);
+    }
+    if (has_symbols)
+        take_found (&in, module, names_size, true, reads);
+    reads->obstacle = NO_DECODER ? NO_DECODER : in.obstacle;
     forget_symbols (&in);
 }
 

@@ -110,6 +110,16 @@ endif
 test('cluster-start', pytest, args: files('library/test_start.py'), protocol: 'tap', suite: 'cluster', timeout: 240,
   depends: [cluster_started, peerd, px_exec, px_program])
 
+# ---- side effects of remote tasks ----
+cluster_tried = executable('tried', 'programs/tried.c', dependencies: peerexec_dep, pie: true)
+cluster_effects = [executable('effects', 'programs/effects.c', dependencies: peerexec_dep)]
+if has_cpp
+  cluster_effects += executable('effects-cpp', 'programs/effects.cpp', dependencies: peerexec_dep,
+    override_options: 'optimization=0')
+endif
+test('cluster-effects', pytest, args: files('library/test_effects.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+  depends: [cluster_effects, cluster_tried, peerd, px_exec, px_program])
+
 # ---- large files ----
 cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)
 
@@ -219,7 +229,7 @@ scripts = {
      shared_module('once', 'programs/once.c', name_prefix: '', dependencies: peerexec_dep)]],
   # what is not ready for a cluster
   'try': [['library/try.py'], 300,
-    [peer_run, peerd, px_exec, px_program, executable('tried', 'programs/tried.c', dependencies: peerexec_dep, pie: true)]],
+    [peer_run, peerd, px_exec, px_program, cluster_tried]],
   # first programs
   'beginner': [['library/beginner.py'], 120,
     [peerd, peer_run, peer_top, px_command, px_exec, px_program,

@@ -13,6 +13,7 @@
 #include "libexec/begin.h"
 #include "libexec/library.h"
 #include "libexec/serve.h"
+#include "libexec/used_files.h"
 
 enum { PRINTED_MAX = 16 << 10 };
 
@@ -50,6 +51,7 @@ __attribute__ ((constructor)) static void arrive (void)
     for (int fd = PX_EXECUTOR_FD_PIPE; fd < HANDOVER_FDS_END; fd++)
         fcntl (fd, F_SETFD, FD_CLOEXEC);
     restore_environment (from);
+    used_files_begin (from->has_folder ? getenv ("TMPDIR") : NULL, from->has_files != 0);
 }
 
 /* Give tasks their outputs. `printed` becomes the text that the program has printed before. */
@@ -72,6 +74,7 @@ static _Noreturn void execute_module (const px_module_def *module)
     const char *path = getenv ("TMPDIR");
     take_outputs (from, printed);
     from->has_begun = 1;
+    used_files_tasks_begin ();
     if (from->has_folder && path)
         snprintf (folder.path, sizeof folder.path, "%s", path);
     serve (&(serve_plan){.module = module,
@@ -82,7 +85,8 @@ static _Noreturn void execute_module (const px_module_def *module)
                          .page = page,
                          .page_size = page_size,
                          .folder = &folder,
-                         .printed = printed});
+                         .printed = printed,
+                         .used_file = used_files_get});
 }
 
 int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run)

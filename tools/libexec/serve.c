@@ -71,7 +71,8 @@ _Noreturn void serve (const serve_plan *plan)
                                    .printed = plan->printed,
                                    .page = plan->page,
                                    .page_size = plan->page_size,
-                                   .files = plan->files};
+                                   .files = plan->files,
+                                   .used_file = plan->used_file};
     px_err err = library.serve_host (plan->path, plan->key, &host);
     if (err != PX_OK)
         fprintf (stderr, "px_exec: %s\n", library.err_text (err));

@@ -53,6 +53,8 @@ static void fill_config (pxi_agent_executor *executor, const pxi_spec *spec,
         .notify_context = executor,
     };
     pxi_spec_configure (spec, executor->module, config);
+    if (executor->job_id.origin == agent->id) /* its tasks change the program's own variables */
+        config->effects = NULL;
     config->activity = pxi_sheet_table (executor->sheet, &config->n_lanes);
 }
 

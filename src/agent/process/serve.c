@@ -213,6 +213,7 @@ static bool open_pool (exec_server *server, const pxi_frame *frame)
             server->host.page ? &pxi_verdict_suspension (server->host.page)->total_ns : NULL,
         .n_lanes = n_lanes,
         .origin = server->origin,
+        .used_file = server->host.used_file,
         .notify = notify,
         .notify_context = server,
         .receiver = pxi_event_loop_receiver (&server->loop),

@@ -31,6 +31,7 @@ PX_GLOBAL (carried_shape);
 static const char *text_of (long n)
 {
     static char text[24];
+    PX_SCRATCH (text);
     snprintf (text, sizeof text, "%ld", n);
     return text;
 }

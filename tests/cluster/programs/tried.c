@@ -13,6 +13,10 @@ enum { ITEMS = 60 };
 #define CRASHING "crashing\t\n" /* a note that the report ignores */
 
 static long factor = 1;
+static long picture[ITEMS + 1];
+static struct {
+    long size, *cells;
+} grid;
 static int has_root; /* this process runs the root task */
 
 /* Return whether this is the run with other peers, and its notes show no result or crash of theirs yet. */
@@ -44,6 +48,19 @@ static long global (long n)
     return good (n) * factor;
 }
 PX_FUNCTION (global, long, long)
+
+static long array (long n)
+{
+    return picture[n] = good (n);
+}
+PX_FUNCTION (array, long, long)
+
+/* No variable changes, so only the program's output shows this. */
+static long heap (long n)
+{
+    return grid.cells[n] = good (n);
+}
+PX_FUNCTION (heap, long, long)
 
 static long seconds (long n)
 {
@@ -141,6 +158,9 @@ static px_err compute (px_task *task, const char *what, long found[ITEMS])
     }
     CASE ("good", good, n);
     CASE ("input", good, n);
+    CASE ("texture", good, n);
+    CASE ("array", array, n);
+    CASE ("heap", heap, n);
     CASE ("global", global, n);
     CASE ("later", global, n);
     CASE ("seconds", seconds, n);
@@ -184,6 +204,18 @@ static int run (px_peer *peer, int argc, char **argv)
     if (err == PX_OK && (err = sum.code) == PX_OK)
         fwrite (sum.bytes, 1, sum.bytes_size, stdout);
     px_job_free (&job);
+    long written = 0;
+    for (int i = 0; i < grid.size; i++)
+        written += picture[i] + grid.cells[i];
+    if (written)
+        printf ("written: %ld\n", written);
     return err;
 }
-PX_PROGRAM ("tried", run)
+
+static void init (void)
+{
+    grid.size = ITEMS + 1;
+    grid.cells = calloc ((size_t)grid.size, sizeof *grid.cells);
+    read_number ("texture.txt");
+}
+PX_PROGRAM_INIT ("tried", run, init)
