@@ -92,6 +92,7 @@ typedef struct px_array_head {
     {                                                                                              \
         return px_arrays_call (px_caller, &name_##_task, px_input, px_size);                       \
     }                                                                                              \
+    PX_DEFINE_LINKED_CALLS                                                                         \
     __attribute__ ((constructor)) static void px_linking_##name_ (void)                            \
     {                                                                                              \
         static px_call_def px_def = {sizeof (px_call_def), &name_##_task, NULL, NULL, NULL, NULL}; \

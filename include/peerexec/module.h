@@ -106,7 +106,8 @@ PX_INLINE const char *px_module_name (void)
 }
 
 /* The list of tasks that register themselves at program start. C++ templates need it, because they cannot place entries
- * in a linker section. In C++, it also exists without PX_MODULE (). */
+ * in a linker section. Its definitions are weak, because it must also exist without PX_MODULE (): C++ has one in each
+ * file, and C a tentative one in each macro that needs it. */
 PX_EXTERN_C __attribute__ ((visibility ("hidden"), weak)) const struct px_call_def *px_linked_calls;
 #ifdef __cplusplus
 const struct px_call_def *px_linked_calls; /* NOLINT(misc-definitions-in-headers): it is weak */
