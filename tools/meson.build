@@ -3,8 +3,8 @@
 # ---- px_exec ----
 # Modules find its functions before those of the C library: see libexec/print.c. All others are hidden from them.
 exec_linker_src = files('libexec/linker.c') # also of its test
-exec_serve_src = files('common/signals.c', 'libexec/begin.c', 'libexec/crash.c', 'libexec/library.c', 'libexec/print.c', '../src/cli/scratch.c',
-  'libexec/serve.c') + exec_linker_src
+exec_serve_src = files('common/signals.c', 'libexec/backtrace.c', 'libexec/begin.c', 'libexec/crash.c', 'libexec/library.c', 'libexec/print.c', '../src/cli/scratch.c',
+  'libexec/serve.c') + exec_linker_src + module_executable_src
 exec_args = ['-DLIBRARY="libpeerexec.so.0"']
 # px_exec has it loaded into programs, where it takes the place of px_main ().
 px_program = shared_module('px_program', 'libexec/px_program.c', 'libexec/used_files.c', exec_serve_src, name_prefix: '',
@@ -15,7 +15,7 @@ px_program = shared_module('px_program', 'libexec/px_program.c', 'libexec/used_f
 px_try = shared_module('px_try', 'libexec/px_try.c', name_prefix: '', include_directories: inc, dependencies: dl_dep,
   gnu_symbol_visibility: 'hidden', install: true, install_dir: libexecdir)
 px_exec = executable('px_exec', 'libexec/px_exec.c', 'common/rights.c', 'common/files.c', 'libexec/execute.c',
-  'libexec/reaper.c', exec_serve_src, module_executable_src,
+  'libexec/reaper.c', exec_serve_src,
   include_directories: [src_inc, inc], link_with: base_lib, link_depends: [px_program, px_try], dependencies: [thread_dep, dl_dep],
   c_args: exec_args, export_dynamic: true, gnu_symbol_visibility: 'hidden',
   build_rpath: '$ORIGIN/../src', install: true,

@@ -130,6 +130,13 @@ PX_API px_err px_executor_serve_host (const char *path, uint64_t key, const px_e
  *  Since:     0.1 */
 PX_API int px_executor_current (uint64_t *run, uint32_t *task);
 
+/** Return the position of the loop item that the calling thread's run is computing (see px_call_item ()). The function
+ *  is async-signal-safe.
+ *  Units:     The first item is 1. 0 = the thread runs no task, or its run is not a part of such a loop.
+ *  Threads:   Call it from any thread.
+ *  Since:     0.5 */
+PX_API uint64_t px_executor_item (void);
+
 #ifdef __cplusplus
 }
 #endif

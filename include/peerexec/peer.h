@@ -59,7 +59,7 @@ typedef struct px_peer_options {
     const char *listen;
     /* NULL-terminated list of up to 4,096 addresses of peers to join. NULL = none. */
     const char *const *join;
-    /* Number of tasks that run at once. 0 = the number of CPUs that the process's affinity and cgroup quota allow. */
+    /* Number of tasks that run at once. 0 = the CPUs that the process's initial affinity and cgroup quota allow. */
     uint32_t slots;
     /* NULL-terminated list of shared objects to load, or, with `executor`, also of px_main () programs. NULL = none. */
     const char *const *modules;

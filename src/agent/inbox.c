@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/delay.h"
+#include "base/tsan.h"
 
 void pxi_inbox_init (pxi_inbox *inbox)
 {
@@ -21,6 +22,7 @@ void pxi_inbox_init (pxi_inbox *inbox)
 void pxi_inbox_push (pxi_inbox *inbox, pxi_letter *letter, uint64_t due_ns)
 {
     pxi_letter *next = atomic_load_explicit (&inbox->newest, memory_order_relaxed);
+    pxi_tsan_release (inbox);
     do {
         letter->next = next;
     } while (!atomic_compare_exchange_weak (&inbox->newest, &next, letter));
@@ -47,6 +49,7 @@ pxi_letter *pxi_inbox_take_all (pxi_inbox *inbox)
     atomic_store (&inbox->due_ns, UINT64_MAX);
     PXI_DELAY ("inbox.take");
     pxi_letter *newest = atomic_exchange (&inbox->newest, NULL);
+    pxi_tsan_acquire (inbox);
     pxi_letter *oldest = NULL;
     while (newest) {
         pxi_letter *next = newest->next;

@@ -28,6 +28,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/number.h"
+#include "base/tsan.h"
 #include "core/need.h"
 
 enum {
@@ -366,11 +367,13 @@ void pxi_agent_loop_fini (pxi_agent *agent)
 void *pxi_agent_loop (void *argument)
 {
     pxi_agent *agent = argument;
+    pxi_tsan_ignore_begin ();
     pxi_turn_start (&agent->loop->turn);
     while (!agent->stop) {
         if (pass (agent) != PXI_PASS_MORE && !agent->stop)
             wait_for_more (agent);
     }
     pthread_mutex_unlock (&agent->loop->turn.lock);
+    pxi_tsan_ignore_end ();
     return NULL;
 }

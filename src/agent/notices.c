@@ -677,9 +677,15 @@ static void end_run (pxi_agent *agent, const pxi_agent_executor *executor, pxi_a
                                                        : PX_ELOST;
     const char *words =
         result == PXI_RESULT_CRASHED ? pxi_lines_last_words (executor->process) : "";
-    snprintf (message, sizeof message, "%s on peer %s%s%s%s", refused[0] ? refused : died->text,
-              agent->name, died->run == run->id ? hint_for (agent, run) : "", words[0] ? "\n" : "",
-              words);
+    const uint64_t item = died->run == run->id ? pxi_process_item (executor->process->client) : 0;
+    char at_item[48] = "";
+    if (item)
+        snprintf (at_item, sizeof at_item, ", at item %" PRIu64, item - 1);
+    snprintf (message, sizeof message, "%s on peer %s%s%s%s%s", refused[0] ? refused : died->text,
+              agent->name, at_item, died->run == run->id ? hint_for (agent, run) : "",
+              words[0] ? "\n" : "", words);
+    if (result == PXI_RESULT_CRASHED)
+        pxi_process_add_backtrace (executor->process->client, message, sizeof message);
     if (result == PXI_RESULT_CRASHED && died->run == run->id) {
         /* so that the subtask does not come again */
         run->digest = pxi_blob_digest (pxi_blobs_get (&agent->blobs, run->attempt.blob).second);

@@ -19,6 +19,7 @@
 #include "base/prng.h"
 #include "base/slice.h"
 #include "base/thread.h"
+#include "base/tsan.h"
 
 #define LATE_NS (2 * PXI_SECOND)          /* for the last records of a trace to come */
 #define LAST_WORDS_NS (200 * PXI_MS)      /* for what tasks printed before they were cancelled */
@@ -92,7 +93,7 @@ pxi_root *pxi_root_acquire (pxi_root *root)
 
 void pxi_root_release (pxi_root *root)
 {
-    if (!root || atomic_fetch_sub (&root->references, 1) > 1)
+    if (!root || !pxi_tsan_drop_last (&root->references))
         return;
     pxi_bytes_release (root->input);
     pxi_bytes_release (root->spec);

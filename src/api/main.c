@@ -22,6 +22,7 @@
 #include "api/fault.h"
 #include "api/joining.h"
 #include "api/peer.h"
+#include "base/affinity.h"
 #include "core/limits.h"
 #include "store/rendezvous.h"
 
@@ -363,6 +364,7 @@ bool pxi_session_init (pxi_session *session, int argc, char **argv, const px_mod
         return false;
     }
     if (!settle_trial (settings)) {
+        pxi_affinity_widen ();
         *code = pxi_try (argv[0], argv, "--px-with");
         return false;
     }
@@ -446,11 +448,13 @@ int pxi_session_open (pxi_session *session)
     if (running->process)
         forget_parent (session);
     *running = (pxi_running){.process = getpid ()};
-    if (from->n_hosts && !start_hosts (from, &running->hosts))
-        return EXIT_USAGE;
-    px_peer *peer = running->peer = open_peer (from, session->module);
-    if (!peer || !start_local_peers (session))
-        return EXIT_OPEN;
+    const pxi_affinity affinity = pxi_affinity_widen (); /* processes inherit it */
+    const bool has_hosts = !from->n_hosts || start_hosts (from, &running->hosts);
+    px_peer *peer = running->peer = has_hosts ? open_peer (from, session->module) : NULL;
+    const bool is_ready = peer && start_local_peers (session);
+    pxi_affinity_restore (&affinity);
+    if (!is_ready)
+        return has_hosts ? EXIT_OPEN : EXIT_USAGE;
     if (from->numbers[WANT]) /* if they do not come, the first job fails, and says why */
         wait_for_wanted (from, peer, (uint32_t)from->numbers[WANT]);
     peer->lent = true;

@@ -20,6 +20,7 @@
 #include "api/keep.h"
 #include "api/presence.h"
 #include "api/tuning/tuning.h"
+#include "base/affinity.h"
 #include "base/cgroup.h"
 #include "base/clock.h"
 #include "base/descendants.h"
@@ -27,6 +28,7 @@
 #include "base/error.h"
 #include "base/print.h"
 #include "base/sized.h"
+#include "base/tsan.h"
 #include "core/need.h"
 #include "exec/barrier.h"
 #include "net/key.h"
@@ -486,6 +488,8 @@ px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **pe
     if (err != PX_OK)
         return err;
     const bool is_short = pxi_descriptors_free (OPEN_FILES) < OPEN_FILES;
+    const pxi_affinity affinity = pxi_affinity_widen (); /* the peer's threads inherit it */
+    pxi_tsan_ignore_begin ();
     pxi_tune_request *request = pxi_tune_request_take (&options);
     err = pxi_membership_use (&membership, &options, why);
     if (err == PX_OK)
@@ -501,6 +505,8 @@ px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **pe
     }
     pxi_tune_request_free (&request);
     pxi_membership_fini (&membership);
+    pxi_tsan_ignore_end ();
+    pxi_affinity_restore (&affinity);
     if (err != PX_OK && is_short)
         pxi_descriptors_blame (why);
     return err;
@@ -520,6 +526,7 @@ void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)
     *peer_p = NULL;
     if (peer->lent)
         return;
+    pxi_tsan_ignore_begin ();
     if (pxi_agent_is_here (peer->agent)) {
         pxi_presence_end (&peer->presence);
         pxi_tuning_close (peer->tuning);
@@ -527,6 +534,7 @@ void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)
     } else {
         pxi_agent_forget (&peer->agent);
     }
+    pxi_tsan_ignore_end ();
     free (peer);
 }
 

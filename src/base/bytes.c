@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "base/assert.h"
+#include "base/tsan.h"
 
 enum { ALIGNMENT = 16, HUGE_PAGE_SIZE = 2 << 20 };
 
@@ -125,11 +126,13 @@ void pxi_bytes_release (pxi_bytes *bytes)
 {
     if (!bytes)
         return;
+    pxi_tsan_release (&bytes->references);
     /* Release: this holder's reads come before the free. Acquire: the freeing thread sees them done. */
     unsigned before = atomic_fetch_sub_explicit (&bytes->references, 1, memory_order_acq_rel);
     PXI_ASSERT (before > 0);
     if (before > 1)
         return;
+    pxi_tsan_acquire (&bytes->references);
     if (bytes->kind == PART) {
         pxi_bytes_release (*(pxi_bytes **)(bytes + 1));
     } else if (bytes->kind == MAPPED) {

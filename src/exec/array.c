@@ -226,6 +226,21 @@ px_err px_arrays_call (px_task *task, const px_typed_task *typed, const void *in
     return pxi_arrays_give (task, code, result, typed->result_size);
 }
 
+static pxi_failures *causes_of (const px_task *task)
+{
+    return task->item->busy & BUSY_SET && task->trouble ? &task->trouble->causes : NULL;
+}
+
+/* A failure gets the item's index, in place of its position among the spawned subtasks. */
+static px_err sync_item (px_task *task, px_subtask *subtask, size_t index, void *result)
+{
+    const size_t n_before = causes_of (task) ? causes_of (task)->n : 0;
+    const px_err err = px_sync (task, subtask, result);
+    if (causes_of (task) && causes_of (task)->n > n_before)
+        causes_of (task)->items[n_before].index = index;
+    return err;
+}
+
 /* After a failure, all results are empty. */
 px_err pxi_arrays_map (px_task *task, const px_typed_task *typed, const void *items, size_t n,
                        void *results)
@@ -241,7 +256,7 @@ px_err pxi_arrays_map (px_task *task, const px_typed_task *typed, const void *it
             end++;
         for (size_t i = end; i-- > begin;) {
             void *result = (char *)results + i * typed->result_size;
-            const px_err synced = px_sync (task, &subtasks[i - begin], result);
+            const px_err synced = sync_item (task, &subtasks[i - begin], i, result);
             if (synced != PX_OK)
                 memset (result, 0, typed->result_size);
             err = synced != PX_OK ? synced : err;

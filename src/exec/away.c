@@ -554,7 +554,7 @@ static void take_failures (pxi_pool *pool, pxi_item *item, const pxi_chain *chai
     }
     if (item->failures.n) {
         px_failure *first = &item->failures.items[0];
-        first->index = item->index;
+        first->index = pxi_item_index (item);
         first->attempt = first->attempt ? first->attempt : item->attempts;
     }
 }

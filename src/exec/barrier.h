@@ -7,14 +7,9 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "base/tsan.h"
+
 /* ThreadSanitizer does not model fences: there the accesses around a barrier are strong themselves. */
-#if defined(__SANITIZE_THREAD__)
-#define PXI_WITH_TSAN 1
-#elif defined(__has_feature)
-#if __has_feature(thread_sanitizer)
-#define PXI_WITH_TSAN 1
-#endif
-#endif
 #ifdef PXI_WITH_TSAN
 #define PXI_BARRIER_ORDER memory_order_seq_cst
 #else

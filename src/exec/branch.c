@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/sized.h"
+#include "base/tsan.h"
 #include "exec/away.h"
 #include "exec/branch.h"
 #include "exec/data.h"
@@ -329,6 +330,7 @@ void pxi_branch_drain (pxi_open_branch *branch)
     if (!list || branch->in_reaction)
         return;
     pxi_item *item = (pxi_item *)atomic_exchange_explicit (&branch->done, 0, memory_order_acquire);
+    pxi_tsan_acquire (&branch->done);
     pxi_item *ordered = NULL;
     while (item) {
         pxi_item *next = item->next;

@@ -49,6 +49,11 @@ const void *px_call_newest (px_task *task)
     return def && def->pack ? pxi_item_input (item) : NULL;
 }
 
+uint64_t *px_call_item (px_task *task)
+{
+    return task->item->owner ? NULL : &task->fiber->run->loop_item;
+}
+
 void px_spawn_cancel (px_task *task, const px_subtask *subtask)
 {
     pxi_place *place = (pxi_place *)((uintptr_t)subtask->item & ~(uintptr_t)1); /* see spawn.c */

@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "base/delay.h"
+#include "base/tsan.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/pool.h"
@@ -274,6 +275,7 @@ void pxi_fiber_free_all (pxi_fiber *fiber)
 uintptr_t pxi_item_push_done (_Atomic uintptr_t *done, pxi_item *item)
 {
     uintptr_t old = atomic_load_explicit (done, memory_order_relaxed);
+    pxi_tsan_release (done);
     do
         item->next = (pxi_item *)(old & ~WAITING);
     while (!atomic_compare_exchange_weak_explicit (done, &old, (uintptr_t)item,
@@ -291,6 +293,8 @@ void pxi_item_complete (pxi_item *item)
         pxi_reuse_settle (pool, item);
     if (__builtin_expect (item->kept != NULL, 0))
         pxi_keep_end (pool, item);
+    if (item->typed)
+        pxi_tsan_release (&item->done);
     uintptr_t old = item->typed
                         ? atomic_exchange_explicit (&item->done, SPAWNED_DONE, memory_order_acq_rel)
                         : pxi_item_push_done (&item->branch->done, item);

@@ -24,6 +24,7 @@
 #include "base/delay.h"
 #include "base/number.h"
 #include "base/thread.h"
+#include "base/tsan.h"
 #include "exec/away.h"
 #include "exec/branch.h"
 #include "exec/data.h"
@@ -64,6 +65,14 @@ bool pxi_pool_current (uint64_t *run, uint32_t *task)
     *run = pxi_item_run (current->item)->id;
     *task = pxi_pool_task_of (thread->pool, current->item);
     return true;
+}
+
+uint64_t pxi_pool_current_item (void)
+{
+    const pxi_thread *thread = self;
+    return thread && thread->current
+               ? __atomic_load_n (&thread->current->run->loop_item, __ATOMIC_RELAXED)
+               : 0;
 }
 
 uint64_t pxi_pool_current_id (void)
@@ -717,11 +726,13 @@ static void *thread_main (void *argument)
 {
     pxi_thread *thread = argument;
     self = thread;
+    pxi_tsan_ignore_begin ();
     pxi_context_thread (&thread->context);
     pxi_signal_stack_begin ();
     pxi_guard_run (thread, serve);
     pxi_fiber_free_kept (thread);
     pxi_signal_stack_end ();
+    pxi_tsan_ignore_end ();
     return NULL;
 }
 
@@ -911,7 +922,8 @@ int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor)
     pool->n_processors = sched_getaffinity (0, sizeof processors, &processors) == 0
                              ? (uint32_t)CPU_COUNT (&processors)
                              : UINT32_MAX;
-    pool->fences = !pxi_barrier_register ();
+    /* Without private parts, every subtask changes threads under a lock, which ThreadSanitizer sees. */
+    pool->fences = pxi_tsan_needs_annotations () || !pxi_barrier_register ();
     size_t threads_size = config->slots * sizeof *pool->threads;
     pool->threads = aligned_alloc (64, (threads_size + 63) / 64 * 64);
     pool->range_uses = calloc (config->module->n_tasks + 1, 1);

@@ -489,5 +489,7 @@ bool pxi_pool_current (uint64_t *run, uint32_t *task);
 /* A number that no other execution of a task has while this one lasts, also if it goes on in another thread. 0 = no
  * task. */
 uint64_t pxi_pool_current_id (void);
+/* As px_executor_item (). */
+uint64_t pxi_pool_current_item (void);
 
 #endif

@@ -6,6 +6,7 @@
  * branch: its parent waits for it by its own word, item->done. */
 #include <string.h>
 
+#include "base/tsan.h"
 #include "exec/away.h"
 #include "exec/call.h"
 #include "exec/fiber.h"
@@ -131,6 +132,7 @@ static void wait_for (px_task *task, pxi_item *item)
         else
             pxi_fiber_wait (task, &item->done);
     }
+    pxi_tsan_acquire (&item->done);
 }
 
 static void end_item (px_task *task, pxi_item *item)

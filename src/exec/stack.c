@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "exec/barrier.h"
+#include "base/tsan.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define WITH_ASAN 1
@@ -16,9 +16,6 @@
 #endif
 #ifdef WITH_ASAN
 #include <sanitizer/common_interface_defs.h>
-#endif
-#ifdef PXI_WITH_TSAN
-#include <sanitizer/tsan_interface.h>
 #endif
 
 void pxi_switch (void **from_sp, void *to_sp);
@@ -109,17 +106,15 @@ void pxi_context_make (pxi_context *context, pxi_stack *stack, pxi_entry_fn *ent
     extern void __asan_unpoison_memory_region (void const volatile *, size_t);
     __asan_unpoison_memory_region (stack->low, stack->size);
 #endif
-#ifdef PXI_WITH_TSAN
-    context->tsan = __tsan_create_fiber (0);
-#endif
+    if (__tsan_create_fiber)
+        context->tsan = __tsan_create_fiber (0);
 }
 
 void pxi_context_thread (pxi_context *context)
 {
     memset (context, 0, sizeof *context);
-#ifdef PXI_WITH_TSAN
-    context->tsan = __tsan_get_current_fiber ();
-#endif
+    if (__tsan_get_current_fiber)
+        context->tsan = __tsan_get_current_fiber ();
 }
 
 #ifdef WITH_ASAN
@@ -150,9 +145,8 @@ __attribute__ ((noinline)) void pxi_context_switch (pxi_context *from, pxi_conte
     came_from = ending ? NULL : from;
     __sanitizer_start_switch_fiber (ending ? NULL : &from->fake, to->low, to->size);
 #endif
-#ifdef PXI_WITH_TSAN
-    __tsan_switch_to_fiber (to->tsan, 0);
-#endif
+    if (__builtin_expect (to->tsan != NULL, 0))
+        __tsan_switch_to_fiber (to->tsan, 0);
     pxi_switch (&from->sp, to->sp);
     arrived (from->fake);
 }
@@ -164,9 +158,7 @@ __attribute__ ((noinline)) void pxi_context_entered (void)
 
 void pxi_context_fini (pxi_context *context)
 {
-#ifdef PXI_WITH_TSAN
     if (context->tsan)
         __tsan_destroy_fiber (context->tsan);
-#endif
     context->tsan = NULL;
 }

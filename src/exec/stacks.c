@@ -44,7 +44,7 @@ enum {
     WAITING_BYTES =
         20 << 10, /* memory of a task that waits: touched pages, page tables, what the pool keeps */
     FILE_SIZE = 8192,
-    SIGNAL_STACK_SIZE = 65536,
+    SIGNAL_STACK_SIZE = 256 << 10, /* demangling a backtrace takes up to 128 KiB */
     N_PLACES = 65536,
     TRIES = 4096, /* places to look at for one stack */
     MANY = 1024,  /* stacks from which on it is asked how many there may be */

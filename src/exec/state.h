@@ -140,6 +140,7 @@ typedef struct pxi_pool_run {
     pxi_list waiters;    /* tasks that block (wait.c); under pool->lock */
     _Atomic uint32_t n_waiters;
     pxi_grant granted;
+    uint64_t loop_item; /* see px_call_item () */
 } pxi_pool_run;
 
 struct px_task {
@@ -404,7 +405,7 @@ struct pxi_pool {
     bool owes_wakes;       /* some queued runs have not woken a thread; under `lock` */
     uint64_t gather_ns;    /* see pxi_watch_gather_ns (); under `lock` */
     uint32_t n_processors; /* on which its threads may run */
-    bool fences;           /* the system has no membarrier: deques have no private part */
+    bool fences;           /* no membarrier, or ThreadSanitizer: deques have no private part */
     _Atomic uint32_t alerts;
     _Atomic uint64_t extra_for; /* as in PXI_CMD_SLOTS; written under `lock` */
     /* False: no deque has had a subtask, and the first push will call pxi_pool_alerted (). */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
+#include "base/tsan.h"
 #include "exec/fiber.h"
 
 enum {
@@ -85,6 +86,6 @@ void pxi_item_return (pxi_item *item)
         return;
     }
     large_block *block = (large_block *)((uintptr_t)item & ~(uintptr_t)(LARGE_SIZE - 1));
-    if (atomic_fetch_sub (&block->n_items, 1) == 1)
+    if (pxi_tsan_drop_last (&block->n_items))
         munmap (block, LARGE_SIZE);
 }

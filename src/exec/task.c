@@ -114,8 +114,7 @@ static const char *message_of (const pxi_trouble *trouble, px_err code)
     return by_subtask ? "a subtask failed" : px_err_text (code);
 }
 
-/* Among those of its branch; of what was spawned, among those waiting with it. */
-static uint64_t index_of (const pxi_item *item)
+uint64_t pxi_item_index (const pxi_item *item)
 {
     uint64_t index = item->typed ? 0 : item->index;
     for (const pxi_item *older = item->typed ? pxi_item_older (item, item->owner) : NULL; older;
@@ -137,7 +136,7 @@ static void describe_failure (px_task *task, px_err code)
         .code = code,
         .attempt = item->owner ? item->attempts : item->run->attempt,
         .line = (uint32_t)trouble->line,
-        .index = index_of (item),
+        .index = pxi_item_index (item),
         .task = name,
         .peer = pool->config.peer_name,
         .file = trouble->file,

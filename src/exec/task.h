@@ -18,6 +18,8 @@ static inline void pxi_task_check_thread (const px_task *task)
 void pxi_task_execute (pxi_fiber *fiber, pxi_item *item);
 void pxi_task_end (px_task *task, px_err code);
 pxi_trouble *pxi_task_trouble (px_task *task); /* NULL = out of memory */
+/* Return the item's position in its branch, or among the spawned subtasks that wait with it. */
+uint64_t pxi_item_index (const pxi_item *item);
 void pxi_task_keep_causes (px_task *task, const pxi_item *item);
 /* an outcome that it did not make on its own stack */
 void pxi_task_hears (px_task *task, const pxi_item *item);

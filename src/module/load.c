@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/affinity.h"
 #include "base/error.h"
 #include "base/sized.h"
 #include "module/effects.h"
@@ -354,9 +355,11 @@ static px_err load_image (const char *path, void **image_p, const px_module_def 
     px_err err = pxi_image_check (path, why);
     if (err != PX_OK)
         return err;
+    const pxi_affinity affinity = pxi_affinity_now (); /* loading libgomp may pin this thread */
     /* Local: two modules may have functions of one name. Now: a missing symbol is told here and not
      * when a task first needs it. */
     void *image = dlopen (path, RTLD_NOW | RTLD_LOCAL);
+    pxi_affinity_restore (&affinity);
     if (!image) {
         const char *text = dlerror ();
         return pxi_fail (PX_ENOMODULE, why, "cannot load the module: %s", text ? text : path);

@@ -46,8 +46,8 @@ manual_quick = ['tutorials/commands', 'guides/commands', 'concepts/files']
 manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', 'protocol', 'figures/README']}
 foreach directory, names : {
   'tutorials': ['commands', 'python', 'c', 'cpp'],
-  'guides': ['builds', 'commands', 'containers', 'cpp', 'data', 'embedding', 'gpus', 'hosts', 'install', 'keys', 'long-jobs',
-    'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
+  'guides': ['builds', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
+    'long-jobs', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'fault-tolerance', 'files', 'scheduling', 'security'],
   'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'options'],
@@ -119,6 +119,16 @@ if has_cpp
 endif
 test('cluster-effects', pytest, args: files('library/test_effects.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
   depends: [cluster_effects, cluster_tried, peerd, px_exec, px_program])
+
+# ---- debugging: backtraces, ThreadSanitizer, pinned threads ----
+cluster_debugged = [executable('crashes', 'programs/crashes.c', dependencies: [peerexec_dep, thread_dep],
+  override_options: 'optimization=0'), executable('pinned', 'programs/pinned.c', dependencies: peerexec_dep)]
+if has_cpp
+  cluster_debugged += executable('crashes-cpp', 'programs/crashes.cpp', dependencies: peerexec_dep,
+    override_options: 'optimization=0')
+endif
+test('cluster-debugging', pytest, args: files('library/test_debugging.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+  depends: [cluster_debugged, peerd, px_exec, px_program])
 
 # ---- large files ----
 cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)

@@ -58,6 +58,7 @@ HOST_ALLOWED = {
 
 GLOBALS_ALLOWED = {
     ('api', 'start.c.o'),  # the default peer
+    ('base', 'affinity.c.o'),  # the CPUs at the start of the process
     ('base', 'delay.c.o'),  # only in test builds
 }
 

@@ -1,21 +1,34 @@
-/* The handler notes the current run and task in the page that the peer shares, and whether the task has overflowed
- * its stack, and lets the signal take the process. An exit () in a task is told in the same way. Threads that run
- * tasks have an alternate signal stack, since a task that eats its stack leaves none to handle its own signal on. */
+/* The handler notes the current run and task in the page that the peer shares, whether the task has overflowed its
+ * stack, and its backtrace. Then it lets the signal take the process. An exit () in a task is told in the same way.
+ * Threads that run tasks have an alternate signal stack, since a task that eats its stack leaves none to handle its own
+ * signal on.
+ *
+ * A backtrace of a damaged process may crash or hang in turn. The process then ends by the first signal, and the peer
+ * reports what was written so far. */
 #include "libexec/crash.h"
 
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
-/* A signal handler has no context of its own. Set once, before any thread. */
+#include "libexec/backtrace.h"
+
+enum { BACKTRACE_S = 3 }; /* for each step of a backtrace */
+
+/* A signal handler has no context of its own. All but `signal` are set once, before any thread. */
 static struct {
     const library_functions *library;
     px_executor_page *page;
     pxi_verdict *verdict;
-    pid_t process; /* this one: a child that a task has forked has the same handlers */
+    pid_t process;      /* this one: a child that a task has forked has the same handlers */
+    _Atomic int signal; /* of the first crash; 0 = there was none */
 } own;
 
 /* In another thread the library would allocate memory to answer, which a signal handler must not do. */
 static _Thread_local bool runs_tasks;
+static _Thread_local bool has_crashed;
 
 void crash_thread_begin (void)
 {
@@ -35,6 +48,7 @@ static void note_crash (const void *fault)
     page->task = task;
     page->reserved = (uint32_t)(own.library->stack_overflow (fault, NULL) / 1024);
     own.verdict->fault = page->reserved ? 0 : (uintptr_t)fault;
+    own.verdict->item = own.library->item ? own.library->item () : 0;
     page->known = 1;
 }
 
@@ -50,15 +64,61 @@ static bool is_trap (const uint8_t *code)
     return code[0] == 0x0f && (code[1] == 0x0b || code[1] == 0xb9);
 }
 
-/* SA_RESETHAND has put the default back: raising again ends the process with the same signal. One that another
- * process has sent is nobody's fault in here. */
+static void unblock (int number)
+{
+    sigset_t one;
+    sigemptyset (&one);
+    sigaddset (&one, number);
+    pthread_sigmask (SIG_UNBLOCK, &one, NULL);
+}
+
+static void die_by (int number)
+{
+    signal (number, SIG_DFL);
+    unblock (number);
+    raise (number);
+}
+
+static void give_up (int number)
+{
+    die_by (own.signal);
+}
+
+/* Demangling needs malloc (), whose lock the crashed thread may hold, so the mangled names are written first. */
+static void note_backtrace (void *context)
+{
+    static backtrace_frames frames;
+    static char demangled[PXI_BACKTRACE_SIZE];
+    const void *library = (const void *)(uintptr_t)own.library->current;
+    signal (SIGALRM, give_up);
+    unblock (SIGALRM);
+    alarm (BACKTRACE_S);
+    backtrace_collect (context, &frames);
+    backtrace_print (&frames, library, false, pxi_verdict_backtrace (own.page), PXI_BACKTRACE_SIZE);
+    alarm (BACKTRACE_S);
+    backtrace_print (&frames, library, true, demangled, sizeof demangled);
+    memcpy (pxi_verdict_backtrace (own.page), demangled, sizeof demangled);
+}
+
+/* A signal that another process has sent is nobody's fault in here. Other threads that crash wait for the first. */
 static void on_crash (int signal, siginfo_t *info, void *context)
 {
-    if (info->si_code > 0 || info->si_pid == getpid ())
-        note_crash (signal == SIGSEGV || signal == SIGBUS ? info->si_addr : NULL);
-    if (signal == SIGILL && info->si_code > 0 && getpid () == own.process)
+    int first = 0;
+    if (getpid () != own.process || (info->si_code <= 0 && info->si_pid != own.process)) {
+        die_by (signal);
+        return;
+    }
+    if (!atomic_compare_exchange_strong (&own.signal, &first, signal)) {
+        while (!has_crashed)
+            pause ();
+        die_by (first);
+    }
+    has_crashed = true;
+    note_crash (signal == SIGSEGV || signal == SIGBUS ? info->si_addr : NULL);
+    if (signal == SIGILL && info->si_code > 0)
         own.verdict->newer_code = !is_trap (info->si_addr);
-    raise (signal);
+    note_backtrace (context);
+    die_by (signal);
 }
 
 static void on_time (int signal, siginfo_t *info, void *context)
@@ -84,8 +144,9 @@ bool crash_catch (const library_functions *library, px_executor_page *page)
     own.page = page;
     own.verdict = (void *)((char *)page + PXI_VERDICT_OFFSET);
     own.process = getpid ();
+    backtrace_prepare ();
     bool caught = catch (CRASH_TIME_SIGNAL, on_time, SA_RESTART);
     for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
-        caught = catch (signals[i], on_crash, SA_RESETHAND | SA_NODEFER) && caught;
+        caught = catch (signals[i], on_crash, SA_NODEFER) && caught;
     return caught && atexit (note_exit) == 0;
 }

@@ -1,4 +1,4 @@
-/* Notes which task takes px_exec down, for its peer. */
+/* Notes which task takes px_exec down, and where, for its peer. */
 #ifndef TOOLS_LIBEXEC_CRASH_H
 #define TOOLS_LIBEXEC_CRASH_H
 

@@ -80,5 +80,7 @@ bool library_load (library_functions *found)
             return false;
         memcpy (wanted[i].place, &function, sizeof function);
     }
+    void *item = dlsym (library, "px_executor_item");
+    memcpy (&found->item, &item, sizeof item);
     return true;
 }

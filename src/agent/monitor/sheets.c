@@ -10,6 +10,7 @@
 #include "agent/process/executors.h"
 #include "agent/state.h"
 #include "base/clock.h"
+#include "base/tsan.h"
 #include "wire/text.h"
 
 enum {
@@ -56,7 +57,7 @@ pxi_sheet *pxi_sheet_acquire (pxi_sheet *sheet)
 
 void pxi_sheet_release (pxi_sheet *sheet)
 {
-    if (!sheet || atomic_fetch_sub (&sheet->references, 1) > 1)
+    if (!sheet || !pxi_tsan_drop_last (&sheet->references))
         return;
     if (sheet->memory)
         munmap (sheet->memory, sheet->size);

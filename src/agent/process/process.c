@@ -26,8 +26,10 @@
 #include "base/delay.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "module/told.h"
+#include "wire/text.h"
 
 enum { FOREIGN_TEXT_SIZE = 100 };
 #define END_NS (10 * PXI_SECOND) /* to end all that tasks have started, and to remove their files */
@@ -430,6 +432,27 @@ static const pxi_verdict *verdict_of (const pxi_process *process)
 uint64_t pxi_process_fault (const pxi_process *process)
 {
     return process->page ? verdict_of (process)->fault : 0;
+}
+
+uint64_t pxi_process_item (const pxi_process *process)
+{
+    return process->page ? verdict_of (process)->item : 0;
+}
+
+void pxi_process_add_backtrace (const pxi_process *process, char *text, size_t size)
+{
+    static const char heading[] = "\nbacktrace:";
+    const char *lines = process->page ? pxi_verdict_backtrace (process->page) : "";
+    const size_t used = strlen (text) + strlen (heading), room = pxi_above (size - 1, used);
+    size_t length = strnlen (lines, PXI_BACKTRACE_SIZE);
+    if (length > room) {
+        const char *end = memrchr (lines, '\n', room + 1);
+        length = end ? (size_t)(end - lines) : 0;
+    }
+    if (!length)
+        return;
+    strcat (text, heading);
+    pxi_text_clean (text + used, room, lines, length);
 }
 
 bool pxi_process_needs_newer (const pxi_process *process)

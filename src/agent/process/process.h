@@ -79,5 +79,9 @@ void pxi_process_free (pxi_process **process_p);
 bool pxi_process_needs_newer (const pxi_process *process);
 /* Return the address that a task of a dead process could not access; 0 = none. */
 uint64_t pxi_process_fault (const pxi_process *process);
+/* After its death: return the item of a loop at which it crashed, from 1; 0 = none. */
+uint64_t pxi_process_item (const pxi_process *process);
+/* After its death: append the backtrace of its crash to a text, as far as whole lines fit. */
+void pxi_process_add_backtrace (const pxi_process *process, char *text, size_t size);
 
 #endif

@@ -19,6 +19,7 @@
 #include "agent/process/frame.h"
 #include "agent/process/verdict.h"
 #include "agent/spec.h"
+#include "base/affinity.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/delay.h"
@@ -60,6 +61,11 @@ typedef struct exec_server {
 int px_executor_current (uint64_t *run, uint32_t *task)
 {
     return pxi_pool_current (run, task);
+}
+
+uint64_t px_executor_item (void)
+{
+    return pxi_pool_current_item ();
 }
 
 int px_executor_printing (px_executor_mark *mark)
@@ -398,6 +404,7 @@ static void let_signals_in (void)
 static px_err serve_host (const char *path, uint64_t key, const px_executor_host *host)
 {
     let_signals_in ();
+    pxi_affinity_widen ();
     fcntl (PX_EXECUTOR_FD_PIPE, F_SETFD, FD_CLOEXEC); /* no affair of what tasks start */
     exec_server *server = calloc (1, sizeof *server);
     if (!server)

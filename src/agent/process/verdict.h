@@ -19,7 +19,9 @@ enum {
     PXI_VERDICT_OFFSET = 64,
     PXI_SUSPENSION_OFFSET = 1984,
     PXI_BESTS_OFFSET = 2048,
-    PXI_SHARED_PAGE_SIZE = 4096
+    PXI_BACKTRACE_OFFSET = 3072,
+    PXI_SHARED_PAGE_SIZE = 4096,
+    PXI_BACKTRACE_SIZE = PXI_SHARED_PAGE_SIZE - PXI_BACKTRACE_OFFSET
 };
 
 typedef enum pxi_limit {
@@ -78,6 +80,7 @@ typedef struct pxi_verdict {
     pxi_victims victims;
     uint64_t fault; /* address that a task could not access; 0 = none */
     pxi_shutdown shutdown;
+    uint64_t item; /* of a loop, at which the crashed run was, from 1; 0 = none */
 } pxi_verdict;
 static_assert (PXI_VERDICT_OFFSET + sizeof (pxi_verdict) <= PXI_BESTS_OFFSET, "fits the page");
 
@@ -96,8 +99,14 @@ static inline pxi_suspension *pxi_verdict_suspension (px_executor_page *page)
 /* Return the table of px_best () in the memory that an executor shares with its peer. */
 static inline pxi_bests *pxi_verdict_bests (px_executor_page *page)
 {
-    static_assert (PXI_BESTS_OFFSET + sizeof (pxi_bests) <= PXI_SHARED_PAGE_SIZE, "fits the page");
+    static_assert (PXI_BESTS_OFFSET + sizeof (pxi_bests) <= PXI_BACKTRACE_OFFSET, "fits the page");
     return (pxi_bests *)(void *)((char *)page + PXI_BESTS_OFFSET);
+}
+
+/* Return the backtrace of a crash. Each of its lines begins with a newline. */
+static inline char *pxi_verdict_backtrace (px_executor_page *page)
+{
+    return (char *)page + PXI_BACKTRACE_OFFSET;
 }
 
 /* Return the table in which an executor tells of its work, and for how many threads it has room; NULL = there

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "base/tsan.h"
 #include "module/registry.h"
 
 #define FRESH_NS (100 * PXI_MS)  /* for which a fingerprint is reused */
@@ -365,7 +366,7 @@ pxi_tuning *pxi_tuning_acquire (pxi_tuning *tuning)
 
 void pxi_tuning_release (pxi_tuning *tuning)
 {
-    if (!tuning || atomic_fetch_sub (&tuning->references, 1) != 1)
+    if (!tuning || !pxi_tsan_drop_last (&tuning->references))
         return;
     pxi_tune_request_free (&tuning->request);
     free (tuning->profiles.files);
