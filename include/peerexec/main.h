@@ -64,11 +64,12 @@ PX_API void px_start (int *argc, char ***argv);
 /** Return the peer of px_start (), or that of px_main () while `run` runs. If the peer is not open yet in this process,
  *  open it; if that fails, print the reason and exit. So a child of fork () gets a peer of its own. Return NULL if
  *  there is no such peer: before px_start (), after exit () has closed the peer, and in a process that serves other
- *  peers. The symbol is weak, so that programs also run on the peers of releases before 0.5.0.
+ *  peers. The symbol is weak, so that programs also run on the peers of release 0.4.0, where the macro returns NULL.
  *  Ownership: The library closes the peer. px_peer_close () does nothing to it.
  *  Threads:   Call it from any thread.
  *  Since:     0.5 */
 PX_API px_peer *px_default_peer (void) __attribute__ ((weak));
+#define px_default_peer() (px_default_peer ? (px_default_peer)() : (px_peer *)0)
 
 /** Do what px_start () does, with the tasks of `module`; NULL = none. The symbol is weak, like px_default_peer ().
  *  Threads:   Call it from the program's main thread.

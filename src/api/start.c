@@ -164,7 +164,7 @@ void (px_start) (int *argc, char ***argv)
     px_start_module (argc, argv, NULL);
 }
 
-px_peer *px_default_peer (void)
+px_peer *(px_default_peer)(void)
 {
     PXI_KEEP_ERRNO;
     pthread_mutex_lock (&lock);

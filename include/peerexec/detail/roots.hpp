@@ -9,7 +9,7 @@ namespace px::detail
 inline px_peer *peer_of_program ()
 {
     px_peer *peer = module ().peer;
-    if (!peer && px_default_peer)
+    if (!peer)
         peer = px_default_peer ();
     if (!peer)
         throw std::logic_error ("px::spawn () and px::map () need a peer: call them after "
