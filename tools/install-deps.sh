@@ -23,9 +23,9 @@ packages_package="build-essential debhelper"
 packages_manual="mkdocs mkdocs-material"
 
 # The compiler cache, the test framework, network namespaces, plots, and what users call peerexec from: C++, make,
-# Python.
+# Python; a library whose types need a free serialize ().
 packages_test="ccache libcriterion-dev iproute2 tzdata gnuplot-nox g++ make python3-cloudpickle python3-venv strace
-    python3-pytest"
+    python3-pytest libeigen3-dev"
 
 # clang with its sanitizers and fuzzer; linters; checks of man pages, completion and the binary interface; two
 # OpenCL implementations and their loader; a rival for peer-bench; a browser for the dashboard; a fresh Debian for the

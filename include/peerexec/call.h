@@ -32,7 +32,12 @@ typedef struct px_call_def {
     void (*unpack) (const void *input, const void *result, size_t result_size);
     px_exceptions_fn *exceptions;   /* NULL = the task is not written in C++ */
     const struct px_call_def *next; /* in px_linked_calls */
+    /* Since 0.5; NULL = none. The cost functions get PX_CALL_UNPACKED as the size of an input that is not packed. */
+    const struct px_cost_def *cost;
+    const struct px_reuse_def *reuse; /* for px_call_memoize () */
 } px_call_def;
+
+#define PX_CALL_UNPACKED SIZE_MAX
 
 /** Register a call as a task of the module, before main () or while the module is loaded.
  *  Since:     0.4 */

@@ -212,8 +212,6 @@ class require
   public:
     explicit require (const px_resources &each)
     {
-        if (const px_call_stack *stack = px_call_stack_now ())
-            task_ = stack->task;
         if (task_) {
             before_.each = px_task_required (task_);
             check (px_task_require (task_, &each));
@@ -232,7 +230,7 @@ class require
     require &operator= (const require &) = delete;
 
   private:
-    px_task *task_ = nullptr;
+    px_task *const task_ = detail::current_task ();
     detail::requirement before_ = {};
 };
 

@@ -17,7 +17,10 @@
 #ifndef PEEREXEC_PARALLEL_HPP
 #define PEEREXEC_PARALLEL_HPP
 
+#include <peerexec/async.hpp>
+#include <peerexec/detail/steps.hpp>
 #include <peerexec/future.hpp>
+#include <peerexec/hints.hpp>
 
 namespace px
 {
@@ -114,177 +117,68 @@ template <class A, class B> indices (A, B) -> indices<std::common_type_t<A, B>>;
 
 namespace detail
 {
-/* An argument that all parts of a loop borrow. */
-template <class T> struct borrowed {
-    using px_shipped = T;
-    const T *value;
-    const T &local () const
-    {
-        return *value;
-    }
-    template <class Archive> void serialize (Archive &archive)
-    {
-        archive (*value);
-    }
-};
-
-/* A run of consecutive items in the caller's container. A remote host receives them as a vector. */
-template <class Iterator> struct slice {
-    using item = typename std::iterator_traits<Iterator>::value_type;
-    using px_shipped = std::vector<item>;
-    Iterator first, last;
-    Iterator begin () const
-    {
-        return first;
-    }
-    Iterator end () const
-    {
-        return last;
-    }
-    const slice &local () const
-    {
-        return *this;
-    }
-    template <class Archive> void serialize (Archive &archive)
-    {
-        archive (static_cast<uint64_t> (std::distance (first, last)));
-        for (Iterator at = first; at != last; ++at)
-            archive (static_cast<const item &> (*at));
-    }
-};
-
-template <class Range>
-using item_in = typename std::iterator_traits<decltype (std::begin (
-    std::declval<const Range &> ()))>::value_type;
-
-template <class Range> size_t size_of (const Range &range)
+template <class Range, class F, class... Args>
+auto map (stop_source *stop, const Range &range, const F &function, const Args &...arguments)
 {
-    if constexpr (is_a<Range, indices>)
-        return static_cast<size_t> (range.last) - static_cast<size_t> (range.first);
-    else
-        return static_cast<size_t> (std::distance (std::begin (range), std::end (range)));
-}
-
-/* Return the next `n` items, and advance `at` past them. */
-template <class Range, class Iterator> auto take_part (Iterator &at, size_t n)
-{
-    const Iterator first = at;
-    if constexpr (is_a<Range, indices>) {
-        at.at = static_cast<decltype (at.at)> (static_cast<size_t> (at.at) + n);
-        return Range (first.at, at.at);
-    } else {
-        std::advance (at, n);
-        return slice<Iterator>{first, at};
-    }
-}
-
-/* Split the range into at most `parts_max` parts, run `Step` on each, and pass the results to `collect` in order. The
- * split depends only on the size of the range, so that the result is the same on every cluster. */
-template <class Step, class Range, class Collect, class... Args>
-void in_parts (const Range &range, size_t parts_max, Collect collect, const Args &...arguments)
-{
-    auto at = std::begin (range);
-    using Frame = frame<Step, decltype (take_part<Range> (at, 0)), borrowed<Args>...>;
-    const size_t n = size_of (range), n_parts = std::min (n, parts_max);
-    const auto body = [&] (px_task *) {
-        std::vector<future<typename Frame::Result>> parts;
-        parts.reserve (n_parts);
-        try {
-            for (size_t i = 0; i < n_parts; i++)
-                parts.push_back (start<typename Frame::Result, Frame> (
-                    Step (), take_part<Range> (at, n / n_parts + (i < n % n_parts)),
-                    borrowed<Args>{&arguments}...));
-            for (auto &part : parts)
-                collect (part.get ());
-        } catch (...) {
-            while (!parts.empty ())
-                parts.pop_back (); /* newest first, so that none has to run */
-            throw;
-        }
+    using Item = item_in<Range>;
+    const auto run = [&] (auto collect) {
+        detail::in_parts<map_step> (stop, range, collect, function, arguments...);
     };
-    px_call_stack *const stack = px_call_stack_now ();
-    px_task *const task = stack ? stack->task : nullptr;
-    (admit (task, arguments), ...);
-    if (task)
-        body (task);
-    else if (n)
-        run_as_root (Frame::typed, [&body, required = required_outside ()] (px_task *root) {
-            check (required.apply (root));
-            body (root);
-        });
+    if constexpr (std::is_invocable_v<const F &, const Item &, const Args &...>) {
+        using Returned =
+            std::decay_t<std::invoke_result_t<const F &, const Item &, const Args &...>>;
+        if constexpr (std::is_void_v<Returned>) {
+            run ([] (none) {});
+        } else if constexpr (std::is_same_v<Returned, stopping<none>>) {
+            std::optional<Item> found;
+            run ([&] (std::optional<Item> &&part) {
+                if (part)
+                    found.emplace (std::move (*part));
+            });
+            return found;
+        } else {
+            std::vector<std::decay_t<value_in<Returned>>> all;
+            if constexpr (!is_a<Returned, stopping>)
+                all.reserve (size_of (range));
+            run ([&] (decltype (all) &&part) {
+                std::move (part.begin (), part.end (), std::back_inserter (all));
+            });
+            return all;
+        }
+    } else {
+        return not_callable<F> ();
+    }
 }
 
-struct map_step {
-    static constexpr const char *px_verb = "map";
-    template <class Part, class F, class... Args>
-    auto operator() (const Part &part, const F &function, const Args &...arguments) const
-    {
-        using Result =
-            std::decay_t<std::invoke_result_t<const F &, const item_in<Part> &, const Args &...>>;
-        if constexpr (std::is_void_v<Result>) {
-            for (const item_in<Part> &item : part)
-                function (item, arguments...);
-        } else {
-            std::vector<Result> results;
-            results.reserve (size_of (part));
-            for (const item_in<Part> &item : part)
-                results.push_back (function (item, arguments...));
-            return results;
-        }
-    }
-};
+template <class Total, class F, class... Args>
+using total_from =
+    std::enable_if_t<std::is_convertible_v<value_in<std::invoke_result_t<F, Args...>>, Total>>;
 
-template <class Total> struct reduce_step {
-    static constexpr const char *px_verb = "reduce";
-    template <class Part, class Combine, class F, class... Args>
-    Total operator() (const Part &part, const Combine &combine, const F &function,
-                      const Args &...arguments) const
-    {
-        auto at = part.begin ();
-        Total total = function (static_cast<const item_in<Part> &> (*at), arguments...);
-        while (++at != part.end ())
-            total =
-                combine (std::move (total),
-                         Total (function (static_cast<const item_in<Part> &> (*at), arguments...)));
-        return total;
-    }
-};
-
-struct identity {
-    template <class T> const T &operator() (const T &value) const
-    {
-        return value;
-    }
-};
+template <class Range, class Total, class Combine, class F, class... Args>
+void reduce (stop_source *stop, const Range &range, Total &total, const Combine &combine,
+             const F &function, const Args &...arguments)
+{
+    using Step = reduce_step<Total>;
+    if constexpr (has<total_from, Total, const F &, const item_in<Range> &, const Args &...> &&
+                  std::is_invocable_r_v<Total, const Combine &, Total, Total>)
+        detail::in_parts<Step> (
+            stop, range,
+            [&] (typename Step::Held &&part) {
+                total = combine (std::move (total), Step::unbox (part));
+            },
+            combine, function, arguments...);
+    else
+        not_callable<F> ();
+}
 } // namespace detail
 
 /** Call `function (item, arguments...)` in parallel for each item of `range`, and return the results as a vector in the
  *  order of the items. `range` is a container or a px::indices. If calls throw, px::map () rethrows the exception of
- *  the earliest item that threw. */
+ *  the earliest item that threw, and cancels later items. `function` can also end the loop with px::stop_if (). */
 template <class Range, class F, class... Args>
 auto map (const Range &range, F function, const Args &...arguments)
 {
-    constexpr size_t parts_max = 4096;
-    if constexpr (std::is_invocable_v<const F &, const detail::item_in<Range> &, const Args &...>) {
-        using Result = std::decay_t<
-            std::invoke_result_t<const F &, const detail::item_in<Range> &, const Args &...>>;
-        if constexpr (std::is_void_v<Result>) {
-            detail::in_parts<detail::map_step> (
-                range, parts_max, [] (none) {}, function, arguments...);
-        } else {
-            std::vector<Result> all;
-            all.reserve (detail::size_of (range));
-            detail::in_parts<detail::map_step> (
-                range, parts_max,
-                [&] (std::vector<Result> part) {
-                    std::move (part.begin (), part.end (), std::back_inserter (all));
-                },
-                function, arguments...);
-            return all;
-        }
-    } else {
-        return detail::not_callable<F> ();
-    }
+    return detail::map (nullptr, range, function, arguments...);
 }
 
 /** Call `function (index, arguments...)` in parallel for each index from `first` up to, but not including, `last`.
@@ -292,7 +186,7 @@ auto map (const Range &range, F function, const Args &...arguments)
 template <class First, class Last, class F, class... Args>
 auto for_each (First first, Last last, F function, const Args &...arguments)
 {
-    return px::map (indices (first, last), function, arguments...);
+    return detail::map (nullptr, indices (first, last), function, arguments...);
 }
 
 /** Compute `function (item, arguments...)` in parallel for each item of `range`, and combine `initial` and the results
@@ -303,16 +197,30 @@ template <class Range, class Total, class Combine = std::plus<>, class F = detai
 Total reduce (const Range &range, Total initial, Combine combine = {}, F function = {},
               const Args &...arguments)
 {
-    constexpr size_t parts_max = 256;
-    if constexpr (std::is_invocable_r_v<Total, const F &, const detail::item_in<Range> &,
-                                        const Args &...> &&
-                  std::is_invocable_r_v<Total, const Combine &, Total, Total>)
-        detail::in_parts<detail::reduce_step<Total>> (
-            range, parts_max,
-            [&] (Total part) { initial = combine (std::move (initial), std::move (part)); },
-            combine, function, arguments...);
-    else
-        detail::not_callable<F> ();
+    detail::reduce (nullptr, range, initial, combine, function, arguments...);
+    return initial;
+}
+
+/** The same loops, which another thread can cancel through `stop`.
+ *  Since:     0.5 */
+template <class Range, class F, class... Args>
+auto map (stop_source &stop, const Range &range, F function, const Args &...arguments)
+{
+    return detail::map (&stop, range, function, arguments...);
+}
+
+template <class First, class Last, class F, class... Args>
+auto for_each (stop_source &stop, First first, Last last, F function, const Args &...arguments)
+{
+    return detail::map (&stop, indices (first, last), function, arguments...);
+}
+
+template <class Range, class Total, class Combine = std::plus<>, class F = detail::identity,
+          class... Args>
+Total reduce (stop_source &stop, const Range &range, Total initial, Combine combine = {},
+              F function = {}, const Args &...arguments)
+{
+    detail::reduce (&stop, range, initial, combine, function, arguments...);
     return initial;
 }
 

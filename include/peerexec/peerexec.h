@@ -67,6 +67,7 @@
 #include <peerexec/attach.h>
 #include <peerexec/branch.h>
 #include <peerexec/call.h>
+#include <peerexec/call_control.h>
 #include <peerexec/cost.h>
 #include <peerexec/data.h>
 #include <peerexec/device.h>

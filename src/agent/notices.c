@@ -401,13 +401,13 @@ static void free_take (pxi_agent_take *take)
     free (take);
 }
 
-/* Forget held subtasks of a branch that ends: the core never hears of them. */
-static void forget_held (pxi_agent *agent, const pxi_agent_executor *executor, uint64_t branch)
+/* Forget a held subtask, or those of a branch: the core never hears of them. */
+static void forget_held (pxi_agent *agent, const pxi_agent_executor *executor, uint64_t id)
 {
     PXI_LIST_EACH_OF (pxi_agent_take, take, in_executor, &executor->takes) {
         uint32_t n = 0;
         for (uint32_t i = 0; i < take->n_held; i++) {
-            if (take->held[i].branch != branch) {
+            if (take->held[i].branch != id && take->held[i].subtask != id) {
                 take->held[n++] = take->held[i];
                 continue;
             }
@@ -508,12 +508,15 @@ static void taken_nothing (pxi_agent *agent, pxi_agent_executor *executor)
     }
 }
 
+/* Branches and subtasks draw their ids from the same counter. */
 static void on_branch_closed (pxi_agent *agent, const pxi_agent_executor *executor, uint64_t id)
 {
     forget_held (agent, executor, id);
     agent_branch *branch = pxi_map_remove_pointer (&agent->branches, id);
-    if (!branch)
+    if (!branch) {
+        pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_BRANCH_CLOSED, .subtask = id});
         return;
+    }
     pxi_list_remove (&branch->in_executor);
     pxi_bytes_release (branch->shared);
     free (branch);

@@ -1,5 +1,6 @@
 /* Opening a peer: everything that can be wrong with the options is found here, before anything is
  * started, and said in a sentence. The rest is the agent's. */
+#include "api/async.h"
 #include "api/peer.h"
 
 #include <ctype.h>
@@ -458,6 +459,7 @@ static px_err open_peer (const px_peer_options *options, const pxi_membership *m
     px_peer *peer = calloc (1, sizeof *peer);
     if (!peer)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    pthread_mutex_init (&peer->async_lock, NULL);
     pxi_standard_fill ();
     /* For the pools to come: at once while the program has one thread, 6 to 14 ms (a grace period of the
      * kernel) in the middle of the first job otherwise. */
@@ -528,6 +530,7 @@ void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)
         return;
     pxi_tsan_ignore_begin ();
     if (pxi_agent_is_here (peer->agent)) {
+        pxi_async_close (peer);
         pxi_presence_end (&peer->presence);
         pxi_tuning_close (peer->tuning);
         pxi_agent_close (&peer->agent, deadline_ns);

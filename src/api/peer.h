@@ -26,8 +26,10 @@ struct px_peer {
     pxi_fault_fn *on_fault; /* handles SIGSEGV while the application has jobs; NULL = none does */
     struct pxi_tuning *tuning;     /* NULL = no profile applies, and nothing is measured */
     struct pxi_presence *presence; /* NULL = its cluster has no rendezvous directory */
-    bool stays_free;               /* subtasks of its jobs run only on other peers */
-    bool number_rises;             /* nobody has set the default branch number */
+    pthread_mutex_t async_lock;
+    struct pxi_async_job *async_job; /* under async_lock; NULL = none */
+    bool stays_free;                 /* subtasks of its jobs run only on other peers */
+    bool number_rises;               /* nobody has set the default branch number */
 };
 
 /* Fill the caller's options up to those that this version knows. PX_EINVAL, with `why`. */

@@ -698,6 +698,11 @@ bool pxi_branch_known (pxi_core *core, uint64_t id)
 void pxi_branch_closed (pxi_core *core, const pxi_event *event)
 {
     uint64_t id = event->branch;
+    if (event->subtask) {
+        if (pxi_branch_known (core, event->subtask))
+            SAY (core, "s%llu no longer wanted -> cancelled", SAY_ID (event->subtask));
+        return;
+    }
     pxi_branch *branch = pxi_map_pointer (&core->branches, id);
     if (branch)
         SAY (core, "branch b%llu closed -> what is away is cancelled", SAY_ID (id));

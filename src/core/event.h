@@ -53,7 +53,7 @@ typedef enum pxi_event_kind {
     /* a run (run id) ended: result, run_ns, size, blob; where it surely crashed its process itself, the digest of its
      * input, and the task in it that did so */
     PXI_EV_FINISHED,
-    PXI_EV_BRANCH_CLOSED, /* branch: its subtasks away are no longer wanted, or it is joined */
+    PXI_EV_BRANCH_CLOSED, /* branch, or only subtask: it is joined or no longer wanted */
     PXI_EV_PROGRESS,      /* run, progress: subtasks done below it */
     PXI_EV_JOB_CANCEL,    /* job: cancel the root here and all below */
     PXI_EV_FLUSH,         /* nothing more is at hand: results that were gathered go out */

@@ -22,6 +22,7 @@
 #include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
+#include "exec/order.h"
 #include "exec/pool.h"
 #include "exec/range.h"
 #include "exec/reuse.h"
@@ -55,11 +56,19 @@ int32_t pxi_away_number (const pxi_pool *pool, const char *point, bool *rises)
     return set < 0 ? pool->config.branch_number : set;
 }
 
-/* Write the branch point of a spawned subtask, which is its task's full name. */
-static void name_of_spawned (const pxi_pool *pool, const pxi_item *item,
-                             char name[PX_POINT_SIZE_MAX + 1])
+/* Write the branch point of a spawned subtask or a call, which is its task's full name. */
+static void name_of_task (const pxi_pool *pool, const px_typed_task *typed,
+                          char name[PX_POINT_SIZE_MAX + 1])
 {
-    snprintf (name, PX_POINT_SIZE_MAX + 1, "%s.%s", pool->config.module->name, item->typed->name);
+    snprintf (name, PX_POINT_SIZE_MAX + 1, "%s.%s", pool->config.module->name, typed->name);
+}
+
+int32_t pxi_away_number_of_task (const pxi_pool *pool, const px_typed_task *typed, bool *rises)
+{
+    char point[PX_POINT_SIZE_MAX + 1] = "";
+    if (pool->config.n_points)
+        name_of_task (pool, typed, point);
+    return pxi_away_number (pool, point, rises);
 }
 
 /* No other peer would know a task that is not registered. */
@@ -70,11 +79,7 @@ static bool is_registered (const pxi_pool *pool, const pxi_item *item)
 
 static int32_t number_of_spawned (const pxi_pool *pool, const pxi_item *item, bool *rises)
 {
-    char point[PX_POINT_SIZE_MAX + 1];
-    if (!is_registered (pool, item))
-        return 0;
-    name_of_spawned (pool, item, point);
-    return pxi_away_number (pool, point, rises);
+    return is_registered (pool, item) ? pxi_away_number_of_task (pool, item->typed, rises) : 0;
 }
 
 /* Write the name of the item's branch point. Empty = the name is too long to be given a number. */
@@ -83,7 +88,7 @@ static void name_of_point (const pxi_pool *pool, const pxi_item *item,
 {
     name[0] = 0;
     if (!branch->point)
-        name_of_spawned (pool, item, name);
+        name_of_task (pool, pxi_item_typed (item), name);
     else if (strlen (branch->point) <= PX_POINT_SIZE_MAX)
         strcpy (name, branch->point);
 }
@@ -191,6 +196,19 @@ bool pxi_away_must_stay (const pxi_pool *pool, const pxi_item *item)
     return number <= 0 || item->is_local || pxi_item_is_unwanted (item);
 }
 
+pxi_open_branch *pxi_away_new_branch (px_task *task)
+{
+    pxi_pool *pool = task->fiber->pool;
+    pxi_open_branch *branch = pool->free_branches;
+    if (branch)
+        pool->free_branches = branch->next;
+    else if (!(branch = pxi_branch_make (pool)))
+        return NULL;
+    pxi_branch_reset (branch);
+    branch->task = task;
+    return branch;
+}
+
 /* Return the item's branch, NULL = out of memory. Spawned subtasks get a branch when the first of them leaves. */
 static pxi_open_branch *branch_of (pxi_pool *pool, const pxi_item *item)
 {
@@ -198,15 +216,8 @@ static pxi_open_branch *branch_of (pxi_pool *pool, const pxi_item *item)
         return item->branch;
     px_task *owner = item->owner;
     pxi_open_branch *branch = atomic_load (&owner->item->away);
-    if (branch)
+    if (branch || !(branch = pxi_away_new_branch (owner)))
         return branch;
-    branch = pool->free_branches;
-    if (branch)
-        pool->free_branches = branch->next;
-    else if (!(branch = pxi_branch_make (pool)))
-        return NULL;
-    pxi_branch_reset (branch);
-    branch->task = owner;
     branch->number = number_of_spawned (pool, item, &branch->rises);
     atomic_store (&owner->item->away, branch);
     return branch;
@@ -269,8 +280,12 @@ static void hand_over_shared (pxi_open_branch *branch, pxi_taken *taken, pxi_byt
 static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch)
 {
     pxi_open_branch *branch = branch_of (pool, item);
-    if (item->typed && (!branch || !pxi_call_pack (pool, item, branch)))
+    if (item->binding == ITEM_BLANK && !pxi_order_bind (item, false))
         return false;
+    if (pxi_item_typed (item) && (!branch || !pxi_call_pack (pool, item, branch)))
+        return false;
+    if (item->packed && !item->has_resources && pxi_item_is_unwanted (item))
+        return false; /* its cancellation may have missed run->has_calls */
     if (item->typed)
         item->input_size = item->packed ? pxi_bytes_size (item->packed) : item->typed->input_size;
     bool is_new = branch && !branch->offered;
@@ -303,7 +318,8 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch)
     taken->limit_ns = pxi_task_limit_ns (pool, item);
     taken->attempt.once = branch->once;
     taken->attempt.wants = pool->names_files ? PXI_PEER_NAMES : 0;
-    taken->attempt.size_bytes = (uint32_t)item->input_size;
+    taken->attempt.size_bytes =
+        (uint32_t)(item->packed ? pxi_bytes_size (input) : item->input_size);
     taken->attempt.blob = batch->n;
     if (branch->range)
         taken->attempt.n_items = branch->range->cut.chunks[item->index].end -
@@ -467,6 +483,21 @@ static void note_why (pxi_item *item, const pxi_bytes *bytes)
     pxi_chain_fini (&chain);
 }
 
+/* Put a subtask that had left before all others that wait. */
+static void wait_again (pxi_pool *pool, pxi_item *item)
+{
+    pxi_order_aside (item);
+    item->next = pool->side.first;
+    pool->side.first = item;
+    if (!pool->side.last)
+        pool->side.last = item;
+    atomic_fetch_add (&pool->side.n, 1);
+    if (pool->elsewhere && (item->is_local || pxi_item_is_unwanted (item)))
+        pxi_elsewhere_cancelled (pool);
+    pxi_pool_wake (pool);
+    pxi_pool_tell_surplus (pool);
+}
+
 /* Let a subtask that was not done elsewhere wait again. A chunk goes back to its range instead; its item is returned,
  * to be completed. So is one with data that cannot be handed over again. */
 pxi_item *pxi_away_give_back (pxi_pool *pool, const pxi_cmd_give_back *command)
@@ -491,15 +522,7 @@ pxi_item *pxi_away_give_back (pxi_pool *pool, const pxi_cmd_give_back *command)
         item->code = pxi_away_hand (pool, item);
         return item->code == PX_OK ? NULL : item;
     }
-    item->next = pool->side.first;
-    pool->side.first = item;
-    if (!pool->side.last)
-        pool->side.last = item;
-    atomic_fetch_add (&pool->side.n, 1);
-    if (pool->elsewhere && pxi_item_is_unwanted (item))
-        pxi_elsewhere_cancelled (pool);
-    pxi_pool_wake (pool);
-    pxi_pool_tell_surplus (pool);
+    wait_again (pool, item);
     return NULL;
 }
 
@@ -635,6 +658,18 @@ pxi_item *pxi_away_complete (pxi_pool *pool, pxi_cmd_complete *command)
         count_point (pool, item, branch_of (pool, item), (px_job_point){.elsewhere = 1});
     if (pxi_item_is_chunk (item))
         pxi_chunk_ended (pool, item, &command->who);
+    if (!item->typed && item->branch->calls && item->code == PX_OK && !item->result_size) {
+        /* It has thrown, or its result cannot be sent. */
+        item->is_result_packed = false;
+        item->is_local = true;
+        item->code = item->has_resources ? PX_EFAILED : PX_OK;
+        if (item->code == PX_OK) {
+            wait_again (pool, item);
+            return NULL;
+        }
+    }
+    if (item->binding && !item->next)
+        item->next = pxi_order_arrived (pool, item);
     return item;
 }
 
@@ -666,13 +701,19 @@ pxi_item *pxi_away_withdraw_locked (pxi_pool *pool, pxi_open_branch *branch, pxi
     return withdrawn;
 }
 
-/* Spawned subtasks are cancelled one by one. The core drops them when their owner has synced the last one. */
-static pxi_item *withdraw_spawned (pxi_pool *pool, pxi_open_branch *branch, pxi_item *withdrawn)
+/* Spawned subtasks and calls are cancelled one by one. An agent before 0.5.0 ignores the notice, and drops them when
+ * their branch ends. */
+static pxi_item *withdraw_singly (pxi_pool *pool, pxi_open_branch *branch, pxi_item *withdrawn)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_item, item, in_exported, &branch->exported) {
-        if (!item->has_resources || !pxi_item_is_unwanted (item))
+        if (!(item->has_resources || item->packed || branch->memoizes) ||
+            !pxi_item_is_unwanted (item))
             continue;
+        pxi_notice notice = PXI_NOTICE (BRANCH_CLOSED, branch_closed, item->subtask);
+        if (item->packed)
+            pxi_pool_notify (pool, &notice);
         pxi_away_return (pool, item);
+        pxi_list_remove (&item->in_request);
         item->code = PX_ECANCELLED;
         item->next = withdrawn;
         withdrawn = item;
@@ -685,8 +726,8 @@ pxi_item *pxi_away_withdraw_unwanted (pxi_pool *pool, pxi_pool_run *run)
     pxi_item *withdrawn = NULL;
     PXI_LIST_EACH_OF_SAFE (pxi_open_branch, branch, in_away, &run->away) {
         const pxi_item *first = PXI_LIST_FIRST (pxi_item, in_exported, &branch->exported);
-        if (first && first->typed)
-            withdrawn = withdraw_spawned (pool, branch, withdrawn);
+        if (first && pxi_item_typed (first))
+            withdrawn = withdraw_singly (pool, branch, withdrawn);
         else if (first && pxi_item_is_unwanted (first) &&
                  PXI_LIST_FIND (const pxi_item, one, in_exported, &branch->exported,
                                 pxi_item_is_handed (one)))
@@ -703,19 +744,23 @@ void pxi_away_withdraw (pxi_pool *pool, pxi_open_branch *branch)
     pxi_item_complete_all (withdrawn);
 }
 
+pxi_item *pxi_away_free_branch (pxi_pool *pool, pxi_open_branch *branch)
+{
+    pxi_item *withdrawn = pxi_away_withdraw_locked (pool, branch, NULL);
+    pxi_bytes_release (branch->shared);
+    branch->shared = NULL;
+    branch->next = pool->free_branches;
+    pool->free_branches = branch;
+    return withdrawn;
+}
+
 void pxi_away_close (px_task *task)
 {
     pxi_pool *pool = task->fiber->pool;
     pthread_mutex_lock (&pool->lock);
     pxi_open_branch *branch = atomic_load (&task->item->away);
-    pxi_item *withdrawn = branch ? pxi_away_withdraw_locked (pool, branch, NULL) : NULL;
-    if (branch) {
-        atomic_store (&task->item->away, NULL);
-        pxi_bytes_release (branch->shared);
-        branch->shared = NULL;
-        branch->next = pool->free_branches;
-        pool->free_branches = branch;
-    }
+    pxi_item *withdrawn = branch ? pxi_away_free_branch (pool, branch) : NULL;
+    atomic_store (&task->item->away, NULL);
     pthread_mutex_unlock (&pool->lock);
     pxi_item_complete_all (withdrawn);
 }

@@ -18,6 +18,12 @@ pxi_item *pxi_elsewhere_find (pxi_pool *pool);
 bool pxi_away_must_stay (const pxi_pool *pool, const pxi_item *item);
 /* Return the branch number for this point. *rises (may be NULL) = it is the default, which may rise. */
 int32_t pxi_away_number (const pxi_pool *pool, const char *point, bool *rises);
+/* The same for spawned subtasks and calls, whose branch point is the full name of their task. */
+int32_t pxi_away_number_of_task (const pxi_pool *pool, const px_typed_task *typed, bool *rises);
+/* With the lock. Make or end a branch that is not among the task's own. NULL = out of memory. */
+pxi_open_branch *pxi_away_new_branch (px_task *task);
+pxi_item *pxi_away_free_branch (pxi_pool *pool,
+                                pxi_open_branch *branch); /* returns what had left */
 void pxi_away_take (pxi_pool *pool, const pxi_cmd_take *command);
 void pxi_away_withdraw (pxi_pool *pool, pxi_open_branch *branch); /* takes back what has left */
 void pxi_away_close (px_task *task);                              /* for spawned subtasks */
@@ -26,7 +32,7 @@ pxi_item *pxi_away_give_back (pxi_pool *pool, const pxi_cmd_give_back *command);
 pxi_item *pxi_away_complete (pxi_pool *pool, pxi_cmd_complete *command);
 /* Take back what has left. Return it with the items of `others` behind it. */
 pxi_item *pxi_away_withdraw_locked (pxi_pool *pool, pxi_open_branch *branch, pxi_item *others);
-/* The same for cancelled subtasks with data or resources: no thread looks at them, as they wait in the core. */
+/* The same for cancelled calls, and for subtasks with data or resources: no thread looks at them. */
 pxi_item *pxi_away_withdraw_unwanted (pxi_pool *pool, pxi_pool_run *run);
 /* Hand over a subtask with data or resources. PX_ECANCELLED, PX_ENOMEM; PX_EINVAL = a call cannot be packed. */
 px_err pxi_away_hand (pxi_pool *pool, pxi_item *item);

@@ -14,6 +14,7 @@
 #include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
+#include "exec/order.h"
 #include "exec/pool.h"
 #include "exec/range.h"
 #include "exec/resources.h"
@@ -243,7 +244,7 @@ static void outcome_of (const pxi_item *item, px_outcome *outcome)
 static void keep_causes (pxi_open_branch *branch, const pxi_item *item)
 {
     branch->n_failed++;
-    bool unwanted = atomic_load (&branch->cancelled) || branch->range;
+    bool unwanted = atomic_load (&branch->cancelled) || branch->range || branch->calls;
     if (!unwanted || item->code != PX_ECANCELLED)
         pxi_task_keep_causes (branch->task, item);
 }
@@ -280,6 +281,8 @@ static void settle_chunk (pxi_open_branch *branch, pxi_item *item)
 
 void pxi_branch_settle (pxi_open_branch *branch, pxi_item *item)
 {
+    if (item->binding && !pxi_order_settle (item))
+        return;
     if (__builtin_expect (item->request != NULL, 0))
         pxi_reuse_settle (branch->task->fiber->pool, item);
     if (__builtin_expect (item->kept != NULL, 0))
@@ -358,9 +361,10 @@ static bool run_newest_here (pxi_open_branch *branch)
 {
     pxi_fiber *fiber = branch->task->fiber;
     pxi_deque *deque = &fiber->thread->deque;
-    pxi_item *item =
-        pxi_fiber_has_room (fiber, __builtin_frame_address (0)) ? pxi_deque_pop (deque) : NULL;
-    if (!item)
+    if (!pxi_fiber_has_room (fiber, __builtin_frame_address (0)))
+        return false;
+    pxi_item *item = branch->order ? pxi_order_take_returned (branch) : NULL;
+    if (!item && !(item = pxi_deque_pop (deque)))
         return false;
     if (item->branch != branch) {
         pxi_deque_push (deque, item); /* its place has just become free */
@@ -592,6 +596,11 @@ static px_err push (pxi_open_branch *branch, const void *input, size_t input_siz
     if (!item)
         return PX_ENOMEM;
     bool has_room = pxi_item_set_input (item, input, input_size);
+    if (has_room && branch->order) {
+        item->binding = ITEM_BLANK;
+        if (branch->reuses || branch->keeps)
+            pxi_order_bind (item, true);
+    }
     bool waits = has_room && __builtin_expect (branch->reuses || branch->keeps, 0) &&
                  asks (fiber->pool, branch, item);
     pxi_row_publish (fiber); /* thieves take the oldest subtask first, also if it was spawned */
@@ -620,6 +629,8 @@ static px_err hand (pxi_open_branch *branch, const void *input, size_t input_siz
     px_err err = pxi_data_set_input (item, data, n, input, input_size) ? PX_OK : PX_ENOMEM;
     const bool reuses = branch->reuses && !n && !branch->stays;
     pxi_resources_attach (item);
+    if (err == PX_OK && branch->order)
+        pxi_order_bind (item, true);
     if (err == PX_OK && !(reuses ? pxi_reuse_ask (fiber->pool, item)
                                  : branch->keeps && pxi_keep_ask (fiber->pool, item))) {
         pthread_mutex_lock (&fiber->pool->lock);

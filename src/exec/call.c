@@ -110,7 +110,7 @@ static void note_kept (pxi_pool *pool, const pxi_item *item, const char *why, bo
 /* The bytes are kept, in case the call is given back and leaves again. */
 bool pxi_call_pack (pxi_pool *pool, pxi_item *item, pxi_open_branch *branch)
 {
-    const px_call_def *def = pxi_call_of (pool, item->typed);
+    const px_call_def *def = pxi_call_of (pool, pxi_item_typed (item));
     if (!def || item->packed)
         return true;
     packing to = {{branch->shared_key, reserve}, pool->config.input_size_max, false, {NULL, NULL}};
@@ -123,6 +123,7 @@ bool pxi_call_pack (pxi_pool *pool, pxi_item *item, pxi_open_branch *branch)
         return false;
     }
     item->packed = to.bytes[0];
+    atomic_store (&pxi_item_run (item)->has_calls, true);
     if (branch->shared) {
         pxi_bytes_release (to.bytes[1]);
     } else if (to.bytes[1]) {

@@ -9,7 +9,7 @@
 /* ---- call.c ---- */
 /* Return the definition of a typed task that is a call; NULL = it is none. */
 const px_call_def *pxi_call_of (const pxi_pool *pool, const px_typed_task *typed);
-/* Pack a spawned call into item->packed, with the lock. False: it has to run on this peer. */
+/* Pack a call into item->packed, with the lock. False: it has to run on this peer. */
 bool pxi_call_pack (pxi_pool *pool, pxi_item *item, pxi_open_branch *branch);
 /* Turn the packed result of a call into `result`. */
 px_err pxi_call_unpack (px_task *task, const pxi_item *item, void *result);
@@ -27,6 +27,11 @@ typedef struct pxi_local_root {
 void pxi_local_root_offer (const pxi_module *module, pxi_local_root *root);
 /* Keep the root from starting, or wait until it has returned. */
 void pxi_local_root_withdraw (const pxi_module *module, pxi_local_root *root);
+
+/* ---- call_loop.c ---- */
+/* Make a new branch one for calls of this task, which has that index in the module. References to it also have the
+ * linker take the weak functions of that file from a static library. */
+void pxi_call_dedicate (pxi_open_branch *branch, const px_typed_task *typed, uint32_t index);
 
 /* ---- array.c ---- */
 #define PXI_ARRAYS_MISPLACED "a PX_ARRAY () must come before all other members of its struct"

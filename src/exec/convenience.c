@@ -8,6 +8,7 @@
 
 #include "exec/branch.h"
 #include "exec/convenience.h"
+#include "exec/order.h"
 
 enum { CHUNKS = 64, RANGE_WINDOW = 1024 };
 
@@ -19,17 +20,16 @@ static px_err accept_any (void *context, uint64_t index, const px_outcome *outco
     return PX_OK;
 }
 
-static px_err add_chunks (px_branch branch, uint64_t begin, uint64_t end, uint64_t grain,
-                          px_task_fn *function)
+typedef struct chunking {
+    uint64_t begin, end, grain;
+} chunking;
+
+static void write_chunk (const void *context, uint64_t index, void *input)
 {
-    px_err err = PX_OK;
-    for (uint64_t at = begin; err == PX_OK && at < end;) {
-        uint64_t n = end - at < grain ? end - at : grain;
-        const px_range chunk = {at, at + n};
-        err = px_branch_add (branch, function, &chunk, sizeof chunk);
-        at += n;
-    }
-    return err;
+    const chunking *all = context;
+    const uint64_t at = all->begin + index * all->grain;
+    const px_range chunk = {at, all->end - at < all->grain ? all->end : at + all->grain};
+    memcpy (input, &chunk, sizeof chunk);
 }
 
 static uint64_t count_chunks (uint64_t n, uint64_t grain)
@@ -58,13 +58,21 @@ static px_err end_branch (px_branch branch, px_err err)
     return err != PX_OK ? err : joined;
 }
 
-px_err px_for (px_task *task, const char *point, uint64_t begin, uint64_t end, uint64_t grain,
-               px_task_fn *function, const void *shared, size_t shared_size,
-               px_reaction_fn *reaction, void *reaction_context)
+/* `order` NULL = the subtasks start in any order. */
+static px_err open_branch (px_task *task, const char *point, const px_branch_options *options,
+                           pxi_order *order, px_branch *branch)
 {
-    if (begin > end)
-        return PX_EINVAL;
-    grain = choose_grain (task, point, end - begin, grain);
+    PX_TRY (px_branch_open (task, point, options, branch));
+    if (!order || pxi_order_init (order, pxi_branch_look_up (*branch)))
+        return PX_OK;
+    px_branch_close (*branch);
+    return PX_ENOMEM;
+}
+
+static px_err for_chunks (px_task *task, const char *point, const chunking *all,
+                          px_task_fn *function, const void *shared, size_t shared_size,
+                          px_reaction_fn *reaction, void *reaction_context, pxi_order *order)
+{
     px_branch branch;
     px_branch_options options = PX_BRANCH_OPTIONS_INIT;
     options.react = reaction ? reaction : accept_any;
@@ -72,11 +80,27 @@ px_err px_for (px_task *task, const char *point, uint64_t begin, uint64_t end, u
     options.subtasks_max = RANGE_WINDOW;
     options.shared = shared;
     options.shared_size = shared_size;
-    px_err err = px_branch_open (task, point, &options, &branch);
-    if (err != PX_OK)
-        return err;
-    pxi_branch_expect (branch, count_chunks (end - begin, grain), !reaction);
-    return end_branch (branch, add_chunks (branch, begin, end, grain, function));
+    PX_TRY (open_branch (task, point, &options, order, &branch));
+    const uint64_t n = count_chunks (all->end - all->begin, all->grain);
+    px_err err = PX_OK;
+    pxi_branch_expect (branch, n, !reaction);
+    for (uint64_t i = 0; err == PX_OK && i < n; i++) {
+        px_range chunk;
+        write_chunk (all, i, &chunk);
+        err = px_branch_add (branch, function, &chunk, sizeof chunk);
+    }
+    return end_branch (branch, err);
+}
+
+px_err px_for (px_task *task, const char *point, uint64_t begin, uint64_t end, uint64_t grain,
+               px_task_fn *function, const void *shared, size_t shared_size,
+               px_reaction_fn *reaction, void *reaction_context)
+{
+    if (begin > end)
+        return PX_EINVAL;
+    const chunking all = {begin, end, choose_grain (task, point, end - begin, grain)};
+    return for_chunks (task, point, &all, function, shared, shared_size, reaction, reaction_context,
+                       NULL);
 }
 
 typedef struct map_results {
@@ -100,12 +124,13 @@ static px_err store_result (void *context, uint64_t index, const px_outcome *out
 }
 
 static px_err map_over (px_task *task, const char *point, px_task_fn *function, const void *items,
-                        size_t item_size, size_t n_items, const px_branch_options *options)
+                        size_t item_size, size_t n_items, const px_branch_options *options,
+                        pxi_order *order)
 {
     px_branch branch;
     if (n_items && (!items || !item_size))
         return PX_EINVAL;
-    px_err err = px_branch_open (task, point, options, &branch);
+    px_err err = open_branch (task, point, options, order, &branch);
     if (err != PX_OK)
         return err;
     pxi_branch_expect (branch, n_items, true);
@@ -124,7 +149,7 @@ px_err pxi_map_shared (px_task *task, const char *point, px_task_fn *function,
     options.react_context = &(map_results){task, of->results, of->result_size};
     options.shared = of->shared;
     options.shared_size = of->shared_size;
-    return map_over (task, point, function, of->items, of->item_size, of->n_items, &options);
+    return map_over (task, point, function, of->items, of->item_size, of->n_items, &options, NULL);
 }
 
 px_err px_map (px_task *task, const char *point, px_task_fn *function, const void *items,
@@ -192,6 +217,12 @@ static void free_early (folding *fold)
     free (fold->early);
 }
 
+static void write_item (const void *context, uint64_t index, void *input)
+{
+    const pxi_mapping *all = context;
+    memcpy (input, (const char *)all->items + index * all->item_size, all->item_size);
+}
+
 px_err px_map_reduce (px_task *task, const char *point, px_task_fn *function, const void *items,
                       size_t item_size, size_t n_items, px_reduce_fn *reduce, void *total,
                       int ordered)
@@ -204,7 +235,11 @@ px_err px_map_reduce (px_task *task, const char *point, px_task_fn *function, co
     px_branch_options options = PX_BRANCH_OPTIONS_INIT;
     options.react = fold_result;
     options.react_context = &fold;
-    px_err err = map_over (task, point, function, items, item_size, n_items, &options);
+    const pxi_mapping all = {.items = items, .item_size = item_size};
+    pxi_order order = {.n = n_items, .write_input = write_item, .context = &all};
+    px_err err = map_over (task, point, function, items, item_size, n_items, &options,
+                           ordered ? &order : NULL);
+    pxi_order_fini (&order);
     free_early (&fold);
     return err;
 }
@@ -220,8 +255,11 @@ px_err px_for_reduce (px_task *task, const char *point, uint64_t begin, uint64_t
     folding fold = {.reduce = reduce, .total = total, .ordered = true, .n = n};
     if (n && !(fold.early = calloc (n, sizeof *fold.early)))
         return PX_ENOMEM;
+    const chunking all = {begin, end, grain};
+    pxi_order order = {.n = n, .write_input = write_chunk, .context = &all};
     px_err err =
-        px_for (task, point, begin, end, grain, function, shared, shared_size, fold_result, &fold);
+        for_chunks (task, point, &all, function, shared, shared_size, fold_result, &fold, &order);
+    pxi_order_fini (&order);
     free_early (&fold);
     return err;
 }

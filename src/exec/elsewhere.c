@@ -7,6 +7,7 @@
  *
  * Threads: those of the pool and the agent's, with pool->lock. */
 #include "exec/away.h"
+#include "exec/order.h"
 #include "exec/pool.h"
 #include "exec/row.h"
 #include "exec/run.h"
@@ -20,6 +21,7 @@ void pxi_elsewhere_aside (pxi_pool *pool, pxi_item *item)
         pxi_pool_wake (pool);
         return;
     }
+    pxi_order_aside (item);
     pxi_item_append (&pool->side, item);
 }
 

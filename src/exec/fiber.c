@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/delay.h"
 #include "base/tsan.h"
+#include "exec/async.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/pool.h"
@@ -67,6 +68,7 @@ void pxi_item_clean (pxi_item *item)
     atomic_store_explicit (&item->checked, 0, memory_order_relaxed);
     item->attempts = item->crashes = 0;
     item->subtask = 0;
+    item->binding = 0;
     item->finished = item->given = item->returned = item->bound = false;
     atomic_store_explicit (&item->cancelled, false, memory_order_relaxed);
     atomic_store_explicit (&item->done, 0, memory_order_relaxed);
@@ -295,6 +297,10 @@ void pxi_item_complete (pxi_item *item)
         pxi_keep_end (pool, item);
     if (item->typed)
         pxi_tsan_release (&item->done);
+    if (!item->typed && item->branch->is_async) {
+        pxi_async_complete (item);
+        return;
+    }
     uintptr_t old = item->typed
                         ? atomic_exchange_explicit (&item->done, SPAWNED_DONE, memory_order_acq_rel)
                         : pxi_item_push_done (&item->branch->done, item);

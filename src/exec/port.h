@@ -201,7 +201,7 @@ typedef enum pxi_notice_kind {
     PXI_NOTE_TAKEN,         /* the answer to a TAKE */
     PXI_NOTE_ACTIVE,        /* how many threads execute */
     PXI_NOTE_FINISHED,      /* a run has ended */
-    PXI_NOTE_BRANCH_CLOSED, /* a branch is over of which something was handed over */
+    PXI_NOTE_BRANCH_CLOSED, /* a branch that has left is over, or one such subtask */
     PXI_NOTE_PROGRESS,      /* how far a run is; at most every 100 ms */
     PXI_NOTE_DURATION,      /* how long one subtask or chunk took; at most 100 a second */
     PXI_NOTE_DEVICE_WRONG,  /* a chunk that a device did differs from C's */

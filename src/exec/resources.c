@@ -14,23 +14,35 @@
 
 static_assert (PX_GPUS_MAX == PXI_GPUS_MAX, "a bit for each");
 
-static px_err require (px_task *task, const px_resources *each, uint8_t flags, int gpu)
+px_err pxi_resources_convert (px_task *task, const px_resources *each, pxi_resources *to)
 {
-    pxi_fiber *fiber = task->fiber;
-    pxi_task_check_thread (task);
-    if (!each || (each->cpus < 2 && !each->gpus && !each->memory)) {
-        if (pxi_task_required (task)) {
-            task->trouble->required = (pxi_resources){0};
-            fiber->n_requiring--;
-        }
+    if (!each || (each->cpus < 2 && !each->gpus && !each->memory))
         return PX_OK;
-    }
     if (each->cpus > PX_CPUS_MAX || each->gpus > PX_GPUS_MAX || each->memory > PX_MEMORY_MAX) {
         px_task_fail_at (task, "", 0,
                          "a subtask asks for %u CPUs, %u GPUs and %" PRIu64
                          " bytes of memory; the limits are %d CPUs, %d GPUs and 1 PiB",
                          each->cpus, each->gpus, each->memory, PX_CPUS_MAX, PX_GPUS_MAX);
         return PX_EINVAL;
+    }
+    *to = (pxi_resources){.memory_mib = (uint32_t)((each->memory + PX_MIB - 1) / PX_MIB),
+                          .cpus = (uint16_t)pxi_max (each->cpus, 1),
+                          .gpus = (uint8_t)each->gpus};
+    return PX_OK;
+}
+
+static px_err require (px_task *task, const px_resources *each, uint8_t flags, int gpu)
+{
+    pxi_fiber *fiber = task->fiber;
+    pxi_resources required = {0};
+    pxi_task_check_thread (task);
+    PX_TRY (pxi_resources_convert (task, each, &required));
+    if (!required.cpus) {
+        if (pxi_task_required (task)) {
+            task->trouble->required = required;
+            fiber->n_requiring--;
+        }
+        return PX_OK;
     }
     if (!fiber->pool->config.has_resources)
         return flags & PXI_RESOURCES_FALLBACK
@@ -39,14 +51,11 @@ static px_err require (px_task *task, const px_resources *each, uint8_t flags, i
     pxi_trouble *trouble = pxi_task_trouble (task);
     if (!trouble)
         return PX_ENOMEM;
-    const bool is_pinned = each->gpus == 1 && gpu >= 0 && gpu < PX_GPUS_MAX;
+    const bool is_pinned = required.gpus == 1 && gpu >= 0 && gpu < PX_GPUS_MAX;
     fiber->n_requiring += !trouble->required.cpus;
-    trouble->required =
-        (pxi_resources){.memory_mib = (uint32_t)((each->memory + PX_MIB - 1) / PX_MIB),
-                        .cpus = (uint16_t)pxi_max (each->cpus, 1),
-                        .gpus = (uint8_t)each->gpus,
-                        .pinned_gpu = (uint8_t)(is_pinned ? gpu + 1 : 0),
-                        .flags = flags};
+    required.pinned_gpu = (uint8_t)(is_pinned ? gpu + 1 : 0);
+    required.flags = flags;
+    trouble->required = required;
     pxi_row_hide (fiber);
     return PX_OK;
 }
@@ -72,6 +81,8 @@ static pxi_grant current_grant (void)
 {
     const px_call_stack *stack = px_call_stack_now ();
     const px_task *task = stack ? stack->task : NULL;
+    while (task && pxi_item_memoizes (task->item))
+        task = task->item->owner;
     return task && !task->item->owner ? task->fiber->run->granted : (pxi_grant){0};
 }
 

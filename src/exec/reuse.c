@@ -446,8 +446,9 @@ static bool ask (pxi_pool *pool, const pxi_request_name *name, pxi_item *item)
 
 bool pxi_reuse_ask (pxi_pool *pool, pxi_item *item)
 {
-    pxi_request_name name =
-        pxi_reuse_name (&item->branch->task_name, item->input, item->input_size);
+    /* The input of a call has pointers. Its key is already part of the branch's name. */
+    pxi_request_name name = pxi_reuse_name (&item->branch->task_name, item->input,
+                                            item->branch->memoizes ? 0 : item->input_size);
     pthread_mutex_lock (&pool->lock);
     bool is_answered = ask (pool, &name, item);
     pthread_mutex_unlock (&pool->lock);

@@ -255,22 +255,35 @@ static void count_cancel (pxi_pool *pool, pxi_pool_run *run)
     pxi_pool_set_alert (pool, ALERT_CANCELLED, true);
 }
 
-void pxi_run_cancelled (pxi_pool *pool, pxi_pool_run *run)
+static bool has_to_withdraw (const pxi_pool_run *run)
 {
-    count_cancel (pool, run);
-    if (atomic_load (&run->n_waiters)) {
-        pthread_mutex_lock (&pool->lock);
-        pxi_waiters_cancel (pool, run);
-        pthread_mutex_unlock (&pool->lock);
-    }
-    if (!atomic_load (&pool->range_events) && !pool->elsewhere && !atomic_load (&run->has_data))
-        return; /* there was never a range */
-    pthread_mutex_lock (&pool->lock);
+    return atomic_load (&run->has_data) || atomic_load (&run->has_calls);
+}
+
+/* With the lock. Reach the cancelled subtasks that no thread looks at. */
+static pxi_item *reach_cancelled (pxi_pool *pool, pxi_pool_run *run)
+{
+    pxi_waiters_cancel (pool, run);
     pxi_elsewhere_cancelled (pool);
     pxi_ranges_poke (pool, run);
     pxi_read_wake (pool, run);
-    pxi_item *withdrawn =
-        atomic_load (&run->has_data) ? pxi_away_withdraw_unwanted (pool, run) : NULL;
+    return has_to_withdraw (run) ? pxi_away_withdraw_unwanted (pool, run) : NULL;
+}
+
+pxi_item *pxi_run_cancelled_locked (pxi_pool *pool, pxi_pool_run *run)
+{
+    count_cancel (pool, run);
+    return reach_cancelled (pool, run);
+}
+
+void pxi_run_cancelled (pxi_pool *pool, pxi_pool_run *run)
+{
+    count_cancel (pool, run);
+    if (!atomic_load (&run->n_waiters) && !atomic_load (&pool->range_events) && !pool->elsewhere &&
+        !has_to_withdraw (run))
+        return;
+    pthread_mutex_lock (&pool->lock);
+    pxi_item *withdrawn = reach_cancelled (pool, run);
     pthread_mutex_unlock (&pool->lock);
     pxi_item_complete_all (withdrawn);
 }

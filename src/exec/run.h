@@ -19,6 +19,7 @@ void pxi_run_tell_nests (pxi_pool *pool, const pxi_item *item);
 void pxi_run_cancelled (pxi_pool *pool, pxi_pool_run *run); /* after the flag was set */
 void pxi_run_finished (pxi_pool *pool, pxi_item *item);     /* with its root item */
 /* With the lock. The caller completes the returned items after releasing it. */
+pxi_item *pxi_run_cancelled_locked (pxi_pool *pool, pxi_pool_run *run);
 void pxi_run_note (pxi_pool_run *run, const px_failure *note); /* each note once */
 void pxi_run_begin (pxi_pool *pool, pxi_cmd_run *command);
 /* With the lock. Take the next run that no thread has begun. NULL = there is none. */

@@ -41,20 +41,10 @@ bool pxi_starved_share (pxi_pool *pool, pxi_thread *thread)
 /* Take a subtask whose parent waits for nothing else. NULL = there is none. */
 static pxi_item *take_awaited (pxi_pool *pool)
 {
-    pxi_item *before = NULL;
-    for (pxi_item *item = pool->side.first; item; before = item, item = item->next) {
-        if (atomic_load (item->typed ? &item->done : &item->branch->done) != WAITING)
-            continue;
-        if (before)
-            before->next = item->next;
-        else
-            pool->side.first = item->next;
-        if (pool->side.last == item)
-            pool->side.last = before;
-        atomic_fetch_sub (&pool->side.n, 1);
-        return item;
-    }
-    return NULL;
+    pxi_item *item = pool->side.first;
+    while (item && atomic_load (item->typed ? &item->done : &item->branch->done) != WAITING)
+        item = item->next;
+    return item && pxi_item_remove (&pool->side, item) ? item : NULL;
 }
 
 void pxi_fiber_squeeze (pxi_fiber *fiber)

@@ -74,6 +74,9 @@ enum {
  * a branch; was running when its row was published. */
 enum { BUSY_LOOKED = 1, BUSY_SET = 2, BUSY_BRANCHED = 4, BUSY_PUBLISHED = 8 };
 
+/* Values of item->binding, which is 0 outside of ordered branches (order.c). */
+enum { ITEM_BLANK = 1, ITEM_BOUND };
+
 /* Bits of pool->alerts, and of each thread's notes beside PXI_DEQUE_ASKED. After a push: a sleeping thread could be
  * woken; the agent believes that nothing waits. At a join: more threads execute than are allowed, or the slot is a
  * root's extra one; something was cancelled. */
@@ -101,6 +104,7 @@ typedef struct pxi_pool pxi_pool;
 typedef struct pxi_open_branch pxi_open_branch;
 typedef struct pxi_thread pxi_thread;
 typedef struct pxi_range pxi_range;
+typedef struct pxi_order pxi_order;
 typedef struct pxi_pool_request pxi_pool_request;
 typedef struct pxi_keeper pxi_keeper;
 typedef struct pxi_kept_subtask pxi_kept_subtask;
@@ -110,13 +114,14 @@ typedef struct pxi_file_ask pxi_file_ask;
 typedef struct pxi_pool_run {
     uint64_t id;
     uint32_t attempt;
-    bool once, is_asked;   /* as in pxi_cmd_run */
-    bool cannot;           /* its task has called px_task_cannot () */
-    bool stays;            /* its result does */
-    _Atomic bool has_data; /* it was given data, or has subtasks with data or resources */
-    int result_fd;         /* file that is its result; 0 = none */
-    pxi_bytes *shared;     /* shared input of its branch, at its master; NULL = none */
-    pxi_trail trail;       /* for subtasks that leave */
+    bool once, is_asked;    /* as in pxi_cmd_run */
+    bool cannot;            /* its task has called px_task_cannot () */
+    bool stays;             /* its result does */
+    _Atomic bool has_data;  /* it was given data, or has subtasks with data or resources */
+    _Atomic bool has_calls; /* some of its calls are packed or memoized */
+    int result_fd;          /* file that is its result; 0 = none */
+    pxi_bytes *shared;      /* shared input of its branch, at its master; NULL = none */
+    pxi_trail trail;        /* for subtasks that leave */
     pxi_list in_pool;
     pxi_list away; /* branches of which subtasks have left; under pool->lock */
     _Atomic bool stopped;
@@ -176,7 +181,7 @@ struct pxi_item {
     pxi_pool_request *request; /* that it computes; NULL = none. This and in_request: see reuse.c */
     pxi_list in_request;       /* that it waits for */
     pxi_kept_subtask *kept;    /* its name in each run of the root; NULL = none */
-    _Atomic bool cancelled;    /* spawned: its result is no longer wanted */
+    _Atomic bool cancelled;    /* spawned or asynchronous: its result is no longer wanted */
     bool finished, given;
     bool bound;            /* its result may depend on its job: see pxi_fiber_bind () */
     bool returned;         /* has not started, and its parent is to run it (starved.c) */
@@ -184,6 +189,7 @@ struct pxi_item {
     bool is_local;         /* call that cannot be packed */
     bool is_result_packed; /* call whose result comes from another peer */
     bool has_resources;
+    uint8_t binding;  /* 0, ITEM_BLANK or ITEM_BOUND */
     bool in_block;    /* lies in a large page, with others (stock.c) */
     uint8_t n_others; /* items that ended with it; their addresses replace its inline input */
     size_t result_size;
@@ -216,8 +222,11 @@ struct pxi_trouble {
     px_task_fn *stranger; /* last function that the task gave to a branch and that is no task */
     pxi_bytes **read;     /* by px_data_read () */
     uint32_t n_read;
-    pxi_bytes *answer;      /* of its last px_task_ask (); NULL = none */
-    pxi_resources required; /* by its next subtasks */
+    pxi_bytes *answer;       /* of its last px_task_ask (); NULL = none */
+    pxi_resources required;  /* by its next subtasks */
+    bool has_asyncs;         /* this and the next two: async.c */
+    pxi_open_branch *asyncs; /* under pool->lock */
+    _Atomic uintptr_t asyncs_done;
 };
 
 /* A branch. Its memory is reused, but not freed while the pool lives: a stale handle then finds another
@@ -233,13 +242,18 @@ struct pxi_open_branch {
     bool stays;   /* the results of its subtasks do */
     /* it is one of the root, whose subtasks get names; task_name is set */
     bool keeps;
+    bool is_async;                /* its subtasks are those of async.c */
+    bool memoizes;                /* it is one of px_call_memoize () */
     struct pxi_open_branch *next; /* next branch of its task, or in a cache */
     struct pxi_open_branch *all;  /* next of all branches of the pool */
     px_task *task;
-    pxi_range *range; /* NULL = its subtasks were added one by one */
+    pxi_range *range;           /* NULL = its subtasks were added one by one */
+    pxi_order *order;           /* NULL = its subtasks start in any order */
+    const px_typed_task *calls; /* that all its subtasks are calls of; NULL = they are no calls */
+    uint64_t async_key;         /* px_async_options.broadcast_key of its calls */
     _Atomic bool cancelled, capped;
     bool patient;      /* its task needs no outcome before all are there */
-    const char *point; /* NULL = for spawned subtasks: the full name of their task */
+    const char *point; /* NULL = for spawned subtasks and calls: the full name of their task */
     int32_t number;
     bool fixed; /* the call has set the number */
     bool rises; /* the number is the default, which may rise */
@@ -484,6 +498,32 @@ static inline void pxi_item_append (pxi_items *items, pxi_item *item)
         items->first = item;
     items->last = item;
     atomic_fetch_add (&items->n, 1);
+}
+
+/* Take an item from anywhere in a list. False = it is not in the list. */
+static inline bool pxi_item_remove (pxi_items *items, pxi_item *item)
+{
+    pxi_item **link = &items->first, *before = NULL;
+    for (; *link && *link != item; link = &before->next)
+        before = *link;
+    if (!*link)
+        return false;
+    *link = item->next;
+    items->last = item->next ? items->last : before;
+    item->next = NULL;
+    atomic_fetch_sub (&items->n, 1);
+    return true;
+}
+
+/* Return the typed task of a spawned subtask, or of a call in a branch. NULL = the item is neither. */
+static inline const px_typed_task *pxi_item_typed (const pxi_item *item)
+{
+    return item->typed ? item->typed : item->branch ? item->branch->calls : NULL;
+}
+
+static inline bool pxi_item_memoizes (const pxi_item *item)
+{
+    return !item->typed && item->branch && item->branch->memoizes;
 }
 
 static inline pxi_pool_run *pxi_item_run (const pxi_item *item)

@@ -7,9 +7,12 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/print.h"
+#include "exec/async.h"
 #include "exec/branch.h"
+#include "exec/call.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
+#include "exec/order.h"
 #include "exec/pool.h"
 #include "exec/reuse.h"
 #include "exec/run.h"
@@ -220,6 +223,8 @@ void pxi_task_end (px_task *task, px_err code)
         pxi_spawn_finish (task);
     while ((item->busy & BUSY_SET) && task->branches)
         pxi_branch_finish (task, task->branches);
+    if ((item->busy & BUSY_SET) && task->trouble && task->trouble->has_asyncs)
+        pxi_async_end_task (task);
     if (pxi_task_is_cancelled (task))
         code = PX_ECANCELLED;
     if (__builtin_expect (code != PX_OK, 0))
@@ -270,10 +275,18 @@ static const px_cost_def *cost_of (const pxi_pool *pool, const pxi_item *item)
 }
 
 /* Return a declared cost as a whole number. A value that is no number, or impossible, counts as 0 = not declared. */
-static uint64_t whole (px_cost_fn *function, const pxi_item *item, double scale)
+static uint64_t to_whole (double value)
 {
-    double value = function ? scale * function (pxi_item_input (item), item->input_size) : 0;
     return value > 0 && value < 0x1p62 ? (uint64_t)value : value >= 0x1p62 ? UINT64_C (1) << 62 : 0;
+}
+
+static uint64_t whole (const pxi_pool *pool, px_cost_fn *function, const pxi_item *item,
+                       double scale)
+{
+    const px_call_def *call =
+        pxi_item_typed (item) ? pxi_call_of (pool, pxi_item_typed (item)) : NULL;
+    const size_t size = call && call->pack ? PX_CALL_UNPACKED : item->input_size;
+    return function ? to_whole (scale * function (pxi_item_input (item), size)) : 0;
 }
 
 pxi_cost_declared pxi_task_declared (const pxi_pool *pool, const pxi_item *item)
@@ -281,14 +294,14 @@ pxi_cost_declared pxi_task_declared (const pxi_pool *pool, const pxi_item *item)
     const px_cost_def *cost = cost_of (pool, item);
     if (!cost)
         return (pxi_cost_declared){0};
-    uint64_t bytes = whole (cost->result_bytes, item, 1);
-    return (pxi_cost_declared){whole (cost->work, item, 1e9), bytes ? bytes + 1 : 0};
+    uint64_t bytes = whole (pool, cost->result_bytes, item, 1);
+    return (pxi_cost_declared){whole (pool, cost->work, item, 1e9), bytes ? bytes + 1 : 0};
 }
 
 uint64_t pxi_task_limit_ns (const pxi_pool *pool, const pxi_item *item)
 {
     const px_cost_def *cost = cost_of (pool, item);
-    return cost ? whole (cost->limit_s, item, 1e9) : 0;
+    return cost ? whole (pool, cost->limit_s, item, 1e9) : 0;
 }
 
 /* Start the task's time limit. Without memory for it, the task has no limit. */
@@ -323,6 +336,28 @@ static px_err fail_over_limit (px_task *task)
                 (double)task->trouble->limit_ns / 1e9);
     px_task_fail_at (task, "", 0, "%s", text);
     return PX_ETIMEOUT;
+}
+
+/* An outer limit that ends earlier stays in force, and is reported when its own call returns. */
+px_err px_call_limited (px_task *task, double limit_s, px_root_fn *function, void *context)
+{
+    pxi_trouble *trouble = pxi_task_trouble (task);
+    if (!trouble)
+        return PX_ENOMEM;
+    const uint64_t outer_limit_ns = trouble->limit_ns, outer_until_ns = trouble->until_ns;
+    const uint64_t limit_ns = to_whole (limit_s * 1e9);
+    const uint64_t until_ns =
+        pxi_clock_ns () - pxi_pool_suspended_ns (task->fiber->pool) + limit_ns;
+    if (!limit_ns || (outer_until_ns && outer_until_ns < until_ns))
+        return function (task, context);
+    trouble->limit_ns = limit_ns;
+    trouble->until_ns = until_ns;
+    px_err code = function (task, context);
+    if (is_over_limit (task))
+        code = fail_over_limit (task);
+    trouble->limit_ns = outer_limit_ns;
+    trouble->until_ns = outer_until_ns;
+    return code;
 }
 
 /* One of so many is timed that it is about one in TIMED_NS: the clock costs more than many a subtask. */
@@ -370,6 +405,10 @@ static bool is_bounced (const pxi_fiber *fiber, const pxi_item *root)
 /* On the current stack, whoever's it is. */
 void pxi_task_execute (pxi_fiber *fiber, pxi_item *item)
 {
+    if (item->binding == ITEM_BLANK && !pxi_order_bind (item, false)) {
+        item->code = PX_OK;
+        return;
+    }
     px_task *below = fiber->task;
     px_task task = {.fiber = fiber, .item = item};
     fiber->task = &task;
@@ -402,6 +441,8 @@ void pxi_task_execute (pxi_fiber *fiber, pxi_item *item)
     }
     fiber->task = below;
     count (fiber, item, below != NULL, runs);
+    if (item->binding)
+        pxi_order_ended (item);
 }
 
 pxi_bytes *pxi_item_value (const pxi_item *item)
@@ -430,9 +471,12 @@ bool pxi_item_set_input (pxi_item *item, const void *input, size_t size)
 
 static bool flag_of (const pxi_item *item)
 {
-    if (item->typed)
-        return atomic_load_explicit (&item->cancelled, memory_order_relaxed);
-    return item->branch && atomic_load_explicit (&item->branch->cancelled, memory_order_relaxed);
+    if (atomic_load_explicit (&item->cancelled, memory_order_relaxed))
+        return true;
+    if (item->binding == ITEM_BOUND && item->index > atomic_load (&item->branch->order->last))
+        return true;
+    return !item->typed && item->branch &&
+           atomic_load_explicit (&item->branch->cancelled, memory_order_relaxed);
 }
 
 /* Something of the run was cancelled since the task last looked. */
@@ -544,7 +588,7 @@ pxi_bytes *pxi_item_shared_bytes (const pxi_item *item)
 {
     if (!item->owner)
         return item->run->shared;
-    return item->typed ? NULL : item->branch->shared;
+    return pxi_item_typed (item) ? NULL : item->branch->shared;
 }
 
 const void *px_task_shared (px_task *task, size_t *size)

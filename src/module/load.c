@@ -177,7 +177,13 @@ static px_err add_calls (pxi_module *module, const px_module_def *def, char *why
     if (!first_call (def))
         return PX_OK;
     for (const px_call_def *call = first_call (def); call; call = call->next) {
-        module->call_of[pxi_module_task (module, call->typed->name)] = call;
+        const int32_t task = pxi_module_task (module, call->typed->name);
+        module->call_of[task] = call;
+        if (PXI_HAS (call, reuse)) {
+            module->cost_of[task] = call->cost;
+            module->reuse_of[task] = call->reuse;
+            module->n_shared += call->reuse != NULL;
+        }
         module->exceptions = call->exceptions ? call->exceptions : module->exceptions;
         module->n_calls++;
     }

@@ -98,6 +98,13 @@ endif
 test('cluster-resources', pytest, args: files('sharing/test_resources.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
   depends: [cluster_reserves, peerd, peer_run, peer_top, px_command, px_exec, px_program])
 
+# ---- C++ loops, px::async () and hints ----
+if has_cpp
+  test('cluster-loops', pytest, args: files('library/test_loops.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
+    depends: executable('loops', 'programs/loops.cpp', override_options: 'optimization=0',
+      dependencies: [peerexec_dep, thread_dep, dependency('eigen3', method: 'pkg-config', include_type: 'system', required: false)]))
+endif
+
 # ---- px_start () ----
 cluster_started = []
 foreach name, arguments : {'started': [], 'started-module': '-DMODULE', 'started-plain': '-DPLAIN'}

@@ -44,6 +44,7 @@ typedef enum story_end {
     ENDS_WELL,    /* the next peer does it */
     ENDS_LATE,    /* nobody else tries it in time: the crash is its outcome */
     ENDS_CLOSED,  /* nobody wants it any more */
+    ENDS_DROPPED, /* the same, while its branch goes on */
     ENDS_LOST,    /* the peer that tries it next falls silent */
     ENDS_STOPPED, /* its job is cancelled */
     N_ENDS
@@ -98,6 +99,10 @@ static void end_story (struct rig *rig, ledger *held, story_end end, const pxi_m
         let_time_pass (rig, held, 20 * PXI_SECOND);
     } else if (end == ENDS_CLOSED) {
         step (rig, (pxi_event){.kind = PXI_EV_BRANCH_CLOSED, .branch = 900});
+        settle (held, rig);
+    } else if (end == ENDS_DROPPED) {
+        step (rig, (pxi_event){.kind = PXI_EV_BRANCH_CLOSED, .subtask = key.subtask});
+        cr_assert_eq (sent (rig, PXI_CANCEL)->to, probe->to);
         settle (held, rig);
     } else if (end == ENDS_LOST) {
         accept_probe (rig, held, probe);

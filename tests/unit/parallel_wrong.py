@@ -16,6 +16,7 @@ PROGRAM = '''#include <peerexec/peerexec.hpp>
 struct with_pointer { std::string name; int *cell; };
 class hidden { std::string text; };
 struct labelled { explicit labelled (int); std::string text; template <class A> void serialize (A &a) { a (text); } };
+class base { std::string text; }; struct derived : base { int n; }; template <class A> void serialize (A &, base &);
 void use (int n, int *pointer, std::string text, std::vector<int> numbers) { %s; }
 '''
 MISTAKES = {
@@ -29,6 +30,7 @@ MISTAKES = {
     'std::ref ()': ('px::spawn ([] (int) {}, std::ref (n))', 'capture or pass by value'),
     'a captured vector': ('px::for_each (0, 9, [=] (int i) { return numbers[i]; })', 'pass others as arguments'),
     'a class without serialize ()': ('px::spawn ([] { return hidden (); })', 'void serialize (A &archive)'),
+    'a free serialize () of the base class': ('px::spawn ([] { return derived (); })', 'or a free function'),
     'no default constructor': ('px::spawn ([] { return labelled (1); })', 'needs a default constructor'),
     'a function that changes its item': ('px::map (numbers, [] (int &i) { i++; })', 'by const reference'),
     'a missing argument': ('int sum = px::spawn ([] (int a, int b) { return a + b; }, 1).get ()', 'these arguments'),
@@ -50,7 +52,7 @@ def check(compiler, name):
     done = subprocess.run([compiler, '-std=c++17', '-fsyntax-only', '-Iinclude', '-xc++', '-'], cwd=sys.argv[1],
                           input=PROGRAM % code, capture_output=True, text=True)
     errors = re.findall('error: (.*)', done.stderr)
-    is_right = len(errors) == 1 and advice in errors[0] and '<stdin>:6:' in done.stderr if advice else not errors
+    is_right = len(errors) == 1 and advice in errors[0] and '<stdin>:7:' in done.stderr if advice else not errors
     return is_right, f'{compiler}: {name}', done.stderr
 
 

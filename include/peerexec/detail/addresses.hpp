@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstring>
 #include <memory>
-#include <peerexec/detail/kinds.hpp>
+#include <peerexec/detail/external.hpp>
 #include <peerexec/peerexec.h>
 #include <stdexcept>
 

@@ -14,6 +14,10 @@
 
 namespace px
 {
+/* As a base class of the archives, it lets them find a serialize () in this namespace. */
+struct archive_base {
+};
+
 namespace detail
 {
 template <class Archive, class T> void transfer (Archive &archive, T &value);
@@ -21,7 +25,7 @@ template <class Archive, class T> void transfer (Archive &archive, T &value);
 /* ---- archives --------------------------------------------------------------------------------- */
 
 /* The operators of cereal and Boost.Serialization. */
-template <class Self, bool loads> class archive
+template <class Self, bool loads> class archive : public archive_base
 {
   public:
     using is_loading = std::bool_constant<loads>;
@@ -58,6 +62,7 @@ class writer : public archive<writer, false>
     std::vector<table_ref> *tables =
         nullptr; /* receives those that the values refer to; nullptr = none may */
     derived_parts derived;
+    bool is_for_all_builds = false; /* the bytes are a key, which must contain no offset */
 
     template <class T> void raw (const T *values, size_t n)
     {
@@ -84,7 +89,7 @@ class writer : public archive<writer, false>
             at++;
         if (at == tables->size ())
             tables->push_back (ref);
-        ref = table_ref::of (offset_of (ref.type), at);
+        ref = table_ref::of (is_for_all_builds ? 0 : offset_of (ref.type), at);
     }
 };
 
@@ -223,25 +228,6 @@ void load_variant (reader &from, T &value, std::index_sequence<index...>)
         throw std::runtime_error ("the input is malformed");
 }
 
-template <class Archive, class T> void transfer_members (Archive &archive, T &value)
-{
-#define PX_MEMBERS(n, ...)                                                                         \
-    if constexpr (n_members<T> == n) {                                                             \
-        auto &[__VA_ARGS__] = value;                                                               \
-        archive (__VA_ARGS__);                                                                     \
-    }
-#define PX_FOUR_MORE(n, ...)                                                                       \
-    PX_MEMBERS (n + 1, __VA_ARGS__ w)                                                              \
-    PX_MEMBERS (n + 2, __VA_ARGS__ w, x)                                                           \
-    PX_MEMBERS (n + 3, __VA_ARGS__ w, x, y) PX_MEMBERS (n + 4, __VA_ARGS__ w, x, y, z)
-    PX_FOUR_MORE (0, )
-    PX_FOUR_MORE (4, a, b, c, d, )
-    PX_FOUR_MORE (8, a, b, c, d, e, f, g, h, )
-    PX_FOUR_MORE (12, a, b, c, d, e, f, g, h, i, j, k, l, )
-#undef PX_FOUR_MORE
-#undef PX_MEMBERS
-}
-
 /* A table is handled as a closure that has captured only that table. */
 template <class Archive, class T> void transfer_closure (Archive &archive, T &value)
 {
@@ -271,11 +257,16 @@ void transfer ([[maybe_unused]] Archive &archive, [[maybe_unused]] T &value)
     } else if constexpr (of == kind::function && loads) {
         value = reinterpret_cast<T> (address_of (load<uint64_t> (archive)));
     } else if constexpr (of == kind::function) {
+        if (archive.is_for_all_builds)
+            throw std::invalid_argument (
+                "a memoized function with a version cannot take a function");
         archive (offset_of (reinterpret_cast<uintptr_t> (value)));
     } else if constexpr (of == kind::member && has<cereal_member, T, reader>) {
         value.serialize (archive);
     } else if constexpr (of == kind::member) {
         value.serialize (archive, 0u);
+    } else if constexpr (of == kind::external) {
+        detail::transfer_external (archive, value);
     } else if constexpr (of == kind::array) {
         for (auto &item : value)
             archive (item);
@@ -305,11 +296,12 @@ void transfer ([[maybe_unused]] Archive &archive, [[maybe_unused]] T &value)
     } else if constexpr (of == kind::container) {
         transfer_container (archive, value);
     } else if constexpr (of == kind::aggregate) {
-        transfer_members (archive, value);
+        detail::use_members (value, [&] (auto &&...members) { archive (members...); });
     } else {
         (void)sizeof (refusal<T>);
     }
-    if constexpr (of == kind::member || of == kind::adaptor || of == kind::container)
+    if constexpr (of == kind::member || of == kind::external || of == kind::adaptor ||
+                  of == kind::container)
         archive.derived.note (value);
 }
 

@@ -15,8 +15,38 @@
 #include <exception>
 #include <peerexec/detail/tables.hpp>
 
+namespace px
+{
+/** The cost of a call, for px::with_cost (). The fields are those of PX_COST (); 0 = no hint. */
+struct cost {
+    double work = 0;         /* in seconds on an average host, or in any proportional unit */
+    double result_bytes = 0; /* size of the result */
+    double limit_s = 0;      /* time limit */
+};
+} // namespace px
+
 namespace px::detail
 {
+inline px_task *current_task ()
+{
+    const px_call_stack *const stack = px_call_stack_now ();
+    return stack ? stack->task : nullptr;
+}
+
+/* Serialize the result of a task. */
+template <class Result> px_err set_result (px_task *task, const Result &value)
+{
+    writer to;
+    void *room;
+    detail::save_whole<Result> (to, value);
+    to.room = std::exchange (to.size, 0);
+    if (const px_err err = px_task_result (task, to.room, &room); err != PX_OK)
+        return err;
+    to.to = static_cast<char *> (room);
+    to (value);
+    return PX_OK;
+}
+
 /* Return the error with which a task ends in place of this exception; PX_OK = the exception is for its caller. */
 inline px_err code_of_current (std::exception_ptr &thrown) noexcept
 {
@@ -86,6 +116,7 @@ inline void name_task (char (&name)[PX_NAME_SIZE_MAX + 1], std::string_view type
 }
 
 template <class F> using verb_of = decltype (F::px_verb);
+template <class F> using version_of = decltype (F::px_version);
 
 template <class Result> struct frame_of : call {
     std::optional<Result> result;
@@ -109,8 +140,18 @@ struct parts_at<std::index_sequence<index...>, T...> : part<index, T>... {
 };
 template <class... T> using parts_of = parts_at<std::index_sequence_for<T...>, T...>;
 
-template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>> {
+template <class F, class... Args>
+using cost_of =
+    decltype (std::declval<const F &> ().px_cost (detail::pass (std::declval<Args &> ())...));
+struct no_cost {
+};
+
+/* The cost is computed at once, because the call may move its arguments away. */
+template <class F, class... Args>
+struct frame : frame_of<result_of<F, Args...>>,
+               std::conditional_t<has<cost_of, F, Args...>, cost, no_cost> {
     using Result = result_of<F, Args...>;
+    static constexpr bool is_costed = has<cost_of, F, Args...>;
     parts_of<F, Args...> parts;
 
     template <class Function, class... Given>
@@ -118,6 +159,10 @@ template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>>
         : parts{{static_cast<F> (std::forward<Function> (function))},
                 {static_cast<Args> (std::forward<Given> (given))}...}
     {
+        if constexpr (is_costed)
+            static_cast<cost &> (*this) = parts.use ([] (const F &own, Args &...arguments) {
+                return own.px_cost (detail::pass (arguments)...);
+            });
     }
 
     template <class Parts> static Result apply (Parts &all)
@@ -143,8 +188,8 @@ template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>>
         }
     }
 
-    /* The input has the size of the program, which tells other builds apart, the tables that are not broadcast, and
-     * the parts. The key of the broadcast data is made of the tables' addresses. */
+    /* The input has the size of the program, which tells other builds apart, the tables that are not broadcast, the
+     * parts, and the cost. */
     static const char *pack (const void *input, px_packing *packing) noexcept
     try {
         std::vector<table_ref> tables;
@@ -154,9 +199,9 @@ template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>>
             detail::save_whole<F> (parts, function);
             (detail::save_whole<typename shipped_as<Args>::type> (parts, arguments), ...);
         });
-        uint64_t key = 0;
-        for (const table_ref &one : tables)
-            key = (key * 0x9e3779b97f4a7c15 + one.value) * 31 + one.type;
+        if constexpr (is_costed)
+            parts (static_cast<cost &> (of (input)));
+        const uint64_t key = key_of (tables);
         if (key && key != packing->broadcast_key)
             write_tables (packing->broadcast_key ? inlined : broadcast, tables);
         if (broadcast.size) {
@@ -174,6 +219,8 @@ template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>>
         if (inlined.size)
             write_tables (parts, tables);
         of (input).parts.use (parts);
+        if constexpr (is_costed)
+            parts (static_cast<cost &> (of (input)));
         return parts.size == parts.room ? nullptr : "a value has changed while it was serialized";
     } catch (const sliced &) {
         return "an object of a derived class would be sliced to its base class: pass it as the "
@@ -198,15 +245,7 @@ template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>>
         parts_of<F, typename shipped_as<Args>::type...> all{
             {load<F> (from)}, {load<typename shipped_as<Args>::type> (from)}...};
         try {
-            const Result value = apply (all);
-            writer to;
-            void *room;
-            detail::save_whole<Result> (to, value);
-            to.room = std::exchange (to.size, 0);
-            if (px_task_result (task, to.room, &room) != PX_OK)
-                return PX_OK;
-            to.to = static_cast<char *> (room);
-            to (value);
+            detail::set_result<Result> (task, apply (all));
             return PX_OK;
         } catch (...) {
             std::exception_ptr thrown;
@@ -239,6 +278,18 @@ template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>>
     } catch (...) {
     }
 
+    /* A packed input ends with its cost. That of a root is too short to have one. */
+    template <double cost::*field> static double declared (const void *input, size_t size)
+    {
+        cost all;
+        if (size == PX_CALL_UNPACKED)
+            all = of (input);
+        else if (size > sizeof all)
+            std::memcpy (static_cast<void *> (&all),
+                         static_cast<const char *> (input) + size - sizeof all, sizeof all);
+        return all.*field;
+    }
+
     static void *exceptions ()
     {
         return abi::__cxa_get_globals ();
@@ -246,7 +297,23 @@ template <class F, class... Args> struct frame : frame_of<result_of<F, Args...>>
 
     static bool link ()
     {
-        static px_call_def def = {sizeof def, &typed, pack, unpack, exceptions, nullptr};
+        static px_call_def def = {sizeof def, &typed,  pack,    unpack,
+                                  exceptions, nullptr, nullptr, nullptr};
+        if constexpr (is_costed) {
+            static const px_cost_def costs = {sizeof costs,
+                                              name,
+                                              run,
+                                              declared<&cost::work>,
+                                              declared<&cost::result_bytes>,
+                                              declared<&cost::limit_s>};
+            def.cost = &costs;
+        }
+        if constexpr (has<version_of, F>) {
+            /* The name of a task differs between builds, so a version needs a name in its key. */
+            static const px_reuse_def reuse = {sizeof reuse, *F::px_version ? "px::memoized" : name,
+                                               run, F::px_version};
+            def.reuse = &reuse;
+        }
         if constexpr (has<verb_of, F>)
             name_task (name, __PRETTY_FUNCTION__, F::px_verb);
         else

@@ -113,6 +113,7 @@ enum class kind {
     function,
     table,
     member,
+    external,
     array,
     tuple,
     optional,
@@ -162,7 +163,10 @@ template <class T>
 constexpr bool may_have_table = sizeof (T) >= table_size &&
                                 !std::is_trivially_default_constructible_v<T>;
 
-template <class T> constexpr kind kind_of ()
+template <class T> constexpr kind kind_of ();
+template <class T> constexpr bool is_external (); /* external.hpp */
+
+template <class T> constexpr kind built_in_kind_of ()
 {
     if constexpr (std::is_arithmetic_v<T> || std::is_enum_v<T>)
         return kind::raw;
@@ -208,6 +212,14 @@ template <class T> constexpr kind kind_of ()
         return kind_of_opaque<T> ();
 }
 
+template <class T> constexpr kind kind_of ()
+{
+    if constexpr (is_external<T> ())
+        return kind::external;
+    else
+        return built_in_kind_of<T> ();
+}
+
 template <class T, kind of = kind_of<T> ()> struct refusal {
     static_assert (of != kind::pointer,
                    "peerexec cannot ship a pointer: pass the value, or use px::broadcast ()");
@@ -220,7 +232,8 @@ template <class T, kind of = kind_of<T> ()> struct refusal {
     static_assert (of != kind::state,
                    "peerexec cannot ship a container whose comparison or hash has a state");
     static_assert (of != kind::unknown, "peerexec cannot ship this type: add a member 'template "
-                                        "<class A> void serialize (A &archive)'");
+                                        "<class A> void serialize (A &archive)', or a free "
+                                        "function 'serialize (A &archive, T &value)'");
 };
 
 } // namespace detail

@@ -17,10 +17,14 @@ inline px_peer *peer_of_program ()
     return peer;
 }
 
+template <class T> using wrapper = decltype (&T::px_wrapped);
+
 /* Check a function or argument. Outside of tasks, also tell the check for forgotten globals about a function. */
 template <class T> inline void admit (const px_task *task, const T &value)
 {
     check_addresses (value);
+    if constexpr (has<wrapper, T>)
+        detail::admit (task, value.px_wrapped ());
     if constexpr (kind_of<T> () == kind::function) {
         if (!task)
             px_call_reaches (peer_of_program (), reinterpret_cast<const void *> (value));
@@ -67,6 +71,39 @@ struct requirement {
 {
     static thread_local requirement current;
     return current;
+}
+
+/* Start the call of px::async (). Return nullptr if it had to run at once, as with the library of release 0.4.0. */
+template <class Frame> px_async *start_async (Frame &made)
+{
+    (void)Frame::is_linked;
+    (void)is_module_made<std::void_t<Frame>>;
+    px_task *const task = current_task ();
+    call *const input = &made;
+    std::vector<table_ref> tables;
+    made.parts.use ([=] (const auto &...parts) { (admit (task, parts), ...); });
+    try {
+        writer counter;
+        counter.tables = &tables;
+        made.parts.use (counter);
+    } catch (...) { /* it cannot be packed either */
+    }
+    const px_async_options options = {sizeof options,
+                                      task,
+                                      task ? nullptr : peer_of_program (),
+                                      task ? nullptr : px_module_name (),
+                                      task ? nullptr : &required_outside ().each,
+                                      &Frame::typed,
+                                      &input,
+                                      key_of (tables)};
+    px_async *started = nullptr;
+    char why[PX_WHY_SIZE] = "";
+    const px_err err = px_async_start ? px_async_start (&options, &started, why) : PX_ENOTASK;
+    if (err == PX_ENOTASK)
+        made.code = Frame::run_here (task, &input, nullptr);
+    else if (err != PX_OK)
+        throw error (err, *why ? why : px_err_text (err));
+    return started;
 }
 
 struct deferred {

@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <memory>
-#include <peerexec/detail/kinds.hpp>
+#include <peerexec/detail/external.hpp>
 #include <string>
 #include <typeinfo>
 
@@ -42,7 +42,7 @@ template <class T> constexpr auto serialized_class ()
     if constexpr (of == kind::member && has<serializing_class, T>)
         return std::conditional_t<knows_derived<serializing_class<T>, T>, T *,
                                   serializing_class<T> *> ();
-    else if constexpr (of != kind::member && has<container_class, T> &&
+    else if constexpr (of != kind::member && of != kind::external && has<container_class, T> &&
                        (of == kind::adaptor || has<standard_allocator, T>))
         return std::conditional_t<kind_of<container_class<T>> () == of, container_class<T> *,
                                   T *> ();

@@ -44,6 +44,15 @@ inline void checksum (std::string_view bytes, uint64_t sums[2])
     }
 }
 
+/* Return the key of broadcast data, which is made of the tables' addresses; 0 = there are none. */
+inline uint64_t key_of (const std::vector<table_ref> &tables)
+{
+    uint64_t key = 0;
+    for (const table_ref &one : tables)
+        key = (key * 0x9e3779b97f4a7c15 + one.value) * 31 + one.type;
+    return key;
+}
+
 /* Write each table after its size and checksum. */
 inline void write_tables (writer &to, const std::vector<table_ref> &tables)
 {
