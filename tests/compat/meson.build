@@ -78,4 +78,5 @@ test('compat-remote', python, protocol: 'tap', suite: 'compat', timeout: 300,
 test('compat-together', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('together.py'), meson.project_build_root(), released_builds],
   depends: [peerd, peer_run, peer_top, px_command, px_exec, px_program, released_mains, example_modules['queens'],
-            example_modules['trip'], example_modules['uts'], grown_library, peer_up])
+            example_modules['trip'], example_modules['uts'], grown_library, peer_up,
+            executable('started', '../cluster/programs/started.c', dependencies: [peerexec_dep, thread_dep])])

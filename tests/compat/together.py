@@ -222,6 +222,13 @@ def px_main_of_0_4_0(scratch):
         yield done.stdout == '100000 numbers are sorted\n', f'px_main () with {options[0]}', done
 
 
+def px_start(scratch):
+    """The px_program.so of 0.4.0 replaces only px_main (), and its library has none of the new functions."""
+    with Peerd(FOURTH, scratch, 'host', '--cluster', 'none', modules=(), env=harness.without_programs(scratch)) as old:
+        done = run(TODAY / 'tests/compat/started', 'remote', '--px-join', old.address, '--px-not-here')
+    yield done.stdout == '24 remote\n', 'a peer of 0.4.0 runs the tasks of a program of px_start ()', done
+
+
 def journals(release, scratch):
     """All peers of a release are killed at once. Those of today go on with their job."""
     def begin(build):
@@ -322,7 +329,7 @@ def main():
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
         parts = cluster, needs, programs, modules, px_main, px_main_of_0_2_0, px_main_of_0_3_0, px_main_of_0_4_0, \
-            scripts, files
+            px_start, scripts, files
         tap.run(*(part(scratch) for part in parts))
         tap.run(*(part(release, pathlib.Path(tempfile.mkdtemp(dir=scratch)))
                   for release in RELEASES[1:] for part in (journals, logs)))
