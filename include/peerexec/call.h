@@ -108,9 +108,9 @@ PX_API px_err px_call_root (px_peer *peer, const char *module, const px_typed_ta
  *  Since:     0.4 */
 PX_API int px_call_is_root (px_task *task, const void *input, size_t input_size, px_err *code);
 
-/** Return the word in which a call that was shipped to this process notes the loop item that it computes, from 1. A
- *  report of a crash names that item. Store it with __atomic_store_n (). Return NULL if the task is no such call. The
- *  symbol is weak, so that programs also run on the peers of releases before 0.5.0.
+/** Return the word in which a shipped call notes the loop item that it computes, from 1. A report of a crash names that
+ *  item. Store it with __atomic_store_n (). Return NULL unless the call is being retried, so that first attempts pay
+ *  nothing. The symbol is weak, so that programs also run on the peers of release 0.4.0.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.5 */
 PX_API uint64_t *px_call_item (px_task *task) __attribute__ ((weak));

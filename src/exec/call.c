@@ -51,7 +51,8 @@ const void *px_call_newest (px_task *task)
 
 uint64_t *px_call_item (px_task *task)
 {
-    return task->item->owner ? NULL : &task->fiber->run->loop_item;
+    pxi_pool_run *run = task->fiber->run;
+    return !task->item->owner && run->attempt > 1 ? &run->loop_item : NULL;
 }
 
 void px_spawn_cancel (px_task *task, const px_subtask *subtask)

@@ -174,9 +174,9 @@ void in_parts (stop_source *stop, const Range &range, Collect collect, const Arg
     watch.throw_if_stopped ();
     all.parts.reserve (n_parts);
     for (size_t i = 0; i < n_parts; i++)
-        all.parts.emplace_back (std::in_place, Step (),
-                                take_part<Range> (at, n / n_parts + (i < n % n_parts)),
-                                borrowed<Args>{&arguments}...);
+        all.parts.emplace_back (
+            std::in_place, Step{{i * (n / n_parts) + std::min (i, n % n_parts)}},
+            take_part<Range> (at, n / n_parts + (i < n % n_parts)), borrowed<Args>{&arguments}...);
     if (n && task)
         all.run (task, Step::frees_results);
     else if (n)

@@ -6,17 +6,39 @@
 
 namespace px::detail
 {
+/* A part of a loop. If it is retried in an executor, it notes each item for the report of a crash. */
+struct step {
+    size_t first; /* the position of its first item in the loop */
+
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (first);
+    }
+
+    /* Note that the part computes its item `done`. Return whether that is wanted. */
+    bool note (px_task *task, size_t done) const
+    {
+        uint64_t *const word = task && px_call_item ? px_call_item (task) : nullptr;
+        if (word)
+            __atomic_store_n (word, first + done + 1, __ATOMIC_RELAXED);
+        return word != nullptr;
+    }
+};
+
 /* Call `visit` for the items from `at` on, which is item `done` of `n`, until it returns true. Return whether it has.
  * Checks for a cancellation become rarer as the part goes on, so they cost little even if items take nanoseconds. */
 template <class Iterator, class Visit>
-bool visit_items (Iterator at, size_t done, size_t n, Visit visit)
+bool visit_items (const step &part, Iterator at, size_t done, size_t n, Visit visit)
 {
     using item = typename std::iterator_traits<Iterator>::value_type;
-    const px_task *const task = n > 1 ? current_task () : nullptr;
+    px_task *const task = current_task ();
+    bool notes = true;
     while (done < n) {
         if (done && task && px_task_cancelled (task))
             check (PX_ECANCELLED);
-        for (const size_t end = done + std::min ({n - done, 1 + done / 16, size_t (256)});
+        notes = notes && part.note (task, done);
+        for (const size_t end =
+                 done + std::min ({n - done, 1 + done / 16, size_t (notes ? 1 : 256)});
              done < end; ++done, ++at) {
             if (visit (static_cast<const item &> (*at)))
                 return true;
@@ -57,7 +79,7 @@ template <class Part, class F, class... Args>
 using item_cost = decltype (std::declval<const F &> ().px_cost (
     std::declval<const item_in<Part> &> (), std::declval<const Args &> ()...));
 
-struct map_step {
+struct map_step : step {
     static constexpr const char *px_verb = "map";
     static constexpr size_t parts_max = 4096;
     static constexpr bool frees_results = false;
@@ -71,12 +93,12 @@ struct map_step {
             std::decay_t<std::invoke_result_t<const F &, const Item &, const Args &...>>;
         const size_t n = size_of (part);
         if constexpr (std::is_void_v<Returned>) {
-            return stop_if (visit_items (part.begin (), 0, n, [&] (const Item &item) {
+            return stop_if (visit_items (*this, part.begin (), 0, n, [&] (const Item &item) {
                 return function (item, arguments...), false;
             }));
         } else if constexpr (std::is_same_v<Returned, stopping<none>>) {
             stopping<std::optional<Item>> found = {};
-            found.stops = visit_items (part.begin (), 0, n, [&] (const Item &item) {
+            found.stops = visit_items (*this, part.begin (), 0, n, [&] (const Item &item) {
                 return function (item, arguments...).stops && (found.value.emplace (item), true);
             });
             return found;
@@ -84,7 +106,7 @@ struct map_step {
             stopping<std::vector<std::decay_t<value_in<Returned>>>> all = {};
             if constexpr (!is_a<Returned, stopping>)
                 all.value.reserve (n);
-            all.stops = visit_items (part.begin (), 0, n, [&] (const Item &item) {
+            all.stops = visit_items (*this, part.begin (), 0, n, [&] (const Item &item) {
                 bool stops = false;
                 all.value.push_back (detail::value_of (function (item, arguments...), stops));
                 return stops;
@@ -101,7 +123,7 @@ struct map_step {
     }
 };
 
-template <class Total> struct reduce_step {
+template <class Total> struct reduce_step : step {
     static constexpr const char *px_verb = "reduce";
     static constexpr size_t parts_max = 256;
     static constexpr bool frees_results = true;
@@ -124,10 +146,11 @@ template <class Total> struct reduce_step {
         using Item = item_in<Part>;
         auto at = part.begin ();
         bool stops = false;
+        note (current_task (), 0);
         Total total =
             detail::value_of (function (static_cast<const Item &> (*at), arguments...), stops);
         if (!stops)
-            visit_items (++at, 1, size_of (part), [&] (const Item &item) {
+            visit_items (*this, ++at, 1, size_of (part), [&] (const Item &item) {
                 total = combine (std::move (total),
                                  Total (detail::value_of (function (item, arguments...), stops)));
                 return stops;

@@ -54,11 +54,11 @@ def test_a_crash_in_a_thread_of_a_task_has_a_backtrace(build):
 
 
 @pytest.mark.parametrize('loop', ['map', 'reduce'])
-def test_a_crash_in_a_cpp_loop_names_its_functions(build, loop):
+def test_a_crash_in_a_cpp_loop_names_its_item(build, loop):
     if not (build / 'tests/cluster/crashes-cpp').exists():
         pytest.skip('no C++ compiler')
     done = run(build / 'tests/cluster/crashes-cpp', loop, *PLACES['processes'])
-    assert done.returncode == 1 and 'signal 6' in done.stderr, done.stderr
+    assert done.returncode == 1 and re.search('signal 6 .*, at item 7777 ', done.stderr), done.stderr
     assert 'long scene::trace<int>(int)' in functions_in(done.stderr), done.stderr
 
 
@@ -77,7 +77,7 @@ def test_thread_sanitizer_accepts_cpp_calls(build, scratch, compiler):
     program = compile_program(build, scratch, compiler, 'sanitized.cpp', '-fsanitize=thread', '-std=c++17')
     for options in ALONE, ('--px-local', 1):
         done = run(program, *options, '--px-slots', 3)
-        assert (done.stderr, done.stdout, done.returncode) == ('', '26270 26270\n', 0), options
+        assert (done.stderr, done.stdout, done.returncode) == ('', '26750 26750\n', 0), options
 
 
 @pytest.fixture

@@ -30,6 +30,9 @@ static size_t compute ()
     } catch (const std::runtime_error &thrown) {
         total += std::stoul (thrown.what ());
     }
+    auto early = px::async (tree, words[0], 3), late = px::async (tree, words[1], 2);
+    std::thread ([&] { total += late.get ().size (); }).join ();
+    total += early.get ().size ();
     return total + px::spawn (tree, words[0], 8).get ().size ();
 }
 
