@@ -60,7 +60,7 @@ typedef struct px_branch_options {
     /* Broadcast data: read-only bytes that every subtask can get from px_task_shared (). They are copied when the
      * branch opens, and are sent once to each peer that works for the branch. */
     const void *shared;
-    /* Size of the broadcast data in bytes, at most px_peer_options.input_size_max. 0 = none. */
+    /* Size of the broadcast data in bytes, at most px_peer_options.input_size_max if that is set. 0 = none. */
     size_t shared_size;
     /* At-most-once execution. 0 = a subtask is retried if its peer is lost, is slow or crashes. 1 = a subtask that may
      * have started is never started again. In place of a retry it gets the outcome PX_ELOST, with a message that names
@@ -79,7 +79,7 @@ typedef struct px_branch_options {
 /** Open a branch, and store its handle in *branch. `point` is the name of the branch point. `options` may be NULL for
  *  the defaults.
  *  Ownership: `point` is not copied. Pass a string literal, or a string that outlives the job.
- *  Errors:    PX_ETOOBIG if the broadcast data exceeds input_size_max.
+ *  Errors:    PX_ETOOBIG if the broadcast data exceeds an input_size_max that is set.
  *             PX_ESTATE if `once` is set, but the calling task could itself be retried. Only the job's root task and
  *             subtasks of a branch with `once` may use that option.
  *             PX_ELOST if `once` is set and the root task has run before, so that subtasks may have started.
@@ -216,7 +216,7 @@ PX_API const void *px_shared (size_t *size);
  *  of the range. If `react` is NULL, the outcomes are only checked for failures.
  *  Units:     `grain` is a number of indices. With 0, the loop uses the value that peer-tune has found for
  *             "POINT.grain", or else makes about 64 subtasks.
- *  Ownership: The library copies the broadcast data once.
+ *  Ownership: The library copies the broadcast data at most once. Do not change data over 64 MiB during the call.
  *  Errors:    PX_EINVAL, and the errors of px_branch_open () and px_branch_join ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.1 */
@@ -233,7 +233,7 @@ typedef void px_reduce_fn (void *total, const void *result, size_t result_size);
 /** Run a parallel loop as px_for () does, and combine the results into *total. `reduce` is called once for each
  *  subtask's result, in the order of the indices.
  *  Units:     The same as for px_for ().
- *  Ownership: The library copies the broadcast data once.
+ *  Ownership: The library copies the broadcast data at most once. Do not change data over 64 MiB during the call.
  *  Errors:    The same as for px_for ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.2 */

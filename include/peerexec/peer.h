@@ -74,7 +74,7 @@ typedef struct px_peer_options {
     /* Stack size of a task in bytes. Only the pages that a task touches use memory. 0 = 8 MiB, or less if a limit of
      * this process or its host requires it. */
     size_t stack_size;
-    size_t input_size_max;  /* largest input of a task, in bytes; 0 = 64 MiB */
+    size_t input_size_max;  /* largest input, in bytes; 0 = 64 MiB, but any broadcast data */
     size_t result_size_max; /* largest result of a task, in bytes; 0 = 64 MiB */
     /* Load average, caused by other programs, above which the peer refuses new tasks. 0 = no limit. */
     double load_max;

@@ -115,7 +115,8 @@
 /** Run a function for each item like PX_MAP (), and broadcast read-only data that all calls need:
  *  PX_MAP_SHARED (px_peer * or px_task *, function, const input_type *, n, result_type *, const void *data, size).
  *  Each host receives the data once, and the function accesses it through px_shared (). The data must not contain
- *  pointers. In a call from main (), the items and the data together are limited to input_size_max.
+ *  pointers. It may have any size, unless px_peer_options.input_size_max is set or a call from main () uses a peer
+ *  with an executor. In these cases, the items and the data together are limited to input_size_max.
  *  Since:     0.3 */
 #define PX_MAP_SHARED(where, name, items, n, results, data, size)                                  \
     px_map_shared_typed (PX_WHERE (where), PX_CALLS (name).px_typed, PX_CALLS (name).px_clear,     \

@@ -12,11 +12,20 @@
 #include "core/message.h"
 #include "module/registry.h"
 
+/* Options that nobody has set. */
+enum {
+    PXI_DEFAULT_SLOTS =
+        1, /* the slots are the processors of the host, which other peers may use, too */
+    PXI_DEFAULT_INPUT = 2, /* input_size_max does not limit broadcast data */
+};
+
 /* Listen, and start the agent's thread. `toward` are the addresses that will be joined. The registry is taken on PX_OK.
- * `shares_host`: its slots are the processors of the host, which other peers may use, too.
+ * `defaults` has the PXI_DEFAULT_ bits.
  * PX_EADDRESS, PX_EINUSE, PX_ESYSTEM, PX_ENOMEM, PX_EINVAL, PX_ECONFIG; `why` as for pxi_fail (). */
-px_err pxi_agent_new (const pxi_agent_config *config, bool shares_host, const pxi_address *toward,
+px_err pxi_agent_new (const pxi_agent_config *config, unsigned defaults, const pxi_address *toward,
                       uint32_t n_toward, pxi_registry **registry_p, pxi_agent **agent_p, char *why);
+/* Return whether broadcast data may exceed input_size_max. */
+bool pxi_agent_has_broadcasts (const pxi_agent *agent);
 /* Cancel the jobs of this peer, finish the work for others until the deadline, hand back the rest, and end every
  * executor and the thread. This waits for tasks in this process that ignore that they are cancelled. */
 void pxi_agent_close (pxi_agent **agent_p, uint64_t deadline_ns);

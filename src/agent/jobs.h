@@ -64,6 +64,7 @@ typedef struct pxi_agent_job {
     uint32_t slots;           /* as the core said last, if has_slots */
     uint64_t extra_for;       /* root for which that is an extra slot; 0 = none */
     bool has_slots;
+    bool has_broadcast;       /* some of its subtasks here have large broadcast data */
     bool has_resources;       /* some of its subtasks here have stated any */
     bool prints_once;         /* PXI_SPEC_PRINTS_ONCE */
     uint32_t active, surplus; /* as its executors said last */

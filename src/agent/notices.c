@@ -322,11 +322,13 @@ static bool give_shared (pxi_agent *agent, const agent_branch *branch, pxi_attem
 {
     bool has_one = attempt->shared.size_bytes != 0;
     attempt->shared = (pxi_shared_name){0};
-    attempt->shared_blob = 0;
+    attempt->shared_blob = attempt->broadcast_bytes = 0;
     if (!has_one)
         return true;
     if (!branch->shared)
         return false;
+    const px_file *file = pxi_broadcast_file (branch->shared);
+    attempt->broadcast_bytes = file ? file->size : 0;
     attempt->shared = branch->shared_name;
     attempt->shared_blob =
         pxi_blobs_put (&agent->blobs, (pxi_blob){.second = pxi_bytes_acquire (branch->shared)});
@@ -352,6 +354,7 @@ static bool complete_taken (pxi_agent *agent, pxi_agent_executor *executor, pxi_
         pxi_bytes_release (input);
         return false;
     }
+    job->has_broadcast |= taken->attempt.broadcast_bytes != 0;
     taken->attempt.key.subtask = taken->subtask;
     taken->attempt.job = executor->job_id;
     taken->attempt.module = executor->module->key;
@@ -521,6 +524,7 @@ static void on_branch_closed (pxi_agent *agent, const pxi_agent_executor *execut
     pxi_bytes_release (branch->shared);
     free (branch);
     pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_BRANCH_CLOSED, .branch = id});
+    pxi_offers_close_branch (agent, id);
 }
 
 /* ---- small news ------------------------------------------------------------------------------ */

@@ -235,6 +235,8 @@ static px_err open_core (pxi_agent *agent, const pxi_address *address, char *why
     config.self.slots = (uint16_t)agent->config.slots;
     config.self.level = PXI_LEVEL;
     config.self.flags = PXI_PEER_NAMES | PXI_PEER_FORGETS;
+    config.self.features =
+        PXI_FEATURE_BROADCASTS | (agent->has_broadcasts ? PXI_FEATURE_ANY_BROADCAST : 0);
     config.self.processor = pxi_facts_processor ();
     config.self.input_max = (uint32_t)agent->config.input_size_max;
     config.self.result_max = (uint32_t)agent->config.result_size_max;
@@ -391,7 +393,12 @@ static px_err try_rights (pxi_agent *agent, char *why)
     return err;
 }
 
-px_err pxi_agent_new (const pxi_agent_config *config, bool shares_host, const pxi_address *toward,
+bool pxi_agent_has_broadcasts (const pxi_agent *agent)
+{
+    return agent->has_broadcasts;
+}
+
+px_err pxi_agent_new (const pxi_agent_config *config, unsigned defaults, const pxi_address *toward,
                       uint32_t n_toward, pxi_registry **registry_p, pxi_agent **agent_p, char *why)
 {
     pxi_agent *agent = pxi_agent_make (config);
@@ -407,7 +414,8 @@ px_err pxi_agent_new (const pxi_agent_config *config, bool shares_host, const px
     agent->incarnation = pxi_clock_unix_ns ();
     agent->started_ns = pxi_clock_ns ();
     agent->process = getpid ();
-    agent->shares_host = shares_host;
+    agent->shares_host = defaults & PXI_DEFAULT_SLOTS;
+    agent->has_broadcasts = defaults & PXI_DEFAULT_INPUT;
     agent->origin = pxi_origin_new ();
     agent->registry = *registry_p;
     pxi_users_find_own (agent->users->own);

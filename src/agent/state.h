@@ -48,7 +48,8 @@ struct pxi_agent {
     struct pxi_users *users;
     struct pxi_accounts *accounts;     /* NULL = all tasks have one Unix user */
     struct pxi_neighbours *neighbours; /* NULL = this peer counts its slots alone */
-    bool shares_host;                  /* nobody has set the number of its slots */
+    bool has_broadcasts; /* nobody has set input_size_max, so broadcast data may exceed it */
+    bool shares_host;    /* nobody has set the number of its slots */
     struct pxi_retiring *retiring;
     char *facts;                       /* of this host: agent/monitor/facts.h */
     struct pxi_deaths *deaths;         /* of executors, by tasks that were named */

@@ -421,7 +421,10 @@ static px_err open_agent (const px_peer_options *options, const pxi_membership *
         err = load_modules (options, &registry, why);
     if (err != PX_OK)
         return err;
-    err = pxi_agent_new (&config, !options->slots, joins.addresses, joins.n, &registry, agent, why);
+    err = pxi_agent_new (&config,
+                         (options->slots ? 0 : PXI_DEFAULT_SLOTS) |
+                             (options->input_size_max ? 0 : PXI_DEFAULT_INPUT),
+                         joins.addresses, joins.n, &registry, agent, why);
     pxi_registry_free (&registry);
     if (err != PX_OK)
         return err;

@@ -16,8 +16,9 @@
 
 #define ORDER_MARK UINT64_C (0x7265646f207870ff)
 
-/* ORDER_REQUIRING has a px_resources in place of the shared bytes. */
-typedef enum order_kind { ORDER_MAP = 1, ORDER_SUM, ORDER_REQUIRING } order_kind;
+/* ORDER_REQUIRING has a px_resources in place of the shared bytes. ORDER_LOCAL has the address of a pxi_local_root as
+ * its `begin`. */
+typedef enum order_kind { ORDER_MAP = 1, ORDER_SUM, ORDER_REQUIRING, ORDER_LOCAL } order_kind;
 
 typedef struct order {
     uint64_t mark;
@@ -151,11 +152,52 @@ static px_err map_in_task (px_task *task, const px_typed_task *typed, px_clear_f
     return err;
 }
 
+typedef struct local_map {
+    const px_typed_task *typed;
+    px_clear_fn *clear;
+    const pxi_mapping *all;
+} local_map;
+
+static px_err map_locally (px_task *task, void *context)
+{
+    const local_map *map = context;
+    return map_in_task (task, map->typed, map->clear, *map->all);
+}
+
+/* Return the module if the root of a map can read the broadcast data where it is, and has to; else NULL. */
+static const pxi_module *module_for_large (px_where from, const pxi_mapping *all, size_t root_size)
+{
+    if (!from.peer || !all->shared_size || !pxi_agent_is_here (from.peer->agent))
+        return NULL;
+    pxi_agent *agent = from.peer->agent;
+    const pxi_agent_config *config = pxi_agent_configuration (agent);
+    const pxi_module *module = pxi_registry_find (pxi_agent_registry (agent), from.module);
+    return root_size > config->input_size_max && pxi_agent_has_broadcasts (agent) &&
+                   !config->executor && module && module->roots
+               ? module
+               : NULL;
+}
+
+/* The order is padded, because an input of the task's own size would be taken for an item. */
+static px_err map_in_place (px_where from, const pxi_module *module, local_map *map)
+{
+    pxi_local_root root = {.function = map_locally, .context = map};
+    const order orders[2] = {{.mark = ORDER_MARK, .kind = ORDER_LOCAL, .begin = (uintptr_t)&root}};
+    const size_t size = map->typed->input_size == sizeof *orders ? sizeof orders : sizeof *orders;
+    pxi_local_root_offer (module, &root);
+    const px_err err = run (from, map->typed, orders, size, NULL, 0);
+    pxi_local_root_withdraw (module, &root);
+    return err;
+}
+
 static px_err map_as_job (px_where from, const px_typed_task *typed, px_clear_fn *clear,
                           const pxi_mapping *all, order_kind kind)
 {
     size_t items_size = all->n_items * all->item_size;
     size_t size = sizeof (order) + items_size + all->shared_size;
+    const pxi_module *module = kind == ORDER_MAP ? module_for_large (from, all, size) : NULL;
+    if (module)
+        return map_in_place (from, module, &(local_map){typed, clear, all});
     order *root = malloc (size);
     if (!root)
         return refuse (from, typed, PX_ENOMEM, "out of memory while copying the items of a map");
@@ -306,6 +348,12 @@ px_err px_root_typed (px_task *task, const px_typed_task *typed, const void *inp
     const px_data *data = px_task_data (task, &n_data);
     if (n_data == 1 && !input_size)
         return run_on_data (task, typed, data);
+    px_err code;
+    if (input_size >= sizeof *given && given->mark == ORDER_MARK && given->kind == ORDER_LOCAL) {
+        const uintptr_t address = (uintptr_t)given->begin;
+        if (px_call_is_root (task, &address, sizeof address, &code))
+            return code;
+    }
     if (!is_order (typed, given, input_size))
         return px_task_fail_at (task, "", 0, "an input of %zu bytes, not %u", input_size,
                                 typed->input_size);

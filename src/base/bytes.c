@@ -104,6 +104,12 @@ pxi_bytes *pxi_bytes_borrow (void *data, size_t size, void (*give_back) (void *o
     return bytes;
 }
 
+void *pxi_bytes_lender (const pxi_bytes *bytes, void (*give_back) (void *owner))
+{
+    const lender *from = bytes && bytes->kind == BORROWED ? (const lender *)(bytes + 1) : NULL;
+    return from && from->give_back == give_back ? from->owner : NULL;
+}
+
 pxi_bytes *pxi_bytes_aligned (pxi_bytes *bytes)
 {
     if ((uintptr_t)pxi_bytes_data (bytes) % ALIGNMENT == 0)

@@ -20,6 +20,8 @@ pxi_bytes *pxi_bytes_map (int fd);
 /* Return a buffer for memory of `owner`, which gets it back by a call of `give_back` in the thread that releases the
  * last reference. NULL = out of memory: then there is no such call. */
 pxi_bytes *pxi_bytes_borrow (void *data, size_t size, void (*give_back) (void *owner), void *owner);
+/* Return the owner of a buffer that was borrowed with this `give_back`; NULL for any other buffer, and for NULL. */
+void *pxi_bytes_lender (const pxi_bytes *bytes, void (*give_back) (void *owner));
 /* Return the bytes or a copy at a multiple of 16, as tasks are promised. NULL = out of memory, or `bytes` is NULL. */
 pxi_bytes *pxi_bytes_aligned (pxi_bytes *bytes);
 pxi_bytes *pxi_bytes_acquire (pxi_bytes *bytes);

@@ -145,9 +145,14 @@ uint64_t pxi_checksum_file (int fd)
 
 static const char NONCE_MARK[PXI_DIGEST_SIZE / 2] = "peerexec nonce1";
 
+void pxi_digest_make_nonce (pxi_digest *digest)
+{
+    memcpy (digest->bytes + sizeof NONCE_MARK, NONCE_MARK, sizeof NONCE_MARK);
+}
+
 bool pxi_digest_nonce (pxi_digest *nonce)
 {
-    memcpy (nonce->bytes + sizeof NONCE_MARK, NONCE_MARK, sizeof NONCE_MARK);
+    pxi_digest_make_nonce (nonce);
     return getrandom (nonce->bytes, sizeof NONCE_MARK, 0) == sizeof NONCE_MARK;
 }
 

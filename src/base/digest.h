@@ -39,6 +39,8 @@ uint64_t pxi_digest_key (const pxi_digest *digest);
 /* A nonce names a file that is sent once over an authenticated link, in place of its digest. Its first half is random,
  * and its second half is one that nobody can give a digest. Return false if there are no random bytes. */
 bool pxi_digest_nonce (pxi_digest *nonce);
+/* Turn a digest that nobody else can predict into a nonce. */
+void pxi_digest_make_nonce (pxi_digest *digest);
 bool pxi_digest_is_nonce (const pxi_digest *digest);
 
 /* Return a checksum that is not 0, several times faster than a digest. Bytes can be made to collide on purpose. */

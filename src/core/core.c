@@ -124,7 +124,8 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     core->self = config->self;
     if (core->self.level > PXI_LEVEL_0_1_0)
         core->self.flags |= PXI_PEER_RIDERS | PXI_PEER_EARLY | PXI_PEER_NEWS | PXI_PEER_DATA;
-    core->self.features = core->self.level > PXI_LEVEL_0_1_0 ? PXI_FEATURES : 0;
+    core->self.features =
+        core->self.level > PXI_LEVEL_0_1_0 ? config->self.features | PXI_FEATURES : 0;
     if (core->self.features && config->has_journal)
         core->self.features |= PXI_FEATURE_JOURNAL;
     core->now_ns = core->started_ns = core->resumed_ns = config->now_ns;

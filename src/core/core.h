@@ -86,6 +86,8 @@ uint32_t pxi_core_slots_held (const pxi_core *core);
  * theirs, before the next message or tick. */
 pxi_host_use pxi_core_host_use (const pxi_core *core);
 
+/* Return whether a subtask, a repeat or a run still needs the shared input of this name. */
+bool pxi_core_uses_shared (const pxi_core *core, const pxi_shared_name *name);
 /* Return whether the core waits for a shared input of this name. If not, the driver need not look at its bytes. */
 bool pxi_core_awaits (const pxi_core *core, const pxi_shared_name *name);
 

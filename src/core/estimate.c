@@ -167,6 +167,15 @@ static bool not_sent (const pxi_core *core, pxi_peer *peer, const pxi_subtask *s
     return false;
 }
 
+/* Return whether the peer can fetch large broadcast data of this size, and its owner allows it. */
+static bool takes_broadcast (const pxi_peer *peer, uint64_t size_bytes)
+{
+    const pxi_peer_record *there = &peer->record;
+    return there->features & PXI_FEATURE_BROADCASTS &&
+           pxi_view_understands (peer, PXI_LEVEL_FILES) &&
+           (there->features & PXI_FEATURE_ANY_BROADCAST || size_bytes <= there->input_max);
+}
+
 bool pxi_estimate_fits (pxi_core *core, pxi_peer *peer, const pxi_subtask *subtask)
 {
     if (subtask->spec.once && !pxi_view_understands (peer, PXI_LEVEL_ONCE)) {
@@ -186,6 +195,7 @@ bool pxi_estimate_fits (pxi_core *core, pxi_peer *peer, const pxi_subtask *subta
     uint64_t result_bytes = cost ? pxi_cost_result_bytes (cost, key.size_bytes, key.declared) : 0;
     uint64_t input_max = there->input_max ? there->input_max : UINT64_MAX;
     if (subtask->spec.size_bytes <= input_max && subtask->spec.shared.size_bytes <= input_max &&
+        (!subtask->spec.broadcast_bytes || takes_broadcast (peer, subtask->spec.broadcast_bytes)) &&
         (!cost || result_bytes <= there->result_max))
         return true;
     SAY (core, "s%llu is too large for %s -> not sent", SAY_ID (subtask->id), pxi_core_name (peer));

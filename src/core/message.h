@@ -77,6 +77,8 @@ enum {
     PXI_FEATURE_RESOURCES = 1,    /* it admits subtasks by their CPUs, memory and GPUs */
     PXI_FEATURE_DESCRIPTIONS = 2, /* it understands the descriptions and tombstones of jobs */
     PXI_FEATURE_JOURNAL = 4,      /* it writes the roots that it keeps to a journal */
+    PXI_FEATURE_BROADCASTS = 8, /* it fetches large broadcast data as a file, up to its input_max */
+    PXI_FEATURE_ANY_BROADCAST = 16, /* and also beyond that */
     PXI_FEATURES = PXI_FEATURE_RESOURCES | PXI_FEATURE_DESCRIPTIONS,
 };
 
@@ -293,6 +295,8 @@ typedef struct pxi_attempt {
     uint16_t wants;      /* flags that its worker must have; not on the wire */
     pxi_job_owner owner; /* not on the wire: the driver reads it from the job's specification */
     pxi_resources resources;
+    /* size of the large broadcast data that `shared` refers to; 0 = `shared` is the data. Not on the wire */
+    uint64_t broadcast_bytes;
 } pxi_attempt;
 
 /* The end of an attempt, as its worker reports it. Values are on the wire. */

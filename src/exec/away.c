@@ -16,14 +16,17 @@
 #include <string.h>
 
 #include "base/prng.h"
+#include "base/number.h"
 #include "exec/away.h"
 #include "exec/branch.h"
+#include "exec/broadcast.h"
 #include "exec/call.h"
 #include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/order.h"
 #include "exec/pool.h"
+#include "exec/prepare.h"
 #include "exec/range.h"
 #include "exec/reuse.h"
 #include "exec/row.h"
@@ -270,19 +273,29 @@ static pxi_bytes *input_of (const pxi_item *item)
 
 /* Attach the shared input of the branch. Its bytes go along only once: the agent keeps them until it is notified that
  * the branch is closed. */
-static void hand_over_shared (pxi_open_branch *branch, pxi_taken *taken, pxi_bytes **shared)
+static void hand_over_shared (pxi_pool *pool, pxi_open_branch *branch, pxi_taken *taken,
+                              pxi_bytes **shared)
 {
-    taken->attempt.shared.size_bytes = (uint32_t)pxi_bytes_size (branch->shared);
-    *shared = branch->shared_told ? NULL : pxi_bytes_acquire (branch->shared);
-    branch->shared_told = true;
+    taken->attempt.shared.size_bytes =
+        (uint32_t)pxi_min (pxi_bytes_size (branch->shared), UINT32_MAX);
+    *shared = branch->shared_told ? NULL : pxi_broadcast_hand_over (pool, branch);
+    branch->shared_told |= *shared != NULL;
 }
 
-static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch)
+/* Return whether the item has left. *is_unprepared: it can leave only after exec/prepare.h has worked on it. */
+static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch, bool *is_unprepared)
 {
     pxi_open_branch *branch = branch_of (pool, item);
+    if (branch && !pxi_broadcast_is_ready (branch->shared)) {
+        *is_unprepared = !item->is_local;
+        return false;
+    }
+    if (item->binding == ITEM_BLANK && pool->preparing && pool->preparing->binding &&
+        pool->preparing->branch == branch)
+        return false; /* it would get its index only to wait for the same data */
     if (item->binding == ITEM_BLANK && !pxi_order_bind (item, false))
         return false;
-    if (pxi_item_typed (item) && (!branch || !pxi_call_pack (pool, item, branch)))
+    if (pxi_item_typed (item) && (!branch || !pxi_call_pack (pool, item, branch, is_unprepared)))
         return false;
     if (item->packed && !item->has_resources && pxi_item_is_unwanted (item))
         return false; /* its cancellation may have missed run->has_calls */
@@ -324,7 +337,7 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch)
     if (branch->range)
         taken->attempt.n_items = branch->range->cut.chunks[item->index].end -
                                  branch->range->cut.chunks[item->index].begin;
-    hand_over_shared (branch, taken, &batch->shared[batch->n]);
+    hand_over_shared (pool, branch, taken, &batch->shared[batch->n]);
     batch->inputs[batch->n++] = input;
     return true;
 }
@@ -343,8 +356,13 @@ px_err pxi_away_hand (pxi_pool *pool, pxi_item *item)
     atomic_store (&pxi_item_run (item)->has_data, true);
     if (pxi_item_is_unwanted (item))
         return PX_ECANCELLED; /* nothing would withdraw it */
-    if (!make_room (&notice.taken, 1) || !hand_over (pool, item, &notice.taken)) {
+    bool is_unprepared = false;
+    if (!make_room (&notice.taken, 1) || !hand_over (pool, item, &notice.taken, &is_unprepared)) {
         pxi_notice_release (&notice);
+        if (is_unprepared)
+            pxi_prepare_now (pool, item);
+        if (is_unprepared && !item->is_local)
+            return pxi_away_hand (pool, item);
         return item->is_local ? PX_EINVAL : PX_ENOMEM;
     }
     pxi_attempt *attempt = &notice.taken.items[0].attempt;
@@ -356,16 +374,22 @@ px_err pxi_away_hand (pxi_pool *pool, pxi_item *item)
     return PX_OK;
 }
 
+static void hand_over_or_keep (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch)
+{
+    bool is_unprepared = false;
+    if (may_leave (pool, item) && hand_over (pool, item, batch, &is_unprepared))
+        return;
+    if (!is_unprepared || !pxi_prepare_later (pool, item))
+        pxi_elsewhere_aside (pool, item);
+}
+
 /* Hand over subtasks that were given back or set aside, which are the oldest. */
 static void take_side (pxi_pool *pool, pxi_note_taken *batch, uint32_t count)
 {
     uint32_t looks = atomic_load (&pool->side.n);
     looks = looks < TAKE_LOOKS_MAX ? looks : TAKE_LOOKS_MAX;
-    while (looks-- && batch->n < count) {
-        pxi_item *item = pxi_item_pop (&pool->side);
-        if (!may_leave (pool, item) || !hand_over (pool, item, batch))
-            pxi_elsewhere_aside (pool, item);
-    }
+    while (looks-- && batch->n < count)
+        hand_over_or_keep (pool, pxi_item_pop (&pool->side), batch);
 }
 
 /* Hand over the oldest subtask of each thread in turn. Subtasks that must stay are set aside for local threads. */
@@ -380,8 +404,8 @@ static void take_deques (pxi_pool *pool, pxi_note_taken *batch, uint32_t count)
             pxi_item *item = pxi_thread_steal (&pool->threads[i], true, &lost);
             found |= item || lost;
             looks++;
-            if (item && (!may_leave (pool, item) || !hand_over (pool, item, batch)))
-                pxi_elsewhere_aside (pool, item);
+            if (item)
+                hand_over_or_keep (pool, item, batch);
         }
     }
 }
@@ -393,11 +417,12 @@ static void take_chunks (pxi_pool *pool, const pxi_cmd_take *command, pxi_item *
 {
     while (chunks) {
         pxi_item *item = chunks;
+        bool is_unprepared = false; /* never, since ranges have no large data */
         chunks = item->next;
         atomic_fetch_add (&pxi_item_run (item)->n_known, 1);
         if (batch && item->input_bytes &&
             pxi_range_may_leave (pool, item->branch->range, command) &&
-            hand_over (pool, item, batch))
+            hand_over (pool, item, batch, &is_unprepared))
             continue;
         pxi_chunk_back (pool, item);
         item->next = *left;

@@ -11,6 +11,7 @@
 #include "base/tsan.h"
 #include "exec/away.h"
 #include "exec/branch.h"
+#include "exec/broadcast.h"
 #include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
@@ -144,19 +145,24 @@ static px_err check_size (px_task *task, const char *what, size_t size)
 }
 
 /* Take the branch's shared bytes. If they are the task's own shared input, they are not copied. */
-static px_err take_shared (px_task *task, const px_branch_options *options, pxi_bytes **shared)
+static px_err take_shared (px_task *task, const px_branch_options *options, pxi_sharing how,
+                           pxi_bytes **shared)
 {
     pxi_bytes *own = pxi_item_shared_bytes (task->item);
+    const size_t size = options->shared_size;
     *shared = NULL;
-    if (!options->shared_size)
+    if (!size)
         return PX_OK;
-    px_err err = check_size (task, "a shared input", options->shared_size);
-    if (err != PX_OK)
-        return err;
-    bool handed_on =
-        options->shared == pxi_bytes_data (own) && options->shared_size == pxi_bytes_size (own);
-    *shared = handed_on ? pxi_bytes_acquire (own)
-                        : pxi_bytes_copy (options->shared, options->shared_size);
+    if (options->shared == pxi_bytes_data (own) && size == pxi_bytes_size (own)) {
+        *shared = pxi_bytes_acquire (own);
+    } else if (how != PXI_SHARE_SMALL && pxi_broadcast_is_large (task->fiber->pool, size)) {
+        *shared = pxi_broadcast_new (options->shared, size, how == PXI_SHARE_LENT);
+    } else {
+        const px_err err = check_size (task, "a shared input", size);
+        if (err != PX_OK)
+            return err;
+        *shared = pxi_bytes_copy (options->shared, size);
+    }
     return *shared ? PX_OK : PX_ENOMEM;
 }
 
@@ -176,8 +182,8 @@ static px_err check_once (px_task *task, const char *point)
     return is_root ? PX_ELOST : PX_ESTATE;
 }
 
-px_err px_branch_open (px_task *task, const char *point, const px_branch_options *given,
-                       px_branch *branch)
+px_err pxi_branch_open (px_task *task, const char *point, const px_branch_options *given,
+                        pxi_sharing how, px_branch *branch)
 {
     px_branch_options options;
     if (!task || !point || !branch || !copy_options (given, &options))
@@ -189,7 +195,7 @@ px_err px_branch_open (px_task *task, const char *point, const px_branch_options
         return px_task_lacks_data (task);
     pxi_bytes *shared;
     px_err err = options.once ? check_once (task, point) : PX_OK;
-    err = err == PX_OK ? take_shared (task, &options, &shared) : err;
+    err = err == PX_OK ? take_shared (task, &options, how, &shared) : err;
     if (err != PX_OK)
         return err;
     pxi_pool *pool = task->fiber->pool;
@@ -219,6 +225,12 @@ px_err px_branch_open (px_task *task, const char *point, const px_branch_options
     task->branches = open;
     *branch = pxi_branch_handle (open);
     return PX_OK;
+}
+
+px_err px_branch_open (px_task *task, const char *point, const px_branch_options *given,
+                       px_branch *branch)
+{
+    return pxi_branch_open (task, point, given, PXI_SHARE_COPIED, branch);
 }
 
 /* ---- outcomes -------------------------------------------------------------------------------- */

@@ -23,4 +23,14 @@ px_err pxi_branch_run_range (pxi_open_branch *branch, pxi_range *range);
 /* Let other threads steal half of what waits, before the task joins the branch. */
 void pxi_branch_offer (px_branch handle);
 
+/* How a branch treats broadcast data over the size limit of inputs. */
+typedef enum pxi_sharing {
+    PXI_SHARE_COPIED,
+    PXI_SHARE_LENT,  /* the caller joins the branch before it gives up the data */
+    PXI_SHARE_SMALL, /* it is refused, because the agent has to read the data for devices */
+} pxi_sharing;
+
+px_err pxi_branch_open (px_task *task, const char *point, const px_branch_options *given,
+                        pxi_sharing how, px_branch *branch);
+
 #endif

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/print.h"
+#include "exec/broadcast.h"
 #include "exec/fiber.h"
 #include "exec/pool.h"
 #include "exec/run.h"
@@ -66,8 +67,9 @@ void px_spawn_cancel (px_task *task, const px_subtask *subtask)
 
 typedef struct packing {
     px_packing base;
-    size_t size_max;
-    bool is_too_large;
+    const pxi_pool *pool;
+    bool may_take_long; /* the pool's lock is not held */
+    bool is_too_large, is_postponed;
     pxi_bytes *bytes[2]; /* the input, and the broadcast data */
 } packing;
 
@@ -75,9 +77,16 @@ static void *reserve (px_packing *base, int is_broadcast, size_t size)
 {
     packing *to = (packing *)base;
     pxi_bytes **bytes = &to->bytes[is_broadcast != 0];
-    to->is_too_large |= size > to->size_max;
     pxi_bytes_release (*bytes);
-    *bytes = size <= to->size_max ? pxi_bytes_new (size) : NULL;
+    *bytes = NULL;
+    if (size <= to->pool->config.input_size_max)
+        *bytes = pxi_bytes_new (size);
+    else if (!is_broadcast || !pxi_broadcast_is_large (to->pool, size))
+        to->is_too_large = true;
+    else if (to->may_take_long)
+        *bytes = pxi_broadcast_reserve (size);
+    else
+        to->is_postponed = true;
     return pxi_bytes_data (*bytes);
 }
 
@@ -90,10 +99,10 @@ static const char *pack_arrays (const pxi_item *item, px_packing *to)
     return bytes ? NULL : size ? "its input is too large" : PXI_ARRAYS_MISPLACED;
 }
 
-/* The job reports this at its end, even if it succeeds. */
-static void note_kept (pxi_pool *pool, const pxi_item *item, const char *why, bool is_too_large)
+void pxi_call_keep_here (pxi_pool *pool, pxi_item *item, const char *why, bool is_too_large)
 {
     char name[PX_TASK_NAME_SIZE], message[PXI_TEXT_MAX];
+    item->is_local = true;
     if (item->has_resources) { /* its owner is spawning it */
         px_task_fail_at (item->owner, "", 0, "a call with resources must be serializable, but %s%s",
                          why, is_too_large ? ": " PXI_INPUT_RAISED : "");
@@ -108,31 +117,55 @@ static void note_kept (pxi_pool *pool, const pxi_item *item, const char *why, bo
                                                      .message = message});
 }
 
-/* The bytes are kept, in case the call is given back and leaves again. */
-bool pxi_call_pack (pxi_pool *pool, pxi_item *item, pxi_open_branch *branch)
+/* Keep the packed bytes, in case the call is given back and leaves again. Return false if there are none. */
+static bool keep_packed (pxi_pool *pool, pxi_item *item, pxi_open_branch *branch, packing *packed,
+                         const char *why)
+{
+    if (why || !packed->bytes[0]) {
+        if (!packed->is_postponed)
+            pxi_call_keep_here (pool, item, why ? why : "it has no input", packed->is_too_large);
+        pxi_bytes_release_all (packed->bytes, 2);
+        return false;
+    }
+    item->packed = packed->bytes[0];
+    atomic_store (&pxi_item_run (item)->has_calls, true);
+    if (branch->shared) {
+        pxi_bytes_release (packed->bytes[1]);
+    } else if (packed->bytes[1]) {
+        branch->shared = packed->bytes[1];
+        branch->shared_key = packed->base.broadcast_key;
+        branch->shared_told = false;
+    }
+    return true;
+}
+
+bool pxi_call_pack (pxi_pool *pool, pxi_item *item, pxi_open_branch *branch, bool *is_postponed)
 {
     const px_call_def *def = pxi_call_of (pool, pxi_item_typed (item));
     if (!def || item->packed)
         return true;
-    packing to = {{branch->shared_key, reserve}, pool->config.input_size_max, false, {NULL, NULL}};
+    packing to = {.base = {branch->shared_key, reserve}, .pool = pool};
     const char *why =
         def->pack ? def->pack (pxi_item_input (item), &to.base) : pack_arrays (item, &to.base);
-    if (why || !to.bytes[0]) {
-        note_kept (pool, item, why ? why : "it has no input", to.is_too_large);
-        item->is_local = true;
+    *is_postponed = to.is_postponed;
+    return keep_packed (pool, item, branch, &to, why);
+}
+
+void pxi_call_pack_large (pxi_pool *pool, pxi_item *item)
+{
+    packing to = {.base = {0, reserve}, .pool = pool, .may_take_long = true};
+    pthread_mutex_unlock (&pool->lock);
+    const char *why =
+        pxi_call_of (pool, pxi_item_typed (item))->pack (pxi_item_input (item), &to.base);
+    if (!why)
+        pxi_broadcast_finish (to.bytes[1], NULL, NULL); /* its file has all its memory already */
+    pthread_mutex_lock (&pool->lock);
+    /* Meanwhile the owner may have closed the branch, or another call may have given it data. */
+    pxi_open_branch *branch = item->typed ? atomic_load (&item->owner->item->away) : item->branch;
+    if (why || (branch && !branch->shared))
+        keep_packed (pool, item, branch, &to, why);
+    else
         pxi_bytes_release_all (to.bytes, 2);
-        return false;
-    }
-    item->packed = to.bytes[0];
-    atomic_store (&pxi_item_run (item)->has_calls, true);
-    if (branch->shared) {
-        pxi_bytes_release (to.bytes[1]);
-    } else if (to.bytes[1]) {
-        branch->shared = to.bytes[1];
-        branch->shared_key = to.base.broadcast_key;
-        branch->shared_told = false;
-    }
-    return true;
 }
 
 px_err pxi_call_unpack (px_task *task, const pxi_item *item, void *result)

@@ -9,8 +9,13 @@
 /* ---- call.c ---- */
 /* Return the definition of a typed task that is a call; NULL = it is none. */
 const px_call_def *pxi_call_of (const pxi_pool *pool, const px_typed_task *typed);
-/* Pack a call into item->packed, with the lock. False: it has to run on this peer. */
-bool pxi_call_pack (pxi_pool *pool, pxi_item *item, pxi_open_branch *branch);
+/* Pack a call into item->packed, with the lock. False: it has to run on this peer, or *is_postponed
+ * is set. */
+bool pxi_call_pack (pxi_pool *pool, pxi_item *item, pxi_open_branch *branch, bool *is_postponed);
+/* Pack a call that was postponed because of its large broadcast data. The lock is released meanwhile. */
+void pxi_call_pack_large (pxi_pool *pool, pxi_item *item);
+/* With the lock. Keep a subtask on this host. The job reports why at its end, even if it succeeds. */
+void pxi_call_keep_here (pxi_pool *pool, pxi_item *item, const char *why, bool is_too_large);
 /* Turn the packed result of a call into `result`. */
 px_err pxi_call_unpack (px_task *task, const pxi_item *item, void *result);
 /* Free what the result of a subtask owns, which nobody will take. */

@@ -62,7 +62,7 @@ static px_err end_branch (px_branch branch, px_err err)
 static px_err open_branch (px_task *task, const char *point, const px_branch_options *options,
                            pxi_order *order, px_branch *branch)
 {
-    PX_TRY (px_branch_open (task, point, options, branch));
+    PX_TRY (pxi_branch_open (task, point, options, PXI_SHARE_LENT, branch));
     if (!order || pxi_order_init (order, pxi_branch_look_up (*branch)))
         return PX_OK;
     px_branch_close (*branch);

@@ -832,6 +832,7 @@ static void pool_free (pxi_pool *pool)
     pxi_map_fini (&pool->exported);
     pxi_map_fini (&pool->away);
     pxi_reuse_end (pool);
+    pxi_bytes_release (pool->broadcast);
     pthread_cond_destroy (&pool->wake);
     pthread_mutex_destroy (&pool->lock);
     free (pool->threads);

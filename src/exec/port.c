@@ -2,6 +2,7 @@
 #include "exec/port.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 static void release (pxi_bytes **bytes)
@@ -74,4 +75,26 @@ void pxi_notice_release (pxi_notice *notice)
         close_file (&notice->file.fd);
     else if (notice->kind == PXI_NOTE_ASK)
         release (&notice->ask.bytes);
+}
+
+typedef struct reference {
+    uint64_t mark[2];
+    px_file file;
+} reference;
+
+static const uint64_t REFERENCE_MARK[] = {UINT64_C (0x616f72622078701f),
+                                          UINT64_C (0xc58d27e94b7a6013)};
+
+pxi_bytes *pxi_broadcast_reference (const px_file *file)
+{
+    const reference made = {{REFERENCE_MARK[0], REFERENCE_MARK[1]}, *file};
+    return pxi_bytes_copy (&made, sizeof made);
+}
+
+const px_file *pxi_broadcast_file (const pxi_bytes *shared)
+{
+    const reference *given = pxi_bytes_data (shared);
+    const bool is_one = pxi_bytes_size (shared) == sizeof *given &&
+                        memcmp (given->mark, REFERENCE_MARK, sizeof REFERENCE_MARK) == 0;
+    return is_one ? &given->file : NULL;
 }

@@ -44,6 +44,11 @@ static inline uint64_t pxi_point_id (const char *name)
     return id;
 }
 
+/* Return what stands for large broadcast data (exec/broadcast.h) as a shared input; NULL = out of memory. */
+pxi_bytes *pxi_broadcast_reference (const px_file *file);
+/* Return the file that a shared input refers to; NULL = it is the data itself, or NULL. */
+const px_file *pxi_broadcast_file (const pxi_bytes *shared);
+
 /* ---- commands -------------------------------------------------------------------------------- */
 
 typedef enum pxi_command_kind {
@@ -333,12 +338,14 @@ typedef enum pxi_file_word {
     /* Only with pxi_executor_config.has_questions. The digest begins with the id and the checksum of a px_data. */
     PXI_FILE_PUBLISH,
     PXI_FILE_UNPUBLISH, /* no answer follows */
+    /* Only with pxi_executor_config.has_broadcasts: offer the file for the branch `token`. No answer follows. */
+    PXI_FILE_BROADCAST,
 } pxi_file_word;
 
 typedef struct pxi_note_file {
     uint64_t token; /* names the question */
     pxi_file_word word;
-    int fd; /* DELIVER, PUBLISH: the file, open for reading; 0 = none */
+    int fd; /* DELIVER, PUBLISH, BROADCAST: the file, open for reading; 0 = none */
     px_file file;
 } pxi_note_file;
 
@@ -455,6 +462,8 @@ typedef struct pxi_executor_config {
     bool has_data;      /* the agent knows results that stay: those of 0.1.0 and 0.2.0 do not */
     bool has_questions; /* the agent knows PXI_NOTE_ASK and PXI_FILE_PUBLISH, since 0.4.0 */
     bool has_resources; /* the agent admits subtasks by their resources, since 0.5.0 */
+    /* broadcast data may exceed input_size_max: that is the default, and the agent knows PXI_FILE_BROADCAST */
+    bool has_broadcasts;
     /* subtasks in one PXI_NOTE_TAKEN, if an agent asks for more; 0 = any number */
     uint32_t taken_max;
     pxi_bests *bests; /* what tasks have found; NULL = the pool has a table of its own */

@@ -668,7 +668,7 @@ static px_err open_branch (range_run *run, const char *point, int32_t number)
     if (err != PX_OK)
         return err;
     options.shared = common;
-    err = px_branch_open (run->task, point, &options, &branch);
+    err = pxi_branch_open (run->task, point, &options, PXI_SHARE_SMALL, &branch);
     free (common);
     if (err != PX_OK)
         return err;

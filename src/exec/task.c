@@ -9,6 +9,7 @@
 #include "base/print.h"
 #include "exec/async.h"
 #include "exec/branch.h"
+#include "exec/broadcast.h"
 #include "exec/call.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
@@ -422,6 +423,8 @@ void pxi_task_execute (pxi_fiber *fiber, pxi_item *item)
         begin_limit (&task);
     if (__builtin_expect (item->kept != NULL, 0))
         item->kept->began_ns = pxi_clock_ns ();
+    if (__builtin_expect (!item->owner, 0) && runs)
+        runs = (code = pxi_broadcast_fetch (&task)) == PX_OK;
     if (runs)
         code = item->typed ? call_typed (&task, item)
                            : item->function (&task, item->input, item->input_size);

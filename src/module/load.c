@@ -174,8 +174,6 @@ static px_err add_tasks (pxi_module *module, const px_module_def *def, char *why
 
 static px_err add_calls (pxi_module *module, const px_module_def *def, char *why)
 {
-    if (!first_call (def))
-        return PX_OK;
     for (const px_call_def *call = first_call (def); call; call = call->next) {
         const int32_t task = pxi_module_task (module, call->typed->name);
         module->call_of[task] = call;

@@ -137,6 +137,13 @@ endif
 test('cluster-debugging', pytest, args: files('library/test_debugging.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
   depends: [cluster_debugged, peerd, px_exec, px_program])
 
+# ---- large broadcast data ----
+if has_cpp
+  test('cluster-broadcasts', pytest, args: files('library/test_broadcasts.py'), protocol: 'tap', suite: 'cluster',
+    timeout: 400, depends: [peerd, px_exec, px_program,
+      executable('broadcasts', 'programs/broadcasts.cpp', dependencies: peerexec_dep, override_options: 'optimization=1')])
+endif
+
 # ---- large files ----
 cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)
 

@@ -95,6 +95,9 @@ static void fill (pxi_agent *agent, const pxi_bystander_look *look, const pxi_ro
         strcpy (bystander->why, "the program " TOO_SMALL);
     } else if (job && job->has_resources && look->cause == PX_BYSTANDER_OLDER) {
         strcpy (bystander->why, "tasks with resources need release 0.5");
+    } else if (job && job->has_broadcast && look->cause == PX_BYSTANDER_TOO_LARGE) {
+        pxi_format (bystander->why, sizeof bystander->why,
+                    "large broadcast data needs release 0.5, a key, and no lower --input-mib");
     }
     if (root->module->libraries[0])
         name_libraries (root->module, bystander);

@@ -572,6 +572,8 @@ void pxi_files_ask (pxi_agent *agent, pxi_agent_executor *executor, pxi_note_fil
         fetch_for (agent, executor, note);
     else if (note->word == PXI_FILE_DELIVER)
         pxi_offers_deliver (agent, executor, note);
+    else if (note->word == PXI_FILE_BROADCAST)
+        pxi_offers_broadcast (agent, executor, note);
     else if (note->word == PXI_FILE_PUBLISH || note->word == PXI_FILE_UNPUBLISH)
         pxi_data_publish (agent, executor->number, note);
     else if (note->token)

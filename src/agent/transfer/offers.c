@@ -2,6 +2,8 @@
  * gets it as tasks get theirs. Each offer keeps its file open, so it may be removed. If somebody writes to it, its
  * parts are refused from then on.
  *
+ * A branch offers its large broadcast data (exec/broadcast.h) in the same way.
+ *
  * A delivery is told again until the other peer answers that all of the file is there. One thread, the loop's. */
 #include <endian.h>
 #include <fcntl.h>
@@ -10,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/blob.h"
 #include "agent/errands.h"
 #include "agent/jobs.h"
 #include "agent/failover/failover.h"
@@ -43,6 +46,8 @@ typedef struct pxi_offer {
     uint64_t executor, token; /* the task, */
     pxi_job_id job;           /* and its job */
     uint64_t heard_ns;        /* when the peer of its root last answered */
+    pxi_shared_name shared; /* reference to it, if it is the broadcast data of the branch `token` */
+    bool is_closed;         /* that branch is, but repeats of its subtasks may need the data */
     char path[];
 } pxi_offer;
 
@@ -110,7 +115,14 @@ bool pxi_offers_has (const pxi_agent *agent, uint64_t key)
 int pxi_offers_open (const pxi_agent *agent, const px_file *file, const char **path)
 {
     struct stat status, found;
-    const pxi_offer *offer = find (agent, file);
+    const pxi_offer *offer =
+        PXI_LIST_FIND (pxi_offer, one, in_files, &agent->travel->files.offers,
+                       one->shared.size_bytes && pxi_file_same (&one->file, file));
+    if (offer) { /* it has no path */
+        *path = offer->path;
+        return fcntl (offer->fd, F_DUPFD_CLOEXEC, 3);
+    }
+    offer = find (agent, file);
     int fd = offer ? pxi_standard_avoid (open (offer->path, O_RDONLY | O_CLOEXEC)) : -1;
     if (fd < 0)
         return -1;
@@ -164,6 +176,39 @@ bool pxi_offers_give (pxi_agent *agent, const pxi_action *action)
     return true;
 }
 
+/* ---- broadcast data -------------------------------------------------------------------------- */
+
+void pxi_offers_broadcast (pxi_agent *agent, const pxi_agent_executor *executor,
+                           pxi_note_file *note)
+{
+    pxi_bytes *reference = note->fd ? pxi_broadcast_reference (&note->file) : NULL;
+    pxi_offer *offer = reference ? offer_new (agent, note->fd, &note->file, "") : NULL;
+    if (offer) {
+        note->fd = 0;
+        offer->executor = executor->number;
+        offer->token = note->token;
+        offer->shared = pxi_blob_shared_name (reference);
+    }
+    pxi_bytes_release (reference);
+}
+
+static void withdraw_unused (pxi_agent *agent)
+{
+    PXI_LIST_EACH_OF_SAFE (pxi_offer, offer, in_files, &agent->travel->files.offers) {
+        if (offer->is_closed && pxi_core_uses_shared (agent->core, &offer->shared))
+            pxi_files_wake (agent, pxi_clock_ns () + AGAIN_NS);
+        else if (offer->is_closed)
+            offer_free (offer);
+    }
+}
+
+void pxi_offers_close_branch (pxi_agent *agent, uint64_t branch)
+{
+    PXI_LIST_EACH_OF (pxi_offer, offer, in_files, &agent->travel->files.offers)
+        offer->is_closed |= offer->shared.size_bytes && offer->token == branch;
+    withdraw_unused (agent);
+}
+
 /* ---- deliveries to other peers --------------------------------------------------------------- */
 
 static void tell (pxi_agent *agent, const pxi_offer *offer)
@@ -210,8 +255,9 @@ static void has_arrived (pxi_agent *agent, uint64_t from, uint64_t number, px_er
 void pxi_offers_alarm (pxi_agent *agent)
 {
     uint64_t now_ns = pxi_clock_ns ();
+    withdraw_unused (agent);
     PXI_LIST_EACH_OF_SAFE (pxi_offer, offer, in_files, &agent->travel->files.offers) {
-        if (offer->n || offer->job.origin == agent->id)
+        if (offer->n || offer->shared.size_bytes || offer->job.origin == agent->id)
             continue;
         if (now_ns - offer->heard_ns > LOST_NS) {
             end_delivery (agent, offer, PX_ELOST);

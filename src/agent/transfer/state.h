@@ -103,12 +103,15 @@ void pxi_files_bring (pxi_agent *agent, pxi_root *root, const px_file *file, uin
 void pxi_files_wake (pxi_agent *agent, uint64_t at_ns);
 
 void pxi_offers_fini (pxi_agent *agent);
-/* Open a file that an application offers here; -1 = it offers no such file. */
+/* Open a file that an application or a branch offers here; -1 = it offers no such file. */
 int pxi_offers_open (const pxi_agent *agent, const px_file *file, const char **path);
 /* Return a descriptor of such a file, also of one that a task here delivers; 0 = there is none. */
 int pxi_offers_file (const pxi_agent *agent, const px_file *file);
 /* A task delivers a file. Takes the descriptor of the note. */
 void pxi_offers_deliver (pxi_agent *agent, const pxi_agent_executor *executor, pxi_note_file *note);
+/* Offer the large broadcast data of a branch. Takes the descriptor of the note. */
+void pxi_offers_broadcast (pxi_agent *agent, const pxi_agent_executor *executor,
+                           pxi_note_file *note);
 /* Tasks of this executor no longer wait for deliveries; token 0 = none of them. */
 void pxi_offers_forget (pxi_agent *agent, uint64_t executor, uint64_t token);
 /* Tell other peers again what is delivered to them. */

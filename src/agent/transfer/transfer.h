@@ -80,6 +80,8 @@ void pxi_files_alarm (pxi_agent *agent, void *unused);
 bool pxi_offers_has (const pxi_agent *agent, uint64_t key);
 /* A PROGRAM is about to leave. True: it is a part of a file, and leaves when the disk has given it. */
 bool pxi_offers_give (pxi_agent *agent, const pxi_action *action);
+/* A branch is closed: withdraw its large broadcast data as soon as no subtask needs it. */
+void pxi_offers_close_branch (pxi_agent *agent, uint64_t branch);
 /* Another peer delivers a file, or has got one that a task here delivers. False: malformed. */
 bool pxi_offers_given (pxi_agent *agent, pxi_link link, uint64_t from, const pxi_bytes *body);
 bool pxi_offers_arrived (pxi_agent *agent, pxi_link link, uint64_t from, const pxi_bytes *body);
