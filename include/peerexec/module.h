@@ -217,6 +217,11 @@ typedef struct px_scratch_def {
     uint64_t mark[2];
     const volatile void *address;
 } px_scratch_def;
+#if __has_attribute(retain) /* also with the linker's --gc-sections */
+#define PX_SCRATCH_RETAINED() __attribute__ ((used, retain))
+#else
+#define PX_SCRATCH_RETAINED() __attribute__ ((used))
+#endif
 #define PX_SCRATCH_MARK_0 UINT64_C (0x7461726373207870)
 #define PX_SCRATCH_MARK_1 UINT64_C (0x9c41e7b35d026863)
 
@@ -227,8 +232,9 @@ typedef struct px_scratch_def {
 #define PX_SCRATCH(variable) PX_SCRATCH_NUMBERED (variable, __COUNTER__)
 #define PX_SCRATCH_NUMBERED(variable, number) PX_SCRATCH_PARTS (variable, number)
 #define PX_SCRATCH_PARTS(variable, number)                                                         \
-    __attribute__ ((used)) static px_scratch_def px_scratch_def_##number = {                       \
-        {PX_SCRATCH_MARK_0, PX_SCRATCH_MARK_1}, &(variable)}
+    PX_SCRATCH_RETAINED ()                                                                         \
+    static px_scratch_def px_scratch_def_##number = {{PX_SCRATCH_MARK_0, PX_SCRATCH_MARK_1},       \
+                                                     &(variable)}
 
 #ifdef __cplusplus
 }

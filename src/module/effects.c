@@ -2,8 +2,8 @@
  * The checks take at most one part in TIME_PARTS of the time. Small and large variables have separate budgets, so that
  * one large table does not hide a flag.
  *
- * What was found stays for the life of the process, and each job hears of it: a second run of the program may write
- * the same values again, or rely on a file that the first run has loaded. */
+ * What was found stays for the life of the process, and each job hears of it: a later job may write the same values
+ * again, or rely on a file that an earlier one has loaded. A peer gives the next run of the program another process. */
 #include "module/effects.h"
 
 #include <inttypes.h>
@@ -321,4 +321,10 @@ pxi_bytes *pxi_effects_report (pxi_effects *effects, bool is_idle, px_used_file_
     pxi_bytes *report = to.needed ? pxi_bytes_copy (to.text, to.needed) : NULL;
     free (to.text);
     return report;
+}
+
+/* Initial values come last in a report. */
+bool pxi_effects_are_lasting (const pxi_bytes *report)
+{
+    return pxi_bytes_size (report) && *(const char *)pxi_bytes_data (report) != 'i';
 }

@@ -36,6 +36,8 @@ void pxi_effects_begin (pxi_effects *effects);
  * `is_idle`: no task is running. `used_file` is that of px_executor_host, or NULL. */
 pxi_bytes *pxi_effects_report (pxi_effects *effects, bool is_idle, px_used_file_fn *used_file,
                                pxi_effects_told *told);
+/* Return whether a report has more than initial values, so that later jobs of its process would hear of it, too. */
+bool pxi_effects_are_lasting (const pxi_bytes *report);
 
 /* Return a checksum of a variable's bytes that does not depend on addresses, so that processes can compare it. */
 uint64_t pxi_effects_portable (const char *bytes, size_t size);

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "agent/event_loop.h"
+#include "agent/jobs.h"
 #include "agent/loop.h"
 #include "agent/monitor/monitor.h"
 #include "agent/process/accounts.h"
@@ -122,6 +123,7 @@ pxi_agent_process *pxi_processes_get (pxi_agent *agent, const pxi_module *module
     pxi_agent_process *process =
         PXI_LIST_FIND (pxi_agent_process, at, in_agent, &agent->all_processes,
                        is_warm (at) && at->client->module == module && at->account == account &&
+                           (!at->changed_by || !job || at->changed_by == job->id.origin) &&
                            are_same (&at->client->limits, &agent->program.limits));
     if (!process) {
         process = start (agent, module, account, why);

@@ -74,6 +74,11 @@ def test_correct_programs_get_no_warning(remote):
     assert remote('correct', program='effects-cpp') == []
 
 
+def test_a_run_is_not_warned_about_an_earlier_one(remote):
+    assert remote('array') and remote('fopen')
+    assert remote('correct') == []
+
+
 def test_local_copies_report_variables(build, home):
     done = harness.run(build / 'tests/cluster/effects', '--px-local', 1, '--px-not-here', 'array', cwd=home)
     assert done.returncode == 0 and is_only(done.stderr.splitlines(), 'have changed picture, '), done.stderr
