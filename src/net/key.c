@@ -27,6 +27,7 @@
 #include "base/digest.h"
 #include "base/error.h"
 #include "base/file.h"
+#include "base/secrets.h"
 #include "base/text.h"
 
 /* a cluster file is a key file, and may have thousands of addresses */
@@ -102,6 +103,10 @@ static const char *parse_key (const pxi_zpl *section, pxi_cluster_key *key)
         return "the secret half of the key is missing: a public certificate is not enough";
     bool fits = zmq_curve_public (derived, key->secret_text) == 0 &&
                 strcmp (derived, key->public_text) == 0;
+    if (fits) {
+        pxi_secret_add (key->secret_text, TEXT_LENGTH);
+        pxi_secret_add (secret, sizeof secret);
+    }
     explicit_bzero (secret, sizeof secret);
     pxi_digest_bytes (key->public_bytes, sizeof key->public_bytes, &digest);
     key->id = pxi_digest_key (&digest);

@@ -13,6 +13,8 @@
 #include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
 
+#include "base/secrets.h"
+
 enum {
     RECORD_SIZE = 16384, /* plain bytes of a record, as TLS has them at most */
     /* room for a round of records, and for a word of the handshake's */
@@ -64,6 +66,10 @@ static bool derive (const pxi_cluster_key *key, uint8_t psk[PSK_SIZE])
     gnutls_datum_t middle = {extracted, sizeof extracted};
     bool done = gnutls_hkdf_extract (GNUTLS_MAC_SHA256, &secret, &none, extracted) == 0 &&
                 gnutls_hkdf_expand (GNUTLS_MAC_SHA256, &middle, &info, psk, PSK_SIZE) == 0;
+    if (done) {
+        pxi_secret_add (extracted, sizeof extracted);
+        pxi_secret_add (psk, PSK_SIZE);
+    }
     explicit_bzero (extracted, sizeof extracted);
     return done;
 }

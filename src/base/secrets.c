@@ -1,0 +1,75 @@
+/* Libraries copy keys to places that nobody can list, and free them without wiping. So secrets are found by content. A
+ * hash set has every 8 consecutive bytes of each secret, and any 15 bytes of a copy include an aligned word of the set.
+ * The set belongs to the process, as its memory does, and is itself excluded from snapshots and core dumps. */
+#include "base/secrets.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdint.h>
+#include <string.h>
+#include <sys/mman.h>
+
+enum { SET_BITS = 14, SET_SIZE = 1 << SET_BITS, WORD = sizeof (uint64_t) };
+
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+static _Atomic uint64_t *_Atomic set; /* 0 = an empty place */
+static atomic_uint n_words;
+static atomic_bool is_incomplete;
+
+static void make_set (void)
+{
+    const size_t size = (size_t)SET_SIZE * WORD;
+    void *memory = mmap (NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (memory != MAP_FAILED && madvise (memory, size, MADV_DONTDUMP) == 0)
+        set = memory;
+}
+
+static uint64_t word_at (const void *bytes, size_t offset)
+{
+    uint64_t word;
+    memcpy (&word, (const char *)bytes + offset, WORD);
+    return word;
+}
+
+/* Return the place that has the word, or the empty one where it belongs. */
+static _Atomic uint64_t *find (_Atomic uint64_t *places, uint64_t word)
+{
+    size_t at = word * UINT64_C (0x9e3779b97f4a7c15) >> (64 - SET_BITS);
+    for (uint64_t held; (held = places[at]) && held != word;)
+        at = (at + 1) % SET_SIZE;
+    return &places[at];
+}
+
+void pxi_secret_add (const void *bytes, size_t size)
+{
+    pthread_once (&once, make_set);
+    for (size_t at = 0; at + WORD <= size;) {
+        if (!set || n_words > SET_SIZE / 2) {
+            is_incomplete = true;
+            return;
+        }
+        uint64_t word = word_at (bytes, at), held = 0;
+        n_words += atomic_compare_exchange_strong (find (set, word), &held, word);
+        at += !held || held == word;
+    }
+}
+
+bool pxi_secrets_are_known (void)
+{
+    return !is_incomplete;
+}
+
+void pxi_secrets_omit (void *to, const void *from, size_t size)
+{
+    _Atomic uint64_t *places = set;
+    memcpy (to, from, size);
+    for (size_t at = 0; places && at + WORD <= size; at += WORD) {
+        if (!*find (places, word_at (from, at)))
+            continue;
+        for (size_t near = at ? at - WORD + 1 : 0; near < at + WORD && near + WORD <= size;
+             near++) {
+            if (*find (places, word_at (from, near)))
+                memset ((char *)to + near, 0, WORD);
+        }
+    }
+}

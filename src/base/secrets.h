@@ -1,0 +1,16 @@
+/* The secrets of this process, which no snapshot of its memory may contain. */
+#ifndef PXI_BASE_SECRETS_H
+#define PXI_BASE_SECRETS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* Remember random bytes as a secret, for as long as the process lives. Any thread may call it. */
+void pxi_secret_add (const void *bytes, size_t size);
+/* Return false if a secret could not be remembered. */
+bool pxi_secrets_are_known (void);
+/* Copy memory that is aligned to 8 bytes, with zeros in place of the secrets and their longer fragments. It takes no
+ * lock. */
+void pxi_secrets_omit (void *to, const void *from, size_t size);
+
+#endif
