@@ -116,6 +116,13 @@ PX_API uint32_t px_task_peer_slots (const px_task *task);
  *  Since:     0.2 */
 PX_API const char *px_task_file (const px_task *task, const char *name);
 
+/** Return state that the job's tasks in this process share, such as a cache. The first call creates it with `make`, and
+ *  returns NULL if that does. `release` is called when the job's last task here has returned and no more are expected.
+ *  A job has one such state in each process, so all its tasks must pass the same functions.
+ *  Threads:   Call it only from the task itself. `make` must be quick, and must not call the library.
+ *  Since:     0.5 */
+PX_API void *px_task_job_state (px_task *task, void *(*make) (void), void (*release) (void *state));
+
 #define PX_TUNABLE_MAX (1 << 30)
 
 /** Return the value of a tunable parameter, such as the amount of work in one subtask. The function returns the value

@@ -824,6 +824,8 @@ static void submit (pxi_executor *executor, pxi_command *command)
 
 static void pool_free (pxi_pool *pool)
 {
+    if (pool->job_state)
+        pool->release_job_state (pool->job_state);
     pxi_fiber_free_all (pool->fibers);
     pxi_stacks_fini (&pool->stacks);
     pxi_branch_free_all (atomic_load (&pool->all_branches));

@@ -474,7 +474,9 @@ struct pxi_pool {
     uint64_t n_file_asks;    /* so far */
     pxi_list reads;          /* of tasks that wait for data */
     pxi_list questions;      /* of tasks that wait for their application */
-    pxi_nesting nesting;     /* not under `lock`; last, away from the fields that all tasks read */
+    void *job_state;         /* of px_task_job_state (); NULL = none */
+    void (*release_job_state) (void *state);
+    pxi_nesting nesting; /* not under `lock`; last, away from the fields that all tasks read */
 };
 
 /* Take the oldest item of a list. NULL = the list is empty. */

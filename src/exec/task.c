@@ -632,6 +632,19 @@ uint64_t px_task_peer_id (const px_task *task)
     return task->fiber->pool->config.peer_id;
 }
 
+void *px_task_job_state (px_task *task, void *(*make) (void), void (*release) (void *state))
+{
+    pxi_pool *pool = task->fiber->pool;
+    pthread_mutex_lock (&pool->lock);
+    if (!pool->job_state) {
+        pool->job_state = make ();
+        pool->release_job_state = release;
+    }
+    void *state = pool->job_state;
+    pthread_mutex_unlock (&pool->lock);
+    return state;
+}
+
 uint32_t px_task_peer_slots (const px_task *task)
 {
     return task->fiber->pool->config.slots;
