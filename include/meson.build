@@ -3,10 +3,10 @@ public_headers = files(
   'peerexec/peerexec.h', 'peerexec/error.h', 'peerexec/peer.h', 'peerexec/task.h', 'peerexec/wait.h',
   'peerexec/branch.h', 'peerexec/catch.h', 'peerexec/cost.h', 'peerexec/data.h', 'peerexec/device.h', 'peerexec/errno.h',
   'peerexec/executor.h', 'peerexec/file.h', 'peerexec/job.h', 'peerexec/key.h', 'peerexec/module.h', 'peerexec/publish.h',
-  'peerexec/main.h', 'peerexec/report.h',
+  'peerexec/loop.h', 'peerexec/main.h', 'peerexec/report.h',
   'peerexec/resources.h', 'peerexec/service.h', 'peerexec/spawn.h', 'peerexec/spawn_inline.h', 'peerexec/fork.h',
   'peerexec/stats.h', 'peerexec/talk.h', 'peerexec/typed.h', 'peerexec/typed_parts.h',
   'peerexec/typed_values.h', 'peerexec/verify.h', 'peerexec/version.h')
 install_headers(public_headers, 'peerexec/async.hpp', 'peerexec/future.hpp', 'peerexec/hints.hpp', 'peerexec/stop.hpp',
-  'peerexec/parallel.hpp', 'peerexec/peerexec.hpp', subdir: 'peerexec')
+  'peerexec/loop.hpp', 'peerexec/parallel.hpp', 'peerexec/peerexec.hpp', subdir: 'peerexec')
 install_subdir('peerexec/detail', install_dir: get_option('includedir') / 'peerexec')

@@ -1,4 +1,4 @@
-"""Write a text file as a C string.
+"""Write a file as a C array, NAME, which ends with a NUL. NAME_size is the file's size.
 
     embed.py NAME INPUT OUTPUT"""
 
@@ -6,5 +6,7 @@ import pathlib
 import sys
 
 name, source, output = sys.argv[1:]
-numbers = ','.join(map(str, pathlib.Path(source).read_text(encoding='ascii').encode()))
-pathlib.Path(output).write_text(f'const char {name}[] = {{{numbers},0}};\n', encoding='ascii')
+content = pathlib.Path(source).read_bytes()
+characters = ','.join(str(byte) if byte < 128 else f"'\\{byte:o}'" for byte in content)
+pathlib.Path(output).write_text(f'#include <stddef.h>\nconst char {name}[] = {{{characters},0}};\n'
+                                f'const size_t {name}_size = {len(content)};\n', encoding='ascii')

@@ -1,8 +1,8 @@
-# One static archive per layer, lowest first: base < core < wire < net < module < store < device < exec < agent < api.
+# One static archive per layer, lowest first: base < core < wire < net < module < store < device < exec < agent < snapshot < api.
 # A layer sees its own headers and those below it; sim stands beside them, above core, and tune above base. A test checks
 # the includes. Each src/<layer>/meson.build defines <layer>_lib and <layer>_dep.
 layer_inc = [src_inc, inc]
-foreach layer : ['base', 'core', 'wire', 'net', 'module', 'store', 'device', 'exec', 'agent', 'sim', 'tune', 'api']
+foreach layer : ['base', 'core', 'wire', 'net', 'module', 'store', 'device', 'exec', 'agent', 'snapshot', 'sim', 'tune', 'api']
   layer_args = ['-fvisibility=hidden']
   # Tests with sanitizers are built without optimisation. Those of these layers would then take longer than the compiler saves.
   busy = get_option('b_sanitize') == 'thread' ? ['base', 'exec'] : ['base', 'core', 'wire', 'sim', 'tune']
@@ -19,7 +19,7 @@ endif
 # libpeerexec is the layers as a whole: everything in them is hidden but what PX_API marks.
 library_layers = []
 layer_names = []
-foreach layer : ['base', 'core', 'wire', 'net', 'module', 'store', 'device', 'exec', 'agent', 'api']
+foreach layer : ['base', 'core', 'wire', 'net', 'module', 'store', 'device', 'exec', 'agent', 'snapshot', 'api']
   if is_variable(layer + '_lib')
     library_layers += get_variable(layer + '_lib')
     layer_names += layer

@@ -24,12 +24,13 @@
  *
  * This header includes the others. A program may also include only those that it needs:
  *
+ *     loop.h       loops over the program's own memory: px_parallel_for (), px_parallel_reduce ()
  *     typed.h      functions of values as tasks: PX_FUNCTION, PX_RUN, PX_MAP, PX_SUM, PX_SPAWN, PX_SYNC, PX_PROGRAM
  *     fork.h       recursion without a cutoff: PX_VALUE_TASK, PX_FORK, PX_JOIN
  *     array.h      arrays of run-time size in typed calls
  *     steps.h      typed steps over resident results, checkpoints and shuffles
  *
- * Those four are the recommended interface for C, and peerexec.hpp is the one for C++. These are low-level:
+ * Those five are the recommended interface for C, and peerexec.hpp is the one for C++. These are low-level:
  *
  *     task.h       untyped tasks, the functions that a task may call, and px_best () for searches
  *     module.h     PX_MODULE, PX_TASK: registration of tasks; PX_GLOBAL: variables that are shipped
@@ -76,6 +77,7 @@
 #include <peerexec/fork.h>
 #include <peerexec/job.h>
 #include <peerexec/key.h>
+#include <peerexec/loop.h>
 #include <peerexec/main.h>
 #include <peerexec/module.h>
 #include <peerexec/peer.h>

@@ -396,6 +396,7 @@ using function_of = function<typename returning<typename shape<lambda>::output>:
         task_name = {px_run_##task_name, #task_name};
 
 #if __cplusplus >= 201703L
+#include <peerexec/loop.hpp>
 #include <peerexec/parallel.hpp>
 #endif
 

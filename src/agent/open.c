@@ -201,6 +201,9 @@ static void fill_modules (pxi_agent *agent, pxi_peer_record *self)
         self->flags |= PXI_PEER_GUEST;
     for (uint32_t i = 0; i < n && i < PXI_PEER_MODULES_MAX; i++)
         self->modules[self->n_modules++] = pxi_registry_at (agent->registry, i)->key;
+    const pxi_module *builtin = pxi_registry_builtin (agent->registry);
+    if (builtin && n < PXI_PEER_MODULES_MAX)
+        self->modules[self->n_modules++] = builtin->key;
     if (n > PXI_PEER_MODULES_MAX)
         self->flags |= PXI_PEER_MORE_MODULES;
 }

@@ -17,7 +17,7 @@ enum { BAR_WIDTH = 30, FAILURES_SIZE = 8192 };
 #define REDRAW_NS (200 * PXI_MS)
 #define LINE_NS (5 * PXI_SECOND) /* between two lines in a file, where none can be redrawn */
 
-static void erase (pxi_console *console)
+void pxi_console_erase (pxi_console *console)
 {
     if (atomic_exchange (&console->is_drawn, false))
         fputs ("\r\033[K", stderr);
@@ -26,7 +26,7 @@ static void erase (pxi_console *console)
 void pxi_console_print (void *context, const px_output *output)
 {
     pxi_console *console = context;
-    erase (console);
+    pxi_console_erase (console);
     if (output->left_out) {
         atomic_store (&console->misses_text, true);
         fprintf (stderr, "%s: %" PRIu64 " bytes that tasks printed are missing here\n",
@@ -48,7 +48,7 @@ static void draw (pxi_console *console, pxi_root *root, bool stays)
     uint64_t percent = known ? 100 * done / known : 100 * has_root;
     memset (bar, '-', BAR_WIDTH);
     memset (bar, '#', percent * BAR_WIDTH / 100);
-    erase (console);
+    pxi_console_erase (console);
     fprintf (stderr, "[%s] %3" PRIu64 "%%  %" PRIu64 "/%" PRIu64 " subtasks  %.0f s%c", bar,
              percent, done, known, (double)(pxi_clock_ns () - root->started_ns) / 1e9,
              stays ? '\n' : '\r');

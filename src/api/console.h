@@ -16,6 +16,8 @@ typedef struct pxi_console {
 
 /* Write the text of a task to the stream that the task wrote it to. A px_output_fn. */
 void pxi_console_print (void *console, const px_output *output);
+/* Remove the progress bar from the terminal. */
+void pxi_console_erase (pxi_console *console);
 /* Do what pxi_root_wait () does, and show the progress meanwhile. */
 px_err pxi_console_wait (pxi_console *console, pxi_root *root, uint64_t deadline_ns,
                          px_outcome *outcome);

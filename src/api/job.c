@@ -123,7 +123,7 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
         err = add_values (root, options->why);
     if (err == PX_OK && peer->stays_free)
         err = add_absence (root, px_peer_name (peer), options->why);
-    if (err == PX_OK && peer->wants_processes)
+    if (err == PX_OK && peer->wants_processes && !root->module->is_builtin)
         err = add_processes (root, options->why);
     const pxi_submitter submitter = pxi_agent_submitter (agent);
     if (err == PX_OK && root->n_copies)
@@ -207,7 +207,8 @@ static void end_for_program (px_job *job, const px_outcome *outcome)
     px_peer *peer = __atomic_exchange_n (&job->program, NULL, __ATOMIC_ACQ_REL);
     if (!peer)
         return;
-    if (peer->globals)
+    const bool is_of_loops = job->root->module->is_builtin;
+    if (peer->globals && !is_of_loops)
         check_globals (peer, pxi_globals_end, px_job_shares (job, NULL, 0) > 1);
     char *effects = pxi_root_take_effects (job->root);
     if (effects && peer->findings)
@@ -215,7 +216,7 @@ static void end_for_program (px_job *job, const px_outcome *outcome)
     free (effects);
     pxi_log_deliver (pxi_agent_log (peer->agent), PXI_LOG_DELIVER_NS);
     pxi_console_end (peer->console, outcome);
-    peer->n_unfinished--;
+    peer->n_unfinished -= !is_of_loops;
 }
 
 static px_err submit_task (px_peer *peer, const char *task, const void *input, size_t input_size,
@@ -256,6 +257,14 @@ static px_err submit_task (px_peer *peer, const char *task, const void *input, s
     pxi_root *root = pxi_root_new (module, index, options->trace != 0);
     if (!root)
         return PX_ENOMEM;
+    if (module->is_builtin) { /* sandboxes verify the job of loops, and it idles between them */
+        options->verify = 0;
+        err = submit (peer, root, input, input_size, options, job_p);
+        if (err == PX_OK)
+            (*job_p)->program = peer;
+        pxi_root_release (root);
+        return err;
+    }
     char unused[PX_WHY_SIZE];
     if (peer->globals)
         check_globals (peer, pxi_globals_begin, pxi_agent_wait_peers (agent, 1, 0) == PX_OK);

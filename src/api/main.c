@@ -179,13 +179,13 @@ static px_peer_options options_of (main_settings *from)
     return given;
 }
 
-static px_peer *open_with (const main_settings *from, const px_peer_options *given)
+static px_peer *open_with (const main_settings *from, const px_peer_options *given, unsigned flags)
 {
     char why[PX_WHY_SIZE];
     px_peer *peer = NULL;
     const bool reports = from->numbers[REPORT] && given->log;
-    if (pxi_peer_open (given, PXI_OPEN_MAY_BE_FIRST | (reports ? PXI_OPEN_REPORTS : 0), &peer,
-                       why) != PX_OK)
+    if (pxi_peer_open (given, flags | PXI_OPEN_MAY_BE_FIRST | (reports ? PXI_OPEN_REPORTS : 0),
+                       &peer, why) != PX_OK)
         fprintf (stderr, "%s: %s\n", from->rest[0], why);
     return peer;
 }
@@ -217,7 +217,9 @@ static px_peer *open_peer (main_settings *from, const px_module_def *module)
     given.log_level = wants_notices ? PX_LOG_NOTICE : PX_LOG_WARNING;
     given.profile = choose_profile (from);
     given.tune = numbers[TUNE] != 0;
-    px_peer *peer = open_with (from, &given);
+    /* A released program that serves the cluster runs only its own code. */
+    const bool has_loops = !numbers[SERVE] || numbers[WITH_PARENT] || from->is_started;
+    px_peer *peer = open_with (from, &given, has_loops ? PXI_OPEN_LOOPS : 0);
     if (peer) {
         from->console.program = from->rest[0];
         from->console.has_bar = numbers[BAR] != 0;
@@ -226,6 +228,8 @@ static px_peer *open_peer (main_settings *from, const px_module_def *module)
         peer->want = (uint32_t)numbers[WANT];
         peer->need = texts[NEED];
         peer->stays_free |= numbers[NOT_HERE] != 0;
+        peer->sends_no_snapshot = numbers[NO_SNAPSHOT] != 0;
+        peer->is_tried = from->is_tried;
         peer->compute_again = numbers[COMPUTE_AGAIN] != 0;
         peer->verify = from->verify;
         peer->priority = from->priority;
@@ -244,7 +248,7 @@ static px_peer *open_processes (main_settings *from, const px_module_def *module
     given.join = join;
     given.guest_of = px_peer_name (first);
     given.return_output = 1;
-    return open_with (from, &given);
+    return open_with (from, &given, 0);
 }
 
 static void on_fault (int signal, siginfo_t *info, void *context)
@@ -352,13 +356,14 @@ static void watch_globals (pxi_session *session)
 }
 
 bool pxi_session_init (pxi_session *session, int argc, char **argv, const px_module_def *module,
-                       int *code)
+                       bool is_started, int *code)
 {
     *session = (pxi_session){.module = module};
     main_settings *settings = &session->settings;
     *code = pxi_main_settings_init (settings, argc, argv);
     if (*code)
         return false;
+    settings->is_started = is_started;
     if (settings->numbers[HELP]) {
         *code = pxi_main_settings_help (argv[0]) ? 0 : EXIT_OPEN;
         return false;

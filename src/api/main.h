@@ -30,10 +30,11 @@ typedef struct pxi_session {
     pxi_running running;
 } pxi_session;
 
-/* Read the options. Return false if the program has to exit with *code instead of doing its own work: after an invalid
- * option, or when --px-help, --px-try or --px-serve is done. Call pxi_session_fini () in both cases. */
+/* Read the options, for px_start () if `is_started`. Return false if the program has to exit with *code instead of
+ * doing its own work: after an invalid option, or when --px-help, --px-try or --px-serve is done. Call
+ * pxi_session_fini () in both cases. */
 bool pxi_session_init (pxi_session *session, int argc, char **argv, const px_module_def *module,
-                       int *code);
+                       bool is_started, int *code);
 void pxi_session_fini (pxi_session *session);
 
 /* Open the peer, and start the hosts and copies that the options ask for. A child of fork () may open the session
@@ -43,5 +44,8 @@ int pxi_session_open (pxi_session *session);
 int pxi_session_report (pxi_session *session, int code);
 /* End what this process has opened, and do as pxi_session_report (). It waits for local tasks to return. */
 int pxi_session_close (pxi_session *session, int code);
+
+/* Report the session of the default peer, and exit (start.c). */
+_Noreturn void pxi_start_exit (int code);
 
 #endif

@@ -49,6 +49,8 @@ static const struct {
     [LAUNCHER] = {OPTION ("--px-launcher", "COMMAND",
                           "use COMMAND in place of ssh; {} is the host")},
     [NOT_HERE] = {OPTION ("--px-not-here", "", "run only the root task on this host")},
+    [NO_SNAPSHOT] = {OPTION ("--px-no-snapshot", "",
+                             "send no memory: run parallel loops on this host")},
     [NEED] = {OPTION ("--px-need", "NEED", "use only hosts that match, such as 'memory>=4G'")},
     [WANT] = {OPTION ("--px-want", "N", "fail unless N other peers can run the program"),
               NUMBER ("peers", 0, PXI_VIEW_MAX)},
@@ -88,11 +90,12 @@ static const struct {
 bool pxi_main_settings_help (const char *program)
 {
     static const int order[] = {
-        BAR,          TRY,      SLOTS,         PROCESSES, LOCAL,      SSH,         SSH_FILE,
-        LAUNCHER,     NOT_HERE, WITH,          ALSO,      NEED,       WANT,        VERIFY,
-        PRIORITY,     JOB_NAME, CLUSTER,       JOIN,      KEY,        LISTEN,      NAME,
-        SERVE,        DEVICES,  STACK_KIB,     INPUT_MIB, RESULT_MIB, RESULTS_MIB, DATA_MIB,
-        KEEP_RESULTS, KEEP_MIB, COMPUTE_AGAIN, PROFILE,   TUNE,       REPORT,      HELP};
+        BAR,       TRY,           SLOTS,      PROCESSES,   LOCAL,    SSH,
+        SSH_FILE,  LAUNCHER,      NOT_HERE,   NO_SNAPSHOT, WITH,     ALSO,
+        NEED,      WANT,          VERIFY,     PRIORITY,    JOB_NAME, CLUSTER,
+        JOIN,      KEY,           LISTEN,     NAME,        SERVE,    DEVICES,
+        STACK_KIB, INPUT_MIB,     RESULT_MIB, RESULTS_MIB, DATA_MIB, KEEP_RESULTS,
+        KEEP_MIB,  COMPUTE_AGAIN, PROFILE,    TUNE,        REPORT,   HELP};
     static_assert (sizeof order / sizeof *order == N_OPTIONS - 1, "all but WITH_PARENT");
     printf ("usage: %s [--px-OPTION...] [ARGUMENT...]\n\n"
             "This program runs its tasks on the CPUs of this host, and on all hosts of\n"

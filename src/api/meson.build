@@ -3,7 +3,7 @@ api_fault_src = files('fault.c') # also of peerd
 api_joining_src = files('joining.c') # also of the tools
 api_try_src = files('try.c') # also of peer-run
 api_up_src = files('up.c') # also of peer-run
-api_src = files('ask.c', 'async.c', 'attach.c', 'bundle.c', 'cluster.c', 'console.c', 'file.c', 'job.c', 'main.c', 'main_settings.c',
+api_src = files('ask.c', 'async.c', 'attach.c', 'bundle.c', 'cluster.c', 'console.c', 'file.c', 'job.c', 'loop.c', 'main.c', 'main_settings.c',
   'outcome.c', 'peer.c', 'presence.c', 'released.c', 'reload.c', 'run.c', 'start.c', 'talk.c', 'typed.c', 'tuning/history.c', 'tuning/report.c',
   'tuning/self.c', 'tuning/steps.c', 'tuning/tuning.c')
 api_src += api_channel_src + api_fault_src + api_joining_src + api_try_src + api_up_src
@@ -15,5 +15,5 @@ api_lib = static_library('pxapi', api_src,
   include_directories: layer_inc, pic: true, implicit_include_directories: false,
   c_args: layer_args + api_args,
   dependencies: [thread_dep, m_dep, jansson_dep])
-api_dep = declare_dependency(link_with: [api_lib, agent_lib, store_lib], dependencies: [agent_dep],
+api_dep = declare_dependency(link_with: [api_lib, snapshot_lib, agent_lib, store_lib], dependencies: [agent_dep],
   include_directories: layer_inc)

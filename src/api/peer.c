@@ -35,6 +35,7 @@
 #include "net/key.h"
 #include "net/search.h"
 #include "net/transport.h"
+#include "snapshot/master.h"
 
 enum {
     STACK_SIZE_MIN = 16 << 10, /* less does not hold printf () */
@@ -233,7 +234,8 @@ static px_err add_module (pxi_registry *registry, px_err err, pxi_module *module
     return err;
 }
 
-static px_err load_modules (const px_peer_options *options, pxi_registry **registry_p, char *why)
+static px_err load_modules (const px_peer_options *options, bool has_loops,
+                            pxi_registry **registry_p, char *why)
 {
     pxi_registry *registry = pxi_registry_new ();
     px_err err = registry ? pxi_bundle_check (options, why)
@@ -250,6 +252,9 @@ static px_err load_modules (const px_peer_options *options, pxi_registry **regis
         err = pxi_bundle_load (options, options->modules[i], &module, why);
         err = add_module (registry, err, module, why);
     }
+    pxi_module *builtin = NULL;
+    if (err == PX_OK && has_loops && (err = pxi_master_module (&builtin, why)) == PX_OK)
+        pxi_registry_set_builtin (registry, builtin);
     if (err != PX_OK)
         pxi_registry_free (&registry);
     *registry_p = registry;
@@ -407,10 +412,10 @@ static px_err join (pxi_agent *agent, const px_peer_options *options,
 }
 
 static px_err open_agent (const px_peer_options *options, const pxi_membership *membership,
-                          bool may_be_first, pxi_agent **agent, char *why)
+                          unsigned flags, pxi_agent **agent, char *why)
 {
     char name[PX_NAME_SIZE_MAX + 1];
-    struct joins joins = {.may_be_first = may_be_first};
+    struct joins joins = {.may_be_first = flags & PXI_OPEN_MAY_BE_FIRST};
     pxi_registry *registry = NULL;
     make_name (name, sizeof name);
     pxi_agent_config config;
@@ -418,7 +423,7 @@ static px_err open_agent (const px_peer_options *options, const pxi_membership *
     if (err == PX_OK)
         err = parse_joins (options, membership->is_used, &joins, why);
     if (err == PX_OK)
-        err = load_modules (options, &registry, why);
+        err = load_modules (options, flags & PXI_OPEN_LOOPS, &registry, why);
     if (err != PX_OK)
         return err;
     err = pxi_agent_new (&config,
@@ -457,7 +462,7 @@ static void warn_of_files (pxi_agent *agent)
 }
 
 static px_err open_peer (const px_peer_options *options, const pxi_membership *membership,
-                         bool may_be_first, px_peer **peer_p, char *why)
+                         unsigned flags, px_peer **peer_p, char *why)
 {
     px_peer *peer = calloc (1, sizeof *peer);
     if (!peer)
@@ -468,7 +473,7 @@ static px_err open_peer (const px_peer_options *options, const pxi_membership *m
      * kernel) in the middle of the first job otherwise. */
     if (!options->executor)
         pxi_barrier_register ();
-    px_err err = open_agent (options, membership, may_be_first, &peer->agent, why);
+    px_err err = open_agent (options, membership, flags, &peer->agent, why);
     if (err != PX_OK) {
         free (peer);
         return why && why[0] ? err : pxi_fail (err, why, "%s", px_err_text (err));
@@ -498,7 +503,7 @@ px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **pe
     pxi_tune_request *request = pxi_tune_request_take (&options);
     err = pxi_membership_use (&membership, &options, why);
     if (err == PX_OK)
-        err = open_peer (&options, &membership, flags & PXI_OPEN_MAY_BE_FIRST, peer_p, why);
+        err = open_peer (&options, &membership, flags, peer_p, why);
     if (err == PX_OK) {
         (*peer_p)->presence = pxi_presence_begin ((*peer_p)->agent, &membership);
         (*peer_p)->stays_free = membership.file.not_here && options.guest;
@@ -534,9 +539,13 @@ void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)
     pxi_tsan_ignore_begin ();
     if (pxi_agent_is_here (peer->agent)) {
         pxi_async_close (peer);
+        const pxi_module *builtin = pxi_registry_builtin (pxi_agent_registry (peer->agent));
+        pxi_master *master = builtin ? builtin->master : NULL;
+        pxi_master_end (master);
         pxi_presence_end (&peer->presence);
         pxi_tuning_close (peer->tuning);
         pxi_agent_close (&peer->agent, deadline_ns);
+        pxi_master_free (&master);
     } else {
         pxi_agent_forget (&peer->agent);
     }

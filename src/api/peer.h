@@ -30,6 +30,8 @@ struct px_peer {
     struct pxi_async_job *async_job; /* under async_lock; NULL = none */
     bool stays_free;                 /* subtasks of its jobs run only on other peers */
     bool number_rises;               /* nobody has set the default branch number */
+    bool sends_no_snapshot;          /* its parallel loops run on this host */
+    bool is_tried;                   /* it belongs to the run of --px-try with other peers */
 };
 
 /* Fill the caller's options up to those that this version knows. PX_EINVAL, with `why`. */
@@ -46,6 +48,7 @@ enum {
      * have the same command line. */
     PXI_OPEN_MAY_BE_FIRST = 1,
     PXI_OPEN_REPORTS = 2, /* the peer logs a report of its jobs when it closes */
+    PXI_OPEN_LOOPS = 4,   /* the peer has the module of parallel loops */
 };
 
 /* As px_peer_open (), with the flags above. */

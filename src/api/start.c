@@ -143,7 +143,7 @@ void px_start_module (int *argc, char ***argv, const px_module_def *module)
     n_words = has_arguments ? *argc : 0;
     words = has_arguments ? *argv : read_arguments (&n_words);
     if (!pxi_session_init (&started, n_words, words, pxi_module_has_tasks (module) ? module : NULL,
-                           &code))
+                           true, &code))
         exit (code);
     check_versions (started.own);
     if (has_arguments) {
@@ -183,6 +183,13 @@ px_peer *(px_default_peer)(void)
     return peer;
 }
 
+/* The exit handler reports the session of px_start (). */
+void pxi_start_exit (int code)
+{
+    pxi_session *session = replace_current (NULL);
+    exit (session && session != &started ? pxi_session_report (session, code) : code);
+}
+
 /* ---- px_main () ------------------------------------------------------------------------------- */
 
 int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run)
@@ -190,7 +197,7 @@ int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run
     const int error = errno;
     pxi_session session;
     int code;
-    if (pxi_session_init (&session, argc, argv, module, &code)) {
+    if (pxi_session_init (&session, argc, argv, module, false, &code)) {
         code = pxi_session_open (&session);
         if (!code) {
             pxi_session *before = replace_current (&session);

@@ -472,6 +472,23 @@ px_err pxi_module_known (const px_module_def *def, const char *path, pxi_module 
     return def ? find_compiled_in (def, false, module_p, why) : load (path, false, module_p, why);
 }
 
+px_err pxi_module_builtin (const px_module_def *def, const void *file, size_t file_size,
+                           pxi_module **module_p, char *why)
+{
+    char *path = strdup ("built in");
+    if (!path)
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    const px_err err = make (def, path, NULL, NULL, module_p, why);
+    if (err == PX_OK) {
+        pxi_module *module = *module_p;
+        pxi_digest_bytes (file, file_size, &module->digest);
+        module->given = module->digest;
+        module->key = pxi_digest_key (&module->given);
+        module->is_builtin = true;
+    }
+    return err;
+}
+
 void pxi_module_free (pxi_module **module_p)
 {
     pxi_module *module = *module_p;

@@ -17,6 +17,7 @@
 #include "module/image.h"
 
 typedef struct pxi_files pxi_files;
+struct px_question;
 
 enum { PXI_TASKS_MAX = 4096 }; /* of one module: far over what people write, bounds the tables */
 
@@ -68,6 +69,11 @@ typedef struct pxi_module {
     const px_global_def *const *globals; /* variables whose values travel: module/values.h */
     size_t n_globals, values_size;
     struct pxi_effects *effects; /* of its tasks, if it is compiled into this program; else NULL */
+    /* These are only for the module of parallel loops, which is a part of the library. */
+    bool is_builtin;
+    struct pxi_master *master; /* snapshot/master.h; NULL = this peer has submitted no loop */
+    /* Receives the questions of its jobs instead of the application, in the loop's thread. False: it is refused. */
+    bool (*take_question) (struct px_question *question);
 } pxi_module;
 
 /* Return whether there is a module, and it has a task. */
@@ -81,6 +87,9 @@ px_err pxi_module_compiled_in (const px_module_def *def, pxi_module **module_p, 
 /* Either of them, by `path` if `def` is NULL, where another process knows the file: the module has no digest. */
 px_err pxi_module_known (const px_module_def *def, const char *path, pxi_module **module_p,
                          char *why);
+/* A module of the library, for which other peers get the shared object in `file`. The caller sets module->file. */
+px_err pxi_module_builtin (const px_module_def *def, const void *file, size_t file_size,
+                           pxi_module **module_p, char *why);
 /* For module/told.c. An empty module, and room for the names and functions of `n_tasks` tasks; NULL, false: out of
  * memory. pxi_module_free () frees both. */
 pxi_module *pxi_module_new (void);

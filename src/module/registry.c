@@ -15,6 +15,7 @@
 struct pxi_registry {
     pxi_module *modules[PXI_MODULES_MAX];
     uint32_t n_modules;
+    pxi_module *builtin;
     pxi_map by_key; /* digest key -> pxi_module */
 };
 
@@ -34,6 +35,7 @@ void pxi_registry_free (pxi_registry **registry_p)
     *registry_p = NULL;
     while (registry->n_modules)
         pxi_module_free (&registry->modules[--registry->n_modules]);
+    pxi_module_free (&registry->builtin);
     pxi_map_fini (&registry->by_key);
     free (registry);
 }
@@ -58,6 +60,16 @@ px_err pxi_registry_add (pxi_registry *registry, pxi_module **module_p, char *wh
     return PX_OK;
 }
 
+void pxi_registry_set_builtin (pxi_registry *registry, pxi_module *module)
+{
+    registry->builtin = module;
+}
+
+pxi_module *pxi_registry_builtin (const pxi_registry *registry)
+{
+    return registry->builtin;
+}
+
 uint32_t pxi_registry_size (const pxi_registry *registry)
 {
     return registry->n_modules;
@@ -71,8 +83,9 @@ const pxi_module *pxi_registry_at (const pxi_registry *registry, uint32_t index)
 
 static const pxi_module *find (const pxi_registry *registry, const char *name, size_t name_size)
 {
-    for (uint32_t i = 0; i < registry->n_modules; i++) {
-        const pxi_module *module = registry->modules[i];
+    for (uint32_t i = 0; i < registry->n_modules + (registry->builtin != NULL); i++) {
+        const pxi_module *module =
+            i < registry->n_modules ? registry->modules[i] : registry->builtin;
         if (!name_size && module->is_implicit) /* see px_module_name () */
             return module;
         if (strlen (module->name) == name_size && memcmp (module->name, name, name_size) == 0)
@@ -88,7 +101,8 @@ const pxi_module *pxi_registry_find (const pxi_registry *registry, const char *n
 
 const pxi_module *pxi_registry_find_key (const pxi_registry *registry, uint64_t key)
 {
-    return pxi_map_pointer (&registry->by_key, key);
+    const pxi_module *builtin = registry->builtin;
+    return builtin && builtin->key == key ? builtin : pxi_map_pointer (&registry->by_key, key);
 }
 
 static px_err no_module (const pxi_registry *registry, const char *name, size_t name_size,

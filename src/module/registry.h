@@ -21,6 +21,11 @@ void pxi_registry_free (pxi_registry **registry_p);
  * PX_EFULL; PX_ENOMEM. `why` as for pxi_fail (). */
 px_err pxi_registry_add (pxi_registry *registry, pxi_module **module_p, char *why);
 
+/* Take the library's own module. Look-ups find it, but it is not counted or listed. */
+void pxi_registry_set_builtin (pxi_registry *registry, pxi_module *module);
+/* NULL = there is none. */
+pxi_module *pxi_registry_builtin (const pxi_registry *registry);
+
 uint32_t pxi_registry_size (const pxi_registry *registry);
 /* In the order of adding. */
 const pxi_module *pxi_registry_at (const pxi_registry *registry, uint32_t index);

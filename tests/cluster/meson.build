@@ -105,6 +105,13 @@ if has_cpp
       dependencies: [peerexec_dep, thread_dep, dependency('eigen3', method: 'pkg-config', include_type: 'system', required: false)]))
 endif
 
+# ---- snapshot loops ----
+if has_cpp and host_machine.cpu_family() == 'x86_64'
+  test('cluster-snapshots', pytest, args: files('library/test_snapshots.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+    depends: [peerd, px_exec, executable('snapshots', 'programs/snapshots.cpp', dependencies: [peerexec_dep, thread_dep],
+      override_options: 'optimization=1')])
+endif
+
 # ---- px_start () ----
 cluster_started = []
 foreach name, arguments : {'started': [], 'started-module': '-DMODULE', 'started-plain': '-DPLAIN'}

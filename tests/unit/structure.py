@@ -10,7 +10,7 @@ import re
 import subprocess
 import sys
 
-LAYERS = ['base', 'core', 'wire', 'net', 'module', 'store', 'device', 'exec', 'agent', 'api']
+LAYERS = ['base', 'core', 'wire', 'net', 'module', 'store', 'device', 'exec', 'agent', 'snapshot', 'api']
 LIBRARY = LAYERS
 MAY_INCLUDE = {layer: set(LAYERS[:rank + 1]) for rank, layer in enumerate(LAYERS)}
 MAY_INCLUDE['sim'] = {'base', 'core', 'sim'}
@@ -53,10 +53,13 @@ HOST_ALLOWED = {
     ('base', 'capacity.c.o'): {'getenv'},  # the GPUs and the Slurm allocation that this process was given
     ('base', 'compat.c.o'): {'strerror_l'},  # with the C locale
     ('exec', 'guard.c.o'): {'_exit'},  # a child that a task has forked
+    ('snapshot', 'scan.c.o'): {'_exit'},  # the child that holds a snapshot
     ('base', 'delay.c.o'): {'secure_getenv', 'nanosleep'},  # only in test builds
 }
 
 GLOBALS_ALLOWED = {
+    ('api', 'loop.c.o'),  # the threads of parallel loops
+    ('base', 'secrets.c.o'),  # what no snapshot of the process may contain
     ('api', 'start.c.o'),  # the default peer
     ('base', 'affinity.c.o'),  # the CPUs at the start of the process
     ('base', 'delay.c.o'),  # only in test builds

@@ -180,7 +180,8 @@ static px_err add (pxi_agent *agent, pxi_root *root, const pxi_dialog_message *m
               *name ? name : pxi_mail_name (agent, message->peer));
     pxi_list_add_last (&questions->all, &question->in_all);
     questions->n++;
-    if (!enqueue (questions, question)) {
+    if (root->module->take_question ? !root->module->take_question (&question->shown)
+                                    : !enqueue (questions, question)) {
         question_free (question);
         return PX_ESTATE;
     }
@@ -269,6 +270,14 @@ px_err pxi_questions_next (pxi_agent *agent, uint64_t deadline_ns, px_question *
     }
 }
 
+void pxi_questions_answer_bytes (px_question *shown, px_err err, pxi_bytes *answer)
+{
+    pxi_question *question = (pxi_question *)shown;
+    pxi_bytes_release (question->bytes);
+    question->bytes = NULL;
+    hand_back (question, err, answer);
+}
+
 px_err pxi_questions_answer (px_question *shown, const void *bytes, size_t size)
 {
     pxi_question *question = (pxi_question *)shown;
@@ -278,9 +287,7 @@ px_err pxi_questions_answer (px_question *shown, const void *bytes, size_t size)
     pxi_bytes *answer = err == PX_OK ? pxi_bytes_copy (bytes, size) : NULL;
     if (err == PX_OK && !answer)
         err = PX_ENOMEM;
-    pxi_bytes_release (question->bytes);
-    question->bytes = NULL;
-    hand_back (question, err, answer);
+    pxi_questions_answer_bytes (shown, err, answer);
     return err;
 }
 

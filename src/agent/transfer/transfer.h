@@ -111,6 +111,8 @@ void pxi_asks_heard (pxi_agent *agent, uint64_t peer);
 px_err pxi_questions_next (pxi_agent *agent, uint64_t deadline_ns, px_question **next);
 px_err pxi_questions_answer (px_question *shown, const void *bytes, size_t size);
 void pxi_questions_end (pxi_agent *agent);
+/* Answer without a copy. Takes the reference of `answer`; NULL = an empty one. */
+void pxi_questions_answer_bytes (px_question *shown, px_err err, pxi_bytes *answer);
 
 /* ---- data.c: the bytes of results that stay -------------------------------------------------- */
 

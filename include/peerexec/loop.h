@@ -1,0 +1,161 @@
+/* Parallel loops over the program's own memory. Remote hosts run items in a snapshot of this process, so an item can
+ * read whatever the program has built: pointers, tables, and the contents of files. C++ programs use loop.hpp.
+ *
+ *     static void trace_row (size_t y, void *context)
+ *     {
+ *         struct picture *picture = context;
+ *         for (size_t x = 0; x < picture->width; x++)
+ *             picture->pixels[y * picture->width + x] = trace (picture->scene, x, y);
+ *     }
+ *     ...
+ *     px_start (&argc, &argv);
+ *     ...
+ *     px_parallel_for (0, height, trace_row, &picture, PX_WRITES_ROWS (picture.pixels, picture.width));
+ *
+ * Each item runs once as far as the program can tell. A remote host verifies that its items changed only their own
+ * outputs. If an item changes other memory or uses a file, the rest of the loop runs locally, with a warning.
+ *
+ * A snapshot contains all private memory of the process, which may include secrets. Without px_start () or px_main (),
+ * loops use the local CPUs and send nothing. docs/guides/loops.md has the details. */
+#ifndef PEEREXEC_LOOP_H
+#define PEEREXEC_LOOP_H
+
+#include <peerexec/call.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+typedef enum px_memory_kind {
+    PX_MEMORY_END = 0,      /* ends a list */
+    PX_MEMORY_ROWS = 1,     /* an array with a row of `size` bytes for each item */
+    PX_MEMORY_INDIRECT = 2, /* an array with a pointer to such a row for each item */
+    PX_MEMORY_OBJECTS = 3,  /* rows that px_loop.pack sends instead of the library */
+    PX_MEMORY_SCRATCH = 4   /* `size` bytes that any item may change */
+} px_memory_kind;
+
+/* Memory that the items of a loop may change. The macros below create it. */
+typedef struct px_memory {
+    int64_t kind; /* px_memory_kind */
+    void *address;
+    size_t size;
+    int64_t first, last; /* the first item that has a row, and the item after the last one */
+} px_memory;
+
+PX_INLINE px_memory px_memory_of (px_memory_kind kind, void *address, size_t size)
+{
+    const px_memory memory = {kind, address, size, 0, INT64_MAX};
+    return memory;
+}
+
+/** Declare that item i writes array[i]. */
+#define PX_WRITES(array) PX_WRITES_ROWS (array, 1)
+
+/** Declare that item i writes the `length` elements from array[i * length] on. */
+#define PX_WRITES_ROWS(array, length)                                                              \
+    px_memory_of (PX_MEMORY_ROWS, array, sizeof *(array) * (size_t)(length))
+
+/** Declare that item i writes the `length` elements to which pointers[i] points. */
+#define PX_WRITES_INDIRECT(pointers, length)                                                       \
+    px_memory_of (PX_MEMORY_INDIRECT, pointers, sizeof **(pointers) * (size_t)(length))
+
+/** Declare `size` bytes that any item may change, such as statistics or a cache. Remote changes are discarded, so no
+ *  result may depend on them. */
+#define PX_SCRATCH_RANGE(address, size) px_memory_of (PX_MEMORY_SCRATCH, (void *)(address), size)
+
+typedef void px_item_fn (size_t index, void *context);
+/* Add the contribution of an item to *total. */
+typedef void px_accumulate_fn (size_t index, void *context, void *total);
+/* Add *part, whose items come after those of *total, to *total. The operation must be associative. */
+typedef void px_combine_fn (void *total, const void *part);
+
+/** Call `item (index, context)` for each index from `begin` up to, but not including, `end`, and wait for all calls:
+ *  px_parallel_for (begin, end, item, context, outputs...). The outputs are any number of PX_WRITES (),
+ *  PX_WRITES_ROWS (), PX_WRITES_INDIRECT () and PX_SCRATCH_RANGE (). The branch point has the name of `item`. */
+#define px_parallel_for(begin, end, item, ...)                                                     \
+    PX_FOR_LISTED (#item, begin, end, item, __VA_ARGS__, px_memory_of (PX_MEMORY_END, NULL, 0))
+
+/** Run a loop like px_parallel_for (), and combine the contributions of its items into *total:
+ *  px_parallel_reduce (begin, end, accumulate, combine, &total, identity, context, outputs...). Each partial total
+ *  starts as a copy of *identity, or as zeros if `identity` is NULL. The order of combination depends only on the
+ *  number of items, so floating-point totals have the same bits on every cluster. */
+#define px_parallel_reduce(begin, end, accumulate, combine, total, identity, ...)                  \
+    PX_REDUCE_LISTED (#accumulate, begin, end, accumulate, combine, total, identity, __VA_ARGS__,  \
+                      px_memory_of (PX_MEMORY_END, NULL, 0))
+
+#define PX_FOR_LISTED(name, begin, end, item, context, ...)                                        \
+    px_loop_for (name, begin, end, item, context, PX_MEMORY_LIST (__VA_ARGS__))
+#define PX_REDUCE_LISTED(name, begin, end, accumulate, combine, total, identity, context, ...)     \
+    px_loop_reduce (name, begin, end, accumulate, combine, total, sizeof *(total), identity,       \
+                    context, PX_MEMORY_LIST (__VA_ARGS__))
+
+/** Run the loop of px_parallel_for (). `name` is its branch point, and `memory` ends with PX_MEMORY_END or is NULL.
+ *  Errors:    PX_EINVAL, and PX_ENOMEM. Failures of hosts are no errors.
+ *  Threads:   Call it from any thread. While another loop runs, and in a task, the caller runs all items itself.
+ *  Since:     0.5 */
+PX_API px_err px_loop_for (const char *name, size_t begin, size_t end, px_item_fn *item,
+                           void *context, const px_memory *memory);
+
+/** Run the loop of px_parallel_reduce (), with totals of `total_size` bytes.
+ *  Errors:    The same as for px_loop_for ().
+ *  Threads:   The same as for px_loop_for ().
+ *  Since:     0.5 */
+PX_API px_err px_loop_reduce (const char *name, size_t begin, size_t end,
+                              px_accumulate_fn *accumulate, px_combine_fn *combine, void *total,
+                              size_t total_size, const void *identity, void *context,
+                              const px_memory *memory);
+
+/** Keep memory out of all later snapshots, and out of core dumps. The call covers every page that the range touches,
+ *  so give secrets pages of their own. An item that uses such a page runs locally.
+ *  Errors:    PX_EINVAL if a part of the range is not mapped. PX_ENOMEM.
+ *  Threads:   Call it from any thread.
+ *  Since:     0.5 */
+PX_API px_err px_snapshot_exclude (const void *address, size_t size);
+
+/* ---- the low-level interface, for other languages -------------------------------------------- */
+
+/* A loop whose functions get ranges of items, `begin` up to but not including `end`. Those that return an int return 0,
+ * or any other value to end the loop. */
+typedef struct px_loop {
+    size_t size;      /* size of this struct in bytes */
+    const char *name; /* branch point, or a source file if `line` is not 0 */
+    int64_t line;
+    void (*code) (void); /* a function of the program that identifies the loop */
+    int64_t begin, end;
+    const px_memory *memory; /* ends with PX_MEMORY_END; NULL = none */
+    void *context;
+    int (*run) (void *context, int64_t begin, int64_t end, void *total);
+    /* The partial totals of a reduction; NULL = the loop is none. make_total returns NULL without memory. */
+    void *(*make_total) (void *context);
+    int (*combine) (void *context, void *total, void *part);
+    void (*free_total) (void *context, void *total);
+    /* A remote host calls isolate before `run`, to give PX_MEMORY_OBJECTS memory of their own, and pack afterwards, to
+     * serialize them and the total. The submitter then calls unpack. Each may be NULL. */
+    int (*isolate) (void *context, int64_t begin, int64_t end);
+    int (*pack) (void *context, int64_t begin, int64_t end, void *total, px_packing *to);
+    int (*unpack) (void *context, int64_t begin, int64_t end, void *total, const void *bytes,
+                   size_t size);
+} px_loop;
+
+/** Run a loop, and wait for it. If a function ends the loop, all items before its range still run.
+ *  Ownership: *total receives the total of a reduction with at least one item, which the caller frees, and else NULL.
+ *             `total` may be NULL if the loop is no reduction.
+ *  Errors:    PX_EFAILED if a function has ended the loop. Also the errors of px_loop_for ().
+ *  Threads:   The same as for px_loop_for ().
+ *  Since:     0.5 */
+PX_API px_err px_loop_run (const px_loop *loop, void **total);
+
+#ifdef __cplusplus
+}
+
+extern "C++" { /* needed if a program includes this header inside extern "C" */
+template <size_t n> inline const px_memory *px_memory_list (const px_memory (&all)[n])
+{
+    return all;
+}
+}
+#define PX_MEMORY_LIST(...) px_memory_list ({__VA_ARGS__})
+#else
+#define PX_MEMORY_LIST(...) ((const px_memory[]){__VA_ARGS__})
+#endif
+#endif

@@ -1,0 +1,104 @@
+/* Parallel loops over the program's own memory, for C++17. Include peerexec.hpp, which includes this header.
+ *
+ *     int main (int argc, char **argv)
+ *     {
+ *         px_start (&argc, &argv);
+ *         Scene scene = load (argv[1]);
+ *         std::vector<Pixel> image (n);
+ *         px::parallel_for (0, n, px::writes (image), [&] (size_t i) { image[i] = trace (scene, i); });
+ *
+ * Remote hosts run items in a snapshot of this process. loop.h and docs/guides/loops.md have the rules. */
+#ifndef PEEREXEC_LOOP_HPP
+#define PEEREXEC_LOOP_HPP
+
+#include <peerexec/detail/looping.hpp>
+
+namespace px
+{
+/** Declare that item i of a loop writes `output[i]`, or the row of `row_length` elements from `output[i * row_length]`
+ *  on. `output` is an array, a pointer, or a contiguous container such as std::vector. Elements that own memory, such
+ *  as strings and vectors, are serialized. */
+template <class Output> auto writes (Output &&output, size_t row_length = 1)
+{
+    if constexpr (std::is_pointer_v<std::remove_reference_t<Output>>)
+        return detail::rows (+output, row_length, INT64_MAX);
+    else
+        return detail::rows (std::data (output), row_length,
+                             row_length ? size_t (std::size (output)) / row_length : 0);
+}
+
+/** Declare `size` bytes that any item of a loop may change, such as statistics or a cache. Remote changes are
+ *  discarded, so no result may depend on them. */
+inline detail::declared<void> scratch (const volatile void *address, size_t size)
+{
+    return {px_memory_of (PX_MEMORY_SCRATCH, const_cast<void *> (address), size)};
+}
+
+/** Declare a variable as scratch memory, or the elements of a contiguous container. */
+template <class T> detail::declared<void> scratch (T &variable)
+{
+    static_assert (!std::is_pointer_v<T>, "write px::scratch (address, size) for a pointer");
+    if constexpr (detail::has<detail::contiguous, T>)
+        return scratch (std::data (variable), std::size (variable) * sizeof *std::data (variable));
+    else
+        return scratch (std::addressof (variable), sizeof variable);
+}
+
+/** Call `body (i)` in parallel for each i from `first` up to, but not including, `last`:
+ *  px::parallel_for (first, last, outputs..., body). The outputs are any number of px::writes () and px::scratch ().
+ *  If items throw, the loop ends soon, and rethrows the exception of the lowest one. */
+template <class Index, class... Rest>
+void parallel_for (detail::located first, Index last, Rest &&...rest)
+{
+    detail::split_arguments<1> (
+        [&] (auto outputs, auto &body) {
+            const auto run = [&body] (int64_t begin, int64_t end, none *) {
+                for (Index i = Index (begin), stop = Index (end); i < stop; ++i)
+                    body (i);
+            };
+            detail::run_loop<none> (first, int64_t (last), outputs, run, nullptr, nullptr);
+        },
+        rest...);
+}
+
+/** Run a loop like px::parallel_for (), and combine the values of its items:
+ *  px::parallel_reduce (first, last, initial, outputs..., body, combine).
+ *
+ *  `body (i)` returns the value of item i, and the result combines `initial` with all values. For large totals, write
+ *  `body (i, total)`, which adds item i to a partial total. Each partial total then starts as a copy of `initial`.
+ *  `combine (a, b)` returns the combination of two totals, and must be associative. It defaults to addition. The order
+ *  of combination depends only on the number of items, so the result has the same bits on every cluster. */
+template <class Index, class Total, class... Rest>
+Total parallel_reduce (detail::located first, Index last, Total initial, Rest &&...rest)
+{
+    const auto reduce = [&] (auto outputs, auto &body, auto &&combine) {
+        constexpr bool accumulates = std::is_invocable_v<decltype (body), Index, Total &>;
+        const auto run = [&] (int64_t begin, int64_t end, std::optional<Total> *part) {
+            Index i = Index (begin);
+            if constexpr (accumulates) {
+                Total total = *part ? std::move (**part) : Total (initial);
+                for (const Index stop = Index (end); i < stop; ++i)
+                    body (i, total);
+                part->emplace (std::move (total));
+            } else {
+                Total total = *part ? std::move (**part) : Total (body (i++));
+                for (const Index stop = Index (end); i < stop; ++i)
+                    total = combine (std::move (total), Total (body (i)));
+                part->emplace (std::move (total));
+            }
+        };
+        std::optional<Total> all;
+        detail::run_loop<Total> (first, int64_t (last), outputs, run, &combine, &all);
+        if (all)
+            initial = accumulates ? std::move (*all)
+                                  : Total (combine (std::move (initial), std::move (*all)));
+    };
+    if constexpr (sizeof...(Rest) - detail::n_declared<Rest...> == 1)
+        detail::split_arguments<2> (reduce, rest..., std::plus<> ());
+    else
+        detail::split_arguments<2> (reduce, rest...);
+    return initial;
+}
+} // namespace px
+
+#endif

@@ -1,0 +1,210 @@
+/* Parallel loops (peerexec/loop.h): checks the arguments, finds the peer, and gives C items the form of a px_loop.
+ *
+ * One loop at a time has the process's threads. Any other runs in its caller. In a sandbox, the loop that has the
+ * threads never ends, so a loop within an item uses neither the peer nor a lock there. */
+#include <peerexec/loop.h>
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "api/console.h"
+#include "api/keep.h"
+#include "api/main.h"
+#include "api/peer.h"
+#include "base/sized.h"
+#include "base/tsan.h"
+#include "snapshot/run.h"
+
+static atomic_bool is_running;
+static pxi_loops *loops; /* belongs to the thread that has set is_running */
+
+/* The threads do not exist in a child of fork (). */
+static void after_fork (void)
+{
+    loops = NULL;
+    is_running = false;
+}
+
+static pxi_loop_hosts hosts_of (px_peer *peer)
+{
+    if (!peer)
+        return (pxi_loop_hosts){0};
+    return (pxi_loop_hosts){.slots = pxi_agent_configuration (peer->agent)->slots,
+                            .peer = peer->sends_no_snapshot ? NULL : peer,
+                            .agent = peer->agent,
+                            .is_forced =
+                                peer->stays_free || peer->need || peer->want || peer->is_tried,
+                            .has_bar = peer->console && peer->console->has_bar};
+}
+
+/* A program cannot go on without the results of a loop, and need not check for this error. */
+static px_err run_with_peer (const px_loop *loop, void **total)
+{
+    static bool handles_fork;
+    if (!handles_fork && pthread_atfork (NULL, NULL, after_fork) != 0)
+        return PX_ENOMEM;
+    handles_fork = true;
+    px_peer *peer = px_default_peer ();
+    if (!loops && !(loops = pxi_loops_new ()))
+        return PX_ENOMEM;
+    const pxi_loop_hosts hosts = hosts_of (peer);
+    if (peer)
+        peer->n_unfinished++; /* before an item can call exit () */
+    const px_err err = pxi_loops_run (loops, &hosts, loop, total);
+    if (!peer)
+        return err;
+    peer->n_unfinished--;
+    if (hosts.has_bar)
+        pxi_console_erase (peer->console);
+    if (err == PX_ENOBODY)
+        pxi_start_exit (EXIT_NOBODY);
+    return err;
+}
+
+static bool is_valid (const px_loop *loop, void **total)
+{
+    if (!loop || !PXI_HAS (loop, unpack) || !loop->name || !*loop->name || !loop->run ||
+        !loop->pack != !loop->unpack ||
+        (loop->make_total && !(loop->combine && loop->free_total && loop->pack && total)))
+        return false;
+    for (const px_memory *at = loop->memory; at && at->kind != PX_MEMORY_END; at++) {
+        if (at->kind < 0 || at->kind > PX_MEMORY_SCRATCH || at->size > PTRDIFF_MAX ||
+            (!at->address && at->size && at->first < at->last && loop->begin < loop->end))
+            return false;
+    }
+    return true;
+}
+
+px_err px_loop_run (const px_loop *loop, void **total)
+{
+    PXI_KEEP_ERRNO;
+    if (!is_valid (loop, total))
+        return PX_EINVAL;
+    if (total)
+        *total = NULL;
+    if (loop->begin >= loop->end)
+        return PX_OK;
+    if (is_running || px_call_stack_now () || atomic_exchange (&is_running, true))
+        return pxi_loops_run_serially (loop, total);
+    pxi_tsan_acquire (&is_running);
+    const px_err err = run_with_peer (loop, total);
+    pxi_tsan_release (&is_running);
+    is_running = false;
+    return err;
+}
+
+px_err px_snapshot_exclude (const void *address, size_t size)
+{
+    PXI_KEEP_ERRNO;
+    const size_t before = (uintptr_t)address % (size_t)sysconf (_SC_PAGESIZE);
+    if (!size || (size <= PTRDIFF_MAX &&
+                  madvise ((char *)address - before, before + size, MADV_DONTDUMP) == 0))
+        return PX_OK;
+    return size <= PTRDIFF_MAX && errno == EAGAIN ? PX_ENOMEM : PX_EINVAL;
+}
+
+/* ---- items in C ------------------------------------------------------------------------------- */
+
+typedef struct items {
+    px_item_fn *item;
+    px_accumulate_fn *accumulate;
+    px_combine_fn *combine;
+    void *context;
+    const void *identity;
+    size_t total_size;
+} items;
+
+static int run_items (void *context, int64_t begin, int64_t end, void *total)
+{
+    const items of = *(const items *)context;
+    for (int64_t i = begin; !total && i < end; i++)
+        of.item ((size_t)i, of.context);
+    for (int64_t i = begin; total && i < end; i++)
+        of.accumulate ((size_t)i, of.context, total);
+    return 0;
+}
+
+/* A total has cache lines of its own, and any alignment that a vector type needs. */
+static void *make_total (void *context)
+{
+    enum { LINE = 64 };
+    const items *of = context;
+    void *total = aligned_alloc (LINE, (of->total_size + LINE - 1) / LINE * LINE);
+    if (!total)
+        return NULL;
+    return of->identity ? memcpy (total, of->identity, of->total_size)
+                        : memset (total, 0, of->total_size);
+}
+
+static int combine_totals (void *context, void *total, void *part)
+{
+    ((const items *)context)->combine (total, part);
+    return 0;
+}
+
+static void free_total (void *context, void *total)
+{
+    free (total);
+}
+
+static int pack_total (void *context, int64_t begin, int64_t end, void *total, px_packing *to)
+{
+    const size_t size = ((const items *)context)->total_size;
+    memcpy (to->reserve (to, 0, size), total, size);
+    return 0;
+}
+
+static int unpack_total (void *context, int64_t begin, int64_t end, void *total, const void *bytes,
+                         size_t size)
+{
+    if (size != ((const items *)context)->total_size)
+        return 1;
+    memcpy (total, bytes, size);
+    return 0;
+}
+
+static px_loop loop_of (const char *name, size_t begin, size_t end, items *of,
+                        const px_memory *memory)
+{
+    return (px_loop){.size = sizeof (px_loop),
+                     .name = name,
+                     .code = of->item ? (void (*) (void))of->item : (void (*) (void))of->accumulate,
+                     .begin = (int64_t)begin,
+                     .end = (int64_t)end,
+                     .memory = memory,
+                     .context = of,
+                     .run = run_items};
+}
+
+px_err px_loop_for (const char *name, size_t begin, size_t end, px_item_fn *item, void *context,
+                    const px_memory *memory)
+{
+    items of = {.item = item, .context = context};
+    const px_loop loop = loop_of (name, begin, end, &of, memory);
+    return item && begin <= INT64_MAX && end <= INT64_MAX ? px_loop_run (&loop, NULL) : PX_EINVAL;
+}
+
+px_err px_loop_reduce (const char *name, size_t begin, size_t end, px_accumulate_fn *accumulate,
+                       px_combine_fn *combine, void *total, size_t total_size, const void *identity,
+                       void *context, const px_memory *memory)
+{
+    items of = {NULL, accumulate, combine, context, identity, total_size};
+    px_loop loop = loop_of (name, begin, end, &of, memory);
+    void *all = NULL;
+    if (!accumulate || !combine || !total || !total_size || total_size > PTRDIFF_MAX ||
+        begin > INT64_MAX || end > INT64_MAX)
+        return PX_EINVAL;
+    loop.make_total = make_total;
+    loop.combine = combine_totals;
+    loop.free_total = free_total;
+    loop.pack = pack_total;
+    loop.unpack = unpack_total;
+    const px_err err = px_loop_run (&loop, &all);
+    if (all)
+        combine (total, all);
+    free (all);
+    return err;
+}

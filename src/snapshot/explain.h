@@ -1,0 +1,13 @@
+/* The message for a stop. A sandbox reports addresses, which are the same in this process. */
+#ifndef PXI_SNAPSHOT_EXPLAIN_H
+#define PXI_SNAPSHOT_EXPLAIN_H
+
+#include <peerexec/loop.h>
+
+#include "snapshot/format.h"
+
+/* Write what an item did on `peer`, and what the user can do about it. Call it in the thread that runs the loop. */
+void pxi_stop_explain (const pxi_stop *stop, const px_loop *loop, const char *peer, char *text,
+                       size_t size);
+
+#endif

@@ -1,0 +1,220 @@
+/* The units, totals and outputs of a loop. A sandbox also runs this code, for loops within items. */
+#include "snapshot/loop.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/number.h"
+#include "base/tsan.h"
+
+/* A reduction has enough partial totals for a cluster, and few enough to cost nothing in a short loop. */
+enum { TOTALS_FEW = 256, TOTALS_MAX = 4096, ITEMS_PER_TOTAL = 1024 };
+
+typedef struct pxi_held_text {
+    struct pxi_held_text *next;
+    uint64_t unit;
+    int stream;
+    size_t size;
+    char text[];
+} held_text;
+
+/* Return where part `index` begins if `n` things are divided into `n_parts`, which differ by at most one. */
+static uint64_t part_begin (uint64_t n, uint64_t n_parts, uint64_t index)
+{
+    return n / n_parts * index + pxi_min (index, n % n_parts);
+}
+
+int64_t pxi_loop_item (const pxi_loop *loop, uint64_t unit)
+{
+    const uint64_t n = loop->n_items;
+    const uint64_t offset = loop->n_units == n ? unit : part_begin (n, loop->n_units, unit);
+    return (int64_t)((uint64_t)loop->def.begin + offset);
+}
+
+bool pxi_loop_begin (pxi_loop *loop, const px_loop *def, size_t n_ranges)
+{
+    const uint64_t n = (uint64_t)def->end - (uint64_t)def->begin;
+    const uint64_t n_totals = pxi_min (pxi_max (n / ITEMS_PER_TOTAL, TOTALS_FEW), TOTALS_MAX);
+    const uint64_t n_units = def->make_total ? pxi_min (n, n_totals) : n;
+    *loop = (pxi_loop){.def = *def,
+                       .n_items = n,
+                       .n_units = n_units,
+                       .limit = n_units,
+                       .is_ordered = n_ranges == 1};
+    fegetenv (&loop->modes);
+    loop->work = aligned_alloc (_Alignof(pxi_units), n_ranges * sizeof *loop->work);
+    loop->parked = def->make_total ? calloc (n_units, sizeof *loop->parked) : NULL;
+    if (!loop->work || (def->make_total && !loop->parked)) {
+        loop->err = PX_ENOMEM;
+        return false;
+    }
+    loop->n_work = n_ranges;
+    for (size_t i = 0; i < n_ranges; i++)
+        loop->work[i] = (pxi_units){.next = part_begin (n_units, n_ranges, i),
+                                    .end = part_begin (n_units, n_ranges, i + 1)};
+    return true;
+}
+
+uint64_t pxi_loop_left (const pxi_loop *loop)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < loop->n_work; i++)
+        n += pxi_above (pxi_min (loop->work[i].end, loop->limit), loop->work[i].next);
+    return n;
+}
+
+static void fail (pxi_loop *loop, uint64_t unit, px_err err)
+{
+    uint64_t limit = loop->limit;
+    loop->err = err;
+    while (unit < limit && !atomic_compare_exchange_weak (&loop->limit, &limit, unit))
+        continue;
+}
+
+/* ---- text ------------------------------------------------------------------------------------- */
+
+/* The flush keeps the order with local items that call write (). */
+static void print (int stream, const void *text, size_t size)
+{
+    FILE *file = stream == 2 ? stderr : stdout;
+    fwrite (text, 1, size, file);
+    fflush (file);
+}
+
+static void print_held (pxi_loop *loop, uint64_t before_unit)
+{
+    for (held_text *held; (held = loop->held) && held->unit < before_unit;) {
+        if (held->unit < loop->limit)
+            print (held->stream, held->text, held->size);
+        loop->held = held->next;
+        free (held);
+    }
+}
+
+/* Remote units end in descending order, so the search is short. */
+void pxi_loop_print (pxi_loop *loop, uint64_t unit, int stream, const void *text, size_t size)
+{
+    held_text *held = loop->is_ordered ? malloc (sizeof *held + size) : NULL, **at = &loop->held;
+    if (!held) {
+        print (stream, text, size);
+        return;
+    }
+    while (*at && (*at)->unit <= unit)
+        at = &(*at)->next;
+    *held = (held_text){*at, unit, stream, size};
+    memcpy (held->text, text, size);
+    *at = held;
+}
+
+/* ---- totals ----------------------------------------------------------------------------------- */
+
+/* Take the total of a unit up the tree. The later of two siblings combines both. */
+static void add_total (pxi_loop *loop, uint64_t unit, void *total)
+{
+    const px_loop *def = &loop->def;
+    for (uint64_t width = 1; width < loop->n_units; width *= 2) {
+        const uint64_t middle = (unit & -width) | width;
+        if (middle >= loop->n_units)
+            continue;
+        pxi_tsan_release (&loop->parked[middle]);
+        void *other = atomic_exchange (&loop->parked[middle], total);
+        if (!other)
+            return;
+        pxi_tsan_acquire (&loop->parked[middle]);
+        loop->parked[middle] = NULL;
+        void *part = unit < middle ? other : total;
+        total = unit < middle ? total : other;
+        const bool has_failed = def->combine (def->context, total, part) != 0;
+        def->free_total (def->context, part);
+        if (has_failed) {
+            def->free_total (def->context, total);
+            fail (loop, unit, PX_EFAILED);
+            return;
+        }
+    }
+    loop->total = total;
+}
+
+/* Run units that have one total, or take their result from another host if `bytes` is not NULL. */
+static void complete (pxi_loop *loop, uint64_t unit, uint64_t end_unit, const void *bytes,
+                      size_t size)
+{
+    const px_loop *def = &loop->def;
+    const int64_t begin = pxi_loop_item (loop, unit), end = pxi_loop_item (loop, end_unit);
+    void *total = def->make_total ? def->make_total (def->context) : NULL;
+    if (def->make_total && !total) {
+        fail (loop, unit, PX_ENOMEM);
+    } else if (bytes ? def->unpack (def->context, begin, end, total, bytes, size)
+                     : def->run (def->context, begin, end, total)) {
+        fail (loop, unit, PX_EFAILED);
+        if (total)
+            def->free_total (def->context, total);
+    } else if (total) {
+        add_total (loop, unit, total);
+    }
+}
+
+void pxi_loop_run (pxi_loop *loop, uint64_t begin, uint64_t end)
+{
+    const uint64_t step = loop->def.make_total ? 1 : end - begin;
+    print_held (loop, begin);
+    for (uint64_t unit = begin; unit < end && unit < loop->limit; unit += step)
+        complete (loop, unit, unit + step, NULL, 0);
+}
+
+void pxi_loop_unpack (pxi_loop *loop, uint64_t begin, uint64_t end, const void *bytes, size_t size)
+{
+    complete (loop, begin, end, bytes, size);
+}
+
+px_err pxi_loop_end (pxi_loop *loop, void **total)
+{
+    print_held (loop, UINT64_MAX);
+    for (uint64_t i = 0; loop->err != PX_OK && loop->parked && i < loop->n_units; i++) {
+        if (loop->parked[i])
+            loop->def.free_total (loop->def.context, loop->parked[i]);
+    }
+    if (total)
+        *total = loop->total;
+    free ((void *)loop->parked);
+    free (loop->work);
+    return loop->err;
+}
+
+/* ---- outputs ---------------------------------------------------------------------------------- */
+
+double pxi_loop_unit_bytes (const pxi_loop *loop)
+{
+    double bytes = 0;
+    for (const px_memory *at = loop->def.memory; at && at->kind != PX_MEMORY_END; at++)
+        bytes += at->kind == PX_MEMORY_SCRATCH ? 0 : (double)at->size;
+    return bytes * (double)loop->n_items / (double)loop->n_units;
+}
+
+pxi_rows pxi_loop_rows (const pxi_loop *loop, uint64_t begin, uint64_t end)
+{
+    const int64_t first = pxi_loop_item (loop, begin);
+    return (pxi_rows){loop->def.memory, first, pxi_loop_item (loop, end), first};
+}
+
+bool pxi_rows_next (pxi_rows *rows, pxi_extent *row)
+{
+    for (; rows->memory && rows->memory->kind != PX_MEMORY_END; rows->memory++) {
+        const px_memory *memory = rows->memory;
+        const int64_t begin = rows->next > memory->first ? rows->next : memory->first;
+        const int64_t end = rows->end < memory->last ? rows->end : memory->last;
+        if (memory->kind == PX_MEMORY_SCRATCH || begin >= end) {
+            rows->next = rows->begin;
+            continue;
+        }
+        const bool is_indirect = memory->kind == PX_MEMORY_INDIRECT;
+        const uint64_t index = (uint64_t)(begin - memory->first);
+        rows->next = is_indirect ? begin + 1 : end;
+        row->begin = is_indirect ? (uintptr_t)((void *const *)memory->address)[index]
+                                 : (uintptr_t)memory->address + index * memory->size;
+        row->end = row->begin + (uint64_t)(rows->next - begin) * memory->size;
+        return true;
+    }
+    return false;
+}

@@ -1,0 +1,69 @@
+/* One call of a parallel loop: its items, what is left of them, and its total.
+ *
+ * Work is counted in units. A unit is an item, or in a reduction a fixed range of items with a partial total. Partial
+ * totals combine along a fixed binary tree, so the result depends on neither the order nor the place of execution. */
+#ifndef PXI_SNAPSHOT_LOOP_H
+#define PXI_SNAPSHOT_LOOP_H
+
+#include <fenv.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+
+#include <peerexec/loop.h>
+
+/* Units that have not run. Each range has a cache line of its own. */
+typedef struct pxi_units {
+    _Alignas(64) _Atomic uint64_t next;
+    uint64_t end;
+} pxi_units;
+
+/* Bytes of the process. */
+typedef struct pxi_extent {
+    uintptr_t begin, end;
+} pxi_extent;
+
+typedef struct pxi_loop {
+    px_loop def;
+    uint64_t n_items, n_units;
+    fenv_t modes;    /* floating-point modes of the caller */
+    pxi_units *work; /* in ascending order */
+    size_t n_work;
+    void *_Atomic *parked; /* totals that wait for their sibling, by the unit between the two */
+    void *total;
+    _Atomic uint64_t
+        limit; /* first unit that is not wanted, since it or an earlier one has failed */
+    _Atomic px_err err;
+    bool is_ordered;            /* units run one at a time, and text is printed in their order */
+    struct pxi_held_text *held; /* text of remote units, lowest first, if is_ordered */
+} pxi_loop;
+
+/* Divide the loop into `n_ranges` ranges of work. False: out of memory. Call pxi_loop_end () in both cases. */
+bool pxi_loop_begin (pxi_loop *loop, const px_loop *def, size_t n_ranges);
+/* Print the remaining text, and return the loop's outcome and total as px_loop_run () does. */
+px_err pxi_loop_end (pxi_loop *loop, void **total);
+
+/* Return the first item of a unit, which may be n_units. */
+int64_t pxi_loop_item (const pxi_loop *loop, uint64_t unit);
+/* Return the number of units that are wanted and have not run. */
+uint64_t pxi_loop_left (const pxi_loop *loop);
+/* Return the bytes that a unit writes to the outputs, on average. */
+double pxi_loop_unit_bytes (const pxi_loop *loop);
+
+/* Run units in this thread. Any number of threads may call this and the next two functions at once. */
+void pxi_loop_run (pxi_loop *loop, uint64_t begin, uint64_t end);
+/* Take what px_loop.pack has made of units on another host. In a reduction, that is a single unit. */
+void pxi_loop_unpack (pxi_loop *loop, uint64_t begin, uint64_t end, const void *bytes, size_t size);
+/* Print the text of a remote unit, or hold it back until the earlier units have run. */
+void pxi_loop_print (pxi_loop *loop, uint64_t unit, int stream, const void *text, size_t size);
+
+/* An iterator over the rows that a range of items may write. */
+typedef struct pxi_rows {
+    const px_memory *memory; /* output of the current row */
+    int64_t begin, end, next;
+} pxi_rows;
+
+pxi_rows pxi_loop_rows (const pxi_loop *loop, uint64_t begin, uint64_t end);
+/* Get the next row, or several adjacent ones. False: there are no more. */
+bool pxi_rows_next (pxi_rows *rows, pxi_extent *row);
+
+#endif

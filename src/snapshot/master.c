@@ -1,0 +1,243 @@
+/* The job's root task parks between rounds, so it holds no slot. The thread that runs a loop hands it a round, and
+ * waits until the root is done with it and no subtask of this host uses it any more. */
+#include "snapshot/master.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+
+#include <peerexec/wait.h>
+
+#include "agent/spec.h"
+#include "base/descriptor.h"
+#include "base/error.h"
+#include "base/file.h"
+#include "base/print.h"
+#include "base/thread.h"
+#include "exec/state.h"
+#include "snapshot/capture.h"
+#include "snapshot/round.h"
+#include "snapshot/worker/worker.h"
+
+enum { BAR_MS = 200 };
+
+/* The shared object that other hosts load, as bytes (meson.build). */
+extern const char pxi_worker_module[];
+extern const size_t pxi_worker_module_size;
+
+struct pxi_master {
+    pxi_capture *capture;
+    px_job *job;
+    int job_fd;
+    int idle_fd; /* an eventfd, written when the last task leaves a round */
+    pthread_mutex_t lock;
+    /* Under the lock. */
+    px_task *root;            /* NULL = it is not running */
+    pxi_branching *branching; /* that tasks may enter; NULL = none */
+    uint32_t n_inside;        /* tasks that use it */
+    bool is_closing;
+};
+
+/* ---- tasks ------------------------------------------------------------------------------------ */
+
+/* A peer with a master is a guest, so all its tasks belong to its own jobs. */
+static pxi_master *master_of (const px_task *task)
+{
+    return task->fiber->pool->config.module->master;
+}
+
+static void leave (pxi_master *master, bool is_root)
+{
+    pthread_mutex_lock (&master->lock);
+    if (is_root)
+        master->branching = NULL;
+    if (!--master->n_inside)
+        eventfd_write (master->idle_fd, 1);
+    pthread_mutex_unlock (&master->lock);
+}
+
+/* A speculative attempt may start after its round has ended. */
+static px_err run_chunk (px_task *task, const void *input, size_t input_size)
+{
+    pxi_master *master = master_of (task);
+    const pxi_loop_chunk *chunk = input;
+    if (!master)
+        return pxi_worker_run_chunk (task, input, input_size);
+    pthread_mutex_lock (&master->lock);
+    pxi_branching *of = master->branching;
+    const bool is_wanted = of && of->snapshot == chunk->snapshot;
+    master->n_inside += is_wanted;
+    pthread_mutex_unlock (&master->lock);
+    if (is_wanted) {
+        pxi_branching_run_here (of, chunk);
+        leave (master, false);
+    }
+    return PX_OK;
+}
+
+static px_err run_root (px_task *task, const void *input, size_t input_size)
+{
+    pxi_master *master = master_of (task);
+    if (!master)
+        return pxi_worker_run_root (task, input, input_size);
+    for (px_err err = PX_OK;; err = px_task_park (task, PX_FOREVER)) {
+        pthread_mutex_lock (&master->lock);
+        const bool ends = err != PX_OK || master->is_closing;
+        pxi_branching *of = ends ? NULL : master->branching;
+        master->root = ends ? NULL : task;
+        master->n_inside += of != NULL;
+        pthread_mutex_unlock (&master->lock);
+        if (ends)
+            return err;
+        if (of) {
+            pxi_branching_run (of, task, run_chunk);
+            leave (master, true);
+        }
+    }
+}
+
+/* ---- the module ------------------------------------------------------------------------------- */
+
+static double declared_work (const void *input, size_t size)
+{
+    return size == sizeof (pxi_loop_chunk) ? ((const pxi_loop_chunk *)input)->work_s : 0;
+}
+
+static double declared_bytes (const void *input, size_t size)
+{
+    return size == sizeof (pxi_loop_chunk) ? ((const pxi_loop_chunk *)input)->result_bytes : 0;
+}
+
+/* It has the tasks and the digest of the shared object, so that other hosts take that for it. */
+px_err pxi_master_module (pxi_module **module_p, char *why)
+{
+    static const px_task_def chunk = {"chunk", run_chunk}, root = {"loops", run_root};
+    static const px_task_def *const tasks[] = {&chunk, &root};
+    static const px_cost_def cost = {sizeof cost,   "chunk",        run_chunk,
+                                     declared_work, declared_bytes, NULL};
+    static const px_cost_def *const costs[] = {&cost};
+    static const px_module_def def = {.abi = PX_MODULE_ABI,
+                                      .size = sizeof def,
+                                      .name = PXI_LOOP_MODULE,
+                                      .version = "1",
+                                      .tasks_begin = tasks,
+                                      .tasks_end = tasks + 2,
+                                      .costs_begin = costs,
+                                      .costs_end = costs + 1};
+    const px_err err =
+        pxi_module_builtin (&def, pxi_worker_module, pxi_worker_module_size, module_p, why);
+    if (err == PX_OK)
+        (*module_p)->take_question = pxi_capture_ask;
+    return err;
+}
+
+/* ---- the job ---------------------------------------------------------------------------------- */
+
+static bool open_master (pxi_master *master, pxi_module *module)
+{
+    pxi_standard_fill ();
+    module->file.fd = pxi_descriptor_memory ("peerexec-loop");
+    return module->file.fd >= 0 &&
+           pxi_file_write (module->file.fd, pxi_worker_module, pxi_worker_module_size) &&
+           (master->idle_fd = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK)) >= 0 &&
+           (master->capture = pxi_capture_new ());
+}
+
+/* A master without a job remains, so that a failure is not repeated for each loop. */
+static px_err start (px_peer *peer, pxi_module *module, char *why)
+{
+    const px_point_number rest = {PXI_SPEC_REST, PXI_SPEC_REST_ALWAYS};
+    px_job_options options = PX_JOB_OPTIONS_INIT;
+    pxi_master *master = module->master = calloc (1, sizeof *master);
+    if (!master)
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    pthread_mutex_init (&master->lock, NULL);
+    master->idle_fd = -1;
+    if (!open_master (master, module))
+        return pxi_fail (PX_ESYSTEM, why, "cannot prepare snapshots: %s", strerror (errno));
+    options.numbers = &rest;
+    options.n_numbers = 1;
+    options.question_context = master->capture;
+    options.why = why;
+    px_err err = px_job_submit (peer, PXI_LOOP_MODULE ".loops", NULL, 0, &options, &master->job);
+    if (err == PX_OK && (err = px_job_fd (master->job, &master->job_fd)) != PX_OK) {
+        pxi_fail (err, why, "cannot watch its job: %s", strerror (errno));
+        px_job_free (&master->job);
+    }
+    return err;
+}
+
+/* Hand a round to the root, and wait until no task uses it. Return the job's outcome if it has ended, else PX_OK. */
+static px_err await_round (pxi_master *master, pxi_branching *branching)
+{
+    struct pollfd events[] = {{master->idle_fd, POLLIN, 0}, {master->job_fd, POLLIN, 0}};
+    px_outcome outcome = {.code = PX_OK};
+    pthread_mutex_lock (&master->lock);
+    master->branching = branching;
+    px_task_wake (master->root);
+    while (master->branching || master->n_inside) {
+        const bool has_job = outcome.code == PX_OK;
+        pthread_mutex_unlock (&master->lock);
+        poll (events, 1 + has_job, branching->round->has_bar ? BAR_MS : -1);
+        eventfd_read (master->idle_fd, &(eventfd_t){0});
+        const bool has_ended = has_job && px_job_wait (master->job, 0, &outcome) == PX_OK;
+        pthread_mutex_lock (&master->lock);
+        if (has_ended)
+            master->branching = NULL;
+    }
+    pthread_mutex_unlock (&master->lock);
+    return outcome.code;
+}
+
+pxi_round_end pxi_master_run (px_peer *peer, pxi_module *module, pxi_round *round)
+{
+    pxi_branching branching;
+    px_outcome outcome;
+    pxi_format (round->why, sizeof round->why, "the program's job for loops could not start");
+    if ((!module->master && start (peer, module, round->why) != PX_OK) || !module->master->job)
+        return PXI_ROUND_FAILED;
+    pxi_master *master = module->master;
+    const uint64_t snapshot = pxi_capture_take (master->capture, round->loop, round->why);
+    if (!snapshot)
+        return PXI_ROUND_FAILED;
+    pxi_branching_init (&branching, round, snapshot);
+    px_err err = await_round (master, &branching);
+    round->changed_bytes = pxi_capture_drop (master->capture);
+    const pxi_round_end end = pxi_branching_end (&branching);
+    if (err == PX_OK && px_job_wait (master->job, 0, &outcome) == PX_OK)
+        err = outcome.code;
+    if (err == PX_OK)
+        return end;
+    pxi_format (round->why, sizeof round->why, "its job has ended: %s", px_err_text (err));
+    return err == PX_ENOBODY ? PXI_ROUND_NOBODY : PXI_ROUND_FAILED;
+}
+
+void pxi_master_end (pxi_master *master)
+{
+    px_outcome outcome;
+    if (!master)
+        return;
+    pthread_mutex_lock (&master->lock);
+    master->is_closing = true;
+    px_task_wake (master->root);
+    pthread_mutex_unlock (&master->lock);
+    if (master->job)
+        px_job_wait (master->job, PX_FOREVER, &outcome);
+    px_job_free (&master->job);
+    if (master->capture)
+        pxi_capture_end (master->capture);
+}
+
+void pxi_master_free (pxi_master **master_p)
+{
+    pxi_master *master = *master_p;
+    *master_p = NULL;
+    if (!master)
+        return;
+    pxi_capture_free (&master->capture);
+    pxi_descriptor_close (master->idle_fd);
+    pthread_mutex_destroy (&master->lock);
+    free (master);
+}

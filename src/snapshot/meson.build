@@ -1,0 +1,18 @@
+snapshot_src = files('loop.c', 'payoff.c', 'run.c', 'team.c')
+if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
+  snapshot_worker_src = files('worker/copy.c', 'worker/launch.c', 'worker/suitable.c', 'worker/worker.c')
+  # Without the C library on the linker's command line, its functions get no versions, so that the object also loads on
+  # older distributions. The library contains the object, and ships it to workers.
+  snapshot_module = shared_module('px_loop', 'worker/module.c', snapshot_worker_src, name_prefix: '',
+    include_directories: layer_inc, implicit_include_directories: false, gnu_symbol_visibility: 'hidden',
+    c_args: ['-fno-sanitize=all', '-U_FORTIFY_SOURCE'], link_args: ['-fno-sanitize=all', '-nostdlib', '-s'],
+    override_options: ['b_sanitize=none', 'b_coverage=false', 'b_lto=false'])
+  snapshot_src += snapshot_worker_src + files('capture.c', 'explain.c', 'master.c', 'plan.c', 'round.c', 'scan.c',
+    'sandbox/audit.c', 'sandbox/calls.c', 'sandbox/heap.c', 'sandbox/main.c')
+  snapshot_src += custom_target('loop-module', input: snapshot_module, output: 'loop_module.c',
+    command: [find_program('python3'), files('../../packaging/embed.py'), 'pxi_worker_module', '@INPUT@', '@OUTPUT@'])
+else
+  snapshot_src += files('absent.c')
+endif
+snapshot_lib = static_library('pxsnapshot', snapshot_src, include_directories: layer_inc, pic: true,
+  implicit_include_directories: false, c_args: layer_args, dependencies: [thread_dep, wire_dep])

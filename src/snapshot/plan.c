@@ -1,0 +1,158 @@
+/* Finds the memory that the runtime changes on behalf of any code, and the functions that cannot work in a sandbox. */
+#include "snapshot/plan.h"
+
+#include <dlfcn.h>
+#include <execinfo.h>
+#include <gnu/lib-names.h>
+#include <link.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <sys/syscall.h>
+
+#include "snapshot/sandbox/sandbox.h"
+
+typedef struct planning {
+    pxi_snapshot_plan *plan;
+    size_t room;
+    bool lacks_memory;
+} planning;
+
+static void ignore (planning *to, uintptr_t begin, size_t size)
+{
+    pxi_snapshot_plan *plan = to->plan;
+    if (plan->n_ignored == to->room) {
+        pxi_extent *more = reallocarray (plan->ignored, 2 * to->room + 64, sizeof *more);
+        to->lacks_memory |= !more;
+        if (!more)
+            return;
+        plan->ignored = more;
+        to->room = 2 * to->room + 64;
+    }
+    plan->ignored[plan->n_ignored++] = (pxi_extent){begin, begin + size};
+}
+
+/* The resolver of lazy symbols saves the vector registers in an area whose size suits the submitter's CPU. It reserves
+ * that area with "sub SIZE(%rip), %rsp" among its first instructions. Return the address of SIZE, or 0. */
+static uintptr_t find_save_area_size (const char *resolver)
+{
+    enum { PROLOGUE_SIZE = 32, INSTRUCTION_SIZE = 7 };
+    const char *found = memmem (resolver, PROLOGUE_SIZE, "\x48\x2b\x25", 3);
+    int32_t distance;
+    if (!found)
+        return 0;
+    memcpy (&distance, found + 3, sizeof distance);
+    return (uintptr_t)(found + INSTRUCTION_SIZE + distance);
+}
+
+/* Lazy binding writes to the table of an object's procedure links. */
+static void ignore_links (planning *to, const struct dl_phdr_info *object, const Elf64_Dyn *entry)
+{
+    enum { RESERVED_LINKS = 3, RESOLVER = 2 };
+    uintptr_t table = 0;
+    size_t n = RESERVED_LINKS;
+    for (; entry->d_tag != DT_NULL; entry++) {
+        if (entry->d_tag == DT_PLTGOT) /* relocated, unless the section is read-only */
+            table =
+                entry->d_un.d_ptr + (entry->d_un.d_ptr < object->dlpi_addr ? object->dlpi_addr : 0);
+        if (entry->d_tag == DT_PLTRELSZ)
+            n += entry->d_un.d_val / sizeof (Elf64_Rela);
+    }
+    if (!table || n == RESERVED_LINKS)
+        return;
+    const char *resolver = ((const char *const *)table)[RESOLVER];
+    ignore (to, table, n * sizeof (void *));
+    if (resolver && !to->plan->save_area_size)
+        to->plan->save_area_size = find_save_area_size (resolver);
+}
+
+/* The dynamic linker and the unwinder keep caches and locks in their data. */
+static int ignore_object (struct dl_phdr_info *object, size_t size, void *context)
+{
+    const bool is_runtime = (object->dlpi_addr && object->dlpi_addr == getauxval (AT_BASE)) ||
+                            strstr (object->dlpi_name, "/" LIBGCC_S_SO);
+    for (const Elf64_Phdr *at = object->dlpi_phdr; at < object->dlpi_phdr + object->dlpi_phnum;
+         at++) {
+        if (at->p_type == PT_LOAD && (at->p_flags & PF_W) && is_runtime)
+            ignore (context, object->dlpi_addr + at->p_vaddr, at->p_memsz);
+        if (at->p_type == PT_DYNAMIC)
+            ignore_links (context, object, (const Elf64_Dyn *)(object->dlpi_addr + at->p_vaddr));
+    }
+    return 0;
+}
+
+/* The thread's stack block includes its static thread-local storage. Its second word points into a table of the dynamic
+ * storage, after the table's length. */
+static void ignore_thread (planning *to)
+{
+    enum { ENTRY_WORDS = 2 };
+    pthread_attr_t attributes;
+    void *stack;
+    size_t size;
+    if (pthread_getattr_np (pthread_self (), &attributes) != 0) {
+        to->lacks_memory = true;
+        return;
+    }
+    pthread_attr_getstack (&attributes, &stack, &size);
+    pthread_attr_destroy (&attributes);
+    ignore (to, (uintptr_t)stack, size);
+    const size_t *table = ((const size_t *const *)pthread_self ())[1] - ENTRY_WORDS;
+    ignore (to, (uintptr_t)table, (table[0] + 2) * ENTRY_WORDS * sizeof *table);
+}
+
+static void patch (pxi_snapshot_plan *plan, void *library, const char *name,
+                   void (*replacement) (void), uint32_t number)
+{
+    const uintptr_t address = library ? (uintptr_t)dlsym (library, name) : 0;
+    if (address && plan->n_patches < PXI_PATCHES_MAX)
+        plan->patches[plan->n_patches++] = (pxi_patch){address, replacement, number};
+}
+
+/* The vDSO reads memory of the submitter's kernel, so its functions become system calls. */
+static void patch_vdso (pxi_snapshot_plan *plan)
+{
+    void *vdso = dlopen ("linux-vdso.so.1", RTLD_LAZY | RTLD_NOLOAD);
+    patch (plan, vdso, "__vdso_clock_gettime", NULL, SYS_clock_gettime);
+    patch (plan, vdso, "__vdso_clock_getres", NULL, SYS_clock_getres);
+    patch (plan, vdso, "__vdso_gettimeofday", NULL, SYS_gettimeofday);
+    patch (plan, vdso, "__vdso_time", NULL, SYS_time);
+    patch (plan, vdso, "__vdso_getcpu", NULL, SYS_getcpu);
+    patch (plan, vdso, "__vdso_getrandom", NULL, SYS_getrandom);
+    if (vdso)
+        dlclose (vdso);
+}
+
+const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loop)
+{
+    planning to = {.plan = plan};
+    void *frame;
+    *plan = (pxi_snapshot_plan){.loop = loop};
+    if (dlsym (RTLD_DEFAULT, "__asan_init") || dlsym (RTLD_DEFAULT, "__tsan_init") ||
+        dlsym (RTLD_DEFAULT, "__msan_init"))
+        return "a program with a sanitizer cannot run in a snapshot: build it without -fsanitize";
+    void *libc = dlopen (LIBC_SO, RTLD_LAZY | RTLD_NOLOAD);
+    if (!libc)
+        return "a static program cannot run in a snapshot: link it with the shared C library";
+    for (const pxi_replacement *at = pxi_heap_replacements; at->name; at++)
+        patch (plan, libc, at->name, at->function, 0);
+    dlclose (libc);
+    patch_vdso (plan);
+    backtrace (&frame, 1); /* loads the unwinder, which a sandbox could not do */
+    dl_iterate_phdr (ignore_object, &to);
+    ignore_thread (&to);
+    ignore (&to, (uintptr_t)stdout, sizeof (FILE));
+    ignore (&to, (uintptr_t)stderr, sizeof (FILE));
+    for (const px_memory *at = loop->def.memory; at && at->kind != PX_MEMORY_END; at++) {
+        if (at->kind == PX_MEMORY_SCRATCH)
+            ignore (&to, (uintptr_t)at->address, at->size);
+    }
+    return to.lacks_memory ? "out of memory while taking a snapshot" : NULL;
+}
+
+void pxi_snapshot_plan_fini (pxi_snapshot_plan *plan)
+{
+    free (plan->ignored);
+    plan->ignored = NULL;
+}

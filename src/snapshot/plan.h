@@ -1,0 +1,30 @@
+/* The plan of a snapshot: what a sandbox has to know of this process. It is itself a part of the snapshot. */
+#ifndef PXI_SNAPSHOT_PLAN_H
+#define PXI_SNAPSHOT_PLAN_H
+
+#include "snapshot/loop.h"
+
+/* A function that a sandbox replaces. */
+typedef struct pxi_patch {
+    uintptr_t address;
+    void (*replacement) (void); /* NULL = the system call `number` */
+    uint32_t number;
+} pxi_patch;
+
+enum { PXI_PATCHES_MAX = 20 };
+
+typedef struct pxi_snapshot_plan {
+    const pxi_loop *loop;
+    pxi_extent *ignored; /* memory whose changes do not matter */
+    size_t n_ignored;
+    pxi_patch patches[PXI_PATCHES_MAX];
+    size_t n_patches;
+    uintptr_t save_area_size; /* address of the dynamic linker's variable; 0 = it has none */
+} pxi_snapshot_plan;
+
+/* Fill the plan, in the thread whose thread-local storage the sandbox will use. Return NULL, or why this process
+ * cannot run in a sandbox. Call pxi_snapshot_plan_fini () in both cases. */
+const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loop);
+void pxi_snapshot_plan_fini (pxi_snapshot_plan *plan);
+
+#endif

@@ -1,0 +1,287 @@
+/* The set-up of a sandbox, its loop over chunks, and its results.
+ *
+ * Until the first handlers are installed and the dynamic linker is patched, no function of another library may be
+ * called, since binding it writes to the snapshot. */
+#include "snapshot/sandbox/state.h"
+
+#include <errno.h>
+#include <execinfo.h>
+#include <stdio.h>
+#include <stdio_ext.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <time.h>
+
+#include "base/number.h"
+
+enum { GROWTH = 1 << 20 };
+/* Bytes for the registers of any CPU, as far as the dynamic linker saves them. A multiple of 64. */
+enum { SAVE_AREA_SIZE = 16384 };
+
+static void map (uintptr_t address, size_t size)
+{
+    NEED (SYS_mmap, address, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED,
+          -1);
+}
+
+void *pxi_sandbox_grow (area *of, uint64_t size)
+{
+    const uintptr_t begin = of->end;
+    if (size > of->limit - begin)
+        pxi_sandbox_need (-ENOMEM);
+    of->end += size;
+    if (of->end > of->mapped_end) {
+        const size_t more = (of->end - of->mapped_end + GROWTH - 1) / GROWTH * GROWTH;
+        map (of->mapped_end, more);
+        of->mapped_end += more;
+    }
+    return (void *)begin;
+}
+
+/* ---- results ---------------------------------------------------------------------------------- */
+
+static void begin_result (void)
+{
+    SANDBOX->result.end = SANDBOX->result.begin;
+    SANDBOX->last_note = NULL;
+    pxi_sandbox_grow (&SANDBOX->result, sizeof (pxi_chunk_result));
+}
+
+/* Text continues the previous note if it can, because unbuffered streams write single characters. */
+void *pxi_sandbox_note (pxi_chunk_note_kind kind, uint64_t where, uint64_t size)
+{
+    pxi_chunk_note *note = SANDBOX->last_note;
+    uint64_t before = 0;
+    if (kind == PXI_CHUNK_TEXT && note && note->kind == kind && note->where == where) {
+        before = note->size;
+        SANDBOX->result.end = (uintptr_t)note;
+    }
+    note = pxi_sandbox_grow (&SANDBOX->result, pxi_chunk_note_size (kind, before + size));
+    *note = (pxi_chunk_note){kind, (uint32_t)(before + size), where};
+    SANDBOX->last_note = note;
+    return (char *)(note + 1) + before;
+}
+
+static void send_result (uint32_t outcome, uint64_t run_ns)
+{
+    const area *bytes = &SANDBOX->result;
+    pxi_chunk_result *result = (pxi_chunk_result *)bytes->begin;
+    result->size = bytes->end - bytes->begin;
+    result->run_ns = run_ns;
+    result->outcome = outcome;
+    for (uintptr_t at = bytes->begin; at < bytes->end;)
+        at += (uintptr_t)NEED (SYS_write, PXI_SANDBOX_FD_SOCKET, at, bytes->end - at);
+    if (outcome != PXI_CHUNK_DONE)
+        CALL (SYS_exit_group, 0);
+}
+
+void pxi_sandbox_trace (pxi_item_trace *trace, const ucontext_t *context)
+{
+    enum { FRAMES_MAX = 2 * PXI_STOP_FRAMES };
+    void *frames[FRAMES_MAX];
+    trace->item = SANDBOX->item;
+    trace->end = SANDBOX->item_end;
+    trace->frames[0] = context ? (uint64_t)context->uc_mcontext.gregs[REG_RIP]
+                               : (uintptr_t)__builtin_return_address (0);
+    trace->n_frames = 1;
+    if (SANDBOX->is_tracing)
+        return;
+    SANDBOX->is_tracing = true;
+    int n = backtrace (frames, FRAMES_MAX), at = 0;
+    SANDBOX->is_tracing = false;
+    n -= n < FRAMES_MAX ? SANDBOX->outer_frames : 0;
+    while (at < n && (uintptr_t)frames[at] != trace->frames[0])
+        at++;
+    while (++at < n && trace->n_frames < PXI_STOP_FRAMES)
+        trace->frames[trace->n_frames++] = (uintptr_t)frames[at] - 1; /* within the call */
+}
+
+void pxi_sandbox_report (pxi_stop *stop)
+{
+    begin_result ();
+    memcpy (pxi_sandbox_note (PXI_CHUNK_STOP, 0, sizeof *stop), stop, sizeof *stop);
+    send_result (PXI_CHUNK_STOPPED, 0);
+    __builtin_unreachable ();
+}
+
+/* If the unwinder crashes on a damaged stack, the first stop is reported without its outer frames. */
+void pxi_sandbox_stop (pxi_stop *stop, const ucontext_t *context)
+{
+    if (!SANDBOX->stop) {
+        SANDBOX->stop = stop;
+        pxi_sandbox_trace (&stop->trace, context);
+    }
+    pxi_sandbox_report (SANDBOX->stop);
+}
+
+/* ---- signals ---------------------------------------------------------------------------------- */
+
+/* Compilers emit ud2 and ud1 to trap on purpose. */
+static bool is_trap (const uint8_t *instruction)
+{
+    instruction += instruction[0] == 0x67;
+    return instruction[0] == 0x0f && (instruction[1] == 0x0b || instruction[1] == 0xb9);
+}
+
+static __attribute__ ((noinline)) void crash (int signal, uintptr_t address, void *context)
+{
+    const pxi_region *region = signal == SIGSEGV ? pxi_audit_region (address) : NULL;
+    pxi_stop stop = {.kind = PXI_STOP_CRASH, .number = (uint32_t)signal, .address = address};
+    if (region && region->flags >= PXI_REGION_EXCLUDED) {
+        stop.kind = PXI_STOP_EXCLUDED;
+        stop.number = (uint32_t)region->flags;
+    }
+    pxi_sandbox_stop (&stop, context);
+}
+
+static void on_fault (int signal, siginfo_t *info, void *context)
+{
+    enum { IS_WRITE = 2 };
+    const greg_t *registers = ((const ucontext_t *)context)->uc_mcontext.gregs;
+    if (signal == SIGSEGV && (registers[REG_ERR] & IS_WRITE) && info->si_code == SEGV_ACCERR &&
+        pxi_audit_fault ((uintptr_t)info->si_addr, context))
+        return;
+    if (signal == SIGILL && !is_trap (info->si_addr))
+        CALL (SYS_exit_group, PXI_SANDBOX_EXIT_CPU);
+    crash (signal, (uintptr_t)info->si_addr, context);
+}
+
+/* ---- set-up ----------------------------------------------------------------------------------- */
+
+static void overwrite (uintptr_t address, const uint8_t *bytes, size_t size)
+{
+    const pxi_region *region = pxi_audit_region (address);
+    const uintptr_t page = address & -(uintptr_t)PXI_PAGE;
+    if (!region || region->flags >= PXI_REGION_EXCLUDED)
+        return;
+    NEED (SYS_mprotect, page, address + size - page, PROT_READ | PROT_WRITE);
+    for (size_t i = 0; i < size; i++)
+        ((volatile uint8_t *)address)[i] = bytes[i];
+    NEED (SYS_mprotect, page, address + size - page, region->flags & ~(uint64_t)PROT_WRITE);
+}
+
+static void apply_patch (const pxi_patch *patch)
+{
+    uint8_t jump[] = {0x48, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xe0}; /* movabs; jmp *%rax */
+    uint8_t call[] = {0xb8, 0, 0, 0, 0, 0x0f, 0x05, 0xc3};             /* mov; syscall; ret */
+    memcpy (jump + 2, &patch->replacement, sizeof patch->replacement);
+    memcpy (call + 1, &patch->number, sizeof patch->number);
+    overwrite (patch->address, patch->replacement ? jump : call,
+               patch->replacement ? sizeof jump : sizeof call);
+}
+
+/* The submitter prints what the stream had buffered. */
+static void unbuffer (FILE *stream)
+{
+    __fpurge (stream);
+    setvbuf (stream, NULL, _IONBF, 0);
+}
+
+static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *start)
+{
+    static const int signals[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP};
+    static const uint64_t save_area_size = SAVE_AREA_SIZE;
+    sandbox *self = SANDBOX;
+    map (STATE_ADDRESS, sizeof *self);
+    self->plan = plan;
+    self->start = start;
+    self->dirty = (area){DIRTY_ADDRESS, DIRTY_ADDRESS, DIRTY_ADDRESS, RESULT_ADDRESS};
+    self->result = (area){RESULT_ADDRESS, RESULT_ADDRESS, RESULT_ADDRESS, HEAP_ADDRESS};
+    self->heap = (area){HEAP_ADDRESS, HEAP_ADDRESS, HEAP_ADDRESS, PXI_SANDBOX_END};
+    const stack_t stack = {.ss_sp = self->signal_stack, .ss_size = sizeof self->signal_stack};
+    NEED (SYS_sigaltstack, &stack);
+    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
+        pxi_sandbox_handle (signals[i], on_fault);
+    overwrite (plan->save_area_size, (const uint8_t *)&save_area_size, sizeof save_area_size);
+    for (size_t i = 0; i < plan->n_patches; i++)
+        apply_patch (&plan->patches[i]);
+    pxi_audit_open_ignored ();
+    pxi_sandbox_filter_calls ();
+    begin_result ();
+    unbuffer (stdout);
+    unbuffer (stderr);
+    self->is_ready = true;
+}
+
+/* ---- chunks ----------------------------------------------------------------------------------- */
+
+typedef struct packing {
+    px_packing base;
+    uint64_t unit;
+    void *bytes;
+    size_t size;
+} packing;
+
+static void *reserve (px_packing *base, int is_broadcast, size_t size)
+{
+    packing *to = (packing *)base;
+    to->size = size;
+    return to->bytes = pxi_sandbox_note (PXI_CHUNK_PACKED, to->unit, size);
+}
+
+static __attribute__ ((noinline)) bool run_items (const px_loop *def, int64_t begin, int64_t end,
+                                                  void *total)
+{
+    void *frames[PXI_STOP_FRAMES];
+    sandbox *self = SANDBOX;
+    bool goes_on = true;
+    if (!self->outer_frames)
+        self->outer_frames = backtrace (frames, PXI_STOP_FRAMES);
+    for (self->item = begin; goes_on && self->item < end; self->item = self->item_end) {
+        self->item_end =
+            self->item + (int64_t)pxi_min (self->chunk.step, (uint64_t)(end - self->item));
+        goes_on = !def->run (def->context, self->item, self->item_end, total);
+    }
+    return goes_on;
+}
+
+/* Run units that have one total. False: a function has ended the loop. */
+static bool run_units (const pxi_loop *loop, uint64_t unit, uint64_t end_unit)
+{
+    const px_loop *def = &loop->def;
+    const int64_t begin = pxi_loop_item (loop, unit), end = pxi_loop_item (loop, end_unit);
+    packing to = {.base.reserve = reserve, .unit = unit};
+    void *total = def->make_total ? def->make_total (def->context) : NULL;
+    if ((def->isolate && def->isolate (def->context, begin, end)) ||
+        !run_items (def, begin, end, total) ||
+        (def->pack && def->pack (def->context, begin, end, total, &to.base)))
+        return false;
+    if (total)
+        def->free_total (def->context, total);
+    pxi_audit_pointers (to.bytes, to.size, 0);
+    return true;
+}
+
+static uint64_t now_ns (void)
+{
+    struct timespec now = {0};
+    CALL (SYS_clock_gettime, CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+static void run_chunk (const pxi_loop *loop, const pxi_loop_chunk *chunk)
+{
+    const uint64_t step = loop->def.make_total ? 1 : chunk->end - chunk->begin;
+    const uint64_t began_ns = now_ns ();
+    begin_result ();
+    pxi_audit_begin ();
+    fesetenv (&loop->modes);
+    for (uint64_t unit = chunk->begin; unit < chunk->end; unit += step) {
+        if (!run_units (loop, unit, unit + step)) {
+            begin_result ();
+            send_result (PXI_CHUNK_ENDS_LOOP, 0);
+        }
+    }
+    pxi_audit_end ();
+    send_result (PXI_CHUNK_DONE, now_ns () - began_ns);
+}
+
+void pxi_sandbox_main (const pxi_snapshot_plan *plan, const pxi_sandbox_start *start)
+{
+    set_up (plan, start);
+    pxi_loop_chunk *chunk = &SANDBOX->chunk;
+    while (NEED (SYS_read, PXI_SANDBOX_FD_SOCKET, chunk, sizeof *chunk) == sizeof *chunk)
+        run_chunk (plan->loop, chunk);
+    CALL (SYS_exit_group, 0);
+    __builtin_unreachable ();
+}

@@ -1,0 +1,20 @@
+/* A sandbox is the process in which a worker runs items. It has no code of its own: it maps a snapshot read-only at the
+ * original addresses, and calls the copy of this directory that the snapshot contains. */
+#ifndef PXI_SNAPSHOT_SANDBOX_SANDBOX_H
+#define PXI_SNAPSHOT_SANDBOX_SANDBOX_H
+
+#include "snapshot/format.h"
+#include "snapshot/plan.h"
+
+/* Run chunks until one does not succeed, or the worker closes the socket. */
+_Noreturn void pxi_sandbox_main (const pxi_snapshot_plan *plan, const pxi_sandbox_start *start);
+
+typedef struct pxi_replacement {
+    const char *name;
+    void (*function) (void);
+} pxi_replacement;
+
+/* The functions of the C library that heap.c replaces. A NULL name ends the list. */
+extern const pxi_replacement pxi_heap_replacements[];
+
+#endif

@@ -1,0 +1,82 @@
+/* The memory of a sandbox. It lies at fixed addresses, because the library's variables belong to the snapshot. */
+#ifndef PXI_SNAPSHOT_SANDBOX_STATE_H
+#define PXI_SNAPSHOT_SANDBOX_STATE_H
+
+#include <signal.h>
+#include <sys/syscall.h>
+#include <ucontext.h>
+
+#include "snapshot/sandbox/sandbox.h"
+
+#define STATE_ADDRESS (PXI_SANDBOX_BEGIN + 0x30000000)
+#define DIRTY_ADDRESS (PXI_SANDBOX_BEGIN + 0x40000000)
+#define RESULT_ADDRESS (PXI_SANDBOX_BEGIN + 0x60000000)
+/* As a number or a pair of numbers, an address of the heap is an unlikely result. */
+#define HEAP_ADDRESS (PXI_SANDBOX_BEGIN + 0xb7300000)
+
+enum { SIZE_CLASSES = 160, TRACED_WRITES = 32, SIGNAL_STACK_SIZE = 256 << 10 };
+
+/* Memory that grows in place. */
+typedef struct area {
+    uintptr_t begin, end, mapped_end, limit;
+} area;
+
+typedef struct sandbox {
+    const pxi_snapshot_plan *plan;
+    const pxi_sandbox_start *start;
+    pxi_loop_chunk chunk;
+    int64_t item, item_end; /* those that are running; equal between items */
+    int outer_frames;       /* frames of a backtrace that belong to the sandbox */
+    bool is_ready, is_tracing;
+    pxi_stop *stop; /* that is being reported; NULL = none */
+    area result;    /* a pxi_chunk_result and its notes */
+    pxi_chunk_note *last_note;
+    area dirty; /* addresses of the first write to each page in this chunk */
+    pxi_item_trace writes[TRACED_WRITES]; /* the first of these writes */
+    area heap;
+    void *free_blocks[SIZE_CLASSES];
+    uint64_t n_blocks; /* in use */
+    char signal_stack[SIGNAL_STACK_SIZE];
+} sandbox;
+
+#define SANDBOX ((sandbox *)STATE_ADDRESS)
+
+/* ---- calls.c ---- */
+/* Make a system call that the filter allows. An error is a negative errno. */
+long pxi_sandbox_syscall (long number, long a, long b, long c, long d, long e, long f);
+/* Exit with the errno if `result` is one. Else return it. */
+long pxi_sandbox_need (long result);
+#define CALL_WITH(number, a, b, c, d, e, f, ...)                                                   \
+    pxi_sandbox_syscall (number, (long)(a), (long)(b), (long)(c), (long)(d), (long)(e), (long)(f))
+#define CALL(...) CALL_WITH (__VA_ARGS__, 0, 0, 0, 0, 0, 0, 0)
+#define NEED(...) pxi_sandbox_need (CALL (__VA_ARGS__))
+
+void pxi_sandbox_handle (int signal, void (*handler) (int, siginfo_t *, void *));
+/* Have all other system calls raise SIGSYS, and emulate or stop them. */
+void pxi_sandbox_filter_calls (void);
+
+/* ---- main.c ---- */
+/* Extend an area by `size` bytes, and return their address. The sandbox exits if there is no memory. */
+void *pxi_sandbox_grow (area *of, uint64_t size);
+/* Add a note to the result, and return its bytes. */
+void *pxi_sandbox_note (pxi_chunk_note_kind kind, uint64_t where, uint64_t size);
+/* Record the running items and the frames of a signal, or without `context` those of the caller. */
+void pxi_sandbox_trace (pxi_item_trace *trace, const ucontext_t *context);
+/* Replace the chunk's result by a stop, and exit. */
+_Noreturn void pxi_sandbox_report (pxi_stop *stop);
+/* Do the same, after filling in the trace as above. */
+_Noreturn void pxi_sandbox_stop (pxi_stop *stop, const ucontext_t *context);
+
+/* ---- audit.c ---- */
+/* Return the region that contains an address; NULL = none does. */
+const pxi_region *pxi_audit_region (uintptr_t address);
+/* Let the running items write to a page, and record that they did. False: the program could not write there. */
+bool pxi_audit_fault (uintptr_t address, const ucontext_t *context);
+void pxi_audit_open_ignored (void);
+void pxi_audit_begin (void);
+/* Stop if the bytes point to memory that an item has allocated. `output` is their place in the program, or 0. */
+void pxi_audit_pointers (const void *bytes, size_t size, uintptr_t output);
+/* Add the chunk's changes of its outputs to the result, and undo them. Stop if anything else has changed. */
+void pxi_audit_end (void);
+
+#endif

@@ -1,0 +1,195 @@
+/* The first task that needs a newer snapshot updates the copy, and the others wait for it. A sandbox serves one task at
+ * a time, and is kept for the next one. The submitter has cancelled all tasks of older snapshots, so it does not matter
+ * what their sandboxes see meanwhile. */
+#include "snapshot/worker/worker.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+
+#include "snapshot/worker/state.h"
+
+/* The shared object also loads on hosts of earlier releases, to say that they are too old. */
+#pragma weak px_task_job_state
+#pragma weak px_task_poll
+#pragma weak px_task_wake
+
+typedef struct waiter {
+    struct waiter *next;
+    px_task *task;
+} waiter;
+
+typedef struct worker {
+    pthread_mutex_t
+        lock; /* of all fields; `copy` belongs to the updating task while there is one */
+    pxi_copy copy;
+    uint64_t newest; /* snapshot that any task has wanted */
+    bool is_updating;
+    waiter *waiters;
+    pxi_sandbox *idle;
+    char
+        unsuitable[PX_BYSTANDER_WHY_SIZE]; /* why this CPU cannot run the program; "" = not known */
+} worker;
+
+static void end_idle (worker *self)
+{
+    for (pxi_sandbox *sandbox; (sandbox = self->idle);) {
+        self->idle = sandbox->next;
+        pxi_sandbox_end (sandbox);
+    }
+}
+
+static void *make_worker (void)
+{
+    worker *self = malloc (sizeof *self);
+    if (self)
+        *self = (worker){.lock = PTHREAD_MUTEX_INITIALIZER, .copy.fd = -1};
+    return self;
+}
+
+static void free_worker (void *state)
+{
+    end_idle (state);
+    pxi_copy_fini (&((worker *)state)->copy);
+    free (state);
+}
+
+/* ---- getting a sandbox; with the lock --------------------------------------------------------- */
+
+static px_err await_update (worker *self, px_task *task)
+{
+    waiter own = {self->waiters, task}, **at = &self->waiters;
+    self->waiters = &own;
+    pthread_mutex_unlock (&self->lock);
+    const px_err err = px_task_poll (task, NULL, 0, PX_FOREVER);
+    pthread_mutex_lock (&self->lock);
+    while (*at != &own)
+        at = &(*at)->next;
+    *at = own.next;
+    return err;
+}
+
+static px_err update (worker *self, px_task *task, uint64_t snapshot)
+{
+    self->is_updating = true;
+    end_idle (self);
+    pthread_mutex_unlock (&self->lock);
+    const px_err err = pxi_copy_update (&self->copy, task, snapshot);
+    pthread_mutex_lock (&self->lock);
+    self->is_updating = false;
+    for (const waiter *at = self->waiters; at; at = at->next)
+        px_task_wake (at->task);
+    return err;
+}
+
+static px_err get_sandbox (worker *self, px_task *task, uint64_t snapshot, pxi_sandbox **sandbox)
+{
+    px_err err = PX_OK;
+    self->newest = snapshot > self->newest ? snapshot : self->newest;
+    while (err == PX_OK && self->is_updating)
+        err = await_update (self, task);
+    if (err == PX_OK && self->unsuitable[0])
+        return px_task_cannot (task, "%s", self->unsuitable);
+    if (err == PX_OK && snapshot < self->newest)
+        return px_task_cannot (task, "the loop has ended");
+    if (err == PX_OK && self->copy.snapshot != snapshot)
+        err = update (self, task, snapshot);
+    if (err != PX_OK)
+        return err;
+    *sandbox = self->idle ? self->idle : pxi_sandbox_launch (&self->copy);
+    if (!*sandbox)
+        return px_task_cannot (task, "cannot start a process for the snapshot: %s",
+                               strerror (errno));
+    self->idle = (*sandbox)->next;
+    return PX_OK;
+}
+
+/* ---- running a chunk -------------------------------------------------------------------------- */
+
+/* PX_ELOST: the sandbox has died. */
+static px_err receive (px_task *task, int socket, void *to, size_t size)
+{
+    for (size_t at = 0; at < size;) {
+        const ssize_t n = recv (socket, (char *)to + at, size - at, MSG_DONTWAIT);
+        if (n == 0 || (n < 0 && errno != EAGAIN))
+            return PX_ELOST;
+        at += n > 0 ? (size_t)n : 0;
+        const px_err err =
+            n > 0 ? PX_OK : px_task_poll (task, &(struct pollfd){socket, POLLIN, 0}, 1, PX_FOREVER);
+        if (err != PX_OK)
+            return err;
+    }
+    return PX_OK;
+}
+
+static px_err exchange (px_task *task, int socket, const pxi_loop_chunk *chunk, bool *goes_on)
+{
+    pxi_chunk_result head;
+    void *result;
+    if (send (socket, chunk, sizeof *chunk, MSG_NOSIGNAL) != sizeof *chunk)
+        return PX_ELOST;
+    px_err err = receive (task, socket, &head, sizeof head);
+    if (err == PX_OK)
+        err = head.size < sizeof head ? PX_ELOST : px_task_result (task, head.size, &result);
+    if (err != PX_OK)
+        return err;
+    snprintf (head.peer, sizeof head.peer, "%s", px_task_peer_name (task));
+    err = receive (task, socket, mempcpy (result, &head, sizeof head), head.size - sizeof head);
+    *goes_on = err == PX_OK && head.outcome == PXI_CHUNK_DONE;
+    return err;
+}
+
+/* With the lock. */
+static px_err explain_death (worker *self, px_task *task, int status)
+{
+    const int code = WIFEXITED (status) ? WEXITSTATUS (status) : 0;
+    if (code == PXI_SANDBOX_EXIT_CPU && !self->is_updating &&
+        pxi_cpu_is_unsuitable (self->copy.layout, true, self->unsuitable, sizeof self->unsuitable))
+        return px_task_cannot (task, "%s", self->unsuitable);
+    if (code == PXI_SANDBOX_EXIT_CPU)
+        return px_task_cannot (task, "an item uses an instruction that its CPU lacks");
+    if (code)
+        return px_task_cannot (task, "cannot run the snapshot: %s", strerror (code));
+    return px_task_cannot (task, "the process of the snapshot was killed by signal %d",
+                           WTERMSIG (status));
+}
+
+px_err pxi_worker_run_chunk (px_task *task, const void *input, size_t input_size)
+{
+    const pxi_loop_chunk *chunk = input;
+    pxi_sandbox *sandbox = NULL;
+    bool goes_on = false;
+    if (!px_task_job_state)
+        return px_task_cannot (task, "snapshot loops need release 0.5.0 of peerexec");
+    if (input_size != sizeof *chunk || !chunk->snapshot)
+        return px_task_fail (task, "the input is no chunk of a loop");
+    worker *self = px_task_job_state (task, make_worker, free_worker);
+    if (!self)
+        return px_task_cannot (task, "out of memory");
+    pthread_mutex_lock (&self->lock);
+    px_err err = get_sandbox (self, task, chunk->snapshot, &sandbox);
+    pthread_mutex_unlock (&self->lock);
+    if (!sandbox)
+        return err;
+    err = exchange (task, sandbox->socket, chunk, &goes_on);
+    pthread_mutex_lock (&self->lock);
+    if (goes_on && chunk->snapshot == self->newest) {
+        sandbox->next = self->idle;
+        self->idle = sandbox;
+    } else {
+        const int status = pxi_sandbox_end (sandbox);
+        err = err == PX_ELOST ? explain_death (self, task, status) : err;
+    }
+    pthread_mutex_unlock (&self->lock);
+    return err;
+}
+
+px_err pxi_worker_run_root (px_task *task, const void *input, size_t input_size)
+{
+    return px_task_fail (task, "only px_loop_run () can start this task");
+}
