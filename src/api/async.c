@@ -203,8 +203,11 @@ px_err px_async_finish (px_async **call_p, char *why)
     const px_outcome outcome = {.code = why ? pxi_async_collect (call) : PX_OK,
                                 .failures = call->item.failures.items,
                                 .n_failures = call->item.failures.n};
-    if (outcome.code == PX_EFAILED)
-        px_outcome_print (&outcome, why, PX_WHY_SIZE);
+    if (why && outcome.code == PX_EFAILED) {
+        const size_t size = px_outcome_print (&outcome, why, PX_WHY_SIZE);
+        if (size && size < PX_WHY_SIZE)
+            why[size - 1] = '\0'; /* the last newline */
+    }
     pxi_async_free (call);
     *call_p = NULL;
     return outcome.code;

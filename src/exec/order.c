@@ -16,7 +16,8 @@
 #include "exec/run.h"
 
 enum {
-    WINDOW_PER_SLOT = 4,
+    /* A remote slot has about two subtasks, since it gets the next one early. So a local one counts twice. */
+    WINDOW_PER_SUBTASK = 2,
     /* Results up to this total are always allowed, so that one slow subtask does not hold up a loop with small ones. */
     WINDOW_BYTES = 16 << 20,
 };
@@ -24,6 +25,7 @@ enum {
 bool pxi_order_init (pxi_order *order, pxi_open_branch *branch)
 {
     order->states = calloc (order->n + 1, sizeof *order->states);
+    order->n_slots = branch->task->fiber->pool->config.slots;
     atomic_init (&order->last, UINT64_MAX);
     branch->order = order->states ? order : NULL;
     return order->states != NULL;
@@ -45,7 +47,8 @@ static void raise_to (_Atomic uint64_t *maximum, uint64_t value)
 /* Return how many subtasks may be bound and not consumed, however large their results are. */
 static uint64_t least_window (const pxi_order *order)
 {
-    return WINDOW_PER_SLOT * pxi_max (atomic_load (&order->n_running_max), 1);
+    const uint64_t n = pxi_max (atomic_load (&order->n_running_max), 1);
+    return WINDOW_PER_SUBTASK * (n + pxi_min (n, order->n_slots));
 }
 
 static uint64_t n_unconsumed (const pxi_order *order)

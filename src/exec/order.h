@@ -19,6 +19,7 @@ struct pxi_order {
     void (*write_input) (const void *context, uint64_t index, void *input);
     const void *context;
     const px_call_loop *loop; /* NULL = its subtasks are no calls */
+    uint32_t n_slots;         /* of the pool; set by pxi_order_init () */
     /* Used by the branch's task. */
     uint8_t *states; /* by index: a pxi_outcome_state */
     pxi_item *parked;
