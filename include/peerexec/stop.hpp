@@ -10,6 +10,15 @@ namespace px
 template <class T> struct stopping {
     bool stops; /* first, so that it is the first byte of a packed result */
     T value;
+
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (stops, value);
+    }
+    static stopping px_load (detail::reader &from)
+    {
+        return {detail::load<bool> (from), detail::load<T> (from)};
+    }
 };
 
 /** Return this from the function of a loop. If `condition` is true, the loop ends after this item, as with `break`:

@@ -16,7 +16,8 @@ PROGRAM = '''#include <peerexec/peerexec.hpp>
 struct with_pointer { std::string name; int *cell; };
 class hidden { std::string text; };
 struct labelled { explicit labelled (int); std::string text; template <class A> void serialize (A &a) { a (text); } };
-class base { std::string text; }; struct derived : base { int n; }; template <class A> void serialize (A &, base &);
+class base { std::string text; };
+class derived : public base { int n; }; template <class A> void serialize (A &, base &);
 void use (int n, int *pointer, std::string text, std::vector<int> numbers) { %s; }
 '''
 MISTAKES = {
@@ -52,7 +53,7 @@ def check(compiler, name):
     done = subprocess.run([compiler, '-std=c++17', '-fsyntax-only', '-Iinclude', '-xc++', '-'], cwd=sys.argv[1],
                           input=PROGRAM % code, capture_output=True, text=True)
     errors = re.findall('error: (.*)', done.stderr)
-    is_right = len(errors) == 1 and advice in errors[0] and '<stdin>:7:' in done.stderr if advice else not errors
+    is_right = len(errors) == 1 and advice in errors[0] and '<stdin>:8:' in done.stderr if advice else not errors
     return is_right, f'{compiler}: {name}', done.stderr
 
 

@@ -136,10 +136,14 @@ template <class T> struct construction {
                    "peerexec needs a default constructor to receive this type");
 };
 
-/* Read a value. One that is copied as bytes needs no default constructor. */
+template <class T> using loader = decltype (&T::px_load);
+
+/* Read a value. One that is copied as bytes, or that has px_load (), needs no default constructor. */
 template <class T> T load (reader &from)
 {
-    if constexpr (kind_of<T> () == kind::raw || kind_of<T> () == kind::closure) {
+    if constexpr (has<loader, T>) {
+        return T::px_load (from);
+    } else if constexpr (kind_of<T> () == kind::raw || kind_of<T> () == kind::closure) {
         alignas (T) char bytes[sizeof (T)] = {};
         detail::transfer (from, *reinterpret_cast<T *> (bytes));
         return *std::launder (reinterpret_cast<T *> (bytes));

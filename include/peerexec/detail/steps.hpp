@@ -146,13 +146,17 @@ template <class Total> struct reduce_step : step {
         using Item = item_in<Part>;
         auto at = part.begin ();
         bool stops = false;
+        const auto compute = [&] (const Item &item) -> Total {
+            if constexpr (is_a<std::decay_t<decltype (function (item, arguments...))>, stopping>)
+                return detail::value_of (function (item, arguments...), stops);
+            else
+                return function (item, arguments...); /* not even moved */
+        };
         note (current_task (), 0);
-        Total total =
-            detail::value_of (function (static_cast<const Item &> (*at), arguments...), stops);
+        Total total = compute (*at);
         if (!stops)
             visit_items (*this, ++at, 1, size_of (part), [&] (const Item &item) {
-                total = combine (std::move (total),
-                                 Total (detail::value_of (function (item, arguments...), stops)));
+                total = combine (std::move (total), compute (item));
                 return stops;
             });
         if constexpr (is_boxed) {

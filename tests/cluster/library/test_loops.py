@@ -6,7 +6,7 @@ from harness import ENVIRONMENT, run
 
 LOCAL = '--px-slots', 2
 REMOTE = '--px-slots', 1, '--px-local', 2, '--px-not-here'
-N_CHECKS = {'exceptions': 3, 'stops': 6, 'asyncs': 7, 'hints': 7, 'folding': 6, 'serialization': 1, 'eigen': 2}
+N_CHECKS = {'exceptions': 3, 'stops': 6, 'asyncs': 7, 'hints': 7, 'folding': 6, 'serialization': 2, 'eigen': 2}
 
 
 def loops(build, events, *arguments):

@@ -389,8 +389,37 @@ template <class Archive> void serialize (Archive &archive, shippable &value)
     archive.of_another_library (value);
 }
 
+struct explicit_total {
+    explicit explicit_total (int size = 0) : text (size, 'x')
+    {
+    }
+    std::string text;
+};
+template <class Archive> void serialize (Archive &archive, explicit_total &value)
+{
+    archive (value.text);
+}
+
+struct without_default {
+    without_default (int given) : n (given)
+    {
+    }
+    int n;
+};
+
 static void serialization ()
 {
+    const auto joins = [] (explicit_total all, const explicit_total &more) {
+        return all.text += more.text, all;
+    };
+    const auto adds = [] (without_default a, without_default b) { return a.n + b.n; };
+    expect (px::reduce (
+                px::indices (0, 4), explicit_total (), joins,
+                [] (int i) {
+                    return explicit_total (i);
+                }).text == "xxxxxx" &&
+                px::reduce (px::indices (0, 4), without_default (1), adds).n == 7,
+            "totals with an explicit default constructor, or none");
     const pid_t own = getpid ();
     const auto unpacks = [own] (std::unique_ptr<int> held, const cached &one,
                                 const shippable &tree) {
