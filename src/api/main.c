@@ -350,7 +350,8 @@ static void watch_globals (pxi_session *session)
         pxi_globals_new (session->own, from->rest + (&px_program_init ? from->n_rest : 1),
                          from->texts[KEEP_RESULTS] != NULL);
     if (session->globals)
-        session->findings = pxi_findings_new (session->own, session->globals, from->is_tried);
+        session->findings = pxi_findings_new (session->own, session->globals, from->is_tried,
+                                              from->numbers[PROCESSES] != 0);
     if (!session->findings)
         fprintf (stderr, "%s: cannot check global variables: out of memory\n", from->rest[0]);
 }

@@ -32,7 +32,7 @@ struct pxi_findings {
     pthread_mutex_t lock;
     const pxi_module *module;
     pxi_globals *globals;
-    bool is_trial, has_reads;
+    bool is_trial, has_processes, has_reads;
     pxi_reads reads;
     named variables, files;
     pxi_log_sink *log;
@@ -101,8 +101,9 @@ static void judge_change (pxi_findings *findings, const report_line *line)
 {
     char name[NAME_SIZE];
     const pxi_variable *variable = find_variable (findings, line->numbers[0]);
+    const bool carries_state = line->numbers[2] && !findings->has_processes;
     if (!variable || !(variable->is_read || variable->is_read_outside) || is_undone (line) ||
-        !(line->numbers[2] || is_missed (findings, variable, line->numbers[1])))
+        !(carries_state || is_missed (findings, variable, line->numbers[1])))
         return;
     name_variable (findings, variable, name);
     pxi_log (findings->log, PX_LOG_WARNING, PXI_FINDINGS_VARIABLES,
@@ -189,7 +190,8 @@ static bool parse (const char *at, report_line *line)
     return true;
 }
 
-pxi_findings *pxi_findings_new (const pxi_module *module, pxi_globals *globals, bool is_trial)
+pxi_findings *pxi_findings_new (const pxi_module *module, pxi_globals *globals, bool is_trial,
+                                bool has_processes)
 {
     pxi_findings *findings = calloc (1, sizeof *findings);
     if (!findings)
@@ -198,6 +200,7 @@ pxi_findings *pxi_findings_new (const pxi_module *module, pxi_globals *globals, 
     findings->module = module;
     findings->globals = globals;
     findings->is_trial = is_trial;
+    findings->has_processes = has_processes;
     return findings;
 }
 

@@ -13,8 +13,10 @@
 typedef struct pxi_findings pxi_findings;
 
 /* `is_trial`: the workers run on this host and stand for others, so it proves nothing that they see the same files.
+ * `has_processes`: each slot is a process, so that tasks can use global variables as their working memory.
  * `module` and `globals` outlive the result. NULL = out of memory. */
-pxi_findings *pxi_findings_new (const pxi_module *module, pxi_globals *globals, bool is_trial);
+pxi_findings *pxi_findings_new (const pxi_module *module, pxi_globals *globals, bool is_trial,
+                                bool has_processes);
 void pxi_findings_free (pxi_findings **findings_p);
 /* Log the warnings for a job that has ended. `reports` has the lines of all its workers, each after the worker's name
  * and a space. They may be malformed. */

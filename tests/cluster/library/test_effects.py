@@ -84,6 +84,13 @@ def test_local_copies_report_variables(build, home):
     assert done.returncode == 0 and is_only(done.stderr.splitlines(), 'have changed picture, '), done.stderr
 
 
+def test_processes_may_use_variables_that_only_tasks_read(build, home):
+    quiet, named = (harness.run(build / 'tests/cluster/effects', '--px-cluster', 'none', '--px-processes', case,
+                                cwd=home) for case in ('static', 'array'))
+    assert quiet.returncode == 0 and not quiet.stderr, quiet.stderr
+    assert is_only(named.stderr.splitlines(), 'have changed picture, '), named.stderr
+
+
 def test_workers_verify_each_other_if_the_submitter_runs_nothing(build, home):
     done = harness.run(build / 'tests/cluster/effects', '--px-local', 2, '--px-not-here', '--px-verify', '100%',
                        'nothing', cwd=home)
