@@ -178,6 +178,7 @@ static px_err add (pxi_agent *agent, pxi_root *root, const pxi_dialog_message *m
     const char *name = pxi_core_name_of (agent->core, message->peer);
     snprintf (question->peer_name, sizeof question->peer_name, "%s",
               *name ? name : pxi_mail_name (agent, message->peer));
+    pxi_list_init (&question->in_queue);
     pxi_list_add_last (&questions->all, &question->in_all);
     questions->n++;
     if (root->module->take_question ? !root->module->take_question (&question->shown)
