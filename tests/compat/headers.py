@@ -26,7 +26,7 @@ INITIALISERS = {'PX_BEGIN': 'px_arg', 'PX_COUNT': 'px_arg', 'PX_BIND_NONE': 'px_
 WITH_ARGUMENTS = {'PX_SHARED': '(float)', 'PX_IN': '(float)', 'PX_OUT': '(float)', 'PX_VALUE': '(float)',
                   'PX_OUT_FLOAT': '(0.5)', 'PX_OUT_DOUBLE': '(0.5)', 'PX_REDUCED_FLOAT': '(NULL, 0.5)',
                   'PX_REDUCED_DOUBLE': '(NULL, 0.5)', 'PX_BIND_IN': '((void *)7, 8)', 'PX_BIND_OUT': '((void *)7, 8)'}
-NOT_COMPARED = re.compile(r'PX_VERSION_|PX_API$|PX_EXTERN_C$|PX_INLINE$|PX_FAST$|PX_SLOWLY$')
+NOT_COMPARED = re.compile(r'PX_VERSION_|PX_API$|PX_EXTERN_C$|PX_INLINE$|PX_FAST$|PX_SLOWLY$|PX_DEFINE_LINKED_CALLS$')
 
 
 def preprocessed(include, *options):
