@@ -63,7 +63,10 @@ template <class Result> class async_future
         if (code == PX_OK && !done.result && !done.thrown) /* its result could not be read */
             code = own.typed_->typed (task, &input, nullptr);
         if (code != PX_OK)
-            throw error (code, *why ? why : px_err_text (code),
+            throw error (code,
+                         code == PX_ECANCELLED ? "the call of px::async () was cancelled"
+                         : *why                ? why
+                                               : px_err_text (code),
                          task && (code != PX_ECANCELLED || px_task_cancelled (task)));
         if (done.thrown)
             std::rethrow_exception (done.thrown);
