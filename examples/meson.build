@@ -42,7 +42,7 @@ foreach name : ['clock', 'first', 'fold', 'kmeans', 'loop', 'pictures', 'records
   example_sources += files(name + '.c')
   example_programs += {name: executable(name, name + '.c', dependencies: [peerexec_dep, m_dep, thread_dep])}
 endforeach
-foreach name : has_cpp ? ['mergesort', 'wordcount'] : []
+foreach name : has_cpp ? ['mergesort', 'render', 'wordcount'] : []
   example_programs += {name: executable(name, name + '.cpp', dependencies: peerexec_dep)}
 endforeach
 
@@ -56,5 +56,5 @@ custom_target('peerexecutor.py', output: 'peerexecutor.py', depfile: 'peerexecut
   command: [find_program('python3'), '-I', files('../tools/python/peerexecutor/bundle.py'), '@OUTPUT@', '@DEPFILE@'],
   install: true, install_dir: examplesdir / 'python', install_mode: 'rw-r--r--')
 
-install_data(example_sources, 'collatz.cpp', 'mergesort.cpp', 'wordcount.cpp', 'readme_embed.c', 'readme_self.c', preserve_path: true,
-  install_dir: examplesdir)
+install_data(example_sources, 'collatz.cpp', 'mergesort.cpp', 'wordcount.cpp', 'readme_embed.c', 'readme_self.c',
+  'potential.f90', 'render.cpp', preserve_path: true, install_dir: examplesdir)

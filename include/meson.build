@@ -8,5 +8,5 @@ public_headers = files(
   'peerexec/stats.h', 'peerexec/talk.h', 'peerexec/typed.h', 'peerexec/typed_parts.h',
   'peerexec/typed_values.h', 'peerexec/verify.h', 'peerexec/version.h')
 install_headers(public_headers, 'peerexec/async.hpp', 'peerexec/future.hpp', 'peerexec/hints.hpp', 'peerexec/stop.hpp',
-  'peerexec/loop.hpp', 'peerexec/parallel.hpp', 'peerexec/peerexec.hpp', subdir: 'peerexec')
+  'peerexec/loop.hpp', 'peerexec/parallel.hpp', 'peerexec/peerexec.hpp', 'peerexec/peerexec.f90', subdir: 'peerexec')
 install_subdir('peerexec/detail', install_dir: get_option('includedir') / 'peerexec')

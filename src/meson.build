@@ -39,7 +39,8 @@ peerexec_static_dep = declare_dependency(link_with: peerexec_static, include_dir
 
 # Programs also find a library outside of the system's own folders.
 is_system = prefix == '/usr'
-pkgconfig_variables = ['executor=${prefix}' / libexecdir / 'px_exec', 'device_helper=${prefix}' / libexecdir / 'px_device']
+pkgconfig_variables = ['executor=${prefix}' / libexecdir / 'px_exec', 'device_helper=${prefix}' / libexecdir / 'px_device',
+  'fortran=${includedir}/peerexec/peerexec.f90']
 if get_option('examples')
   pkgconfig_variables += 'examples=${prefix}' / examplesdir
 endif

@@ -31,11 +31,11 @@ packages_test="ccache libcriterion-dev iproute2 tzdata gnuplot-nox g++ make pyth
 # OpenCL implementations and their loader; a rival for peer-bench; a browser for the dashboard; a fresh Debian for the
 # packages; other linkers, and an editor of ELF files; programs that run in a virtual root; libraries that use the
 # Python executor; GNU parallel, rsync, curl and jq, for the examples of the manual; ACLs, and a file system that caches
-# attributes.
+# attributes; a compiler for the Fortran module.
 packages_check="clang libclang-rt-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
     abigail-tools pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
     mmdebstrap openssh-client nftables lld patchelf cmake git sqlite3 samtools python3-joblib python3-dask
-    python3-numpy parallel rsync curl jq acl bindfs clang-tidy binutils-gold"
+    python3-numpy parallel rsync curl jq acl bindfs clang-tidy binutils-gold gfortran"
 
 # These packages start services, so only CI installs them. Without them, the tests of ssh and Slurm are skipped.
 packages_servers="openssh-server slurmctld slurmd slurm-client munge"
