@@ -47,7 +47,7 @@ manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', '
 foreach directory, names : {
   'tutorials': ['commands', 'python', 'c', 'cpp'],
   'guides': ['builds', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
-    'long-jobs', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
+    'long-jobs', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'fault-tolerance', 'files', 'scheduling', 'security'],
   'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'options'],
