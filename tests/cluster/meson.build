@@ -113,6 +113,10 @@ if has_cpp and host_machine.cpu_family() == 'x86_64'
   test('cluster-fortran', pytest, args: files('library/test_fortran.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, peerexec_shared])
 endif
+if host_machine.cpu_family() == 'x86_64'
+  test('cluster-snapshot-hosts', pytest, args: files('library/test_snapshot_hosts.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
+    depends: [peerd, px_exec, px_program, executable('iterates', 'programs/iterates.c', dependencies: [peerexec_dep, thread_dep])])
+endif
 
 # ---- px_start () ----
 cluster_started = []

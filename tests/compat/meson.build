@@ -27,7 +27,7 @@ test('compat-options', python, protocol: 'tap', suite: 'compat', timeout: 60,
 grown_headers = []
 subdir('grown/peerexec')
 grown_layers = []
-foreach sources : [core_src, module_src, store_src, device_src, exec_src, agent_src, api_src]
+foreach sources : [core_src, module_src, store_src, device_src, exec_src, agent_src, snapshot_src, api_src]
   grown_layers += sources
 endforeach
 grown_library = shared_library('grown', grown_layers, grown_headers, link_whole: [base_lib, wire_lib, net_lib],
@@ -79,4 +79,5 @@ test('compat-together', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('together.py'), meson.project_build_root(), released_builds],
   depends: [peerd, peer_run, peer_top, px_command, px_exec, px_program, released_mains, example_modules['queens'],
             example_modules['trip'], example_modules['uts'], grown_library, peer_up,
-            executable('started', '../cluster/programs/started.c', dependencies: [peerexec_dep, thread_dep])])
+            executable('started', '../cluster/programs/started.c', dependencies: [peerexec_dep, thread_dep]),
+            executable('iterates', '../cluster/programs/iterates.c', dependencies: [peerexec_dep, thread_dep])])

@@ -229,6 +229,15 @@ def px_start(scratch):
     yield done.stdout == '24 remote\n', 'a peer of 0.4.0 runs the tasks of a program of px_start ()', done
 
 
+def snapshot_loops(scratch):
+    for release in RELEASES if os.uname().machine == 'x86_64' else ():
+        alone = () if release == FIRST else ('--cluster', 'none')
+        with Peerd(release, scratch, 'host', *alone, modules=(), env=harness.without_programs(scratch)) as old:
+            done = run(TODAY / 'tests/compat/iterates', 'loop', '--px-join', old.address, '--px-not-here')
+        reason = 'runs an older release' if release == FIRST else 'snapshot loops need release 0.5.0'
+        yield done.returncode == 5 and reason in done.stderr, f'{named(release)} is too old for snapshot loops', done
+
+
 def journals(release, scratch):
     """All peers of a release are killed at once. Those of today go on with their job."""
     def begin(build):
@@ -329,7 +338,7 @@ def main():
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
         parts = cluster, needs, programs, modules, px_main, px_main_of_0_2_0, px_main_of_0_3_0, px_main_of_0_4_0, \
-            px_start, scripts, files
+            px_start, snapshot_loops, scripts, files
         tap.run(*(part(scratch) for part in parts))
         tap.run(*(part(release, pathlib.Path(tempfile.mkdtemp(dir=scratch)))
                   for release in RELEASES[1:] for part in (journals, logs)))

@@ -5,15 +5,18 @@
     bundle        the bundle and its wheel; a worker on a Debian 11 that has only sshd
     bundle-arm64  the bundle for aarch64, under qemu
     bullseye      the unit and trace tests on Debian 11
+    loops         snapshot loops from Debian 13 on workers of Debian 11, and the other way round
     arm64         the unit and trace tests under qemu
     gcc15         an optimised build of everything, without warnings
     trixie        the README's quick start, quick check and whole check of the last commit, on a minimal Debian 13
 
 It needs root. Systems and builds take several gigabytes in BUILD_DIRECTORY/portable, and are kept for the next run."""
 
+import itertools
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import sys
 import tarfile
@@ -35,6 +38,16 @@ ENTER = '''root=$1 source=$2; shift 2; mount --bind "$root" "$root" && cd "$root
 mount --bind "$source" source && mount --rbind /dev dev && mount --rbind /sys sys && mount -t proc proc proc &&
 pivot_root . mnt && umount -l /mnt && cd /source &&
 exec env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin HOME=/root "$@"'''
+# A script that runs a program in another system, with this one's network and /tmp.
+ENTRY = '''#!/bin/sh
+exec unshare -m sh -c 'for path in /dev /proc /tmp; do mount --bind $path "$0$path" || exit; done
+exec unshare --root="$0" env -C "$PWD" "$@"' {root} {program} "$@"
+'''
+BUILD_LOOPS = '''meson setup /loops /source -Dtests=disabled -Dexamples=false -Dwerror=true -Dbuildtype=plain
+ninja -C /loops tools/peerd tools/px_exec tools/px_program.so
+flags='-D_GNU_SOURCE -O1 -Iinclude -L/loops/src -Wl,-rpath,/loops/src -lpeerexec -pthread'
+gcc tests/worlds/loops.c -o /loops/loops $flags
+g++ -std=c++17 tests/cluster/programs/snapshots.cpp -o /loops/snapshots $flags'''
 CROSS = '''[binaries]
 c = ['aarch64-linux-gnu-gcc', '--sysroot={0}', '-B{0}/usr/lib/aarch64-linux-gnu']
 cpp = ['aarch64-linux-gnu-g++', '--sysroot={0}', '-B{0}/usr/lib/aarch64-linux-gnu']
@@ -172,13 +185,42 @@ def bundle_arm64():
     yield done.returncode == 0 and done.stdout == '1\n2\n', 'it starts a worker, which runs commands', done
 
 
-def bullseye():
+def debian_with_tools(name, release):
     """The meson of Debian 11 is too old, so it gets ours."""
-    root = debian('bullseye', 'bullseye', TOOLS + LIBRARIES)
+    root = debian(name, release, TOOLS + LIBRARIES)
     shutil.copytree('/usr/lib/python3/dist-packages/mesonbuild', root / 'usr/local/bin/mesonbuild', dirs_exist_ok=True)
     shutil.copy('/usr/bin/meson', root / 'usr/local/bin')
+    return root
+
+
+def bullseye():
+    root = debian_with_tools('bullseye', 'bullseye')
     yield report(run_inside(root, ROOT, 'sh', '-c', f'{SETUP} && {TEST.format(4)}', 'sh', '/build', '/source'),
                  'the unit and trace tests pass on Debian 11')
+
+
+def write_entry(path, root, program):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(ENTRY.format(root=shlex.quote(str(root)), program=program))
+    path.chmod(0o755)
+
+
+def loops():
+    """pytest gets a directory that looks like a build, whose programs run in the two systems."""
+    roots = {'Debian 11': debian_with_tools('bullseye', 'bullseye'),
+             'Debian 13': debian_with_tools('trixie-built', 'trixie')}
+    for name, root in roots.items():
+        yield report(run_inside(root, ROOT, 'sh', '-ec', BUILD_LOOPS), f'the programs are built on {name}')
+    for submitter, worker in itertools.permutations(roots):
+        write_entry((mixed := WORK / 'mixed') / 'tools/peerd', roots[worker], '/loops/tools/peerd')
+        write_entry(mixed / 'tests/cluster/snapshots', roots[submitter], '/loops/snapshots')
+        write_entry(mixed / 'loops', roots[submitter], '/loops/loops')
+        (mixed / 'build.ninja').touch()
+        for test, *options in [('cluster/library/test_snapshots.py',),
+                               ('worlds/test_generated_loops.py', f'--loop-program={mixed}/loops')]:
+            done = run('env', 'TMPDIR=/tmp', 'pytest-3', '-q', f'--build={mixed}', ROOT / 'tests' / test, *options,
+                       cwd='/tmp', timeout_s=HOUR)
+            yield report(done, f'{test} passes from {submitter} on workers of {worker}')
 
 
 def arm64():
@@ -220,7 +262,8 @@ def trixie():
 def main():
     emulation = ['aarch64-linux-gnu-g++', 'qemu-aarch64-static']
     parts = {'bundle': (bundle, 'micromamba'), 'bundle-arm64': (bundle_arm64, 'micromamba', *emulation),
-             'bullseye': (bullseye,), 'arm64': (arm64, *emulation), 'gcc15': (gcc15, 'micromamba'), 'trixie': (trixie,)}
+             'bullseye': (bullseye,), 'loops': (loops, 'pytest-3'), 'arm64': (arm64, *emulation),
+             'gcc15': (gcc15, 'micromamba'), 'trixie': (trixie,)}
     names = sys.argv[2:] or [name for name in parts if name != 'trixie']
     if unknown := set(names) - set(parts):
         sys.exit(f'portable.py: there is no part {min(unknown)}; choose from: {" ".join(parts)}')

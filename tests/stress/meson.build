@@ -28,6 +28,10 @@ test('stress-agent', executable('stress-agent', 'agent.c', '../cluster/programs/
 test('stress-requests', executable('stress-requests', 'requests.c', dependencies: peerexec_dep), suite: 'stress',
   args: get_option('b_sanitize') == 'none' ? [] : ['40000'], timeout: 120)
 
+# ---- snapshot ----
+test('stress-team', executable('stress-team', 'team.c', include_directories: layer_inc, link_with: snapshot_lib,
+    dependencies: [base_dep, m_dep]), suite: 'stress', timeout: 120)
+
 # ---- with seeded delays; sanitizers disturb the timing by themselves ----
 if get_option('delay_points') and get_option('b_sanitize') == 'none'
   foreach run : [[stress_loop, '1'], [stress_loop, '2'], [stress_loop, '3'], [stress_pool, '3']]

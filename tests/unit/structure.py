@@ -292,6 +292,19 @@ def peerd_has_no_second_library(project):
             yield '%s is defined in peerd: a file of src that it uses needs tasks' % line.split()[-1]
 
 
+def the_module_of_loops_loads_with_glibc_2_28(project):
+    """The library ships it to hosts of other distributions. glibc keeps each function's first version."""
+    module = project.build / 'src/snapshot/px_loop.so'
+    if not module.exists():
+        return
+    libc = re.search(r'libc\.so\.6 => (\S+)', run('ldd', str(project.shared())))[1]
+    old = {name for name, minor in re.findall(r' (\w+)@+GLIBC_2\.(\d+)', run('nm', '-D', '--defined-only', libc))
+           if int(minor) <= 28}
+    for name in re.findall(r' U (\S+)', run('nm', '-D', '--undefined-only', str(module))):
+        if name not in old and name not in project.api:
+            yield 'px_loop.so needs %s, which has a version or is missing from glibc 2.28' % name
+
+
 def internal_functions_have_the_prefix(project):
     for layer in LIBRARY:
         archive = project.archive(layer)
@@ -431,7 +444,7 @@ CHECKS = [
     the_wall_clock_decides_nothing, tools_stay_in_the_locale_of_c, files_are_locked_by_one_function,
     core_needs_only_memory_and_computing, library_leaves_its_host_alone,
     library_has_no_mutable_globals, library_shows_what_px_api_marks,
-    internal_functions_have_the_prefix, peerd_has_no_second_library,
+    internal_functions_have_the_prefix, peerd_has_no_second_library, the_module_of_loops_loads_with_glibc_2_28,
 ]
 
 

@@ -44,9 +44,14 @@ def pytest_addoption(parser):
     group.addoption('--case', type=case_of, action='append', metavar='[SEED+]INTERFACE[+WORD]...',
                     help='play only this case, such as python+ssh+once+partition (repeatable)')
     group.addoption('--soak', type=minutes, metavar='MINUTES', help='play the cases of new seeds for this long')
+    group.addoption('--loop-seeds', type=seed_range, metavar='FIRST[-LAST]', default=range(40),
+                    help='the seeds of test_generated_loops.py')
+    group.addoption('--loop-program', metavar='FILE', help='a build of loops.c to use for all of them')
 
 
 def pytest_generate_tests(metafunc):
+    if 'loop_seed' in metafunc.fixturenames:
+        metafunc.parametrize('loop_seed', metafunc.config.option.loop_seeds)
     if metafunc.function.__name__ == 'test_case':
         option = metafunc.config.option
         first = int(time.time()) * 10  # four seeds for each second are more than a soak can play
