@@ -119,9 +119,9 @@ static void exceptions ()
 
 static void stops ()
 {
-    const auto squares =
-        px::for_each (0L, endless, [] (long i) { return px::stop_if (i >= 3, i * i); });
-    expect (squares == std::vector<long>{0, 1, 4, 9}, "px::stop_if () ends a map after its item");
+    const auto doubled =
+        px::for_each (0L, endless, [] (long i) { return px::stop_if (i >= 3, 2 * i); });
+    expect (doubled == std::vector<long>{0, 2, 4, 6}, "px::stop_if () ends a map after its item");
     const auto is_long = [] (const std::string &word) { return px::stop_if (word.size () > 2); };
     expect (px::map (std::vector<std::string>{"a", "bb", "ccc", "dddd"}, is_long) == "ccc" &&
                 !px::map (std::vector<std::string>{"a"}, is_long),
