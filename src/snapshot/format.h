@@ -43,7 +43,7 @@ typedef struct pxi_segment {
     uint64_t address, version;
 } pxi_segment;
 
-enum { PXI_CPU_WORDS = 5 };
+enum { PXI_CPU_WORDS = 6 };
 
 /* The regions follow this struct, and then the segments, both in ascending order. */
 typedef struct pxi_layout {
@@ -51,7 +51,7 @@ typedef struct pxi_layout {
     uint64_t clock_ns; /* the submitter's monotonic clock */
     uint64_t size_bytes, changed_bytes;
     uint64_t n_regions, n_segments;
-    uint32_t cpu[PXI_CPU_WORDS + 1]; /* snapshot/cpu.h */
+    uint32_t cpu[PXI_CPU_WORDS]; /* snapshot/cpu.h */
 } pxi_layout;
 
 typedef enum pxi_page_state { PXI_PAGE_SAME, PXI_PAGE_ZERO, PXI_PAGE_SENT } pxi_page_state;

@@ -25,6 +25,7 @@ static const struct {
     {PXI_CPU_7_EBX, 8, "BMI2"},      {PXI_CPU_7_EBX, 11, "RTM"},
     {PXI_CPU_1_ECX, 28, "AVX"},      {PXI_CPU_1_ECX, 12, "FMA"},
     {PXI_CPU_1_ECX, 22, "MOVBE"},    {PXI_CPU_EXTENDED_ECX, 16, "FMA4"},
+    {PXI_CPU_13_EAX, 1, "XSAVEC"}, /* of lazy binding */
 };
 
 bool pxi_cpu_is_unsuitable (const pxi_layout *layout, bool has_faulted, char *why, size_t size)
