@@ -70,6 +70,12 @@ static void shift (long clock, struct timespec *time, int64_t sign)
     *time = (struct timespec){ns > 0 ? ns / SECOND : 0, ns > 0 ? ns % SECOND : 0};
 }
 
+/* These clocks also count from the boot of the host, but their offsets are not known. */
+static bool is_unshifted (long clock)
+{
+    return clock == CLOCK_MONOTONIC_RAW || clock == CLOCK_BOOTTIME || clock == CLOCK_BOOTTIME_ALARM;
+}
+
 /* Make a call whose argument `index` points to `size` bytes of results, or is NULL. Later arguments are 0. */
 static long fetch (long number, const long *arguments, int index, size_t size)
 {
@@ -116,10 +122,12 @@ static long print (long stream, const struct iovec *pieces, long n)
     return (long)size;
 }
 
-/* Return false if the call has an effect, or a result that depends on the host's files. */
+/* Return false if the call has an effect, or a result that depends on the host. */
 static bool emulate (long number, const long *a, long *result)
 {
     const bool is_standard = (int)a[0] == 1 || (int)a[0] == 2;
+    if ((number == SYS_clock_gettime || number == SYS_clock_nanosleep) && is_unshifted (a[0]))
+        return false;
     switch (number) {
     case SYS_write:
         *result =

@@ -134,7 +134,8 @@ static int store_pages (const pxi_copy *copy, uint64_t address, const uint8_t *a
     return 0;
 }
 
-/* A segment that is stored in part keeps its old version, so all its newer pages are sent again. */
+/* A segment that is stored in part keeps its old version, so all its newer pages are sent again. Without a version, it
+ * must be all zeros. */
 static void take_answer (void *context, const void *answer, size_t size)
 {
     fetch *of = context;
@@ -145,6 +146,8 @@ static void take_answer (void *context, const void *answer, size_t size)
     of->error = store_pages (of->copy, held->address, answer, size);
     if (!of->error)
         held->version = of->wanted[of->answered].version;
+    else if (!held->version)
+        erase (of->copy, held->address, PXI_SEGMENT);
 }
 
 static bool open_file (pxi_copy *copy)

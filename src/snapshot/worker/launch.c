@@ -14,6 +14,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -21,7 +22,7 @@
 
 #define USER_SPACE_END UINT64_C (0x7ffffffff000)
 #define NAME "px_sandbox"
-enum { CODE_SIZE = 128, FIXED_STEPS = 7 };
+enum { CODE_SIZE = 128, FIXED_STEPS = 8 };
 
 /* A system call. The last step has the number -1, and calls a function: two arguments, 0, its stack, its address. */
 typedef struct step {
@@ -52,6 +53,7 @@ typedef struct loader {
     Elf64_Ehdr header;
     Elf64_Phdr segments[2];
     char name[16];
+    struct rlimit core_limit; /* zeros: a core dump would leave the snapshot on this host */
     char code[CODE_SIZE];
     step steps[]; /* followed by a pxi_sandbox_start */
 } loader;
@@ -90,6 +92,8 @@ static loader *make_loader (const pxi_copy *copy, size_t *size)
     step *next = file->steps;
     *next++ = (step){SYS_prctl, {PR_SET_PDEATHSIG, SIGKILL}};
     *next++ = (step){SYS_prctl, {PR_SET_NAME, PXI_SANDBOX_BEGIN + offsetof (loader, name)}};
+    *next++ =
+        (step){SYS_setrlimit, {RLIMIT_CORE, PXI_SANDBOX_BEGIN + offsetof (loader, core_limit)}};
     *next++ = (step){SYS_munmap, {0, PXI_SANDBOX_BEGIN}};
     *next++ = (step){SYS_munmap, {PXI_SANDBOX_STACK, USER_SPACE_END - PXI_SANDBOX_STACK}};
     *next++ = (step){SYS_mmap,

@@ -22,6 +22,8 @@ from harness import descendants_of, read_each, run, wait_for
 ALL_REMOTE, NONE_REMOTE = '64 remote\n', '0 remote\n'
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 MIB, PAGE = 1 << 20, 4096
+AS_NOBODY = 'setpriv', '--reuid=nobody', '--regid=nogroup', '--clear-groups'
+MAY_CHANGE_USERS = [f'--{kind}-caps=-all,+setuid,+setgid,+kill' for kind in ('inh', 'ambient')]
 Z85 = '0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-:+=^!/*?&<>()[]{}@%$#'
 
 
@@ -35,7 +37,7 @@ class Worker(harness.Peerd):
         (home := cluster.scratch / f'{name}.home').mkdir()
         home.chmod(0o777)
         key = shutil.copy(cluster.key, home)
-        if prefix:
+        if prefix[:len(AS_NOBODY)] == AS_NOBODY:
             shutil.chown(key, 'nobody')
         super().__init__(cluster.build, home, name, '--key', key, '--listen', f'tcp://{self.interface.address}:*',
                          *cluster.joining('--'), *options, host=host, modules=(), cwd='/',
@@ -159,6 +161,15 @@ def test_a_cpu_without_an_instruction_is_not_used(cluster):
     assert (output, code) == (ALL_REMOTE, 0), warnings
 
 
+def test_items_never_see_the_uptime_of_the_worker(cluster):
+    prefix = 'unshare', '--time', '--monotonic=99999', '--boottime=77777', '--kill-child'
+    if run(*prefix, 'true').returncode:
+        pytest.skip('no time namespaces')
+    cluster.add(prefix=prefix)
+    _, warnings, code = cluster.run('clocks')
+    assert re.fullmatch('clock 0\nclock 1\n.*makes a system call.*\nclock 2\n', warnings) and code == 0, warnings
+
+
 def test_missing_hosts_end_the_program(cluster):
     output, warnings, code = cluster.run('loop', options=('--px-not-here', '--px-want', 1))
     assert (output, code) == ('', 5) and warnings, warnings
@@ -225,6 +236,8 @@ def test_nothing_remains_after_the_program(cluster, ending):
     wait_for(worker.sandboxes)
     child, = named(program.pid, 'px_snapshot')
     assert worker.copies()
+    limits = pathlib.Path(f'/proc/{worker.sandboxes()[0]}/limits').read_text()
+    assert re.search('core file size +0 +0 ', limits)
     if ending != 'killed in a loop':
         worker.open()
         assert output_until_it_waits(program) == ALL_REMOTE
@@ -233,10 +246,6 @@ def test_nothing_remains_after_the_program(cluster, ending):
     assert finish(program)[2] == (0 if ending == 'returns' else -signal.SIGKILL)
     wait_for(lambda: not worker.sandboxes() and not worker.copies() and child not in harness.marked())
     assert worker.process.poll() is None
-
-
-AS_NOBODY = 'setpriv', '--reuid=nobody', '--regid=nogroup', '--clear-groups'
-MAY_CHANGE_USERS = [f'--{kind}-caps=-all,+setuid,+setgid,+kill' for kind in ('inh', 'ambient')]
 
 
 @pytest.mark.parametrize('options', [(), ('--confine',), ('--confine', '--task-user', 'daemon')], ids=' '.join)

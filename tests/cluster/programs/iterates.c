@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/utsname.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <peerexec/peerexec.h>
@@ -133,6 +134,30 @@ static void exit_in_item (void)
     px_parallel_for (0, ITEMS, exit_item, NULL);
 }
 
+typedef struct reading {
+    clockid_t clock;
+    struct timespec time;
+} reading;
+
+static void read_clock (size_t i, void *context)
+{
+    const reading *began = context;
+    struct timespec now;
+    need (!clock_gettime (began->clock, &now));
+    need (now.tv_sec >= began->time.tv_sec && now.tv_sec < began->time.tv_sec + 3600);
+}
+
+static void clocks (void)
+{
+    static const clockid_t all[] = {CLOCK_MONOTONIC, CLOCK_REALTIME, CLOCK_BOOTTIME};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        reading began = {.clock = all[i]};
+        clock_gettime (began.clock, &began.time);
+        px_parallel_for (0, ITEMS, read_clock, &began);
+        fprintf (stderr, "clock %zu\n", i);
+    }
+}
+
 static void fork_and (void (*step) (void))
 {
     int status;
@@ -206,7 +231,7 @@ static const struct {
     void (*run) (void);
 } steps[] = {STEP (loop) STEP (large) STEP (touch) STEP (wait_for_line) STEP (secrets)
                  STEP (exit_in_item) STEP (fork_and_loop) STEP (fork_and_exit) STEP (threads)
-                     STEP (map) STEP (reduce) STEP (hold)};
+                     STEP (map) STEP (reduce) STEP (hold) STEP (clocks)};
 
 int main (int argc, char **argv)
 {
