@@ -248,6 +248,6 @@ Test (loop, the_c_calls_check_their_arguments)
 Test (loop, only_mapped_memory_can_be_excluded)
 {
     cr_assert (px_snapshot_exclude (NULL, 0) == PX_OK);
-    cr_assert (px_snapshot_exclude (NULL, 1) == PX_EINVAL);
+    cr_assert (px_snapshot_exclude ((void *)5000, 1) == PX_EINVAL);
     cr_assert (px_snapshot_exclude ("text", SIZE_MAX) == PX_EINVAL);
 }

@@ -55,7 +55,8 @@ static px_err fetch_layout (pxi_copy *copy, px_task *task, uint64_t snapshot)
     if (!kept)
         return px_task_cannot (task, "out of memory");
     free (copy->layout);
-    copy->layout = memcpy (kept, layout, size);
+    memcpy (kept, layout, size);
+    copy->layout = kept;
     clock_gettime (CLOCK_MONOTONIC, &now);
     copy->clock_offset_ns = (int64_t)layout->clock_ns - (now.tv_sec * 1000000000 + now.tv_nsec);
     return PX_OK;
