@@ -216,6 +216,7 @@ typedef struct px_global_def {
 typedef struct px_scratch_def {
     uint64_t mark[2];
     const volatile void *address;
+    size_t size;
 } px_scratch_def;
 #if __has_attribute(retain) /* also with the linker's --gc-sections */
 #define PX_SCRATCH_RETAINED() __attribute__ ((used, retain))
@@ -227,14 +228,15 @@ typedef struct px_scratch_def {
 
 /** Declare that a global or static variable does not affect results, because it is a cache, a buffer or a statistic.
  *  Write `PX_SCRATCH (variable);` after the variable's definition, at file scope or in its function. The program then
- *  does not warn if remote tasks change the variable, or if its value differs between hosts.
+ *  does not warn if remote tasks change the variable, or if its value differs between hosts. The items of parallel
+ *  loops (loop.h) may change it, too.
  *  Since:     0.5 */
 #define PX_SCRATCH(variable) PX_SCRATCH_NUMBERED (variable, __COUNTER__)
 #define PX_SCRATCH_NUMBERED(variable, number) PX_SCRATCH_PARTS (variable, number)
 #define PX_SCRATCH_PARTS(variable, number)                                                         \
     PX_SCRATCH_RETAINED ()                                                                         \
-    static px_scratch_def px_scratch_def_##number = {{PX_SCRATCH_MARK_0, PX_SCRATCH_MARK_1},       \
-                                                     &(variable)}
+    static px_scratch_def px_scratch_def_##number = {                                              \
+        {PX_SCRATCH_MARK_0, PX_SCRATCH_MARK_1}, &(variable), sizeof (variable)}
 
 #ifdef __cplusplus
 }

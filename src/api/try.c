@@ -320,6 +320,7 @@ static void list_causes (tried_program *trial)
               trial->with);
     bool has_globals = list (trial, "globals", "", "");
     has_globals |= list (trial, PXI_FINDINGS_VARIABLES, "", "");
+    list (trial, "loop", "", "");
     if (list (trial, "crash", "other peers crash: ", "") && !has_globals &&
         has_note (trial, "\tsignal 11 "))
         printf ("%s", pointer);

@@ -3,6 +3,7 @@
  * be called at that time, not even a sanitizer's. */
 #include "base/affinity.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 
@@ -47,6 +48,13 @@ pxi_affinity pxi_affinity_now (void)
     return now;
 }
 
+/* Only an OpenMP runtime pins a thread behind the program's back. */
+static bool may_be_bound (void)
+{
+    return getenv ("OMP_PROC_BIND") || getenv ("OMP_PLACES") || getenv ("GOMP_CPU_AFFINITY") ||
+           getenv ("KMP_AFFINITY");
+}
+
 /* A thread with other CPUs than at the start was moved on purpose, for example by `taskset -p`. The kernel keeps any
  * affinity within the cpuset. */
 pxi_affinity pxi_affinity_widen (void)
@@ -55,7 +63,7 @@ pxi_affinity pxi_affinity_widen (void)
     pxi_affinity both;
     pxi_affinity_recorded ();
     CPU_AND_S (sizeof both, both.sets, before.sets, at_start.sets);
-    if (memcmp (&both, &before, sizeof both) == 0)
+    if (may_be_bound () && memcmp (&both, &before, sizeof both) == 0)
         pxi_affinity_restore (&at_start);
     return before;
 }

@@ -1,8 +1,8 @@
 /* The CPUs that the process was given, as opposed to those of one thread.
  *
  * Linux has an affinity only for threads, and new threads and processes inherit it from their creator. An OpenMP
- * runtime with OMP_PROC_BIND, or the application, may pin the thread that opens a peer. That must not confine the peer,
- * but taskset must. So the affinity is recorded when the library is loaded, before any constructor runs. */
+ * runtime with OMP_PROC_BIND pins the thread that opens a peer. That must not confine the peer, but taskset and the
+ * application's own choice must. So the affinity is recorded when the library is loaded, before any constructor. */
 #ifndef PXI_BASE_AFFINITY_H
 #define PXI_BASE_AFFINITY_H
 
@@ -17,7 +17,7 @@ typedef struct pxi_affinity {
 
 /* Return the affinity of the calling thread. */
 pxi_affinity pxi_affinity_now (void);
-/* If the calling thread has only some of the process's CPUs, give it all of them. Return what it had. */
+/* If OpenMP may have pinned the calling thread, give it all of the process's CPUs. Return what it had. */
 pxi_affinity pxi_affinity_widen (void);
 /* Give the calling thread the affinity that it had. */
 void pxi_affinity_restore (const pxi_affinity *before);

@@ -3,6 +3,8 @@
  * The set belongs to the process, as its memory does, and is itself excluded from snapshots and core dumps. */
 #include "base/secrets.h"
 
+#include <fnmatch.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdint.h>
@@ -72,4 +74,27 @@ void pxi_secrets_omit (void *to, const void *from, size_t size)
                 memset ((char *)to + near, 0, WORD);
         }
     }
+}
+
+/* A URL may have a password between its user and its host. */
+bool pxi_variable_is_secret (const char *variable)
+{
+    for (const char *at = variable; (at = strstr (at, "://"));) {
+        at += strlen ("://");
+        const char *host = memchr (at, '@', strcspn (at, "/ "));
+        if (host && memchr (at, ':', (size_t)(host - at)))
+            return true;
+    }
+    /* One extended pattern is much slower, which each call of peer-cc would pay for all its variables. */
+    static const char *const patterns[] = {
+        "*SECRET*", "*PASSWORD*", "*PASSWD*", "*PASSPHRASE*", "*CREDENTIAL*", "*TOKEN", "*TOKEN_*",
+        "*KEY",     "*KEY_*",     "PASS",     "*_PASS",       "PAT",          "*_PAT",  "AUTH",
+        "*_AUTH",   "*_PWD",      NULL};
+    char name[NAME_MAX + 1];
+    const size_t size = strcspn (variable, "=");
+    *(char *)mempcpy (name, variable, size < NAME_MAX ? size : NAME_MAX) = '\0';
+    const char *const *pattern = patterns;
+    while (*pattern && fnmatch (*pattern, name, FNM_CASEFOLD) != 0)
+        pattern++;
+    return *pattern != NULL;
 }

@@ -13,4 +13,7 @@ bool pxi_secrets_are_known (void);
  * lock. */
 void pxi_secrets_omit (void *to, const void *from, size_t size);
 
+/* Return whether an environment variable, NAME=VALUE, looks like a secret. This is a guess. */
+bool pxi_variable_is_secret (const char *variable);
+
 #endif

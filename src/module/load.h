@@ -71,6 +71,7 @@ typedef struct pxi_module {
     struct pxi_effects *effects; /* of its tasks, if it is compiled into this program; else NULL */
     /* These are only for the module of parallel loops, which is a part of the library. */
     bool is_builtin;
+    char builtin_name[PX_NAME_SIZE_MAX + 1];
     struct pxi_master *master; /* snapshot/master.h; NULL = this peer has submitted no loop */
     /* Receives the questions of its jobs instead of the application, in the loop's thread. False: it is refused. */
     bool (*take_question) (struct px_question *question);

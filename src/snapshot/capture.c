@@ -157,6 +157,9 @@ typedef struct cloning {
 static void *clone_process (void *argument)
 {
     cloning *of = argument;
+    pxi_withheld withheld;
+    pxi_withhold_find (&withheld);
+    of->scan.withheld = &withheld;
     of->obstacle = pxi_snapshot_plan_init (&of->capture->plan, of->loop);
     const long child = of->obstacle ? -1 : syscall (SYS_clone, 0L, NULL, NULL, NULL, 0L);
     if (child == 0)
@@ -182,8 +185,8 @@ static int start_child (cloning *of)
     pxi_standard_fill ();
     if (socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return errno;
-    of->scan =
-        (pxi_scan){ends[1], capture->versions, capture->number + 1, getpid (), &capture->plan};
+    of->scan = (pxi_scan){ends[1],   capture->versions, capture->number + 1,
+                          getpid (), &capture->plan,    NULL};
     int error = pxi_background_start (&thread, clone_process, of);
     if (!error)
         pthread_join (thread, NULL);

@@ -189,6 +189,11 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
         pxi_print (to, "returns a pointer to memory that it has allocated");
         return "Allocate that memory before the loop, and declare it as an output";
     case PXI_STOP_EXCLUDED:
+        if (stop->number == PXI_REGION_WITHHELD) {
+            pxi_print (to, "reads the environment variable %.*s, which looks like a secret",
+                       NAME_SIZE, stop->path);
+            return "To send it, read it before the loop";
+        }
         pxi_print (to, "uses %s memory at 0x%" PRIx64 ", which is not in the snapshot",
                    stop->number == PXI_REGION_SHARED ? "shared" : "excluded", stop->address);
         return "Copy that data to ordinary memory before the loop";

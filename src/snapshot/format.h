@@ -31,7 +31,7 @@ typedef struct pxi_snapshot_question {
     uint64_t version; /* of the segment that the worker has; 0 = none */
 } pxi_snapshot_question;
 
-enum { PXI_REGION_EXCLUDED = 8, PXI_REGION_SHARED = 16 };
+enum { PXI_REGION_EXCLUDED = 8, PXI_REGION_SHARED = 16, PXI_REGION_WITHHELD = 32 };
 
 typedef struct pxi_region {
     uint64_t begin, end;
@@ -110,10 +110,10 @@ static inline uint64_t pxi_chunk_note_size (uint32_t kind, uint64_t size)
 }
 
 typedef enum pxi_stop_kind {
-    PXI_STOP_WRITE,    /* to `address`, which is no output */
-    PXI_STOP_FREE,     /* of memory at `address` that existed before the loop */
-    PXI_STOP_POINTER,  /* to new memory, in the output at `address` */
-    PXI_STOP_EXCLUDED, /* use of `address`, whose region has the flags `number` */
+    PXI_STOP_WRITE,   /* to `address`, which is no output */
+    PXI_STOP_FREE,    /* of memory at `address` that existed before the loop */
+    PXI_STOP_POINTER, /* to new memory, in the output at `address` */
+    PXI_STOP_EXCLUDED, /* use of `address`, whose region has the flags `number`; `path` names a variable */
     PXI_STOP_CALL,  /* system call `number`, with the first argument `address`, and maybe a path */
     PXI_STOP_CRASH, /* signal `number` at `address` */
 } pxi_stop_kind;

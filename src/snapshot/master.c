@@ -110,7 +110,8 @@ static double declared_bytes (const void *input, size_t size)
     return size == sizeof (pxi_loop_chunk) ? ((const pxi_loop_chunk *)input)->result_bytes : 0;
 }
 
-/* It has the tasks and the digest of the shared object, so that other hosts take that for it. */
+/* The module has the tasks and the key of the shared object, so that other hosts take that for it. Tuning profiles go
+ * by its name and digest, so these are the program's. */
 px_err pxi_master_module (pxi_module **module_p, char *why)
 {
     static const px_task_def chunk = {"chunk", run_chunk}, root = {"loops", run_root};
@@ -128,9 +129,16 @@ px_err pxi_master_module (pxi_module **module_p, char *why)
                                       .costs_end = costs + 1};
     const px_err err =
         pxi_module_builtin (&def, pxi_worker_module, pxi_worker_module_size, module_p, why);
-    if (err == PX_OK)
-        (*module_p)->take_question = pxi_capture_ask;
-    return err;
+    if (err != PX_OK)
+        return err;
+    pxi_module *module = *module_p;
+    module->take_question = pxi_capture_ask;
+    module->name = module->builtin_name;
+    pxi_format (module->builtin_name, sizeof module->builtin_name, "%.25s-loops",
+                program_invocation_short_name);
+    for (char *at = module->builtin_name; *at; at++)
+        *at = pxi_name_is_valid ((char[]){*at, 0}) ? *at : '_';
+    return PX_OK;
 }
 
 /* ---- the job ---------------------------------------------------------------------------------- */
@@ -138,6 +146,7 @@ px_err pxi_master_module (pxi_module **module_p, char *why)
 static bool open_master (pxi_master *master, pxi_module *module)
 {
     pxi_standard_fill ();
+    pxi_digest_file ("/proc/self/exe", &module->digest);
     module->file.fd = pxi_descriptor_memory ("peerexec-loop");
     return module->file.fd >= 0 &&
            pxi_file_write (module->file.fd, pxi_worker_module, pxi_worker_module_size) &&
@@ -150,6 +159,7 @@ static px_err start (px_peer *peer, pxi_module *module, char *why)
 {
     const px_point_number rest = {PXI_SPEC_REST, PXI_SPEC_REST_ALWAYS};
     px_job_options options = PX_JOB_OPTIONS_INIT;
+    char task[PX_TASK_NAME_SIZE];
     pxi_master *master = module->master = calloc (1, sizeof *master);
     if (!master)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
@@ -161,7 +171,8 @@ static px_err start (px_peer *peer, pxi_module *module, char *why)
     options.n_numbers = 1;
     options.question_context = master->capture;
     options.why = why;
-    px_err err = px_job_submit (peer, PXI_LOOP_MODULE ".loops", NULL, 0, &options, &master->job);
+    pxi_format (task, sizeof task, "%s.loops", module->name);
+    px_err err = px_job_submit (peer, task, NULL, 0, &options, &master->job);
     if (err == PX_OK && (err = px_job_fd (master->job, &master->job_fd)) != PX_OK) {
         pxi_fail (err, why, "cannot watch its job: %s", strerror (errno));
         px_job_free (&master->job);

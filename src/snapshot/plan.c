@@ -68,6 +68,18 @@ static void ignore_links (planning *to, const struct dl_phdr_info *object, const
         to->plan->save_area_size = find_save_area_size (resolver);
 }
 
+/* PX_SCRATCH () leaves a record among the initialized data. */
+static void ignore_scratch (planning *to, uintptr_t begin, size_t size)
+{
+    const uintptr_t step = _Alignof(px_scratch_def);
+    for (uintptr_t at = (begin + step - 1) / step * step;
+         at + sizeof (px_scratch_def) <= begin + size; at += step) {
+        const px_scratch_def *def = (const px_scratch_def *)at;
+        if (def->mark[0] == PX_SCRATCH_MARK_0 && def->mark[1] == PX_SCRATCH_MARK_1)
+            ignore (to, (uintptr_t)def->address, def->size);
+    }
+}
+
 /* The dynamic linker and the unwinder keep caches and locks in their data. */
 static int ignore_object (struct dl_phdr_info *object, size_t size, void *context)
 {
@@ -77,6 +89,8 @@ static int ignore_object (struct dl_phdr_info *object, size_t size, void *contex
          at++) {
         if (at->p_type == PT_LOAD && (at->p_flags & PF_W) && is_runtime)
             ignore (context, object->dlpi_addr + at->p_vaddr, at->p_memsz);
+        else if (at->p_type == PT_LOAD && (at->p_flags & PF_W))
+            ignore_scratch (context, object->dlpi_addr + at->p_vaddr, at->p_filesz);
         if (at->p_type == PT_DYNAMIC)
             ignore_links (context, object, (const Elf64_Dyn *)(object->dlpi_addr + at->p_vaddr));
     }
@@ -98,6 +112,8 @@ static void ignore_thread (planning *to)
     pthread_attr_getstack (&attributes, &stack, &size);
     pthread_attr_destroy (&attributes);
     ignore (to, (uintptr_t)stack, size);
+    to->plan->own_stack =
+        (pxi_extent){(uintptr_t)stack, (uintptr_t)&attributes & -(uintptr_t)PXI_PAGE};
     const size_t *table = ((const size_t *const *)pthread_self ())[1] - ENTRY_WORDS;
     ignore (to, (uintptr_t)table, (table[0] + 2) * ENTRY_WORDS * sizeof *table);
 }

@@ -17,6 +17,7 @@ typedef struct pxi_snapshot_plan {
     const pxi_loop *loop;
     pxi_extent *ignored; /* memory whose changes do not matter */
     size_t n_ignored;
+    pxi_extent own_stack; /* on which the snapshot is taken and scanned; no part of it */
     pxi_patch patches[PXI_PATCHES_MAX];
     size_t n_patches;
     uintptr_t save_area_size; /* address of the dynamic linker's variable; 0 = it has none */

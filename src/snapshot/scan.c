@@ -25,6 +25,7 @@
 enum { FD_SOCKET, FD_VERSIONS, FD_FIRST_CLOSED };
 enum { MAPPINGS_MAX = 1 << 18, LAYOUT_SIZE_MAX = 32 << 20, LINE_SIZE = 2 * PXI_PAGE };
 enum { ANONYMOUS = 256 }; /* among the flags of a mapping: pages that are absent are zeros */
+#define HELD_PLACE ((off_t)1 << 39) /* of the pxi_held in the table, after all segments */
 enum { ORPHAN_CHECK_MS = 1000 };
 
 /* The entry of a segment in the table, which has a page to itself so that a write is atomic. */
@@ -36,6 +37,8 @@ typedef struct versions {
 /* The child's own memory, which is no part of the snapshot. */
 typedef struct scanner {
     pxi_scan scan;
+    pxi_withheld withheld;
+    pxi_held held;
     int page_map;
     size_t n_mappings;
     pxi_region mappings[MAPPINGS_MAX];
@@ -52,6 +55,11 @@ static void need (bool is_done)
         _exit (1);
 }
 
+static bool is_within (uintptr_t address, pxi_extent extent)
+{
+    return address >= extent.begin && address < extent.end;
+}
+
 /* ---- mappings --------------------------------------------------------------------------------- */
 
 /* A line such as "7f01-7f02 rw-p 00000000 00:00 0  [heap]" begins a mapping, and a list of flags ends it. */
@@ -60,7 +68,8 @@ static void read_line (scanner *self, char *line)
     pxi_region *mapping = &self->mappings[self->n_mappings];
     if (!strncmp (line, "VmFlags:", strlen ("VmFlags:"))) {
         if (strstr (line, " dd") || strstr (line, " wf") || strstr (line, " io"))
-            mapping->flags = PXI_REGION_EXCLUDED;
+            mapping->flags = is_within (mapping->begin, self->withheld.traps) ? PXI_REGION_WITHHELD
+                                                                              : PXI_REGION_EXCLUDED;
         self->n_mappings += mapping->flags && (int64_t)mapping->begin > 0;
         need (self->n_mappings < MAPPINGS_MAX);
     } else if (!(*line >= 'A' && *line <= 'Z')) {
@@ -133,7 +142,8 @@ static void sum_pages (scanner *self, uint64_t begin, uint64_t end, bool is_anon
                                                 (ssize_t)(n * sizeof *states);
     for (size_t i = 0; i < n; i++) {
         const uint8_t *page = (const uint8_t *)(begin + i * PXI_PAGE);
-        const bool is_zero = (has_states && !(states[i] & present_or_swapped)) ||
+        const bool is_zero = is_within ((uintptr_t)page, self->scan.plan->own_stack) ||
+                             (has_states && !(states[i] & present_or_swapped)) ||
                              (!page[0] && !memcmp (page, page + 1, PXI_PAGE - 1));
         pages[i] = is_zero ? NULL : page;
     }
@@ -143,6 +153,13 @@ static void sum_pages (scanner *self, uint64_t begin, uint64_t end, bool is_anon
 static pxi_segment *segments_of (scanner *self)
 {
     return (pxi_segment *)(void *)(self->regions + self->layout.n_regions);
+}
+
+/* The table records a hold before it records the page as searched. */
+static void save_held (const scanner *self)
+{
+    need (!self->held.values[0] ||
+          pxi_file_write_at (FD_VERSIONS, &self->held, sizeof self->held, HELD_PLACE));
 }
 
 static void end_segment (scanner *self, uint64_t segment)
@@ -157,11 +174,16 @@ static void end_segment (scanner *self, uint64_t segment)
             entry.sums[i] = self->sums[i];
             entry.changed_in[i] = (uint32_t)self->scan.number;
             n_changed++;
+            if (entry.sums[i])
+                pxi_withhold_search (&self->withheld, (const void *)(segment + i * PXI_PAGE),
+                                     &self->held);
         }
         n_filled += entry.sums[i] != 0;
         version = pxi_max (version, entry.changed_in[i]);
     }
     memset (self->sums, 0, sizeof self->sums);
+    if (n_changed)
+        save_held (self);
     need (!n_changed || pxi_file_write_at (FD_VERSIONS, &entry, sizeof entry, place_of (segment)));
     pxi_segment *next = segments_of (self) + layout->n_segments;
     need ((char *)(next + 1) <= (char *)(self + 1));
@@ -170,9 +192,21 @@ static void end_segment (scanner *self, uint64_t segment)
     layout->size_bytes += n_filled * PXI_PAGE;
 }
 
+/* All earlier segments have been searched. The main stack has to be searched before its pages are summed. */
+static void erase_variables (scanner *self, const pxi_region *stack)
+{
+    for (uintptr_t page = stack->begin; page < stack->end; page += PXI_PAGE)
+        pxi_withhold_search (&self->withheld, (const void *)page, &self->held);
+    save_held (self);
+    pxi_withhold_erase (&self->withheld, &self->held);
+}
+
 static void scan_all (scanner *self)
 {
     uint64_t segment = 0;
+    self->withheld = *self->scan.withheld;
+    need (pxi_withhold_redirect (&self->withheld) &&
+          pxi_file_read_at (FD_VERSIONS, &self->held, sizeof self->held, HELD_PLACE) >= 0);
     read_mappings (self);
     list_regions (self);
     self->page_map = open ("/proc/self/pagemap", O_RDONLY);
@@ -181,6 +215,9 @@ static void scan_all (scanner *self)
              begin = end) {
             if (begin - segment >= PXI_SEGMENT)
                 end_segment (self, segment);
+            if (begin == at->begin &&
+                is_within (self->withheld.all_values.begin, (pxi_extent){at->begin, at->end}))
+                erase_variables (self, at);
             segment = begin - begin % PXI_SEGMENT;
             end = pxi_min (segment + PXI_SEGMENT, at->end);
             sum_pages (self, begin, end, at->flags & ANONYMOUS);

@@ -6,6 +6,7 @@
 
 #include "snapshot/format.h"
 #include "snapshot/plan.h"
+#include "snapshot/withhold.h"
 
 typedef struct pxi_scan {
     int socket; /* receives a pxi_snapshot_question; sends the answer's size in 8 bytes, and the answer */
@@ -13,6 +14,7 @@ typedef struct pxi_scan {
     uint64_t number;
     pid_t parent;
     const pxi_snapshot_plan *plan;
+    const pxi_withheld *withheld;
 } pxi_scan;
 
 /* Answer questions until the parent is gone. Other threads may have held any lock, so this uses none. */

@@ -108,7 +108,7 @@ endif
 # ---- snapshot loops ----
 if has_cpp and host_machine.cpu_family() == 'x86_64'
   test('cluster-snapshots', pytest, args: files('library/test_snapshots.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
-    depends: [peerd, px_exec, executable('snapshots', 'programs/snapshots.cpp', dependencies: [peerexec_dep, thread_dep],
+    depends: [peerd, px_exec, px_program, executable('snapshots', 'programs/snapshots.cpp', dependencies: [peerexec_dep, thread_dep],
       override_options: 'optimization=1')])
   test('cluster-fortran', pytest, args: files('library/test_fortran.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, peerexec_shared])

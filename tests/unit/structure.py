@@ -51,6 +51,7 @@ HOST_ALLOWED = {
     ('store', 'profile_files.c.o'): {'getenv'},  # only if the application asks for the user's profiles
     ('api', 'tuning_channel.c.o'): {'secure_getenv'},  # whether peer-tune has started this process
     ('base', 'capacity.c.o'): {'getenv'},  # the GPUs and the Slurm allocation that this process was given
+    ('base', 'affinity.c.o'): {'getenv'},  # whether OpenMP pins threads
     ('base', 'compat.c.o'): {'strerror_l'},  # with the C locale
     ('exec', 'guard.c.o'): {'_exit'},  # a child that a task has forked
     ('snapshot', 'scan.c.o'): {'_exit'},  # the child that holds a snapshot

@@ -16,6 +16,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "base/secrets.h"
 #include "commands/protocol/paths.h"
 #include "commands/protocol/programs.h"
 #include "cli/output.h"
@@ -229,7 +230,7 @@ static void take_ambient (origin *to)
         if (variable_describes_host (*variable) ||
             variables_get (to->environment.all, *variable, (size_t)size))
             continue;
-        if (!variable_is_secret (*variable)) {
+        if (!pxi_variable_is_secret (*variable)) {
             variables_put (&to->ambient, *variable);
             continue;
         }

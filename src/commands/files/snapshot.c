@@ -14,6 +14,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "base/secrets.h"
 #include "commands/files/commit.h"
 #include "commands/files/rules.h"
 
@@ -193,7 +194,7 @@ static void take_searched (snapshot *to)
     for (size_t i = 0; i < job->environment.n; i++) {
         pxi_format (list, sizeof list, "%s", job->environment.all[i]);
         for (char *rest = list, *part; (part = strsep (&rest, "=:"));) {
-            if (*part == '/' && part[1] != '/' && !variable_is_secret (job->environment.all[i]))
+            if (*part == '/' && part[1] != '/' && !pxi_variable_is_secret (job->environment.all[i]))
                 facts_add_path (&to->facts, part);
         }
     }

@@ -45,26 +45,6 @@ bool variable_is_location (const char *variable)
            variable_is_of_host (variable);
 }
 
-/* A URL may have a password between its user and its host. */
-bool variable_is_secret (const char *variable)
-{
-    for (const char *at = variable; (at = strstr (at, "://"));) {
-        at += strlen ("://");
-        const char *host = memchr (at, '@', strcspn (at, "/ "));
-        if (host && memchr (at, ':', (size_t)(host - at)))
-            return true;
-    }
-    /* One extended pattern is much slower, which each call of peer-cc would pay for all its variables. */
-    static const char *const names[] = {
-        "*SECRET*", "*PASSWORD*", "*PASSWD*", "*PASSPHRASE*", "*CREDENTIAL*", "*TOKEN", "*TOKEN_*",
-        "*KEY",     "*KEY_*",     "PASS",     "*_PASS",       "PAT",          "*_PAT",  "AUTH",
-        "*_AUTH",   "*_PWD",      NULL};
-    const char *const *name = names;
-    while (*name && !matches (variable, *name))
-        name++;
-    return *name != NULL;
-}
-
 /* Return true if there was none of this name. */
 static bool take (variables *to, char *taken)
 {

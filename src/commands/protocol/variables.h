@@ -25,8 +25,6 @@ bool variable_is_of_host (const char *variable);
 bool variable_describes_host (const char *variable);
 /* Return true for one that says where the user's files are, as HOME does. It is wrong outside a virtual root. */
 bool variable_is_location (const char *variable);
-/* Return true if its name or its value looks like a secret. */
-bool variable_is_secret (const char *variable);
 /* Return the value of the variable whose name has `size` bytes; NULL = it is not set. */
 const char *variables_get (char *const *all, const char *name, size_t size);
 /* Return the body of a function that bash has exported; NULL = there is none of this name. */

@@ -131,6 +131,8 @@ static __attribute__ ((noinline)) void crash (int signal, uintptr_t address, voi
         stop.kind = PXI_STOP_EXCLUDED;
         stop.number = (uint32_t)region->flags;
     }
+    if (region && region->flags == PXI_REGION_WITHHELD)
+        memcpy (stop.path, (const char *)region->begin - PXI_PAGE, sizeof stop.path);
     pxi_sandbox_stop (&stop, context);
 }
 

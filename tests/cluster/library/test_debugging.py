@@ -96,9 +96,11 @@ def counts_of(program, cpus, *options, **variables):
 
 
 @pytest.mark.parametrize('place', ['threads', 'processes'])
-def test_a_pinned_main_thread_does_not_confine_the_slots(build, cpus, place):
-    assert counts_of(build / 'tests/cluster/pinned', cpus, *PLACES[place]) == (1, 2, 2)
-    assert counts_of(build / 'tests/cluster/pinned', cpus[1:], *PLACES[place]) == (1, 1, 1)
+def test_only_the_program_and_taskset_confine_the_slots(build, cpus, place):
+    program = build / 'tests/cluster/pinned'
+    assert counts_of(program, cpus, *PLACES[place]) == (1, 1, 1)
+    assert counts_of(program, cpus, *PLACES[place], OMP_PLACES='cores') == (1, 2, 2)
+    assert counts_of(program, cpus[1:], *PLACES[place], OMP_PLACES='cores') == (1, 1, 1)
 
 
 @pytest.mark.parametrize('libraries', [('-lgomp', '-lpeerexec'), ('-lpeerexec', '-lgomp')])

@@ -4,10 +4,12 @@ import re
 
 import pytest
 
-from harness import run, workers
+from harness import ENVIRONMENT, run, workers
 
 ITEMS = 40
-REMOTE = ['objects', 'allocations', 'rows', 'containers', 'scratch', 'text', 'nested', 'modes', 'reductions', 'steps']
+VARIABLES = {**ENVIRONMENT, 'API_TOKEN': '4711'}
+REMOTE = ['objects', 'allocations', 'rows', 'containers', 'scratch', 'text', 'nested', 'modes', 'reductions', 'steps',
+          'declared', 'held_secret', 'unread_secret']
 STOPS = {
     'counter': r"item \d+ changes the variable 'hits', in the loop's body at snapshots\+0x",
     'local': "changes a local variable of the loop's caller",
@@ -19,6 +21,7 @@ STOPS = {
     'log_file': "uses the file '.*/items.log'",
     'shared': 'uses shared memory',
     'excluded': 'uses excluded memory',
+    'secret': 'reads the environment variable API_TOKEN',
     'thread': 'calls std::thread::.*, which makes a system call',
     'pointer': 'returns a pointer to memory that it has allocated',
     'frees': 'frees memory',
@@ -30,8 +33,8 @@ def case(build, scratch):
     """Run a case on one local slot, and check its answer. Return its warnings, and its number of remote items."""
     def check(name, *options):
         program = build / 'tests/cluster/snapshots'
-        serial = run(program, name, 'serial', '--px-cluster', 'none', '--px-slots', 1, cwd=scratch)
-        done = run(program, name, '--px-slots', 1, *options, cwd=scratch)
+        serial = run(program, name, 'serial', '--px-cluster', 'none', '--px-slots', 1, cwd=scratch, env=VARIABLES)
+        done = run(program, name, '--px-slots', 1, *options, cwd=scratch, env=VARIABLES)
         assert (done.stdout, done.returncode, serial.returncode) == (serial.stdout, 0, 0), done.stderr
         n_remote = int(re.search(r'^remote (\d+)$', done.stderr, re.M)[1])
         return [line for line in done.stderr.splitlines() if 'the loop' in line], n_remote
@@ -75,3 +78,9 @@ def test_a_local_copy_of_the_program_is_a_worker(case):
 
 def test_the_option_keeps_memory_on_this_host(case, elsewhere):
     assert case('objects', *elsewhere, '--px-no-snapshot') == ([], 0)
+
+
+@pytest.mark.parametrize('name, code, verdict', [('slow', 0, 'ready for a cluster'), ('slow_counter', 6, "'hits'")])
+def test_px_try_reports_a_loop_that_stops(build, scratch, name, code, verdict):
+    done = run(build / 'tests/cluster/snapshots', name, '--px-try', cwd=scratch, timeout_s=200)
+    assert done.returncode == code and verdict in done.stdout, done.stdout + done.stderr

@@ -131,6 +131,31 @@ void scratch ()
           px::scratch (cache));
 }
 
+long evaluations;
+PX_SCRATCH (evaluations);
+
+void declared ()
+{
+    loop ([] (size_t i) { return __atomic_add_fetch (&evaluations, 1, __ATOMIC_RELAXED), i; });
+}
+
+void held_secret ()
+{
+    const char *const token = getenv ("API_TOKEN");
+    for (int step = 0; step < 2; step++)
+        loop ([&] (size_t) { return std::stol (token); });
+}
+
+/* Remote items look for a secret that the program has not read, and find none. */
+void unread_secret ()
+{
+    char *const *variable = environ;
+    while (std::strncmp (*variable, "API_TOKEN=", 10) != 0)
+        variable++;
+    const char *const entry = *variable;
+    loop ([&] (size_t) { return getpid () != own_pid && entry[10] + entry[13] != 0; });
+}
+
 void text ()
 {
     std::printf ("before ");
@@ -208,6 +233,11 @@ void exception ()
     values.resize (15);
 }
 
+void slow ()
+{
+    loop ([] (size_t i) { return usleep (50000), i; });
+}
+
 /* ---- loops that stop -------------------------------------------------------------------------- */
 
 long hits;
@@ -216,6 +246,13 @@ std::vector<long> extra (n);
 void counter ()
 {
     loop ([] (size_t) { return hits++; });
+}
+
+void slow_counter ()
+{
+    loop ([] (size_t i) {
+        return usleep (50000), __atomic_add_fetch (&hits, 1, __ATOMIC_RELAXED), i;
+    });
 }
 
 void local ()
@@ -279,6 +316,11 @@ void excluded ()
     loop ([&] (size_t) { return *number; });
 }
 
+void secret ()
+{
+    loop ([] (size_t) { return std::stol (getenv ("API_TOKEN")); });
+}
+
 void thread ()
 {
     loop ([] (size_t i) { return std::thread ([&] { i *= 2; }).join (), i; });
@@ -319,13 +361,14 @@ int main (int argc, char **argv)
     px_start (&argc, &argv);
 #define CASE(name) std::pair<const std::string, void (*) ()> (#name, name)
     const std::map<std::string, void (*) ()> cases = {
-        CASE (objects),    CASE (allocations),    CASE (rows),       CASE (containers),
-        CASE (scratch),    CASE (text),           CASE (nested),     CASE (modes),
-        CASE (reductions), CASE (steps),          CASE (lazy),       CASE (exception),
-        CASE (counter),    CASE (local),          CASE (undeclared), CASE (neighbour),
-        CASE (push),       CASE (random_numbers), CASE (file),       CASE (log_file),
-        CASE (shared),     CASE (excluded),       CASE (thread),     CASE (pointer),
-        CASE (frees),      CASE (crash)};
+        CASE (objects),    CASE (allocations),    CASE (rows),          CASE (containers),
+        CASE (scratch),    CASE (text),           CASE (nested),        CASE (modes),
+        CASE (reductions), CASE (steps),          CASE (lazy),          CASE (exception),
+        CASE (counter),    CASE (local),          CASE (undeclared),    CASE (neighbour),
+        CASE (push),       CASE (random_numbers), CASE (file),          CASE (log_file),
+        CASE (shared),     CASE (excluded),       CASE (thread),        CASE (pointer),
+        CASE (frees),      CASE (crash),          CASE (slow),          CASE (slow_counter),
+        CASE (declared),   CASE (held_secret),    CASE (unread_secret), CASE (secret)};
     is_serial = argc > 2;
     cases.at (argv[1]) ();
     print (values);
