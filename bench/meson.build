@@ -13,3 +13,9 @@ bench_loops = executable('loops', 'loops.c', include_directories: inc, dependenc
 
 # ---- bench/scripts/rivals.py: the serial baseline of the sort ----
 bench_radix = executable('radix', 'radix.c')
+
+# ---- bench/scripts/snapshots.py: parallel loops beside OpenMP ----
+openmp_cpp_dep = has_cpp ? dependency('openmp', language: 'cpp', required: false) : dependency('', required: false)
+if openmp_cpp_dep.found() and get_option('b_sanitize') == 'none'
+  bench_snapshots = executable('snapshots', 'snapshots.cpp', dependencies: [peerexec_dep, openmp_cpp_dep])
+endif

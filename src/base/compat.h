@@ -87,6 +87,10 @@ int pxi_spawn_close_from (posix_spawn_file_actions_t *files, int first);
 int pxi_spawn_in (const char *directory, pid_t *pid, const char *program,
                   posix_spawn_file_actions_t *files, const posix_spawnattr_t *attributes,
                   const char *const *arguments, char *const *environment);
+/* The exit handlers of the C++ ABI. Unlike those of atexit (), they take an argument and can be removed. */
+int __cxa_atexit (void (*handler) (void *), void *argument, void *owner);
+void __cxa_finalize (void *owner);
+
 /* As strerror (), whatever the locale is. */
 const char *pxi_error_english (int error);
 /* Return the name of a signal without "SIG"; NULL = it has none. */

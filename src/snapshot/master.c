@@ -11,6 +11,7 @@
 #include <peerexec/wait.h>
 
 #include "agent/spec.h"
+#include "base/compat.h"
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/file.h"
@@ -28,6 +29,8 @@ extern const char pxi_worker_module[];
 extern const size_t pxi_worker_module_size;
 
 struct pxi_master {
+    pid_t process;
+    pthread_mutex_t running; /* held by the thread that runs a round, or ends the job */
     pxi_capture *capture;
     px_job *job;
     int job_fd;
@@ -143,12 +146,29 @@ px_err pxi_master_module (pxi_module **module_p, char *why)
 
 /* ---- the job ---------------------------------------------------------------------------------- */
 
+/* This is also an exit handler, which runs before that of the peer's tuning has reported on the jobs. */
+static void end_job (void *argument)
+{
+    pxi_master *master = argument;
+    px_outcome outcome;
+    if (master->process != getpid () || pthread_mutex_trylock (&master->running) != 0)
+        return;
+    pthread_mutex_lock (&master->lock);
+    master->is_closing = true;
+    px_task_wake (master->root);
+    pthread_mutex_unlock (&master->lock);
+    if (master->job)
+        px_job_wait (master->job, PX_FOREVER, &outcome);
+    px_job_free (&master->job);
+    pthread_mutex_unlock (&master->running);
+}
+
 static bool open_master (pxi_master *master, pxi_module *module)
 {
     pxi_standard_fill ();
     pxi_digest_file ("/proc/self/exe", &module->digest);
     module->file.fd = pxi_descriptor_memory ("peerexec-loop");
-    return module->file.fd >= 0 &&
+    return module->file.fd >= 0 && __cxa_atexit (end_job, master, master) == 0 &&
            pxi_file_write (module->file.fd, pxi_worker_module, pxi_worker_module_size) &&
            (master->idle_fd = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK)) >= 0 &&
            (master->capture = pxi_capture_new ());
@@ -164,6 +184,8 @@ static px_err start (px_peer *peer, pxi_module *module, char *why)
     if (!master)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     pthread_mutex_init (&master->lock, NULL);
+    pthread_mutex_init (&master->running, NULL);
+    master->process = getpid ();
     master->idle_fd = -1;
     if (!open_master (master, module))
         return pxi_fail (PX_ESYSTEM, why, "cannot prepare snapshots: %s", strerror (errno));
@@ -202,14 +224,10 @@ static px_err await_round (pxi_master *master, pxi_branching *branching)
     return outcome.code;
 }
 
-pxi_round_end pxi_master_run (px_peer *peer, pxi_module *module, pxi_round *round)
+static pxi_round_end run_round (pxi_master *master, pxi_round *round)
 {
     pxi_branching branching;
     px_outcome outcome;
-    pxi_format (round->why, sizeof round->why, "the program's job for loops could not start");
-    if ((!module->master && start (peer, module, round->why) != PX_OK) || !module->master->job)
-        return PXI_ROUND_FAILED;
-    pxi_master *master = module->master;
     const uint64_t snapshot = pxi_capture_take (master->capture, round->loop, round->why);
     if (!snapshot)
         return PXI_ROUND_FAILED;
@@ -225,18 +243,23 @@ pxi_round_end pxi_master_run (px_peer *peer, pxi_module *module, pxi_round *roun
     return err == PX_ENOBODY ? PXI_ROUND_NOBODY : PXI_ROUND_FAILED;
 }
 
+pxi_round_end pxi_master_run (px_peer *peer, pxi_module *module, pxi_round *round)
+{
+    pxi_format (round->why, sizeof round->why, "the program's job for loops is not running");
+    if (!module->master && start (peer, module, round->why) != PX_OK)
+        return PXI_ROUND_FAILED;
+    pxi_master *master = module->master;
+    pthread_mutex_lock (&master->running);
+    const pxi_round_end end = master->job ? run_round (master, round) : PXI_ROUND_FAILED;
+    pthread_mutex_unlock (&master->running);
+    return end;
+}
+
 void pxi_master_end (pxi_master *master)
 {
-    px_outcome outcome;
     if (!master)
         return;
-    pthread_mutex_lock (&master->lock);
-    master->is_closing = true;
-    px_task_wake (master->root);
-    pthread_mutex_unlock (&master->lock);
-    if (master->job)
-        px_job_wait (master->job, PX_FOREVER, &outcome);
-    px_job_free (&master->job);
+    __cxa_finalize (master);
     if (master->capture)
         pxi_capture_end (master->capture);
 }
@@ -250,5 +273,6 @@ void pxi_master_free (pxi_master **master_p)
     pxi_capture_free (&master->capture);
     pxi_descriptor_close (master->idle_fd);
     pthread_mutex_destroy (&master->lock);
+    pthread_mutex_destroy (&master->running);
     free (master);
 }

@@ -35,6 +35,7 @@ typedef struct site {
     double item_ns;           /* slot time of an item in the last call; 0 = unknown */
     uint32_t pause, n_paused; /* calls that stay local after a stop, and those left of them */
     bool has_warned;
+    char name[];
 } site;
 
 struct pxi_loops {
@@ -72,11 +73,13 @@ pxi_loops *pxi_loops_new (void)
 static site *find_site (pxi_loops *loops, const px_loop *def)
 {
     site **bucket = &loops->sites[(uintptr_t)def->code / 16 % SITE_BUCKETS], *found = *bucket;
-    while (found && (found->code != def->code || found->line != def->line))
+    while (found && (found->code != def->code || found->line != def->line ||
+                     strcmp (found->name, def->name) != 0))
         found = found->next;
-    if (found || !(found = malloc (sizeof *found)))
+    if (found || !(found = malloc (sizeof *found + strlen (def->name) + 1)))
         return found;
     *found = (site){.next = *bucket, .code = def->code, .line = def->line};
+    memcpy (found->name, def->name, strlen (def->name) + 1);
     const char *slash = strrchr (def->name, '/');
     pxi_format (found->point, sizeof found->point, def->line ? "%.46s:%d" : "%.56s",
                 slash ? slash + 1 : def->name, (int)def->line);

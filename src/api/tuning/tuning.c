@@ -8,6 +8,7 @@
 
 #include "agent/agent.h"
 #include "base/clock.h"
+#include "base/compat.h"
 #include "base/error.h"
 #include "base/number.h"
 #include "base/print.h"
@@ -16,10 +17,6 @@
 
 #define FRESH_NS (100 * PXI_MS)  /* for which a fingerprint is reused */
 #define SETTLE_NS (200 * PXI_MS) /* without a further peer, after which all are taken to be known */
-
-/* The exit handlers of the C++ ABI. Unlike those of atexit (), they take an argument and can be removed. */
-int __cxa_atexit (void (*handler) (void *), void *argument, void *owner);
-void __cxa_finalize (void *owner);
 
 static void log_profile (void *context, px_log_level level, const char *text)
 {
@@ -104,7 +101,7 @@ static void note_source (pxi_tuning *tuning, const px_point_number *number, bool
                          pxi_number_source source)
 {
     size_t at = 0;
-    if (!tuning || !number->point || number->number < 0)
+    if (!tuning || !number->point || number->number < 0 || !strcmp (number->point, PXI_SPEC_REST))
         return;
     while (at < tuning->n_points && strcmp (tuning->points[at].point, number->point) != 0)
         at++;
