@@ -218,7 +218,9 @@ void pxi_compare_keep (pxi_agent *agent, const pxi_action *action)
     px_difference difference;
     const pxi_agent_job *job = pxi_jobs_find (agent, action->job);
     pxi_blob blob = pxi_blobs_take (&agent->blobs, action->blob);
-    bool differs = blob.first && pxi_difference_decode (blob.first, &difference);
+    /* The chunks of a loop have an empty result where they run locally. */
+    const bool is_of_loops = job && job->module && job->module->is_builtin;
+    bool differs = !is_of_loops && blob.first && pxi_difference_decode (blob.first, &difference);
     if (job && job->root) {
         pthread_mutex_lock (&job->root->lock);
         job->root->compared.counts = action->verified;

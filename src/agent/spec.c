@@ -259,7 +259,7 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
     spec->trace = (header[1] & FLAG_TRACE) != 0;
     spec->fixed_numbers = (header[1] & FLAG_FIXED) != 0;
     spec->default_rises = (header[1] & FLAG_RISES) != 0;
-    spec->compute_again = spec->has_processes = spec->prints_once = false;
+    spec->compute_again = spec->has_processes = spec->prints_once = spec->wants_effects = false;
     spec->rest_ms = 0;
     spec->values_size = 0;
     spec->n_points = 0;

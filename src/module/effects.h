@@ -19,7 +19,7 @@
 
 typedef struct pxi_effects pxi_effects;
 
-/* What one job has been told. All 0 = nothing. */
+/* The effects that were reported to one job. All 0 = none. */
 typedef struct pxi_effects_told {
     uint64_t version;
     uint32_t n_files;

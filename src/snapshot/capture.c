@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -203,7 +204,11 @@ static int start_child (cloning *of)
 uint64_t pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, char *why)
 {
     cloning of = {.capture = capture, .loop = loop};
+    struct rlimit limit;
     reap (capture);
+    if (getrlimit (RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
+        of.obstacle =
+            "a snapshot needs large sparse files in memory: run it with 'ulimit -f unlimited'";
     if (!pxi_secrets_are_known ())
         of.obstacle = "the cluster's keys cannot be removed from a snapshot: out of memory";
     const int error = of.obstacle ? 0 : start_child (&of);

@@ -17,6 +17,11 @@
 
 enum { NAME_SIZE = 100, CRASH_FRAMES = 8, SEARCHED_WORDS_MAX = 1 << 22 };
 
+static bool has_prefix (const char *text, const char *prefix)
+{
+    return !strncmp (text, prefix, strlen (prefix));
+}
+
 /* Write the name of a function or variable without its types, and without the prefixes of glibc's aliases. */
 static bool name_of (uint64_t address, char name[NAME_SIZE])
 {
@@ -24,7 +29,9 @@ static bool name_of (uint64_t address, char name[NAME_SIZE])
     size_t size = 0, depth = 0;
     if (!pxi_symbol_at ((const void *)address, full, sizeof full, NULL))
         return false;
-    for (const char *at = full + (strncmp (full, "_IO_", 4) ? 0 : 4); *at; at++) {
+    const char *at = full + strspn (full, full[1] == '_' || has_prefix (full, "_IO_") ? "_" : "");
+    at += at == full ? 0 : has_prefix (at, "libc_") ? 5 : has_prefix (at, "IO_") ? 3 : 0;
+    for (; *at; at++) {
         depth += *at == '(' || *at == '<';
         if (!depth && *at == ' ' && at[1] != 'c' && strchr (at, '<') && strchr (at, '('))
             size = 0; /* only templates have a return type */
@@ -34,11 +41,6 @@ static bool name_of (uint64_t address, char name[NAME_SIZE])
     }
     name[size] = '\0';
     return size > 0;
-}
-
-static bool has_prefix (const char *text, const char *prefix)
-{
-    return !strncmp (text, prefix, strlen (prefix));
 }
 
 /* Return the file that contains an address, and set its address there. NULL = no file does. */

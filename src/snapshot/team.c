@@ -120,7 +120,7 @@ void pxi_team_run (pxi_team *team, uint32_t size, pxi_team_fn *function, void *c
     team->state += ONE_CALL + OPEN;
     wake (team);
     function (context, 0);
-    for (uint64_t state = team->state -= OPEN; state & MEMBERS;)
+    for (uint64_t state = atomic_fetch_sub (&team->state, OPEN) - OPEN; state & MEMBERS;)
         state = await_change (team, state);
     pxi_tsan_acquire (team);
 }

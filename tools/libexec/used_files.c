@@ -255,7 +255,7 @@ AT (unlinkat, PX_FILE_WRITTEN)
 WATCH (rename, AT_FDCWD, 1, PX_FILE_WRITTEN)
 WATCH (renameat, c, 3, PX_FILE_WRITTEN)
 WATCH (renameat2, c, 3, PX_FILE_WRITTEN)
-/* What programs call in place of stat () if they were built with glibc before 2.33. */
+/* Programs that were built with glibc before 2.33 call these in place of stat (). */
 WATCH (__xstat, AT_FDCWD, 1, PX_FILE_PROBED)
 WATCH (__xstat64, AT_FDCWD, 1, PX_FILE_PROBED)
 WATCH (__lxstat, AT_FDCWD, 1, PX_FILE_PROBED)
