@@ -20,6 +20,10 @@
 #ifndef PEEREXEC_HPP
 #define PEEREXEC_HPP
 
+#if !defined(__cpp_exceptions) && !defined(__EXCEPTIONS)
+#error "peerexec.hpp needs exceptions: compile this file with -fexceptions, or use peerexec.h"
+#endif
+
 #include <cstring>
 #include <memory>
 #include <peerexec/peerexec.h>

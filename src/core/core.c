@@ -555,6 +555,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_ADVICE] = pxi_lineage_advise,
     [PXI_EV_NUMBER] = pxi_adapt_replace,
     [PXI_EV_RECUR] = pxi_periodic_keep,
+    [PXI_EV_FETCHING] = pxi_straggler_fetching,
 };
 
 static void tell_view (pxi_core *core)

@@ -120,6 +120,9 @@ typedef enum pxi_event_kind {
     /* in answer to PXI_DO_RECUR. entry: the root of the next occurrence, whose blob is the core's; NULL = the series of
      * `job` was cancelled */
     PXI_EV_RECUR,
+    /* job, peer. flag: that worker is fetching data from the application, without which none of the job's attempts
+     * there can begin; else it has all of it */
+    PXI_EV_FETCHING,
 } pxi_event_kind;
 
 /* The fate of running tasks on a host that is busy. */

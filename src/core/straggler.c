@@ -338,6 +338,8 @@ static uint64_t overdue_ns (const pxi_core *core, const pxi_subtask *subtask)
     if (!only || !only->peer || subtask->spec.once || subtask->recipe ||
         (subtask->crashes && !core->config.isolated))
         return UINT64_MAX;
+    if (pxi_same_job (only->peer->fetches_for, subtask->job->id))
+        return core->now_ns; /* it has not begun there */
     return pxi_estimate_redo_ns (core, only, runs_until_ns (core, only) < core->now_ns);
 }
 
@@ -463,6 +465,16 @@ void pxi_straggler_idle (pxi_core *core, pxi_job *job)
     else if (first_ns != UINT64_MAX && (!pxi_timer_is_set (&job->straggler->timer) ||
                                         first_ns < job->straggler->timer.node.deadline))
         pxi_timer_set (core, &job->straggler->timer, pxi_straggler_timer, job, first_ns);
+}
+
+void pxi_straggler_fetching (pxi_core *core, const pxi_event *event)
+{
+    pxi_job *job = pxi_job_find (core, event->job);
+    pxi_peer *worker = pxi_view_find (core, event->peer);
+    if (!job || !worker)
+        return;
+    worker->fetches_for = event->flag ? job->id : (pxi_job_id){0};
+    pxi_straggler_idle (core, job);
 }
 
 void pxi_straggler_timer (pxi_core *core, void *owner)

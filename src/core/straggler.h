@@ -24,6 +24,8 @@ void pxi_straggler_chunk (pxi_job *job, uint64_t n_items, uint64_t run_ns);
 void pxi_straggler_watch (pxi_core *core, pxi_job *job);
 /* Repeat a subtask here if a slot is idle and would finish it first. */
 void pxi_straggler_idle (pxi_core *core, pxi_job *job);
+/* Handle PXI_EV_FETCHING. */
+void pxi_straggler_fetching (pxi_core *core, const pxi_event *event);
 void pxi_straggler_timer (pxi_core *core, void *job);
 /* Return a late subtask that is worth another attempt at `peer` (NULL = here); NULL = none. */
 pxi_subtask *pxi_straggler_pick (pxi_core *core, pxi_job *job, const pxi_peer *peer);

@@ -73,8 +73,9 @@ typedef struct pxi_module {
     bool is_builtin;
     char builtin_name[PX_NAME_SIZE_MAX + 1];
     struct pxi_master *master; /* snapshot/master.h; NULL = this peer has submitted no loop */
-    /* Receives the questions of its jobs instead of the application, in the loop's thread. False: it is refused. */
-    bool (*take_question) (struct px_question *question);
+    /* Receives the questions of its jobs instead of the application, in the loop's thread. False: it is refused.
+     * *is_fetching says whether the worker still lacks data that all its attempts need. */
+    bool (*take_question) (struct px_question *question, bool *is_fetching);
 } pxi_module;
 
 /* Return whether there is a module, and it has a task. */

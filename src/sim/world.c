@@ -129,6 +129,16 @@ uint64_t pxi_world_job_ns (const pxi_world *world, uint32_t index)
     return job->done_ns ? job->done_ns - job->config->at_ns : 0;
 }
 
+void pxi_world_fetching (pxi_world *world, uint32_t index, uint32_t worker, bool is_fetching)
+{
+    const pxi_sim_job *job = &world->jobs[index];
+    const pxi_event event = {.kind = PXI_EV_FETCHING,
+                             .job = job->id,
+                             .peer = world->peers[worker].id,
+                             .flag = is_fetching};
+    pxi_sim_peer_event (&world->peers[job->config->peer], &event);
+}
+
 static void submit (void *owner)
 {
     pxi_sim_job *job = owner;

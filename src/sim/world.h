@@ -224,7 +224,9 @@ bool pxi_world_jobs_over (const pxi_world *world);
 /* From submission to end; 0 = not over. */
 uint64_t pxi_world_job_ns (const pxi_world *world, uint32_t job);
 void pxi_world_fault (pxi_world *world, const pxi_fault *fault); /* now */
-void pxi_world_calm (pxi_world *world);                          /* now: heal everything */
+/* Tell a job's peer now whether a worker is fetching the job's data, as PXI_EV_FETCHING. */
+void pxi_world_fetching (pxi_world *world, uint32_t job, uint32_t worker, bool is_fetching);
+void pxi_world_calm (pxi_world *world); /* now: heal everything */
 /* To look at only; NULL = it is down. Its id is `peer` + 1. */
 const pxi_core *pxi_world_core (const pxi_world *world, uint32_t peer);
 /* An application at this peer, which is up, wants the outcome of a job with copies. */

@@ -130,8 +130,9 @@ static void *answer_all (void *argument)
     }
 }
 
-bool pxi_capture_ask (px_question *question)
+bool pxi_capture_ask (px_question *question, bool *is_fetching)
 {
+    *is_fetching = question->size != 0;
     pxi_capture *capture = question->context;
     pxi_bytes *address = pxi_bytes_copy (&question, sizeof (px_question *));
     pthread_mutex_lock (&capture->lock);

@@ -20,7 +20,7 @@ void pxi_capture_free (pxi_capture **capture);
 uint64_t pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, char *why);
 /* Drop the snapshot. Return the bytes that had changed since an earlier one; 0 = they were not counted. */
 uint64_t pxi_capture_drop (pxi_capture *capture);
-/* Queue a question whose context is the capture. It does not block. False: the question is refused. */
-bool pxi_capture_ask (px_question *question);
+/* Queue a question whose context is the capture, without blocking: pxi_module.take_question. */
+bool pxi_capture_ask (px_question *question, bool *is_fetching);
 
 #endif

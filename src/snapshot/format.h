@@ -23,6 +23,7 @@ typedef struct pxi_loop_chunk {
 
 /* ---- questions of a worker; the answer is empty if the snapshot is gone ----------------------- */
 
+/* An empty question says that the worker has the whole snapshot. */
 #define PXI_ASK_LAYOUT UINT64_MAX
 
 typedef struct pxi_snapshot_question {

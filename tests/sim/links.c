@@ -208,3 +208,35 @@ Test (links, a_stock_behind_long_subtasks_goes_back)
     uint64_t ideal_ns = work_ns / (2 * PEERS);
     cr_assert_leq (play_list (times_ns, &messages_percent), ideal_ns + ideal_ns / 5);
 }
+
+/* A worker that is 20 times slower stands for one that waits for a snapshot behind a slow link. */
+static uint64_t play_fetch (bool is_reported, bool is_complete)
+{
+    pxi_world_peer peers[] = {{.slots = 1, .speed_permille = 1000},
+                              {.slots = 1, .speed_permille = is_complete ? 1000 : 50}};
+    pxi_world_job job = {.at_ns = JOINED_NS, .tree = pxi_workload_loop (2, PXI_SECOND)};
+    pxi_world_config config = pxi_world_config_one_job (7, peers, 2, &job);
+    config.calm_ns = 1000 * PXI_SECOND;
+    pxi_world *world = pxi_world_new (&config);
+    cr_assert_not_null (world);
+    cr_assert (pxi_world_run_until (world, JOINED_NS + 100 * PXI_MS));
+    if (is_reported)
+        pxi_world_fetching (world, 0, 1, true);
+    if (is_complete)
+        pxi_world_fetching (world, 0, 1, false);
+    cr_assert (pxi_world_run_jobs (world, 1000 * PXI_SECOND));
+    pxi_world_report report;
+    pxi_world_read (world, &report);
+    cr_assert_eq (report.stats.subtasks_sent, 1);
+    const uint64_t job_ns = pxi_world_job_ns (world, 0);
+    pxi_world_free (&world);
+    TEST_NO_LEAKS ();
+    return job_ns;
+}
+
+Test (links, an_idle_slot_does_not_wait_for_a_worker_that_is_still_fetching)
+{
+    cr_assert_geq (play_fetch (false, false), 2200 * PXI_MS);
+    cr_assert_leq (play_fetch (true, false), 2020 * PXI_MS);
+    cr_assert_leq (play_fetch (true, true), 1020 * PXI_MS);
+}

@@ -181,12 +181,18 @@ static px_err add (pxi_agent *agent, pxi_root *root, const pxi_dialog_message *m
     pxi_list_init (&question->in_queue);
     pxi_list_add_last (&questions->all, &question->in_all);
     questions->n++;
-    if (root->module->take_question ? !root->module->take_question (&question->shown)
+    bool is_fetching = false;
+    if (root->module->take_question ? !root->module->take_question (&question->shown, &is_fetching)
                                     : !enqueue (questions, question)) {
         question_free (question);
         return PX_ESTATE;
     }
     sweep_after (agent, PXI_DIALOG_CHECK_NS);
+    if (root->module->take_question)
+        pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_FETCHING,
+                                            .job = root->id,
+                                            .peer = message->peer,
+                                            .flag = is_fetching});
     return PX_OK;
 }
 

@@ -188,7 +188,9 @@ px_err pxi_copy_update (pxi_copy *copy, px_task *task, uint64_t snapshot)
         return px_task_cannot (task, "cannot fetch the snapshot: %s",
                                of.error ? strerror (of.error) : px_err_text (err));
     copy->snapshot = snapshot;
-    return PX_OK;
+    const void *answer;
+    size_t size;
+    return px_task_ask (task, "", 0, &answer, &size) == PX_ECANCELLED ? PX_ECANCELLED : PX_OK;
 }
 
 void pxi_copy_fini (pxi_copy *copy)
