@@ -27,6 +27,14 @@ template <class Output> auto writes (Output &&output, size_t row_length = 1)
                              row_length ? size_t (std::size (output)) / row_length : 0);
 }
 
+/** Declare that item i of a loop writes the `length` elements to which `pointers[i]` points, as in a `double **`. */
+template <class T> detail::declared<void> writes_indirect (T *const *pointers, size_t length)
+{
+    static_assert (std::is_trivially_destructible_v<T> && !std::is_const_v<T>,
+                   "px::writes_indirect () needs elements that own no memory and are not const");
+    return {px_memory_of (PX_MEMORY_INDIRECT, const_cast<T **> (pointers), length * sizeof (T))};
+}
+
 /** Declare `size` bytes that any item of a loop may change, such as statistics or a cache. Remote changes are
  *  discarded, so no result may depend on them. */
 inline detail::declared<void> scratch (const volatile void *address, size_t size)
@@ -65,7 +73,8 @@ void parallel_for (detail::located first, Index last, Rest &&...rest)
  *  px::parallel_reduce (first, last, initial, outputs..., body, combine).
  *
  *  `body (i)` returns the value of item i, and the result combines `initial` with all values. For large totals, write
- *  `body (i, total)`, which adds item i to a partial total. Each partial total then starts as a copy of `initial`.
+ *  `body (i, total)`, which adds item i to a partial total. Except in a sum of numbers, each partial total then starts
+ *  as a copy of `initial`, which must therefore be empty or neutral.
  *  `combine (a, b)` returns the combination of two totals, and must be associative. It defaults to addition. The order
  *  of combination depends only on the number of items, so the result has the same bits on every cluster. */
 template <class Index, class Total, class... Rest>
@@ -73,14 +82,22 @@ Total parallel_reduce (detail::located first, Index last, Total initial, Rest &&
 {
     const auto reduce = [&] (auto outputs, auto &body, auto &&combine) {
         constexpr bool accumulates = std::is_invocable_v<decltype (body), Index, Total &>;
+        constexpr bool is_sum = std::is_arithmetic_v<Total> &&
+                                std::is_same_v<std::decay_t<decltype (combine)>, std::plus<>>;
         const auto run = [&] (int64_t begin, int64_t end, std::optional<Total> *part) {
             Index i = Index (begin);
             if constexpr (accumulates) {
                 Total total = *part ? std::move (**part) : Total (initial);
+                if constexpr (is_sum)
+                    total = *part ? total : Total ();
                 for (const Index stop = Index (end); i < stop; ++i)
                     body (i, total);
                 part->emplace (std::move (total));
             } else {
+                static_assert (
+                    !std::is_integral_v<Total> ||
+                        !std::is_floating_point_v<std::decay_t<decltype (body (i))>>,
+                    "the total would be an integer: give `initial` the type of the values");
                 Total total = *part ? std::move (**part) : Total (body (i++));
                 for (const Index stop = Index (end); i < stop; ++i)
                     total = combine (std::move (total), Total (body (i)));
@@ -90,8 +107,9 @@ Total parallel_reduce (detail::located first, Index last, Total initial, Rest &&
         std::optional<Total> all;
         detail::run_loop<Total> (first, int64_t (last), outputs, run, &combine, &all);
         if (all)
-            initial = accumulates ? std::move (*all)
-                                  : Total (combine (std::move (initial), std::move (*all)));
+            initial = accumulates && !is_sum
+                          ? std::move (*all)
+                          : Total (combine (std::move (initial), std::move (*all)));
     };
     if constexpr (sizeof...(Rest) - detail::n_declared<Rest...> == 1)
         detail::split_arguments<2> (reduce, rest..., std::plus<> ());

@@ -131,17 +131,22 @@ static bool is_on_own_stack (uint64_t address)
     return address >= (uintptr_t)__builtin_frame_address (0) && address < (uintptr_t)stack + size;
 }
 
-static void print_memory (pxi_printer *to, uint64_t address, const px_loop *loop)
+/* Return whether the memory is the output of an item. */
+static bool print_memory (pxi_printer *to, uint64_t address, const px_loop *loop)
 {
     char name[NAME_SIZE];
     uint64_t in_file;
     const char *file = file_of (address, &in_file);
+    bool is_output = false;
     for (const px_memory *at = loop->memory; at && at->kind != PX_MEMORY_END; at++) {
         const uint64_t row = (address - (uintptr_t)at->address) / pxi_max (at->size, 1);
         if (at->kind != PX_MEMORY_SCRATCH && at->kind != PX_MEMORY_INDIRECT &&
             address >= (uintptr_t)at->address && loop->end > at->first &&
-            row < pxi_min ((uint64_t)(loop->end - at->first), (uint64_t)(at->last - at->first)))
+            row < pxi_min ((uint64_t)(loop->end - at->first),
+                           (uint64_t)at->last - (uint64_t)at->first)) {
             pxi_print (to, "the output of item %" PRId64 " in ", at->first + (int64_t)row);
+            is_output = true;
+        }
     }
     if (name_of (address, name))
         pxi_print (to, "the variable '%s'", name);
@@ -153,6 +158,7 @@ static void print_memory (pxi_printer *to, uint64_t address, const px_loop *loop
         pxi_print (to, "the heap memory of the variable '%s'", name);
     else
         pxi_print (to, "memory at 0x%" PRIx64, address);
+    return is_output;
 }
 
 /* ---- messages --------------------------------------------------------------------------------- */
@@ -181,15 +187,17 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
     switch (stop->kind) {
     case PXI_STOP_WRITE:
         pxi_print (to, "changes ");
-        print_memory (to, stop->address, loop);
-        return "Declare that memory as an output or as scratch, or use a reduction";
+        return print_memory (to, stop->address, loop)
+                   ? "Correct the row length, or loop over the index that the items write"
+                   : "Declare that memory as an output or as scratch, or use a reduction";
     case PXI_STOP_FREE:
         pxi_print (to, "frees ");
         print_memory (to, stop->address, loop);
         return "Declare its container as an output, or resize and free it outside the loop";
     case PXI_STOP_POINTER:
         pxi_print (to, "returns a pointer to memory that it has allocated");
-        return "Allocate that memory before the loop, and declare it as an output";
+        return "Declare memory from before the loop as an output, or make its C++ owner "
+               "serializable";
     case PXI_STOP_EXCLUDED:
         if (stop->number == PXI_REGION_WITHHELD) {
             pxi_print (to, "reads the environment variable %.*s, which looks like a secret",
@@ -241,8 +249,14 @@ void pxi_stop_explain (const pxi_stop *stop, const px_loop *loop, const char *pe
         print_crash (&to, stop, &trace);
         return;
     }
-    if (own > 0 && own < trace.n_frames && name_of (trace.frames[own - 1], called) &&
-        (stop->kind != PXI_STOP_FREE || has_prefix (called, "std::")))
+    const bool has_call =
+        own > 0 && own < trace.n_frames && name_of (trace.frames[own - 1], called);
+    if (has_call && !strcmp (called, "exit")) {
+        pxi_print (&to, "calls exit, in ");
+        print_frame (&to, trace.frames[own]);
+        return;
+    }
+    if (has_call && (stop->kind != PXI_STOP_FREE || has_prefix (called, "std::")))
         pxi_print (&to, "calls %s, which ", called);
     const char *advice = print_deed (&to, stop, loop);
     if (own < trace.n_frames) {

@@ -33,12 +33,22 @@ template <class T> using contiguous = decltype (std::data (std::declval<T &> ())
 template <class T> struct declared {
     px_memory memory;
 
+    /* A pointer also has rows for negative indices. */
+    declared from (int64_t first) const
+    {
+        if (first >= 0 || memory.last != INT64_MAX || memory.kind == PX_MEMORY_SCRATCH)
+            return *this;
+        const size_t step = memory.kind == PX_MEMORY_INDIRECT ? sizeof (void *) : memory.size;
+        return {{memory.kind, static_cast<char *> (memory.address) + first * int64_t (step),
+                 memory.size, first, memory.last}};
+    }
+
     template <class F> void for_each (int64_t begin, int64_t end, F function) const
     {
         if constexpr (!std::is_void_v<T>) {
             const int64_t length = int64_t (memory.size / sizeof (T));
-            for (int64_t i = std::max (begin, memory.first) * length;
-                 i < std::min (end, memory.last) * length; i++)
+            for (int64_t i = (std::max (begin, memory.first) - memory.first) * length;
+                 i < (std::min (end, memory.last) - memory.first) * length; i++)
                 function (static_cast<T *> (memory.address)[i]);
         }
     }
@@ -209,10 +219,11 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
 };
 
 template <class Total, class Outputs, class Run, class Combine>
-void run_loop (const located &first, int64_t last, const Outputs &outputs, const Run &run,
-               Combine combine, std::optional<Total> *result)
+void run_loop (const located &first, int64_t last, Outputs outputs, const Run &run, Combine combine,
+               std::optional<Total> *result)
 {
     using Loop = looping<Total, Outputs, Run, Combine>;
+    std::apply ([&] (auto &...all) { ((all = all.from (first.index)), ...); }, outputs);
     Loop self = {outputs, run, combine};
     px_memory memory[std::tuple_size_v<Outputs> + 1] = {}, *next = memory;
     std::apply ([&] (const auto &...all) { ((*next++ = all.memory), ...); }, outputs);

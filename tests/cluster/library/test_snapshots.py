@@ -9,12 +9,12 @@ from harness import ENVIRONMENT, run, workers
 ITEMS = 40
 VARIABLES = {**ENVIRONMENT, 'API_TOKEN': '4711'}
 REMOTE = ['objects', 'allocations', 'rows', 'containers', 'scratch', 'text', 'nested', 'modes', 'reductions', 'steps',
-          'declared', 'held_secret', 'unread_secret']
+          'declared', 'held_secret', 'unread_secret', 'pointers']
 STOPS = {
     'counter': r"item \d+ changes the variable 'hits', in the loop's body at snapshots\+0x",
     'local': "changes a local variable of the loop's caller",
     'undeclared': "changes the heap memory of the variable 'extra'",
-    'neighbour': r"changes the output of item \d+ in the heap memory of the variable 'values'",
+    'neighbour': r"changes the output of item \d+ in the heap memory of the variable 'values'.*Correct the row",
     'push': 'frees memory',
     'random_numbers': 'calls rand, which changes .*libc',
     'file': "uses the file 'factor.txt'",
@@ -25,6 +25,7 @@ STOPS = {
     'thread': 'calls std::thread::.*, which makes a system call',
     'pointer': 'returns a pointer to memory that it has allocated',
     'frees': 'frees memory',
+    'exits': 'item 7 calls exit, in ',
     'crash': "item 7 crashes with SIGSEGV at address 0x0, in read_through at .*, called by the loop's body"}
 
 

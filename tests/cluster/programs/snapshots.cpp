@@ -123,6 +123,36 @@ void containers ()
     std::cout << (first == lists[0].data ()) << '\n';
 }
 
+/* Pointers into the middle of arrays, with rows for negative indices. */
+void pointers ()
+{
+    constexpr int half = n / 2;
+    std::vector<std::string> words (2 * n);
+    std::vector<std::vector<long>> storage (n, std::vector<long> (3));
+    std::vector<long *> table (n);
+    std::transform (storage.begin (), storage.end (), table.begin (),
+                    [] (auto &row) { return row.data (); });
+    std::string *const word = &words[n];
+    long **const row = &table[half];
+    int *const remote = &was_remote[half];
+    const auto body = [&] (int i, double &total) {
+        word[2 * i + 1] = std::string (40, 'b') + std::to_string (i);
+        row[i][2] = i;
+        remote[i] = getpid () != own_pid;
+        total += i;
+    };
+    double total = 1000;
+    for (int i = -half; is_serial && i < half; i++)
+        body (i, total);
+    if (!is_serial)
+        total = px::parallel_reduce (-half, half, total, px::writes (word, 2),
+                                     px::writes_indirect (row, 3), px::writes (remote), body);
+    print (words);
+    for (const auto &one : storage)
+        print (one);
+    std::cout << total << '\n';
+}
+
 void scratch ()
 {
     std::atomic<long> nodes = 0;
@@ -343,6 +373,11 @@ void frees ()
     loop ([&] (size_t i) { return boxes[i].reset (), i; }, px::writes (boxes));
 }
 
+void exits ()
+{
+    loop ([] (size_t i) { return i == 7 && getpid () != own_pid ? std::exit (3), i : i; });
+}
+
 __attribute__ ((noinline)) long read_through (const volatile long *address)
 {
     return *address + 1;
@@ -368,7 +403,8 @@ int main (int argc, char **argv)
         CASE (push),       CASE (random_numbers), CASE (file),          CASE (log_file),
         CASE (shared),     CASE (excluded),       CASE (thread),        CASE (pointer),
         CASE (frees),      CASE (crash),          CASE (slow),          CASE (slow_counter),
-        CASE (declared),   CASE (held_secret),    CASE (unread_secret), CASE (secret)};
+        CASE (declared),   CASE (held_secret),    CASE (unread_secret), CASE (secret),
+        CASE (pointers),   CASE (exits)};
     is_serial = argc > 2;
     cases.at (argv[1]) ();
     print (values);
