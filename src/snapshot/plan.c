@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/auxv.h>
+#include <sys/random.h>
 #include <sys/syscall.h>
 
 #include "snapshot/sandbox/sandbox.h"
@@ -156,6 +157,8 @@ const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loo
     dlclose (libc);
     patch_vdso (plan);
     backtrace (&frame, 1); /* loads the unwinder, which a sandbox could not do */
+    /* From glibc 2.41 on, a thread's first call takes a state for the vDSO from a pool, which a sandbox must not do. */
+    (void)!getrandom (&frame, 1, GRND_NONBLOCK);
     dl_iterate_phdr (ignore_object, &to);
     ignore_thread (&to);
     ignore (&to, (uintptr_t)stdout, sizeof (FILE));
