@@ -55,8 +55,9 @@ double mandelbrot (size_t width, int repeats)
     std::vector<int> image (width * width);
     time (repeats, [&] {
         loop (image.size (), px::writes (image), [&] (size_t i) {
-            image[i] = escape_time (3.0 * double (i % width) / double (width) - 2,
-                                    2.0 * double (i / width) / double (width) - 1.2);
+            const size_t x = i % width, y = i / width;
+            image[i] = escape_time (3.0 * double (x) / double (width) - 2,
+                                    2.0 * double (y) / double (width) - 1.2);
         });
     });
     return std::accumulate (image.begin (), image.end (), 0.0);

@@ -106,6 +106,7 @@ PX_FAST int px_thread_allows_call (const px_thread_v1 *thread)
 #else
     here = (uintptr_t)__builtin_frame_address (0);
 #endif
+    /* NOLINTNEXTLINE(*.NullDereference): a row without a thread has no entries to call */
     return here - thread->low < px_thread_room (thread);
 }
 

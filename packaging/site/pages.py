@@ -23,7 +23,7 @@ ENTRY = re.compile(r'^( *)- \[(.+?)\]\(([^)#]+)\)(.*(?:\n +[^- ].*)*)', re.M)
 
 def place_of(source: pathlib.Path) -> str:
     """Return the path of a file or directory of the repository among the pages of the site."""
-    if source.parent == HEADERS:
+    if source.parent == HEADERS and source.match('*.h*'):
         return f'reference/api/{source.name}.md'
     place = source.relative_to(DOCS) if DOCS in source.parents else 'repository' / source.relative_to(ROOT)
     return str(place) if source.suffix in ('.md', *IMAGES) else f'{place}.md'
@@ -35,7 +35,7 @@ def target_of(source: pathlib.Path, link: str) -> pathlib.Path:
 
 
 def markdown_of(source: pathlib.Path) -> str:
-    if source.parent == HEADERS:
+    if source.parent == HEADERS and source.match('*.h*'):
         return api.page(source)
     title = f'# {source.relative_to(ROOT)}\n\n'
     if source.is_dir():

@@ -25,8 +25,9 @@ void pxi_withhold_find (pxi_withheld *withheld)
 bool pxi_withhold_redirect (pxi_withheld *withheld)
 {
     const size_t size = withheld->n * 2 * PXI_PAGE;
-    char *page =
-        size ? mmap (NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) : NULL;
+    char *page = size
+                     ? mmap (NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
+                     : MAP_FAILED;
     withheld->traps = (pxi_extent){(uintptr_t)page, (uintptr_t)page + size};
     withheld->all_values = (pxi_extent){UINTPTR_MAX, 0};
     for (size_t i = 0; i < withheld->n; i++, page += 2 * (size_t)PXI_PAGE) {

@@ -6,8 +6,7 @@
 #include <cstring>
 #include <memory>
 #include <peerexec/detail/external.hpp>
-#include <peerexec/peerexec.h>
-#include <stdexcept>
+#include <peerexec/error.hpp>
 
 /* The linker defines these at both ends of the program or module. */
 extern "C" __attribute__ ((visibility ("hidden"))) const char __ehdr_start[], _end[];
