@@ -20,7 +20,7 @@ enum {
     CHUNK_BYTES_MAX = 8 << 20,
 };
 #define CHUNK_MIN_NS 1e6
-#define CHUNK_CHEAP_NS 1e7 /* the messages of such a chunk cost about 2 % */
+#define CHUNK_CHEAP_NS 3e7 /* the messages of such a chunk cost about 3 % */
 #define CHUNK_MAX_NS 2e9
 
 static double least (double a, double b)
