@@ -87,15 +87,15 @@ Test (agent_port, a_branch_is_closed_once_and_only_if_something_of_it_was_handed
     rig_open (false);
     uint64_t input = begin (1, 0, false);
     says (PXI_NOTICE (BRANCH_CLOSED, branch_closed, id_here (2)));
-    cr_assert_null (hears (PXI_EV_BRANCH_CLOSED));
+    const pxi_event unknown = hears (PXI_EV_BRANCH_CLOSED)->event; /* it may be a subtask */
+    cr_assert (unknown.branch == 0 && unknown.subtask == id_here (2));
     take (5);
     hand_over (5, (pxi_taken){.subtask = id_here (1), .branch = id_here (2)}, 0);
     forget (hears (PXI_EV_TAKEN)->taken[0].attempt.blob);
     says (PXI_NOTICE (BRANCH_CLOSED, branch_closed, id_here (2)));
     cr_assert_eq (hears (PXI_EV_BRANCH_CLOSED)->event.branch, id_here (2));
-    uint32_t before = rig.n_heard;
     says (PXI_NOTICE (BRANCH_CLOSED, branch_closed, id_here (2)));
-    cr_assert_eq (rig.n_heard, before);
+    cr_assert_eq (hears (PXI_EV_BRANCH_CLOSED)->event.branch, 0);
     forget (input);
     rig_close ();
 }

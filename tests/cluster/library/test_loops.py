@@ -27,8 +27,8 @@ def test_checks(build, scratch, case, options):
 
 
 def test_memoized_items_leave_a_busy_host(build, scratch):
-    done = loops(build, scratch / 'events', 'hints', '--px-slots', 1, '--px-local', 1)
-    assert done.stdout.count('ok ') == N_CHECKS['hints'], done.stdout
+    done = loops(build, scratch / 'events', 'leaving', '--px-slots', 1, '--px-local', 1)
+    assert done.stdout.startswith('ok '), done.stdout
 
 
 def test_a_stored_result_is_reused_until_its_version_changes(build, scratch):

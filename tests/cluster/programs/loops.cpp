@@ -466,7 +466,8 @@ static void hints ()
     expect (px::spawn ([reads] { return reads (); }).get () == 1 && (row[0] = 2, reads () == 2),
             "broadcast data is part of the key");
     const auto meets = px::memoized ([] (int i) {
-        return announce ("meet" + std::to_string (i)), await ("meet" + std::to_string (1 - i)), i;
+        announce ("meet" + std::to_string (i));
+        return await_asleep ("meet" + std::to_string (1 - i)), i;
     });
     expect (px::for_each (0, 2, meets) == std::vector<int>{0, 1}, "memoized items run in parallel");
     const auto costed = px::with_cost (square, [] (int n) { return n; });
@@ -484,6 +485,18 @@ static void hints ()
             "a time limit holds for each call and item");
 }
 
+/* With one slot and one other peer. The blocker takes the slot while the memoized call is looked up. Neither has
+ * subtasks, so the other peer sends nothing back that could queue behind the blocker. */
+static void leaving ()
+{
+    px::spawn ([] {
+        auto blocker = px::spawn (await, std::string ("left"));
+        const int result = px::memoized ([] (int i) { return announce ("left"), i; }) (5);
+        blocker.get ();
+        expect (result == 5, "a memoized call leaves a busy host");
+    }).get ();
+}
+
 static int run (px_peer *, int, char **argv)
 {
     const std::string what = argv[1];
@@ -496,7 +509,8 @@ static int run (px_peer *, int, char **argv)
                                          {"asyncs", asyncs},
                                          {"serialization", serialization},
                                          {"eigen", eigen},
-                                         {"hints", hints}}) {
+                                         {"hints", hints},
+                                         {"leaving", leaving}}) {
         if (what == name)
             function ();
     }
