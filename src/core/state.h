@@ -60,17 +60,16 @@ typedef struct pxi_peer {
     uint32_t n_away, n_runs, n_questions, n_leases, n_reservations;
     uint32_t n_requests; /* requests of ours whose home it is; they keep it, too */
     uint32_t n_data; /* results of ours that it holds, and one if we hold any of its; the same */
-    uint32_t n_overtaken;   /* of n_away: late attempts that are being repeated elsewhere */
-    bool beaten;            /* it lost such a race, and has delivered nothing in time since */
-    pxi_job_id fetches_for; /* as of PXI_EV_FETCHING; origin 0 = no job */
-    uint16_t reserved_at;   /* a hint: the index that our last reservation there got in its job */
-    uint32_t pins;          /* held by the present step */
-    uint64_t mastered_ns;   /* time of its last handshake as a master, or of its first run here */
-    uint64_t relation_ns;   /* time when the present relation began */
-    uint64_t sequence;      /* number of the last handshake sent to it */
-    uint32_t n_unanswered;  /* handshakes sent since its last answer to one */
-    uint32_t n_hurried;     /* handshakes sent out of turn since it was last heard */
-    uint64_t hurried_ns;    /* time of the last of these */
+    uint32_t n_overtaken;  /* of n_away: late attempts that are being repeated elsewhere */
+    bool beaten;           /* it lost such a race, and has delivered nothing in time since */
+    uint16_t reserved_at;  /* a hint: the index that our last reservation there got in its job */
+    uint32_t pins;         /* held by the present step */
+    uint64_t mastered_ns;  /* time of its last handshake as a master, or of its first run here */
+    uint64_t relation_ns;  /* time when the present relation began */
+    uint64_t sequence;     /* number of the last handshake sent to it */
+    uint32_t n_unanswered; /* handshakes sent since its last answer to one */
+    uint32_t n_hurried;    /* handshakes sent out of turn since it was last heard */
+    uint64_t hurried_ns;   /* time of the last of these */
     uint64_t free_ns; /* time when it last said that it has a free slot; 0 = it was busy since */
     /* Gossip with it, and news of it (core/members/). */
     struct {
@@ -281,8 +280,9 @@ typedef struct pxi_attempt_state {
     uint64_t handshake;
     uint32_t missing; /* answers to handshakes that should have listed it and did not */
     bool speculative;
-    bool fetched;   /* its worker has asked for its shared input */
-    bool confirmed; /* its worker has reported that it has it */
+    bool lacks_data; /* as of PXI_EV_FETCHING */
+    bool fetched;    /* its worker has asked for its shared input */
+    bool confirmed;  /* its worker has reported that it has it */
     /* its worker has reported that it has ended: its result is on its way */
     bool returns;
     uint64_t runs_ns;       /* time when its worker last reported that it runs; 0 = never */

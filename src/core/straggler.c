@@ -338,7 +338,7 @@ static uint64_t overdue_ns (const pxi_core *core, const pxi_subtask *subtask)
     if (!only || !only->peer || subtask->spec.once || subtask->recipe ||
         (subtask->crashes && !core->config.isolated))
         return UINT64_MAX;
-    if (pxi_same_job (only->peer->fetches_for, subtask->job->id))
+    if (only->lacks_data)
         return core->now_ns; /* it has not begun there */
     return pxi_estimate_redo_ns (core, only, runs_until_ns (core, only) < core->now_ns);
 }
@@ -473,7 +473,10 @@ void pxi_straggler_fetching (pxi_core *core, const pxi_event *event)
     pxi_peer *worker = pxi_view_find (core, event->peer);
     if (!job || !worker)
         return;
-    worker->fetches_for = event->flag ? job->id : (pxi_job_id){0};
+    PXI_LIST_EACH_OF (pxi_attempt_state, attempt, at_peer, &worker->away) {
+        if (attempt->subtask->job == job)
+            attempt->lacks_data = event->flag;
+    }
     pxi_straggler_idle (core, job);
 }
 
