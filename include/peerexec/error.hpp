@@ -2,7 +2,7 @@
 #ifndef PEEREXEC_ERROR_HPP
 #define PEEREXEC_ERROR_HPP
 
-#if !defined(__cpp_exceptions) && !defined(__EXCEPTIONS)
+#if defined(__GNUC__) && !defined(__EXCEPTIONS)
 #error "peerexec.hpp needs exceptions: compile this file with -fexceptions, or use peerexec.h"
 #endif
 

@@ -35,11 +35,15 @@ def new_files(commit):
     return added + git('ls-files', '-z', '--others', '--exclude-standard', '--', *SOURCES)
 
 
+def for_clang(command):
+    """Drop options that only gcc knows. A built test named `map` must not stand in for <map> in a neighbour."""
+    return re.sub(r' -I(?=tests/)', ' -iquote ', re.sub(r' -fno-var-tracking\S*', '', command))
+
+
 def write_database(build, directory):
-    """Copy the compilation database with one command for each file, and without options that only gcc knows."""
+    """Copy the compilation database with one command for each file."""
     commands = json.loads((build / 'compile_commands.json').read_text(encoding='utf-8'))
-    first = {entry['file']: {**entry, 'command': re.sub(r' -fno-var-tracking\S*', '', entry['command'])}
-             for entry in reversed(commands)}
+    first = {entry['file']: {**entry, 'command': for_clang(entry['command'])} for entry in reversed(commands)}
     pathlib.Path(directory, 'compile_commands.json').write_text(json.dumps([*first.values()]), encoding='utf-8')
 
 

@@ -176,9 +176,17 @@ typedef struct output {
 #define EFFECTS(X)                                                                                 \
     X (PURE)                                                                                       \
     X (GLOBAL)                                                                                     \
-    X (HEAP_WORD) X (STACK_WORD) X (SHARED_WORD) X (NEXT_ROW) X (AFTER_ROWS) X (AFTER_SCRATCH)     \
-        X (FREES) X (GROWS) X (KEEPS) X (READS_FILE) X (WRITES_FILE) X (MAPS) X (OPENS) X (THREAD) \
-            X (RANDOM) X (PREVIOUS_ROW) X (APPENDS)
+    X (HEAP_WORD)                                                                                  \
+    X (STACK_WORD)                                                                                 \
+    X (SHARED_WORD)                                                                                \
+    X (NEXT_ROW)                                                                                   \
+    X (AFTER_ROWS)                                                                                 \
+    X (AFTER_SCRATCH)                                                                              \
+    X (FREES)                                                                                      \
+    X (GROWS)                                                                                      \
+    X (KEEPS)                                                                                      \
+    X (READS_FILE)                                                                                 \
+    X (WRITES_FILE) X (MAPS) X (OPENS) X (THREAD) X (RANDOM) X (PREVIOUS_ROW) X (APPENDS)
 #define ENUMERATOR(name) name,
 #define NAME(name) #name,
 typedef enum effect { EFFECTS (ENUMERATOR) N_EFFECTS } effect;

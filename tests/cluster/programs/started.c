@@ -145,7 +145,8 @@ static int list_arguments (int argc, char **argv)
 {
     for (int i = 1; argv[i]; i++)
         printf ("[%s]", argv[i]);
-    printf (" %d %s\n", argc, px_peer_name (px_default_peer ()));
+    px_peer *peer = px_default_peer ();
+    printf (" %d %s\n", argc, peer ? px_peer_name (peer) : "no peer");
     return 0;
 }
 
