@@ -3,7 +3,8 @@
 #define PEEREXEC_ERROR_HPP
 
 #if defined(__GNUC__) && !defined(__EXCEPTIONS)
-#error "peerexec.hpp needs exceptions: compile this file with -fexceptions, or use peerexec.h"
+static_assert (false,
+               "peerexec.hpp needs exceptions: compile with -fexceptions, or use peerexec.h");
 #endif
 
 #include <peerexec/peerexec.h>

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 #include <exception>
-#include <map>
+#include <forward_list>
 #include <mutex>
 #include <optional>
 #include <peerexec/detail/archive.hpp>
@@ -110,7 +110,7 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
     Combine combination;
     std::mutex lock = {};
     /* By the first item of their range. No entry is replaced, since a remote host may not free the submitter's. */
-    std::map<int64_t, std::exception_ptr> thrown = {};
+    std::forward_list<std::pair<int64_t, std::exception_ptr>> thrown = {};
 
     /* Call a function with the loop. Ranges do not overlap, so the lowest range has the lowest item that threw. */
     template <class F> static int guard (void *context, int64_t begin, F function)
@@ -121,7 +121,7 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
             return 0;
         } catch (...) {
             const std::lock_guard<std::mutex> locked (self.lock);
-            self.thrown.emplace (begin, std::current_exception ());
+            self.thrown.emplace_front (begin, std::current_exception ());
             return 1;
         }
     }
@@ -238,8 +238,10 @@ void run_loop (const located &first, int64_t last, Outputs outputs, const Run &r
     void *total = nullptr;
     const px_err code = px_loop_run (&loop, &total);
     const std::unique_ptr<typename Loop::Part> owned (static_cast<typename Loop::Part *> (total));
-    if (!self.thrown.empty ())
-        std::rethrow_exception (self.thrown.begin ()->second);
+    const auto lowest = std::min_element (self.thrown.begin (), self.thrown.end (),
+                                          [] (auto &a, auto &b) { return a.first < b.first; });
+    if (lowest != self.thrown.end ())
+        std::rethrow_exception (lowest->second);
     if (code != PX_OK)
         throw error (code, px_err_text (code));
     if constexpr (Loop::reduces) {
