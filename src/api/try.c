@@ -314,8 +314,8 @@ static bool has_note (const tried_program *trial, const char *note)
 
 static void list_causes (tried_program *trial)
 {
-    char travels[128];
-    snprintf (travels, sizeof travels,
+    char advice[128];
+    snprintf (advice, sizeof advice,
               ", which other hosts may lack: add %s FILE, and open it by px_task_file ()",
               trial->with);
     bool has_globals = list (trial, "globals", "", "");
@@ -330,7 +330,7 @@ static void list_causes (tried_program *trial)
         printf ("%s", reads_clock || draws || has_globals ? "" : unknown);
     }
     list (trial, "verify", "", "");
-    if (!list (trial, "file", "tasks read ", travels))
+    if (!list (trial, "file", "tasks read ", advice))
         list (trial, PXI_FINDINGS_FILES, "", "");
 }
 
@@ -360,7 +360,7 @@ static void compare (tried_program *trial, const attempt *alone, const attempt *
     }
 }
 
-/* Run the program with other peers, and read what they note. False: a line says why that is not possible. */
+/* Run the program with other peers, and load their notes. On failure, print the reason and return false. */
 static bool run_helped (tried_program *trial, const attempt *alone, attempt *helped)
 {
     char path[48];

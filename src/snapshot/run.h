@@ -11,7 +11,7 @@ typedef struct pxi_loops pxi_loops;
 /* Where a loop may run. */
 typedef struct pxi_loop_hosts {
     uint32_t slots; /* of this host; 0 = its CPUs */
-    px_peer *peer;  /* NULL = only this host, and the other fields are unused */
+    px_peer *peer;  /* NULL = only this host, and the fields below are unused */
     pxi_agent *agent;
     bool is_forced; /* the user has chosen hosts, so even short loops are branches */
     bool has_bar;
