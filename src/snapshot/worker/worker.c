@@ -160,18 +160,11 @@ static px_err explain_death (worker *self, px_task *task, int status)
                            WTERMSIG (status));
 }
 
-px_err pxi_worker_run_chunk (px_task *task, const void *input, size_t input_size)
+/* PX_ELOST: the sandbox was killed, and this was not the last attempt. */
+static px_err attempt_chunk (worker *self, px_task *task, const pxi_loop_chunk *chunk, bool is_last)
 {
-    const pxi_loop_chunk *chunk = input;
     pxi_sandbox *sandbox = NULL;
     bool goes_on = false;
-    if (!px_task_job_state)
-        return px_task_cannot (task, "snapshot loops need release 0.5.0 of peerexec");
-    if (input_size != sizeof *chunk || !chunk->snapshot)
-        return px_task_fail (task, "the input is no chunk of a loop");
-    worker *self = px_task_job_state (task, make_worker, free_worker);
-    if (!self)
-        return px_task_cannot (task, "out of memory");
     pthread_mutex_lock (&self->lock);
     px_err err = get_sandbox (self, task, chunk->snapshot, &sandbox);
     pthread_mutex_unlock (&self->lock);
@@ -184,10 +177,26 @@ px_err pxi_worker_run_chunk (px_task *task, const void *input, size_t input_size
         self->idle = sandbox;
     } else {
         const int status = pxi_sandbox_end (sandbox);
-        err = err == PX_ELOST ? explain_death (self, task, status) : err;
+        if (err == PX_ELOST && (is_last || WIFEXITED (status)))
+            err = explain_death (self, task, status);
     }
     pthread_mutex_unlock (&self->lock);
     return err;
+}
+
+/* One signal from outside, as from the OOM killer, does not show that this host is unsuitable. */
+px_err pxi_worker_run_chunk (px_task *task, const void *input, size_t input_size)
+{
+    const pxi_loop_chunk *chunk = input;
+    if (!px_task_job_state)
+        return px_task_cannot (task, "snapshot loops need release 0.5.0 of peerexec");
+    if (input_size != sizeof *chunk || !chunk->snapshot)
+        return px_task_fail (task, "the input is no chunk of a loop");
+    worker *self = px_task_job_state (task, make_worker, free_worker);
+    if (!self)
+        return px_task_cannot (task, "out of memory");
+    const px_err err = attempt_chunk (self, task, chunk, false);
+    return err == PX_ELOST ? attempt_chunk (self, task, chunk, true) : err;
 }
 
 px_err pxi_worker_run_root (px_task *task, const void *input, size_t input_size)

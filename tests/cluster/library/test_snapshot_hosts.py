@@ -140,7 +140,7 @@ def test_a_killed_sandbox_costs_only_its_chunk(cluster):
     os.kill(wait_for(worker.sandboxes)[0], signal.SIGKILL)
     worker.open()
     output, warnings, code = finish(program)
-    assert re.fullmatch(r'\d+ remote\n', output) and code == 0, warnings
+    assert (output, code) == (ALL_REMOTE, 0) and 'not used' not in warnings, warnings
 
 
 def test_the_submitter_finishes_after_its_only_worker_is_killed(cluster):
