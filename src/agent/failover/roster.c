@@ -26,6 +26,7 @@
 #include "agent/process/executors.h"
 #include "agent/spec.h"
 #include "agent/state.h"
+#include "base/number.h"
 #include "agent/transfer/transfer.h"
 #include "base/clock.h"
 #include "wire/chain.h"
@@ -278,6 +279,8 @@ pxi_roster_entry pxi_roster_of (pxi_agent *agent, const pxi_agent_job *job)
     pxi_roster_entry entry = {.has = ""};
     read_job (agent, job, &entry);
     read_age (agent, &entry);
+    /* The time of submission is in whole seconds, so by itself it gives a new job the age 0. */
+    entry.age_ms = pxi_max (entry.age_ms, (pxi_clock_ns () - job->opened_ns) / PXI_MS + 1);
     return entry;
 }
 
@@ -458,6 +461,7 @@ static px_err ask_others (const pxi_agent *agent, const json_t *own, uint64_t ti
     pxi_status_question question = {.addresses = addresses,
                                     .reach = true,
                                     .key = agent->config.key,
+                                    .transport = agent->config.transport,
                                     .about = PXI_STATUS_JOBS,
                                     .timeout_ns = timeout_ns,
                                     .answer = pxi_listing_take,
