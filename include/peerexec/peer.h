@@ -163,6 +163,9 @@ typedef struct px_peer_options {
     uint64_t desktop_ns;
     /* Unix group whose accounts run tasks, one account for each user. It replaces `task_user`. Since 0.4 */
     const char *task_group;
+    /* Transport of this peer's connections. NULL or "streams" = TLS or Unix sockets wherever the other peer accepts
+     * them. "zeromq" = ZeroMQ over TCP for all messages, which is slower and implies `tcp_only`. Since 0.5 */
+    const char *transport;
 } px_peer_options;
 
 #define PX_PEER_OPTIONS_INIT                                                                       \
@@ -170,7 +173,8 @@ typedef struct px_peer_options {
         sizeof (px_peer_options), NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL,               \
             PX_LOG_NOTICE, 0, 0, 0, 0, 0, 0.0, NULL, 0, PX_NUMBER_DEFAULT, 1, NULL, 0, NULL, NULL, \
             0, NULL, 0, NULL, 0, 0, 0, 0, NULL, 0, NULL, PX_PROGRAMS_LOADED, 0, NULL, NULL, NULL,  \
-            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0, NULL, 0, NULL, 0, NULL, 0, 0, NULL     \
+            UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0, NULL, 0, NULL, 0, NULL, 0, 0, NULL,    \
+            NULL                                                                                   \
     }
 
 /** Open a peer, which starts listening and joins a cluster. The call returns when the peer is listening and, if there

@@ -83,7 +83,7 @@ static pxi_agent *allocate (void)
     return agent;
 }
 
-enum { TEXTS_MAX = 13 };
+enum { TEXTS_MAX = 14 };
 
 /* Find the strings of the configuration that are the agent's own. Return their number. */
 static size_t find_texts (pxi_agent_config *config, const char **texts[TEXTS_MAX])
@@ -92,7 +92,7 @@ static size_t find_texts (pxi_agent_config *config, const char **texts[TEXTS_MAX
                           &config->busy_file,     &config->key,          &config->devices,
                           &config->device_helper, &config->stack_option, &config->task_user,
                           &config->keep_results,  &config->journal,      &config->refuse,
-                          &config->task_group};
+                          &config->task_group,    &config->transport};
     static_assert (sizeof all == TEXTS_MAX * sizeof *all, "all of them");
     memcpy (texts, all, sizeof all);
     return TEXTS_MAX;
@@ -175,6 +175,7 @@ static px_err open_transport (pxi_agent *agent, char *why)
         .listen = config->listen,
         .key = config->key,
         .tcp_only = config->tcp_only,
+        .name = config->transport,
         .message_size_max = frame_max,
         .events = {.received = pxi_mail_received,
                    .unreachable = pxi_mail_unreachable,

@@ -162,6 +162,7 @@ static px_peer_options options_of (main_settings *from)
     const unsigned long *numbers = from->numbers;
     px_peer_options given = PX_PEER_OPTIONS_INIT;
     given.key = from->texts[KEY];
+    given.transport = from->texts[TRANSPORT];
     given.cluster = choose_cluster (from);
     given.slots = (uint32_t)numbers[SLOTS];
     given.stack_size = numbers[STACK_KIB] << 10;
@@ -408,6 +409,10 @@ static bool start_hosts (main_settings *from, pxi_up *hosts)
     char program[PATH_MAX];
     find_program ("peer-up", program);
     from->texts[CLUSTER] = hosts->cluster;
+    if (from->texts[TRANSPORT]) {
+        from->hosts[from->n_hosts++] = "--transport";
+        from->hosts[from->n_hosts++] = from->texts[TRANSPORT];
+    }
     return pxi_up_start (hosts, program, from->hosts);
 }
 

@@ -63,6 +63,8 @@ static const struct {
     [JOIN] = {OPTION ("--px-join", "ADDRESS", "join the cluster of the peer at ADDRESS")},
     [KEY] = {OPTION ("--px-key", "FILE", "the key of that cluster"), .is_for_copies = true},
     [LISTEN] = {OPTION ("--px-listen", "ADDRESS", "address to listen on")},
+    [TRANSPORT] = {OPTION ("--px-transport", "NAME", "streams (the default) or zeromq"),
+                   .is_for_copies = true},
     [NAME] = {OPTION ("--px-name", "NAME", "the name of this peer")},
     [SERVE] = {OPTION ("--px-serve", "", "act as a worker for other peers, until SIGTERM")},
     [DEVICES] = {OPTION ("--px-devices", "LIST", "OpenCL devices to use, as 'all'; default: none")},
@@ -90,12 +92,12 @@ static const struct {
 bool pxi_main_settings_help (const char *program)
 {
     static const int order[] = {
-        BAR,       TRY,           SLOTS,      PROCESSES,   LOCAL,    SSH,
-        SSH_FILE,  LAUNCHER,      NOT_HERE,   NO_SNAPSHOT, WITH,     ALSO,
-        NEED,      WANT,          VERIFY,     PRIORITY,    JOB_NAME, CLUSTER,
-        JOIN,      KEY,           LISTEN,     NAME,        SERVE,    DEVICES,
-        STACK_KIB, INPUT_MIB,     RESULT_MIB, RESULTS_MIB, DATA_MIB, KEEP_RESULTS,
-        KEEP_MIB,  COMPUTE_AGAIN, PROFILE,    TUNE,        REPORT,   HELP};
+        BAR,         TRY,      SLOTS,        PROCESSES, LOCAL,         SSH,       SSH_FILE,
+        LAUNCHER,    NOT_HERE, NO_SNAPSHOT,  WITH,      ALSO,          NEED,      WANT,
+        VERIFY,      PRIORITY, JOB_NAME,     CLUSTER,   JOIN,          KEY,       LISTEN,
+        TRANSPORT,   NAME,     SERVE,        DEVICES,   STACK_KIB,     INPUT_MIB, RESULT_MIB,
+        RESULTS_MIB, DATA_MIB, KEEP_RESULTS, KEEP_MIB,  COMPUTE_AGAIN, PROFILE,   TUNE,
+        REPORT,      HELP};
     static_assert (sizeof order / sizeof *order == N_OPTIONS - 1, "all but WITH_PARENT");
     printf ("usage: %s [--px-OPTION...] [ARGUMENT...]\n\n"
             "This program runs its tasks on the CPUs of this host, and on all hosts of\n"
@@ -157,6 +159,8 @@ static bool take_option (main_settings *to, int option, const char *value)
         return pxi_share_read (value, &to->verify) || complain (PXI_SHARE_WANTED, name);
     if (option == JOB_NAME)
         return pxi_text_is_job_name (value) || complain (PXI_JOB_NAME_WANTED, name);
+    if (option == TRANSPORT)
+        return pxi_transport_exists (value) || complain ("expected " PXI_TRANSPORTS, name);
     if (option == PRIORITY)
         return pxi_priority_read (value, &to->priority) || complain (PXI_PRIORITY_WANTED, name);
     if (option == JOIN && to->n_joins == PXI_LISTED_MAX) {

@@ -32,6 +32,7 @@ enum {
     SSH,
     SSH_FILE,
     LAUNCHER,
+    TRANSPORT,
     N_TEXTS
 };
 enum {

@@ -154,6 +154,9 @@ static px_err check_config (const pxi_agent_config *config, char *why)
     if (err == PX_OK && config->programs == PX_PROGRAMS_ANY && !config->executor)
         err = pxi_fail (PX_EINVAL, why,
                         "programs of other peers need processes of their own: set executor");
+    if (err == PX_OK && !pxi_transport_exists (config->transport))
+        err = pxi_fail (PX_EINVAL, why, "transport: expected " PXI_TRANSPORTS ", not '%.40s'",
+                        config->transport);
     if (err == PX_OK)
         err = check_devices (config, why);
     for (size_t i = 0; err == PX_OK && config->attributes && config->attributes[i]; i++)

@@ -28,7 +28,7 @@ bool cluster_warn (const char *program, const char *name);
 /* Peers that a tool asks what they do, if it is no peer itself. */
 struct asked {
     list_option join;
-    const char *key, *cluster;
+    const char *key, *cluster, *transport;
     bool is_any_enough; /* for pxi_status_question: `join` is a cluster file's, or as long */
 };
 
@@ -36,6 +36,7 @@ struct asked {
 #define ASKED_ENTRIES(offset)                                                                      \
     {LIST ("join", (offset) + offsetof (struct asked, join), "ADDRESS",                            \
            "address of a peer to query first (repeatable)")},                                      \
+        TRANSPORT_ENTRY ((offset) + offsetof (struct asked, transport)),                           \
         KEY_ENTRY ((offset) + offsetof (struct asked, key)),                                       \
         CLUSTER_ENTRY ((offset) + offsetof (struct asked, cluster), "--join")
 

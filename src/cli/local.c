@@ -24,7 +24,7 @@
 enum { NUMBERS_MAX = 6 };
 
 struct arguments {
-    const char *items[35 + 2 * LOCAL_MODULES_MAX];
+    const char *items[37 + 2 * LOCAL_MODULES_MAX];
     uint32_t n;
     char numbers[NUMBERS_MAX][24]; /* items point into it */
     uint32_t n_numbers;
@@ -81,6 +81,7 @@ static bool spawn (struct local_cluster *cluster, const struct local_plan *plan,
     add (&arguments, "--results-mib", plan->results_mib ? results_mib : NULL);
     add (&arguments, "--keep-results", plan->keep_results);
     add (&arguments, "--key", plan->key);
+    add (&arguments, "--transport", plan->transport);
     add (&arguments, "--listen", plan->second_host ? "tcp://" HOSTS_THERE ":*" : NULL);
     add (&arguments, "--join", at ? cluster->peers[0].address : NULL);
     if (plan->in_process)

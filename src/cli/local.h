@@ -35,6 +35,7 @@ struct local_plan {
     const char *keep_results;    /* directory for them; NULL = none */
     uint64_t keep_results_mib, data_mib; /* 0 = the default */
     const char *key;                     /* file; NULL = none */
+    const char *transport;               /* NULL = the default */
     bool tcp_only;                       /* TCP, though they are on one host */
     bool warns;                          /* they print warnings, too */
     const char *devices;                 /* of each: "all", or a list; NULL = none */

@@ -12,6 +12,7 @@ struct login_options {
 
 bool login_options_are_given (const struct login_options *of);
 /* Start the hosts, each with so many slots; 0 = its CPUs. False: the reason was printed. */
-bool login_options_start (const struct login_options *of, uint32_t slots, pxi_up *up);
+bool login_options_start (const struct login_options *of, uint32_t slots, const char *transport,
+                          pxi_up *up);
 
 #endif

@@ -109,12 +109,26 @@ static bool set_text (const option_entry *entry, void *settings, const char *val
     return true;
 }
 
+static bool set_choice (const option_entry *entry, void *settings, const char *value, char *why,
+                        size_t size)
+{
+    for (const char *word = entry->argument; *word;) {
+        const size_t length = strcspn (word, "|");
+        if (length == strlen (value) && !strncmp (word, value, length))
+            return set_text (entry, settings, value, why, size);
+        word += length + (word[length] != '\0');
+    }
+    snprintf (why, size, "expected %s", entry->argument);
+    return false;
+}
+
 bool options_set (const option_entry *entry, void *settings, const char *value, char *why,
                   size_t size)
 {
     static bool (*const setters[]) (const option_entry *, void *, const char *, char *, size_t) = {
         [OPTION_FLAG] = set_flag,     [OPTION_NUMBER] = set_number, [OPTION_REAL] = set_real,
-        [OPTION_MEMORY] = set_memory, [OPTION_TEXT] = set_text,     [OPTION_LIST] = add_to_list};
+        [OPTION_MEMORY] = set_memory, [OPTION_TEXT] = set_text,     [OPTION_LIST] = add_to_list,
+        [OPTION_CHOICE] = set_choice};
     return setters[entry->kind](entry, settings, value, why, size);
 }
 

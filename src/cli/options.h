@@ -23,6 +23,7 @@ typedef enum option_kind {
     OPTION_REAL,   /* double, between low and high */
     OPTION_MEMORY, /* uint64_t, bytes between low and high: 500M, 4G; without a unit in MiB */
     OPTION_TEXT,   /* const char * */
+    OPTION_CHOICE, /* const char *: one of the words of `argument`, which | separates */
     OPTION_LIST,   /* list_option: may be given several times */
 } option_kind;
 
@@ -38,6 +39,7 @@ typedef struct option_entry {
 /* The members of an entry, as {FLAG ("quiet", AT (quiet), "print no progress")}. */
 #define FLAG(name, at, text) name, OPTION_FLAG, at, NULL, text, 0, 0
 #define TEXT(name, at, argument, text) name, OPTION_TEXT, at, argument, text, 0, 0
+#define CHOICE(name, at, words, text) name, OPTION_CHOICE, at, words, text, 0, 0
 #define LIST(name, at, argument, text) name, OPTION_LIST, at, argument, text, 0, 0
 #define NUMBER(name, at, argument, low, high, text)                                                \
     name, OPTION_NUMBER, at, argument, text, low, high
@@ -51,6 +53,12 @@ typedef struct option_entry {
         TEXT ("key", at, "FILE",                                                                   \
               "key file of the cluster, made by 'peerd --new-key'. It authenticates peers and "    \
               "encrypts their traffic")                                                            \
+    }
+#define TRANSPORT_ENTRY(at)                                                                        \
+    {                                                                                              \
+        CHOICE ("transport", at, "streams|zeromq",                                                 \
+                "carry messages over TLS and Unix sockets, or all of them over ZeroMQ, which is "  \
+                "slower; default streams")                                                         \
     }
 /* Hosts that are started for one run (cli/logins.h). `at` is the offset of a struct login_options. */
 #define LOGIN_ENTRIES(at)                                                                          \

@@ -26,6 +26,7 @@ static json_t *option_of (const option_table *table, const option_entry *entry)
     static const char *const kinds[] = {
         [OPTION_FLAG] = "flag",     [OPTION_NUMBER] = "number", [OPTION_REAL] = "real",
         [OPTION_MEMORY] = "memory", [OPTION_TEXT] = "text",     [OPTION_LIST] = "list",
+        [OPTION_CHOICE] = "text",
     };
     return json_pack ("{s:s, s:o, s:s, s:s?, s:s, s:f, s:f}", "name", entry->name, "letters",
                       letters_of (table->letters, entry->name), "kind", kinds[entry->kind],

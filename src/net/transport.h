@@ -14,6 +14,8 @@ enum {
 }; /* calls of pxi_transport_rest () after which an unused link is closed */
 enum { PXI_FRAMES_MAX = 136 }; /* envelope + 2 per attempt or result of one message */
 
+#define PXI_TRANSPORTS "streams|zeromq"
+
 typedef struct pxi_transport pxi_transport;
 
 /* Where a message came from: good for answering until the link goes. 0 = none. */
@@ -56,6 +58,8 @@ typedef struct pxi_transport_config {
     const char *listen;        /* "tcp://127.0.0.1:*"; "" = do not listen */
     uint64_t message_size_max; /* bytes of one frame */
     bool tcp_only;             /* also to peers of this host */
+    const char
+        *name; /* one of PXI_TRANSPORTS; NULL = the first. Read by pxi_transport_new () only */
     /* file of the cluster's key, read by pxi_transport_new () only; NULL = none: then nothing is
      * encrypted, and who has a key is not talked to */
     const char *key;
@@ -71,6 +75,9 @@ typedef struct pxi_transport_stats {
     bool files_short;
     uint64_t bytes_spared; /* of bytes_sent: the receiver had them from an earlier transfer */
 } pxi_transport_stats;
+
+/* Return whether `name` is NULL or one of PXI_TRANSPORTS. */
+bool pxi_transport_exists (const char *name);
 
 /* PX_EADDRESS, PX_EINUSE, PX_ESYSTEM, PX_ECONFIG (the key); `why` (PX_WHY_SIZE bytes) says it in a sentence. */
 px_err pxi_transport_new (const pxi_transport_config *config, pxi_transport **transport, char *why);

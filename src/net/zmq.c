@@ -17,7 +17,7 @@
  * A peer is reached without ZeroMQ and its thread where that works (stream.c). To a peer of this host a link is tried
  * when one is to be opened; to a peer of another host one is made once its record has said that it takes streams.
  * Messages wait for that in a DEALER that is parked, and go by ZeroMQ if it fails. A message that came that way is
- * answered that way.
+ * answered that way. The transport "zeromq" neither makes nor accepts streams, so its peers fall back in this way, too.
  *
  * Waking up. A socket's ZMQ_FD is edge-triggered in effect: any call on the socket may swallow the edge. So a socket is
  * `ready` from its edge on until a receive has said EAGAIN, which leaves the descriptor armed, and after each send its
@@ -376,13 +376,20 @@ static px_err system_error (char *why, const char *what)
     return PX_ESYSTEM;
 }
 
-static px_err open_stream (pxi_transport *transport, char *why)
+bool pxi_transport_exists (const char *name)
 {
+    return !name || !strcmp (name, "streams") || !strcmp (name, "zeromq");
+}
+
+static px_err open_stream (pxi_transport *transport, const char *name, char *why)
+{
+    const bool is_wanted = !name || strcmp (name, "zeromq") != 0;
     const pxi_stream_config config = {.endpoint = transport->endpoint,
                                       .keys = transport->keys.n ? &transport->keys : NULL,
                                       .message_size_max = transport->config.message_size_max,
                                       .links_max = transport->config.links_max,
-                                      .near = !transport->config.tcp_only,
+                                      .near = is_wanted && !transport->config.tcp_only,
+                                      .far = is_wanted,
                                       .received = deliver,
                                       .arriving = stream_arriving,
                                       .called = stream_called,
@@ -582,7 +589,8 @@ px_err pxi_transport_new (const pxi_transport_config *config, pxi_transport **tr
     if (!transport)
         return PX_ENOMEM;
     transport->config = *config;
-    transport->config.listen = transport->config.key = NULL; /* the caller's */
+    transport->config.listen = transport->config.key = transport->config.name =
+        NULL; /* the caller's */
     transport->config.links_max = links_max (config->links_max);
     transport->epoll = transport->kick = transport->timer = transport->reach.epoll =
         transport->gate.epoll = -1;
@@ -602,7 +610,7 @@ px_err pxi_transport_new (const pxi_transport_config *config, pxi_transport **tr
     if (err == PX_OK && config->listen && config->listen[0])
         err = make_router (transport, config->listen, why);
     if (err == PX_OK)
-        err = open_stream (transport, why);
+        err = open_stream (transport, config->name, why);
     if (err == PX_OK)
         *transport_p = transport;
     else

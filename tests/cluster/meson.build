@@ -157,6 +157,10 @@ if has_cpp
       executable('broadcasts', 'programs/broadcasts.cpp', dependencies: peerexec_dep, override_options: 'optimization=1')])
 endif
 
+# ---- transports ----
+test('cluster-transport', pytest, args: files('network/test_transport.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 400, depends: [peerd, peer_jobs, peer_run, peer_top, px_command, px_exec, px_program])
+
 # ---- large files ----
 cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)
 

@@ -13,7 +13,8 @@
 #include "base/clock.h"
 #include "net/transport.h"
 
-static const char *key; /* file of the nodes that are opened next; NULL = none */
+static const char *key;            /* file of the nodes that are opened next; NULL = none */
+static const char *transport_name; /* of those nodes; NULL = the default */
 
 enum { NODES_MAX = 16, MESSAGE_SIZE_MAX = 16 << 20 };
 
@@ -87,6 +88,7 @@ static inline px_err node_open (struct node *node, const char *listen, uint32_t 
         .listen = listen,
         .message_size_max = size_max,
         .tcp_only = TCP_ONLY,
+        .name = transport_name,
         .key = key,
         .links_max = links_max,
         .events = {.received = received, .unreachable = unreachable, .notice = notice},

@@ -1154,6 +1154,36 @@ Test (transport, peers_of_one_key_meet_beside_strangers)
     TEST_NO_LEAKS ();
 }
 
+/* The address claims that its peer accepts streams, as those of a cluster file do. */
+Test (transport, zeromq_at_either_end_carries_all_messages)
+{
+    const char *const names[][2] = {
+        {"zeromq", NULL}, {NULL, "zeromq"}, {"zeromq", "zeromq"}, {"streams", NULL}};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        struct node server, client;
+        transport_name = names[i][0];
+        node_start (&server, "tcp://127.0.0.1:*");
+        transport_name = names[i][1];
+        node_start (&client, "tcp://127.0.0.1:*");
+        const bool has_streams = pxi_transport_takes_streams (server.transport) &&
+                                 pxi_transport_takes_streams (client.transport);
+        cr_expect_eq (has_streams, i == 3);
+        server.echo = true;
+        server.address.stream_port = server.address.port;
+        for (uint64_t n = 1; n <= 20; n++) {
+            cr_assert_eq (node_send (&client, &server.address, client.link, "x", 1), PX_OK);
+            PUMP_UNTIL (client.n_received == n, &server, &client);
+            cr_expect (has_streams || (server.link >> 62 != 1 && client.link >> 62 != 1));
+        }
+        cr_expect_eq (server.link >> 62 == 1, has_streams);
+        cr_expect_str_empty (server.notice);
+        cr_expect_str_empty (client.notice);
+        node_close (&client);
+        node_close (&server);
+    }
+    TEST_NO_LEAKS ();
+}
+
 /* The public half is no secret: with it alone, and a pair of one's own, nobody gets in. */
 Test (transport, who_knows_the_public_half_only_is_refused_by_name)
 {

@@ -26,13 +26,13 @@ enum { OUTPUT_MAX = 1 << 30 };
 
 struct settings {
     list_option join;
-    const char *key, *cluster, *need;
+    const char *key, *cluster, *transport, *need;
     uint64_t slots;
 };
 
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
-    CALL_ENTRIES (AT (join), AT (key), AT (cluster), AT (need), AT (slots))};
+    CALL_ENTRIES (AT (join), AT (key), AT (cluster), AT (transport), AT (need), AT (slots))};
 static const option_table TABLE = {
     .program = CALL_DISPATCHER,
     .usage = "[OPTION]...",
@@ -52,6 +52,7 @@ static px_peer *open_peer (const struct settings *settings, hosts *all, const ch
     pxi_format (name, sizeof name, COMMAND_SUBMITTER "%d-calls", (int)getpid ());
     module_find (COMMAND_MODULE, module);
     options.name = name;
+    options.transport = settings->transport;
     options.join = settings->join.n ? settings->join.items : NULL;
     options.key = cluster_key (settings->key, settings->cluster, options.join);
     options.cluster = cluster_choose (settings->cluster, options.join || options.key);

@@ -18,8 +18,9 @@ struct settings {
 };
 
 #define AT(member) offsetof (struct settings, member)
-static const option_entry ENTRIES[] = {CALL_ENTRIES (
-    AT (join), AT (cluster.key), AT (cluster.cluster), AT (cluster.need), AT (cluster.slots))};
+static const option_entry ENTRIES[] = {CALL_ENTRIES (AT (join), AT (cluster.key),
+                                                     AT (cluster.cluster), AT (cluster.transport),
+                                                     AT (cluster.need), AT (cluster.slots))};
 static const option_table TABLE = {
     .program = "peer-cc",
     .usage = "[OPTION]... COMPILER [ARGUMENT]...",

@@ -264,6 +264,7 @@ int main (int argc, char **argv)
                                           .is_any_enough = settings.asked.is_any_enough,
                                           .reach = true,
                                           .key = settings.asked.key,
+                                          .transport = settings.asked.transport,
                                           .about = PXI_STATUS_JOBS,
                                           .timeout_ns = ASK_NS,
                                           .answer = pxi_listing_take,

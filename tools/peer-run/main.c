@@ -76,6 +76,7 @@ static const option_entry ENTRIES[] = {
     LOGIN_ENTRIES (AT (logins)),
     {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
     KEY_ENTRY (AT (each.key)),
+    TRANSPORT_ENTRY (AT (each.transport)),
     CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
     {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX,
              "start N additional peers on this host for this run")},
@@ -542,6 +543,7 @@ static int run_on (const struct settings *settings, struct local_cluster *local,
         return complain (executor, "not found: is the installation complete?");
     options.name = settings->name;
     options.key = settings->each.key;
+    options.transport = settings->each.transport;
     options.join = local->n ? local_join : settings->join.n ? settings->join.items : NULL;
     options.cluster = cluster_choose (settings->cluster, options.join || settings->each.key);
     options.listen = pxi_joining_listen (options.key, options.join);
@@ -619,6 +621,7 @@ static int attach (struct settings *settings)
     int code = EXIT_FAILED;
     options.name = settings->name;
     options.key = settings->each.key;
+    options.transport = settings->each.transport;
     options.join = settings->join.n ? settings->join.items : NULL;
     options.cluster = cluster_choose (settings->cluster, options.join || settings->each.key);
     options.result_size_max = settings->each.result_mib << 20;
@@ -634,7 +637,8 @@ static int attach (struct settings *settings)
     px_err err = attached_run (&settings->attached, &options, tell_outcome, settings, &code, why);
     printed_end (&printed);
     if (settings->commands) { /* with peers of their own, if some still have to run */
-        const commands_cluster cluster = {options.join, options.key, settings->cluster};
+        const commands_cluster cluster = {options.join, options.key, settings->cluster,
+                                          options.transport};
         code = commands_attach (settings->commands, settings->commands_size, settings->occurrence_s,
                                 &cluster);
         free (settings->commands);
@@ -723,7 +727,7 @@ int main (int argc, char **argv)
     run.input.limit_mib = settings.each.input_mib;
     if (!program_input (argv[first + 2], &run.input))
         return complain ("standard input", run.input.why);
-    if (has_logins && !login_options_start (&settings.logins, 0, &up))
+    if (has_logins && !login_options_start (&settings.logins, 0, settings.each.transport, &up))
         return EXIT_USAGE;
     settings.cluster = has_logins ? up.cluster : settings.cluster;
     watch_block (&run.watch, "peer-run: cancels everywhere; a second signal exits immediately");

@@ -92,6 +92,7 @@ static px_err ask (const struct settings *settings, struct top *top, char *why)
                                           .is_any_enough = settings->asked.is_any_enough,
                                           .reach = !settings->only,
                                           .key = settings->asked.key,
+                                          .transport = settings->asked.transport,
                                           .timeout_ns = ASK_NS,
                                           .answer = collect,
                                           .context = top->answers};

@@ -281,6 +281,8 @@ static void start_peer (host *of)
         tunnel_say (&of->tunnel, "key %s", line);
     pxi_text_free (&key);
     name_peer (of, name);
+    if (of->login->transport)
+        tunnel_say (&of->tunnel, "transport %s", of->login->transport);
     tunnel_say (&of->tunnel, "start %u %s", of->login->slots, name);
     enter (of, HOST_STARTS);
 }

@@ -70,7 +70,7 @@ static bool contains (const logins *in, const login *wanted)
 static const char *add_entry (logins *to, char *entry)
 {
     char command[LAUNCHER_SIZE];
-    login added = {.slots = to->slots};
+    login added = {.slots = to->slots, .transport = to->transport};
     const size_t n_digits = strspn (entry, DIGITS);
     if (n_digits && entry[n_digits] == '/') {
         const unsigned long slots = strtoul (entry, NULL, 10);

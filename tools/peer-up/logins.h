@@ -6,16 +6,18 @@
 #include <stdint.h>
 
 typedef struct login {
-    char *host;     /* with the user; it becomes $1 of the launcher */
-    char *launcher; /* a shell command that runs further words on the host */
-    uint32_t slots; /* 0 = its CPUs */
+    char *host;            /* with the user; it becomes $1 of the launcher */
+    char *launcher;        /* a shell command that runs further words on the host */
+    uint32_t slots;        /* 0 = its CPUs */
+    const char *transport; /* NULL = the default */
 } login;
 
 typedef struct logins {
     login *all;
     uint32_t n;
-    const char *launcher; /* in which {} is the host; NULL = ssh */
-    uint32_t slots;       /* of hosts without a number */
+    const char *launcher;  /* in which {} is the host; NULL = ssh */
+    uint32_t slots;        /* of hosts without a number */
+    const char *transport; /* of all hosts */
     bool has_local;
 } logins;
 

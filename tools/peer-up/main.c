@@ -62,6 +62,7 @@ static const option_entry ENTRIES[] = {
     {TEXT ("cluster", AT (cluster), "NAME",
            "name or path of the cluster file of a lasting cluster; default: the one that all tools "
            "use")},
+    TRANSPORT_ENTRY (AT (slurm.transport)),
     {FLAG ("stop", AT (stops), "end a lasting cluster")},
     {FLAG ("attached", AT (is_attached),
            "for programs: print the path of the cluster file, and end the cluster when standard "
@@ -117,7 +118,9 @@ static bool are_consistent (const struct settings *of, bool has_command)
 
 static bool list_hosts (const struct settings *from, logins *to)
 {
-    *to = (logins){.launcher = from->launcher, .slots = (uint32_t)from->slurm.slots};
+    *to = (logins){.launcher = from->launcher,
+                   .slots = (uint32_t)from->slurm.slots,
+                   .transport = from->slurm.transport};
     if (from->slurm.options)
         return slurm_check (&from->slurm);
     if (!from->hosts.n && !from->files.n)

@@ -32,6 +32,7 @@ enum { TICK_MS = 5000 };
 
 static px_peer *peer;
 static int key_fd;
+static char transport[16]; /* "" = the default */
 static bool has_failed;
 
 const char *remote_build (void)
@@ -70,6 +71,7 @@ static bool start (tunnel *in, uint32_t slots, const char *name)
     options.name = name;
     options.listen = "tcp://*:*";
     options.key = key;
+    options.transport = transport[0] ? transport : NULL;
     options.slots = slots ? slots : default_slots ();
     options.executor = executor;
     options.programs = PX_PROGRAMS_ANY;
@@ -96,6 +98,8 @@ static void take_line (tunnel *in, char *line)
     unsigned slots;
     if (strncmp (line, "key ", 4) == 0)
         dprintf (key_fd, "%s\n", line + 4);
+    else if (strncmp (line, "transport ", 10) == 0)
+        pxi_format (transport, sizeof transport, "%s", line + 10);
     else if (!peer && sscanf (line, "start %9u %31s", &slots, name) == 2)
         has_failed = !start (in, slots, name);
     else if (peer && strncmp (line, "join ", 5) == 0)

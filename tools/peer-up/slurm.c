@@ -39,7 +39,7 @@ static const char SUBMIT[] =
     "--ntasks-per-node=1 "
     "--cpu-bind=none --export=ALL sh -c "
     "'exec \"$1\" --cluster \"$2\" --idle-exit \"$3\" --slots \"${4:-$SLURM_CPUS_ON_NODE}\" "
-    "--drain-ms 10000' sh \"$@\"\n"
+    "--drain-ms 10000 ${5:+--transport \"$5\"}' sh \"$@\"\n"
     "END\n";
 static const char CHECK[] = "eval \"sbatch --test-only $1 --wrap=true\"";
 static const char ASK[] = "squeue --noheader --user=\"$(id -u)\" --name=\"$1\" --format=%t";
@@ -105,7 +105,7 @@ static void submit (void)
     state.n_fruitless++;
     begin_call (CALL_SUBMIT, SUBMIT,
                 (const char *[]){state.plan->options, state.name, state.log, peerd, state.cluster,
-                                 idle, slots, NULL});
+                                 idle, slots, state.plan->transport, NULL});
 }
 
 /* An allocation that is ending counts until it is gone, so that --max holds. */

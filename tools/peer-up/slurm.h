@@ -5,7 +5,8 @@
 #include "peer-up/logins.h"
 
 typedef struct slurm_plan {
-    const char *options; /* of sbatch, as a shell reads them */
+    const char *options;   /* of sbatch, as a shell reads them */
+    const char *transport; /* NULL = the default */
     uint64_t n_max, idle_s, slots;
 } slurm_plan;
 

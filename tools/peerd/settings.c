@@ -117,6 +117,7 @@ static const option_entry ENTRIES[] = {
     {FLAG ("confine", AT (confine),
            "prevent tasks from signalling other processes and from gaining privileges; sudo and "
            "ping then fail in tasks")},
+    TRANSPORT_ENTRY (AT (transport)),
     {FLAG ("tcp-only", AT (tcp_only),
            "use TCP instead of Unix sockets for peers on this host, too")},
     {TEXT ("log-level", AT (log_level), "error|warning|notice|info|debug",
@@ -197,7 +198,7 @@ static bool is_same (const option_entry *entry, const struct settings *one,
                                    [OPTION_REAL] = sizeof (double),
                                    [OPTION_MEMORY] = sizeof (uint64_t)};
     const void *a = (const char *)one + entry->offset, *b = (const char *)other + entry->offset;
-    if (entry->kind == OPTION_TEXT)
+    if (entry->kind == OPTION_TEXT || entry->kind == OPTION_CHOICE)
         return is_same_text (*(const char *const *)a, *(const char *const *)b);
     if (entry->kind != OPTION_LIST)
         return memcmp (a, b, sizes[entry->kind]) == 0;
@@ -327,6 +328,7 @@ bool peer_options_fill (const struct settings *from, const char *executor,
     options->key = from->key;
     bool is_told = from->listen || from->join.n || from->beacon || from->key;
     options->cluster = cluster_choose (from->cluster, is_told && !from->new_cluster);
+    options->transport = from->transport;
     options->tcp_only = from->tcp_only;
     options->speculation = !from->no_speculation;
     options->job_memory = from->job_memory;

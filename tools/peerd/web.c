@@ -55,6 +55,7 @@ int web_begin (struct web *web, const struct settings *settings, px_peer *peer, 
     web->options = (http_options){.address = settings->http,
                                   .token_file = settings->http_token,
                                   .key = find_key (settings, web->key),
+                                  .transport = settings->transport,
                                   .peer = peer};
     web->source = (struct loop_source){.step = step, .context = web};
     px_err err = start (web, why);

@@ -300,6 +300,7 @@ px_err pxi_status_watch_new (const pxi_status_question *question, pxi_status_wat
         .listen = "",
         .message_size_max = PXI_STATUS_SIZE_MAX,
         .key = question->key,
+        .name = question->transport,
         .events = {.received = received, .unreachable = unreachable, .notice = notice},
         .context = watch};
     if (watch)

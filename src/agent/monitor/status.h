@@ -110,7 +110,8 @@ typedef struct pxi_status_question {
     bool is_any_enough;
     bool reach;      /* also every peer that is named in an answer and has an address, each once */
     const char *key; /* file of the cluster's key; NULL = none */
-    const char *about; /* PXI_STATUS_JOBS; NULL = everything */
+    const char *transport; /* as in px_peer_options */
+    const char *about;     /* PXI_STATUS_JOBS; NULL = everything */
     bool wants_views; /* each peer names all that it knows; else only a few do in a large cluster */
     /* of pxi_status_collect (): asked afterwards of those that have answered, for `about`, `answer` and `context` */
     const struct pxi_status_question *next;

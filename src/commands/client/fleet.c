@@ -135,6 +135,7 @@ static px_peer *open_peer (px_peer_options *options, const fleet_plan *plan, con
     const char *modules[] = {module, NULL};
     px_peer *peer = NULL;
     options->key = plan->key;
+    options->transport = plan->transport;
     options->listen = pxi_joining_listen (plan->key, plan->join);
     options->modules = modules;
     options->result_size_max = OUTPUT_MAX;
@@ -278,8 +279,10 @@ static bool open_peers (fleet *of, const fleet_plan *plan)
         return output_complain (COMMAND_MODULE, "not there: is the installation complete?");
     bool has_slots = !plan->not_here && !plan->head.is_detached;
     const char *modules[] = {module, NULL};
-    const struct local_plan local = {
-        .n = (uint32_t)plan->n_local, .modules = modules, .key = plan->key};
+    const struct local_plan local = {.n = (uint32_t)plan->n_local,
+                                     .modules = modules,
+                                     .key = plan->key,
+                                     .transport = plan->transport};
     if ((local.n && !local_start (&of->local, &local)) || !open_submitter (of, plan, module) ||
         (has_slots && !open_local (of, plan, module, executor)))
         return false;

@@ -36,7 +36,7 @@ typedef struct fleet_plan {
     bool is_managed;         /* peer-up starts the hosts, so they may come later */
     uint64_t n_local;        /* peers that are started for this run */
     const char *const *join; /* NULL = none */
-    const char *key, *cluster, *need; /* NULL = not given */
+    const char *key, *cluster, *need, *transport; /* NULL = not given */
     job_terms terms;
     const command_place *place; /* where commands start */
     /* Called when the peers of this process are there, to change the plan. False: something is wrong, and was said. */

@@ -321,7 +321,7 @@ static bool find_hosts (struct run *in)
     const char *jobs = settings->jobs ? settings->jobs : "";
     const uint32_t slots = jobs[strspn (jobs, "0123456789")] ? 0 : settings->fleet.slots;
     if (login_options_are_given (&settings->logins)) {
-        if (!login_options_start (&settings->logins, slots, &in->up))
+        if (!login_options_start (&settings->logins, slots, settings->fleet.transport, &in->up))
             return false;
         settings->fleet.cluster = in->up.cluster;
     }
@@ -413,7 +413,7 @@ static int hand_over (struct run *in)
     const call_plan call = {CALL_SHARED,
                             (const char *const *)words,
                             &in->origin,
-                            {plan->join, plan->key, plan->cluster, plan->need, 0}};
+                            {plan->join, plan->key, plan->cluster, plan->need, plan->transport, 0}};
     bool is_ready =
         words && setenv ("PARALLEL_SEQ", "1", 1) == 0 && setenv ("PARALLEL_JOBSLOT", "1", 1) == 0;
     if (!is_ready)
@@ -512,6 +512,7 @@ int commands_attach (const void *result, size_t size, uint32_t occurrence_s,
         settings_read (n, options, &run.settings, &run.limits, &run.log, &first) != OPTIONS_RUN)
         return clean (&run, EXIT_OTHER);
     run.settings.fleet.join = cluster->join;
+    run.settings.fleet.transport = cluster->transport;
     run.settings.fleet.key = has_key ? key : cluster->key;
     run.settings.fleet.cluster = has_file ? file : cluster->cluster;
     run.limits.delay_ns = 0; /* hosts keep it for commands that still run */

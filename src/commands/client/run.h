@@ -18,7 +18,7 @@ int commands_run (int argc, char **argv);
 /* How peer-run --attach has found the cluster. */
 typedef struct commands_cluster {
     const char *const *join;
-    const char *key, *cluster;
+    const char *key, *cluster, *transport;
 } commands_cluster;
 
 /* Return true for the result of a job of `peer-run --detach -- COMMAND`. */

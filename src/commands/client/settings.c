@@ -81,6 +81,7 @@ static const option_entry ENTRIES[] = {
     {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
     KEY_ENTRY (AT (fleet.key)),
     CLUSTER_ENTRY (AT (fleet.cluster), "--join, --key and --local"),
+    TRANSPORT_ENTRY (AT (fleet.transport)),
     {NUMBER ("local", AT (fleet.n_local), "N", 1, LOCAL_MAX,
              "start N additional peers on this host for this run")},
     {TEXT ("need", AT (fleet.need), "NEED",
@@ -546,8 +547,9 @@ bool settings_are_among (char **argv, const option_table *others, bool *is_all)
 
 bool settings_are_of_call (const struct settings *read, char **argv, int first)
 {
-    static const char *const names[] = {"--shared", "-n",        "-N",     "--max-args", "--join",
-                                        "--key",    "--cluster", "--need", "--env",      NULL};
+    static const char *const names[] = {"--shared", "-n",          "-N",        "--max-args",
+                                        "--join",   "--key",       "--cluster", "--need",
+                                        "--env",    "--transport", NULL};
     for (int i = 1; i < first - 1; i++) {
         const char *const *name = names;
         while (*name && strncmp (argv[i], *name, strlen (*name)))

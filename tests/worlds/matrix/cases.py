@@ -18,6 +18,8 @@ ACCIDENTS = 'calm', 'full-submitter', 'full-worker', 'ctrl-c', 'killed', 'partit
 HOSTS = {'ssh': 0.25, 'no-fuse': 0.3, 'shared-home': 0.25, 'delays': 0.4}
 USER = {'settings': 0.5, 'dotfiles': 0.2, 'caches': 0.2, 'team': 0.6, 'outside': 0.3, 'rerun': 0.5}
 OPTIONS = {'cpus': 0.15, 'memory': 0.15, 'priority': 0.3, 'once': 0.25, 'not-here': 0.4, 'second-user': 0.3}
+# Who has --transport zeromq: the user's program (and the hosts of ssh), and far1 unless it runs an earlier release.
+TRANSPORTS = {'zeromq': 0.2, 'zeromq-worker': 0.2}
 # These can keep tasks from remote hosts, and would then hide all other faults. So half of the seeds have none of them.
 OBSTACLES = {'no-fuse', 'dotfiles', 'caches', 'outside', *RELEASES}
 N_TASKS = 20
@@ -47,7 +49,7 @@ class Case:
         seed = int(words.pop(0)) if words[0].isdigit() else 0
         if not words or words[0] not in INTERFACES:
             raise ValueError(f'"{text}" must begin with an interface: {", ".join(INTERFACES)}')
-        known = [*RELEASES, *ACCIDENTS, *HOSTS, *USER, *sorted(INTERFACES[words[0]]), 'second-user']
+        known = [*RELEASES, *ACCIDENTS, *HOSTS, *TRANSPORTS, *USER, *sorted(INTERFACES[words[0]]), 'second-user']
         if unknown := [word for word in words[1:] if word not in known]:
             raise ValueError(f'{words[0]} does not have "{unknown[0]}"; choose from: {", ".join(known)}')
         if len({*words} & {*ACCIDENTS}) > 1:
@@ -96,6 +98,7 @@ def draw(seed):
     if 'ssh' not in words:  # a cluster of logins has one user, and runs that user's release
         options = options | {'second-user'}
         words += [rng.choice(RELEASES)] * (rng.random() < 0.5)
+    words += [word for word, probability in TRANSPORTS.items() if rng.random() < probability]
     if seed // (len(INTERFACES) * len(ACCIDENTS)) % 2 == 0:
         words = [word for word in words if word not in OBSTACLES]
     return Case((interface, accident, *(word for word in words if word in options or word not in OPTIONS)), seed)

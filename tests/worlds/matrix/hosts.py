@@ -228,9 +228,10 @@ class Site:
         for host, address, other in zip(self.workers, addresses, reversed(addresses)):
             host.put(user, 'run/key', key, 0o600)
             program = '/opt/tools/peerd' if host.name == 'far1' and self.case.has(*RELEASES) else 'peerd'
+            has_zeromq = host.name == 'far1' and self.case.has('zeromq-worker') and program == 'peerd'
             host.daemon = host.start(user, program, '--name', host.name, '--slots', self.case.slots[host.name], '--key',
                                      '/run/key', '--listen', address, '--join', other, '--ready-file', '/run/ready',
-                                     *quota, log=host.name)
+                                     *quota, *['--transport', 'zeromq'] * bool(has_zeromq), log=host.name)
         self.wait_for_daemons(lambda host: (host.root / 'run/ready').exists())
 
     def start_sshd(self):

@@ -25,6 +25,10 @@ def local_slots(case, option):
     return [option, str(case.slots['near'])] if case.slots['near'] else []
 
 
+def transport(case, option='--transport'):
+    return chosen(case, {'zeromq': [option, 'zeromq']})
+
+
 def priority(case):
     return case.choice('priority', [-5, 100])
 
@@ -36,11 +40,12 @@ def commands(case, n_tasks, is_serial):
                             'priority': ['--priority', priority(case)], 'not-here': ['--not-here']})
     options += ['--detach'] if case.has('detached') else \
         ['--joblog', JOBLOG, *local_slots(case, '-j'), *chosen(case, {'ssh': ['-S', logins(case)]})]
-    return ['peer-run', *options, '--', './task.sh', '{}', 'data/{}.in', *tables(case), ':::', *range(1, n_tasks + 1)]
+    return ['peer-run', *options, *transport(case), '--', './task.sh', '{}', 'data/{}.in', *tables(case), ':::',
+            *range(1, n_tasks + 1)]
 
 
 def python(case, n_tasks, is_serial):
-    arguments = local_slots(case, '-j') or ['--not-here']
+    arguments = (local_slots(case, '-j') or ['--not-here']) + transport(case)
     keywords = dict(chosen(case, {'ssh': [('ssh', logins(case))], 'priority': [('priority', priority(case))]}))
     common = dict(chosen(case, {'cpus': [('cpus', 2)], 'once': [('once', True)]}))
     options = [{**common, 'memory': size} for size in ('10M', '20M')] if case.has('memory') else [common]
@@ -50,7 +55,7 @@ def python(case, n_tasks, is_serial):
 
 def program(case, n_tasks, is_serial):
     options = ['--px-cluster', 'none', 'serial'] if is_serial else [
-        *(local_slots(case, '--px-slots') or ['--px-not-here']),
+        *(local_slots(case, '--px-slots') or ['--px-not-here']), *transport(case, '--px-transport'),
         *chosen(case, {'ssh': ['--px-ssh', logins(case)], 'memory': ['--px-need', 'memory>=10M'],
                        'priority': ['--px-priority', priority(case)]}), case.has('once') or 'parallel']
     resources = 2 if case.has('cpus') else 1, 10 if case.has('memory') else 0
@@ -58,7 +63,8 @@ def program(case, n_tasks, is_serial):
 
 
 def make(case, n_tasks, is_serial):
-    launcher = ['peer-cc', *local_slots(case, '-j'), *chosen(case, {'memory': ['--need', '"memory>=10M"']})]
+    launcher = ['peer-cc', *local_slots(case, '-j'), *transport(case),
+                *chosen(case, {'memory': ['--need', '"memory>=10M"']})]
     return ['make', '-kr', *(['CC=gcc'] if is_serial else ['-j', 10, f'CC={" ".join(launcher)} gcc']),
             *chosen(case, {'outside': [f'CFLAGS=-I{os.path.dirname(TABLE)}']}),
             f'NUMBERS={" ".join(map(str, range(1, n_tasks + 1)))}']

@@ -22,7 +22,7 @@ enum { CANCEL_ID_SIZE = 40, CANCEL_TOLD_SIZE = PX_WHY_SIZE + 200 };
 enum place { PLACE_NONE, PLACE_FILE, PLACE_METRICS, PLACE_CLUSTER, PLACE_CANCEL, PLACE_ERRORS };
 
 struct cancel {
-    const char *address, *key; /* of the own peer; key NULL = none */
+    const char *address, *key, *transport; /* of the own peer; key NULL = none */
     char id[CANCEL_ID_SIZE];
     unsigned status;             /* of HTTP */
     char told[CANCEL_TOLD_SIZE]; /* a sentence: what has happened, or what to do */
@@ -145,6 +145,7 @@ static void ask_all (struct cancel *cancel, const struct search *search)
     const pxi_status_question question = {.addresses = (const char *const *)search->addresses,
                                           .n_addresses = search->n,
                                           .key = cancel->key,
+                                          .transport = cancel->transport,
                                           .about = about,
                                           .timeout_ns = ASK_NS,
                                           .answer = hear,
@@ -164,6 +165,7 @@ static void cancel_everywhere (struct cancel *cancel)
                                           .n_addresses = 1,
                                           .reach = true,
                                           .key = cancel->key,
+                                          .transport = cancel->transport,
                                           .about = PXI_STATUS_JOBS,
                                           .timeout_ns = ASK_NS,
                                           .answer = take_jobs,
@@ -208,6 +210,7 @@ static void *run_errors (void *argument)
                                           .n_addresses = 1,
                                           .reach = true,
                                           .key = job->key,
+                                          .transport = job->transport,
                                           .about = about,
                                           .timeout_ns = ASK_NS,
                                           .answer = errors_take,
@@ -254,6 +257,7 @@ static enum MHD_Result ask_about_job (struct answerer *answerer, struct request 
                     "ID/errors, where ID is one that /api/v1/cluster or peer-jobs lists");
     request->cancel.address = px_peer_address (answerer->peer);
     request->cancel.key = answerer->key;
+    request->cancel.transport = answerer->transport;
     if (answerer->n_cancels == CANCELS_MAX)
         return say (request->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
                     "too many requests about jobs are in progress: try again in a second");

@@ -14,7 +14,7 @@ enum { BODY_MAX = 1024, CANCELS_MAX = 8 /* at once */ };
 
 struct answerer {
     px_peer *peer;
-    const char *key;
+    const char *key, *transport;
     int wake; /* for watch_resume () */
     struct guard guard;
     struct watch *watch;

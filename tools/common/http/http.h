@@ -20,6 +20,7 @@ typedef struct http_options {
     const char *address;    /* "127.0.0.1:8080"; port "*" = the system chooses one */
     const char *token_file; /* made if it is missing; NULL = the usual place */
     const char *key;        /* file of the cluster's key; NULL = none */
+    const char *transport;  /* of the queries to peers; NULL = the default */
     px_peer *peer; /* whose metrics are shown, and who is asked first; must outlive the server */
 } http_options;
 

@@ -159,8 +159,8 @@ static px_err open_server (http_server *server, const http_options *options, cha
     if (fd < 0)
         return pxi_fail (PX_EAGAIN, why, "%.200s: %s", options->address, strerror (errno));
     tell_place (server, &address, why);
-    server->answerer.watch =
-        watch_new (px_peer_address (options->peer), options->key, server->answerer.wake);
+    server->answerer.watch = watch_new (px_peer_address (options->peer), options->key,
+                                        options->transport, server->answerer.wake);
     if (!server->answerer.watch) {
         close (fd);
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
@@ -179,6 +179,7 @@ px_err http_start (const http_options *options, http_server **server_p, char *wh
     server->answerer.wake = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK);
     server->answerer.peer = options->peer;
     server->answerer.key = options->key;
+    server->answerer.transport = options->transport;
     pxi_list_init (&server->answerer.cancels);
     px_err err = open_server (server, options, why);
     if (err == PX_OK)

@@ -22,7 +22,7 @@ enum {
 };
 
 struct watch {
-    const char *address, *key;
+    const char *address, *key, *transport;
     int wake;
     pthread_t thread;
     pthread_mutex_t lock; /* of all below */
@@ -93,6 +93,7 @@ static bool ask (const struct watch *watch, pxi_status_watch **links, struct clu
                                           .n_addresses = 1,
                                           .reach = true,
                                           .key = watch->key,
+                                          .transport = watch->transport,
                                           .about = PXI_STATUS_ACTIVITY,
                                           .answer = take,
                                           .context = cluster};
@@ -159,13 +160,14 @@ static void *run (void *argument)
     return NULL;
 }
 
-struct watch *watch_new (const char *address, const char *key, int wake)
+struct watch *watch_new (const char *address, const char *key, const char *transport, int wake)
 {
     struct watch *made = calloc (1, sizeof *made);
     if (!made)
         return NULL;
     made->address = address;
     made->key = key;
+    made->transport = transport;
     made->wake = wake;
     pxi_wait_init (&made->lock, &made->changed);
     return made;

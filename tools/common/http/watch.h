@@ -15,9 +15,9 @@ void watch_resume (struct MHD_Connection *connection, int wake);
 
 struct watch;
 
-/* `address` is that of the own peer. Both strings must stay valid; `key` NULL = none; `wake` as above. NULL: out
+/* `address` is that of the own peer. The strings must stay valid; `key` NULL = none; `wake` as above. NULL: out
  * of memory. */
-struct watch *watch_new (const char *address, const char *key, int wake);
+struct watch *watch_new (const char *address, const char *key, const char *transport, int wake);
 /* Answer a request with what the peers have told. `after` is the number of the answer that the caller has; 0 = none.
  * Until there is another one, the connection is suspended, and its request comes again afterwards. */
 enum MHD_Result watch_answer (struct watch *watch, struct MHD_Connection *connection,

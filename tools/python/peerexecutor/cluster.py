@@ -73,7 +73,7 @@ def values_of(options: list[str], *names: str) -> list[str]:
 
 
 def ask_peers(program: str, options: list[str]) -> list[dict[str, Any]]:
-    named = [word for name in ('--join', '--key', '--cluster') for value in values_of(options, name)
+    named = [word for name in ('--join', '--key', '--cluster', '--transport') for value in values_of(options, name)
              for word in (name, value)]
     top = os.path.join(os.path.dirname(find_program(program) or ''), 'peer-top')
     done = subprocess.run([top, '--once', '--json', *named], capture_output=True, check=False)
