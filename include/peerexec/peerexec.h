@@ -54,7 +54,7 @@
  *     ask.h        questions of any task to the application that submitted its job
  *     file.h       files that are too large for inputs and results
  *     verify.h     which tasks have turned out not to be pure
- *     peer.h       this process as a peer of a cluster; stats.h has its counters
+ *     peer.h       this process as a peer of a cluster; peer_options.h has its options, and stats.h its counters
  *     key.h        another key for a cluster whose peers work
  *     service.h    peers that stay for months: other options without a restart
  *     error.h      px_err, and the chain of failures that a task ends with
@@ -81,6 +81,7 @@
 #include <peerexec/main.h>
 #include <peerexec/module.h>
 #include <peerexec/peer.h>
+#include <peerexec/peer_options.h>
 #include <peerexec/publish.h>
 #include <peerexec/report.h>
 #include <peerexec/resources.h>

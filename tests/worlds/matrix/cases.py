@@ -18,7 +18,7 @@ ACCIDENTS = 'calm', 'full-submitter', 'full-worker', 'ctrl-c', 'killed', 'partit
 HOSTS = {'ssh': 0.25, 'no-fuse': 0.3, 'shared-home': 0.25, 'delays': 0.4}
 USER = {'settings': 0.5, 'dotfiles': 0.2, 'caches': 0.2, 'team': 0.6, 'outside': 0.3, 'rerun': 0.5}
 OPTIONS = {'cpus': 0.15, 'memory': 0.15, 'priority': 0.3, 'once': 0.25, 'not-here': 0.4, 'second-user': 0.3}
-# Who has --transport zeromq: the user's program (and the hosts of ssh), and far1 unless it runs an earlier release.
+# --transport zeromq for the user's program and the hosts of ssh, and for far1 unless it runs an earlier release.
 TRANSPORTS = {'zeromq': 0.2, 'zeromq-worker': 0.2}
 # These can keep tasks from remote hosts, and would then hide all other faults. So half of the seeds have none of them.
 OBSTACLES = {'no-fuse', 'dotfiles', 'caches', 'outside', *RELEASES}
