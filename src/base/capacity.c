@@ -2,6 +2,7 @@
 #include "base/capacity.h"
 
 #include <glob.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -41,9 +42,20 @@ uint64_t pxi_capacity_allocation (void)
     return id ? strtoull (id, NULL, 10) : 0;
 }
 
+uint64_t pxi_capacity_resident_bytes (pid_t pid)
+{
+    char path[64] = "/proc/self/statm", text[64];
+    if (pid)
+        pxi_format (path, sizeof path, "/proc/%d/statm", (int)pid);
+    FILE *file = fopen (path, "re");
+    const char *second = file && fgets (text, sizeof text, file) ? strchr (text, ' ') : NULL;
+    if (file)
+        fclose (file);
+    return second ? strtoull (second, NULL, 10) * (uint64_t)sysconf (_SC_PAGESIZE) : 0;
+}
+
 int64_t pxi_capacity_region (uint64_t host, pxi_lock_kind kind, const char *name)
 {
-    for (; *name; name++)
-        host = pxi_mix64 (host ^ (unsigned char)*name);
+    host = pxi_mix_text (host, name);
     return (int64_t)((pxi_mix64 (host ^ pxi_mix64 (kind)) >> 34 | 1) << 32);
 }

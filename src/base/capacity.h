@@ -5,6 +5,7 @@
 #define PXI_BASE_CAPACITY_H
 
 #include <stdint.h>
+#include <sys/types.h>
 
 #define PXI_GPU_VARIABLE "CUDA_VISIBLE_DEVICES"
 
@@ -17,6 +18,8 @@ typedef struct pxi_gpus {
 
 /* Return the physical memory, or the limit of the control group if that is lower. */
 uint64_t pxi_capacity_memory_bytes (void);
+/* Return the resident memory of a process, or of the caller for pid 0. Return 0 if it is not known. */
+uint64_t pxi_capacity_resident_bytes (pid_t pid);
 /* List the GPUs in this process's CUDA_VISIBLE_DEVICES, or else all. */
 void pxi_capacity_gpus (pxi_gpus *gpus);
 /* Return the id of the Slurm job that this process belongs to; 0 = none. */

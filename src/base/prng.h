@@ -33,4 +33,12 @@ static inline uint64_t pxi_mix64 (uint64_t value)
     return value ^ (value >> 31);
 }
 
+/* Return a hash of `string` that continues from `hash`. Peers of all releases compute the same value. */
+static inline uint64_t pxi_mix_text (uint64_t hash, const char *string)
+{
+    for (; *string; string++)
+        hash = pxi_mix64 (hash ^ (unsigned char)*string);
+    return hash;
+}
+
 #endif

@@ -261,9 +261,7 @@ void pxi_need_explain (const char *need, const char *facts, char *text, size_t s
 
 uint64_t pxi_need_key (const char *need)
 {
-    uint64_t key = 1;
-    for (; *need; need++)
-        key = pxi_mix64 (key ^ (unsigned char)*need);
+    const uint64_t key = pxi_mix_text (1, need);
     return key ? key : 1;
 }
 

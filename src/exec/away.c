@@ -140,9 +140,7 @@ static void count_point (const pxi_pool *pool, const pxi_item *item, const pxi_o
 /* Report the value of a tunable with the first run that asks for it. Each name is reported once. */
 static void tell_tunable (pxi_pool *pool, pxi_pool_run *run, const char *name, uint64_t value)
 {
-    uint64_t id = pxi_mix64 (1);
-    for (const char *at = name; *at; at++)
-        id = pxi_mix64 (id ^ (unsigned char)*at);
+    const uint64_t id = pxi_mix_text (pxi_mix64 (1), name);
     for (int i = 0; i < PXI_TUNABLES_MAX; i++) {
         uint64_t told = 0;
         if (atomic_compare_exchange_strong (&pool->tunables[i], &told, id)) {

@@ -38,10 +38,7 @@ typedef struct pxi_outcome {
 /* Return the id by which the core knows the branch point of this name; 0 for an empty name. */
 static inline uint64_t pxi_point_id (const char *name)
 {
-    uint64_t id = 0;
-    for (const char *at = name; *at; at++)
-        id = pxi_mix64 (id ^ (unsigned char)*at);
-    return id;
+    return pxi_mix_text (0, name);
 }
 
 /* Return what stands for large broadcast data (exec/broadcast.h) as a shared input; NULL = out of memory. */

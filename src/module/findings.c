@@ -146,9 +146,7 @@ static bool file_matters (const pxi_findings *findings, const report_line *line)
 
 static void judge_file (pxi_findings *findings, report_line *line)
 {
-    uint64_t key = 0;
-    for (const char *at = line->path; *at; at++)
-        key = pxi_mix64 (key ^ (unsigned char)*at);
+    const uint64_t key = pxi_mix_text (0, line->path);
     if (is_named (&findings->files, key) || !file_matters (findings, line))
         return;
     findings->files.keys[findings->files.n++] = key;

@@ -596,20 +596,29 @@ static bool is_own (const char *name)
     return !is_others && strncmp (space, "__", 2) != 0;
 }
 
+PXI_UNCHECKED const px_scratch_def *pxi_reads_next_scratch (uintptr_t *at, uintptr_t end)
+{
+    const uintptr_t step = _Alignof(px_scratch_def);
+    for (*at += -*at % step; *at + sizeof (px_scratch_def) <= end;) {
+        const px_scratch_def *def = (const px_scratch_def *)*at;
+        *at += step;
+        if (def->mark[0] == PX_SCRATCH_MARK_0 && def->mark[1] == PX_SCRATCH_MARK_1)
+            return def;
+    }
+    return NULL;
+}
+
 /* Mark the variables that PX_SCRATCH () names. */
 PXI_UNCHECKED static void find_scratch (search *in)
 {
     for (size_t i = 0; i < in->n_segments; i++) {
         const ElfW (Phdr) *part = &in->segments[i];
-        const uintptr_t begin = in->base + part->p_vaddr, step = _Alignof(px_scratch_def);
+        uintptr_t at = in->base + part->p_vaddr;
+        const uintptr_t end = at + part->p_filesz;
         if (part->p_type != PT_LOAD || !(part->p_flags & PF_W))
             continue;
-        for (uintptr_t at = begin + -begin % step;
-             at + sizeof (px_scratch_def) <= begin + part->p_filesz; at += step) {
-            const px_scratch_def *def = (const px_scratch_def *)at;
-            symbol *found = def->mark[0] == PX_SCRATCH_MARK_0 && def->mark[1] == PX_SCRATCH_MARK_1
-                                ? find (in, (uintptr_t)def->address)
-                                : NULL;
+        for (const px_scratch_def *def; (def = pxi_reads_next_scratch (&at, end));) {
+            symbol *found = find (in, (uintptr_t)def->address);
             if (found)
                 found->is_scratch = true;
         }

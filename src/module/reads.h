@@ -51,5 +51,7 @@ void pxi_reads_find (const pxi_module *module, bool only_shared, const void *con
  * machine code cannot be read, each counts as used in every way. */
 void pxi_reads_find_all (const pxi_module *module, pxi_reads *reads);
 void pxi_reads_fini (pxi_reads *reads);
+/* Return the next record of PX_SCRATCH () in the initialized data from *at to `end`, and advance *at. NULL = none. */
+const struct px_scratch_def *pxi_reads_next_scratch (uintptr_t *at, uintptr_t end);
 
 #endif

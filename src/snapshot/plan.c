@@ -13,6 +13,7 @@
 #include <sys/random.h>
 #include <sys/syscall.h>
 
+#include "module/reads.h"
 #include "snapshot/sandbox/sandbox.h"
 
 typedef struct planning {
@@ -72,13 +73,9 @@ static void ignore_links (planning *to, const struct dl_phdr_info *object, const
 /* PX_SCRATCH () leaves a record among the initialized data. */
 static void ignore_scratch (planning *to, uintptr_t begin, size_t size)
 {
-    const uintptr_t step = _Alignof(px_scratch_def);
-    for (uintptr_t at = (begin + step - 1) / step * step;
-         at + sizeof (px_scratch_def) <= begin + size; at += step) {
-        const px_scratch_def *def = (const px_scratch_def *)at;
-        if (def->mark[0] == PX_SCRATCH_MARK_0 && def->mark[1] == PX_SCRATCH_MARK_1)
-            ignore (to, (uintptr_t)def->address, def->size);
-    }
+    const uintptr_t end = begin + size;
+    for (const px_scratch_def *def; (def = pxi_reads_next_scratch (&begin, end));)
+        ignore (to, (uintptr_t)def->address, def->size);
 }
 
 /* The dynamic linker and the unwinder keep caches and locks in their data. */

@@ -6,14 +6,13 @@
 #include "snapshot/run.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/capacity.h"
 #include "base/clock.h"
-#include "base/descriptor.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "core/limits.h"
@@ -104,16 +103,6 @@ static uint64_t cluster_slots (const call *of)
     return slots;
 }
 
-static double resident_bytes (void)
-{
-    char text[64] = "";
-    const int fd = open ("/proc/self/statm", O_RDONLY | O_CLOEXEC);
-    const char *second =
-        fd >= 0 && read (fd, text, sizeof text - 1) > 0 ? strchr (text, ' ') : NULL;
-    pxi_descriptor_close (fd);
-    return second ? (double)strtoull (second, NULL, 10) * (double)sysconf (_SC_PAGESIZE) : 1;
-}
-
 static bool should_leave (call *of)
 {
     const uint64_t n_left = pxi_loop_left (&of->loop);
@@ -124,7 +113,7 @@ static bool should_leave (call *of)
         return false;
     if (!(of->unit_ns > 0))
         return pxi_payoff_is_few (n_left, cluster_slots (of));
-    const double bytes = resident_bytes ();
+    const double bytes = (double)pxi_max (pxi_capacity_resident_bytes (0), 1);
     const bool pays = pxi_payoff_pays (&of->loops->payoff, left_ns, of->slots, bytes);
     of->declined_bytes = pays ? 0 : bytes;
     return pays;

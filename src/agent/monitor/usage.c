@@ -4,24 +4,12 @@
 #include <unistd.h>
 
 #include "agent/monitor/state.h"
+#include "base/capacity.h"
 #include "base/cgroup.h"
 #include "base/descendants.h"
 #include "core/limits.h"
 
 #define SPAN_NS (5 * PXI_SECOND) /* least time between two readings that are compared */
-
-static uint64_t resident_bytes (pid_t pid)
-{
-    char path[64];
-    unsigned long long size, resident = 0;
-    snprintf (path, sizeof path, "/proc/%d/statm", (int)pid);
-    FILE *file = fopen (path, "re");
-    if (file && fscanf (file, "%llu %llu", &size, &resident) != 2)
-        resident = 0;
-    if (file)
-        fclose (file);
-    return resident * (uint64_t)sysconf (_SC_PAGESIZE);
-}
 
 static void read_host (pxi_memory_usage *usage)
 {
@@ -48,11 +36,11 @@ pxi_memory_usage pxi_usage_memory (const pid_t *executors, uint32_t n)
     usage.total_bytes = most < usage.total_bytes ? most : usage.total_bytes;
     usage.available_bytes = left < usage.available_bytes ? left : usage.available_bytes;
     for (uint32_t i = 0; i < n; i++) {
-        usage.jobs_bytes += resident_bytes (executors[i]);
+        usage.jobs_bytes += pxi_capacity_resident_bytes (executors[i]);
         if (below)
             pxi_descendants_read (below, executors[i]);
         for (uint32_t k = 0; below && k < below->n; k++)
-            usage.jobs_bytes += resident_bytes (below->pids[k]);
+            usage.jobs_bytes += pxi_capacity_resident_bytes (below->pids[k]);
     }
     free (below);
     return usage;

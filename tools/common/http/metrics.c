@@ -13,6 +13,7 @@
 
 #include <peerexec/report.h>
 
+#include "base/capacity.h"
 #include "base/names.h"
 
 #define BACKLOG_NS UINT64_C (250000000) /* longest wait for the answers of submitters */
@@ -142,17 +143,6 @@ static unsigned count_files (void)
     return n > 3 ? n - 3 : 0; /* without ".", ".." and the folder itself */
 }
 
-static uint64_t resident_bytes (void)
-{
-    uint64_t pages = 0;
-    FILE *file = fopen ("/proc/self/statm", "re");
-    if (file && fscanf (file, "%*u %" SCNu64, &pages) != 1)
-        pages = 0;
-    if (file)
-        fclose (file);
-    return pages * (uint64_t)sysconf (_SC_PAGESIZE);
-}
-
 static void write_process (FILE *to)
 {
     struct rusage usage;
@@ -165,7 +155,7 @@ static void write_process (FILE *to)
              (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
                  (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6);
     write_head (to, "process_resident_memory_bytes", "gauge", "memory of peerd, without the tasks");
-    fprintf (to, "process_resident_memory_bytes %" PRIu64 "\n", resident_bytes ());
+    fprintf (to, "process_resident_memory_bytes %" PRIu64 "\n", pxi_capacity_resident_bytes (0));
     write_head (to, "process_open_fds", "gauge", "open file descriptors of peerd");
     fprintf (to, "process_open_fds %u\n", count_files ());
     write_head (to, "process_max_fds", "gauge", "most file descriptors that peerd may open");
