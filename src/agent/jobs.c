@@ -13,6 +13,7 @@
 #include "agent/device/devices.h"
 #include "agent/failover/failover.h"
 #include "agent/monitor/monitor.h"
+#include "agent/monitor/sampler.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
 #include "agent/notices.h"
@@ -134,8 +135,10 @@ static void finish_root (pxi_agent *agent, pxi_root *root, pxi_outcome *outcome,
     const uint32_t code = outcome->code;
     const bool is_first = !pxi_root_is_done (root), is_news = is_first && code != PX_ECANCELLED;
     pxi_root_finish (root, outcome, agent->name, message);
-    if (is_first)
+    if (is_first) {
         pxi_summaries_end_root (agent, root, code);
+        pxi_sampler_end_root (agent, root);
+    }
     if (is_news && pxi_root_print_bystanders (root, text, sizeof text))
         pxi_log (&agent->log, PX_LOG_WARNING, "help", "%s", text);
     if (is_news)

@@ -19,6 +19,7 @@
 #include "agent/failover/failover.h"
 #include "agent/monitor/facts.h"
 #include "agent/monitor/monitor.h"
+#include "agent/monitor/sampler.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
 #include "agent/neighbours.h"
@@ -597,7 +598,8 @@ static px_peer_other other_of (const pxi_agent *agent, const pxi_peer_look *look
                            .same_host = address->kind && pxi_near_is_this_host (address),
                            .rtt_ns = look->rtt_ns,
                            .devices = (look->record.flags & PXI_PEER_DEVICES) != 0,
-                           .foreign_guest = !pxi_peer_serves (&look->record, agent->id)};
+                           .foreign_guest = !pxi_peer_serves (&look->record, agent->id) ||
+                                            pxi_sampler_excludes (agent, &look->record)};
     if (look->slowness_sure && look->slowness_permille)
         other.speed_percent = (uint32_t)(100000 / look->slowness_permille);
     memcpy (other.name, look->record.name, sizeof other.name);

@@ -125,6 +125,8 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
         err = add_absence (root, px_peer_name (peer), options->why);
     if (err == PX_OK && peer->wants_processes && !root->module->is_builtin)
         err = add_processes (root, options->why);
+    if (err == PX_OK && peer->bench_need && *peer->bench_need)
+        err = add_need (root, peer->bench_need, "peer-bench", options->why);
     const pxi_submitter submitter = pxi_agent_submitter (agent);
     if (err == PX_OK && root->n_copies)
         err = pxi_spec_lock (&root->spec, root->secret, &submitter, options->why);
@@ -325,7 +327,8 @@ px_err px_job_submit (px_peer *peer, const char *task, const void *input, size_t
         options.name = peer->job_name;
     if (!options.priority)
         options.priority = peer->priority;
-    options.compute_again |= peer->compute_again;
+    /* A measured run must not reuse the results of the run before. */
+    options.compute_again |= peer->compute_again || peer->bench_need;
     if (!(options.verify > 0))
         options.verify = options.verify < 0 ? options.verify : peer->verify;
     char *wanted = options.why;

@@ -229,7 +229,7 @@ static px_peer *open_peer (main_settings *from, const px_module_def *module)
         peer->want = (uint32_t)numbers[WANT];
         peer->need = texts[NEED];
         peer->stays_free |= numbers[NOT_HERE] != 0;
-        peer->sends_no_snapshot = numbers[NO_SNAPSHOT] != 0;
+        peer->sends_no_snapshot |= numbers[NO_SNAPSHOT] != 0;
         peer->is_tried = from->is_tried;
         peer->compute_again = numbers[COMPUTE_AGAIN] != 0;
         peer->verify = from->verify;

@@ -15,6 +15,7 @@
 
 #include "agent/discovery.h"
 #include "agent/monitor/monitor.h"
+#include "agent/monitor/sampler.h"
 #include "agent/users.h"
 #include "api/bundle.h"
 #include "api/cluster.h"
@@ -510,6 +511,7 @@ px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **pe
     if (err == PX_OK) {
         (*peer_p)->presence = pxi_presence_begin ((*peer_p)->agent, &membership);
         (*peer_p)->stays_free = membership.file.not_here && options.guest;
+        (*peer_p)->bench_need = pxi_sampler_begin ((*peer_p)->agent, &(*peer_p)->sends_no_snapshot);
         const pxi_tuning_plan plan = {.profile = options.profile,
                                       .tunes = options.tune > 0 ||
                                                (!options.tune && membership.file.tunes),

@@ -16,6 +16,7 @@ struct px_peer {
     uint32_t want;               /* of jobs whose options have none */
     int32_t priority;            /* the same */
     const char *need;            /* the same */
+    const char *bench_need;      /* that peer-bench adds to all jobs; NULL = it does not measure */
     const char *job_name;        /* the same */
     int compute_again;           /* in all jobs */
     double verify;               /* the same */

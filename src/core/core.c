@@ -751,6 +751,12 @@ uint32_t pxi_core_running (const pxi_core *core, pxi_job_id id)
     return n;
 }
 
+uint32_t pxi_core_waiting (const pxi_core *core, pxi_job_id id)
+{
+    const pxi_job *job = pxi_job_find ((pxi_core *)core, id);
+    return job ? job->place.surplus : 0;
+}
+
 pxi_overhead pxi_core_overhead (const pxi_core *core, pxi_job_id id)
 {
     const pxi_job_entry *entry = pxi_job_entry_find (&core->jobs, id);

@@ -142,6 +142,8 @@ pxi_root_look pxi_core_root (const pxi_core *core, pxi_job_id job);
 bool pxi_core_is_queued (const pxi_core *core, pxi_job_id job);
 /* Return how many tasks of a job execute here, or have been sent from here and have a slot. */
 uint32_t pxi_core_running (const pxi_core *core, pxi_job_id job);
+/* Return how many of its subtasks wait here for a slot. */
+uint32_t pxi_core_waiting (const pxi_core *core, pxi_job_id job);
 /* Return whether this peer has a tombstone of the job or of its series. */
 bool pxi_core_is_cancelled (const pxi_core *core, pxi_job_id job);
 
@@ -298,6 +300,9 @@ void pxi_core_use_facts (pxi_core *core, const char *facts);
 void pxi_core_use_weights (pxi_core *core, const pxi_weight *weights, uint32_t n);
 /* While hosts are starting, subtasks whose resources fit no known host keep waiting. */
 void pxi_core_expect_hosts (pxi_core *core, bool are_starting);
+/* From now on, do not ask a peer whose name shows that it does not fit a job (pxi_need_excludes ()). This saves a probe
+ * of every peer for each job, but the peer's own explanation is then missing. */
+void pxi_core_screen_peers (pxi_core *core);
 /* Replace pxi_core_config.job_memory_mib. */
 void pxi_core_limit_jobs (pxi_core *core, uint32_t memory_mib);
 void pxi_core_trace (pxi_core *core, pxi_trace_sink *sink, void *context);

@@ -17,6 +17,7 @@
 #include "core/state.h"
 
 #define UNFIT_NS (10 * PXI_SECOND)
+#define NEVER UINT64_MAX /* as an answer: the peer is never asked */
 
 enum {
     FITS = 0, /* as an answer: others are the time until which the peer is not asked */
@@ -107,6 +108,15 @@ void pxi_fit_returned (const pxi_job *job, const pxi_peer *by)
         pxi_map_remove (&job->need->answers, by->record.id, NULL);
 }
 
+/* The verdict is kept as an answer, because every search of the view asks for it. */
+static bool is_screened_out (pxi_need *need, const pxi_peer *peer)
+{
+    if (!pxi_need_excludes (need->text, peer->record.name, peer->record.flags & PXI_PEER_GUEST))
+        return false;
+    pxi_map_put (&need->answers, peer->record.id, NEVER);
+    return true;
+}
+
 pxi_fit pxi_fit_of (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
 {
     uint64_t answer;
@@ -114,9 +124,12 @@ pxi_fit pxi_fit_of (const pxi_core *core, const pxi_job *job, const pxi_peer *pe
         return PXI_FIT_NOT_ASKED;
     if (!job->need)
         return PXI_FITS;
+    const bool has_answered = pxi_map_get (&job->need->answers, peer->record.id, &answer);
+    if (!has_answered && core->screens_peers && is_screened_out (job->need, peer))
+        return PXI_UNFIT;
     if (!pxi_view_understands (peer, PXI_LEVEL_NEEDS))
-        return PXI_FIT_NOT_ASKED;
-    if (!pxi_map_get (&job->need->answers, peer->record.id, &answer))
+        return has_answered && answer == NEVER ? PXI_UNFIT : PXI_FIT_NOT_ASKED;
+    if (!has_answered)
         return PXI_FIT_OPEN;
     return answer == FITS ? PXI_FITS : answer > core->now_ns ? PXI_UNFIT : PXI_UNFIT_BEFORE;
 }
@@ -125,6 +138,11 @@ bool pxi_fit_may_ask (const pxi_core *core, const pxi_job *job, const pxi_peer *
 {
     pxi_fit fit = pxi_fit_of (core, job, peer);
     return fit != PXI_UNFIT && fit != PXI_FIT_NOT_ASKED;
+}
+
+void pxi_core_screen_peers (pxi_core *core)
+{
+    core->screens_peers = true;
 }
 
 bool pxi_core_fits (const pxi_core *core, pxi_job_id id, uint64_t *nearest)

@@ -265,6 +265,24 @@ uint64_t pxi_need_key (const char *need)
     return key ? key : 1;
 }
 
+uint64_t pxi_need_rank (const char *name, bool is_guest)
+{
+    return is_guest ? 0 : 1 + pxi_need_key (name) % UINT64_C (999999999999999);
+}
+
+bool pxi_need_excludes (const char *need, const char *name, bool is_guest)
+{
+    char facts[2 * PXI_ATTRIBUTE_SIZE];
+    need_word word;
+    snprintf (facts, sizeof facts, "name=%s\n" PXI_NEED_RANK "=%llu\n", name,
+              (unsigned long long)pxi_need_rank (name, is_guest));
+    for (const char *at = need; *name && next_word (&at, &word);) {
+        if (find_fact (facts, word.name).size && !fits (&word, facts))
+            return true;
+    }
+    return false;
+}
+
 /* ---- checking ------------------------------------------------------------------------------- */
 
 typedef enum fact_kind { ATTRIBUTE, NUMBER, TEXT } fact_kind;

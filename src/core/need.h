@@ -21,6 +21,11 @@ enum {
     PXI_ATTRIBUTE_SIZE = 64, /* of a name, and of a value, with their NUL */
 };
 
+/* An internal fact: a hash of the peer's name, or 0 for a guest. "px-rank<=N" selects any number of peers with one
+ * word, where their names would not fit into a need. Peers before release 0.5 lack it. */
+#define PXI_NEED_RANK "px-rank"
+enum { PXI_NEED_RANK_DIGITS = 15 };
+
 /* Name, whether it is a number, what it means. */
 #define PXI_NEED_FACTS(X)                                                                          \
     X (memory, true, "bytes of the host, or of peerd's control group")                             \
@@ -48,6 +53,10 @@ void pxi_need_explain (const char *need, const char *facts, char *text, size_t s
 
 /* Return whether `need` has all words of `other`, except those that exclude single peers by name. */
 bool pxi_need_includes (const char *need, const char *other);
+
+uint64_t pxi_need_rank (const char *name, bool is_guest);
+/* Return true if the name of a peer, or the rank that follows from it, already shows that the peer does not fit. */
+bool pxi_need_excludes (const char *need, const char *name, bool is_guest);
 
 /* Return a number for the text by which peers remember it. Never 0. */
 uint64_t pxi_need_key (const char *need);

@@ -395,6 +395,7 @@ struct pxi_core {
     uint64_t n_opened;     /* jobs so far */
     uint64_t verify_bytes; /* that are kept for comparing */
     bool verify_pending;
+    bool screens_peers;    /* see pxi_core_screen_peers () */
     uint64_t volunteer_to; /* peer known to have waiting subtasks; 0 = none */
     uint64_t memory_bytes;
 

@@ -441,13 +441,16 @@ static void advance (pxi_open_branch *branch, uint64_t open_max, bool one_will_d
     for (;;) {
         pxi_branch_drain (branch);
         if (branch->n_added - branch->n_done <= open_max || (one_will_do && branch->ready_first))
-            return;
+            break;
         if (pxi_deque_has_note (&task->fiber->thread->deque, ALERT_OVER | ALERT_LATE) &&
             heed (branch))
             continue;
         if (!run_newest_here (branch) && !run_returned (branch))
             pxi_fiber_wait (task, &branch->done);
     }
+    /* A root may go on for long without closing the branch, and monitors would show subtasks that have ended. */
+    if (__builtin_expect (!task->item->owner, 0) && branch->n_done == branch->n_added)
+        pxi_lanes_count_branch (task->fiber->thread, branch);
 }
 
 /* ---- ranges ---------------------------------------------------------------------------------- */

@@ -92,6 +92,7 @@ uint64_t pxi_lanes_time (pxi_fiber *fiber, const pxi_item *item, bool in_place)
     uint64_t now_ns = pxi_clock_ns ();
     if (thread->pen.lane && in_place) {
         pxi_run_account (thread, fiber->run, now_ns);
+        pxi_lanes_count (thread, item->owner);
         set_kind (thread, item);
         pxi_pen_runs (&thread->pen, thread->kind, now_ns);
     }

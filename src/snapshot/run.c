@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/monitor/sampler.h"
 #include "base/capacity.h"
 #include "base/clock.h"
 #include "base/number.h"
@@ -172,10 +173,12 @@ static void run_locally (call *of)
     of->n_before = pxi_loop_left (&of->loop);
     of->first_batch = (uint64_t)(of->unit_ns > 0 ? BATCH_NS / of->unit_ns : 0) + 1;
     of->is_paused = false;
+    pxi_sampler_note_loop (of->hosts->agent, of->slots);
     if (of->slots > 1 && of->n_before > 1)
         pxi_team_run (of->loops->team, of->slots, run_ranges, of);
     else
         run_ranges (of, 0);
+    pxi_sampler_note_loop (of->hosts->agent, 0);
     measure (of, pxi_clock_ns ());
 }
 

@@ -1,7 +1,9 @@
 /* Jobs with a need: what peers say to it, and what a master does with their answers. */
 #include <peerexec/job.h>
+#include <stdio.h>
 
 #include "core/members/view.h"
+#include "core/need.h"
 #include "core_rig.h"
 
 static struct rig rig_of (const char *facts)
@@ -95,6 +97,24 @@ Test (fit, a_dispatch_to_a_peer_that_does_not_fit_comes_back)
     cr_assert_null (did (&rig, PXI_DO_RUN));
     cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].result, PXI_RESULT_RETURNED);
     rig_free (&rig);
+}
+
+Test (fit, a_master_that_screens_peers_asks_none_whose_name_is_excluded)
+{
+    for (int screens = 0; screens < 2; screens++) {
+        struct rig rig = rig_of ("memory=1000\n");
+        char need[PXI_NEED_SIZE];
+        snprintf (need, sizeof need, "memory>=2000 name!=%s", record_of (11).name);
+        if (screens)
+            pxi_core_screen_peers (rig.core);
+        meet_at (&rig, 11, PXI_LEVEL);
+        meet_at (&rig, 12, PXI_LEVEL);
+        submit (&rig, need);
+        cr_assert_neq (probe_to (&rig, 12), 0, "only the peer knows its memory");
+        cr_assert_eq (probe_to (&rig, 11) == 0, screens);
+        cr_assert_eq (cause_of (&rig, 11) == PX_BYSTANDER_UNFIT, screens);
+        rig_free (&rig);
+    }
 }
 
 Test (fit, a_job_whose_own_host_does_not_fit_looks_for_others_at_once)

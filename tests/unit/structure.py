@@ -50,6 +50,7 @@ HOST_ALLOWED = {
     ('store', 'cluster.c.o'): {'getenv'}, ('store', 'cache.c.o'): {'getenv'},
     ('store', 'profile_files.c.o'): {'getenv'},  # only if the application asks for the user's profiles
     ('api', 'tuning_channel.c.o'): {'secure_getenv'},  # whether peer-tune has started this process
+    ('agent', 'monitor_sampler.c.o'): {'secure_getenv'},  # whether peer-bench has
     ('base', 'capacity.c.o'): {'getenv'},  # the GPUs and the Slurm allocation that this process was given
     ('base', 'affinity.c.o'): {'getenv'},  # whether OpenMP pins threads
     ('base', 'compat.c.o'): {'strerror_l'},  # with the C locale

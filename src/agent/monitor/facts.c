@@ -13,6 +13,7 @@
 #include "base/capacity.h"
 #include "base/cgroup.h"
 #include "base/prng.h"
+#include "core/need.h"
 
 enum { NUMBER_SIZE = 12 };
 
@@ -108,6 +109,8 @@ static void put_all (FILE *to, const pxi_agent_config *config)
     fputs (PXI_FACT_VALUES "\n" PXI_FACT_PERIODIC "\n", to);
     if (config->executor)
         fputs (PXI_FACT_PROCESSES "\n", to);
+    fprintf (to, PXI_NEED_RANK "=%0*llu\n", PXI_NEED_RANK_DIGITS,
+             (unsigned long long)pxi_need_rank (config->name, config->guest));
     fputs ("features=", to);
     put_features (to);
     fprintf (to, "\ndevices=%*s", NUMBER_SIZE, "");
@@ -170,6 +173,13 @@ uint32_t pxi_facts_processor (void)
     }
     free (features);
     return (uint32_t)sum | 1;
+}
+
+void pxi_facts_clear_rank (char *facts)
+{
+    char *line = facts ? strstr (facts, "\n" PXI_NEED_RANK "=") : NULL;
+    for (char *digit = line ? strchr (line, '=') + 1 : NULL; digit && *digit != '\n'; digit++)
+        *digit = '0';
 }
 
 /* The number of devices ends the text. */

@@ -18,6 +18,8 @@
 char *pxi_facts_new (const pxi_agent_config *config);
 /* Name the kind of this host: equal for hosts whose processors and C libraries give equal results. Never 0. */
 uint32_t pxi_facts_processor (void);
+/* Give this peer the rank of a guest, so that it fits every limit on ranks. */
+void pxi_facts_clear_rank (char *facts);
 /* Devices are found while the peer works. */
 void pxi_facts_set_devices (char *facts, uint32_t n);
 uint32_t pxi_facts_devices (const char *facts);

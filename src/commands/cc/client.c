@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "agent/monitor/samples.h"
 #include "base/child.h"
 #include "base/descriptor.h"
 #include "base/digest.h"
@@ -62,11 +63,13 @@ static socklen_t name_socket (const text *arguments, const place_host *host,
     struct stat program = {0};
     pxi_digest digest;
     const char *home = getenv ("HOME"), *settings = getenv ("XDG_CONFIG_HOME");
+    const char *bench = getenv (PXI_BENCH_VARIABLE);
     stat (arguments->bytes, &program);
-    pxi_format (rest, sizeof rest, "%llu %llu %llu %lld.%ld %s %s", (unsigned long long)host->user,
-                (unsigned long long)host->mounts, (unsigned long long)program.st_ino,
-                (long long)program.st_mtim.tv_sec, program.st_mtim.tv_nsec, home ? home : "",
-                settings ? settings : "");
+    pxi_format (rest, sizeof rest, "%llu %llu %llu %lld.%ld %s %s%s",
+                (unsigned long long)host->user, (unsigned long long)host->mounts,
+                (unsigned long long)program.st_ino, (long long)program.st_mtim.tv_sec,
+                program.st_mtim.tv_nsec, home ? home : "", settings ? settings : "",
+                bench ? bench : "");
     pxi_digest_parts (
         (const pxi_digest_part[]){{arguments->bytes, arguments->size}, {rest, strlen (rest)}}, 2,
         &digest);

@@ -11,6 +11,7 @@
 
 #include <peerexec/talk.h>
 
+#include "agent/monitor/samples.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/list.h"
@@ -68,6 +69,7 @@ typedef struct dispatcher {
     uint64_t alone_ns;   /* from when on a call that waits is news; 0 = never */
     uint32_t told;       /* a bit for each cause for which a call has stayed here */
     text lines;          /* for people, each with a NUL byte, until a client is there */
+    int samples;         /* file of peer-bench; -1 = it does not measure this build */
 } dispatcher;
 
 #define EACH_CLIENT(at, in) PXI_LIST_EACH_OF_SAFE (client, at, in_all, &(in)->clients)
@@ -447,6 +449,19 @@ static void decide (dispatcher *by)
     by->is_full = n_here >= slots;
 }
 
+/* Record the calls that are no jobs: the peer records the others. */
+static void record_sample (const dispatcher *by)
+{
+    pxi_sample now = {
+        .at_ns = px_now_ns (), .slots = by->hosts->slots_here, .known = by->counts.known};
+    EACH_CLIENT (at, by) {
+        now.running += at->here_ns != 0;
+        now.waiting += waits (at);
+    }
+    now.open = now.running + now.waiting;
+    pxi_sample_write (by->samples, (uint64_t)getpid (), &now);
+}
+
 /* ---- the loop --------------------------------------------------------------------------------- */
 
 static void wait_for_news (dispatcher *by, int listener)
@@ -505,6 +520,7 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
     dispatcher own = {.hosts = with,
                       .counts = PX_REPORT_INIT,
                       .maker = {.desk = desk_open (&plan), .secrets = secrets},
+                      .samples = pxi_samples_open (getenv (PXI_BENCH_VARIABLE)),
                       .alone_ns = is_alone ? 0 : px_deadline_ns (ALONE_NS)};
     expect_signals ();
     pxi_list_init (&own.clients);
@@ -522,9 +538,12 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
             wake_at (&own, px_deadline_ns (DESK_TICK_NS));
         decide (&own);
         tell (&own);
+        if (own.samples >= 0)
+            record_sample (&own);
         end_ns = own.n_clients || had_clients ? px_deadline_ns (END_NS) : end_ns;
     }
     close (listener);
+    pxi_descriptor_close (own.samples);
     close_build (&own);
     desk_close (&own.maker.desk);
     request_maker_free (&own.maker);
