@@ -33,7 +33,7 @@ commands_dispatch_src = files('cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c', 
 px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c',
   'worker/launch.c', 'worker/lead.c', 'worker/limits.c',
   'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
-  'worker/store.c', 'worker/suspend.c', 'worker/upload.c', 'worker/usage.c', 'worker/wait.c', 'worker/watch.c', 'worker/work.c',
+  'worker/store.c', 'worker/survey.c', 'worker/suspend.c', 'worker/upload.c', 'worker/usage.c', 'worker/wait.c', 'worker/watch.c', 'worker/work.c',
   'worker/root/blocks.c', 'worker/root/catalog.c', 'worker/root/content.c', 'worker/root/fuse.c', 'worker/root/locks.c',
   'worker/root/log.c', 'worker/root/mount.c', 'worker/root/proxy.c', 'worker/root/root.c', 'worker/root/tree.c',
   'worker/root/acls.c', 'worker/root/groups.c', 'worker/root/writeback.c')
@@ -45,5 +45,5 @@ command_interface = custom_target('command-interface', output: 'command_interfac
     'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
     'protocol/plus.c', 'protocol/programs.c', 'protocol/protocol.h', 'protocol/questions.h', 'protocol/records.c',
     'protocol/permissions.c', 'protocol/permissions.h',
-    'protocol/records.h', 'protocol/shell.c', 'protocol/template.c', 'protocol/template.h', 'protocol/variables.c')],
+    'protocol/records.h', 'protocol/shell.c', 'protocol/survey.h', 'protocol/template.c', 'protocol/template.h', 'protocol/variables.c')],
   command: [find_program('python3'), files('../../packaging/interface.py'), '@OUTPUT@', '@INPUT@'])

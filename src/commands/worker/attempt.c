@@ -61,15 +61,16 @@ static reply_kind ask (work *of, question_kind kind, const void *bytes, size_t s
 }
 
 /* A call of peer-cc is a job of its own and has no other mode, so a probe would only cost time. */
-vroot_support attempt_probe_root (const work *of, char why[PX_WHY_SIZE])
+vroot_support attempt_probe_root (const command_plan *plan, const command_place *place,
+                                  char why[PX_WHY_SIZE])
 {
-    if (!px_task_ask && !of->plan->is_detached) {
+    if (!px_task_ask && !plan->is_detached) {
         pxi_format (why, PX_WHY_SIZE, COMMAND_LACKS_ROOT "upgrade peerd to 0.4.0");
         return VROOT_UNSUPPORTED;
     }
     if (!vroot_is_installed (why))
         return vroot_is_lacking (why) ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
-    return of->plan->is_call ? VROOT_SUPPORTED : vroot_probe (&of->place, why);
+    return plan->is_call ? VROOT_SUPPORTED : vroot_probe (place, why);
 }
 
 bool attempt_agree_on_mode (work *of, file_mode *mode)

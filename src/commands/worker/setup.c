@@ -308,7 +308,7 @@ static bool choose_mode (work *of, char why[PX_WHY_SIZE])
     setup *in = of->setup;
     file_mode mode = FILE_MODE_COPY;
     if (!of->plan->must_copy) {
-        vroot_support support = attempt_probe_root (of, why);
+        vroot_support support = attempt_probe_root (of->plan, &of->place, why);
         if (support == VROOT_UNKNOWN)
             return false;
         mode = support == VROOT_SUPPORTED       ? FILE_MODE_ROOT
