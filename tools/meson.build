@@ -130,7 +130,7 @@ peer_figures = executable('peer-figures', '../bench/figures/main.c', '../bench/f
 bench_serial = files('../bench/peer-bench/plain_kernels.c', '../bench/peer-bench/tasks/serial.c')
 bench_module = shared_module('bench', '../bench/peer-bench/tasks/module.c', '../bench/peer-bench/tasks/call.c', '../bench/peer-bench/tasks/known.c',
   '../bench/peer-bench/tasks/memory.c', '../bench/peer-bench/tasks/range.c', '../bench/peer-bench/tasks/shared.c', '../bench/peer-bench/tasks/sort.c', '../bench/peer-bench/tasks/spawn.c', '../bench/peer-bench/tasks/stencil.c', '../bench/peer-bench/tasks/sum.c',
-  '../bench/peer-bench/tasks/tail.c',
+  '../bench/peer-bench/tasks/probe.c', '../bench/peer-bench/tasks/tail.c',
   bench_serial, name_prefix: '', include_directories: [inc, include_directories('.', '../bench', '../examples')], gnu_symbol_visibility: 'hidden',
   install: true, install_dir: libexecdir)
 bench_build = vcs_tag(input: '../bench/peer-bench/build.h.in', output: 'build.h', replace_string: '@commit@',
@@ -165,17 +165,26 @@ if get_option('b_sanitize') == 'none'
 endif
 
 bench_plain = files(cl_headers ? '../bench/peer-bench/plain.c' : '../bench/peer-bench/plain_absent.c')
+# 'peer-bench cluster' and 'peer-bench -- PROGRAM'. Their decisions are also of a unit test.
+bench_decisions = files('../bench/peer-bench/cluster/outliers.c', '../bench/peer-bench/scaling/hosts.c',
+  '../bench/peer-bench/scaling/limits.c', '../bench/peer-bench/scaling/records.c')
+bench_own_cluster = bench_decisions + files('../bench/peer-bench/amounts.c', '../bench/peer-bench/target.c',
+  '../bench/peer-bench/cluster/command.c', '../bench/peer-bench/cluster/measure.c', '../bench/peer-bench/cluster/prober.c',
+  '../bench/peer-bench/cluster/survey.c', '../bench/peer-bench/cluster/table.c',
+  '../bench/peer-bench/scaling/command.c', '../bench/peer-bench/scaling/handover.c',
+  '../bench/peer-bench/scaling/process.c', '../bench/peer-bench/scaling/results.c',
+  '../src/cli/logins.c', '../src/cli/watch.c')
 peer_bench = executable('peer-bench', '../bench/peer-bench/main.c', '../bench/peer-bench/call.c', '../bench/peer-bench/child.c', '../bench/peer-bench/compare.c', '../bench/peer-bench/devices.c', '../bench/peer-bench/examples.c',
   '../bench/peer-bench/grain.c',
   '../bench/peer-bench/known.c', '../bench/peer-bench/memory.c', '../bench/peer-bench/net.c', '../bench/peer-bench/peers.c', bench_plain, '../bench/peer-bench/ranges.c', '../bench/peer-bench/raw.c',
   '../bench/peer-bench/rivals.c', '../bench/peer-bench/contest/serial.c',  '../bench/peer-bench/report.c',
   '../bench/peer-bench/shared.c', '../bench/peer-bench/spawn.c', '../bench/peer-bench/startup.c', '../bench/peer-bench/stencil.c', '../bench/peer-bench/survive.c', '../bench/peer-bench/tail.c', '../bench/peer-bench/task.c', '../bench/peer-bench/whom.c', bench_serial,
-  'common/program.c', bench_build,
+  'common/program.c', bench_build, bench_own_cluster,
   include_directories: [src_inc, inc, include_directories('.', '../bench', '../examples')],
   c_args: ['-DBUILD_COMPILER="@0@ @1@"'.format(cc.get_id(), cc.version()),
            '-DBUILD_TYPE="@0@"'.format(get_option('buildtype'))],
   link_whole: library_layers, link_with: [contest, device_helper_lib, sim_lib, rivals_lib], export_dynamic: true,
-  dependencies: [peerexec_private, tools_common_dep, tools_plot_dep], install: true)
+  link_depends: px_command, dependencies: [peerexec_private, tools_common_dep, tools_plot_dep, commands_dep], install: true)
 
 # The tools that users have, each with a man page and completion.
 shown_tools = [peer_bench, peer_cc, peer_figures, peer_jobs, peer_run, peer_sim, peer_top, peer_tune, peer_up, peerd]

@@ -118,6 +118,10 @@ extern const command_t command_call, command_rate, command_spawn, command_uts, c
     command_startup, command_known, command_survive, command_memory, command_devices,
     command_ranges, command_rivals, command_task, command_metg, command_slots;
 
+/* The commands for the user's own cluster and programs, which have options of their own. Return the exit code. */
+int cluster_command (int argc, char **argv);
+int scaling_command (int argc, char **argv);
+
 /* ---- whom.c ----------------------------------------------------------------------------------- */
 
 /* Use the peers of the cluster file, in place of --join, if no option says whom to use and one of them answers.

@@ -42,6 +42,8 @@ static const option_entry common[] = {
     {FLAG ("quiet", AT (quiet), "do not show progress")},
 };
 
+#define IGNORES_CLUSTER "\nIt runs on this host only, and ignores your cluster."
+
 enum { N_COMMON = sizeof common / sizeof *common, ENTRIES_MAX = N_COMMON + 8 };
 
 static const command_t *const commands[] = {
@@ -52,6 +54,16 @@ static const command_t *const commands[] = {
 };
 enum { N_COMMANDS = sizeof commands / sizeof *commands };
 
+static const struct {
+    const char *name, *purpose;
+    int (*run) (int argc, char **argv);
+} users_commands[] = {
+    {"cluster", "speed, round trip and bandwidth of each host of your cluster", cluster_command},
+    {"program", "speed-up of your program on 1, 2, 4, ... hosts; the same as -- PROGRAM",
+     scaling_command},
+};
+enum { N_USERS_COMMANDS = sizeof users_commands / sizeof *users_commands };
+
 static const option_entry own[] = {
     {FLAG ("modules", 0,
            "print the modules that peers must load for --join if they accept no programs")},
@@ -59,19 +71,45 @@ static const option_entry own[] = {
 static const option_table table_of_all = {
     .program = "peer-bench",
     .usage = "COMMAND [OPTION]...",
-    .purpose = "Measure the overhead and speedup of peerexec, on this host or on a cluster.",
+    .purpose =
+        "Measure the hosts of your cluster, the speed-up of your program, or peerexec itself.",
     .entries = own,
     .n_entries = sizeof own / sizeof *own,
     .epilogue =
-        "Exit codes: 0 success; 1 a job failed, a result was wrong, or a file could not be\n"
-        "written; 2 invalid options; 5 no peer answered.\n",
+        "Exit codes: 0 success; 1 a job or your program failed, a result was wrong, or a file\n"
+        "could not be written; 2 invalid options; 5 no peer answered, or too few hosts can be\n"
+        "used; 130 cluster or program was interrupted.\n",
 };
+
+static void print_commands (const char *heading, bool use_cluster)
+{
+    printf ("\n%s\n", heading);
+    for (size_t i = 0; i < N_COMMANDS; i++) {
+        if ((commands[i]->company == COMPANY_ANY) == use_cluster)
+            printf ("  %-12s %s\n", commands[i]->name, commands[i]->purpose);
+    }
+}
 
 static void print_help (void)
 {
-    printf ("Usage: %s %s\n%s\n\n", table_of_all.program, table_of_all.usage, table_of_all.purpose);
-    for (size_t i = 0; i < N_COMMANDS; i++)
-        printf ("  %-12s %s\n", commands[i]->name, commands[i]->purpose);
+    printf (
+        "Examples:\n"
+        "  peer-bench cluster                 which host of your cluster is slow?\n"
+        "  peer-bench -- ./program ARGS       how does your program scale, and what limits it?\n"
+        "  peer-bench -- peer-run -- gzip -kf {} ::: *.log\n"
+        "  peer-bench --prepare 'make clean' -- make -j32 CC='peer-cc gcc'\n"
+        "\n"
+        "Usage: %s %s\n"
+        "       %s [OPTION]... -- PROGRAM [ARG]...\n"
+        "%s\n"
+        "\n"
+        "Your cluster and your programs:\n",
+        table_of_all.program, table_of_all.usage, table_of_all.program, table_of_all.purpose);
+    for (size_t i = 0; i < N_USERS_COMMANDS; i++)
+        printf ("  %-12s %s\n", users_commands[i].name, users_commands[i].purpose);
+    print_commands ("peerexec itself, on your cluster if you have one:", true);
+    print_commands ("peerexec itself, on this host only; these commands ignore your cluster:",
+                    false);
     printf ("\n"
             "  --modules    %s\n"
             "  --version    print the version\n"
@@ -174,7 +212,7 @@ static int run (const command_t *command, int argc, char **argv)
 {
     bench_t bench = {.command = command, .settings = {.timeout_s = 300}};
     option_entry entries[ENTRIES_MAX];
-    char program[64], usage[64];
+    char program[64], usage[64], purpose[256];
     int first;
     memcpy (entries, common, sizeof common);
     for (uint32_t i = 0; i < command->n_entries; i++)
@@ -182,9 +220,11 @@ static int run (const command_t *command, int argc, char **argv)
     snprintf (program, sizeof program, "peer-bench %s", command->name);
     snprintf (usage, sizeof usage, "[OPTION]...%s%s", command->words ? " -- " : "",
               command->words ? command->words : "");
+    snprintf (purpose, sizeof purpose, "%s%s", command->purpose,
+              command->company == COMPANY_ANY ? "" : IGNORES_CLUSTER);
     const option_table table = {.program = program,
                                 .usage = usage,
-                                .purpose = command->purpose,
+                                .purpose = purpose,
                                 .entries = entries,
                                 .n_entries = N_COMMON + command->n_entries,
                                 .epilogue = command->figures};
@@ -208,6 +248,10 @@ int main (int argc, char **argv)
         if (!strcmp (name, commands[i]->name))
             return run (commands[i], argc - 1, argv + 1);
     }
+    for (size_t i = 0; i < N_USERS_COMMANDS; i++) {
+        if (!strcmp (name, users_commands[i].name))
+            return users_commands[i].run (argc - 1, argv + 1);
+    }
     if (!strcmp (name, "--modules"))
         return print_modules ();
     if (!strcmp (name, "--version")) {
@@ -220,11 +264,18 @@ int main (int argc, char **argv)
     }
     if (!strcmp (name, "--help=json")) {
         reference_print (&table_of_all);
+        for (size_t i = 0; i < N_USERS_COMMANDS; i++)
+            reference_print_command (users_commands[i].name, users_commands[i].purpose, NULL);
         for (size_t i = 0; i < N_COMMANDS; i++)
             reference_print_command (commands[i]->name, commands[i]->purpose, NULL);
         return EXIT_DONE;
     }
-    output_tell ("peer-bench: %s: a command must come first, one of those that --help lists\n",
+    for (int i = 1; i < argc && name[0] == '-'; i++) {
+        if (!strcmp (argv[i], "--"))
+            return scaling_command (argc, argv);
+    }
+    output_tell ("peer-bench: %s: a command must come first, one of those that --help lists, or -- "
+                 "and a program\n",
                  *name ? name : "no command");
     return EXIT_USAGE;
 }

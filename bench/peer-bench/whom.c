@@ -53,8 +53,15 @@ bool whom_find (bench_t *bench)
         return complain (bench, "--cluster",
                          "does not go with options that say which peers are meant");
     const char *name = cluster_choose (settings->cluster, is_told);
-    if (!name || (bench->command->company != COMPANY_ANY && !settings->cluster))
+    if (!name)
         return true;
+    if (bench->command->company != COMPANY_ANY && !settings->cluster) {
+        if (pxi_cluster_find (NULL, path))
+            output_tell ("peer-bench %s: measures this host only, and ignores your cluster; see "
+                         "'peer-bench cluster' and 'peer-bench -- PROGRAM'\n",
+                         bench->command->name);
+        return true;
+    }
     if (bench->command->company != COMPANY_ANY)
         return complain (bench, "--cluster", "what this measures needs peers of its own, or none");
     if (!pxi_cluster_find (*name ? name : NULL, path)) {

@@ -80,13 +80,19 @@ def all_options(tables: list[Table]) -> list[Option]:
     return together(tables + [command.table for table in tables for command in table.commands if command.table])
 
 
+def runs_programs(tables: list[Table]) -> bool:
+    """Return whether a command line follows after "--"."""
+    return len(tables) > 1 or any(command.name == 'program' for command in tables[0].commands)
+
+
 def bash(tables: list[Table]) -> str:
     first = tables[0]
     commands = [command for command in first.commands if command.table]
     select = f"    options='{words_of(together(tables))}'\n"
     if commands:
         select += '    case ${COMP_WORDS[1]} in\n' + ''.join(
-            f"    {command.name}) options='{words_of(command.table.options)}' ;;\n"
+            f"    {command.name}{' | -*' if command.name == 'program' else ''}) "
+            f"options='{words_of(command.table.options + first.options * (command.name == 'program'))}' ;;\n"
             for command in commands if command.table) + '    esac\n'
     rest = ''
     if first.commands:
@@ -94,7 +100,7 @@ def bash(tables: list[Table]) -> str:
     elif 'PROGRAM' in first.usage:
         rest = FILES
     fields = {'program': first.program, 'function': '_' + first.program.replace('-', '_'),
-              'dashes': DASHES if len(tables) > 1 else '', 'select': select, 'rest': rest,
+              'dashes': DASHES if runs_programs(tables) else '', 'select': select, 'rest': rest,
               'values': bash_values(all_options(tables))}
     return re.sub(r'@(\w+)@', lambda name: fields[name[1]], BASH)
 
@@ -124,5 +130,5 @@ def zsh(tables: list[Table]) -> str:
         specs.append(quoted(f'1:command:({" ".join(command.name for command in first.commands)})'))
     elif 'PROGRAM' in first.usage:
         specs.append(quoted('*:file:_files'))
-    text = f'#compdef {first.program}\n# Made from its options.\n' + (ZSH_DASHES if len(tables) > 1 else '')
+    text = f'#compdef {first.program}\n# Made from its options.\n' + (ZSH_DASHES if runs_programs(tables) else '')
     return text + '_arguments -s -S : \\\n    ' + ' \\\n    '.join(specs) + '\n'

@@ -11,7 +11,7 @@ import textwrap
 
 import tables
 from tables import Command, Option, Table
-from tools import bounds, common_options, joined, sentence, split_exits
+from tools import bounds, common_options, joined, own_options, sentence, split_exits
 
 PAGES = pathlib.Path(__file__).resolve().parents[2] / 'docs/reference/options'
 TOOLS = ['peerd', 'peer-up', 'peer-cc', 'peer-jobs', 'peer-top', 'peer-tune', 'peer-bench', 'peer-sim', 'peer-figures']
@@ -55,7 +55,8 @@ def command_section(command: Command, common: list[Option]) -> list[str]:
     if command.takes:
         blocks.append(wrap('It takes ' + ', '.join(f'--{name}' for name in command.takes.split()) + '.'))
     if command.table:
-        blocks.append(option_list([option for option in command.table.options if option not in common]))
+        remark, options = own_options(command.table, common)
+        blocks += [remark, option_list(options)]
         blocks += notes(command.table.epilogue)
     return blocks
 

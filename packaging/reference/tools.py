@@ -65,24 +65,33 @@ def add_exits(page: Page, exits: list[tuple[str, str]]) -> None:
         page.item(bold(code), sentence(meaning or 'done'))
 
 
-def add_command(page: Page, command: Command, common: set[str]) -> None:
+def add_command(page: Page, command: Command, common: list[Option]) -> None:
     page.heading(command.name, 'SS')
     page.paragraph(sentence(command.text))
     if command.takes:
         page.paragraph('Takes ' + ', '.join(f'`--{name}`' for name in command.takes.split()) + '.')
     if command.table:
-        for option in command.table.options:
-            if option.name not in common:
-                add_option(page, option)
+        remark, options = own_options(command.table, common)
+        if remark:
+            page.paragraph(remark)
+        for option in options:
+            add_option(page, option)
         if command.table.epilogue:
             add_epilogue(page, command.table.epilogue)
 
 
 def common_options(table: Table) -> list[Option]:
-    """Options that the tool takes with every command."""
+    """Options that the tool takes with most commands."""
     tables = [command.table for command in table.commands if command.table]
-    return [option for option in tables[0].options
-            if all(option in other.options for other in tables)] if tables else []
+    return [option for option in tables[-1].options
+            if 2 * sum(option in other.options for other in tables) > len(tables)] if tables else []
+
+
+def own_options(table: Table, common: list[Option]) -> tuple[str, list[Option]]:
+    """Return the options to list under a command, and a sentence if it does not take all the common ones."""
+    if all(option in table.options for option in common):
+        return '', [option for option in table.options if option not in common]
+    return 'It takes only the following options.', table.options
 
 
 def examples_of(program: str) -> str:
@@ -116,7 +125,7 @@ def page_of(tables: list[Table], others: list[str], date: str, version: str) -> 
         if table.commands:
             page.heading('COMMANDS')
         for command in table.commands:
-            add_command(page, command, {option.name for option in common})
+            add_command(page, command, common)
     page.heading('EXAMPLES')
     page.prose(examples_of(program))
     page.heading('EXIT STATUS')

@@ -39,8 +39,7 @@ bool cluster_warn (const char *program, const char *name)
     return is_hidden;
 }
 
-/* Return false if there is a cluster file, and it cannot be read. */
-static bool use_cluster (const char *program, struct asked *asked)
+bool asked_find (const char *program, struct asked *asked)
 {
     static pxi_cluster file;
     char why[PX_WHY_SIZE], path[PATH_MAX];
@@ -72,7 +71,7 @@ bool asked_read (const option_table *table, int argc, char **argv, void *setting
     *code = end == OPTIONS_SHOWN ? 0 : 2;
     if (end == OPTIONS_RUN && first < argc)
         fprintf (stderr, "%s: unexpected argument; see '%s --help'\n", program, program);
-    if (end != OPTIONS_RUN || first < argc || !use_cluster (program, asked))
+    if (end != OPTIONS_RUN || first < argc || !asked_find (program, asked))
         return false;
     if (!asked->join.n)
         output_tell ("%s: --join ADDRESS: name a peer to ask; peerd prints its address\n", program);

@@ -40,6 +40,8 @@ struct asked {
         KEY_ENTRY ((offset) + offsetof (struct asked, key)),                                       \
         CLUSTER_ENTRY ((offset) + offsetof (struct asked, cluster), "--join")
 
+/* Fill in the key and the addresses of the cluster file, if one is meant. False: an error was printed. */
+bool asked_find (const char *program, struct asked *asked);
 /* Read the command line of such a tool, which takes options only, and find out whom to ask. False: the tool ends, with
  * exit code 0 if help was printed, or 2. */
 bool asked_read (const option_table *table, int argc, char **argv, void *settings,

@@ -46,7 +46,7 @@ manual_quick = ['tutorials/commands', 'guides/commands', 'concepts/files']
 manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', 'protocol', 'figures/README']}
 foreach directory, names : {
   'tutorials': ['commands', 'python', 'c', 'cpp'],
-  'guides': ['builds', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
+  'guides': ['benchmarking', 'builds', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
     'long-jobs', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'fault-tolerance', 'files', 'scheduling', 'security'],
@@ -80,6 +80,8 @@ test('cluster-descriptions', pytest, args: files('failover/test_descriptions.py'
   timeout: 300, depends: [example_apps['queens'], px_program, peerd, peer_jobs, peer_run, px_command, px_exec])
 test('cluster-torn-journal', pytest, args: files('failover/test_torn_journal.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_jobs, peer_run, px_command, px_exec])
+test('cluster-bench-own', pytest, args: files('tools/test_bench_own.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: [peer_bench, bench_module, manual_needs, example_apps['queens'], example_apps.get('render', [])])
 test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-driver', pytest, args: files('commands/test_driver.py'), protocol: 'tap', suite: 'cluster', timeout: 300,

@@ -1,0 +1,163 @@
+/* peer-bench cluster: a row for each host of the user's cluster. The time limit is kept by deadlines: whatever is not
+ * measured by then says so in its row. */
+#include <string.h>
+
+#include "api/joining.h"
+#include "base/number.h"
+#include "cli/output.h"
+#include "commands/protocol/protocol.h"
+#include "common/plot.h"
+#include "core/limits.h"
+#include "peer-bench/bench.h"
+#include "peer-bench/cluster/measure.h"
+#include "peer-bench/cluster/survey.h"
+#include "peer-bench/cluster/table.h"
+#include "peer-bench/target.h"
+
+#define PROGRAM "peer-bench cluster"
+#define MODES_MIN_NS (2 * SECOND)
+enum { LIMIT_S = 20 };
+/* Percent of the time limit by which a step is over. The rest is for leaving the cluster. */
+enum { LOGINS_PERCENT = 40, MEASURED_PERCENT = 85 };
+/* Percent of it for which a host may be silent: before its first answer, and during a measurement. */
+enum { ANSWER_PERCENT = 10, PATIENCE_PERCENT = 15 };
+
+typedef struct cluster_settings {
+    target target;
+    const char *json;
+    double limit_s;
+    bool quiet;
+} cluster_settings;
+
+#define IN(member) offsetof (cluster_settings, member)
+static const option_entry entries[] = {
+    TARGET_ENTRIES (IN (target)),
+    {REAL ("time-limit", IN (limit_s), "SECONDS", 10, 3600,
+           "finish within this time; default 20. Hundreds of hosts, or distant ones, need more")},
+    JSON_ENTRY (IN (json)),
+    {FLAG ("quiet", IN (quiet), "do not show progress")},
+};
+
+static const option_table table = {
+    .program = PROGRAM,
+    .usage = "[OPTION]...",
+    .purpose = "Measure each host of your cluster, and mark the slow ones.",
+    .entries = entries,
+    .n_entries = sizeof entries / sizeof *entries,
+    .letters = target_letters,
+    .epilogue =
+        "Results:\n"
+        "  SPEED           millions of multiply-add steps per second in one slot\n"
+        "  ROUND TRIP      time for an empty task from this host\n"
+        "  SEND, RECEIVE   bandwidth of task inputs to the host, and of results from it\n"
+        "  MIN TASK        run time from which sending a task adds at most 10 %\n"
+        "  FILES           how commands see your files: virtual root, in place, shared or copy\n"
+        "  !               an outlier: a CPU 1.5 times, or a link 3 times slower than the median\n",
+};
+
+/* Each root waits for its host without a slot, but a peer admits only as many roots as it has slots. */
+static px_err open_peer (const struct asked *cluster, px_peer **peer, char why[PX_WHY_SIZE])
+{
+    char paths[2][PATH_MAX];
+    px_peer_options options = PX_PEER_OPTIONS_INIT;
+    if (!peers_find ("bench.so", paths[0]) || !peers_find (COMMAND_MODULE, paths[1]))
+        return PX_ENOMODULE;
+    const char *modules[] = {paths[0], paths[1], NULL};
+    options.modules = modules;
+    options.key = cluster->key;
+    options.transport = cluster->transport;
+    options.join = cluster->join.items;
+    options.listen = pxi_joining_listen (options.key, options.join);
+    options.slots = PXI_SLOTS_MAX;
+    options.guest = 1;
+    options.speculation = 0;
+    return px_peer_open (&options, peer, why);
+}
+
+static int find_hosts (struct asked *cluster, uint64_t answer_ns, host_list *hosts, px_peer **peer)
+{
+    char why[PX_WHY_SIZE] = "";
+    if (!asked_find (PROGRAM, cluster))
+        return EXIT_USAGE;
+    if (!cluster->join.n) {
+        output_tell (PROGRAM ": no hosts to measure: create a cluster with 'peerd --new-cluster', "
+                             "or name hosts with --join or -S\n");
+        return EXIT_NOBODY;
+    }
+    px_err err = survey_ask (cluster, answer_ns, hosts, why);
+    if (err == PX_OK)
+        err = open_peer (cluster, peer, why);
+    if (err == PX_OK)
+        survey_complete (*peer, hosts);
+    else
+        output_tell (PROGRAM ": %s\n", *why ? why : px_err_text (err));
+    return err == PX_OK                              ? EXIT_DONE
+           : err == PX_ENOPEER || err == PX_EVERSION ? EXIT_NOBODY
+           : err == PX_ENOMODULE                     ? EXIT_SHORT
+                                                     : EXIT_USAGE;
+}
+
+static int report (const cluster_settings *settings, host_list *hosts)
+{
+    bool has_results = false;
+    EACH_HOST (at, hosts)
+        has_results |= at->values[METRIC_SPEED] > 0;
+    if (!settings->json || strcmp (settings->json, "-") != 0)
+        table_print (hosts);
+    if (settings->json && !json_write (settings->json, table_json (hosts)))
+        return EXIT_SHORT;
+    if (!has_results)
+        output_tell (PROGRAM ": no host could be measured\n");
+    return has_results ? EXIT_DONE : EXIT_NOBODY;
+}
+
+static int measure (cluster_settings *settings, uint64_t began_ns, uint64_t percent_ns)
+{
+    const uint64_t end_ns = began_ns + MEASURED_PERCENT * percent_ns;
+    static host_list hosts;
+    static prober jobs;
+    jobs = (prober){.watch = &settings->target.watch,
+                    .hosts = &hosts,
+                    .end_ns = end_ns,
+                    .patience_ns = PATIENCE_PERCENT * percent_ns};
+    progress (settings->quiet, "looking for hosts ");
+    int code =
+        find_hosts (&settings->target.asked, ANSWER_PERCENT * percent_ns, &hosts, &jobs.peer);
+    if (code == EXIT_DONE) {
+        const uint64_t opened_ns = px_now_ns ();
+        prober_open (&jobs, opened_ns + 2 * pxi_above (end_ns, opened_ns) / 5);
+        /* The file modes also start an executor on each host, and take about as long. */
+        const uint64_t modes_ns = pxi_max (3 * (px_now_ns () - opened_ns) / 2, MODES_MIN_NS);
+        jobs.end_ns -= pxi_min (modes_ns, 2 * pxi_above (end_ns, px_now_ns ()) / 5);
+        measure_all (&jobs, settings->quiet);
+        jobs.end_ns = end_ns;
+        prober_find_file_modes (&jobs);
+        code = jobs.watch->stopped ? EXIT_CANCELLED : report (settings, &hosts);
+        output_send ();
+    }
+    prober_close (&jobs);
+    EACH_HOST (at, &hosts)
+        json_decref (at->devices);
+    return jobs.watch->stopped ? EXIT_CANCELLED : code;
+}
+
+int cluster_command (int argc, char **argv)
+{
+    static cluster_settings settings = {.limit_s = LIMIT_S};
+    const uint64_t began_ns = px_now_ns ();
+    int first;
+    const options_end end = target_parse (&table, argc, argv, &settings, &first);
+    if (end != OPTIONS_RUN)
+        return end == OPTIONS_SHOWN ? EXIT_DONE : EXIT_USAGE;
+    if (first < argc) {
+        output_tell (PROGRAM ": %s: unexpected argument\n", argv[first]);
+        return EXIT_USAGE;
+    }
+    const uint64_t percent_ns = (uint64_t)(settings.limit_s * (double)SECOND / 100);
+    int code = target_open (&settings.target, PROGRAM, began_ns + LOGINS_PERCENT * percent_ns);
+    if (code != EXIT_DONE)
+        return code;
+    code = measure (&settings, began_ns, percent_ns);
+    target_close (&settings.target);
+    return code;
+}

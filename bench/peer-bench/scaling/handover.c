@@ -1,0 +1,118 @@
+/* All interfaces read the cluster file that PEEREXEC_CLUSTER names, so --join becomes such a file. That needs a
+ * key, though. Without one, C and C++ programs get PX_OPTIONS. A `peer-run` line always gets the options themselves,
+ * with which it also uses peers on loopback. */
+#include "peer-bench/scaling/handover.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/descriptor.h"
+#include "base/print.h"
+#include "cli/output.h"
+#include "common/words.h"
+#include "store/cluster.h"
+
+static bool use_file (const char *name)
+{
+    char path[PATH_MAX], absolute[PATH_MAX];
+    if (!strcmp (name, "none"))
+        return output_complain ("--cluster none", "speed-up needs other hosts");
+    if (!pxi_cluster_find (name, path) || !realpath (path, absolute))
+        return !cluster_warn ("peer-bench", name) && output_complain (path, "no such cluster file");
+    return setenv ("PEEREXEC_CLUSTER", absolute, 1) == 0;
+}
+
+/* The key may be in a cluster file, whose addresses are left out. */
+static bool copy_key (const char *from, const char *to)
+{
+    char line[1024];
+    bool is_skipped = false;
+    FILE *source = fopen (from, "re");
+    const int fd = source ? open (to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
+    bool is_copied = fd >= 0;
+    while (is_copied && fgets (line, sizeof line, source)) {
+        if (!strchr (" #\n", line[0]))
+            is_skipped = !strncmp (line, "cluster", strlen ("cluster"));
+        is_copied = is_skipped || dprintf (fd, "%s", line) >= 0;
+    }
+    if (!is_copied)
+        output_complain (source ? to : from, strerror (errno));
+    pxi_descriptor_close (fd);
+    if (source)
+        fclose (source);
+    return is_copied;
+}
+
+static bool make_file (handover *of, const struct asked *cluster, const char *key)
+{
+    char why[PX_WHY_SIZE];
+    pxi_cluster file = {.name = "bench",
+                        .addresses = (const char **)cluster->join.items,
+                        .n_addresses = cluster->join.n};
+    of->lock = scratch_make (&of->directory);
+    if (!*of->directory.path)
+        return output_complain ("a temporary directory", strerror (errno));
+    pxi_format (file.path, sizeof file.path, "%s/bench.conf", of->directory.path);
+    return copy_key (key, file.path) &&
+           (pxi_cluster_add (&file, why) == PX_OK || output_complain ("--join", why)) &&
+           use_file (file.path);
+}
+
+static void add_option (const char *name, const char *value)
+{
+    const char *before = getenv ("PX_OPTIONS");
+    char *all;
+    if (asprintf (&all, "%s %s %s", before ? before : "", name, value) < 0 ||
+        setenv ("PX_OPTIONS", all, 1) != 0)
+        out_of_memory ();
+    free (all);
+}
+
+static const char **add_words (const char **to, const char *name, const char *value)
+{
+    to[0] = name;
+    to[1] = value;
+    return value ? to + 2 : to;
+}
+
+bool handover_begin (handover *made, const struct asked *cluster, char *const *words)
+{
+    const char *slash = strrchr (words[0], '/');
+    const bool is_peer_run = !strcmp (slash ? slash + 1 : words[0], "peer-run");
+    size_t n_words = 1;
+    while (words[n_words])
+        n_words++;
+    *made = (handover){.words = zeroed (n_words + 2 * (size_t)cluster->join.n + 8, sizeof (char *)),
+                       .lock = -1};
+    const char **to = made->words;
+    *to++ = words[0];
+    for (uint32_t i = 0; is_peer_run && i < cluster->join.n; i++)
+        to = add_words (to, "--join", cluster->join.items[i]);
+    if (is_peer_run)
+        to = add_words (add_words (to, "--key", cluster->key), "--transport", cluster->transport);
+    else if (cluster->transport)
+        add_option ("--px-transport", cluster->transport);
+    memcpy (to, words + 1, n_words * sizeof *words);
+    if (cluster->key && !cluster->join.n)
+        return output_complain ("--key", "it needs --join; a cluster file is named by --cluster");
+    if (cluster->cluster && cluster->join.n)
+        return output_complain ("--cluster", "does not go with --join");
+    if (!cluster->join.n || is_peer_run)
+        return !cluster->cluster || use_file (cluster->cluster);
+    const char *key = cluster_key (cluster->key, NULL, cluster->join.items);
+    if (!key)
+        add_option ("--px-join", cluster->join.items[0]);
+    return !key || make_file (made, cluster, key);
+}
+
+void handover_end (handover *of)
+{
+    if (*of->directory.path)
+        scratch_remove (&of->directory);
+    pxi_descriptor_close (of->lock);
+    free ((void *)of->words);
+}

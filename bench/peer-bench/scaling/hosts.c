@@ -1,0 +1,127 @@
+/* A need goes with every subtask, so it also keeps the subtasks of remote tasks on the chosen hosts. It names the
+ * excluded hosts, which all releases understand. If their names are too long, it limits the rank instead. The order is
+ * always that of the ranks, so both ways choose the same hosts. */
+#include "peer-bench/scaling/hosts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/number.h"
+#include "base/print.h"
+
+enum { NAMES_SIZE_MAX = PXI_NEED_SIZE / 2 /* the rest is for the program's own need */ };
+
+typedef enum group { USABLE, UNABLE, BESIDE } group;
+
+static group group_of (const member *of, bool has_stand_ins)
+{
+    const px_bystander_cause cause = of->unused.cause;
+    if (of->is_local && !has_stand_ins)
+        return BESIDE;
+    return of->has_worked || !cause || cause == PX_BYSTANDER_LATE || cause == PX_BYSTANDER_UNMET
+               ? USABLE
+               : UNABLE;
+}
+
+bool hosts_were_busy (const records *all)
+{
+    for (size_t i = 0; i < all->n_members; i++) {
+        const member *at = &all->members[i];
+        if (!at->has_worked &&
+            (at->unused.cause == PX_BYSTANDER_BUSY || at->unused.cause == PX_BYSTANDER_SILENT))
+            return true;
+    }
+    return false;
+}
+
+void hosts_reconsider (records *all, const records *again)
+{
+    for (size_t i = 0; i < again->n_members; i++) {
+        member *before = records_find (all, again->members[i].unused.peer_name);
+        if (before && group_of (&again->members[i], true) == USABLE)
+            before->unused.cause = 0;
+    }
+}
+
+static uint64_t rank_of (const member *of)
+{
+    return pxi_need_rank (of->unused.peer_name, false);
+}
+
+static int by_group_and_rank (const void *one, const void *other, void *has_stand_ins)
+{
+    const group a = group_of (one, *(bool *)has_stand_ins),
+                b = group_of (other, *(bool *)has_stand_ins);
+    return a != b ? (int)a - (int)b
+                  : (rank_of (one) > rank_of (other)) - (rank_of (one) < rank_of (other));
+}
+
+host_order hosts_order (records *all)
+{
+    host_order order = {.own_slots = all->own_slots, .usable = all->members, .has_stand_ins = true};
+    for (size_t i = 0; i < all->n_members; i++)
+        order.has_stand_ins &= all->members[i].is_local;
+    if (all->n_members)
+        qsort_r (all->members, all->n_members, sizeof *all->members, by_group_and_rank,
+                 &order.has_stand_ins);
+    for (size_t i = 0; i < all->n_members; i++) {
+        const member *at = &all->members[i];
+        const group in = group_of (at, order.has_stand_ins);
+        order.n_usable += in == USABLE;
+        order.n_unable += in == UNABLE;
+        order.n_beside += in == BESIDE;
+        if (in == BESIDE && at->has_worked) /* the peers of a host share its CPUs */
+            order.own_slots = (uint32_t)pxi_max (order.own_slots, at->slots);
+    }
+    return order;
+}
+
+uint32_t hosts_double (uint32_t n_hosts, uint32_t counts[STEPS_MAX])
+{
+    uint32_t n = 0;
+    for (uint32_t count = 1; count < n_hosts && n < STEPS_MAX - 1; count *= 2)
+        counts[n++] = count;
+    counts[n] = n_hosts;
+    return n + 1;
+}
+
+host_choice hosts_choose (const host_order *from, uint32_t n_hosts)
+{
+    host_choice chosen = {
+        .n_hosts = n_hosts, .n_members = n_hosts - (from->own_slots > 0), .slots = from->own_slots};
+    pxi_printer names = {chosen.need, sizeof chosen.need, 0};
+    for (uint32_t i = 0; i < from->n_usable + from->n_unable; i++) {
+        if (i < chosen.n_members)
+            chosen.slots += from->usable[i].slots;
+        else
+            pxi_print (&names, "%sname!=%s", names.needed ? " " : "",
+                       from->usable[i].unused.peer_name);
+    }
+    if (names.needed > NAMES_SIZE_MAX)
+        pxi_format (chosen.need, sizeof chosen.need, PXI_NEED_RANK "<=%llu",
+                    chosen.n_members
+                        ? (unsigned long long)rank_of (&from->usable[chosen.n_members - 1])
+                        : 0);
+    return chosen;
+}
+
+uint32_t hosts_used (const host_order *from, const host_choice *chosen, const records *run,
+                     const char **other)
+{
+    uint32_t n = from->own_slots > 0;
+    *other = NULL;
+    for (size_t i = 0; i < run->n_members; i++) {
+        const member *at = &run->members[i];
+        if (!at->has_worked || group_of (at, from->has_stand_ins) == BESIDE)
+            continue;
+        uint32_t place = 0;
+        while (place < chosen->n_members &&
+               strcmp (from->usable[place].unused.peer_name, at->unused.peer_name) != 0)
+            place++;
+        if (place < chosen->n_members)
+            n++;
+        else
+            *other = at->unused.peer_name;
+    }
+    return n;
+}

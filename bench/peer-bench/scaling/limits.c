@@ -1,0 +1,121 @@
+/* Each idle slot of each moment is charged to one cause:
+ *
+ *     no subtask exists                                 the serial part
+ *     subtasks wait                                     transfers: they are on their way, or not worth sending
+ *     the slot had a subtask since the last new one     the last task
+ *     it had none                                       too few tasks
+ *
+ * Busy slots are lost too: to transfers while they wait for bytes, to the last task while they repeat a straggler, and
+ * to slower tasks as far as the same work takes longer than in the base run. A command waits for its files inside its
+ * run time, which no peer can tell from computing. So slower tasks count as transfers while bulk data flows. */
+#include "peer-bench/scaling/limits.h"
+
+#include <math.h>
+
+#define SMALL_SHARE 0.1
+#define WINDOW_S 0.1
+#define BULK_BYTES_PER_S 5e5 /* more than messages about tasks usually take */
+
+/* Slot seconds. */
+typedef struct account {
+    double lost[LIMITS];
+    double busy;  /* by subtasks, with their overhead */
+    double roots; /* by roots in the serial part */
+    double elapsed_s, serial_s;
+    uint64_t open_max;
+} account;
+
+static void charge (account *to, const moment *at, double slots, double peak)
+{
+    const double busy = fmin ((double)at->running, slots);
+    const double fed = at->waiting ? slots : fmax (fmin (peak, slots), busy);
+    to->busy += busy * at->s;
+    to->lost[at->waiting ? LIMIT_TRANSFERS : LIMIT_LAST_TASK] += (fed - busy) * at->s;
+    to->lost[LIMIT_FEW_TASKS] += (slots - fed) * at->s;
+}
+
+/* The submitter does not see the subtasks that remote tasks run beside them, but the jobs' totals include those. */
+static void add_unseen (account *to, const timeline *run)
+{
+    double idle = 0;
+    for (limit of = LIMIT_TRANSFERS; of <= LIMIT_LAST_TASK; of++)
+        idle += to->lost[of];
+    const double all = run->work_s + run->scheduling_s + run->duplicate_s;
+    const double unseen = fmin (all - to->roots - to->busy, idle);
+    if (!(unseen > 0))
+        return;
+    for (limit of = LIMIT_TRANSFERS; of <= LIMIT_LAST_TASK; of++)
+        to->lost[of] *= 1 - unseen / idle;
+    to->busy += unseen;
+}
+
+static account account_of (const timeline *run, double slots)
+{
+    account sum = {.busy = 0};
+    uint64_t peak = 0, known = 0;
+    for (const moment *at = run->moments; at < run->moments + run->n; at++) {
+        /* Subtasks that were open before they were counted are not new. */
+        const int has_new = at->known > known && at->known > peak;
+        peak = has_new || !at->open || at->open > peak ? at->open : peak;
+        known = at->known;
+        sum.elapsed_s += at->s;
+        sum.open_max = peak > sum.open_max ? peak : sum.open_max;
+        if (at->open) {
+            charge (&sum, at, slots, (double)peak);
+        } else {
+            sum.serial_s += at->s;
+            sum.roots += at->running ? at->s : 0;
+        }
+    }
+    sum.lost[LIMIT_SERIAL] = (slots - 1) * sum.serial_s;
+    add_unseen (&sum, run);
+    const double overhead = run->scheduling_s + run->duplicate_s;
+    const double seen = overhead > sum.busy ? sum.busy / overhead : 1;
+    sum.lost[LIMIT_TRANSFERS] += seen * run->scheduling_s;
+    sum.lost[LIMIT_LAST_TASK] += seen * run->duplicate_s;
+    sum.busy -= seen * overhead;
+    return sum;
+}
+
+/* Return the busy slot seconds of the windows in which bulk data flows. */
+static double busy_in_bulk (const timeline *run)
+{
+    double sum = 0, window_s = 0, bytes = 0, busy = 0;
+    for (size_t i = 0; i < run->n; i++) {
+        const moment *at = &run->moments[i];
+        window_s += at->s;
+        bytes += (double)at->bytes;
+        busy += (double)at->running * at->s;
+        if (window_s >= WINDOW_S || i + 1 == run->n) {
+            sum += bytes >= BULK_BYTES_PER_S * window_s ? busy : 0;
+            window_s = bytes = busy = 0;
+        }
+    }
+    return sum;
+}
+
+losses limits_divide (const timeline *run, uint32_t slots, const timeline *base,
+                      uint32_t base_slots)
+{
+    account now = account_of (run, slots);
+    const account before = account_of (base, base_slots);
+    const double slower = fmax (now.busy - before.busy, 0);
+    const double fetching = fmin (slower, busy_in_bulk (run));
+    now.lost[LIMIT_TRANSFERS] += fetching;
+    now.lost[LIMIT_SLOWER_TASKS] = slower - fetching;
+    losses found = {.serial_s = now.serial_s, .open_max = now.open_max};
+    for (limit of = LIMIT_SERIAL; of < LIMITS && now.elapsed_s > 0; of++)
+        found.shares[of] = now.lost[of] / (slots * now.elapsed_s);
+    return found;
+}
+
+limit limits_largest (const losses *of)
+{
+    limit largest = LIMIT_SERIAL;
+    double sum = 0;
+    for (limit at = LIMIT_SERIAL; at < LIMITS; at++) {
+        sum += of->shares[at];
+        largest = of->shares[at] > of->shares[largest] ? at : largest;
+    }
+    return sum < SMALL_SHARE ? LIMIT_NONE : largest;
+}

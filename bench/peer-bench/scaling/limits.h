@@ -1,0 +1,45 @@
+/* The causes of the slot time that a run has lost. Pure functions. */
+#ifndef BENCH_PEER_BENCH_SCALING_LIMITS_H
+#define BENCH_PEER_BENCH_SCALING_LIMITS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+/* A period in which the counts of pxi_sample, summed over the program's peers, did not change. */
+typedef struct moment {
+    double s;
+    uint64_t known, open, running, waiting;
+    uint64_t bytes; /* sent and received in it */
+} moment;
+
+/* A run, from the program's start to its exit. */
+typedef struct timeline {
+    moment *moments;
+    size_t n;
+    double work_s, scheduling_s, duplicate_s; /* slot times of all its jobs */
+} timeline;
+
+typedef enum limit {
+    LIMIT_SERIAL,
+    LIMIT_TRANSFERS,
+    LIMIT_FEW_TASKS,
+    LIMIT_LAST_TASK,
+    LIMIT_SLOWER_TASKS,
+    LIMITS,
+    LIMIT_NONE = LIMITS
+} limit;
+
+typedef struct losses {
+    double shares[LIMITS]; /* of all slot time, from 0 to 1 */
+    double serial_s;       /* elapsed time without subtasks */
+    uint64_t open_max;     /* most subtasks that existed at once */
+} losses;
+
+/* Divide the slot time that a run has lost. `base` is a run of the same program with `base_slots`, which shows how long
+ * its tasks take on fewer hosts. */
+losses limits_divide (const timeline *run, uint32_t slots, const timeline *base,
+                      uint32_t base_slots);
+/* Return the largest loss, or LIMIT_NONE if all together are small. */
+limit limits_largest (const losses *of);
+
+#endif

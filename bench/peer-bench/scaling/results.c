@@ -1,0 +1,256 @@
+#include "peer-bench/scaling/results.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <limits.h>
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include <peerexec/version.h>
+
+#include "base/print.h"
+#include "cli/output.h"
+#include "commands/protocol/causes.h"
+#include "common/plot.h"
+#include "peer-bench/amounts.h"
+
+enum { CURVE_ROWS = 12, CURVE_COLUMNS = 56 };
+#define NOISY_SPREAD 0.25 /* of a step's times, relative to their median */
+
+static const struct {
+    const char *key, *column, *name;
+} limits[LIMITS] = {
+    [LIMIT_SERIAL] = {"serial", "SERIAL", "the serial part"},
+    [LIMIT_TRANSFERS] = {"transfers", "TRANSFERS", "transfers"},
+    [LIMIT_FEW_TASKS] = {"too_few_tasks", "FEW TASKS", "too few tasks"},
+    [LIMIT_LAST_TASK] = {"last_task", "LAST TASK", "the last task"},
+    [LIMIT_SLOWER_TASKS] = {"slower_tasks", "SLOWER", "slower tasks"},
+};
+
+#define EACH_STEP(at, of) for (const step *at = (of)->steps; at < (of)->steps + (of)->n_steps; at++)
+
+static const step *last_step (const results *of)
+{
+    return &of->steps[of->n_steps - 1];
+}
+
+static double ideal_speedup (const results *of, const step *at)
+{
+    return (double)at->hosts.slots / of->steps[0].hosts.slots;
+}
+
+const char *results_explain (const member *unable)
+{
+    switch (unable->unused.cause) {
+    case PX_BYSTANDER_BUSY:
+        return "it was busy or paused";
+    case PX_BYSTANDER_UNFIT:
+        return "it does not match the program's constraints";
+    case PX_BYSTANDER_OLDER:
+        return "its release is too old for the program";
+    case PX_BYSTANDER_UNABLE:
+        return *unable->unused.why ? unable->unused.why : "it cannot run the program";
+    default:
+        return causes_explain (&unable->unused) ? causes_explain (&unable->unused) : "it refused";
+    }
+}
+
+/* ---- text ------------------------------------------------------------------------------------- */
+
+static void print_table (const results *of)
+{
+    printf ("%5s %5s %8s %7s %8s %10s ", "HOSTS", "SLOTS", "TIME", "SPREAD", "SPEED-UP",
+            "EFFICIENCY");
+    for (limit at = LIMIT_SERIAL; at < LIMITS; at++)
+        printf (" %s", limits[at].column);
+    putchar ('\n');
+    EACH_STEP (row, of) {
+        printf ("%5u %5u %8s %5.0f %% %8.2f %8.0f %% ", row->hosts.n_hosts, row->hosts.slots,
+                amount_of_time (row->median_s).text,
+                100 * (row->high_s - row->low_s) / row->median_s, row->speedup,
+                100 * row->efficiency);
+        for (limit at = LIMIT_SERIAL; at < LIMITS; at++)
+            printf (" %*.0f %%", (int)strlen (limits[at].column) - 2, 100 * row->losses.shares[at]);
+        putchar ('\n');
+    }
+}
+
+/* The steps are evenly spaced, and lines connect them. */
+static void print_curve (const results *of)
+{
+    char rows[CURVE_ROWS + 1][CURVE_COLUMNS + 2];
+    const int gap = CURVE_COLUMNS / (int)(of->n_steps - 1), width = gap * (int)(of->n_steps - 1);
+    double top = 1;
+    EACH_STEP (at, of)
+        top = fmax (top, fmax (at->speedup, ideal_speedup (of, at)));
+    memset (rows, ' ', sizeof rows);
+    for (int x = 0; x <= width; x++) {
+        const step *left = &of->steps[x / gap], *right = left + (x < width);
+        const double part = (double)(x % gap) / gap;
+        const double ideal =
+            (1 - part) * ideal_speedup (of, left) + part * ideal_speedup (of, right);
+        const double real = (1 - part) * left->speedup + part * right->speedup;
+        rows[lround (ideal / top * CURVE_ROWS)][x] = '.';
+        rows[lround (real / top * CURVE_ROWS)][x] = x % gap ? '*' : 'O';
+    }
+    printf ("\nspeed-up (* measured, . ideal)\n");
+    for (int y = CURVE_ROWS; y >= 0; y--) {
+        int length = width + 1;
+        while (length && rows[y][length - 1] == ' ')
+            length--;
+        if (y % 3)
+            printf ("%7s|%.*s\n", "", length, rows[y]);
+        else
+            printf ("%6.1f |%.*s\n", top * y / CURVE_ROWS, length, rows[y]);
+    }
+    EACH_STEP (at, of)
+        printf ("%*u", at == of->steps ? 9 : gap, at->hosts.n_hosts);
+    printf (" hosts\n\n");
+}
+
+static void print_advice (const results *of, limit largest)
+{
+    const step *at = last_step (of);
+    const double serial_s = at->losses.serial_s;
+    switch (largest) {
+    case LIMIT_SERIAL:
+        printf ("No subtask exists for %s of %s, so the speed-up cannot exceed %.1f. Move more of "
+                "the\nwork into tasks, or measure a larger input.\n",
+                amount_of_time (serial_s).text, amount_of_time (at->median_s).text,
+                of->steps[0].median_s / serial_s);
+        break;
+    case LIMIT_TRANSFERS:
+        printf ("Slots wait for tasks and their data (%s in all), or the tasks are not worth "
+                "sending. Make "
+                "them\nlonger or their data smaller. 'peer-bench cluster' shows how long a task "
+                "should be.\n",
+                amount_of_bytes ((double)at->bytes, "").text);
+        break;
+    case LIMIT_FEW_TASKS:
+        printf ("There are fewer tasks than the %u slots, and this host saw at most %llu at once. "
+                "Split the work "
+                "into\nmore tasks, or submit more of them at once (make -j).\n",
+                at->hosts.slots, (unsigned long long)at->losses.open_max);
+        break;
+    case LIMIT_LAST_TASK:
+        printf (
+            "Slots are idle while the last tasks finish. Split the longest tasks, or start them "
+            "first.\n");
+        break;
+    default:
+        printf (
+            "The same tasks take longer than in the first row: the added slots are slower or "
+            "share CPUs, or\nworkers take long to start. 'peer-bench cluster' shows slow hosts.\n");
+    }
+}
+
+static void print_diagnosis (const results *of)
+{
+    const step *at = last_step (of);
+    const limit largest = limits_largest (&at->losses);
+    const char *plural = at->hosts.n_hosts > 1 ? "s" : "";
+    if (largest == LIMIT_NONE) {
+        printf ("On %u host%s, nothing limits the program: it loses less than 10 %% of the slot "
+                "time.\n",
+                at->hosts.n_hosts, plural);
+        return;
+    }
+    printf ("On %u host%s, the program is limited by %s: %.0f %% of the slot time.\n",
+            at->hosts.n_hosts, plural, limits[largest].name, 100 * at->losses.shares[largest]);
+    print_advice (of, largest);
+}
+
+static void print_notes (const results *of)
+{
+    bool is_noisy = false;
+    EACH_STEP (at, of) {
+        is_noisy |= at->high_s - at->low_s > NOISY_SPREAD * at->median_s;
+        if (at->n_used < at->hosts.n_hosts)
+            printf (
+                "Note: only %u of %u hosts ran tasks. The others were not needed, busy, or lost.\n",
+                at->n_used, at->hosts.n_hosts);
+    }
+    if (is_noisy)
+        printf ("Note: the times vary widely. Use idle hosts, or more --repeats.\n");
+    if (of->order.has_stand_ins)
+        printf ("Note: all peers are on this host, and each counts as a host.\n");
+}
+
+void results_print (const results *of)
+{
+    print_table (of);
+    if (of->n_steps > 1)
+        print_curve (of);
+    print_diagnosis (of);
+    print_notes (of);
+}
+
+/* ---- JSON ------------------------------------------------------------------------------------- */
+
+static json_t *limit_json (const step *of)
+{
+    const limit largest = limits_largest (&of->losses);
+    return largest == LIMIT_NONE ? json_null () : json_string (limits[largest].key);
+}
+
+static json_t *step_json (const results *in, const step *of)
+{
+    json_t *times = json_array (), *lost = json_object (), *peers = json_array ();
+    for (uint32_t i = 0; i < in->n_repeats; i++)
+        json_array_append_new (times, json_real (of->times_s[i]));
+    for (limit at = LIMIT_SERIAL; at < LIMITS; at++)
+        json_object_set_new (lost, limits[at].key, json_real (of->losses.shares[at]));
+    for (uint32_t i = 0; i < of->hosts.n_members; i++)
+        json_array_append_new (peers, json_string (in->order.usable[i].unused.peer_name));
+    return json_pack ("{s:i, s:i, s:i, s:o, s:f, s:o, s:f, s:f, s:f, s:I, s:o, s:o}", "hosts",
+                      (int)of->hosts.n_hosts, "hosts_used", (int)of->n_used, "slots",
+                      (int)of->hosts.slots, "peers", peers, "time_s", of->median_s, "times_s",
+                      times, "speedup", of->speedup, "efficiency", of->efficiency, "serial_s",
+                      of->losses.serial_s, "bytes", (json_int_t)of->bytes, "lost", lost, "limit",
+                      limit_json (of));
+}
+
+json_t *results_json (const results *of)
+{
+    json_t *words = json_array (), *steps = json_array (), *unable = json_array ();
+    for (char *const *word = of->words; *word; word++) {
+        json_t *text = json_string (*word); /* which refuses bytes that are no UTF-8 */
+        json_array_append_new (words, text ? text : json_null ());
+    }
+    EACH_STEP (at, of)
+        json_array_append_new (steps, step_json (of, at));
+    for (uint32_t i = 0; i < of->order.n_unable; i++) {
+        const member *at = &of->order.usable[of->order.n_usable + i];
+        json_array_append_new (unable, json_pack ("{s:s, s:s}", "name", at->unused.peer_name, "why",
+                                                  results_explain (at)));
+    }
+    return json_pack ("{s:s, s:s, s:o, s:b, s:o, s:o, s:o}", "command", "program", "version",
+                      PX_VERSION_TEXT, "program", words, "uses_this_host", of->order.own_slots > 0,
+                      "steps", steps, "limit", limit_json (last_step (of)), "unused", unable);
+}
+
+bool results_plot (const results *of, const char *directory)
+{
+    char path[PATH_MAX];
+    double xs[STEPS_MAX], ys[2 * STEPS_MAX];
+    for (uint32_t i = 0; i < of->n_steps; i++) {
+        xs[i] = of->steps[i].hosts.n_hosts;
+        ys[i] = of->steps[i].speedup;
+        ys[of->n_steps + i] = ideal_speedup (of, &of->steps[i]);
+    }
+    if (mkdir (directory, 0777) < 0 && errno != EEXIST)
+        return output_complain (directory, strerror (errno));
+    if (pxi_format (path, sizeof path, "%s/speedup.svg", directory) >= PATH_MAX)
+        return output_complain ("--plot", "the name is too long");
+    const chart_t chart = {.title = "speed-up",
+                           .x = "hosts",
+                           .y = "speed-up",
+                           .n_lines = 2,
+                           .n_points = of->n_steps,
+                           .lines = (const char *const[]){"measured", "ideal"},
+                           .xs = xs,
+                           .ys = ys};
+    return plot_svg (path, &chart);
+}

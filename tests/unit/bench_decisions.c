@@ -1,0 +1,250 @@
+/* The decisions of `peer-bench cluster` and `peer-bench -- PROGRAM`, on given measurements. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "peer-bench/cluster/outliers.h"
+#include "peer-bench/scaling/hosts.h"
+
+#define EACH_CASE(at, table)                                                                       \
+    for (__typeof__ (&*(table)) at = (table); at < (table) + sizeof (table) / sizeof *(table); at++)
+
+/* ---- outliers --------------------------------------------------------------------------------- */
+
+enum { ROWS_MAX = 6 };
+#define USUAL                                                                                      \
+    {                                                                                              \
+        100, 0.0003, 100, 100                                                                      \
+    }
+
+/* Write a letter for each marked metric (speed, round trip, to, from), and a dot after each host. */
+static void print_marks (const host *hosts, uint32_t n, char *text)
+{
+    for (const host *at = hosts; at < hosts + n; at++) {
+        for (metric of = METRIC_SPEED; of < METRICS; of++) {
+            if (at->is_outlier[of])
+                *text++ = "srtf"[of];
+        }
+        *text++ = '.';
+    }
+    *text = '\0';
+}
+
+Test (outliers, are_the_hosts_far_below_the_median)
+{
+    static const struct {
+        const char *what, *marks;
+        double values[ROWS_MAX][METRICS];
+        uint32_t n, n_local;
+    } cases[] = {
+        {"a slow link and a slow CPU",
+         ".tf..s...",
+         {USUAL, {100, 0.0003, 10, 10}, USUAL, {25, 0.0003, 100, 100}, USUAL, USUAL},
+         6,
+         0},
+        {"ordinary differences", "...", {USUAL, {70, 0.0008, 40, 40}, USUAL}, 3, 0},
+        {"a fast host makes no other slow", "...", {USUAL, {900, 0.00001, 900, 900}, USUAL}, 3, 0},
+        {"one host", ".", {{1, 1, 1, 1}}, 1, 0},
+        {"one of two", ".s.", {USUAL, {50, 0.0003, 100, 100}}, 2, 0},
+        {"slow hosts do not hide each other",
+         "..s.s.",
+         {USUAL, USUAL, {30, 0.0003, 100, 100}, {30, 0.0003, 100, 100}},
+         4,
+         0},
+        {"one direction", "..f.", {USUAL, USUAL, {100, 0.0003, 100, 20}}, 3, 0},
+        {"a distant host", "..r.", {USUAL, USUAL, {100, 0.02, 100, 100}}, 3, 0},
+        {"a short round trip is never slow", "...", {USUAL, USUAL, {100, 0.0012, 100, 100}}, 3, 0},
+        {"a slow CPU explains its link", "..s.", {USUAL, USUAL, {25, 0.002, 20, 20}}, 3, 0},
+        {"but not any link", "..stf.", {USUAL, USUAL, {25, 0.0003, 2, 2}}, 3, 0},
+        {"unmeasured hosts do not count", "...s.", {{0}, {0}, USUAL, {25, 0, 0, 0}}, 4, 0},
+        {"local peers have no network",
+         "...",
+         {{100, 0.00001, 9000, 9000}, {100, 0.00001, 9000, 9000}, USUAL},
+         3,
+         2},
+        {"but their CPUs are comparable", "s..", {{25, 0.0003, 100, 100}, USUAL}, 2, 1},
+    };
+    EACH_CASE (at, cases) {
+        static host hosts[ROWS_MAX];
+        char marks[ROWS_MAX * (METRICS + 1) + 1];
+        for (uint32_t i = 0; i < at->n; i++) {
+            hosts[i] = (host){.is_local = i < at->n_local, .n_results = {3, 3, 3, 3}};
+            memcpy (hosts[i].values, at->values[i], sizeof hosts[i].values);
+        }
+        outliers_mark (hosts, at->n);
+        print_marks (hosts, at->n, marks);
+        cr_expect_str_eq (marks, at->marks, "%s: %s", at->what, marks);
+    }
+}
+
+Test (outliers, need_confirmation)
+{
+    static host hosts[] = {{.values = USUAL},
+                           {.values = {10}, .n_results = {OUTLIER_RESULTS_MIN - 1}}};
+    outliers_mark (hosts, 2);
+    cr_assert (hosts[1].is_suspect[METRIC_SPEED] && !hosts[1].is_outlier[METRIC_SPEED]);
+}
+
+Test (outliers, a_task_is_worth_ten_times_its_overhead_on_the_median_remote_host)
+{
+    static const host hosts[] = {{.values = {1, 0.00001, 9e9, 9e9}, .is_local = true},
+                                 {.values = {1, 0.001, 1e8, 5e7}},
+                                 {.values = {1, 0.002, 1e8, 5e7}},
+                                 {.values = {1, 0.5, 1e6, 1e6}}};
+    const worth found = worth_of_cluster (hosts, 4);
+    cr_assert_float_eq (found.task_s, 0.02, 1e-9);
+    cr_assert_float_eq (found.input_s, 0.1, 1e-9);
+    cr_assert_float_eq (found.result_s, 0.2, 1e-9);
+    cr_assert_float_eq (worth_of_cluster (hosts, 1).task_s, 0.0001, 1e-9);
+}
+
+/* ---- limits ----------------------------------------------------------------------------------- */
+
+/* Runs on 10 slots. Each takes one second, so a share of 0.1 is one slot second. */
+Test (limits, each_idle_slot_has_one_cause)
+{
+    static struct {
+        const char *what;
+        limit largest;
+        double share;
+        double base_s;                            /* of its tasks on one slot */
+        double work_s, scheduling_s, duplicate_s; /* 0 = as the samples say */
+        moment moments[3]; /* seconds, known, open, running, waiting, bytes */
+    } cases[] = {
+        {"full slots", LIMIT_NONE, 0, 10, 0, 0, 0, {{1, 99, 99, 10, 89, 0}}},
+        {"a serial end",
+         LIMIT_SERIAL,
+         0.45,
+         5,
+         0,
+         0,
+         0,
+         {{0.5, 99, 99, 10, 89, 0}, {0.5, 99, 0, 1, 0, 0}}},
+        {"three tasks", LIMIT_FEW_TASKS, 0.7, 3, 0, 0, 0, {{1, 3, 3, 3, 0, 0}}},
+        {"make -j2 after a wide phase",
+         LIMIT_FEW_TASKS,
+         0.64,
+         3.6,
+         0,
+         0,
+         0,
+         {{0.2, 10, 10, 10, 0, 0}, {0.4, 11, 2, 2, 0, 0}, {0.4, 12, 2, 2, 0, 0}}},
+        {"a long last task",
+         LIMIT_LAST_TASK,
+         0.72,
+         2.8,
+         0,
+         0,
+         0,
+         {{0.2, 99, 99, 10, 89, 0}, {0.8, 99, 1, 1, 0, 0}}},
+        {"tasks that are counted late",
+         LIMIT_LAST_TASK,
+         0.72,
+         2.8,
+         0,
+         0,
+         0,
+         {{0.2, 0, 10, 10, 0, 0}, {0.8, 10, 1, 1, 0, 0}}},
+        {"a repeated straggler", LIMIT_LAST_TASK, 0.3, 7, 7, 0, 3, {{1, 10, 10, 10, 0, 0}}},
+        {"tasks that stay home", LIMIT_TRANSFERS, 0.8, 2, 0, 0, 0, {{1, 99, 99, 2, 97, 0}}},
+        {"slots that wait for inputs", LIMIT_TRANSFERS, 0.6, 4, 4, 6, 0, {{1, 99, 99, 10, 89, 0}}},
+        {"commands that wait for files",
+         LIMIT_TRANSFERS,
+         0.6,
+         4,
+         0,
+         0,
+         0,
+         {{1, 99, 99, 10, 89, 9000000}}},
+        {"slow hosts", LIMIT_SLOWER_TASKS, 0.6, 4, 0, 0, 0, {{1, 99, 99, 10, 89, 9000}}},
+        {"subtasks of remote tasks", LIMIT_NONE, 0, 10, 10, 0, 0, {{1, 2, 2, 2, 0, 0}}},
+    };
+    EACH_CASE (at, cases) {
+        const timeline run = {at->moments, 3, at->work_s, at->scheduling_s, at->duplicate_s};
+        const timeline base = {&(moment){at->base_s, 99, 99, 1, 98, 0}, 1, 0, 0, 0};
+        const losses found = limits_divide (&run, 10, &base, 1);
+        double sum = 0;
+        for (limit of = LIMIT_SERIAL; of < LIMITS; of++)
+            sum += found.shares[of];
+        cr_expect_eq (limits_largest (&found), at->largest, "%s", at->what);
+        cr_expect_float_eq (sum, at->share, 1e-9, "%s: %g", at->what, sum);
+    }
+}
+
+/* ---- records and hosts ------------------------------------------------------------------------ */
+
+static records read_text (const char *text)
+{
+    return records_read (text, strlen (text), 1000000000, 5000000000);
+}
+
+Test (records, samples_of_several_sources_add_up)
+{
+    records read =
+        read_text ("limit 0 \nprocess 77\nfuture 1 2\nsample 1 x\npeer\nworked\nunused 6\n"
+                   "sample 1 2000000000 2 5 5 3 2 100 a-later-field\n"
+                   "sample 2 3000000000 0 1 1 1 0 50\n"
+                   "sample 1 4000000000 2 5 0 0 0 300\n"
+                   "sample 2 9000000000 0 1 0 0 0 50\n"
+                   "job 3000000000 2000000000 1000000000\njob 1");
+    static const uint64_t running[] = {0, 3, 4, 1};
+    cr_assert_eq (read.timeline.n, 4);
+    for (size_t i = 0; i < 4; i++) {
+        cr_expect_eq (read.timeline.moments[i].running, running[i]);
+        cr_expect_float_eq (read.timeline.moments[i].s, 1, 1e-9);
+    }
+    cr_expect (read.has_tasks && read.own_slots == 2 && read.bytes == 350);
+    cr_expect (read.n_processes == 1 && read.processes[0] == 77);
+    cr_expect_float_eq (read.timeline.scheduling_s, 2, 1e-9);
+    records_fini (&read);
+}
+
+Test (hosts, are_doubled_up_to_all)
+{
+    uint32_t counts[STEPS_MAX];
+    cr_assert_eq (hosts_double (1, counts), 1);
+    cr_assert_eq (hosts_double (4, counts), 3);
+    cr_assert_eq (hosts_double (6, counts), 4);
+    cr_assert_arr_eq (counts, ((uint32_t[]){1, 2, 4, 6}), 4 * sizeof *counts);
+}
+
+Test (hosts, that_cannot_run_the_program_are_left_out)
+{
+    records all = read_text ("peer 4 1 1 own\npeer 8 1 0 beside\npeer 2 0 0 good\npeer 2 0 0 busy\n"
+                             "peer 2 0 0 freed\nunused 6 busy\nunused 6 freed \nworked good\n");
+    records again = read_text ("peer 2 0 0 busy\npeer 2 0 0 freed\nunused 6 busy\nworked freed\n");
+    const char *other;
+    cr_assert (hosts_were_busy (&all));
+    hosts_reconsider (&all, &again);
+    const host_order order = hosts_order (&all);
+    cr_assert_eq (hosts_count (&order), 3);
+    const host_choice alone = hosts_choose (&order, 1), every = hosts_choose (&order, 3);
+    cr_expect (alone.slots == 4 && every.slots == 8);
+    cr_expect_str_eq (every.need, "name!=busy");
+    cr_expect (hosts_used (&order, &every, &again, &other) == 2 && !other);
+    cr_expect (hosts_used (&order, &alone, &again, &other) == 1 && other);
+    records_fini (&all);
+    records_fini (&again);
+}
+
+Test (hosts, a_need_admits_exactly_the_chosen_ones_in_a_cluster_of_any_size)
+{
+    static char text[40000];
+    for (uint32_t n = 3; n <= 1000; n *= 7) {
+        size_t size = (size_t)sprintf (text, "peer 1 1 1 own\n");
+        for (uint32_t i = 0; i < n; i++)
+            size += (size_t)sprintf (text + size, "peer 1 0 0 node-%u\n", i);
+        records all = read_text (text);
+        const host_order order = hosts_order (&all);
+        for (uint32_t n_hosts = 1; n_hosts <= n + 1; n_hosts++) {
+            const host_choice chosen = hosts_choose (&order, n_hosts);
+            bool is_exact = !pxi_need_excludes (chosen.need, "own", true);
+            for (uint32_t i = 0; i < n; i++)
+                is_exact &= pxi_need_excludes (chosen.need, order.usable[i].unused.peer_name,
+                                               false) == (i + 1 >= n_hosts);
+            cr_assert (is_exact, "%u of %u: %s", n_hosts, n, chosen.need);
+            cr_assert (!*chosen.need || pxi_need_check (chosen.need, NULL));
+        }
+        records_fini (&all);
+    }
+}
