@@ -1,6 +1,9 @@
 /* Which profile fits the cluster and the program at hand. A number that was right for three peers is right for four,
  * and for other code of the same program: it is used, and it is said that tuning again would be better. For a cluster
- * of another size or another kind of link it says nothing. */
+ * of another size it says nothing.
+ *
+ * Load must not change the answer. So measured speeds are never compared, a peer that is slow to respond still counts,
+ * and round trips matter only between clusters that are known to have different hosts. */
 #include "store/profile.h"
 
 #include <inttypes.h>
@@ -10,8 +13,8 @@
 
 #include "base/error.h"
 #include "base/print.h"
+#include "base/prng.h"
 
-enum { FAR_TIMES = 4 };     /* in speed: what pays on the one may not on the other */
 enum { FEW_PERCENT = 142 }; /* a change of size below a factor of the square root of two is none */
 
 /* ---- fingerprints ----------------------------------------------------------------------------- */
@@ -20,6 +23,35 @@ static int smaller_first (const void *a, const void *b)
 {
     const uint64_t *left = a, *right = b;
     return *left < *right ? -1 : *left > *right;
+}
+
+bool pxi_fingerprint_counts (const px_peer_other *other)
+{
+    return other->slots && !other->foreign_guest;
+}
+
+/* Return the length of a name without a last part of "-" and `least` to `most` of these characters. */
+static size_t without_suffix (const char *name, size_t length, const char *characters, size_t least,
+                              size_t most)
+{
+    size_t at = length;
+    while (at > 0 && strchr (characters, name[at - 1]))
+        at--;
+    const bool has_it =
+        at > 1 && name[at - 1] == '-' && length - at >= least && length - at <= most;
+    return has_it ? at - 1 : length;
+}
+
+/* Hash the host of a peer. A name that the user has not chosen is HOST-PID-XXXX, and changes with each start. */
+static uint64_t hash_host (const px_peer_other *other)
+{
+    const size_t length = other->same_host ? 0 : strlen (other->name);
+    const size_t with_pid = without_suffix (other->name, length, "0123456789abcdef", 4, 4);
+    const size_t host = without_suffix (other->name, with_pid, "0123456789", 1, 10);
+    uint64_t hash = pxi_mix64 (1);
+    for (size_t i = 0; i < (host < with_pid && with_pid < length ? host : length); i++)
+        hash = pxi_mix64 (hash + (unsigned char)other->name[i]);
+    return hash;
 }
 
 static pxi_link_kind link_of_rtt (uint64_t rtt_ns)
@@ -35,8 +67,11 @@ static pxi_link_kind link_of_rtt (uint64_t rtt_ns)
 static pxi_link_kind link_of (const px_peer_other *others, size_t n_others)
 {
     uint64_t *rtts_ns = malloc ((n_others + 1) * sizeof *rtts_ns);
-    size_t n = 0, n_near = 0;
+    size_t n = 0, n_near = 0, n_counted = 0;
     for (size_t i = 0; rtts_ns && i < n_others; i++) {
+        if (!pxi_fingerprint_counts (&others[i]))
+            continue;
+        n_counted++;
         n_near += others[i].same_host != 0;
         if (others[i].rtt_ns && !others[i].same_host)
             rtts_ns[n++] = others[i].rtt_ns;
@@ -45,7 +80,7 @@ static pxi_link_kind link_of (const px_peer_other *others, size_t n_others)
         qsort (rtts_ns, n, sizeof *rtts_ns, smaller_first);
     pxi_link_kind link = link_of_rtt (n ? rtts_ns[n / 2] : 0);
     free (rtts_ns);
-    return !n_others ? PXI_LINK_NONE : 2 * n_near > n_others ? PXI_LINK_HOST : link;
+    return !n_counted ? PXI_LINK_NONE : 2 * n_near > n_counted ? PXI_LINK_HOST : link;
 }
 
 /* Speeds are measured, so those within a factor of two are one class. */
@@ -96,8 +131,10 @@ void pxi_fingerprint_make (uint32_t slots_here, const px_peer_other *others, siz
                                                               : link_of_rtt (others[i].rtt_ns),
                                   .speed_percent = others[i].speed_percent};
         strcpy (peer.device, others[i].devices ? "opencl" : "cpu");
-        if (others[i].slots && !others[i].unresponsive && !others[i].foreign_guest)
-            count_peer (fingerprint, &peer);
+        if (!pxi_fingerprint_counts (&others[i]))
+            continue;
+        count_peer (fingerprint, &peer);
+        fingerprint->hosts += hash_host (&others[i]); /* in any order */
     }
 }
 
@@ -147,43 +184,38 @@ uint64_t pxi_fingerprint_slots (const pxi_fingerprint *fingerprint)
     return slots;
 }
 
-/* Return the average speed of the slots whose speed is known; 0 = there are none. */
-static uint64_t speed_of (const pxi_fingerprint *fingerprint)
+static bool has_same_hosts (const pxi_fingerprint *a, const pxi_fingerprint *b)
 {
-    uint64_t sum = 0, slots = 0;
-    for (uint32_t i = 0; i < fingerprint->n_classes; i++) {
-        const pxi_profile_class *class = &fingerprint->classes[i];
-        uint64_t n = (uint64_t) class->peers * class->slots;
-        sum += n * class->speed_percent;
-        slots += class->speed_percent ? n : 0;
-    }
-    return slots ? sum / slots : 0;
+    return a->hosts && a->hosts == b->hosts;
+}
+
+static bool has_other_hosts (const pxi_fingerprint *a, const pxi_fingerprint *b)
+{
+    return a->hosts && b->hosts && a->hosts != b->hosts;
+}
+
+/* Whether the peers are on this host is known from their addresses. Round trips vary, so the next class is near. */
+static bool links_are_near (const pxi_fingerprint *a, const pxi_fingerprint *b)
+{
+    if (a->link <= PXI_LINK_HOST || b->link <= PXI_LINK_HOST)
+        return a->link == b->link;
+    return !has_other_hosts (a, b) || abs ((int)a->link - (int)b->link) <= 1;
 }
 
 bool pxi_fingerprint_same (const pxi_fingerprint *a, const pxi_fingerprint *b)
 {
-    bool same = a->slots_here == b->slots_here && a->link == b->link &&
-                pxi_fingerprint_slots (a) == pxi_fingerprint_slots (b) &&
-                speeds_are_near (speed_of (a), speed_of (b));
+    bool same = a->slots_here == b->slots_here && !has_other_hosts (a, b) &&
+                links_are_near (a, b) && pxi_fingerprint_slots (a) == pxi_fingerprint_slots (b);
     for (uint32_t i = 0; same && i < a->n_classes; i++)
         same = peers_like (a, &a->classes[i]) == peers_like (b, &a->classes[i]);
     return same;
-}
-
-/* Round trips vary, so the next class is near; what is on this host is not. */
-static bool links_are_near (pxi_link_kind a, pxi_link_kind b)
-{
-    bool far = a > PXI_LINK_HOST && b > PXI_LINK_HOST;
-    return a == b || (far && (a + 1 == b || b + 1 == a));
 }
 
 static bool is_near (const pxi_fingerprint *a, const pxi_fingerprint *b)
 {
     uint64_t left = pxi_fingerprint_slots (a), right = pxi_fingerprint_slots (b);
     uint64_t less = left < right ? left : right, more = left < right ? right : left;
-    uint64_t slow = speed_of (a), fast = speed_of (b);
-    return links_are_near (a->link, b->link) && more * 100 <= less * FEW_PERCENT &&
-           (!slow || !fast || (slow <= FAR_TIMES * fast && fast <= FAR_TIMES * slow));
+    return links_are_near (a, b) && more * 100 <= less * FEW_PERCENT;
 }
 
 /* ---- fitting ---------------------------------------------------------------------------------- */
@@ -207,7 +239,10 @@ pxi_profile_fit pxi_profile_fits (const pxi_profile *profile, const pxi_profile_
     }
     bool same_code = !strcmp (profile->digest, wanted->digest);
     bool same_cluster = pxi_fingerprint_same (&profile->cluster, &wanted->cluster);
-    if (!same_cluster)
+    if (!same_cluster && !strcmp (then, now))
+        pxi_fail (PX_OK, why, "the cluster has changed since it was tuned%s (it has other hosts)",
+                  same_code ? "" : ", and so has the code");
+    else if (!same_cluster)
         pxi_fail (PX_OK, why, "the cluster has changed since it was tuned%s (%s; now: %s)",
                   same_code ? "" : ", and so has the code", then, now);
     else if (!same_code)
@@ -225,22 +260,32 @@ static void say_of (pxi_profile_say_fn *say, void *context, px_log_level level, 
         say (context, level, text);
 }
 
+/* Order the profiles that can be used. Among those without hosts, only the class of the link tells clusters apart. */
+static int rank_of (const pxi_profile *profile, const pxi_fingerprint *cluster, pxi_profile_fit fit)
+{
+    const bool has_hosts = has_same_hosts (&profile->cluster, cluster);
+    if (fit < PXI_PROFILE_CHANGED)
+        return 0;
+    return 4 * (int)fit + (has_hosts ? 2 : profile->cluster.link == cluster->link);
+}
+
 /* If two profiles fit equally well, the newer one is taken. */
 const pxi_profile_file *pxi_profiles_choose (const pxi_profiles *profiles,
                                              const pxi_profile_wanted *wanted,
                                              pxi_profile_say_fn *say, void *context)
 {
     const pxi_profile_file *best = NULL;
-    pxi_profile_fit best_fit = PXI_PROFILE_OTHER_CLUSTER;
+    int best_rank = 0;
     char reason[PX_WHY_SIZE];
     for (uint32_t i = 0; i < profiles->n; i++) {
         const pxi_profile_file *file = &profiles->files[i];
         const pxi_profile_fit fit = pxi_profile_fits (&file->profile, wanted, reason);
+        const int rank = rank_of (&file->profile, &wanted->cluster, fit);
         const bool is_newer =
-            best && fit == best_fit && strcmp (file->profile.date, best->profile.date) > 0;
-        if (fit > best_fit || is_newer) {
+            best && rank == best_rank && strcmp (file->profile.date, best->profile.date) > 0;
+        if (rank > best_rank || is_newer) {
             best = file;
-            best_fit = fit;
+            best_rank = rank;
         }
         if (fit == PXI_PROFILE_OTHER_CLUSTER || (fit < PXI_PROFILE_CHANGED && profiles->is_file))
             say_of (say, context, PX_LOG_NOTICE, file->path, reason);

@@ -7,12 +7,17 @@
 #include <inttypes.h>
 #include <math.h>
 #include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "base/print.h"
 
 enum { VERSION = 1, INDENT = 4, LINE_SIZE_MAX = 1023, N_KEYS_MAX = 32 };
+
+/* The hosts are written as a comment, because earlier releases read the same files, and refuse a key that they do not
+ * know. */
+#define HOSTS_COMMENT "# hosts = "
 
 typedef enum section_kind {
     SECTION_TOP,
@@ -53,7 +58,8 @@ static const key_entry KEYS[] = {
      "of the module's file: other code, other numbers"},
     {SECTION_TOP, "task", TEXT_OF (pxi_profile, task), NULL},
     {SECTION_TOP, "argument", TEXT_OF (pxi_profile, argument), NULL},
-    {SECTION_TOP, "runs", VALUE_NUMBER, PROFILE (runs), 0, 0, 1e6, "that it took to find out"},
+    {SECTION_TOP, "runs", VALUE_NUMBER, PROFILE (runs), 0, 0, PXI_PROFILE_RUNS_MAX,
+     "that it took to find out"},
     {SECTION_CLUSTER, "slots-here", VALUE_NUMBER, offsetof (pxi_fingerprint, slots_here), 0, 1,
      65535, "of the peer that submits"},
     {SECTION_CLUSTER, "link", VALUE_LINK, offsetof (pxi_fingerprint, link), 0, 0, 0,
@@ -268,6 +274,9 @@ static px_err take_line (profile_reader *reader, char *line)
 {
     size_t indent = strspn (line, " ");
     char *text = trim (line);
+    if (reader->section == SECTION_CLUSTER &&
+        !strncmp (text, HOSTS_COMMENT, strlen (HOSTS_COMMENT)))
+        reader->profile->cluster.hosts = strtoull (text + strlen (HOSTS_COMMENT), NULL, 16);
     if (!*text || *text == '#')
         return PX_OK;
     char *equals = strchr (text, '=');
@@ -383,6 +392,10 @@ size_t pxi_profile_print (const pxi_profile *profile, char *text, size_t size)
     pxi_printer to = {text, size, 0};
     put_section (&to, SECTION_TOP, profile);
     put_section (&to, SECTION_CLUSTER, &profile->cluster);
+    if (profile->cluster.hosts)
+        pxi_print (&to,
+                   "%*s" HOSTS_COMMENT "%016" PRIx64 " (identifies the cluster: keep this line)\n",
+                   INDENT, "", profile->cluster.hosts);
     for (uint32_t i = 0; i < profile->cluster.n_classes; i++)
         put_section (&to, SECTION_CLASS, &profile->cluster.classes[i]);
     for (uint32_t i = 0; i < profile->n_points; i++)

@@ -17,6 +17,7 @@ enum {
     PXI_PROFILE_POINTS_MAX = 64,
     PXI_PROFILE_CLASSES_MAX = 16,
     PXI_PROFILE_TEXT_MAX = 255, /* bytes of one value */
+    PXI_PROFILE_RUNS_MAX = 1000000,
     PXI_PROFILE_SIZE_MAX = 65536,
     PXI_PROFILES_MAX = 4096, /* files of a directory that are looked at */
     PXI_PROFILE_PATH_MAX = 4096,
@@ -40,12 +41,15 @@ typedef struct pxi_profile_class {
     uint32_t speed_percent; /* of their slots, on an average: 100 = as those here; 0 = not known */
 } pxi_profile_class;
 
-/* By which a cluster is known again. */
+/* The identity of a cluster: its hosts and their slots. Speeds and round trips change with the load, so they only
+ * describe it. */
 typedef struct pxi_fingerprint {
     uint32_t slots_here; /* of the submitting peer */
     pxi_link_kind link;
     uint32_t n_classes;
     pxi_profile_class classes[PXI_PROFILE_CLASSES_MAX]; /* most slots first */
+    uint64_t
+        hosts; /* hash of the names of the other hosts; 0 = unknown, as in profiles before 0.5 */
 } pxi_fingerprint;
 
 typedef struct pxi_profile_point {
@@ -78,6 +82,8 @@ px_err pxi_profile_read (const char *path, pxi_profile *profile, char why[PX_WHY
 /* In one step: a reader sees the old one or the new one. PX_ESYSTEM. */
 px_err pxi_profile_write (const char *path, const pxi_profile *profile, char why[PX_WHY_SIZE]);
 
+/* Return whether a peer is part of the cluster: it has slots, and is not the program of another user or job. */
+bool pxi_fingerprint_counts (const px_peer_other *other);
 void pxi_fingerprint_make (uint32_t slots_here, const px_peer_other *others, size_t n_others,
                            pxi_fingerprint *fingerprint);
 /* For people: "2 slots here, 3 peers of 1 slot, links within a host". */
@@ -137,7 +143,8 @@ px_err pxi_profile_find (const char *path, const pxi_profile_wanted *wanted,
 /* Write the user's directory of profiles: $XDG_DATA_HOME/peerexec/profiles, or below ~/.local/share. False: neither
  * variable is set. */
 bool pxi_profiles_directory (char path[PXI_PROFILE_PATH_MAX]);
-/* Write the path of a new profile in this directory, which is distinct for each task and cluster. False: too long. */
+/* Write the path of a new profile in this directory, which is distinct for each task and cluster, whatever
+ * its load. False: too long. */
 bool pxi_profile_name (const char *directory, const pxi_profile *profile,
                        char path[PXI_PROFILE_PATH_MAX]);
 /* Set the profile's date to this Unix time. */

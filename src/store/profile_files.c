@@ -118,13 +118,13 @@ bool pxi_profiles_directory (char path[PXI_PROFILE_PATH_MAX])
                      has_data ? "" : "/.local/share") < PXI_PROFILE_PATH_MAX;
 }
 
-/* The name leaves out the measured speeds, which differ from run to run. */
+/* The name leaves out the measured speeds and round trips, which differ from run to run. */
 bool pxi_profile_name (const char *directory, const pxi_profile *profile,
                        char path[PXI_PROFILE_PATH_MAX])
 {
     char hex[PXI_DIGEST_HEX_SIZE];
     pxi_digest digest;
-    const uint64_t cluster[] = {profile->cluster.slots_here, profile->cluster.link,
+    const uint64_t cluster[] = {profile->cluster.slots_here, profile->cluster.hosts,
                                 pxi_fingerprint_peers (&profile->cluster),
                                 pxi_fingerprint_slots (&profile->cluster)};
     pxi_digest_bytes (cluster, sizeof cluster, &digest);

@@ -17,7 +17,7 @@ static pxi_profile profile_of (uint32_t slots, uint32_t speed_percent)
         .module = "uts",
         .task = "uts.tree",
         .digest = DIGEST,
-        .cluster = {1, PXI_LINK_LAN, 1, {{1, slots, "cpu", PXI_LINK_LAN, speed_percent}}},
+        .cluster = {1, PXI_LINK_LAN, 1, {{1, slots, "cpu", PXI_LINK_LAN, speed_percent}}, 0},
         .runs = 1};
 }
 
@@ -61,16 +61,6 @@ Test (profile_limits, a_cluster_may_change_its_size_a_little)
         pxi_profile now = profile_of (rows[i].slots, 100);
         cr_assert_eq (fit_of (&profile, &now.cluster), rows[i].fit, "%u slots", rows[i].slots);
     }
-}
-
-/* Ten peers have just come: the speed of the others speaks for the cluster. */
-Test (profile_limits, peers_of_unknown_speed_do_not_slow_a_cluster_down)
-{
-    pxi_profile profile = profile_of (11, 100), now = profile_of (1, 100);
-    profile.cluster.classes[0].peers = 1;
-    now.cluster.n_classes = 2;
-    now.cluster.classes[1] = (pxi_profile_class){10, 1, "cpu", PXI_LINK_LAN, 0};
-    cr_assert_neq (fit_of (&profile, &now.cluster), PXI_PROFILE_OTHER_CLUSTER);
 }
 
 Test (profile_limits, of_two_that_fit_as_well_the_later_one_is_taken)

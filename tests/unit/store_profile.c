@@ -19,10 +19,8 @@ static const pxi_profile sample = {
     .task = "uts.tree",
     .argument = "-t 1 -a 3",
     .digest = DIGEST,
-    .cluster = {2,
-                PXI_LINK_LAN,
-                2,
-                {{3, 4, "cpu", PXI_LINK_LAN, 90}, {1, 2, "cpu", PXI_LINK_LAN, 0}}},
+    .cluster =
+        {2, PXI_LINK_LAN, 2, {{3, 4, "cpu", PXI_LINK_LAN, 90}, {1, 2, "cpu", PXI_LINK_LAN, 0}}, 0},
     .n_points = 3,
     .points = {{"uts.children", 12, 64, false},
                {"uts.roots", 0, 64, false},
@@ -39,7 +37,7 @@ static const pxi_profile_wanted wanted = {
     .task = "uts.tree",
     .digest = DIGEST,
     .cluster = {
-        2, PXI_LINK_LAN, 2, {{3, 4, "cpu", PXI_LINK_LAN, 90}, {1, 2, "cpu", PXI_LINK_LAN, 0}}}};
+        2, PXI_LINK_LAN, 2, {{3, 4, "cpu", PXI_LINK_LAN, 90}, {1, 2, "cpu", PXI_LINK_LAN, 0}}, 0}};
 
 static char *text_of (const pxi_profile *profile)
 {
@@ -177,12 +175,8 @@ Test (profile, fits_the_same_cluster_and_with_a_warning_one_like_it)
     cr_assert_eq (pxi_profile_fits (&sample, &other, why), PXI_PROFILE_OTHER_CLUSTER);
     cr_assert_not_null (strstr (why, "30 peers of 4 slots, 1 peer of 2 slots"), "%s", why);
     other = wanted;
-    other.cluster.link = PXI_LINK_WAN;
-    cr_assert_eq (pxi_profile_fits (&sample, &other, why), PXI_PROFILE_OTHER_CLUSTER);
     other.cluster.link = PXI_LINK_HOST;
     cr_assert_eq (pxi_profile_fits (&sample, &other, why), PXI_PROFILE_OTHER_CLUSTER);
-    other.cluster.link = PXI_LINK_METRO;
-    cr_assert_eq (pxi_profile_fits (&sample, &other, why), PXI_PROFILE_CHANGED);
     other = wanted;
     other.digest = "f";
     cr_assert_eq (pxi_profile_fits (&sample, &other, why), PXI_PROFILE_CHANGED);
@@ -196,7 +190,7 @@ Test (profile, fingerprint_counts_peers_by_slots)
     px_peer_other others[] = {{.slots = 1, .rtt_ns = 30000000, .same_host = 1},
                               {.slots = 4, .rtt_ns = 3000000},
                               {.slots = 1, .rtt_ns = 60000, .same_host = 1},
-                              {.slots = 8, .unresponsive = 1},
+                              {.slots = 8, .foreign_guest = 1},
                               {.slots = 0, .same_host = 1}};
     pxi_fingerprint fingerprint;
     pxi_fingerprint_make (2, others, 5, &fingerprint);
@@ -252,19 +246,62 @@ Test (profile, fingerprint_tells_speeds_and_devices_apart)
     TEST_NO_LEAKS ();
 }
 
-Test (profile, is_of_another_cluster_where_speed_is_another)
+static pxi_profile profile_on (const px_peer_other others[2])
+{
+    pxi_profile profile = sample;
+    pxi_fingerprint_make (2, others, 2, &profile.cluster);
+    return profile;
+}
+
+static pxi_profile_fit fit_on (const pxi_profile *profile, const px_peer_other others[2])
 {
     char why[PX_WHY_SIZE];
-    pxi_profile_wanted other = wanted;
-    other.cluster.classes[0].speed_percent = 150;
-    cr_assert_eq (pxi_profile_fits (&sample, &other, why), PXI_PROFILE_FITS);
-    other.cluster.classes[0].speed_percent = 270;
-    cr_assert_eq (pxi_profile_fits (&sample, &other, why), PXI_PROFILE_CHANGED);
-    other.cluster.classes[0].speed_percent = 400;
-    cr_assert_eq (pxi_profile_fits (&sample, &other, why), PXI_PROFILE_OTHER_CLUSTER);
-    cr_assert_not_null (strstr (why, "at 400 % of the speed here"), "%s", why);
-    other.cluster.classes[0].speed_percent = 0;
-    cr_assert_eq (pxi_profile_fits (&sample, &other, why), PXI_PROFILE_FITS);
+    pxi_profile_wanted now = wanted;
+    now.cluster = profile_on (others).cluster;
+    return pxi_profile_fits (profile, &now, why);
+}
+
+static const px_peer_other idle[] = {
+    {.name = "node-1-4711-0a1f", .slots = 4, .rtt_ns = 100000, .speed_percent = 100},
+    {.name = "node-2", .slots = 4, .rtt_ns = 100000, .speed_percent = 100}};
+static const px_peer_other loaded[] = {
+    {.name = "node-2", .slots = 4, .rtt_ns = 90000000, .speed_percent = 5, .unresponsive = 1},
+    {.name = "node-1-98-77c0", .slots = 4, .rtt_ns = 50000000, .speed_percent = 11}};
+
+Test (profile, load_and_restarts_do_not_make_another_cluster)
+{
+    char name[PXI_PROFILE_PATH_MAX], name_loaded[PXI_PROFILE_PATH_MAX];
+    pxi_profile profile = profile_on (idle), later = profile_on (loaded);
+    cr_assert_eq (fit_on (&profile, loaded), PXI_PROFILE_FITS);
+    cr_assert_eq (fit_on (&later, idle), PXI_PROFILE_FITS);
+    cr_assert (pxi_profile_name ("d", &profile, name) &&
+               pxi_profile_name ("d", &later, name_loaded));
+    cr_assert_str_eq (name, name_loaded);
+    later.cluster.hosts = 0; /* as an earlier release has recorded it */
+    cr_assert_eq (fit_on (&later, idle), PXI_PROFILE_FITS);
+}
+
+Test (profile, clusters_of_the_same_size_are_told_apart_by_their_hosts)
+{
+    char why[PX_WHY_SIZE];
+    px_peer_other others[] = {idle[0], idle[1]};
+    strcpy (others[0].name, "node-3-4711-0a1f");
+    static pxi_profile_file files[3];
+    files[0].profile = profile_on (others);
+    files[1].profile = files[2].profile = profile_on (idle);
+    files[1].profile.cluster.hosts = 0;
+    char *text = text_of (&files[2].profile);
+    cr_assert_eq (pxi_profile_parse (text, strlen (text), &files[2].profile, why), PX_OK, "%s",
+                  why);
+    free (text);
+    pxi_profile_wanted now = wanted;
+    now.cluster = profile_on (loaded).cluster;
+    for (uint32_t n = 2; n <= 3; n++)
+        cr_assert_eq (pxi_profiles_choose (&(pxi_profiles){files, n, false}, &now, NULL, NULL),
+                      &files[n - 1]);
+    cr_assert_eq (fit_on (&files[2].profile, others), PXI_PROFILE_CHANGED);
+    others[0].rtt_ns = others[1].rtt_ns = 50000000;
+    cr_assert_eq (fit_on (&files[2].profile, others), PXI_PROFILE_OTHER_CLUSTER);
 }
 
 Test (profile, is_read_however_an_editor_has_saved_it)
@@ -321,7 +358,7 @@ Test (profile, of_a_directory_the_best_is_taken_and_the_others_are_named)
     strcpy (other.date, "2026-11-22");
     other.cluster.classes[0].peers = 4;
     write_at (directory, "a.zpl", &other);
-    other.cluster.link = PXI_LINK_WAN;
+    other.cluster.link = PXI_LINK_HOST;
     write_at (directory, "b.zpl", &other);
     write_at (directory, "c.zpl", &sample);
     cr_assert_eq (pxi_profile_find (directory, &wanted, note, NULL, &found_profile, &found, why),
