@@ -110,8 +110,8 @@ tools_plot_dep = declare_dependency(link_with: tools_plot, dependencies: [tools_
 
 # ---- peer-tune ----
 # It uses the library as an application does; of its layers only what writes profiles, beside it.
-peer_tune = executable('peer-tune', 'peer-tune/compare.c', 'peer-tune/main.c', 'peer-tune/program.c',
-  'peer-tune/report.c', 'peer-tune/trial.c', 'common/program.c', '../src/cli/units.c', '../src/cli/watch.c',
+peer_tune = executable('peer-tune', 'peer-tune/compare.c', 'peer-tune/main.c', 'peer-tune/profile.c', 'peer-tune/program.c',
+  'peer-tune/report.c', 'peer-tune/search.c', 'peer-tune/trial.c', 'common/program.c', '../src/cli/units.c', '../src/cli/watch.c',
   api_channel_src, include_directories: [src_inc, inc],
   dependencies: [peerexec_dep, jansson_dep, tune_dep, store_dep, base_dep, tools_common_dep, tools_plot_dep, thread_dep, dl_dep],
   install: true, install_rpath: bin_rpath)

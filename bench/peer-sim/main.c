@@ -687,8 +687,8 @@ static void print_tuned (const options_t *options, const pxi_tune *tune)
                   "high_percent\":%.2f,\"noise_percent\":%.2f,\"runs\":%" PRIu32 "}\n"
                 : "): %s; gain %.1f %% (95 %% sure: %.1f to %.1f), noise %.1f %%, %" PRIu32
                   " runs\n",
-            verdicts[result.verdict], 100 * result.gain, 100 * result.gain_low,
-            100 * result.gain_high, 100 * result.noise, result.n_runs);
+            verdicts[result.verdict], 100 * result.check.gain, 100 * result.check.gain_low,
+            100 * result.check.gain_high, 100 * result.noise, result.n_runs);
 }
 
 /* One world with these numbers, by level. False: it was interrupted, or did not end well. */

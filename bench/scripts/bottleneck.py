@@ -26,7 +26,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'
 
 import harness  # noqa: E402
 
-GAIN_MIN, TUNED_MAX, SELF_MAX, TRIAL_MAX, SELF_RUNS = 1.3, 1.05, 1.10, 1.25, 10
+GAIN_MIN, TUNED_MAX, SELF_MAX, TRIAL_MAX, SELF_RUNS = 1.3, 1.05, 1.10, 1.25, 60
 Key = TypeVar('Key')
 
 
@@ -83,7 +83,11 @@ def server(options: argparse.Namespace, build: pathlib.Path, scratch: pathlib.Pa
                 '--px-join', cluster.address)
         tuned, own, swept = scratch / 'tuned.zpl', scratch / 'own.zpl', scratch / 'swept.zpl'
         tuning_s = cluster.time(build / 'tools/peer-tune', '--profile', tuned, '--', *scan)
-        steps = [cluster.time(*scan, '--px-profile', own, '--px-tune') for _ in range(SELF_RUNS)]
+        steps: list[float] = []
+        phases = ['search']  # of each run, and of the next one
+        while phases[-1] != 'watch' and len(steps) < SELF_RUNS:
+            steps.append(cluster.time(*scan, '--px-profile', own, '--px-tune'))
+            phases.append(json.loads((scratch / 'own.zpl.runs').read_text().splitlines()[0])['phase'])
 
         def with_number(number: int) -> float:
             swept.write_text(re.sub(r'number = \d+', f'number = {number}', tuned.read_text()))
@@ -94,13 +98,13 @@ def server(options: argparse.Namespace, build: pathlib.Path, scratch: pathlib.Pa
                         options.repeats)
     default_s, tuned_s, own_s = found.values()
     best = min(sweep, key=lambda number: sweep[number])
-    worst_step = max(seconds / min(steps[:at]) for at, seconds in enumerate(steps) if at)
+    worst_step = max(seconds / min(steps[:at]) for at, seconds in enumerate(steps) if at and phases[at] == 'search')
     print('sweep:', ', '.join(f'{number}: {seconds:.2f}' for number, seconds in sweep.items()))
     print(f'default {default_s:.2f} s; best of the sweep ({best}) {sweep[best]:.2f} s')
     print(f'peer-tune {tuned_s:.2f} s: {default_s / tuned_s:.2f} times as fast as the default, '
           f'{tuned_s / sweep[best]:.2f} of the best; the search took {tuning_s:.0f} s')
     print(f'self-tuning {own_s:.2f} s: {own_s / sweep[best]:.2f} of the best; runs:',
-          *(f'{seconds:.2f}' for seconds in steps), f'; the worst took {worst_step:.2f} of the best before it')
+          *(f'{seconds:.2f}' for seconds in steps), f'; the worst trial took {worst_step:.2f} of the best before it')
     if options.plot:
         plot(options.plot, sweep, default_s)
     return (default_s >= GAIN_MIN * tuned_s and tuned_s <= TUNED_MAX * sweep[best] and

@@ -2,12 +2,12 @@
  * points without effect are left at their standard. Then the run with the largest expected gain of the best that will
  * be believed afterwards (knowledge gradient for correlated beliefs: Frazier, Powell, Dayanik, INFORMS J. Computing
  * 21(4), 2009): it weighs places that nobody has tried against repeats of those that look good, which is what noise
- * asks for. Golden section was rejected: the curves have teeth near the number of workers. The last runs compare
- * the best with the standard in turns, so that a drift of the machine meets both; what is not better beyond the
- * noise is not used.
+ * asks for. Golden section was rejected: the curves have teeth near the number of workers. The model only proposes the
+ * winner. Whether that is used depends on fresh pairs of runs alone (confirm.h). If they refute it, they also correct
+ * the model, which may then propose another one.
  *
- * A run that takes several times the best may be cut: its exact time is of no interest, and runs without any remote
- * worker would take most of the whole search. */
+ * A run that takes several times the second best may be cut: its exact time is of no interest, and runs without any
+ * remote worker would take most of the whole search. The best run is no yardstick, since it may have been lucky. */
 #include "tune/search.h"
 
 #include <math.h>
@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "base/prng.h"
 
 enum {
@@ -25,9 +26,9 @@ enum {
     COARSE_OF_MANY_MAX = 6,
     CANDIDATES_MAX = 512,
     PLAN_MAX = 4 * PXI_TUNE_POINTS_MAX + 6,
-    CHECK_RUNS = 4, /* of the final check, at least; where it looks clear before: */
-    CHECK_RUNS_CLEAR = 2,
-    QUIET_MAX = 2, /* questions in a row that promise little: then the search ends */
+    CANDIDATES_CHECKED_MAX = 3, /* each one is another chance of a false gain */
+    DOUBTFUL_PAIRS = 5,         /* that confirm a gain which is no larger than the outliers */
+    QUIET_MAX = 2,              /* questions in a row that promise little: then the search ends */
     PHI_STEPS = 6,
     FEW_VALUES = 6, /* of the only point: all are tried */
 };
@@ -35,11 +36,10 @@ enum {
 #define CUT_TIMES 3.0
 /* How much longer a run that was cut would have taken, as a logarithm; and how unsure that is. */
 #define CUT_BEYOND 0.6
-#define LITTLE 0.0015      /* expected gain of a run that is not worth it */
-#define CONFIDENT_SD 1.282 /* one-sided 90 % */
-#define CLEAR_SD 4.0
-/* A run is odd if another one of the same setting is faster by so much, as a logarithm. */
+#define LITTLE 0.0015 /* expected gain of a run that is not worth it */
+/* A run is odd if it is so far from the median of its setting, as a logarithm. */
 #define ODD 0.25
+#define NOISY 0.05 /* standard deviation of a run from which the search takes more runs */
 #define INTERVAL_SD 1.96
 #define GAP_OCTAVES 1.5 /* between values tried: nothing is said to be known of what is between */
 #define MATTERS_SD 2.5
@@ -54,10 +54,15 @@ struct pxi_tune {
     pxi_tune_config config;
     pxi_prng prng;
     pxi_tune_stage stage;
-    pxi_tune_setting standard, best, pending;
-    bool asked;
+    pxi_tune_setting standard, saved, best, pending;
+    bool asked, has_budget; /* has_budget: the caller has chosen runs_max */
     pxi_tune_setting plan[PLAN_MAX];
-    uint32_t n_plan, next_plan, search_max, n_quiet, n_checks;
+    uint32_t n_plan, next_plan, search_max, n_quiet, n_active;
+    pxi_tune_setting checked[CANDIDATES_CHECKED_MAX + 1]; /* the last one is `best` */
+    uint32_t n_checked, first_check,
+        n_check_runs; /* first_check: index of the first run of its pairs */
+    pxi_confirmation check;
+    bool is_saved_refuted;
     uint32_t n_spoiled, n_spoiled_in_a_row;
     uint32_t values[PXI_TUNE_POINTS_MAX][VALUES_MAX], n_values[PXI_TUNE_POINTS_MAX];
     bool active[PXI_TUNE_POINTS_MAX], matters[PXI_TUNE_POINTS_MAX];
@@ -65,7 +70,7 @@ struct pxi_tune {
     run_record *runs;
     pxi_place *places;
     double *scores, *vague; /* logarithms; and variances of those that were cut, or are odd */
-    double best_makespan_s;
+    double fastest_s[2], slowest_s; /* makespans; 0 = there is none yet */
     pxi_surface surface;
     pxi_tune_setting candidates[CANDIDATES_MAX];
     pxi_place candidate_places[CANDIDATES_MAX];
@@ -183,6 +188,15 @@ static bool allocate (pxi_tune *tune)
            pxi_surface_init (&tune->surface, tune->config.n_points, n_max);
 }
 
+/* Return the runs of a budget that the search gets. A budget that is too small for a confirmation still fills the table
+ * of results. */
+static uint32_t search_share (uint32_t runs_max)
+{
+    const uint32_t n_pairs = pxi_max (PXI_CONFIRM_PAIRS_MIN, (runs_max + 1) / 4);
+    return runs_max < PXI_TUNE_RUNS_MIN ? runs_max
+                                        : runs_max - pxi_min (2 * n_pairs, PXI_TUNE_CHECK_RUNS);
+}
+
 pxi_tune *pxi_tune_new (const pxi_tune_config *config)
 {
     PXI_ASSERT (config->n_points >= 1 && config->n_points <= PXI_TUNE_POINTS_MAX);
@@ -190,8 +204,15 @@ pxi_tune *pxi_tune_new (const pxi_tune_config *config)
     if (!tune)
         return NULL;
     tune->config = *config;
-    if (!tune->config.runs_max)
-        tune->config.runs_max = PXI_TUNE_RUNS_PER_POINT * config->n_points;
+    tune->config.saved = NULL;
+    if (!config->runs_max)
+        tune->config.runs_max =
+            PXI_TUNE_NOISY_RUNS_PER_POINT * config->n_points + PXI_TUNE_CHECK_RUNS;
+    tune->has_budget = config->runs_max > 0;
+    tune->search_max = tune->has_budget ? search_share (config->runs_max)
+                                        : tune->config.runs_max - PXI_TUNE_CHECK_RUNS;
+    tune->n_active = config->n_points;
+    tune->check = pxi_confirm (NULL, 0, false);
     pxi_prng_init (&tune->prng, config->seed);
     if (!allocate (tune)) {
         pxi_tune_free (&tune);
@@ -203,6 +224,7 @@ pxi_tune *pxi_tune_new (const pxi_tune_config *config)
         fill_values (tune, i);
     }
     tune->best = tune->standard;
+    tune->saved = config->saved ? *config->saved : tune->standard;
     plan_first_look (tune);
     return tune;
 }
@@ -224,59 +246,90 @@ void pxi_tune_free (pxi_tune **tune_p)
 
 /* ---- what is believed ------------------------------------------------------------------------- */
 
-/* Noise only ever adds time, now and then a lot of it. Such a run is no better known than by that much. */
+/* Return the median score of a setting's runs that were not cut. Of two in the middle it is the faster one, because
+ * disturbances mostly add time. */
+static double median_of (const pxi_tune *tune, const pxi_tune_setting *setting)
+{
+    double median = INFINITY;
+    for (uint32_t i = 0; i < tune->n_runs; i++) {
+        if (tune->runs[i].cut || !pxi_tune_same (tune, &tune->runs[i].setting, setting))
+            continue;
+        int balance = 0;
+        for (uint32_t j = 0; j < tune->n_runs; j++) {
+            if (!tune->runs[j].cut && pxi_tune_same (tune, &tune->runs[j].setting, setting))
+                balance += tune->scores[j] <= tune->scores[i] ? 1 : -1;
+        }
+        median = balance >= 0 ? fmin (median, tune->scores[i]) : median;
+    }
+    return median;
+}
+
+/* An outlier is known no better than by its distance from the other runs of its setting. */
 static void doubt_odd_runs (pxi_tune *tune)
 {
     for (uint32_t i = 0; i < tune->n_runs; i++) {
-        double fastest = tune->scores[i];
-        for (uint32_t j = 0; j < tune->n_runs; j++) {
-            if (!tune->runs[j].cut &&
-                pxi_tune_same (tune, &tune->runs[i].setting, &tune->runs[j].setting))
-                fastest = fmin (fastest, tune->scores[j]);
-        }
-        double odd = tune->scores[i] - fastest;
-        if (!tune->runs[i].cut)
-            tune->vague[i] = odd > ODD ? odd * odd : 0;
+        if (tune->runs[i].cut)
+            continue;
+        const double odd = fabs (tune->scores[i] - median_of (tune, &tune->runs[i].setting));
+        tune->vague[i] = odd > ODD ? odd * odd : 0;
     }
 }
 
-/* Compare a setting with the standard: the logarithm of the ratio of their scores. */
-static void compare (const pxi_tune *tune, const pxi_tune_setting *setting, double *mean,
-                     double *sd)
+/* Return the largest distance of a run from the median of its setting. */
+static double widest_deviation (const pxi_tune *tune)
 {
-    const pxi_place places[2] = {place_of (tune, setting), place_of (tune, &tune->standard)};
-    double covariance[4];
-    pxi_surface_covariance (&tune->surface, places, 2, tune->columns, covariance);
-    double variance = covariance[0] + covariance[3] - 2 * covariance[1];
-    *mean = pxi_surface_mean (&tune->surface, &places[0]) -
-            pxi_surface_mean (&tune->surface, &places[1]);
-    *sd = sqrt (fmax (variance, 0));
+    double widest = 0;
+    for (uint32_t i = 0; i < tune->n_runs; i++) {
+        if (!tune->runs[i].cut)
+            widest =
+                fmax (widest, fabs (tune->scores[i] - median_of (tune, &tune->runs[i].setting)));
+    }
+    return widest;
 }
 
-/* Find the best setting that was run and not cut. */
-static void find_best (pxi_tune *tune)
+/* The model can mistake noise for a jagged curve, so the repeats of each setting are looked at, too. */
+static bool is_noisy (const pxi_tune *tune)
 {
-    double lowest = pxi_surface_mean (&tune->surface, &tune->places[0]);
-    tune->best = tune->standard; /* the first one run */
+    return widest_deviation (tune) > 2 * NOISY || tune->surface.noise > NOISY;
+}
+
+static uint32_t runs_of (const pxi_tune *tune, const pxi_tune_setting *setting)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < tune->n_runs; i++)
+        n += pxi_tune_same (tune, &tune->runs[i].setting, setting);
+    return n;
+}
+
+static void learn (pxi_tune *tune)
+{
+    doubt_odd_runs (tune);
+    pxi_surface_learn (&tune->surface, tune->places, tune->scores, tune->vague, tune->n_runs);
+}
+
+static bool was_checked (const pxi_tune *tune, const pxi_tune_setting *setting)
+{
+    for (uint32_t i = 0; i < tune->n_checked; i++) {
+        if (pxi_tune_same (tune, &tune->checked[i], setting))
+            return true;
+    }
+    return false;
+}
+
+/* Return the best setting that was run, and was neither cut nor checked. It is the standard unless another one is
+ * estimated to be better by `margin`. */
+static pxi_tune_setting find_best (const pxi_tune *tune, double margin)
+{
+    double lowest = pxi_surface_mean (&tune->surface, &tune->places[0]) - margin;
+    pxi_tune_setting best = tune->standard; /* the first one run */
     for (uint32_t i = 1; i < tune->n_runs; i++) {
         double mean = pxi_surface_mean (&tune->surface, &tune->places[i]);
-        if (mean < lowest && !tune->runs[i].cut) {
+        if (mean < lowest && !tune->runs[i].cut && !was_checked (tune, &tune->runs[i].setting)) {
             lowest = mean;
-            tune->best = tune->runs[i].setting;
+            best = tune->runs[i].setting;
         }
     }
-}
-
-static bool is_better (const pxi_tune *tune, double by_sd)
-{
-    double mean, sd;
-    compare (tune, &tune->best, &mean, &sd);
-    return mean + by_sd * sd < 0;
-}
-
-static uint32_t check_runs (const pxi_tune *tune)
-{
-    return is_better (tune, CLEAR_SD) ? CHECK_RUNS_CLEAR : CHECK_RUNS;
+    return best;
 }
 
 /* ---- which points matter ---------------------------------------------------------------------- */
@@ -302,30 +355,28 @@ static double largest_effect (const pxi_tune *tune)
     return effect;
 }
 
-/* Points without an effect of their own are left alone, unless the whole has one that no point explains. */
+/* Points without an effect of their own are left alone, unless the whole has one that no point explains, or noise
+ * may hide it. */
 static void screen (pxi_tune *tune)
 {
     double effects[PXI_TUNE_POINTS_MAX];
     double limit = MATTERS_SD * tune->surface.noise;
-    uint32_t n_points = tune->config.n_points, n_matter = 0, n_active = 0;
+    uint32_t n_points = tune->config.n_points, n_matter = 0;
     for (uint32_t i = 0; i < n_points; i++) {
         effects[i] = effect_of (tune, i);
         tune->matters[i] = effects[i] > limit;
         n_matter += tune->matters[i];
     }
     bool joint = n_matter == 0 && largest_effect (tune) > limit;
+    tune->n_active = 0;
     for (uint32_t i = 0; i < n_points; i++) {
         uint32_t stronger = 0;
         for (uint32_t j = 0; j < n_points; j++)
             stronger += effects[j] > effects[i] || (j < i && effects[j] == effects[i]);
         tune->matters[i] = tune->matters[i] || joint;
-        tune->active[i] = tune->matters[i] && stronger < ACTIVE_MAX;
-        n_active += tune->active[i];
+        tune->active[i] = (tune->matters[i] || is_noisy (tune)) && stronger < ACTIVE_MAX;
+        tune->n_active += tune->active[i];
     }
-    uint32_t most = tune->n_runs + PXI_TUNE_RUNS_PER_POINT * n_active;
-    tune->search_max = n_active == 0             ? tune->n_runs
-                       : most < tune->search_max ? most
-                                                 : tune->search_max;
 }
 
 /* ---- candidates ------------------------------------------------------------------------------- */
@@ -370,17 +421,16 @@ static void add_product (pxi_tune *tune, uint32_t first, uint32_t second, uint32
 
 static void fill_candidates (pxi_tune *tune)
 {
-    uint32_t n_active = 0, n_points = tune->config.n_points;
+    uint32_t n_points = tune->config.n_points;
     tune->n_candidates = 0;
     for (uint32_t i = 0; i < n_points; i++) {
-        n_active += tune->active[i];
         if (tune->active[i])
             add_line (tune, i);
     }
     for (uint32_t i = 0; i < n_points; i++) {
         for (uint32_t j = i + 1; j < n_points; j++) {
             if (tune->active[i] && tune->active[j])
-                add_product (tune, i, j, n_active > 2 ? COARSE_OF_MANY_MAX : COARSE_MAX);
+                add_product (tune, i, j, tune->n_active > 2 ? COARSE_OF_MANY_MAX : COARSE_MAX);
         }
     }
 }
@@ -394,9 +444,11 @@ static double expected_lowest (const pxi_tune *tune, uint32_t candidate)
     const double *row = tune->covariance + (size_t)candidate * tune->n_candidates;
     double sd = sqrt (fmax (row[candidate], 0) + noise * noise);
     for (int step = -PHI_STEPS; step <= PHI_STEPS; step++) {
-        double z = 0.5 * step, weight = exp (-0.5 * z * z), lowest = INFINITY;
-        for (uint32_t i = 0; i < tune->n_candidates; i++)
-            lowest = fmin (lowest, tune->means[i] + row[i] / sd * z);
+        double z = 0.5 * step, weight = exp (-0.5 * z * z), shift = z / sd, lowest = INFINITY;
+        for (uint32_t i = 0; i < tune->n_candidates; i++) {
+            const double mean = tune->means[i] + row[i] * shift;
+            lowest = mean < lowest ? mean : lowest; /* fmin () is a call, and this loop is hot */
+        }
         sum += weight * lowest;
         weights += weight;
     }
@@ -456,59 +508,131 @@ static bool find_gap (const pxi_tune *tune, pxi_tune_setting *next)
     return widest > GAP_OCTAVES / 2;
 }
 
+/* Find the candidate that may be best, by the low end of its interval. find_next () has filled the tables. */
+static void find_hopeful (const pxi_tune *tune, pxi_tune_setting *next)
+{
+    double lowest = INFINITY;
+    for (size_t i = 0; i < tune->n_candidates; i++) {
+        const double variance = tune->covariance[i * tune->n_candidates + i];
+        const double low = tune->means[i] - INTERVAL_SD * sqrt (fmax (variance, 0));
+        if (low < lowest) {
+            lowest = low;
+            *next = tune->candidates[i];
+        }
+    }
+}
+
+/* Return whether the search has had fewer than `per_point` runs for each point. Points that are not searched count only
+ * with their runs of the first look. */
+static bool has_fewer_runs (const pxi_tune *tune, uint32_t per_point)
+{
+    return tune->n_runs < per_point * tune->config.n_points &&
+           tune->n_runs < tune->n_plan + per_point * tune->n_active;
+}
+
+/* A model of noisy runs is often sure too early, so that search uses all of its runs. No search ends with a winner
+ * that has run only once, if there is a run left. */
 static bool ask_search (pxi_tune *tune)
 {
-    if (tune->n_runs + check_runs (tune) < tune->search_max) {
+    const bool noisy = is_noisy (tune) && has_fewer_runs (tune, PXI_TUNE_NOISY_RUNS_PER_POINT);
+    if (!tune->n_active)
+        return false;
+    if (noisy || tune->has_budget || has_fewer_runs (tune, PXI_TUNE_RUNS_PER_POINT)) {
         bool quiet = find_next (tune, &tune->pending) < LITTLE;
         tune->n_quiet = quiet ? tune->n_quiet + 1 : 0;
         if (tune->n_quiet < QUIET_MAX || find_gap (tune, &tune->pending))
             return true;
     }
-    tune->stage =
-        pxi_tune_same (tune, &tune->best, &tune->standard) ? PXI_TUNE_OVER : PXI_TUNE_CHECK;
-    return false;
+    tune->pending = tune->best;
+    if (runs_of (tune, &tune->best) < 2)
+        return true;
+    if (noisy)
+        find_hopeful (tune, &tune->pending);
+    return noisy;
 }
 
-/* In turns, each pair in the other order. One pair at least, however clear it looks. */
-static bool ask_check (pxi_tune *tune)
+/* ---- the confirmation ------------------------------------------------------------------------- */
+
+static uint32_t check_runs_left (const pxi_tune *tune)
 {
-    bool enough = tune->n_checks >= check_runs (tune) && tune->n_checks % 2 == 0 &&
-                  is_better (tune, CONFIDENT_SD);
-    if (enough || tune->n_runs == tune->config.runs_max) {
-        tune->stage = PXI_TUNE_OVER;
-        return false;
-    }
-    bool second = tune->n_checks % 4 == 1 || tune->n_checks % 4 == 2;
-    tune->pending = second ? tune->best : tune->standard;
-    return true;
+    return pxi_min (tune->config.runs_max - tune->n_runs, PXI_TUNE_CHECK_RUNS - tune->n_check_runs);
+}
+
+/* Begin the pairs of the next candidate, or end. The saved setting is the last candidate. */
+static void check_next (pxi_tune *tune)
+{
+    tune->stage = PXI_TUNE_OVER;
+    if (!tune->n_runs || check_runs_left (tune) < 2 * PXI_CONFIRM_PAIRS_MIN ||
+        tune->n_checked > CANDIDATES_CHECKED_MAX)
+        return;
+    pxi_tune_setting candidate = find_best (tune, PXI_CONFIRM_GAIN_MIN);
+    if (tune->n_checked == CANDIDATES_CHECKED_MAX ||
+        pxi_tune_same (tune, &candidate, &tune->standard))
+        candidate = tune->saved;
+    if (!tune->n_checked)
+        tune->best = candidate;
+    if (pxi_tune_same (tune, &candidate, &tune->standard) || was_checked (tune, &candidate))
+        return;
+    tune->best = tune->checked[tune->n_checked++] = candidate;
+    tune->first_check = tune->n_runs;
+    tune->check = pxi_confirm (NULL, 0, false);
+    tune->stage = PXI_TUNE_CHECK;
+}
+
+static void judge_pairs (pxi_tune *tune)
+{
+    const uint32_t n = tune->n_runs - tune->first_check;
+    tune->n_check_runs++;
+    tune->check = pxi_confirm (tune->scores + tune->first_check, n, false);
+    /* If runs of one setting have differed by nearly as much as the gain, a few pairs may agree by luck. */
+    if (tune->check.verdict == PXI_CONFIRM_GAIN && tune->check.n_pairs < DOUBTFUL_PAIRS &&
+        widest_deviation (tune) > -0.75 * log (1 - tune->check.gain))
+        tune->check.verdict = PXI_CONFIRM_OPEN;
+    if (n % 2 || (tune->check.verdict == PXI_CONFIRM_OPEN && check_runs_left (tune) >= 2))
+        return;
+    learn (tune);
+    tune->stage = PXI_TUNE_OVER;
+    if (tune->check.verdict != PXI_CONFIRM_NO_GAIN)
+        return;
+    tune->is_saved_refuted |= pxi_tune_same (tune, &tune->best, &tune->saved);
+    check_next (tune);
+}
+
+void pxi_tune_conclude (pxi_tune *tune)
+{
+    if (tune->stage >= PXI_TUNE_CHECK)
+        return;
+    tune->asked = false;
+    check_next (tune);
 }
 
 static bool ask_next (pxi_tune *tune)
 {
-    if (tune->n_runs == tune->config.runs_max)
-        tune->stage = PXI_TUNE_OVER;
-    if (tune->stage == PXI_TUNE_LOOK && tune->next_plan < tune->n_plan) {
-        tune->pending = tune->plan[tune->next_plan++];
-        return true;
-    }
-    if (tune->stage == PXI_TUNE_LOOK) {
+    if (tune->stage == PXI_TUNE_LOOK && tune->next_plan == tune->n_plan) {
         tune->stage = PXI_TUNE_SEARCH;
-        tune->search_max = tune->config.runs_max;
         if (tune->config.n_points > 1)
             screen (tune);
     }
-    if (tune->stage == PXI_TUNE_SEARCH && ask_search (tune))
-        return true;
-    return tune->stage == PXI_TUNE_CHECK && ask_check (tune);
+    if (tune->n_runs >= tune->search_max || (tune->stage == PXI_TUNE_SEARCH && !ask_search (tune)))
+        pxi_tune_conclude (tune);
+    if (tune->stage == PXI_TUNE_LOOK)
+        tune->pending = tune->plan[tune->next_plan++];
+    if (tune->stage == PXI_TUNE_CHECK)
+        tune->pending =
+            pxi_confirm_is_other (tune->n_runs - tune->first_check) ? tune->best : tune->standard;
+    return tune->stage != PXI_TUNE_OVER;
 }
 
+/* The runs of a confirmation are cut only if they hang. */
 bool pxi_tune_ask (pxi_tune *tune, pxi_tune_setting *setting, double *cut_s)
 {
     if (!tune->asked && !ask_next (tune))
         return false;
     tune->asked = true;
     *setting = tune->pending;
-    *cut_s = tune->n_runs ? CUT_TIMES * tune->best_makespan_s : 0;
+    *cut_s =
+        CUT_TIMES * (tune->stage == PXI_TUNE_CHECK ? tune->slowest_s
+                                                   : fmax (tune->fastest_s[0], tune->fastest_s[1]));
     return true;
 }
 
@@ -520,6 +644,18 @@ static double score_of (const pxi_tune *tune, const pxi_tune_sample *sample)
     if (tune->config.objective == PXI_TUNE_COST)
         score += COST_PENALTY * fmax (0, sample->extra_ratio - tune->config.extra_max);
     return score;
+}
+
+static void note_makespan (pxi_tune *tune, double makespan_s)
+{
+    double *fastest_s = tune->fastest_s;
+    if (!fastest_s[0] || makespan_s < fastest_s[0]) {
+        fastest_s[1] = fastest_s[0];
+        fastest_s[0] = makespan_s;
+    } else if (!fastest_s[1] || makespan_s < fastest_s[1]) {
+        fastest_s[1] = makespan_s;
+    }
+    tune->slowest_s = fmax (tune->slowest_s, makespan_s);
 }
 
 void pxi_tune_tell (pxi_tune *tune, const pxi_tune_sample *sample)
@@ -534,13 +670,14 @@ void pxi_tune_tell (pxi_tune *tune, const pxi_tune_sample *sample)
     tune->places[at] = place_of (tune, &tune->pending);
     tune->scores[at] = score + (sample->cut ? CUT_BEYOND : 0);
     tune->vague[at] = sample->cut ? CUT_BEYOND * CUT_BEYOND : 0;
-    if (at == 0 || (!sample->cut && sample->makespan_s < tune->best_makespan_s))
-        tune->best_makespan_s = sample->makespan_s;
-    tune->n_checks += tune->stage == PXI_TUNE_CHECK;
-    doubt_odd_runs (tune);
-    pxi_surface_learn (&tune->surface, tune->places, tune->scores, tune->vague, tune->n_runs);
-    if (tune->stage != PXI_TUNE_CHECK)
-        find_best (tune);
+    if (!sample->cut)
+        note_makespan (tune, sample->makespan_s);
+    if (tune->stage == PXI_TUNE_CHECK) {
+        judge_pairs (tune);
+    } else {
+        learn (tune);
+        tune->best = find_best (tune, 0);
+    }
 }
 
 void pxi_tune_spoil (pxi_tune *tune)
@@ -553,6 +690,8 @@ void pxi_tune_spoil (pxi_tune *tune)
 
 void pxi_tune_end (pxi_tune *tune)
 {
+    if (tune->stage == PXI_TUNE_CHECK)
+        learn (tune);
     tune->asked = false;
     tune->stage = PXI_TUNE_OVER;
 }
@@ -581,9 +720,10 @@ static bool has_shown_effect (const pxi_tune *tune, uint32_t point)
 
 void pxi_tune_read (const pxi_tune *tune, pxi_tune_result *result)
 {
-    double mean, sd;
     *result = (pxi_tune_result){.setting = tune->standard,
                                 .best = tune->best,
+                                .check = tune->check,
+                                .is_saved_refuted = tune->is_saved_refuted,
                                 .stage = tune->stage,
                                 .n_runs = tune->n_runs,
                                 .runs_max = tune->config.runs_max,
@@ -596,13 +736,11 @@ void pxi_tune_read (const pxi_tune *tune, pxi_tune_result *result)
         result->matters[0] = largest_effect (tune) > MATTERS_SD * result->noise;
     for (uint32_t i = 0; tune->stage == PXI_TUNE_OVER && i < tune->config.n_points; i++)
         result->matters[i] = result->matters[i] || has_shown_effect (tune, i);
-    if (pxi_tune_same (tune, &tune->best, &tune->standard))
-        return;
-    compare (tune, &tune->best, &mean, &sd);
-    result->gain = 1 - exp (mean);
-    result->gain_low = 1 - exp (mean + INTERVAL_SD * sd);
-    result->gain_high = 1 - exp (mean - INTERVAL_SD * sd);
-    result->verdict = is_better (tune, CONFIDENT_SD) ? PXI_TUNE_BETTER : PXI_TUNE_NOISE;
+    if (tune->check.n_pairs >= PXI_CONFIRM_PAIRS_MIN)
+        result->noise = tune->check.noise;
+    if (!pxi_tune_same (tune, &tune->best, &tune->standard))
+        result->verdict =
+            tune->check.verdict == PXI_CONFIRM_GAIN ? PXI_TUNE_BETTER : PXI_TUNE_NOISE;
     if (result->verdict == PXI_TUNE_BETTER)
         result->setting = tune->best;
 }

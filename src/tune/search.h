@@ -1,4 +1,5 @@
-/* The search for good branch numbers: which setting to run next, when to stop, what to believe.
+/* The decisions of peer-tune: which setting to run next, when to stop, and which setting to save. A search proposes a
+ * winner, and fresh runs then have to confirm its gain (confirm.h).
  *
  * It asks for runs, one at a time, and is told how each went. No clock, no I/O: a program that runs modules
  * (tools/peer-tune), a simulator and a test drive it alike. The same seed and the same answers give the same questions.
@@ -6,10 +7,15 @@
 #ifndef PXI_TUNE_SEARCH_H
 #define PXI_TUNE_SEARCH_H
 
+#include "tune/confirm.h"
 #include "tune/surface.h"
 
 enum {
-    PXI_TUNE_RUNS_PER_POINT = 12, /* all runs of it included: search, repeats and the final check */
+    PXI_TUNE_RUNS_PER_POINT = 12,                    /* of the search, by default */
+    PXI_TUNE_NOISY_RUNS_PER_POINT = 24,              /* the same, if the runs are noisy */
+    PXI_TUNE_CHECK_RUNS = 2 * PXI_CONFIRM_PAIRS_MAX, /* of all confirmations, at most */
+    /* The smallest budget that can confirm a gain: the standard, one other setting, and the fewest pairs. */
+    PXI_TUNE_RUNS_MIN = 2 + 2 * PXI_CONFIRM_PAIRS_MIN,
     PXI_TUNE_VALUE_MAX = 65535,
     PXI_TUNE_SPOILED_MAX = 4, /* runs of one setting that are given up before the search ends */
 };
@@ -26,18 +32,21 @@ typedef enum pxi_tune_objective {
     PXI_TUNE_COST, /* makespan, while extra work stays below extra_max */
 } pxi_tune_objective;
 
+typedef struct pxi_tune_setting {
+    uint32_t values[PXI_TUNE_POINTS_MAX];
+} pxi_tune_setting;
+
 typedef struct pxi_tune_config {
     uint64_t seed;
     uint32_t n_points; /* at least 1 */
     pxi_tune_point points[PXI_TUNE_POINTS_MAX];
-    uint32_t runs_max; /* 0 = PXI_TUNE_RUNS_PER_POINT for each point */
+    /* All runs; 0 = PXI_TUNE_NOISY_RUNS_PER_POINT for each point, and PXI_TUNE_CHECK_RUNS. */
+    uint32_t runs_max;
+    /* The setting of an existing profile; NULL = none. It is checked, too, if no other one wins. */
+    const pxi_tune_setting *saved;
     pxi_tune_objective objective;
     double extra_max; /* of the work; for PXI_TUNE_COST */
 } pxi_tune_config;
-
-typedef struct pxi_tune_setting {
-    uint32_t values[PXI_TUNE_POINTS_MAX];
-} pxi_tune_setting;
 
 typedef struct pxi_tune_sample {
     double makespan_s;  /* more than 0 */
@@ -48,23 +57,23 @@ typedef struct pxi_tune_sample {
 typedef enum pxi_tune_stage {
     PXI_TUNE_LOOK,   /* the standard, the ends, a guess; of several points: which ones matter */
     PXI_TUNE_SEARCH, /* where a run tells most */
-    PXI_TUNE_CHECK,  /* the best against the standard, in turns */
+    PXI_TUNE_CHECK,  /* the confirmation: the best and the standard alternate */
     PXI_TUNE_OVER,
 } pxi_tune_stage;
 
 typedef enum pxi_tune_verdict {
     PXI_TUNE_STANDARD, /* nothing tried looks better than the standard */
-    PXI_TUNE_NOISE,    /* something does, but not beyond the noise: the standard stays */
-    PXI_TUNE_BETTER,
+    PXI_TUNE_NOISE,    /* something did, but its gain was not confirmed */
+    PXI_TUNE_BETTER,   /* the gain of `best` was confirmed */
 } pxi_tune_verdict;
 
 typedef struct pxi_tune_result {
     pxi_tune_verdict verdict;
     pxi_tune_setting setting; /* to be used: the standard unless BETTER */
     pxi_tune_setting best;    /* that looks best */
-    /* share of the standard's score that `best` saves, with its 95 % interval */
-    double gain, gain_low, gain_high;
-    double noise;                      /* of one run, as a share */
+    pxi_confirmation check;   /* of `best` against the standard */
+    bool is_saved_refuted; /* pairs have shown that config.saved is no faster than the standard */
+    double noise;          /* of one run, as a share */
     bool matters[PXI_TUNE_POINTS_MAX]; /* points whose value was seen to change the score */
     pxi_tune_stage stage;
     uint32_t n_runs, runs_max, n_spoiled;
@@ -88,6 +97,8 @@ bool pxi_tune_ask (pxi_tune *tune, pxi_tune_setting *setting, double *cut_s);
 void pxi_tune_tell (pxi_tune *tune, const pxi_tune_sample *sample);
 /* That run is not to be believed (a peer joined, left or froze; it failed): it is asked for again. */
 void pxi_tune_spoil (pxi_tune *tune);
+/* End the search early, and go on to the confirmation. */
+void pxi_tune_conclude (pxi_tune *tune);
 /* No further runs: what is known decides. */
 void pxi_tune_end (pxi_tune *tune);
 

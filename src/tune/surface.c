@@ -60,7 +60,8 @@ bool pxi_surface_init (pxi_surface *surface, uint32_t n_points, uint32_t n_max)
     surface->factor = calloc ((size_t)n_max * n_max, sizeof *surface->factor);
     surface->weights = calloc (n_max, sizeof *surface->weights);
     surface->work = calloc (n_max, sizeof *surface->work);
-    if (surface->factor && surface->weights && surface->work)
+    surface->twins = calloc (n_max, sizeof *surface->twins);
+    if (surface->factor && surface->weights && surface->work && surface->twins)
         return true;
     pxi_surface_fini (surface);
     return false;
@@ -71,33 +72,42 @@ void pxi_surface_fini (pxi_surface *surface)
     free (surface->factor);
     free (surface->weights);
     free (surface->work);
+    free (surface->twins);
     *surface = (pxi_surface){0};
 }
 
 /* ---- linear algebra --------------------------------------------------------------------------- */
 
+/* Most runs repeat an earlier place, whose row is copied. */
 static void fill (pxi_surface *surface)
 {
-    double noise = noises[surface->model.noise];
-    for (uint32_t i = 0; i < surface->n; i++) {
-        for (uint32_t j = 0; j <= i; j++)
-            surface->factor[i * surface->n + j] =
-                covariance_of (surface, &surface->places[i], &surface->places[j]) +
-                (i == j ? noise * noise + surface->vague[i] : 0);
+    const double noise = noises[surface->model.noise];
+    const pxi_place *places = surface->places;
+    const size_t n = surface->n;
+    double *matrix = surface->factor;
+    for (size_t i = 0; i < n; i++) {
+        const size_t twin = surface->twins[i];
+        for (size_t j = 0; j <= i; j++) {
+            const size_t other = surface->twins[j];
+            matrix[i * n + j] = twin == i && other == j
+                                    ? covariance_of (surface, &places[i], &places[j])
+                                    : matrix[twin > other ? twin * n + other : other * n + twin];
+        }
     }
+    for (size_t i = 0; i < n; i++)
+        matrix[i * n + i] += noise * noise + surface->vague[i];
 }
 
 /* In place, lower triangle. The noise on the diagonal keeps the pivots positive. */
 static void decompose (double *matrix, uint32_t n)
 {
-    for (uint32_t j = 0; j < n; j++) {
-        for (uint32_t k = 0; k < j; k++)
-            matrix[j * n + j] -= matrix[j * n + k] * matrix[j * n + k];
-        matrix[j * n + j] = sqrt (fmax (matrix[j * n + j], 1e-12));
-        for (uint32_t i = j + 1; i < n; i++) {
-            for (uint32_t k = 0; k < j; k++)
-                matrix[i * n + j] -= matrix[i * n + k] * matrix[j * n + k];
-            matrix[i * n + j] /= matrix[j * n + j];
+    for (size_t j = 0; j < n; j++) {
+        const double *pivots = matrix + j * n;
+        for (size_t i = j; i < n; i++) {
+            double *row = matrix + i * n, rest = row[j];
+            for (size_t k = 0; k < j; k++)
+                rest -= row[k] * pivots[k];
+            row[j] = i == j ? sqrt (fmax (rest, 1e-12)) : rest / pivots[j];
         }
     }
 }
@@ -173,11 +183,18 @@ void pxi_surface_learn (pxi_surface *surface, const pxi_place *places, const dou
     surface->vague = vague;
     surface->n = n;
     surface->mean = 0;
-    for (uint32_t i = 0; i < n; i++)
+    for (uint32_t i = 0; i < n; i++) {
         surface->mean += values[i] / n;
+        surface->twins[i] = 0;
+        while (memcmp (&places[surface->twins[i]], &places[i], sizeof *places) != 0)
+            surface->twins[i]++;
+    }
     surface->model = (pxi_surface_model){.scale = 2, .noise = 2, .together = 1};
     memset (surface->model.lengths, 2, sizeof surface->model.lengths);
-    for (int pass = 0; pass < PASSES; pass++) {
+    pxi_surface_model before = {0};
+    for (int pass = 0; pass < PASSES && memcmp (&before, &surface->model, sizeof before) != 0;
+         pass++) {
+        before = surface->model;
         improve (surface, values, &surface->model.scale, N_SCALES);
         for (uint32_t i = 0; i < n_lengths (surface); i++)
             improve (surface, values, &surface->model.lengths[i], N_LENGTHS);

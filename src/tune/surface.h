@@ -26,6 +26,7 @@ typedef struct pxi_surface {
     uint32_t n_points, n, n_max;
     const pxi_place *places; /* of the runs: the caller's */
     const double *vague;     /* variances of the runs besides the noise: the caller's */
+    uint32_t *twins;         /* for each run, the first one with the same place */
     pxi_surface_model model;
     double mean, noise; /* noise: standard deviation of one run */
     double *factor, *weights,

@@ -4,6 +4,8 @@
 
 #include "tune/search.h"
 
+enum { RUNS_MAX = PXI_TUNE_NOISY_RUNS_PER_POINT + PXI_TUNE_CHECK_RUNS };
+
 static const pxi_tune_config one = {.seed = 1, .n_points = 1, .points = {{0, 32, 64, 8}}};
 
 /* Best at 8: twice as fast as the standard. */
@@ -32,10 +34,10 @@ static uint32_t run (pxi_tune *tune, pxi_tune_setting *settings)
 
 Test (search, begins_with_the_standard_and_is_the_same_again)
 {
-    pxi_tune_setting first[PXI_TUNE_RUNS_PER_POINT + 1], second[PXI_TUNE_RUNS_PER_POINT + 1];
+    pxi_tune_setting first[RUNS_MAX + 1], second[RUNS_MAX + 1];
     pxi_tune *tune = pxi_tune_new (&one), *again = pxi_tune_new (&one);
     uint32_t n = run (tune, first);
-    cr_assert_leq (n, PXI_TUNE_RUNS_PER_POINT);
+    cr_assert_leq (n, PXI_TUNE_RUNS_PER_POINT + 2 * PXI_CONFIRM_PAIRS_MIN);
     cr_assert_eq (first[0].values[0], 32, "the standard, 64, is more than there are workers");
     cr_assert_eq (run (again, second), n);
     for (uint32_t i = 0; i < n; i++)
@@ -47,7 +49,7 @@ Test (search, begins_with_the_standard_and_is_the_same_again)
 
 Test (search, finds_the_best_and_says_by_how_much)
 {
-    pxi_tune_setting settings[PXI_TUNE_RUNS_PER_POINT + 1];
+    pxi_tune_setting settings[RUNS_MAX + 1];
     pxi_tune_result result;
     pxi_tune_belief belief;
     pxi_tune *tune = pxi_tune_new (&one);
@@ -57,7 +59,7 @@ Test (search, finds_the_best_and_says_by_how_much)
     cr_assert_eq (result.verdict, PXI_TUNE_BETTER);
     cr_assert_eq (result.setting.values[0], 8);
     double gain = 1 - time_of (8) / time_of (32);
-    cr_assert (result.gain_low < gain && gain < result.gain_high);
+    cr_assert (result.check.gain_low < gain && gain < result.check.gain_high);
     cr_assert (belief.low_s < time_of (8) && time_of (8) < belief.high_s);
     cr_assert_geq (belief.n_runs, 2, "compared with the standard at the end");
     cr_assert (result.matters[0]);
@@ -87,7 +89,7 @@ Test (search, asks_again_for_what_was_spoiled)
     pxi_tune_free (&tune);
 }
 
-Test (search, keeps_the_best_so_far_when_it_is_ended)
+Test (search, names_the_best_so_far_but_does_not_use_it_when_it_is_ended)
 {
     pxi_tune_setting setting;
     pxi_tune_result result;
@@ -102,6 +104,10 @@ Test (search, keeps_the_best_so_far_when_it_is_ended)
     cr_assert (!pxi_tune_ask (tune, &setting, &cut_s));
     pxi_tune_read (tune, &result);
     cr_assert_eq (result.best.values[0], 8);
+    cr_assert_eq (result.verdict, PXI_TUNE_NOISE);
+    cr_assert_eq (result.setting.values[0], 32);
+    cr_assert (result.check.gain_low == -1 && result.check.gain_high == 1,
+               "one run gives no interval");
     pxi_tune_free (&tune);
 }
 
@@ -173,4 +179,120 @@ Test (search, an_effect_is_reported_although_the_budget_ends_the_first_look)
     cr_assert (result.matters[0]);
     cr_assert_not (result.matters[1]);
     pxi_tune_free (&tune);
+}
+
+/* The standard is best, and the runs in `lucky` (a bit for each) take a third of their time. */
+static pxi_tune_result tune_with_luck (const pxi_tune_config *config, uint64_t lucky)
+{
+    pxi_tune_setting setting;
+    pxi_tune_result result;
+    double cut_s;
+    pxi_tune *tune = pxi_tune_new (config);
+    for (; pxi_tune_ask (tune, &setting, &cut_s); lucky >>= 1) {
+        const double took_s = (1.2 - 0.2 * setting.values[0] / 32) / (lucky & 1 ? 3 : 1);
+        const bool cut = cut_s > 0 && took_s > cut_s;
+        pxi_tune_tell (tune, &(pxi_tune_sample){.makespan_s = cut ? cut_s : took_s, .cut = cut});
+    }
+    pxi_tune_read (tune, &result);
+    pxi_tune_free (&tune);
+    return result;
+}
+
+Test (search, lucky_runs_change_nothing_with_any_budget)
+{
+    pxi_tune_config config = one;
+    for (config.runs_max = 0; config.runs_max <= 14; config.runs_max++) {
+        for (uint32_t i = 0; i < 14; i++) {
+            uint64_t periodic = 0;
+            for (uint32_t at = i % 4; at < 64; at += 2 + i / 4)
+                periodic |= UINT64_C (1) << at;
+            const uint64_t patterns[] = {
+                1u << i, 3u << i, 5u << i, UINT64_MAX << i, ~(UINT64_MAX << i), periodic};
+            for (size_t k = 0; k < sizeof patterns / sizeof *patterns; k++) {
+                const pxi_tune_result result = tune_with_luck (&config, patterns[k]);
+                cr_assert_eq (result.setting.values[0], 32, "budget %u, run %u, pattern %zu",
+                              config.runs_max, i, k);
+                cr_assert (!config.runs_max || result.n_runs <= config.runs_max);
+            }
+        }
+    }
+}
+
+Test (search, the_smallest_budget_confirms_a_clear_gain_and_a_smaller_one_does_not)
+{
+    for (uint32_t n = PXI_TUNE_RUNS_MIN - 1; n <= PXI_TUNE_RUNS_MIN; n++) {
+        pxi_tune_setting settings[PXI_TUNE_RUNS_MIN + 1];
+        pxi_tune_result result;
+        pxi_tune_config config = one;
+        config.runs_max = n;
+        pxi_tune *tune = pxi_tune_new (&config);
+        run (tune, settings);
+        pxi_tune_read (tune, &result);
+        cr_assert_eq (result.verdict, n == PXI_TUNE_RUNS_MIN ? PXI_TUNE_BETTER : PXI_TUNE_NOISE);
+        pxi_tune_free (&tune);
+    }
+}
+
+Test (search, a_saved_setting_is_refuted_only_by_pairs)
+{
+    pxi_tune_config config = one;
+    config.saved = &(pxi_tune_setting){{4}};
+    cr_assert (tune_with_luck (&config, 0).is_saved_refuted);
+    config.runs_max = PXI_TUNE_RUNS_MIN - 1;
+    cr_assert_not (tune_with_luck (&config, 0).is_saved_refuted);
+}
+
+Test (search, a_search_that_is_concluded_goes_on_with_pairs)
+{
+    pxi_tune_setting settings[RUNS_MAX + 1];
+    pxi_tune_result result;
+    double cut_s;
+    pxi_tune *tune = pxi_tune_new (&one);
+    for (int i = 0; i < 3 && pxi_tune_ask (tune, settings, &cut_s); i++) {
+        const pxi_tune_sample sample = sample_of (settings, cut_s);
+        pxi_tune_tell (tune, &sample);
+    }
+    pxi_tune_conclude (tune);
+    cr_assert_eq (run (tune, settings), 6);
+    for (int i = 0; i < 6; i++)
+        cr_assert_eq (settings[i].values[0], "ABBABA"[i] == 'A' ? 32 : 8);
+    pxi_tune_read (tune, &result);
+    cr_assert_eq (result.verdict, PXI_TUNE_BETTER);
+    pxi_tune_free (&tune);
+}
+
+/* The times of the baseline and the candidate, pair by pair. */
+Test (confirm, verdicts)
+{
+    static const struct {
+        const char *what;
+        pxi_confirm_verdict verdict;
+        double times[2 * 6];
+    } rows[] = {
+        {"two pairs are too few", PXI_CONFIRM_OPEN, {9, 1, 9, 1}},
+        {"a clear gain", PXI_CONFIRM_GAIN, {2, 1, 2.02, 1.01, 1.98, 1.02}},
+        {"the same gain with more noise", PXI_CONFIRM_OPEN, {2, 1, 2.5, 0.8, 1.6, 1.2}},
+        {"too small a gain", PXI_CONFIRM_NO_GAIN, {1, 0.99, 1, 0.99, 1, 0.99, 1, 0.99}},
+        {"a loss", PXI_CONFIRM_NO_GAIN, {1, 1.1, 1, 1.5, 1, 1.2}},
+        {"two lucky pairs of three", PXI_CONFIRM_OPEN, {3, 1, 3, 1, 3, 3}},
+        {"one outlier in six pairs", PXI_CONFIRM_GAIN, {2, 1, 2, 9, 2, 1, 2, 1, 2, 1, 2, 1}},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        double costs[2 * 6];
+        uint32_t n = 0;
+        for (; n < 2 * 6 && rows[i].times[n] > 0; n++)
+            costs[n] = log (rows[i].times[n / 2 * 2 + pxi_confirm_is_other (n)]);
+        cr_expect_eq (pxi_confirm (costs, n, false).verdict, rows[i].verdict, "%s", rows[i].what);
+    }
+}
+
+/* The differences 0.1, 0.2 and 0.3 have the mean 0.2, and the standard error 0.1 / sqrt (3). */
+Test (confirm, the_interval_is_that_of_students_t)
+{
+    const double costs[] = {0.1, 0, 0, 0.2, 0, 0.3};
+    const pxi_confirmation result = pxi_confirm (costs, 6, false);
+    cr_assert_float_eq (result.gain, 0.1813, 1e-4);
+    cr_assert_float_eq (result.gain_low, -0.0496, 1e-4);
+    cr_assert_float_eq (result.gain_high, 0.3614, 1e-4);
+    cr_assert_float_eq (pxi_confirm (costs, 6, true).gain, -0.2214, 1e-4);
 }

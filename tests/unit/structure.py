@@ -15,6 +15,7 @@ LIBRARY = LAYERS
 MAY_INCLUDE = {layer: set(LAYERS[:rank + 1]) for rank, layer in enumerate(LAYERS)}
 MAY_INCLUDE['sim'] = {'base', 'core', 'sim'}
 MAY_INCLUDE['tune'] = {'base', 'tune'}
+MAY_INCLUDE['api'].add('tune')  # the library links only tune/confirm.c
 # Layers of the programs, above the library. Each part of commands/ includes itself and the parts before it.
 COMMAND_PARTS = ['protocol', 'input', 'files', 'cc']
 PROGRAMS_MAY_INCLUDE = {'cli': [*LAYERS, 'cli']}

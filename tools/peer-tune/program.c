@@ -173,8 +173,7 @@ static void tell_failure (const program_t *program, const run_t *run)
     pxi_slice_unmap (&errors);
 }
 
-static void take_record (program_t *program, const pxi_tune_record *record, bool is_first,
-                         trial_t *trial)
+static void take_record (program_t *program, const pxi_tune_record *record, trial_t *trial)
 {
     trial->n_points = record->n_points;
     memcpy (trial->points, record->points, record->n_points * sizeof *record->points);
@@ -183,15 +182,14 @@ static void take_record (program_t *program, const pxi_tune_record *record, bool
         trial->work_ns ? (double)record->total.duplicate_ns / (double)trial->work_ns : 0;
     trial->overhead_percent = pxi_overhead_of (&record->total).total;
     trial->messages = record->n_messages;
-    const uint64_t slots = pxi_fingerprint_slots (&record->cluster);
-    const uint64_t before = pxi_fingerprint_slots (&program->cluster);
-    trial->spoiled = record->n_lost || (!is_first && slots != before);
+    trial->spoiled = record->n_lost > 0;
     if (trial->spoiled)
-        snprintf (trial->why, sizeof trial->why, "%s",
-                  record->n_lost ? "a peer was lost" : "peers have joined or left");
+        snprintf (trial->why, sizeof trial->why, "a peer was lost");
     memcpy (program->module, record->module, sizeof program->module);
     memcpy (program->digest, record->digest, sizeof program->digest);
-    program->cluster = record->cluster;
+    /* On a busy host, a short run may end before it knows all peers. That is noise, and no other cluster. */
+    if (pxi_fingerprint_slots (&record->cluster) >= pxi_fingerprint_slots (&program->cluster))
+        program->cluster = record->cluster;
 }
 
 static void judge (program_t *program, const run_t *run, bool is_default, trial_t *trial)
@@ -208,7 +206,7 @@ static void judge (program_t *program, const run_t *run, bool is_default, trial_
         snprintf (trial->why, sizeof trial->why,
                   "it ran no job, or its libpeerexec is older than 0.4");
     else
-        take_record (program, &record, !program->module[0], trial);
+        take_record (program, &record, trial);
     snprintf (trial->refused, sizeof trial->refused, "%s", trial->why);
     if (!trial->spoiled && program->compares)
         compare_output (program, pxi_slice_map (run->outputs[0]), is_default, trial);

@@ -83,12 +83,14 @@ static void print_point (const story_t *story, uint32_t point)
     for (uint32_t i = 0; i < n; i++) {
         const row_t *row = &line[i];
         uint32_t value = row->setting.values[point];
-        fprintf (stderr,
-                 "%c %8" PRIu32 " %5" PRIu32 " %s%10.4f  %10.4f - %10.4f  %8.1f %%  %9.0f%s\n",
-                 value == result->setting.values[point] ? '>' : ' ', value, row->n,
-                 row->belief.n_cut ? ">" : " ", row->belief.score_s, row->belief.low_s,
-                 row->belief.high_s, row->extra_percent, row->messages,
-                 value == story->config.points[point].standard ? "  default" : "");
+        char interval[64] = ""; /* one run says nothing about its noise */
+        if (row->n > 1)
+            snprintf (interval, sizeof interval, "%10.4f - %10.4f", row->belief.low_s,
+                      row->belief.high_s);
+        fprintf (stderr, "%c %8" PRIu32 " %5" PRIu32 " %s%10.4f  %23s  %8.1f %%  %9.0f%s\n",
+                 value == story->chosen.values[point] ? '>' : ' ', value, row->n,
+                 row->belief.n_cut ? ">" : " ", row->belief.score_s, interval, row->extra_percent,
+                 row->messages, value == story->config.points[point].standard ? "  default" : "");
     }
 }
 
@@ -99,33 +101,75 @@ static void print_setting (const story_t *story, const pxi_tune_setting *setting
                  setting->values[i]);
 }
 
-static void print_why (const story_t *story, const pxi_tune_result *result)
+/* Print the pairs of the last confirmation, which ends the runs. */
+static void print_pairs (const story_t *story)
 {
-    pxi_tune_setting standard = {0};
-    for (uint32_t i = 0; i < story->n_points; i++)
-        standard.values[i] = story->config.points[i].standard;
-    const row_t best = row_of (story, &result->best), was = row_of (story, &standard);
+    const uint32_t n_pairs = story->result.check.n_pairs;
+    uint32_t n_confirming = 0;
+    for (uint32_t i = 0; i < story->n_tried; i++)
+        n_confirming += story->tried[i].confirms;
+    const tried_t *pair = story->tried + story->n_tried - n_confirming % 2 - (size_t)2 * n_pairs;
+    fputs ("confirmation of ", stderr);
+    print_setting (story, &story->result.best);
+    fprintf (stderr, "\n  %8s  %10s  %11s\n", "pair", "default s", "candidate s");
+    for (uint32_t i = 0; i < n_pairs; i++, pair += 2) {
+        const bool is_swapped = pxi_confirm_is_other (2 * i);
+        fprintf (stderr, "  %8" PRIu32 "  %10.4f  %11.4f\n", i + 1, pair[is_swapped].makespan_s,
+                 pair[!is_swapped].makespan_s);
+    }
+    fputc ('\n', stderr);
+}
+
+static void print_gain (const pxi_confirmation *check)
+{
+    fprintf (stderr,
+             "%.1f %% %s time than the default in %" PRIu32
+             " pairs of runs (95 %% interval of the gain: %.1f to %.1f %%).\n",
+             100 * fabs (check->gain), check->gain < 0 ? "more" : "less", check->n_pairs,
+             100 * check->gain_low, 100 * check->gain_high);
+}
+
+static void print_verdict (const story_t *story, const pxi_tune_result *result)
+{
+    if (result->verdict == PXI_TUNE_STANDARD) {
+        fputs ("No gain: no setting that was tried looks faster than the default.\n", stderr);
+        return;
+    }
+    fputs (result->verdict == PXI_TUNE_BETTER ? "" : "No gain was confirmed: ", stderr);
     print_setting (story, &result->best);
-    if (result->verdict == PXI_TUNE_BETTER)
-        fprintf (
-            stderr,
-            " wins: %.4f s against %.4f s by default, %.1f %% less (95 %% sure: %.1f to %.1f %%),\n"
-            "with %.1f %% extra work against %.1f %% and %.0f messages against %.0f.\n",
-            best.belief.score_s, was.belief.score_s, 100 * result->gain, 100 * result->gain_low,
-            100 * result->gain_high, best.extra_percent, was.extra_percent, best.messages,
-            was.messages);
-    else if (result->verdict == PXI_TUNE_NOISE)
+    if (result->check.n_pairs >= PXI_CONFIRM_PAIRS_MIN) {
+        fputs (result->verdict == PXI_TUNE_BETTER ? " wins: " : " took ", stderr);
+        print_gain (&result->check);
+    } else {
         fprintf (stderr,
-                 " looks best, by %.1f %% (95 %% sure: %.1f to %.1f %%): not beyond the noise of "
-                 "%.1f %% per run,\n"
-                 "so the default stays.\n",
-                 100 * result->gain, 100 * result->gain_low, 100 * result->gain_high,
+                 " looks best, but was not compared with the default in %d fresh pairs of runs.\n",
+                 PXI_CONFIRM_PAIRS_MIN);
+    }
+    if (result->check.verdict == PXI_CONFIRM_UNDECIDED ||
+        (result->check.verdict == PXI_CONFIRM_OPEN && !story->settings->budget &&
+         result->check.n_pairs && !story->interrupted))
+        fprintf (stderr, "The runs vary by %.0f %%. Try again when the hosts have less load.\n",
                  100 * result->noise);
-    else
-        fprintf (
-            stderr,
-            ": the default stays, nothing that was tried looks better (noise of a run: %.1f %%).\n",
-            100 * result->noise);
+    else if (result->check.verdict == PXI_CONFIRM_OPEN && story->settings->budget &&
+             !story->interrupted)
+        fprintf (stderr,
+                 "Raise --budget: a confirmation needs at least %d runs in all, and more if they "
+                 "are noisy.\n",
+                 PXI_TUNE_RUNS_MIN + 1);
+}
+
+static void print_profile (const story_t *story)
+{
+    if (story->is_kept)
+        fprintf (stderr, "The existing profile is unchanged.\nprofile: %s\n", story->before.path);
+    if (!story->written)
+        return;
+    if (story->result.verdict != PXI_TUNE_BETTER)
+        fprintf (stderr, "%sThe defaults were saved.\n",
+                 story->result.is_saved_refuted
+                     ? "The numbers of the existing profile were no faster than the defaults. "
+                     : "");
+    fprintf (stderr, "profile: %s\n", story->profile_path);
 }
 
 void report_print (const story_t *story)
@@ -133,20 +177,21 @@ void report_print (const story_t *story)
     char cluster[PX_WHY_SIZE];
     const pxi_tune_result *result = &story->result;
     pxi_fingerprint_text (&story->profile.cluster, cluster, sizeof cluster);
-    output_tell ("%s %s: %s; %" PRIu32 " runs, %" PRIu32 " spoiled%s\n", bed_name (story->bed),
+    output_tell ("%s %s: %s; %" PRIu32 " runs, %" PRIu32 " discarded%s\n", bed_name (story->bed),
                  story->bed->argument, cluster, result->n_runs, story->n_spoiled,
                  story->interrupted ? ", interrupted" : "");
     for (uint32_t i = 0; i < story->n_points; i++)
         print_point (story, i);
     fputc ('\n', stderr);
-    print_why (story, result);
+    if (result->check.n_pairs)
+        print_pairs (story);
+    print_verdict (story, result);
     if (story->bed->program && story->bed->program->n_varying)
         fprintf (
             stderr,
             "%zu lines of output differ between runs with the default, and were not compared.\n",
             story->bed->program->n_varying);
-    if (story->written)
-        fprintf (stderr, "profile: %s\n", story->profile_path);
+    print_profile (story);
 }
 
 /* ---- JSON ------------------------------------------------------------------------------------- */
@@ -165,12 +210,13 @@ static json_t *json_runs (const story_t *story)
     json_t *array = json_array ();
     for (uint32_t i = 0; i < story->n_tried; i++) {
         const tried_t *tried = &story->tried[i];
-        json_array_append_new (array, json_pack ("{s:o, s:f, s:b, s:f, s:I, s:f}", "numbers",
+        json_array_append_new (array, json_pack ("{s:o, s:f, s:b, s:f, s:I, s:f, s:b}", "numbers",
                                                  json_setting (story, &tried->setting),
                                                  "makespan_s", tried->makespan_s, "cut", tried->cut,
                                                  "extra_percent", 100 * tried->extra_ratio,
                                                  "messages", (json_int_t)tried->messages,
-                                                 "overhead_percent", tried->overhead_percent));
+                                                 "overhead_percent", tried->overhead_percent,
+                                                 "confirmation", tried->confirms));
     }
     return array;
 }
@@ -196,13 +242,13 @@ static json_t *json_points (const story_t *story, const pxi_tune_result *result)
 {
     json_t *array = json_array ();
     for (uint32_t i = 0; i < story->n_points; i++)
-        json_array_append_new (
-            array, json_pack ("{s:s, s:b, s:I, s:I, s:I, s:b, s:o}", "name", story->points[i].point,
-                              "grain", story->points[i].tunable, "number",
-                              (json_int_t)result->setting.values[i], "default",
-                              (json_int_t)story->config.points[i].standard, "high",
-                              (json_int_t)story->config.points[i].high, "matters",
-                              result->matters[i], "values", json_values (story, i)));
+        json_array_append_new (array,
+                               json_pack ("{s:s, s:b, s:I, s:I, s:I, s:b, s:o}", "name",
+                                          story->points[i].point, "grain", story->points[i].tunable,
+                                          "number", (json_int_t)story->chosen.values[i], "default",
+                                          (json_int_t)story->config.points[i].standard, "high",
+                                          (json_int_t)story->config.points[i].high, "matters",
+                                          result->matters[i], "values", json_values (story, i)));
     return array;
 }
 
@@ -213,14 +259,18 @@ bool report_json (const story_t *story, const char *path)
     const pxi_tune_result *result = &story->result;
     pxi_fingerprint_text (&story->profile.cluster, cluster, sizeof cluster);
     json_t *root = json_pack (
-        "{s:s, s:s, s:s, s:s, s:s, s:b, s:f, s:f, s:f, s:f, s:I, s:I, s:s, s:o, s:o, s:o}", "task",
-        story->bed->task, "argument", story->bed->argument, "digest", story->profile.digest,
+        "{s:s, s:s, s:s, s:s, s:s, s:b, s:f, s:f, s:f, s:f, s:I, s:I, s:s, s:b, s:I, s:o, s:o, "
+        "s:o}",
+        "task", story->bed->task, "argument", story->bed->argument, "digest", story->profile.digest,
         "cluster", cluster, "verdict", verdicts[result->verdict], "interrupted", story->interrupted,
-        "gain_percent", 100 * result->gain, "gain_low_percent", 100 * result->gain_low,
-        "gain_high_percent", 100 * result->gain_high, "noise_percent", 100 * result->noise,
+        "gain_percent", 100 * result->check.gain, "gain_low_percent", 100 * result->check.gain_low,
+        "gain_high_percent", 100 * result->check.gain_high, "noise_percent", 100 * result->noise,
         "n_runs", (json_int_t)result->n_runs, "n_spoiled", (json_int_t)story->n_spoiled, "profile",
-        story->written ? story->profile_path : "", "numbers",
-        json_setting (story, &result->setting), "points", json_points (story, result), "runs",
+        story->written   ? story->profile_path
+        : story->is_kept ? story->before.path
+                         : "",
+        "profile_kept", story->is_kept, "n_pairs", (json_int_t)result->check.n_pairs, "numbers",
+        json_setting (story, &story->chosen), "points", json_points (story, result), "runs",
         json_runs (story));
     return json_write (path, root);
 }
@@ -233,7 +283,6 @@ static bool plot_point (const story_t *story, uint32_t point, const char *direct
     static double xs[RUNS_MAX], ys[3 * RUNS_MAX];
     static const char *const lines[] = {"makespan", "95 % low", "95 % high"};
     char path[PATH_MAX], title[PX_POINT_SIZE_MAX + 32];
-    const pxi_tune_result *result = &story->result;
     uint32_t n = line_of (story, point, line);
     for (uint32_t i = 0; i < n; i++) {
         const row_t *row = &line[i];
@@ -242,7 +291,7 @@ static bool plot_point (const story_t *story, uint32_t point, const char *direct
         ys[n + i] = row->belief.low_s;
         ys[2 * n + i] = row->belief.high_s;
     }
-    const mark_t marks[] = {{1.0 + result->setting.values[point], "chosen"},
+    const mark_t marks[] = {{1.0 + story->chosen.values[point], "chosen"},
                             {1.0 + story->config.points[point].standard, "default"}};
     snprintf (title, sizeof title, "Makespan by %s: %s",
               story->points[point].tunable ? "grain" : "branch number", story->points[point].point);

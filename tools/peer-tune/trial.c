@@ -1,5 +1,6 @@
-/* One run, and whether it is to be believed: a peer that joins, leaves, restarts or falls silent meanwhile makes its
- * time one of another cluster. Who was there is compared before and after. */
+/* One run, and whether it is to be believed: a peer that joins, leaves, restarts or stops responding meanwhile makes
+ * its time one of another cluster. The peers are compared before and after. Load is no such change: the programs of
+ * other jobs are ignored, and a peer that has only been slow to respond gets time to do so. */
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,10 +11,10 @@
 #include "base/overhead.h"
 #include "cli/output.h"
 
-#define SETTLE_NS SECOND      /* nobody comes for so long: all are there */
-#define SETTLE_MAX 64         /* but a cluster where somebody always comes is taken as it is */
-#define DRAIN_NS (5 * SECOND) /* for what was cancelled elsewhere to end */
-#define STEP_NS (SECOND / 20)
+#define SETTLE_NS SECOND         /* nobody comes for so long: all are there */
+#define SETTLE_MAX 64            /* but a cluster where somebody always comes is taken as it is */
+#define DRAIN_NS (5 * SECOND)    /* for what was cancelled elsewhere to end */
+#define PATIENCE_NS (3 * SECOND) /* for an unresponsive peer to respond */
 
 /* ---- who is there ----------------------------------------------------------------------------- */
 
@@ -25,8 +26,12 @@ static int by_id (const void *a, const void *b)
 
 static size_t look (const bed_t *bed, px_peer_other *others)
 {
-    size_t n = px_peer_others (bed->peer, others, OTHERS_MAX);
-    n = n < OTHERS_MAX ? n : OTHERS_MAX;
+    const size_t n_all = px_peer_others (bed->peer, others, OTHERS_MAX);
+    size_t n = 0;
+    for (size_t i = 0; i < n_all && i < OTHERS_MAX; i++) {
+        if (pxi_fingerprint_counts (&others[i]))
+            others[n++] = others[i];
+    }
     qsort (others, n, sizeof *others, by_id);
     return n;
 }
@@ -46,13 +51,37 @@ static bool have_changed (const bed_t *bed, const px_peer_other *now, size_t n_n
         if (was->incarnation != is->incarnation)
             return snprintf (why, WHY_SPOILED_SIZE, "peer %s has restarted", is->name) > 0;
         if (!was->unresponsive && is->unresponsive)
-            return snprintf (why, WHY_SPOILED_SIZE, "peer %s is silent or leaves", is->name) > 0;
+            return snprintf (why, WHY_SPOILED_SIZE, "peer %s is unresponsive or leaving",
+                             is->name) > 0;
         if (was->unresponsive && !is->unresponsive)
             return snprintf (why, WHY_SPOILED_SIZE, "peer %s is back", is->name) > 0;
         i++;
         j++;
     }
     return false;
+}
+
+static bool has_new_unresponsive (const bed_t *bed, const px_peer_other *now, size_t n_now)
+{
+    for (size_t i = 0; i < n_now; i++) {
+        const px_peer_other *was =
+            bsearch (&now[i], bed->before, bed->n_before, sizeof *now, by_id);
+        if (now[i].unresponsive && !(was && was->unresponsive))
+            return true;
+    }
+    return false;
+}
+
+static size_t look_patiently (const bed_t *bed, px_peer_other *others)
+{
+    const uint64_t deadline_ns = px_deadline_ns (PATIENCE_NS);
+    size_t n = look (bed, others);
+    while (has_new_unresponsive (bed, others, n) && px_now_ns () < deadline_ns &&
+           !atomic_load (&bed->watch->stopped)) {
+        poll (NULL, 0, 10); /* there is no call that waits for this */
+        n = look (bed, others);
+    }
+    return n;
 }
 
 void bed_look (bed_t *bed)
@@ -68,8 +97,9 @@ void bed_settle (bed_t *bed)
         return;
     bed_look (bed);
     for (int i = 0; i < SETTLE_MAX && !atomic_load (&bed->watch->stopped); i++) {
-        px_peer_wait (bed->peer, (uint32_t)bed->n_before + 1, px_deadline_ns (SETTLE_NS));
-        size_t n = look (bed, now);
+        const size_t n_all = px_peer_others (bed->peer, now, OTHERS_MAX);
+        px_peer_wait (bed->peer, (uint32_t)n_all + 1, px_deadline_ns (SETTLE_NS));
+        size_t n = look_patiently (bed, now);
         bool changed = have_changed (bed, now, n, why);
         memcpy (bed->before, now, n * sizeof *now);
         bed->n_before = n;
@@ -123,7 +153,7 @@ static px_outcome wait_for (px_job *job, double cut_s, bool *cut)
 static void judge (bed_t *bed, const px_stats *was, const px_stats *is, trial_t *trial)
 {
     static px_peer_other now[OTHERS_MAX];
-    size_t n = look (bed, now);
+    size_t n = look_patiently (bed, now);
     trial->spoiled = have_changed (bed, now, n, trial->why);
     if (!trial->spoiled && is->attempts_lost > was->attempts_lost) {
         trial->spoiled = true;

@@ -16,6 +16,14 @@
 #include "tune/search.h"
 
 enum { OTHERS_MAX = 1024, RUNS_MAX = 1024, WHY_SPOILED_SIZE = 256 };
+enum {
+    EXIT_DONE = 0,
+    EXIT_FAILED = 1,
+    EXIT_USAGE = 2,
+    EXIT_NOBODY = 5,
+    EXIT_DIFFERS = 6,
+    EXIT_CANCELLED = 130
+};
 #define SECOND UINT64_C (1000000000)
 
 typedef struct settings {
@@ -25,6 +33,15 @@ typedef struct settings {
     const char *name, *profile, *budget, *objective, *json, *plot, *key, *cluster;
     bool quiet, grain, ignore_output;
 } settings_t;
+
+typedef struct budget {
+    uint32_t runs;            /* 0 = the default */
+    uint64_t half_ns, end_ns; /* of a time budget; end_ns PX_FOREVER = there is none */
+} budget_t;
+
+/* Print "peer-tune: WHAT: WHY", and return the exit code: `code`, or EXIT_USAGE. */
+int fail (int code, const char *what, const char *why);
+int complain (const char *what, const char *why);
 
 /* A whole program that is started for each run (program.c). */
 typedef struct program {
@@ -100,6 +117,7 @@ typedef struct tried {
     double makespan_s, extra_ratio, overhead_percent;
     uint64_t messages;
     bool cut;
+    bool confirms; /* it is a run of a confirmation */
 } tried_t;
 
 typedef struct story {
@@ -112,11 +130,22 @@ typedef struct story {
     pxi_tune_result result; /* of the search that is over */
     tried_t tried[RUNS_MAX];
     uint32_t n_tried, n_spoiled;
+    pxi_profile_file
+        before; /* the profile to start from; without a path and points if there is none */
+    pxi_tune_setting saved;  /* its numbers */
+    pxi_tune_setting chosen; /* the numbers that later runs get */
     pxi_profile profile;
     char profile_path[PATH_MAX];
     bool interrupted, written;
+    bool is_kept; /* `before` stays in force */
     bool differs; /* a setting has changed the program's output */
 } story_t;
+
+/* Find the branch points, search, save the profile and report. This and the next two return an exit code. */
+int search_run (story_t *story, bed_t *bed, const budget_t *budget);
+/* Decide where the profile goes, and read the one that is there already. */
+int profile_open (story_t *story, bed_t *bed);
+int profile_save (story_t *story, bed_t *bed);
 
 void report_print (const story_t *story);
 bool report_json (const story_t *story, const char *path);

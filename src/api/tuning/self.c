@@ -1,9 +1,9 @@
-/* Self-tuning: an ordinary run is one step of a search (steps.h), whose runs are kept beside the profile (history.h).
+/* Self-tuning: an ordinary run is one step of steps.h, whose state is kept beside the profile (history.h).
  *
- * The profile always has the best known numbers. If it has others than the history says, somebody has edited it or has
- * run peer-tune, and the search starts again from those.
+ * The profile has only numbers that were confirmed. If it has others than the history says, somebody has edited it or
+ * has run peer-tune, and the search starts again from those.
  *
- * A trial may lose LOSS of the run's expected time. Then the running job returns to the best number (pxi_fallback),
+ * A trial may lose a share of the run's expected time. Then the running job returns to the safe number (pxi_fallback),
  * and later jobs start with it. The whole run is still recorded for the trial, which therefore loses. */
 #include "api/tuning/state.h"
 
@@ -17,14 +17,12 @@
 
 #include "agent/agent.h"
 #include "api/tuning/history.h"
+#include "api/tuning/walk.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/number.h"
 #include "base/print.h"
 
-/* A run may take 1.25 times the best. The rest of that margin covers noise, and the delay until a job's progress is
- * looked at. */
-#define LOSS 0.12
 #define LOG(level, ...) pxi_log (pxi_agent_log (tuning->agent), level, "tune", __VA_ARGS__)
 
 typedef struct pxi_self_tuning {
@@ -39,33 +37,25 @@ typedef struct pxi_self_tuning {
 
 /* ---- numbers of the profile, and values of the search ----------------------------------------- */
 
+/* A number that equals the point's default would mean the default in a profile, so the next lower one is saved. */
 static uint32_t number_of (const self_tuning *self, uint32_t point, uint32_t value)
 {
     const uint32_t standard = self->points[point]->standard;
     if (value == self->steps.high)
         return standard;
-    return value == standard && value > 1 ? value - 1 : value; /* else it would mean the default */
+    return value == standard && value > 1 ? value - 1 : value;
 }
 
-static pxi_step_setting setting_of_profile (const self_tuning *self)
+static uint32_t value_of (const self_tuning *self, const pxi_profile_point *point)
 {
-    pxi_step_setting setting = {{0}};
-    for (uint32_t i = 0; i < self->steps.n_points; i++) {
-        const pxi_profile_point *point = self->points[i];
-        const bool is_default = point->number == point->standard;
-        setting.values[i] =
-            is_default ? self->steps.high : pxi_min (point->number, self->steps.high);
-    }
-    return setting;
+    const uint32_t high = self->steps.high;
+    return point->number == point->standard ? high : pxi_min (point->number, high);
 }
 
-static bool profile_has (const self_tuning *self, const pxi_step_setting *setting)
+/* Return the number that a job gets for a value. */
+static uint32_t job_number_of (const self_tuning *self, uint32_t point, uint32_t value)
 {
-    const pxi_step_setting stored = setting_of_profile (self);
-    bool same = true;
-    for (uint32_t i = 0; i < self->steps.n_points; i++)
-        same &= number_of (self, i, setting->values[i]) == number_of (self, i, stored.values[i]);
-    return same;
+    return value == self->steps.high ? pxi_max (value, self->points[point]->standard) : value;
 }
 
 static void add_point (self_tuning *self, pxi_profile_point *point)
@@ -75,9 +65,7 @@ static void add_point (self_tuning *self, pxi_profile_point *point)
         return;
     self->points[at] = point;
     self->history.names[at] = point->name;
-    for (uint32_t i = 0; i < self->steps.n_runs; i++)
-        self->steps.runs[i].setting.values[at] = self->steps.high;
-    self->plan.next.values[at] = self->steps.high;
+    self->steps.saved.values[at] = self->plan.next.values[at] = value_of (self, point);
     self->steps.n_points++;
 }
 
@@ -106,13 +94,9 @@ static bool read_history (const pxi_tuning *tuning, self_tuning *self)
     if (err != PX_OK)
         LOG (PX_LOG_WARNING, "%s: %s. %s", self->history.path, why,
              err == PX_ECONFIG ? "The search starts again" : "This run is not used for tuning");
-    if (err == PX_OK && self->steps.n_runs)
-        pxi_steps_plan (&self->steps, &self->plan);
-    if (err != PX_OK || !self->steps.n_runs || !profile_has (self, &self->plan.best)) {
-        const pxi_step_setting setting = setting_of_profile (self);
-        self->steps.n_runs = 0;
-        self->plan = (pxi_step_plan){.best = setting, .next = setting};
-    }
+    if (self->steps.phase == PXI_STEPS_SEARCH && !self->steps.round && !self->steps.n_runs)
+        self->file.profile.runs = 0;
+    pxi_steps_plan (&self->steps, &self->plan);
     return err == PX_OK || err == PX_ECONFIG;
 }
 
@@ -159,39 +143,51 @@ const pxi_profile_file *pxi_self_profile (const pxi_tuning *tuning)
     return tuning->self && tuning->self->file.path[0] ? &tuning->self->file : NULL;
 }
 
-bool pxi_self_trial (pxi_tuning *tuning, pxi_root *root, px_point_number *trial)
+/* Return false if the run has lost too much time already. */
+static bool set_fallback (const pxi_tuning *tuning, const self_tuning *self, pxi_root *root)
 {
-    const self_tuning *self = tuning->self;
-    if (!self || !self->records)
-        return false;
     const pxi_step_plan *plan = &self->plan;
     uint32_t at = 0;
-    while (at < self->steps.n_points && plan->next.values[at] == plan->best.values[at])
+    while (at < self->steps.n_points && plan->next.values[at] == plan->safe.values[at])
         at++;
     const double done_ns = plan->subtask_ns * (double)tuning->total.subtasks_done;
     const double lost_ns = (double)tuning->busy_ns - done_ns;
     const double expected_ns = fmax (done_ns, plan->subtask_ns * (double)plan->least_subtasks);
-    if (at == self->steps.n_points || lost_ns > LOSS * expected_ns)
+    if (at == self->steps.n_points || lost_ns > plan->loss * expected_ns)
         return false;
     /* A running job cannot return to the number 0. */
-    const uint32_t best = plan->best.values[at], standard = self->points[at]->standard;
-    const uint32_t number = best == self->steps.high ? pxi_max (best, standard) : pxi_max (best, 1);
+    const uint32_t number = pxi_max (job_number_of (self, at, plan->safe.values[at]), 1);
     root->fallback = (pxi_fallback){.point = pxi_point_id (self->points[at]->name),
-                                    .number = pxi_max (number, 1),
+                                    .number = number,
                                     .subtask_ns = plan->subtask_ns,
-                                    .allowed_ns = LOSS * expected_ns - lost_ns,
-                                    .base_ns = LOSS * done_ns - lost_ns,
-                                    .share = LOSS};
-    const uint32_t value = plan->next.values[at];
-    *trial =
-        (px_point_number){self->points[at]->name,
-                          (int32_t)(value == self->steps.high ? pxi_max (value, standard) : value)};
+                                    .allowed_ns = plan->loss * expected_ns - lost_ns,
+                                    .base_ns = plan->loss * done_ns - lost_ns,
+                                    .share = plan->loss};
     return true;
+}
+
+size_t pxi_self_trial (pxi_tuning *tuning, pxi_root *root,
+                       px_point_number trial[PXI_STEPS_POINTS_MAX])
+{
+    const self_tuning *self = tuning->self;
+    size_t n = 0;
+    if (!self || !self->records)
+        return 0;
+    const pxi_step_setting *setting =
+        set_fallback (tuning, self, root) ? &self->plan.next : &self->plan.safe;
+    tuning->has_fallen_back |= !pxi_walk_is_same (setting, &self->plan.next);
+    for (uint32_t i = 0; i < self->steps.n_points; i++) {
+        if (setting->values[i] != self->steps.saved.values[i])
+            trial[n++] = (px_point_number){self->points[i]->name,
+                                           (int32_t)job_number_of (self, i, setting->values[i])};
+    }
+    return n;
 }
 
 /* ---- after the last job ----------------------------------------------------------------------- */
 
-/* Return why the time of this run says nothing about its numbers; NULL = it does. */
+/* Return why the time of this run says nothing about its numbers; NULL = it does. On a busy host, the first job may
+ * begin before the peer knows all others, so a run also counts if it ends on the cluster of the profile. */
 static const char *find_flaw (const pxi_tuning *tuning, const self_tuning *self)
 {
     const uint64_t slots = pxi_fingerprint_slots (&tuning->cluster);
@@ -199,7 +195,10 @@ static const char *find_flaw (const pxi_tuning *tuning, const self_tuning *self)
         return "a job has failed or was not finished";
     if (!slots)
         return "there is no other peer";
-    if (tuning->n_lost || (self->file.path[0] && slots != tuning->first_slots))
+    if (tuning->n_lost)
+        return "a peer was lost";
+    if (slots != tuning->first_slots &&
+        slots != pxi_fingerprint_slots (&self->file.profile.cluster))
         return "peers have joined or left";
     return NULL;
 }
@@ -245,65 +244,123 @@ static bool create (const pxi_tuning *tuning, self_tuning *self)
     return false;
 }
 
-static void update_profile (const pxi_tuning *tuning, self_tuning *self)
+static bool has_defaults (const self_tuning *self)
+{
+    bool is_default = true;
+    for (uint32_t i = 0; i < self->steps.n_points; i++)
+        is_default &= self->points[i]->number == self->points[i]->standard;
+    return is_default;
+}
+
+/* The gain in a profile is that over the defaults. A gain over other tuned numbers leaves it as it is. */
+static void update_profile (const pxi_tuning *tuning, self_tuning *self, pxi_step_event event,
+                            const pxi_confirmation *check)
 {
     pxi_profile *profile = &self->file.profile;
-    for (uint32_t i = 0; i < self->steps.n_points; i++)
-        self->points[i]->number = number_of (self, i, self->plan.best.values[i]);
+    const bool had_defaults = has_defaults (self);
+    for (uint32_t i = 0; i < self->steps.n_points; i++) {
+        if (self->steps.saved.values[i] != value_of (self, self->points[i]))
+            self->points[i]->number = number_of (self, i, self->steps.saved.values[i]);
+        self->steps.saved.values[i] = value_of (self, self->points[i]);
+    }
     memcpy (profile->digest, tuning->digest, sizeof profile->digest);
     pxi_profile_date (profile, pxi_clock_unix_ns ());
-    profile->runs = self->steps.n_runs;
-    profile->makespan_s = self->plan.subtask_ns * (double)tuning->total.subtasks_done / 1e9;
-    profile->gain = profile->gain_low = profile->gain_high = fmax (100 * self->plan.gain, -1e6);
-}
-
-static void log_step (const pxi_tuning *tuning, const self_tuning *self)
-{
-    char best[PXI_LOG_TEXT_MAX / 2] = "";
-    pxi_printer to = {best, sizeof best, 0};
-    for (uint32_t i = 0; i < self->steps.n_points; i++) {
-        const pxi_profile_point *point = self->points[i];
-        pxi_print (&to, "%s%s = %" PRIu32 "%s", i ? ", " : "", point->name, point->number,
-                   point->number == point->standard ? " (default)" : "");
+    if (pxi_fingerprint_same (&profile->cluster, &tuning->cluster))
+        profile->cluster.hosts = tuning->cluster.hosts; /* earlier releases did not record them */
+    profile->runs = pxi_min (profile->runs + 1, PXI_PROFILE_RUNS_MAX);
+    if (pxi_walk_is_same (&self->plan.next, &self->steps.saved))
+        profile->makespan_s = (double)tuning->busy_ns / 1e9;
+    else if (event == PXI_STEP_SAVED)
+        profile->makespan_s *= 1 - check->gain;
+    if (!had_defaults && has_defaults (self))
+        profile->gain = profile->gain_low = profile->gain_high = 0;
+    if (event == PXI_STEP_SAVED && had_defaults) {
+        profile->gain = 100 * check->gain;
+        profile->gain_low = 100 * check->gain_low;
+        profile->gain_high = 100 * check->gain_high;
     }
-    LOG (PX_LOG_NOTICE, "tuning %s run %" PRIu32 ": %s, %.0f %% less time than at the start",
-         self->plan.is_over ? "has finished with" : "continues after", self->steps.n_runs, best,
-         100 * self->plan.gain);
 }
 
-/* The profile is written first. If the run is killed in between, the search starts again from the better numbers. */
+static void print_setting (const self_tuning *self, const pxi_step_setting *setting,
+                           pxi_printer *to)
+{
+    for (uint32_t i = 0; i < self->steps.n_points; i++)
+        pxi_print (to, "%s%s = %" PRIu32 "%s", i ? ", " : "", self->points[i]->name,
+                   number_of (self, i, setting->values[i]),
+                   setting->values[i] == self->steps.high ? " (default)" : "");
+}
+
+static void log_step (const pxi_tuning *tuning, const self_tuning *self, pxi_step_event event,
+                      const pxi_confirmation *check)
+{
+    char text[PXI_LOG_TEXT_MAX] = "";
+    pxi_printer to = {text, sizeof text, 0};
+    const bool is_over = event == PXI_STEP_SAVED || event == PXI_STEP_NO_GAIN;
+    pxi_print (&to, "tuning %s run %" PRIu32 ": ",
+               is_over ? "has finished with" : "continues after", self->file.profile.runs);
+    print_setting (self, &self->steps.saved, &to);
+    if (event == PXI_STEP_SAVED) {
+        pxi_print (
+            &to,
+            ", %.0f %% less time in %" PRIu32 " pairs of runs (95 %% interval: %.0f to %.0f %%)",
+            100 * check->gain, check->n_pairs, 100 * check->gain_low, 100 * check->gain_high);
+    } else if (event == PXI_STEP_NO_GAIN) {
+        pxi_print (&to, "; no other setting was confirmed to be faster");
+    } else if (event == PXI_STEP_WITHDRAWN) {
+        pxi_print (
+            &to,
+            "; a tuned number was withdrawn, because it was no faster than the default in %" PRIu32
+            " pairs of runs",
+            check->n_pairs);
+    } else if (self->steps.phase != PXI_STEPS_SEARCH) {
+        pxi_print (&to, "; comparing it with ");
+        print_setting (self, &self->steps.other, &to);
+    }
+    LOG (PX_LOG_NOTICE, "%s", text);
+}
+
+/* The profile is written first. If the run is killed in between, the search starts again from the new numbers. Runs
+ * that only watch a finished search are silent, and leave the profile alone. */
 static void record (const pxi_tuning *tuning, self_tuning *self)
 {
     char why[PX_WHY_SIZE] = "";
-    self->steps.runs[self->steps.n_runs++] =
-        (pxi_step_run){self->plan.next, tuning->busy_ns, tuning->total.subtasks_done};
-    pxi_steps_plan (&self->steps, &self->plan);
-    update_profile (tuning, self);
-    if (pxi_profile_write (self->file.path, &self->file.profile, why) != PX_OK)
+    pxi_confirmation check;
+    const pxi_step_run run = pxi_steps_run_of (
+        &self->plan, tuning->busy_ns, tuning->total.subtasks_done, tuning->has_fallen_back);
+    const pxi_step_event event = pxi_steps_record (&self->steps, &run, &check);
+    const bool is_quiet = event == PXI_STEP_NONE && self->steps.phase == PXI_STEPS_WATCH;
+    if (!is_quiet)
+        update_profile (tuning, self, event, &check);
+    if (!is_quiet && pxi_profile_write (self->file.path, &self->file.profile, why) != PX_OK)
         LOG (PX_LOG_WARNING, "cannot tune: %s", why);
-    else if (!pxi_history_append (&self->history, &self->steps))
+    else if (!pxi_history_write (&self->history, &self->steps))
         LOG (PX_LOG_WARNING, "cannot tune: %s: %s", self->history.path, strerror (errno));
-    else
-        log_step (tuning, self);
+    else if (!is_quiet)
+        log_step (tuning, self, event, &check);
 }
 
-/* A search that is over goes on only if the program has got new branch points. */
+/* New branch points start a new search. */
 static void end_step (const pxi_tuning *tuning, self_tuning *self)
 {
     pxi_profile *profile = &self->file.profile;
     const bool is_first = !self->file.path[0];
-    const char *flaw = find_flaw (tuning, self);
     if (is_first) {
         profile->cluster = tuning->cluster;
         memcpy (profile->module, tuning->module, sizeof profile->module);
         pxi_format (profile->task, sizeof profile->task, "%s.*", tuning->module);
         take_cluster (self);
     }
-    if (!add_new_points (tuning, self) && self->plan.is_over)
+    const char *flaw = find_flaw (tuning, self);
+    if (add_new_points (tuning, self)) {
+        pxi_steps_restart (&self->steps);
+        /* This may have been a trial, but a search does not trust its first run anyway. */
+        self->plan.next = self->steps.saved;
+    } else if (self->plan.is_over) {
         return;
+    }
     if (!flaw && !self->steps.n_points)
         flaw = "no loop offered subtasks to other peers";
-    if (self->steps.n_runs == PXI_STEPS_RUNS_MAX || (!flaw && is_first && !create (tuning, self)))
+    if (!flaw && is_first && !create (tuning, self))
         return;
     if (!flaw && !pxi_history_claim (&self->history))
         flaw = "another run of the program was active";

@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 
+#include "api/tuning/steps.h"
 #include "api/tuning/tuning.h"
 #include "store/profile.h"
 
@@ -36,6 +37,7 @@ struct pxi_tuning {
     /* The jobs so far. */
     char module[PX_NAME_SIZE_MAX + 1], digest[PXI_DIGEST_HEX_SIZE]; /* of the first job */
     uint64_t n_jobs, n_failed;
+    bool has_fallen_back; /* a job has returned from a trial to the safe number, or begun with it */
     uint64_t busy_ns, busy_until_ns; /* time in which any job ran, and its end */
     px_job_progress total;           /* sums of subtasks_done and the slot times */
     px_job_point points[PXI_POINTS_MAX];
@@ -47,8 +49,9 @@ struct pxi_tuning {
 void pxi_self_begin (pxi_tuning *tuning, const pxi_profile_file *chosen);
 /* Return the profile that self-tuning works on; NULL = there is none yet. */
 const pxi_profile_file *pxi_self_profile (const pxi_tuning *tuning);
-/* Return whether the next job tries another number, which is written to *trial. Sets the job's fallback. */
-bool pxi_self_trial (pxi_tuning *tuning, pxi_root *root, px_point_number *trial);
+/* Write the numbers that the next job tries in place of the profile's, and return how many. Sets the job's fallback. */
+size_t pxi_self_trial (pxi_tuning *tuning, pxi_root *root,
+                       px_point_number trial[PXI_STEPS_POINTS_MAX]);
 /* Record the run, update the profile, and free tuning->self. */
 void pxi_self_end (pxi_tuning *tuning);
 

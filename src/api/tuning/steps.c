@@ -1,207 +1,177 @@
-/* The cost of a run is the logarithm of its time per subtask, so differences are ratios, and inputs of different size
- * are comparable. The noise is estimated from repeats of a setting. It grows if the inputs differ in the size of their
- * subtasks, and a setting then needs more runs or a larger gain to win. */
+/* The phases of self-tuning. Each one starts without runs, so no run that has made a setting look good also counts as
+ * evidence for it. */
 #include "api/tuning/steps.h"
 
 #include <math.h>
-#include <string.h>
 
+#include "api/tuning/walk.h"
 #include "base/assert.h"
+#include "base/number.h"
 
-enum { FIRST_RUNS = 2, REPEATS_MAX = 3, PATIENT_RUNS = 10 };
-#define NOISE_MOST 0.25  /* beyond which the search gives up after PATIENT_RUNS */
-#define NOISE_LEAST 0.03 /* standard deviation of a run's cost that is always assumed */
-#define GAIN_LEAST 0.03  /* below which a setting is not worth a change */
-#define CERTAIN_SD 1.65  /* one-sided 95 % */
-#define CLOSE 1.2        /* ratio of two degrees of parallelism between which nothing is tried */
+enum {
+    SEARCHES_MAX = 3,                      /* in a row without a gain, if the runs are noisy */
+    PAIRS_MIN = PXI_CONFIRM_PAIRS_MIN + 1, /* unlike peer-tune, self-tuning has no budget of runs */
+    WATCH_RUNS = 8, /* with the saved setting, between two checks of a default */
+    PROBES_MAX = 2, /* runs of such a check. If none is slower, pairs decide */
+};
+/* A trial may take 1.25 times the best. The rest of that margin covers noise, and the delay until a job's progress is
+ * looked at. */
+#define TRIAL_LOSS 0.12
+/* A fallback hides what a default would lose beyond this share. A recheck has to see a loss in spite of noise. */
+#define RECHECK_LOSS 0.5
 
-typedef enum verdict { UNTRIED, UNDECIDED, BETTER, SAME, WORSE } verdict;
-
-typedef struct estimate {
-    uint32_t n;
-    double mean, squares; /* of the costs; sum of their squared deviations */
-} estimate;
-
-static bool is_same (const pxi_step_setting *a, const pxi_step_setting *b)
+static void begin (pxi_steps *steps, pxi_step_phase phase, uint32_t round)
 {
-    return memcmp (a, b, sizeof *a) == 0;
+    steps->phase = phase;
+    steps->round = round;
+    steps->n_runs = 0;
 }
 
-static double cost_of (const pxi_step_run *run)
+void pxi_steps_restart (pxi_steps *steps)
 {
-    return log ((double)run->elapsed_ns / (double)run->n_subtasks);
+    begin (steps, PXI_STEPS_SEARCH, 0);
 }
 
-/* The first run also ships the program and fills caches. It does not count if its repeat was faster. */
-static bool is_warm_up (const pxi_steps *steps, uint32_t n_runs)
+/* Find the setting that this round of WATCH measures: the saved one with the default for one point, each in turn.
+ * Return false if all points have their default. */
+static bool find_probe (const pxi_steps *steps, pxi_step_setting *probe)
 {
-    const pxi_step_run *runs = steps->runs;
-    return n_runs > 1 && is_same (&runs[0].setting, &runs[1].setting) &&
-           runs[0].n_subtasks == runs[1].n_subtasks && runs[0].elapsed_ns > runs[1].elapsed_ns;
-}
-
-/* This and the functions below use the first `n_runs` runs. */
-static estimate estimate_of (const pxi_steps *steps, uint32_t n_runs,
-                             const pxi_step_setting *setting)
-{
-    estimate found = {0};
-    for (uint32_t i = is_warm_up (steps, n_runs); i < n_runs; i++) {
-        if (!is_same (&steps->runs[i].setting, setting))
-            continue;
-        const double cost = cost_of (&steps->runs[i]), step = cost - found.mean;
-        found.mean += step / ++found.n;
-        found.squares += step * (cost - found.mean);
-    }
-    return found;
-}
-
-/* Return the pooled standard deviation. Each run adds its share of its setting's sums. */
-static double noise_of (const pxi_steps *steps, uint32_t n_runs)
-{
-    double squares = 0, freedom = 0;
-    for (uint32_t i = is_warm_up (steps, n_runs); i < n_runs; i++) {
-        const estimate of = estimate_of (steps, n_runs, &steps->runs[i].setting);
-        squares += of.squares / of.n;
-        freedom += (of.n - 1.0) / of.n;
-    }
-    return freedom > 0 ? fmax (NOISE_LEAST, sqrt (squares / freedom)) : NOISE_LEAST;
-}
-
-static verdict compare (const pxi_steps *steps, uint32_t n_runs, const pxi_step_setting *setting,
-                        const pxi_step_setting *best)
-{
-    const estimate one = estimate_of (steps, n_runs, setting),
-                   other = estimate_of (steps, n_runs, best);
-    if (!one.n || !other.n)
-        return UNTRIED;
-    const double gain = other.mean - one.mean, noise = noise_of (steps, n_runs);
-    const double doubt = CERTAIN_SD * noise * sqrt (1.0 / one.n + 1.0 / other.n);
-    if (gain > fmax (GAIN_LEAST, doubt))
-        return BETTER;
-    if (gain < -doubt)
-        return WORSE;
-    const bool may_win = gain + (noise - NOISE_LEAST) > GAIN_LEAST;
-    return may_win && one.n < REPEATS_MAX ? UNDECIDED : SAME;
-}
-
-/* Replay the search: the setting of a run replaces the best one if it has won by then. */
-static pxi_step_setting best_of (const pxi_steps *steps)
-{
-    pxi_step_setting best = steps->runs[0].setting;
-    for (uint32_t n = 2; n <= steps->n_runs; n++) {
-        if (compare (steps, n, &steps->runs[n - 1].setting, &best) == BETTER)
-            best = steps->runs[n - 1].setting;
-    }
-    return best;
-}
-
-/* The values that were tried for one branch point, with all others at their best. */
-typedef struct line {
-    uint32_t below, above; /* nearest values around the best; the best itself = none */
-    uint32_t lowest;       /* value */
-    bool has_worse_below;
-} line;
-
-static line line_of (const pxi_steps *steps, const pxi_step_setting *best, uint32_t point)
-{
-    const uint32_t value = best->values[point];
-    line found = {value, value, value, false};
-    for (uint32_t i = 0; i < steps->n_runs; i++) {
-        pxi_step_setting setting = *best;
-        const uint32_t tried = setting.values[point] = steps->runs[i].setting.values[point];
-        if (!is_same (&setting, &steps->runs[i].setting))
-            continue;
-        if (tried > value && (found.above == value || tried < found.above))
-            found.above = tried;
-        if (tried >= value)
-            continue;
-        found.below = found.below == value || tried > found.below ? tried : found.below;
-        found.lowest = tried < found.lowest ? tried : found.lowest;
-        found.has_worse_below |= compare (steps, steps->n_runs, &setting, best) == WORSE;
-    }
-    return found;
-}
-
-/* Return the ratio of the parallelism of two values; 0 if no value lies between them. */
-static double gap_of (const pxi_steps *steps, uint32_t low, uint32_t high)
-{
-    return high - low < 2 ? 0 : (double)(steps->slots_here + high) / (steps->slots_here + low);
-}
-
-static uint32_t middle_of (const pxi_steps *steps, uint32_t low, uint32_t high)
-{
-    const double here = steps->slots_here;
-    const double middle = round (sqrt ((here + low) * (here + high)) - here);
-    return (uint32_t)fmin (fmax (middle, low + 1), high - 1);
-}
-
-/* Return the next value to try; the best value if there is none. Halving goes on while the time stays the same, because
- * an overloaded bottleneck often recovers only well below its load. A job cannot fall back from the number 0, which is
- * therefore tried only if the remote workers are at most a seventh of all. */
-static uint32_t next_value (const pxi_steps *steps, const pxi_step_setting *best, uint32_t point)
-{
-    const uint32_t value = best->values[point], here = steps->slots_here;
-    const line tried = line_of (steps, best, point);
-    const uint32_t least = 6 * (uint64_t)value <= here ? 0 : 1, half = (here + tried.lowest) / 2;
-    if (!tried.has_worse_below && tried.lowest > least)
-        return half > here + least ? half - here : least;
-    if (tried.above == value && value < steps->high)
-        return (uint32_t)fmin (steps->high, 2.0 * value + here);
-    const double down = gap_of (steps, tried.below, value), up = gap_of (steps, value, tried.above);
-    if (fmax (down, up) <= CLOSE)
-        return value;
-    return down > up ? middle_of (steps, tried.below, value)
-                     : middle_of (steps, value, tried.above);
-}
-
-/* Return the only point in which two settings differ; n_points if there is none, or several. */
-static uint32_t difference_of (const pxi_steps *steps, const pxi_step_setting *a,
-                               const pxi_step_setting *b)
-{
-    uint32_t point = 0, n = 0;
+    uint32_t tuned[PXI_STEPS_POINTS_MAX], n = 0;
     for (uint32_t i = 0; i < steps->n_points; i++) {
-        point = a->values[i] != b->values[i] ? i : point;
-        n += a->values[i] != b->values[i];
+        if (steps->saved.values[i] != steps->high)
+            tuned[n++] = i;
     }
-    return n == 1 ? point : steps->n_points;
-}
-
-/* Return false if the search is over. It stays with the point that was varied last. A gain at one point reopens the
- * others, whose effect it may have hidden. */
-static bool find_next (const pxi_steps *steps, const pxi_step_setting *best, pxi_step_setting *next)
-{
-    *next = *best;
-    if (steps->n_runs < FIRST_RUNS || steps->n_runs == PXI_STEPS_RUNS_MAX)
-        return steps->n_runs < FIRST_RUNS;
-    if (steps->n_runs >= PATIENT_RUNS && noise_of (steps, steps->n_runs) > NOISE_MOST)
-        return false;
-    const pxi_step_setting *last = &steps->runs[steps->n_runs - 1].setting;
-    if (difference_of (steps, last, best) < steps->n_points &&
-        compare (steps, steps->n_runs, last, best) == UNDECIDED) {
-        *next = *last;
-        return true;
-    }
-    uint32_t first = steps->n_points;
-    for (uint32_t i = steps->n_runs; i > 0 && first == steps->n_points; i--)
-        first = difference_of (steps, &steps->runs[i - 1].setting, best);
-    for (uint32_t i = 0; i < steps->n_points && is_same (next, best); i++) {
-        const uint32_t point = (first + i) % steps->n_points;
-        next->values[point] = next_value (steps, best, point);
-    }
-    return !is_same (next, best);
+    *probe = steps->saved;
+    if (n)
+        probe->values[tuned[steps->round % n]] = steps->high;
+    return n > 0;
 }
 
 void pxi_steps_plan (const pxi_steps *steps, pxi_step_plan *plan)
 {
-    PXI_ASSERT (steps->n_runs >= 1 && steps->n_runs <= PXI_STEPS_RUNS_MAX);
-    PXI_ASSERT (steps->n_points <= PXI_STEPS_POINTS_MAX);
-    *plan = (pxi_step_plan){.best = best_of (steps), .least_subtasks = UINT64_MAX};
-    const double cost = estimate_of (steps, steps->n_runs, &plan->best).mean;
-    plan->subtask_ns = exp (cost);
-    plan->gain = 1 - exp (cost - estimate_of (steps, steps->n_runs, &steps->runs[0].setting).mean);
-    for (uint32_t i = 0; i < steps->n_runs; i++) {
-        if (steps->runs[i].n_subtasks < plan->least_subtasks)
-            plan->least_subtasks = steps->runs[i].n_subtasks;
+    pxi_step_setting probe;
+    *plan = (pxi_step_plan){.next = steps->saved,
+                            .safe = steps->saved,
+                            .loss = steps->phase == PXI_STEPS_RECHECK ? RECHECK_LOSS : TRIAL_LOSS,
+                            .least_subtasks = UINT64_MAX};
+    if (steps->phase == PXI_STEPS_SEARCH) {
+        pxi_walk_next (steps, &plan->safe, &plan->next);
+    } else if (steps->phase == PXI_STEPS_WATCH) {
+        plan->is_over = !find_probe (steps, &probe);
+        if (steps->n_runs >= WATCH_RUNS)
+            plan->next = probe;
+    } else if (pxi_confirm_is_other (steps->n_runs)) {
+        plan->next = steps->other;
     }
-    plan->is_over = !find_next (steps, &plan->best, &plan->next);
+    if (steps->n_runs)
+        plan->subtask_ns = exp (pxi_walk_mean (steps, &plan->safe));
+    for (uint32_t i = 0; i < steps->n_runs; i++)
+        plan->least_subtasks = pxi_min (plan->least_subtasks, steps->runs[i].n_subtasks);
+}
+
+/* ---- the end of a run ------------------------------------------------------------------------- */
+
+pxi_step_run pxi_steps_run_of (const pxi_step_plan *plan, uint64_t elapsed_ns, uint64_t n_subtasks,
+                               bool has_fallen_back)
+{
+    const double least_ns = fmin ((1 + plan->loss) * plan->subtask_ns * (double)n_subtasks, 0x1p62);
+    return (pxi_step_run){
+        plan->next, pxi_max (elapsed_ns, has_fallen_back ? (uint64_t)least_ns : 0), n_subtasks};
+}
+
+static pxi_step_event give_up (pxi_steps *steps, bool is_noisy)
+{
+    const bool repeats = is_noisy && steps->round + 1 < SEARCHES_MAX;
+    begin (steps, repeats ? PXI_STEPS_SEARCH : PXI_STEPS_WATCH, repeats ? steps->round + 1 : 0);
+    return repeats ? PXI_STEP_NONE : PXI_STEP_NO_GAIN;
+}
+
+static pxi_step_event after_search (pxi_steps *steps)
+{
+    pxi_step_setting next;
+    if (pxi_walk_next (steps, &steps->other, &next))
+        return PXI_STEP_NONE;
+    if (pxi_walk_is_same (&steps->other, &steps->saved))
+        return give_up (steps, pxi_walk_is_noisy (steps));
+    begin (steps, PXI_STEPS_CONFIRM, steps->round);
+    return PXI_STEP_NONE;
+}
+
+static pxi_confirmation judge_pairs (const pxi_steps *steps)
+{
+    double costs[PXI_STEPS_RUNS_MAX];
+    for (uint32_t i = 0; i < steps->n_runs; i++)
+        costs[i] = pxi_walk_cost (&steps->runs[i]);
+    return pxi_confirm (costs, steps->n_runs, steps->phase == PXI_STEPS_RECHECK);
+}
+
+/* A winner that is not confirmed shows that noise has misled the search. Each further search is another chance of a
+ * false gain, so the interval of its winner must also exclude half of the gain. */
+static pxi_step_event after_confirm (pxi_steps *steps, const pxi_confirmation *check)
+{
+    const bool is_confirmed = check->verdict == PXI_CONFIRM_GAIN && check->n_pairs >= PAIRS_MIN &&
+                              (!steps->round || check->gain_low > check->gain / 2);
+    const bool is_over =
+        check->verdict == PXI_CONFIRM_NO_GAIN || check->n_pairs == PXI_CONFIRM_PAIRS_MAX;
+    if (!is_confirmed)
+        return is_over ? give_up (steps, true) : PXI_STEP_NONE;
+    steps->saved = steps->other;
+    begin (steps, PXI_STEPS_WATCH, 0);
+    return PXI_STEP_SAVED;
+}
+
+static void after_watch (pxi_steps *steps, const pxi_step_run *run)
+{
+    if (steps->n_runs <= WATCH_RUNS)
+        return;
+    if (pxi_walk_cost (run) > pxi_walk_mean (steps, &steps->saved) + PXI_CONFIRM_GAIN_MIN) {
+        begin (steps, PXI_STEPS_WATCH, steps->round + 1);
+    } else if (steps->n_runs >= WATCH_RUNS + PROBES_MAX) {
+        find_probe (steps, &steps->other);
+        begin (steps, PXI_STEPS_RECHECK, steps->round);
+    }
+}
+
+/* The program or the cluster has changed if a number no longer pays, so another number may pay now. */
+static pxi_step_event after_recheck (pxi_steps *steps, pxi_confirm_verdict verdict)
+{
+    if (verdict == PXI_CONFIRM_NO_GAIN) {
+        steps->saved = steps->other;
+        pxi_steps_restart (steps);
+        return PXI_STEP_WITHDRAWN;
+    }
+    if (verdict != PXI_CONFIRM_OPEN)
+        begin (steps, PXI_STEPS_WATCH, steps->round + 1);
+    return PXI_STEP_NONE;
+}
+
+pxi_step_event pxi_steps_record (pxi_steps *steps, const pxi_step_run *run,
+                                 pxi_confirmation *confirmation)
+{
+    PXI_ASSERT (steps->n_runs < PXI_STEPS_RUNS_MAX);
+    PXI_ASSERT (steps->n_points <= PXI_STEPS_POINTS_MAX);
+    steps->runs[steps->n_runs++] = *run;
+    *confirmation = (pxi_confirmation){.verdict = PXI_CONFIRM_OPEN};
+    if (steps->phase == PXI_STEPS_SEARCH)
+        return after_search (steps);
+    if (steps->phase == PXI_STEPS_WATCH) {
+        after_watch (steps, run);
+        return PXI_STEP_NONE;
+    }
+    *confirmation = judge_pairs (steps);
+    return steps->phase == PXI_STEPS_CONFIRM ? after_confirm (steps, confirmation)
+                                             : after_recheck (steps, confirmation->verdict);
+}
+
+bool pxi_steps_are_valid (const pxi_steps *steps)
+{
+    if (steps->phase == PXI_STEPS_SEARCH)
+        return steps->n_runs < PXI_STEPS_RUNS_MAX;
+    const bool watches = steps->phase == PXI_STEPS_WATCH;
+    for (uint32_t i = 0; i < (watches ? pxi_min (steps->n_runs, WATCH_RUNS) : steps->n_runs); i++) {
+        const bool is_other = !watches && pxi_confirm_is_other (i);
+        if (!pxi_walk_is_same (&steps->runs[i].setting, is_other ? &steps->other : &steps->saved))
+            return false;
+    }
+    return steps->n_runs < (watches ? WATCH_RUNS + PROBES_MAX : 2 * PXI_CONFIRM_PAIRS_MAX);
 }

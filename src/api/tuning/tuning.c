@@ -170,13 +170,14 @@ static px_err add_jobs_profile (pxi_tuning *tuning, pxi_agent *agent, const pxi_
 static void add_peers_profile (pxi_tuning *tuning, pxi_root *root, px_job_options *options,
                                pxi_tuned_numbers *storage)
 {
-    px_point_number trial;
+    px_point_number trial[PXI_STEPS_POINTS_MAX];
     const pxi_profile_wanted wanted = wanted_for (tuning, root);
     const pxi_profile_file *file = pxi_self_profile (tuning);
     if (!file)
         file = pxi_profiles_choose (&tuning->profiles, &wanted, NULL, NULL);
-    if (!options->fixed_numbers && pxi_self_trial (tuning, root, &trial))
-        add_number (tuning, options, storage, trial, false, PXI_SOURCE_TRIAL);
+    const size_t n = options->fixed_numbers ? 0 : pxi_self_trial (tuning, root, trial);
+    for (size_t i = 0; i < n; i++)
+        add_number (tuning, options, storage, trial[i], false, PXI_SOURCE_TRIAL);
     if (file) {
         add_profile (tuning, options, storage, &file->profile);
         tuning->used = file;
@@ -248,6 +249,7 @@ static void count_job (pxi_tuning *tuning, const pxi_root *root)
     const uint64_t began_ns = pxi_max (root->started_ns, tuning->busy_until_ns);
     tuning->busy_ns += pxi_above (root->done_ns, began_ns);
     tuning->busy_until_ns = pxi_max (tuning->busy_until_ns, root->done_ns);
+    tuning->has_fallen_back |= root->fallback.number && !root->fallback.point;
     tuning->total.subtasks_done += root->progress.subtasks_done;
     tuning->total.work_ns += root->progress.work_ns;
     tuning->total.scheduling_ns += root->progress.scheduling_ns;

@@ -1,7 +1,7 @@
 /* Tuning at a submitting peer: which branch numbers its jobs get, and what they have measured.
  *
  * A number comes from the job's options, else from peer-tune if that has started the process (channel.h), else from a
- * profile, of which self-tuning may vary one number (self.c). All functions take NULL for a peer that has no tuning.
+ * profile, of which self-tuning may vary some numbers (self.c). All functions take NULL for a peer that has no tuning.
  * Any thread of the application. */
 #ifndef PXI_API_TUNING_TUNING_H
 #define PXI_API_TUNING_TUNING_H

@@ -85,7 +85,8 @@ def profiles(scratch):
     yield (told['n_runs'] <= 5 and told['points'][0]['name'] == POINT and told['points'][0]['high'] == 2,
            str(told)), 'finds the branch point and keeps to its budget'
     yield ([run['numbers'][POINT] for run in told['runs']][0] == 2, str(told['runs'])), 'begins with the default'
-    yield (told['numbers'][POINT] in (0, 1, 2), str(told)), 'chooses among what it tried'
+    yield (told['numbers'][POINT] == 2 and 'The defaults were saved' in done.stderr, done.stderr), \
+        'saves the default, since five runs confirm nothing'
     yield ((scratch / 'plots' / f'{POINT}.svg').exists(), ''), 'draws a chart'
     files = list(directory.iterdir())
     yield (len(files) == 1 and str(files[0]) == told['profile'], str(files)), 'leaves one profile'
@@ -140,7 +141,7 @@ def interrupted(scratch):
     told = json.loads((scratch / 'kept.json').read_text())
     yield (told['interrupted'] and told['n_runs'] >= 2, str(told)), 'what was found so far is told'
     better = told['verdict'] == 'better'
-    yield ((scratch / 'kept.zpl').exists() == better, str(told)), 'and kept where it is better'
+    yield ((scratch / 'kept.zpl').exists() == better, str(told)), 'and kept only if it was confirmed'
 
 
 def grained(scratch):
@@ -198,6 +199,19 @@ def disturbed(scratch):
             yield (told['n_spoiled'] >= 1 and told['n_runs'] >= 2, str(told)), 'which is run again'
 
 
+def beside_another_job(scratch):
+    with Peerd(BUILD, scratch, 'd', slots=2, modules=('examples/bogosity.so',)) as peer:
+        job = harness.start(BUILD / 'tools/peer-tune', '--join', peer.address, '--slots', 1, '--profile',
+                            scratch / 'l.zpl', '--budget', 5, MODULE, 'tree', '--width 9 --depth 1 --sleep 100',
+                            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        said = read_until(job, 'run 1 of')
+        other = run('peer-run', '--join', peer.address, '--name', 'other', '--slots', 1, '--no-profile', MODULE,
+                    'tree', '--width 9 --depth 1 --sleep 200')
+        said += job.communicate(timeout=TIMEOUT_S)[1]
+        yield (job.returncode == other.returncode == 0 and 'peer other' not in said, said), \
+            'another job on the cluster is load, and discards no run'
+
+
 def coming_and_going(scratch):
     """One search, through a peer that joins, one that stands still until it is missed, and one that leaves."""
     with contextlib.ExitStack() as stack:
@@ -208,7 +222,7 @@ def coming_and_going(scratch):
         second = peer('f', '--join', first.address)
         third = peer('g', '--join', first.address)
         job = harness.start(BUILD / 'tools/peer-tune', '--join', first.address, '--slots', 1, '--profile',
-                            scratch / 'e.zpl', '--json', scratch / 'e.json', '--budget', 12, MODULE, 'tree',
+                            scratch / 'e.zpl', '--json', scratch / 'e.json', '--budget', 20, MODULE, 'tree',
                             '--width 16 --depth 1 --sleep 150', stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         said = read_until(job, 'run 1 of')
         peer('h', '--join', first.address)
@@ -230,7 +244,7 @@ def main():
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
         for part in (wrong_inputs(scratch), profiles(scratch), interrupted(scratch), grained(scratch),
-                     adapting(scratch), disturbed(scratch), coming_and_going(scratch)):
+                     adapting(scratch), disturbed(scratch), beside_another_job(scratch), coming_and_going(scratch)):
             tap.run((good, what, detail) for (good, detail), what in part)
         left = [name for name in os.listdir(scratch) if name.startswith('peerexec-') or name.endswith('.new')]
     tap.check(not left, 'no file is left behind', left)

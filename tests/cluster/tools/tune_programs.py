@@ -6,6 +6,7 @@ The quality of the choices is tested on models (tests/tune, tests/unit/api_steps
 import json
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -103,7 +104,7 @@ def whole_program(user):
 
 def changing_output(user):
     """A trial that is cut off for being slow has no output to compare, so the budget allows for several."""
-    done = user.tune('--grain', '--', PROGRAM, 'grain', budget=12)
+    done = user.tune('--grain', '--', PROGRAM, 'grain', budget=24)
     yield done.returncode == 6 and "only the default prints 'grain 32'" in done.stderr and not user.files(), \
         'output that depends on a number ends the search', done
     done = user.tune('--grain', '--ignore-output', '--', PROGRAM, 'grain')
@@ -134,15 +135,15 @@ def self_tuning(user):
     said = user.run(PROGRAM, *LOCAL, '--px-tune').stderr + waiting.communicate('')[1]
     yield said.count('another run of the program') == 2 and (profile.read_text(), history.read_text()) == before, \
         'nor do concurrent runs', said
-    said = ''
-    while 'has finished' not in said and said.count('\n') < 64:
-        said += user.run(PROGRAM, *LOCAL, '--px-tune', 'exit').stderr or '\n'
+    said = ''.join(user.run(PROGRAM, *LOCAL, '--px-tune', 'exit').stderr for _ in range(3))
     runs = [json.loads(line) for line in history.read_text().splitlines()[1:]]
-    yield 'has finished' in said and {name for run in runs for name in run['numbers']} == {'square', 'cube'}, \
-        'the search tries each loop, and stops by itself', said
+    yield runs[-1]['numbers'] and profile.read_text().count('number = 64') == 2, \
+        'a trial is recorded, and does not change the profile', said
+    history.write_text(json.dumps({'format': 2, 'phase': 'watch', 'round': 0, 'saved': {}, 'other': {}}))
     before = profile.read_text(), history.read_text()
     done = user.run(PROGRAM, *LOCAL, '--px-tune')
-    yield not done.stderr and (profile.read_text(), history.read_text()) == before, 'and writes nothing more', done
+    yield not done.stderr and (profile.read_text(), history.read_text()) == before, \
+        'a search that has ended with the defaults writes nothing more', done
     set_number(profile, 'cube', 0)
     done = user.run(PROGRAM, *LOCAL, '--px-tune')
     yield re.search('after run 1: .*cube = 0', done.stderr), 'an edited profile starts a new search', done
@@ -159,10 +160,55 @@ def fallback(user):
     scan = BUILD / 'examples/scan', 80, '--px-local', 3, '--px-slots', 1, '--px-tune', '--px-report'
     user.run(*scan)
     history, = user.files('*.runs')
-    history.write_text('{"format":1}\n' + 2 * '{"elapsed_ns":1000,"subtasks":81,"numbers":{}}\n')
+    history.write_text('{"format":1}\n' + 3 * '{"elapsed_ns":1000,"subtasks":81,"numbers":{}}\n')
     done = user.run(*scan)
     yield 'branch number 1, tried in this run' in done.stderr and 'then 64' in done.stderr, \
         'a slow trial returns to the best number while its job runs', done
+
+
+def write_history(path, phase, saved, other, seconds):
+    """Write the first runs of a confirmation. `seconds` has the times of the saved and the other setting."""
+    order = [bin(run).count('1') % 2 for run in range(11)]
+    runs = [{'elapsed_ns': int(seconds[at] * 1e9), 'subtasks': 1, 'numbers': (saved, other)[at]} for at in order]
+    head = {'format': 2, 'phase': phase, 'round': 0, 'saved': saved, 'other': other}
+    path.write_text(''.join(json.dumps(line) + '\n' for line in (head, *runs)))
+
+
+def confirmation(user):
+    """Five pairs agree, so the sixth is trimmed, however long its real run takes."""
+    user.run(PROGRAM, *LOCAL, '--px-tune')
+    (profile,), (history,) = user.files(), user.files('*.runs')
+    write_history(history, 'confirm', {}, {'cube': 1}, (20, 20))
+    done = user.run(PROGRAM, *LOCAL, '--px-tune')
+    yield 'cube = 64 (default)' in done.stderr and 'number = 1' not in profile.read_text(), \
+        'a winner that the pairs refute is not saved', done
+    write_history(history, 'confirm', {}, {'cube': 1}, (20, 10))
+    done = user.run(PROGRAM, *LOCAL, '--px-tune')
+    yield 'cube = 1, 50 % less time in 6 pairs' in done.stderr and 'number = 1' in profile.read_text(), \
+        'a confirmed one is saved', done
+    before = profile.read_text()
+    done = user.run(PROGRAM, *LOCAL, '--px-tune')
+    yield not done.stderr and profile.read_text() == before and history.read_text().count('elapsed_ns') == 1, \
+        'later runs are measured silently', done
+    done = user.tune('--json', '-', '--', PROGRAM, *LOCAL, budget=4)
+    summary = json.loads(done.stdout)
+    yield profile.read_text() == before and 'profile is unchanged' in done.stderr and summary['profile_kept'] and \
+        summary['numbers']['cube'] == 1, 'peer-tune keeps a profile if it cannot confirm a gain', done
+    write_history(history, 'recheck', {'cube': 1}, {}, (20, 10))
+    done = user.run(PROGRAM, *LOCAL, '--px-tune')
+    yield 'was withdrawn' in done.stderr and 'number = 1' not in profile.read_text(), \
+        'a number that has stopped paying is withdrawn', done
+
+
+def released_files(user):
+    """Release 0.4.0 wrote this profile and its history, under another name than today's. The speed is changed to one
+    that load may cause."""
+    shutil.copytree(pathlib.Path(__file__).parents[2] / 'compat/stored/self-tuning-1', user.home / 'peerexec/profiles')
+    profile, = user.files()
+    profile.write_text(profile.read_text().replace('speed = 100', 'speed = 7'))
+    done = user.run(BUILD / 'examples/scan', 40, '--px-local', 3, '--px-slots', 4, '--px-tune', '--px-report')
+    yield f'profile {profile}' in done.stderr and user.files() == [profile], 'a profile of 0.4.0 is found', done
+    yield 'run 9: file = 1' in done.stderr and '# hosts = ' in profile.read_text(), 'and its search continues', done
 
 
 def by_cluster_file(user):
@@ -185,7 +231,7 @@ def main():
     tap = harness.Tap()
     with tempfile.TemporaryDirectory() as scratch:
         tap.run(*(part(User(scratch)) for part in (mistakes, whole_program, changing_output, embedded, self_tuning,
-                                                   fallback, by_cluster_file)))
+                                                   fallback, confirmation, released_files, by_cluster_file)))
     return tap.end()
 
 

@@ -1,0 +1,283 @@
+/* The runs of peer-tune. A first run finds the branch points: those that offer subtasks to other peers. Then src/tune
+ * decides what to run. */
+#include <inttypes.h>
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/number.h"
+#include "cli/output.h"
+#include "tune.h"
+
+enum { SCOUTS_MAX = 4, GRAIN_FACTOR = 16, GUESS_FACTOR = 4 };
+
+/* ---- progress messages ------------------------------------------------------------------------ */
+
+static void say_setting (const story_t *story, const pxi_tune_setting *setting, char *text,
+                         size_t size)
+{
+    size_t at = 0;
+    text[0] = 0;
+    for (uint32_t i = 0; i < story->n_points && at < size; i++)
+        at += (size_t)snprintf (text + at, size - at, "%s%s=%" PRIu32, i ? " " : "",
+                                story->points[i].point, setting->values[i]);
+}
+
+static void say_progress (const story_t *story, const pxi_tune_setting *setting)
+{
+    static const char *const stages[] = {"exploring", "searching", "confirming", "done"};
+    char now[512], best[512] = "";
+    pxi_tune_result result;
+    pxi_tune_belief belief;
+    if (story->settings->quiet)
+        return;
+    pxi_tune_read (story->tune, &result);
+    pxi_tune_believe (story->tune, &result.best, &belief);
+    say_setting (story, setting, now, sizeof now);
+    say_setting (story, &result.best, best, sizeof best);
+    bool terminal = isatty (STDERR_FILENO);
+    fprintf (stderr, "%srun %" PRIu32 " of at most %" PRIu32 " (%s): %s",
+             terminal ? "\r\033[K" : "", result.n_runs + 1, result.runs_max, stages[result.stage],
+             now);
+    if (result.stage == PXI_TUNE_CHECK)
+        fprintf (stderr, "; pair %" PRIu32 " of the default and %s", result.check.n_pairs + 1,
+                 best);
+    else if (result.n_runs)
+        fprintf (stderr, "; best so far %s %.4f s", best, belief.score_s);
+    fputs (terminal ? "" : "\n", stderr);
+    fflush (stderr);
+}
+
+static void say_spoiled (const story_t *story, const char *why)
+{
+    if (!story->settings->quiet)
+        fprintf (stderr, "%speer-tune: this run does not count: %s\n",
+                 isatty (STDERR_FILENO) ? "\r\033[K" : "", why);
+}
+
+/* ---- the program's branch points -------------------------------------------------------------- */
+
+/* The run that finds them also loads what has to be loaded, so its time is not used. */
+static int scout (story_t *story, bed_t *bed, trial_t *trial)
+{
+    for (int i = 0; i < SCOUTS_MAX; i++) {
+        bed_run (bed, NULL, 0, 0, true, trial);
+        if (trial->code != PX_OK && !trial->stopped) {
+            if (!trial->work_ns && trial->code != PX_EFAILED)
+                complain (bed_name (bed),
+                          *trial->refused ? trial->refused : px_err_text (trial->code));
+            return trial->code == PX_ENOTASK || trial->code == PX_ENOMODULE ||
+                           trial->code == PX_EINVAL
+                       ? EXIT_USAGE
+                   : trial->code == PX_ENOBODY ? EXIT_NOBODY
+                                               : EXIT_FAILED;
+        }
+        if (!trial->spoiled || trial->stopped)
+            return trial->stopped ? EXIT_CANCELLED : EXIT_DONE;
+        say_spoiled (story, trial->why);
+        story->n_spoiled++;
+        bed_settle (bed);
+    }
+    return fail (EXIT_FAILED, bed_name (bed),
+                 "peers keep joining or leaving, so nothing can be measured. Try again when the "
+                 "cluster is stable");
+}
+
+/* The best number of workers where one worker more saves W / b^2 and costs about a round trip: sqrt (W / o). */
+static uint32_t guess_of (const bed_t *bed, const trial_t *trial, uint32_t high)
+{
+    double overhead_ns = fmax ((double)bed_rtt_ns (bed), 50000);
+    double guess = sqrt ((double)trial->work_ns / overhead_ns);
+    return guess < high ? (uint32_t)guess : high / 2;
+}
+
+/* Within a factor of 16 of what the program does by itself: tasks of a chunk more than that are too few, or so many
+ * that what is between them counts. */
+static pxi_tune_point range_of_grain (uint32_t standard, const pxi_profile_point *known)
+{
+    uint32_t low = standard > GRAIN_FACTOR ? standard / GRAIN_FACTOR : 1;
+    uint32_t high =
+        standard < PX_TUNABLE_MAX / GRAIN_FACTOR ? standard * GRAIN_FACTOR : PX_TUNABLE_MAX;
+    return (pxi_tune_point){low, high, standard, known ? known->number : standard / GUESS_FACTOR};
+}
+
+/* Take the points that the program does not fix by itself. */
+static void take_points (story_t *story, const bed_t *bed, const trial_t *trial)
+{
+    uint32_t high = bed_workers (bed);
+    for (size_t i = 0; i < trial->n_points && story->n_points < PXI_TUNE_POINTS_MAX; i++) {
+        const px_job_point *point = &trial->points[i];
+        const pxi_profile_point *known =
+            pxi_profile_point_of (&story->before.profile, point->point);
+        known = known && known->number != known->standard ? known : NULL;
+        uint32_t number = (uint32_t)point->number;
+        /* In a program, the default may rise. */
+        uint32_t standard =
+            bed->program && point->most > point->number ? (uint32_t)point->most : number;
+        if (point->fixed || (point->tunable ? !story->settings->grain : !high))
+            continue;
+        story->points[story->n_points] = *point;
+        pxi_tune_point *range = &story->config.points[story->n_points];
+        *range = point->tunable ? range_of_grain (number, known)
+                                : (pxi_tune_point){.high = high,
+                                                   .standard = standard < high ? standard : high,
+                                                   .guess = known ? known->number
+                                                                  : guess_of (bed, trial, high)};
+        story->saved.values[story->n_points++] = !known ? range->standard
+                                                 : point->tunable
+                                                     ? known->number
+                                                     : (uint32_t)pxi_min (known->number, high);
+    }
+    story->config.saved = &story->saved;
+    story->config.n_points = story->n_points;
+}
+
+static int nothing_to_tune (const bed_t *bed, const trial_t *trial)
+{
+    bool has_branches = false, has_grain = false;
+    for (size_t i = 0; i < trial->n_points; i++) {
+        has_grain |= trial->points[i].tunable != 0;
+        has_branches |= !trial->points[i].tunable;
+    }
+    output_tell ("peer-tune: %s: %s%s\n", bed_name (bed),
+                 has_branches
+                     ? "the program itself fixes the number of every branch point that it uses"
+                     : "no branch point offers anything to other peers: this peer alone is enough",
+                 has_grain ? "; its grain can be varied with --grain" : "");
+    return EXIT_DONE;
+}
+
+/* ---- the search ------------------------------------------------------------------------------- */
+
+static void try_setting (story_t *story, bed_t *bed, const pxi_tune_setting *setting, double cut_s)
+{
+    static trial_t trial;
+    px_point_number numbers[PXI_TUNE_POINTS_MAX];
+    size_t n = 0;
+    /* A program runs as it will with the profile, where a default is not set. */
+    for (uint32_t i = 0; i < story->n_points; i++) {
+        if (!bed->program || setting->values[i] != story->config.points[i].standard)
+            numbers[n++] = (px_point_number){story->points[i].point, (int32_t)setting->values[i]};
+    }
+    bed_run (bed, numbers, n, cut_s, false, &trial);
+    if (trial.stopped)
+        return;
+    if (trial.differs) {
+        char text[512];
+        say_setting (story, setting, text, sizeof text);
+        output_tell ("%speer-tune: %s: the output changes with %s: %s\n",
+                     isatty (STDERR_FILENO) ? "\n" : "", bed_name (bed), text, trial.why);
+        output_tell ("peer-tune: no profile was written. If this difference is harmless, such as a "
+                     "measured time, add --ignore-output\n");
+        story->differs = true;
+        return;
+    }
+    if (trial.spoiled) {
+        say_spoiled (story, trial.why);
+        story->n_spoiled++;
+        pxi_tune_spoil (story->tune);
+        bed_settle (bed);
+        return;
+    }
+    pxi_tune_result result;
+    pxi_tune_read (story->tune, &result);
+    if (story->n_tried < RUNS_MAX)
+        story->tried[story->n_tried++] = (tried_t){*setting,
+                                                   trial.makespan_s,
+                                                   trial.extra_ratio,
+                                                   trial.overhead_percent,
+                                                   trial.messages,
+                                                   trial.cut,
+                                                   result.stage == PXI_TUNE_CHECK};
+    pxi_tune_tell (story->tune, &(pxi_tune_sample){trial.cut ? cut_s : trial.makespan_s,
+                                                   trial.extra_ratio, trial.cut});
+}
+
+/* A time budget leaves half of the time for the confirmation, and at least what its fewest runs will take. */
+static bool is_time_to_confirm (const story_t *story, const budget_t *budget)
+{
+    const uint32_t n_runs = story->n_tried;
+    const uint64_t now_ns = px_now_ns ();
+    double total_s = 0;
+    if (budget->end_ns == PX_FOREVER || n_runs <= PXI_TUNE_RUNS_MIN - 2 * PXI_CONFIRM_PAIRS_MIN)
+        return false;
+    for (uint32_t i = 0; i < n_runs; i++)
+        total_s += story->tried[i].makespan_s;
+    const double needed_s = (2 * PXI_CONFIRM_PAIRS_MIN + 1) * total_s / n_runs;
+    return now_ns >= budget->half_ns || now_ns + (uint64_t)(needed_s * SECOND) >= budget->end_ns;
+}
+
+static void search (story_t *story, bed_t *bed, const budget_t *budget)
+{
+    pxi_tune_setting setting;
+    double cut_s;
+    while (!atomic_load (&bed->watch->stopped) && !story->differs &&
+           px_now_ns () < budget->end_ns) {
+        if (is_time_to_confirm (story, budget))
+            pxi_tune_conclude (story->tune);
+        if (!pxi_tune_ask (story->tune, &setting, &cut_s))
+            break;
+        say_progress (story, &setting);
+        try_setting (story, bed, &setting, cut_s);
+    }
+    pxi_tune_end (story->tune);
+    pxi_tune_read (story->tune, &story->result);
+    story->interrupted = atomic_load (&bed->watch->stopped);
+    if (!story->settings->quiet && isatty (STDERR_FILENO))
+        fputs ("\r\033[K", stderr);
+}
+
+static int finish (story_t *story, bed_t *bed)
+{
+    const settings_t *settings = story->settings;
+    int code = profile_save (story, bed);
+    if (!settings->quiet)
+        report_print (story);
+    if (settings->json && !report_json (story, settings->json))
+        code = EXIT_USAGE;
+    if (settings->plot && !report_plot (story, settings->plot))
+        code = EXIT_USAGE;
+    return code == EXIT_DONE && story->interrupted ? EXIT_CANCELLED : code;
+}
+
+/* Only its first run tells which module and cluster a program has. */
+static int identify_program (story_t *story, bed_t *bed)
+{
+    const program_t *program = bed->program;
+    memcpy (story->profile.module, program->module, sizeof program->module);
+    memcpy (story->profile.digest, program->digest, sizeof program->digest);
+    snprintf (story->profile.task, sizeof story->profile.task, "%s.*", program->module);
+    snprintf (bed->task, sizeof bed->task, "%s.*", program->module);
+    if (bed_workers (bed) || story->settings->grain)
+        return EXIT_DONE;
+    return fail (
+        EXIT_NOBODY, bed_name (bed),
+        "it ran without other peers, so there is nothing to tune. Start a cluster, or give "
+        "--join or --local");
+}
+
+int search_run (story_t *story, bed_t *bed, const budget_t *budget)
+{
+    static trial_t first;
+    int code = bed->program ? EXIT_DONE : profile_open (story, bed);
+    if (code == EXIT_DONE)
+        code = scout (story, bed, &first);
+    if (code == EXIT_DONE && bed->program)
+        code = identify_program (story, bed);
+    if (code == EXIT_DONE && bed->program)
+        code = profile_open (story, bed);
+    if (code != EXIT_DONE)
+        return code;
+    take_points (story, bed, &first);
+    if (!story->n_points)
+        return nothing_to_tune (bed, &first);
+    story->config.runs_max = budget->runs ? budget->runs - 1 : 0; /* the first run counts, too */
+    story->tune = pxi_tune_new (&story->config);
+    if (!story->tune)
+        return fail (EXIT_FAILED, "search", "out of memory");
+    search (story, bed, budget);
+    code = story->differs ? EXIT_DIFFERS : finish (story, bed);
+    pxi_tune_free (&story->tune);
+    return code;
+}
