@@ -27,7 +27,9 @@
  *
  * The px_arg array describes what a chunk reads and writes, in the order of the kernel's parameters. In both the C
  * function and the kernel, indices count from the start of the chunk. A kernel is launched with exactly as many work
- * items as the chunk needs, so it does not have to check its index. */
+ * items as the chunk needs, so it does not have to check its index.
+ *
+ * To run an existing kernel unchanged, or a range of two or three dimensions, use kernel.h instead. */
 #ifndef PEEREXEC_DEVICE_H
 #define PEEREXEC_DEVICE_H
 

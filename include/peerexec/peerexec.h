@@ -44,6 +44,7 @@
  * And these serve special purposes:
  *
  *     device.h     loops over arrays, in C and on OpenCL devices
+ *     kernel.h     unchanged OpenCL kernels, with ranges of up to three dimensions
  *     resources.h  CPUs, memory and GPUs of subtasks
  *     cost.h       what a task can declare about its work
  *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run ()
@@ -76,6 +77,7 @@
 #include <peerexec/file.h>
 #include <peerexec/fork.h>
 #include <peerexec/job.h>
+#include <peerexec/kernel.h>
 #include <peerexec/key.h>
 #include <peerexec/loop.h>
 #include <peerexec/main.h>

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/device/bans.h"
 #include "agent/device/devices.h"
 #include "agent/failover/failover.h"
 #include "agent/monitor/monitor.h"
@@ -518,7 +519,9 @@ void pxi_jobs_overdue (pxi_agent *agent, void *owner)
 void pxi_jobs_take (pxi_agent *agent, const pxi_action *action)
 {
     pxi_agent_job *job = pxi_jobs_find (agent, action->job);
-    pxi_agent_executor *executor = job ? pxi_executors_for_take (job) : NULL;
+    pxi_agent_executor *executor =
+        job && action->device ? pxi_executors_with_range (agent, job) : NULL;
+    executor = job && !executor ? pxi_executors_for_take (job) : executor;
     pxi_agent_take *take = executor ? malloc (sizeof *take) : NULL;
     if (!take) { /* its executor is not there: nothing waits in it */
         pxi_event event = {.kind = PXI_EV_TAKEN, .job = action->job, .token = action->token};
@@ -577,9 +580,13 @@ void pxi_jobs_give_back (pxi_agent *agent, const pxi_action *action)
 void pxi_jobs_range (pxi_agent *agent, const pxi_action *action)
 {
     const pxi_agent_job *job = pxi_jobs_find (agent, action->job);
-    pxi_command command = PXI_COMMAND (RANGE, range, action->task, (pxi_rank_use)action->count);
-    if (job && job->executor)
-        pxi_executors_submit (job->executor, command);
+    if (!job || !job->executor)
+        return;
+    pxi_agent_executor *executor = pxi_executors_with_range (agent, job);
+    pxi_bytes *why = action->token ? pxi_bans_reason (agent, job, action->task) : NULL;
+    pxi_executors_submit (
+        executor ? executor : job->executor,
+        PXI_COMMAND (RANGE, range, action->task, (pxi_rank_use)action->count, action->token, why));
 }
 
 void pxi_jobs_cap (pxi_agent *agent, const pxi_action *action)

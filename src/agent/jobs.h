@@ -34,7 +34,7 @@ typedef struct pxi_agent_run {
     uint64_t sum; /* of a result that stays; 0 = not known */
     uint64_t
         n_counted; /* subtasks that it has done here and that agent->subtasks_run has counted */
-    bool device_failed, device_banned, first; /* on a device: see PXI_EV_FINISHED */
+    bool device_failed, device_banned, device_refused, first; /* on a device: see PXI_EV_FINISHED */
     pxi_agent_alarm stop;
     struct { /* that waits for signs of a shutdown (agent/process/shutdown.h) */
         bool is_held;

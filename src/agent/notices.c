@@ -161,6 +161,7 @@ void pxi_notices_finish_run (pxi_agent *agent, pxi_agent_run *run, pxi_result re
                        .device = run->attempt.device,
                        .device_failed = run->device_failed,
                        .device_banned = run->device_banned,
+                       .device_refused = run->device_refused,
                        .first = run->first};
     bool is_kept = !run->attempt.stays || result != PXI_RESULT_OK ||
                    pxi_data_finished (agent, run, outcome, &event);
@@ -427,7 +428,15 @@ static pxi_event surplus_of (const pxi_agent *agent, pxi_agent_job *job)
     job->surplus = 0;
     PXI_LIST_EACH_OF (const pxi_agent_executor, executor, in_agent, &agent->all_executors)
         job->surplus += executor->job == job ? executor->surplus : 0;
-    return (pxi_event){.kind = PXI_EV_SURPLUS, .job = job->id, .count = job->surplus};
+    const pxi_agent_executor *executor = pxi_executors_with_range (agent, job);
+    const pxi_note_surplus range = executor ? executor->range : (pxi_note_surplus){0};
+    return (pxi_event){.kind = PXI_EV_SURPLUS,
+                       .job = job->id,
+                       .count = job->surplus,
+                       .task = range.task,
+                       .n_items = range.n_items,
+                       .token = range.launch,
+                       .range_flags = (uint8_t)range.range_flags};
 }
 
 /* The core takes the answer of one executor for that of the job. So tell it what waits in the others. */
@@ -543,14 +552,11 @@ static void on_surplus (pxi_agent *agent, pxi_agent_executor *executor,
         return;
     executor->surplus = surplus->count;
     executor->active.none_waits = false;
+    executor->range = is_for_devices (executor, surplus->task) ? *surplus : (pxi_note_surplus){0};
+    if (executor->range.n_items)
+        pxi_bans_use (executor->job, surplus->task);
     pxi_event event = surplus_of (agent, executor->job);
     event.module = executor->module->key;
-    if (is_for_devices (executor, surplus->task)) {
-        event.task = surplus->task;
-        event.n_items = surplus->n_items;
-        if (surplus->n_items)
-            pxi_bans_use (executor->job, surplus->task);
-    }
     pxi_agent_step (agent, &event);
 }
 

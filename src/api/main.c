@@ -248,6 +248,9 @@ static px_peer *open_processes (main_settings *from, const px_module_def *module
     use_executor (&given, &paths, module);
     given.join = join;
     given.guest_of = px_peer_name (first);
+    given.devices = from->texts[DEVICES];
+    find_program ("px_device", paths.device_helper);
+    given.device_helper = paths.device_helper;
     given.return_output = 1;
     return open_with (from, &given, 0);
 }
@@ -308,6 +311,11 @@ static bool start_copy (const main_settings *from, const px_peer *peer, pxi_chil
                                      "--px-join", px_peer_address (peer), "--px-slots",
                                      slots};
     memcpy (from->copy, words, sizeof words);
+    /* Where the copies are meant to do the work, a kernel without a C version needs their devices. */
+    if (from->texts[DEVICES] && (from->is_tried || peer->stays_free)) {
+        from->copy[from->n_copy] = "--px-devices";
+        from->copy[from->n_copy + 1] = from->texts[DEVICES];
+    }
     const pxi_child_plan plan = {.program = "/proc/self/exe", .arguments = from->copy};
     int result = pxi_child_start (copy, &plan);
     if (result)

@@ -288,7 +288,7 @@ int pxi_main_settings_init (main_settings *to, int argc, char **argv)
                           .rest = calloc (n_max, sizeof *to->rest),
                           .with = calloc (n_max, sizeof *to->with),
                           .also = calloc (n_max, sizeof *to->also),
-                          .copy = calloc (n_max + COPY_WORDS + 1, sizeof *to->copy),
+                          .copy = calloc (n_max + COPY_WORDS + 3, sizeof *to->copy),
                           .hosts = calloc (n_max, sizeof *to->hosts),
                           .n_copy = COPY_WORDS,
                           .lock = PTHREAD_MUTEX_INITIALIZER};

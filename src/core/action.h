@@ -27,7 +27,8 @@ typedef enum pxi_action_kind {
      * for it; fixed_ns and item_cost: what is told of its speed; queue_ns: until it has done what it has; memory_bytes:
      * what fits it, 0 = not known */
     PXI_DO_TAKE,
-    /* job, task, count: a pxi_rank_use, of the slots here: whether they take chunks of ranges of this task */
+    /* job, task, count: a pxi_rank_use, of the slots here: whether they take chunks of ranges of this task. With
+     * a token instead: no device can run the launch of this id, so it fails */
     PXI_DO_RANGE,
     /* device of this peer, module, task: the task is barred from the device, since `peer` has found wrong results */
     PXI_DO_BAN,

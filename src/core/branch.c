@@ -541,6 +541,8 @@ static void won (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned 
     if (subtask->spec.n_items) {
         pxi_straggler_chunk (job, subtask->spec.n_items, run_ns);
         pxi_device_moved (core, job);
+        if (attempt->device)
+            pxi_launch_served (core, job, where, attempt->device);
     } else {
         pxi_straggler_sample (job, subtask->spec.task, run_ns);
         pxi_estimate_result (core, attempt, run_ns, returned->size_bytes);

@@ -485,7 +485,7 @@ static void on_surplus (pxi_core *core, const pxi_event *event)
     pxi_bystander_waits (core, job);
     job->place.surplus = event->count;
     job->place.dry = false;
-    pxi_device_surplus (core, job, event->task, event->n_items);
+    pxi_device_surplus (core, job, event);
     if (event->count &&
         !job->runs.root) /* a subtask that was sent here has subtasks: so will others */
         job->nests = job->heard_of = true;

@@ -5,6 +5,15 @@
 #include "core/entry.h"
 #include "core/message.h"
 
+/* Flags of a range. */
+enum {
+    PXI_RANGE_LAUNCH = 1,       /* it is the launch of a kernel (peerexec/kernel.h) */
+    PXI_RANGE_NEEDS_DEVICE = 2, /* no slot can compute it */
+    PXI_RANGE_LOCAL = 4,        /* its branch number is 0 */
+};
+/* The verify_ppm of a chunk of a launch that its device has to check. */
+enum { PXI_CHUNK_VERIFIED = 1000000 };
+
 typedef enum pxi_event_kind {
     PXI_EV_TICK, /* a deadline of pxi_core_wake_ns () is due (harmless when none is) */
     /* message arrived: message (already checked by the codec; the bytes of a SHARED have the digest that it names) */
@@ -42,7 +51,7 @@ typedef enum pxi_event_kind {
      * job if this one is lost. flag: the job has a start time, see PXI_EV_START */
     PXI_EV_SUBMIT,
     /* job, count: subtasks waiting in its deques; 0 = none left. task, n_items: of the oldest range that a device could
-     * take chunks of, the indices not cut yet */
+     * take chunks of, the indices not cut yet. range_flags: of that range. token: its id, if it is a launch */
     PXI_EV_SURPLUS,
     /* answer to PXI_DO_TAKE: token, taken, count of those that still wait. Fewer than asked for counts as SURPLUS 0:
      * the next one that becomes takeable is told by SURPLUS again */
@@ -63,7 +72,8 @@ typedef enum pxi_event_kind {
     PXI_EV_DURATION,
 
     /* Devices of this peer. */
-    PXI_EV_DEVICES,      /* devices, n_devices: all there are, anew: found, quarantined, back */
+    /* devices, n_devices: all there are, anew: found, quarantined, back. flag: the search for them is under way */
+    PXI_EV_DEVICES,
     PXI_EV_DEVICE_WRONG, /* peer, device, module, task: what it computed differs from what C does */
 
     /* Subtasks whose results are shared. They wait without a slot until each has got its PXI_DO_ANSWER. */
@@ -232,8 +242,9 @@ typedef struct pxi_event {
     uint64_t n_items;
     /* FINISHED of a run on a device. failed: the device did not do it (result LOST): the chunk goes back, with `blob`,
      * which tells why. banned: it never will do this task, so do not try again here. first: something was compiled in
-     * it, its time says nothing. */
-    bool device_failed, device_banned, first;
+     * it, its time says nothing. refused: it failed a launch, which says little about the next. */
+    bool device_failed, device_banned, device_refused, first;
+    uint8_t range_flags;
     uint32_t err; /* px_err; with `outcome`, its code */
     const char *need;
     const pxi_asked *requests;

@@ -448,7 +448,8 @@ static inline uint32_t pxi_message_level (pxi_message_kind kind)
  *   PROBE                 probe, job, module, n_slots (wanted), reserve, quiet (a peer that keeps a reservation need
  *                         not answer), has_inline and then attempts, early (they are for slots that the job has there),
  *                         duration_ns (what each of them takes, about; 0 = not known), level, need
- *                         for a device instead: for_device, task, n_items (that wait to be cut), and neither
+ *                         for a device instead: for_device, needs_device (no slot can do it), task,
+ *                         n_items (that wait to be cut), and neither
  *                         reserve nor attempts
  *   OFFER                 probe (0 = unasked), lease (0 when n_slots = 0), n_slots, duration_ns (lease),
  *                         accepted (the attempts that rode along were taken), job;
@@ -499,7 +500,7 @@ typedef struct pxi_message {
     uint32_t n_slots;
     uint32_t level; /* that the sender understands: its record may not have come yet */
     uint32_t err;   /* px_err */
-    bool reserve, quiet, early, has_inline, accepted, for_device;
+    bool reserve, quiet, early, has_inline, accepted, for_device, needs_device;
     bool linked, wants_view;
     uint32_t telling; /* pxi_telling */
     uint64_t checksum;

@@ -216,6 +216,7 @@ pxi_take *pxi_place_take (pxi_core *core, pxi_job *job, const pxi_take *what, px
     take->token = token;
     take->job = job->id;
     take->n_reports = job->range->n_reports;
+    take->range_flags = job->range->flags;
     take->incarnation = what->peer ? what->peer->record.incarnation : 0;
     pxi_list_add_last (&core->all_takes, &take->in_core);
     *action =

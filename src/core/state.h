@@ -245,6 +245,7 @@ typedef struct pxi_subtask {
     pxi_cost_declared declared;
     uint64_t limit_ns; /* longest time it may run; 0 = no limit */
     bool over_limit;
+    uint8_t range_flags; /* of its range, if it was cut for a device */
     pxi_list attempts;
     uint32_t n_attempts;
     bool sampled;                 /* its result will be compared with that of a repeat */
@@ -327,6 +328,7 @@ typedef struct pxi_take {
     uint32_t device;     /* 0 = slots */
     uint64_t device_key; /* task that a device of this peer is held for */
     uint32_t n_reports;  /* of the job's range, when this take was made */
+    uint8_t range_flags; /* of that range */
     bool early;          /* made by pxi_place_send_early () */
     uint64_t until_ns;   /* a dispatch sent before this arrives while the lease lasts */
     pxi_list in_core;
@@ -378,6 +380,7 @@ struct pxi_core {
 
     /* Work that is done once, at the end of a step. */
     bool seek_pending, slots_pending, close_pending;
+    bool searches_devices;
     bool host_busy, host_suspends, draining, drained;
     bool was_full, had_root, quantum_due;
     uint32_t n_wasted_looks;

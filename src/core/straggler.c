@@ -306,6 +306,10 @@ static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi
     if (!only || subtask->spec.once || (!only->peer && !only->device) ||
         (only->peer == target && !only->device))
         return false;
+    /* The chunk of a launch is sent again only if its worker is silent, so that a launch moves its data once. */
+    if (subtask->range_flags & PXI_RANGE_NEEDS_DEVICE ||
+        (subtask->range_flags && target && !silent (subtask)))
+        return false;
     if (target &&
         (pxi_branch_full (subtask->branch) || (subtask->spec.wants & ~target->record.flags) ||
          !pxi_demand_fits (subtask, target) || pxi_estimate_moves_much (core, subtask, target)))
@@ -335,7 +339,7 @@ static uint64_t overdue_ns (const pxi_core *core, const pxi_subtask *subtask)
     /* The probe that carries it may not be answered yet. */
     bool one = subtask->n_attempts == 1 && subtask->state != SUBTASK_RETRY;
     const pxi_attempt_state *only = one ? first_of (subtask) : NULL;
-    if (!only || !only->peer || subtask->spec.once || subtask->recipe ||
+    if (!only || !only->peer || subtask->spec.once || subtask->recipe || subtask->range_flags ||
         (subtask->crashes && !core->config.isolated))
         return UINT64_MAX;
     if (only->lacks_data)
@@ -480,6 +484,19 @@ void pxi_straggler_fetching (pxi_core *core, const pxi_event *event)
     pxi_straggler_idle (core, job);
 }
 
+/* Only a device can repeat a chunk that needs one. One of this peer does so without any transfer. */
+static void redo_on_device (pxi_core *core, pxi_job *job)
+{
+    PXI_LIST_EACH_OF (pxi_subtask, subtask, in_job, &job->away.subtasks) {
+        const pxi_attempt_state *only = only_of (subtask);
+        if (subtask->range_flags & PXI_RANGE_NEEDS_DEVICE && only && only->peer &&
+            (silent (subtask) || age_ns (core, only) > chunk_late_ns (subtask))) {
+            pxi_device_repeat (core, subtask);
+            return;
+        }
+    }
+}
+
 void pxi_straggler_timer (pxi_core *core, void *owner)
 {
     pxi_job *job = owner;
@@ -491,6 +508,8 @@ void pxi_straggler_timer (pxi_core *core, void *owner)
     pxi_subtask *late = idle_here ? pxi_straggler_pick (core, job, NULL) : NULL;
     if (late)
         redo_here (core, late);
+    if (core->config.speculation && core->devices && job->range->id)
+        redo_on_device (core, job);
     if (!pxi_list_is_empty (&job->away.subtasks))
         watch (core, job, pause_ns (job, hurried));
     if (!late)

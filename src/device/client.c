@@ -199,7 +199,7 @@ static bool send_program (pxi_device_client *client, pxi_device_code *code, uint
     pxi_device_message_init (&message, PXI_DEVICE_MSG_BUILD, code->id);
     message.size = code->source_size;
     message.line = code->line;
-    for (uint32_t i = 0; i < 3; i++)
+    for (uint32_t i = 0; i < PXI_DEVICE_WORDS; i++)
         pxi_device_message_add (&message, code->words[i]);
     if (!pxi_device_request (client, &message, code->source.fd))
         return false;
@@ -241,6 +241,7 @@ static bool send_run (pxi_device_client *client, pxi_device_place *place, uint64
     message.slot = (uint32_t)(place - client->places);
     message.size = memory_is_new ? place->memory.size : 0;
     message.n_items = run->n_items;
+    message.verifies = run->verifies;
     message.n_args = run->n_args;
     memcpy (message.args, run->args, run->n_args * sizeof *run->args);
     if (!pxi_device_request (client, &message, memory_is_new ? place->memory.fd : -1))

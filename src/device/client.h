@@ -52,6 +52,7 @@ typedef struct pxi_device_program_spec {
     const char *options; /* of the compiler; NULL = none */
     const char *file; /* where the source stands, for the compiler's messages; NULL = not known */
     uint32_t line;
+    const char *prelude; /* of pxi_launch_prelude (); NULL = the kernel of a PX_RANGE_TASK () */
 } pxi_device_program_spec;
 
 typedef struct pxi_device_run_spec {
@@ -59,6 +60,7 @@ typedef struct pxi_device_run_spec {
     uint64_t n_items;  /* work items, not 0 */
     uint64_t limit_ns; /* from when it is the oldest that the helper has */
     uint64_t context;  /* the caller's */
+    bool verifies;     /* check the whole chunk of a launch, as in pxi_stage */
     uint32_t n_args;
     pxi_device_arg args[PXI_DEVICE_ARGS_MAX];
 } pxi_device_run_spec;
@@ -66,7 +68,7 @@ typedef struct pxi_device_run_spec {
 /* err is PX_OK; PX_EFAILED the kernel does not compile (program_failed: it never will here) or failed;
  * PX_ETOOBIG it does not fit the device; PX_ECRASH it was in a helper that died; PX_ETIMEOUT it took too
  * long; PX_ELOST the helper ended, perhaps because of another chunk; PX_ESTATE the device is in quarantine;
- * PX_ENOMODULE absent. */
+ * PX_ENOMODULE absent; PX_EINVAL the launch is wrong on any device. */
 typedef struct pxi_device_completion {
     uint32_t slot;
     uint64_t context;

@@ -10,7 +10,10 @@
  *     RUN (+ the slot's memory, if new)  -> RAN                    in any order
  *
  * Each request that has an answer gets exactly one, with its id. The helper takes requests in order: a
- * RUN may follow its BUILD at once, and fails with it. */
+ * RUN may follow its BUILD at once, and fails with it.
+ *
+ * A program with a prelude runs chunks of launches (device/launch.h). The arguments of such a RUN are the chunk's
+ * input, its result, and then one for each argument of the kernel, which names the shared input of a whole one. */
 #ifndef PXI_DEVICE_MESSAGE_H
 #define PXI_DEVICE_MESSAGE_H
 
@@ -26,7 +29,8 @@ enum {
     PXI_DEVICE_EXIT_FAILED = 3,   /* exit code of a helper that has told which chunk it ends for */
     PXI_DEVICE_NAME_SIZE = 64,    /* of a device or platform, cut */
     PXI_DEVICE_TEXT_SIZE = 16384, /* a compiler's log, cut; names and options of a BUILD */
-    PXI_DEVICE_ARGS_MAX = 16,     /* of a kernel: OpenCL promises room for 8 constant ones */
+    PXI_DEVICE_WORDS = 4,         /* in the text of a BUILD */
+    PXI_DEVICE_ARGS_MAX = 34,     /* of a RUN: those of a launch, its input and its result */
     PXI_DEVICE_VALUE_SIZE = 64,   /* of a scalar: float16 is the largest */
     PXI_DEVICE_SLOTS = 3, /* of a device: one computes, one is copied, one is filled by the peer */
     PXI_HOST_DEVICES_MAX = 16,    /* of a host */
@@ -70,7 +74,7 @@ typedef enum pxi_device_kind {
     PXI_DEVICE_MSG_LISTED,     /* no more; text = why there is none */
     PXI_DEVICE_MSG_READY,      /* info */
     PXI_DEVICE_MSG_REFUSED,    /* err, text */
-    /* id, memory = source; line; text = options, kernel, file, each with a NUL */
+    /* id, memory = source; line; text = options, kernel, file, prelude, each with a NUL */
     PXI_DEVICE_MSG_BUILD,
     PXI_DEVICE_MSG_BUILT,  /* id, err, cached, text = log */
     PXI_DEVICE_MSG_FORGET, /* id of a program; no answer */
@@ -86,6 +90,7 @@ typedef struct pxi_device_message {
     uint64_t id;
     uint32_t err; /* px_err */
     uint32_t line, cached, first, slot, n_args;
+    uint32_t verifies; /* RUN: as in pxi_device_run_spec */
     uint64_t program, size, n_items;
     uint64_t total_ns, kernel_ns; /* with copies; the kernel alone, 0 = the device does not tell */
     pxi_device_info info;

@@ -53,11 +53,12 @@ static const char *word (const char *text)
 
 static void digest_of (const pxi_device_program_spec *spec, pxi_digest *digest)
 {
-    const char *texts[] = {spec->source, spec->kernel, word (spec->options), word (spec->file)};
-    pxi_digest parts[5];
-    for (uint32_t i = 0; i < 4; i++)
+    const char *texts[] = {spec->source, spec->kernel, word (spec->options), word (spec->file),
+                           word (spec->prelude)};
+    pxi_digest parts[6];
+    for (uint32_t i = 0; i < 5; i++)
         pxi_digest_bytes (texts[i], strlen (texts[i]), &parts[i]);
-    pxi_digest_bytes (&spec->line, sizeof spec->line, &parts[4]);
+    pxi_digest_bytes (&spec->line, sizeof spec->line, &parts[5]);
     pxi_digest_bytes (parts, sizeof parts, digest);
 }
 
@@ -71,7 +72,7 @@ static bool spec_is_valid (const pxi_device_program_spec *spec)
 
 static void code_free (pxi_device_code *code)
 {
-    for (uint32_t i = 0; i < 3; i++)
+    for (uint32_t i = 0; i < PXI_DEVICE_WORDS; i++)
         free (code->words[i]);
     pxi_device_memory_free (&code->source);
     *code = (pxi_device_code){.source.fd = -1};
@@ -97,10 +98,11 @@ static pxi_device_code *code_room (pxi_device_client *client)
 
 static px_err code_fill (pxi_device_code *code, const pxi_device_program_spec *spec)
 {
-    const char *words[] = {word (spec->options), spec->kernel, word (spec->file)};
+    const char *words[] = {word (spec->options), spec->kernel, word (spec->file),
+                           word (spec->prelude)};
     size_t size = strlen (spec->source);
     px_err err = pxi_device_memory_new (&code->source, size);
-    for (uint32_t i = 0; i < 3 && err == PX_OK; i++)
+    for (uint32_t i = 0; i < PXI_DEVICE_WORDS && err == PX_OK; i++)
         err = (code->words[i] = strdup (words[i])) ? PX_OK : PX_ENOMEM;
     if (err != PX_OK) {
         code_free (code);

@@ -24,7 +24,7 @@ typedef struct pxi_device_expected {
 typedef struct pxi_device_code {
     uint64_t id; /* 0 = free */
     pxi_digest digest;
-    char *words[3]; /* options, kernel, file */
+    char *words[PXI_DEVICE_WORDS]; /* options, kernel, file, prelude */
     uint32_t line;
     size_t source_size;
     pxi_device_memory source;

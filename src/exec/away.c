@@ -534,6 +534,7 @@ pxi_item *pxi_away_give_back (pxi_pool *pool, const pxi_cmd_give_back *command)
     if (item->request)
         pxi_reuse_begins (item);
     if (pxi_item_is_chunk (item)) {
+        pxi_range_refused (item->branch->range, command->why);
         pxi_chunk_back (pool, item);
         item->next = NULL;
         return item;

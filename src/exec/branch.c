@@ -284,7 +284,7 @@ static void react (pxi_open_branch *branch, pxi_item *item)
 
 static void settle_chunk (pxi_open_branch *branch, pxi_item *item)
 {
-    px_err err = pxi_range_take (branch->range, item);
+    px_err err = branch->range->ops->take (branch->range, item);
     if (branch->err == PX_OK)
         branch->err = err;
     item->back = false;

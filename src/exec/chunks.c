@@ -9,10 +9,12 @@
  * leaves is a subtask like any other.
  *
  * With the lock, where nothing else is said. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "core/devices/rank.h"
+#include "exec/branch.h"
 #include "exec/fiber.h"
 #include "exec/pool.h"
 #include "exec/range.h"
@@ -20,10 +22,12 @@
 #include "exec/task.h"
 
 enum {
-    WAITING_MAX = 64, /* chunks of one range that are told: more are not asked for at once */
-    AWAY_PART = 64,   /* of a range: the first chunk of a peer of which nothing is known */
-    GROWTH = 16,      /* as far as a plan lets chunks grow at once */
-    INPUT_ROUNDING = 16,
+    WAITING_MAX = 64,   /* chunks of one range that are told: more are not asked for at once */
+    AWAY_PART = 64,     /* of a range: the first chunk of a peer of which nothing is known */
+    GROWTH = 16,        /* as far as a plan lets chunks grow at once */
+    CHUNKS_HERE = 4096, /* in slots, about: each is remembered */
+    PARTS_HERE = 64,    /* at least, of what takes long enough */
+    SAMPLE_EVERY = 64,
 };
 /* The longest time of a chunk in a slot. Between chunks, the owner looks at results, and a slot can be given up. */
 #define HERE_NS (20 * PXI_MS)
@@ -51,7 +55,7 @@ static bool goes_to_devices (const pxi_pool *pool, const pxi_range *range)
 
 static bool slots_may (const pxi_pool *pool, const pxi_range *range)
 {
-    return is_open (range) && (!pool->elsewhere || range->branch->number <= 0) &&
+    return is_open (range) && range->def->run && (!pool->elsewhere || range->branch->number <= 0) &&
            (!goes_to_devices (pool, range) || pool->range_uses[range->task] != PXI_RANK_NO);
 }
 
@@ -62,7 +66,8 @@ bool pxi_range_may_leave (const pxi_pool *pool, const pxi_range *range, const px
     bool own = take->who.device && take->who.peer == pool->config.peer_id;
     if (!is_open (range) || (!own && (branch->number <= 0 || atomic_load (&branch->capped))))
         return false;
-    return !take->who.device || (range->def->source && range->task == take->task);
+    return take->who.device ? range->def->source && range->task == take->task
+                            : range->def->run != NULL;
 }
 
 bool pxi_chunks_for_slots (const pxi_pool *pool)
@@ -79,7 +84,7 @@ uint32_t pxi_chunks_waiting (const pxi_pool *pool)
     uint64_t n = 0;
     PXI_LIST_EACH_OF (const pxi_range, range, in_pool, &pool->ranges) {
         const pxi_open_branch *branch = range->branch;
-        if (!is_open (range) || (!range->def->source && branch->number <= 0) ||
+        if (!is_open (range) || !range->def->run || (!range->def->source && branch->number <= 0) ||
             atomic_load (&branch->capped))
             continue;
         uint64_t granule = range->cut.plan.granule;
@@ -96,6 +101,14 @@ const pxi_range *pxi_chunks_for_devices (const pxi_pool *pool)
             return range;
     }
     return NULL;
+}
+
+uint32_t pxi_range_flags (const pxi_range *range)
+{
+    if (!pxi_range_def_is_kernel (range->def))
+        return 0;
+    return PXI_RANGE_LAUNCH | (range->def->run ? 0 : PXI_RANGE_NEEDS_DEVICE) |
+           (range->branch->number > 0 ? 0 : PXI_RANGE_LOCAL);
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
@@ -151,7 +164,7 @@ bool pxi_ranges_help (pxi_pool *pool)
     return false;
 }
 
-void pxi_range_use (pxi_pool *pool, uint32_t task, pxi_rank_use use)
+static void use_slots (pxi_pool *pool, uint32_t task, pxi_rank_use use)
 {
     if (task >= pool->config.module->n_tasks || use > PXI_RANK_YES)
         return;
@@ -162,9 +175,64 @@ void pxi_range_use (pxi_pool *pool, uint32_t task, pxi_rank_use use)
     }
 }
 
+void pxi_range_refused (pxi_range *range, const pxi_bytes *why)
+{
+    pxi_chain chain;
+    if (!pxi_bytes_size (why) || pxi_chain_decode (why, &chain) != PX_OK)
+        return;
+    if (chain.n_failures && chain.failures[0].code != PX_ECANCELLED)
+        snprintf (range->refusal, sizeof range->refusal, "%s: %s", chain.failures[0].peer,
+                  chain.failures[0].message);
+    pxi_chain_fini (&chain);
+}
+
+void pxi_range_command (pxi_pool *pool, const pxi_cmd_range *command)
+{
+    if (!command->failed) {
+        use_slots (pool, command->task, command->use);
+        return;
+    }
+    pxi_range *range =
+        PXI_LIST_FIND (pxi_range, one, in_pool, &pool->ranges, one->id == command->failed);
+    if (range && is_open (range) && pxi_cut_left (&range->cut)) {
+        pxi_range_refused (range, command->why);
+        range->closed = range->lacks_device = true;
+        poke (pool, range);
+    }
+    pxi_pool_tell_ranges (pool);
+}
+
+void pxi_range_init (pxi_range *range, uint64_t begin, uint64_t end, uint64_t granule)
+{
+    range->most_here = (end - begin) / CHUNKS_HERE;
+    range->part = (end - begin) / PARTS_HERE;
+    pxi_list_init (&range->in_pool);
+    pxi_cut_init (&range->cut, begin, end, granule);
+}
+
+px_err pxi_range_open (pxi_range *range, px_task *task, const char *point, int32_t number,
+                       const void *shared, size_t shared_size)
+{
+    px_branch branch;
+    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
+    int64_t index = pxi_pool_task_index (task->fiber->pool, range->def->function);
+    if (index < 0)
+        return pxi_task_refuse_function (task, range->def->function);
+    range->task = (uint32_t)index;
+    options.number = number;
+    options.shared = shared;
+    options.shared_size = shared_size;
+    px_err err = pxi_branch_open (task, point, &options, PXI_SHARE_SMALL, &branch);
+    if (err == PX_OK)
+        range->branch = pxi_branch_look_up (branch);
+    return err;
+}
+
 void pxi_range_begin (pxi_pool *pool, pxi_range *range)
 {
     pthread_mutex_lock (&pool->lock);
+    if (pxi_range_def_is_kernel (range->def))
+        range->id = pool->config.id_base + ++pool->next_id;
     pxi_list_add_last (&pool->ranges, &range->in_pool);
     atomic_fetch_add (&pool->range_events, 1);
     if (range->def->source && pxi_cut_left (&range->cut))
@@ -238,28 +306,6 @@ static pxi_speed guess (const pxi_pool *pool, const pxi_range *range)
                        .most_n = (first + GROWTH - 1) / GROWTH};
 }
 
-static uint64_t fit (uint64_t most, uint64_t bytes, uint64_t common, uint64_t each)
-{
-    uint64_t n = bytes <= common ? 0 : each ? (bytes - common) / each : UINT64_MAX;
-    return n < most ? n : most;
-}
-
-/* Indices that a chunk may have so that its bytes pass, and lie beside another's on a device. */
-static uint64_t most_for (const pxi_pool *pool, const pxi_range *range, const pxi_cmd_take *take)
-{
-    uint64_t items = range->def->items_elements;
-    uint64_t heads = INPUT_ROUNDING * (PX_ARGS_MAX + 2), reduced = heads + range->reduced_bytes;
-    uint64_t result = range->result_bytes;
-    if (take->who.device) /* one for each work item, the last of which may be a part of one */
-        result += (range->reduced_bytes + items - 1) / items;
-    uint64_t most = fit (UINT64_MAX, pool->config.input_size_max, heads, range->input_bytes);
-    most = fit (most, pool->config.result_size_max, reduced, result);
-    if (take->memory_bytes)
-        most = fit (most, take->memory_bytes, range->common_bytes + 2 * (heads + reduced),
-                    2 * (range->input_bytes + result));
-    return most;
-}
-
 static void begin_item (pxi_range *range, pxi_item *item, uint32_t index, px_task_fn *function,
                         uint64_t now_ns)
 {
@@ -301,7 +347,7 @@ static pxi_item *cut_here (pxi_thread *thread, pxi_range *range)
     if (goes_to_devices (pool, range) && pool->range_uses[range->task] == PXI_RANK_TRIAL)
         pool->range_uses[range->task] = PXI_RANK_NO; /* one, and then it is told how it went */
     wake_another (pool, range);
-    begin_item (range, item, index, range->here, now_ns);
+    begin_item (range, item, index, range->ops->here, now_ns);
     if (!pxi_cut_left (&range->cut))
         pxi_pool_tell_none (pool);
     thread->n_known++;
@@ -342,7 +388,7 @@ static pxi_item *cut_away (pxi_pool *pool, pxi_range *range, const pxi_cmd_take 
     pxi_who_look look = {.who = take->who,
                          .speed = {.fixed_ns = take->fixed_ns, .item_cost = take->item_cost},
                          .queue_ns = take->queue_ns,
-                         .most = most_for (pool, range, take)};
+                         .most = range->ops->most (range, take)};
     if (!take->who.device && !take->item_cost)
         look.speed = guess (pool, range);
     if (!take->who.device && look.speed.item_cost)
@@ -361,8 +407,8 @@ static pxi_item *cut_away (pxi_pool *pool, pxi_range *range, const pxi_cmd_take 
 static void refuse (pxi_pool *pool, pxi_range *range, const pxi_cmd_take *take)
 {
     range->refused = true;
-    if (most_for (pool, range, take) < range->cut.plan.granule && !slots_may (pool, range))
-        pxi_range_use (pool, range->task, PXI_RANK_YES);
+    if (range->ops->most (range, take) < range->cut.plan.granule && !slots_may (pool, range))
+        use_slots (pool, range->task, PXI_RANK_YES);
 }
 
 pxi_item *pxi_chunks_take (pxi_pool *pool, const pxi_cmd_take *take, uint32_t count)
@@ -391,7 +437,7 @@ void pxi_chunks_fill (pxi_item *chunks)
         uint64_t ends[2];
         const pxi_range *range = item->branch->range;
         memcpy (ends, item->inline_input, sizeof ends);
-        item->input_bytes = range->input (range, ends[0], ends[1]);
+        item->input_bytes = range->ops->input (range, ends[0], ends[1]);
         item->input = pxi_bytes_data (item->input_bytes);
         item->input_size = pxi_bytes_size (item->input_bytes);
     }
@@ -472,12 +518,57 @@ void pxi_chunk_read (pxi_pool *pool, const pxi_range *range, uint64_t index, pxi
     pthread_mutex_unlock (&pool->lock);
 }
 
-void pxi_range_wrong (pxi_pool *pool, pxi_range *range, const pxi_who *who, const px_failure *note)
+/* ---- devices, compared with C (without the lock) --------------------------------------------- */
+
+/* A pool that runs only roots compares, too: few indices are computed for it. */
+bool pxi_range_can_compare (const pxi_range *range, const pxi_who *who)
 {
+    const pxi_stack *stack = range->branch->task->fiber->stack;
+    const char *here = __builtin_frame_address (0);
+    return who->device && here > stack->low + stack->size / 2;
+}
+
+bool pxi_range_is_sampled (pxi_range *range, const pxi_who *who)
+{
+    uint32_t i = 0;
+    while (i < range->n_sampled &&
+           (range->sampled[i].who.peer != who->peer || range->sampled[i].who.device != who->device))
+        i++;
+    if (i == PXI_SAMPLED_MAX)
+        return true;
+    if (i == range->n_sampled)
+        range->sampled[range->n_sampled++].who = *who;
+    return range->sampled[i].n++ % SAMPLE_EVERY == 0;
+}
+
+/* Look up the peer's name in the run's account, which lists all peers that have worked for the run. */
+static void name_of (pxi_pool *pool, const pxi_pool_run *run, uint64_t peer, char *name,
+                     size_t size)
+{
+    snprintf (name, size, "%s", peer == pool->config.peer_id ? pool->config.peer_name : "?");
+    pthread_mutex_lock (&pool->lock);
+    for (size_t i = 0; i < run->n_shares; i++) {
+        if (run->shares[i].peer_id == peer)
+            snprintf (name, size, "%s", run->shares[i].peer_name);
+    }
+    pthread_mutex_unlock (&pool->lock);
+}
+
+void pxi_range_tell_wrong (pxi_range *range, const pxi_who *who, const char *why)
+{
+    pxi_pool *pool = range->branch->task->fiber->pool;
+    char name[PXI_NAME_SIZE];
+    name_of (pool, range->branch->task->fiber->run, who->peer, name, sizeof name);
+    const px_failure note = {.code = PX_EFAILED,
+                             .attempt = 1,
+                             .task = range->def->name,
+                             .peer = name,
+                             .file = "",
+                             .message = why};
     pxi_notice notice = PXI_NOTICE (DEVICE_WRONG, device_wrong, *who, range->task);
     pthread_mutex_lock (&pool->lock);
     pxi_cut_wrong (&range->cut, who, pxi_clock_ns ());
-    pxi_run_note (range->branch->task->fiber->run, note);
+    pxi_run_note (range->branch->task->fiber->run, &note);
     pxi_pool_notify (pool, &notice);
     happened (pool, range);
     pthread_mutex_unlock (&pool->lock);

@@ -72,7 +72,9 @@ static bool is_same (const pxi_item *a, const pxi_item *b)
     if (a->task != b->task || pxi_item_is_chunk (a) != pxi_item_is_chunk (b))
         return false;
     if (pxi_item_is_chunk (a))
-        return pxi_range_is_same (a->branch->range, b->branch->range) && same_shared (a, b);
+        return a->branch->range->def == b->branch->range->def &&
+               a->branch->range->ops->is_same (a->branch->range, b->branch->range) &&
+               same_shared (a, b);
     return same_bytes (a->input, a->input_size, b->input, b->input_size) && same_shared (a, b);
 }
 
@@ -107,7 +109,7 @@ void pxi_cycle_add (const pxi_pool *pool, const pxi_item *item, char steps[PXI_S
     char step[PXI_STEP_SIZE];
     const char *task = pool->config.module->task_names[pxi_pool_task_of (pool, item)];
     if (pxi_item_is_chunk (item))
-        pxi_range_name (item->branch->range, step, PXI_STEP_SIZE);
+        item->branch->range->ops->name (item->branch->range, step, PXI_STEP_SIZE);
     else
         pxi_step_name (step, task, pxi_item_input (item),
                        item->typed ? item->typed->input_size : item->input_size);

@@ -218,7 +218,8 @@ static void notify_surplus (pxi_pool *pool, uint32_t count)
 {
     const pxi_range *range = pxi_chunks_for_devices (pool);
     pxi_notice notice = PXI_NOTICE (SURPLUS, surplus, count, range ? range->task : 0,
-                                    range ? pxi_cut_left (&range->cut) : 0);
+                                    range ? pxi_cut_left (&range->cut) : 0, range ? range->id : 0,
+                                    range ? pxi_range_flags (range) : 0);
     change_alert (pool, ALERT_SURPLUS, !count);
     pxi_pool_notify (pool, &notice);
 }
@@ -783,7 +784,7 @@ static void submit (pxi_executor *executor, pxi_command *command)
         ended_items = pxi_away_give_back (pool, &command->give_back);
         break;
     case PXI_CMD_RANGE:
-        pxi_range_use (pool, command->range.task, command->range.use);
+        pxi_range_command (pool, &command->range);
         break;
     case PXI_CMD_CAP:
         pxi_away_cap (pool, &command->cap);

@@ -31,6 +31,8 @@ void pxi_command_release (pxi_command *command)
         release (&command->run.shared);
     } else if (command->kind == PXI_CMD_GIVE_BACK) {
         release (&command->give_back.why);
+    } else if (command->kind == PXI_CMD_RANGE) {
+        release (&command->range.why);
     } else if (command->kind == PXI_CMD_COMPLETE) {
         release_outcome (&command->complete.outcome);
     } else if (command->kind == PXI_CMD_TELL) {

@@ -115,6 +115,8 @@ typedef struct pxi_cmd_give_back {
 typedef struct pxi_cmd_range {
     uint32_t task;
     pxi_rank_use use;
+    uint64_t failed; /* a launch that no device can run, in place of `use`; 0 = none */
+    pxi_bytes *why;  /* with it, a chain with the reason for a ban of its kernel; NULL = none */
 } pxi_cmd_range;
 
 typedef struct pxi_cmd_cap {
@@ -227,8 +229,9 @@ typedef enum pxi_notice_kind {
 typedef struct pxi_note_surplus {
     /* subtasks in the deques, and chunks that could be cut now, without those for free slots here */
     uint32_t count;
-    uint32_t task; /* this and n_items: as in PXI_EV_SURPLUS */
-    uint64_t n_items;
+    uint32_t task; /* this and the rest: as in PXI_EV_SURPLUS */
+    uint64_t n_items, launch;
+    uint32_t range_flags;
 } pxi_note_surplus;
 
 /* If fewer came than were asked for, this counts as SURPLUS 0 told, except for a device. */

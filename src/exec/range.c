@@ -5,7 +5,7 @@
  * results belong. Slices that do not begin at a multiple of 16 are copied, and all of an input that shares memory
  * with an output, before anything is written. What goes elsewhere is copied when it is cut, by whoever cuts it.
  *
- * Results are taken on the owner's stack. Of what devices did, the first chunk of each and one of SAMPLE_EVERY are
+ * Results are taken on the owner's stack. Of what devices did, the first chunk of each and one of many are
  * done again in part, in C: where they differ, all that this device did is done again by others.
  *
  * If the kernel requires a work-group size, the plan's granule consists of whole groups. Every chunk, in C or on a
@@ -35,19 +35,10 @@
 
 enum {
     ALIGNMENT = 16,
-    LINE = 64,          /* chunks share none, where the range is long enough */
-    GRANULES_MIN = 64,  /* for that, and to be cut */
-    CHUNKS_HERE = 4096, /* in slots, about: each is remembered */
-    PARTS_HERE = 64,    /* at least, of what takes long enough */
-    SAMPLE_EVERY = 64,
-    SAMPLED_MAX = 64, /* devices whose chunks are counted; of others each is looked at */
+    LINE = 64,         /* chunks share none, where the range is long enough */
+    GRANULES_MIN = 64, /* for that, and to be cut */
 };
 #define SAMPLE_NS UINT64_C (1000000) /* of computing in C, about */
-
-typedef struct range_sampled {
-    pxi_who who;
-    uint64_t n;
-} range_sampled;
 
 typedef struct range_run {
     pxi_range range; /* first: what chunks.c has of it */
@@ -63,8 +54,8 @@ typedef struct range_run {
     uint64_t folded_places[PX_ARGS_MAX]; /* in it */
     char *folded;                        /* of each chunk, by its index */
     uint64_t n_folded;
-    range_sampled sampled[SAMPLED_MAX];
-    uint32_t n_sampled;
+    uint64_t input_bytes, result_bytes; /* for each index */
+    uint64_t reduced_bytes;             /* one element of every reduced output */
 } range_run;
 
 /* ---- one chunk, in C ------------------------------------------------------------------------- */
@@ -331,20 +322,6 @@ static bool are_same (range_run *run, const range_result *result, uint64_t first
     return same;
 }
 
-/* The first of each device, and one of many. */
-static bool is_sampled (range_run *run, const pxi_who *who)
-{
-    uint32_t i = 0;
-    while (i < run->n_sampled &&
-           (run->sampled[i].who.peer != who->peer || run->sampled[i].who.device != who->device))
-        i++;
-    if (i == SAMPLED_MAX)
-        return true;
-    if (i == run->n_sampled)
-        run->sampled[run->n_sampled++] = (range_sampled){.who = *who};
-    return run->sampled[i].n++ % SAMPLE_EVERY == 0;
-}
-
 /* Return the work items that are compared together. The items of a group may pool their partial results, also in a
  * kernel that accepts any group size. */
 static uint64_t sample_items (const range_run *run)
@@ -376,34 +353,7 @@ static bool is_believed (range_run *run, const range_result *result, char why[PX
     uint64_t n_rest = n_items % run->group_items;
     if (n_rest && !are_same (run, result, n_items - n_rest, n_rest, why))
         return false;
-    return !is_sampled (run, &result->who) || is_sample_right (run, result, why);
-}
-
-/* Look up the peer's name in the run's account, which lists all peers that have worked for the run. */
-static void name_of (pxi_pool *pool, const pxi_pool_run *run, uint64_t peer, char *name,
-                     size_t size)
-{
-    snprintf (name, size, "%s", peer == pool->config.peer_id ? pool->config.peer_name : "?");
-    pthread_mutex_lock (&pool->lock);
-    for (size_t i = 0; i < run->n_shares; i++) {
-        if (run->shares[i].peer_id == peer)
-            snprintf (name, size, "%s", run->shares[i].peer_name);
-    }
-    pthread_mutex_unlock (&pool->lock);
-}
-
-static void tell_wrong (range_run *run, const pxi_who *who, const char *why)
-{
-    pxi_pool *pool = run->task->fiber->pool;
-    char name[PXI_NAME_SIZE];
-    name_of (pool, run->task->fiber->run, who->peer, name, sizeof name);
-    px_failure note = {.code = PX_EFAILED,
-                       .attempt = 1,
-                       .task = run->def->name,
-                       .peer = name,
-                       .file = "",
-                       .message = why};
-    pxi_range_wrong (pool, &run->range, who, &note);
+    return !pxi_range_is_sampled (&run->range, &result->who) || is_sample_right (run, result, why);
 }
 
 /* ---- what comes back ------------------------------------------------------------------------- */
@@ -430,15 +380,6 @@ static void take_parts_of (range_run *run, const range_result *result, char *fol
     }
 }
 
-/* Where this stack has no room for the implementation, another result is looked at. A pool that runs only roots
- * compares, too: few indices are computed for it. */
-static bool to_compare (const range_run *run, const pxi_who *who)
-{
-    const pxi_stack *stack = run->task->fiber->stack;
-    const char *here = __builtin_frame_address (0);
-    return who->device && here > stack->low + stack->size / 2;
-}
-
 static px_err take_result (range_run *run, const pxi_item *item, range_result *result, char *folded)
 {
     char why[PX_WHY_SIZE];
@@ -449,14 +390,15 @@ static px_err take_result (range_run *run, const pxi_item *item, range_result *r
     if (!parsed)
         snprintf (why, sizeof why, "device %u gives %zu bytes that are no result of range task %s",
                   result->who.device, item->result_size, run->def->name);
-    if (!parsed || (to_compare (run, &result->who) && !is_believed (run, result, why)))
-        tell_wrong (run, &result->who, why);
+    if (!parsed ||
+        (pxi_range_can_compare (&run->range, &result->who) && !is_believed (run, result, why)))
+        pxi_range_tell_wrong (&run->range, &result->who, why);
     else
         take_parts_of (run, result, folded);
     return PX_OK;
 }
 
-px_err pxi_range_take (pxi_range *range, const pxi_item *item)
+static px_err take_chunk (pxi_range *range, const pxi_item *item)
 {
     range_run *run = (range_run *)range;
     pxi_cut_chunk chunk;
@@ -525,10 +467,34 @@ static pxi_bytes *make_input (const pxi_range *range, uint64_t begin, uint64_t e
     return bytes;
 }
 
-bool pxi_range_is_same (const pxi_range *a, const pxi_range *b)
+static uint64_t fit (uint64_t most, uint64_t bytes, uint64_t common, uint64_t each)
+{
+    uint64_t n = bytes <= common ? 0 : each ? (bytes - common) / each : UINT64_MAX;
+    return n < most ? n : most;
+}
+
+/* Indices that a chunk may have so that its bytes pass, and lie beside another's on a device. */
+static uint64_t most_for (const pxi_range *range, const pxi_cmd_take *take)
+{
+    const range_run *run = (const range_run *)range;
+    const pxi_pool *pool = run->task->fiber->pool;
+    uint64_t items = range->def->items_elements;
+    uint64_t heads = ALIGNMENT * (PX_ARGS_MAX + 2), reduced = heads + run->reduced_bytes;
+    uint64_t result = run->result_bytes;
+    if (take->who.device) /* one for each work item, the last of which may be a part of one */
+        result += (run->reduced_bytes + items - 1) / items;
+    uint64_t most = fit (UINT64_MAX, pool->config.input_size_max, heads, run->input_bytes);
+    most = fit (most, pool->config.result_size_max, reduced, result);
+    if (take->memory_bytes)
+        most = fit (most, take->memory_bytes, run->common_view.size + 2 * (heads + reduced),
+                    2 * (run->input_bytes + result));
+    return most;
+}
+
+static bool has_same_inputs (const pxi_range *a, const pxi_range *b)
 {
     const range_run *x = (const range_run *)a, *y = (const range_run *)b;
-    if (a->def != b->def || x->begin != y->begin || x->end != y->end)
+    if (x->begin != y->begin || x->end != y->end)
         return false;
     for (uint32_t i = 0; i < a->def->n_args; i++) {
         size_t size = x->binds[i].size;
@@ -539,7 +505,7 @@ bool pxi_range_is_same (const pxi_range *a, const pxi_range *b)
     return true;
 }
 
-void pxi_range_name (const pxi_range *range, char *text, size_t size)
+static void name (const pxi_range *range, char *text, size_t size)
 {
     const range_run *run = (const range_run *)range;
     pxi_format (text, size, "%.31s (indices %" PRIu64 " to %" PRIu64 ")", range->def->name,
@@ -574,6 +540,11 @@ static px_err check (px_task *task, const px_range_def *def, uint64_t n, const p
     char why[PX_WHY_SIZE];
     if (!pxi_range_def_is_valid (def, why)) {
         px_task_fail_at (task, "", 0, "%s", why);
+        return PX_EINVAL;
+    }
+    if (pxi_range_def_is_kernel (def)) {
+        px_task_fail_at (task, "", 0, "%s is a PX_KERNEL (): run it with px_kernel_launch ()",
+                         def->name);
         return PX_EINVAL;
     }
     if (n_binds != def->n_args || !binds) {
@@ -641,17 +612,16 @@ static uint64_t granule_for (const range_run *run, uint64_t n_items, uint64_t le
 
 static void measure_bytes (range_run *run)
 {
-    pxi_range *range = &run->range;
     for (uint32_t i = 0; i < run->def->n_args; i++) {
         const px_arg *arg = &run->def->args[i];
         uint64_t each = (uint64_t)arg->elements * arg->element_size;
         if (arg->kind == PX_ARG_IN)
-            range->input_bytes += each;
+            run->input_bytes += each;
         else if (arg->kind == PX_ARG_OUT)
-            range->result_bytes += each;
+            run->result_bytes += each;
         if (arg->kind != PX_ARG_REDUCED)
             continue;
-        range->reduced_bytes += arg->element_size;
+        run->reduced_bytes += arg->element_size;
         run->folded_places[i] = run->folded_size;
         run->folded_size += (arg->element_size + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
     }
@@ -660,23 +630,17 @@ static void measure_bytes (range_run *run)
 /* The branch has the only copy of what is common. */
 static px_err open_branch (range_run *run, const char *point, int32_t number)
 {
-    px_branch branch;
     void *common;
-    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
-    options.number = number;
-    px_err err = make_common (run, &common, &options.shared_size);
+    size_t size;
+    px_err err = make_common (run, &common, &size);
     if (err != PX_OK)
         return err;
-    options.shared = common;
-    err = pxi_branch_open (run->task, point, &options, PXI_SHARE_SMALL, &branch);
+    err = pxi_range_open (&run->range, run->task, point, number, common, size);
     free (common);
     if (err != PX_OK)
         return err;
-    run->range.branch = pxi_branch_look_up (branch);
-    run->range.common_bytes = options.shared_size;
     run->common = pxi_bytes_data (run->range.branch->shared);
-    bool parsed = pxi_range_common_parse (run->def, run->common, options.shared_size,
-                                          &run->common_view, NULL);
+    bool parsed = pxi_range_common_parse (run->def, run->common, size, &run->common_view, NULL);
     PXI_ASSERT (parsed);
     return PX_OK;
 }
@@ -685,17 +649,10 @@ static px_err prepare (range_run *run, const px_bind *binds, uint64_t least)
 {
     pxi_range *range = &run->range;
     const px_range_def *def = run->def;
-    uint64_t n = run->end - run->begin;
-    int64_t task = pxi_pool_task_index (run->task->fiber->pool, def->function);
-    if (task < 0)
-        return pxi_task_refuse_function (run->task, def->function);
+    static const pxi_range_ops ops = {run_here,   make_input,      most_for,
+                                      take_chunk, has_same_inputs, name};
     range->def = def;
-    range->task = (uint32_t)task;
-    range->here = run_here;
-    range->input = make_input;
-    range->most_here = n / CHUNKS_HERE;
-    range->part = n / PARTS_HERE;
-    pxi_list_init (&range->in_pool);
+    range->ops = &ops;
     memcpy (run->binds, binds, def->n_args * sizeof *binds);
     measure_bytes (run);
     run->group_items =
@@ -703,7 +660,7 @@ static px_err prepare (range_run *run, const px_bind *binds, uint64_t least)
                     : 1;
     if (!run->group_items)
         return PX_ENOMEM;
-    pxi_cut_init (&range->cut, run->begin, run->end, granule_for (run, run->group_items, least));
+    pxi_range_init (range, run->begin, run->end, granule_for (run, run->group_items, least));
     range->cut.plan.trial_unit = granule_for (run, 1, least);
     return copy_overlapping (run);
 }

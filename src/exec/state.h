@@ -47,6 +47,7 @@
 #include "base/steps.h"
 #include "core/devices/cut.h"
 #include "core/message.h"
+#include "device/stage.h"
 #include "exec/deque.h"
 #include "exec/nesting.h"
 #include "exec/port.h"
@@ -461,6 +462,7 @@ struct pxi_pool {
     uint64_t next_id;
     pxi_open_branch *free_branches; /* reserve for spawned subtasks that leave */
     pxi_list ranges;                /* oldest first */
+    pxi_stage_history checked;      /* launches whose C version has run here */
     uint8_t *range_uses;            /* by task: a pxi_rank_use */
     atomic_uint n_running; /* runs that have started and not ended; only with config.effects */
     pxi_item *preparing;   /* subtask that exec/prepare.c holds; NULL = none. Under lock */

@@ -29,6 +29,12 @@ static const char *arg_fault (const px_arg *arg)
 
 bool pxi_range_def_is_valid (const px_range_def *def, char *why)
 {
+    if (def && PXI_HAS (def, line) && def->name && pxi_range_def_is_kernel (def)) {
+        bool is_named = def->source && *def->source && def->kernel && *def->kernel;
+        if (!is_named)
+            pxi_fail (PX_EINVAL, why, "the kernel %s needs a source and a name in it", def->name);
+        return is_named;
+    }
     if (!def || !PXI_HAS (def, line) || !def->name || !def->run || !def->args || def->n_args == 0 ||
         def->n_args > PX_ARGS_MAX || def->items_elements == 0 || (def->source && !def->kernel)) {
         pxi_fail (

@@ -18,7 +18,8 @@
  *   reserved    no offer comes of a reservation that has lapsed
  *   remembered  what has crashed here PXI_CRASHES_MAX times is not started again; what has not, is
  *   former      what concerns a former self changes nothing
- *   devices     what is held of them is leased, taken for or run on, and never more than they have
+ *   devices     what is held of them is leased, taken for or run on, and never more than they have;
+ *               a launch fails only if no device can run it
  *   fetched     nobody asks for a shared input that is here; while nothing is disturbed it comes once
  *   bounded     timers and memory, programs on their way
  *   quiet       nothing is left when all is over
@@ -72,6 +73,24 @@ bool pxi_check_is_undisturbed (const pxi_world *world)
 
 /* ---- answer ----------------------------------------------------------------------------------- */
 
+/* Return whether a device that never fails is within reach of the job. */
+static bool has_device (const pxi_world *world, const pxi_sim_job *job)
+{
+    const pxi_tree *tree = &job->config->tree;
+    const pxi_node root = pxi_workload_root (tree);
+    pxi_shape shape;
+    pxi_workload_shape (tree, &root, &shape);
+    for (uint32_t i = 0; i < world->config.n_peers; i++) {
+        const pxi_world_peer *peer = &world->config.peers[i];
+        bool is_reached = i == job->config->peer || (shape.number && !peer->absent);
+        for (uint32_t d = 0; is_reached && d < peer->n_devices; d++) {
+            if (!peer->devices[d].refuses && !peer->devices[d].fails_ppm)
+                return true;
+        }
+    }
+    return false;
+}
+
 void pxi_check_root (pxi_world *world, pxi_sim_job *job, const pxi_action *action,
                      const pxi_payload *payload)
 {
@@ -99,6 +118,13 @@ void pxi_check_root (pxi_world *world, pxi_sim_job *job, const pxi_action *actio
             pxi_check_broken (peer, "answer: job j%u ends without one (result %d, err %u)",
                               job->index + 1, action->result, action->err);
         pxi_world_job_over (world, job, PXI_JOB_ENDED);
+        return;
+    }
+    if (payload->made.lost && tree->range_flags) {
+        if (pxi_check_is_undisturbed (world) && !world->config.n_faults && has_device (world, job))
+            pxi_check_broken (peer, "devices: the launch of job j%u fails, and a device can run it",
+                              job->index + 1);
+        pxi_world_job_over (world, job, PXI_JOB_DONE);
         return;
     }
     if (payload->made.lost) {

@@ -68,6 +68,7 @@ static void chunk_ends (void *owner)
                        .first = chunk->first,
                        .device_failed = chunk->fails,
                        .device_banned = chunk->fails && config_of (peer, chunk->device)->bans,
+                       .device_refused = config_of (peer, chunk->device)->refuses,
                        .size_bytes = 8};
     event.blob = pxi_sim_peer_blob (peer, &payload);
     chunk_free (chunk);
@@ -95,7 +96,8 @@ void pxi_sim_device_run (pxi_sim_peer *peer, const pxi_action *action, const pxi
         .frozen_ns = peer->frozen_ns,
         .device = action->attempt.device,
         .first = !(peer->warm >> action->attempt.device & 1),
-        .fails = !calm && pxi_prng_chance (&peer->world->prng, config->fails_ppm),
+        .fails =
+            config->refuses || (!calm && pxi_prng_chance (&peer->world->prng, config->fails_ppm)),
     };
     peer->warm |= UINT64_C (1) << chunk->device;
     uint64_t there_ns = now_ns + config->fixed_ns + way_ns;

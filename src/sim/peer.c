@@ -502,7 +502,7 @@ static void for_executor (pxi_sim_peer *peer, const pxi_action *action)
         pxi_virtual_take (virtual, action);
         break;
     case PXI_DO_RANGE:
-        pxi_virtual_range (virtual, action->count);
+        pxi_virtual_range (virtual, action);
         break;
     case PXI_DO_GIVE_BACK:
         pxi_sim_need_given_back (peer, executor->job, action);

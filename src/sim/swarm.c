@@ -346,6 +346,22 @@ static void draw_device (pxi_world_device *device, pxi_prng *prng)
         device->fails_ppm = (uint32_t)between (prng, 10000, 1000000);
 }
 
+static void draw_launches (pxi_swarm *swarm, pxi_prng *prng)
+{
+    bool is_scarce = one_in (prng, 2);
+    for (uint32_t i = 0; i < swarm->config.n_peers; i++) {
+        pxi_world_peer *peer = &swarm->peers[i];
+        peer->n_devices = is_scarce && !one_in (prng, 4) ? 0 : peer->n_devices;
+        for (uint32_t d = 0; d < peer->n_devices; d++) {
+            peer->devices[d].wrong = false;
+            peer->devices[d].refuses = one_in (prng, 4);
+        }
+    }
+    for (uint32_t i = 0; i < swarm->config.n_jobs; i++)
+        swarm->jobs[i].tree.range_flags =
+            PXI_RANGE_LAUNCH | (one_in (prng, 4) ? 0 : PXI_RANGE_NEEDS_DEVICE);
+}
+
 /* The faults and the limits of a world, on ranges and devices. */
 static void draw_ranges (pxi_swarm *swarm, uint64_t seed)
 {
@@ -366,6 +382,8 @@ static void draw_ranges (pxi_swarm *swarm, uint64_t seed)
         tree->item_ns = between (&prng, 1000, 100000);
         tree->n_items = between (&prng, 1, n_slots * 2 * PXI_SECOND / tree->item_ns);
     }
+    if (seed >= PXI_SWARM_LAUNCHES_FROM)
+        draw_launches (swarm, &prng);
 }
 
 /* ---- large payloads --------------------------------------------------------------------------- */

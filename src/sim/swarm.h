@@ -8,7 +8,9 @@
 
 /* Kinds of worlds: each has the seeds from its own first one to that of the next kind. */
 #define PXI_SWARM_FROM(kind) (UINT64_C (1000000000000) * (kind))
-#define PXI_SWARM_DEVICES_FROM PXI_SWARM_FROM (1)  /* ranges, on peers with devices */
+#define PXI_SWARM_DEVICES_FROM PXI_SWARM_FROM (1) /* ranges, on peers with devices */
+/* among those: launches of kernels, most of which need a device */
+#define PXI_SWARM_LAUNCHES_FROM (PXI_SWARM_DEVICES_FROM + PXI_SWARM_FROM (1) / 2)
 #define PXI_SWARM_LARGE_FROM PXI_SWARM_FROM (2)    /* payloads slower than silence may last */
 #define PXI_SWARM_HIDDEN_FROM PXI_SWARM_FROM (3)   /* a peer that takes no connections */
 #define PXI_SWARM_PROGRAMS_FROM PXI_SWARM_FROM (4) /* programs that most peers lack */

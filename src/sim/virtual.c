@@ -174,9 +174,14 @@ static vbranch *oldest_range (const pxi_virtual *executor)
     return oldest ? oldest->owner : NULL;
 }
 
+static bool needs_device (const pxi_virtual *executor, const vbranch *branch)
+{
+    return branch->range && executor->config.tree->range_flags & PXI_RANGE_NEEDS_DEVICE;
+}
+
 static bool runs_here (const pxi_virtual *executor, const vbranch *branch)
 {
-    return !executor->elsewhere || !branch->number;
+    return (!executor->elsewhere || !branch->number) && !needs_device (executor, branch);
 }
 
 /* Return the oldest or the newest branch with waiting subtasks that may run here; NULL = none. */
@@ -223,9 +228,10 @@ static void tell_active (pxi_virtual *executor)
 }
 
 /* Chunks that peers may come for: as many as there may be takers. */
-static uint32_t n_chunks_takeable (const vbranch *branch)
+static uint32_t n_chunks_takeable (const pxi_virtual *executor, const vbranch *branch)
 {
-    if (!branch || !branch->number || branch->capped || branch->range->refused)
+    if (!branch || needs_device (executor, branch) || !branch->number || branch->capped ||
+        branch->range->refused)
         return 0;
     return (uint32_t)pxi_min (pxi_cut_left (&branch->range->cut), PXI_TAKERS_MAX);
 }
@@ -235,13 +241,18 @@ static void tell_surplus (pxi_virtual *executor)
 {
     bool idles = executor->n_executing < executor->allowed;
     const vbranch *range = oldest_range (executor);
-    uint32_t n_takeable = executor->n_takeable + n_chunks_takeable (range);
+    uint32_t n_takeable = executor->n_takeable + n_chunks_takeable (executor, range);
     uint64_t n_items = range ? pxi_cut_left (&range->range->cut) : 0;
     bool for_device = n_items && !range->range->refused;
     if ((n_takeable || for_device) && !executor->reported_surplus) {
         executor->reported_surplus = true;
-        notice (executor,
-                (pxi_event){.kind = PXI_EV_SURPLUS, .count = n_takeable, .n_items = n_items});
+        uint8_t flags = range ? executor->config.tree->range_flags : 0;
+        flags |= flags && !range->number ? PXI_RANGE_LOCAL : 0;
+        notice (executor, (pxi_event){.kind = PXI_EV_SURPLUS,
+                                      .count = n_takeable,
+                                      .n_items = n_items,
+                                      .range_flags = flags,
+                                      .token = flags ? range->id : 0});
     } else if (!n_takeable && !n_items && executor->reported_surplus && idles) {
         executor->reported_surplus = false;
         notice (executor, (pxi_event){.kind = PXI_EV_SURPLUS, .count = 0});
@@ -1344,7 +1355,8 @@ static uint32_t take_chunks (pxi_virtual *executor, const pxi_action *take, pxi_
     };
     vbranch *branch = oldest_range (executor);
     bool own = take->peer == executor->config.peer;
-    if (!branch || (!own && (!branch->number || branch->capped)))
+    if (!branch || (!take->device && needs_device (executor, branch)) ||
+        (!own && (!branch->number || branch->capped)))
         return 0;
     uint32_t n = 0;
     for (vsubtask *chunk; n < n_most && (chunk = chunk_for (executor, branch, &look)); n++)
@@ -1370,7 +1382,7 @@ void pxi_virtual_take (pxi_virtual *executor, const pxi_action *take)
                                   .taken = taken,
                                   .n_taken = n,
                                   .count = executor->n_takeable +
-                                           n_chunks_takeable (oldest_range (executor))});
+                                           n_chunks_takeable (executor, oldest_range (executor))});
     settle (executor, false);
 }
 
@@ -1422,9 +1434,18 @@ void pxi_virtual_cap (pxi_virtual *executor, uint64_t id, bool on)
     settle (executor, false);
 }
 
-void pxi_virtual_range (pxi_virtual *executor, uint32_t use)
+void pxi_virtual_range (pxi_virtual *executor, const pxi_action *action)
 {
-    executor->use = use;
+    vbranch *branch = oldest_range (executor);
+    executor->use = action->count;
+    if (action->token && branch &&
+        branch->id == action->token) { /* its task goes on without the results */
+        struct frame *owner = branch->owner;
+        owner->made.lost = true;
+        branch_cancel (executor, branch);
+        owner->phase = AFTER;
+        pxi_list_add_last (&executor->ready, &owner->in_ready);
+    }
     settle (executor, false);
 }
 

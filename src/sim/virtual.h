@@ -121,8 +121,8 @@ void pxi_virtual_return (pxi_virtual *executor, uint64_t run);
 void pxi_virtual_take (pxi_virtual *executor, const pxi_action *take);
 void pxi_virtual_give_back (pxi_virtual *executor, uint64_t subtask, uint32_t attempts,
                             uint32_t crashes);
-/* A pxi_rank_use: whether slots take chunks of ranges. */
-void pxi_virtual_range (pxi_virtual *executor, uint32_t use);
+/* Carry out PXI_DO_RANGE. */
+void pxi_virtual_range (pxi_virtual *executor, const pxi_action *action);
 void pxi_virtual_cap (pxi_virtual *executor, uint64_t branch, bool on);
 /* `payload` NULL: only `result` is known. */
 void pxi_virtual_complete (pxi_virtual *executor, const pxi_action *complete,

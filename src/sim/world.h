@@ -37,6 +37,7 @@ typedef struct pxi_world_device {
     uint32_t fails_ppm;            /* chunks that it does not do, until all is calm */
     uint32_t disturbed_ppm;        /* chunks that take it up to four times as long */
     bool bans;                     /* and will never do then */
+    bool refuses;                  /* fails every chunk, as a device too small for a launch does */
     bool wrong;                    /* computes what C does not */
 } pxi_world_device;
 

@@ -75,7 +75,7 @@ enum {
     F_KEYS = 1 << 16,
     F_REPORTS = 1 << 17,
     F_SHARED = 1 << 18,
-    F_ASKS_DEVICE = 1 << 19, /* for_device, task, n_items */
+    F_ASKS_DEVICE = 1 << 19, /* for_device, needs_device, task, n_items */
     F_DEVICE = 1 << 20,
     F_LOOKS = 1 << 21, /* of a device: class, memory, speed */
     F_LEVEL = 1 << 22,
@@ -185,6 +185,7 @@ static uint64_t duration_max_ns (pxi_message_kind kind)
     FIELD (F_SHARED, shared_low, shared.digest[1])                                                 \
     FIELD (F_SHARED, shared_size, shared.size_bytes)                                               \
     FIELD (F_ASKS_DEVICE, for_device, for_device)                                                  \
+    FIELD (F_ASKS_DEVICE, needs_device, needs_device)                                              \
     FIELD (F_ASKS_DEVICE, task, task)                                                              \
     FIELD (F_ASKS_DEVICE, n_items, n_items)                                                        \
     FIELD (F_DEVICE, device, device)                                                               \
@@ -568,7 +569,8 @@ static px_err check_plain (const pxi_message *message, uint32_t needs, char *why
            PXI_DEVICES_MAX);
     CHECK (message->device_class <= DEVICE_CLASS_MAX, "device class %u is not known",
            message->device_class);
-    CHECK (message->for_device || (message->task == 0 && message->n_items == 0),
+    CHECK (message->for_device ||
+               (message->task == 0 && message->n_items == 0 && !message->needs_device),
            "a message about slots names a task");
     CHECK (message->fixed_ns <= DURATION_MAX_NS, "fixed_ns is over an hour");
     CHECK (message->queue_ns <= DURATION_MAX_NS, "queue_ns is over an hour");

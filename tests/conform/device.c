@@ -1,6 +1,7 @@
 /* The promises of a device, on each OpenCL device of this host (PoCL makes one of its CPU). Without one
  * the tests that need it are skipped, and say why there is none. */
 #include "device.h"
+#include "device/launch.h"
 #include "leak.h"
 #include "opencl.h"
 
@@ -586,6 +587,97 @@ Test (device, a_damaged_binary_is_built_again)
     cr_assert_not (was_cached (cache));
     cr_assert (was_cached (cache));
     remove_tree (cache);
+}
+
+/* ---- launches ----------------------------------------------------------------------------------- */
+
+enum { WIDTH = 8, HEIGHT = 24, CELLS = WIDTH * HEIGHT };
+
+static const char shifted[] =
+    "kernel void shifted (global const int *in, global int *out, local int *row, int by)\n"
+    "{\n"
+    "    int x = get_global_id (0), y = get_global_id (1), w = get_global_size (0);\n"
+    "    int own = get_local_id (1) * w, h = get_global_size (1);\n"
+    "    row[own + x] = in[(y + by) % h * w + x];\n"
+    "    barrier (CLK_LOCAL_MEM_FENCE);\n"
+    "    if (x)\n"
+    "        out[get_global_linear_id ()] = row[own + x - 1] + 1000 * get_group_id (1)\n"
+    "            + 100000 * get_num_groups (1) + get_global_offset (1);\n"
+    "}\n";
+
+/* Run the rows from `begin` to `end` of a launch with a halo of one row, and take the result into `out`. */
+static px_err run_shifted (struct device_rig *rig, uint64_t begin, uint64_t end, int by,
+                           uint64_t local_size, int *out)
+{
+    const pxi_launch launch = {
+        .dims = 2,
+        .split = 1,
+        .n_args = 4,
+        .global = {WIDTH, HEIGHT, 1},
+        .local = {WIDTH, 2, 1},
+        .args = {{PXI_LAUNCH_IN, .element_size = 4, .size = 4 * CELLS, .stride = 4 * WIDTH,
+                  .halo = 4 * WIDTH},
+                 {PXI_LAUNCH_OUT, .element_size = 4, .size = 4 * CELLS, .stride = 4 * WIDTH},
+                 {PXI_LAUNCH_LOCAL, .element_size = 1, .size = local_size},
+                 {PXI_LAUNCH_SCALAR, .element_size = 4, .size = 4}}};
+    char prelude[PXI_LAUNCH_PRELUDE_SIZE];
+    int in[CELLS];
+    pxi_launch_layout layout;
+    uint32_t slot;
+    void *data;
+    for (int i = 0; i < CELLS; i++)
+        in[i] = i;
+    pxi_launch_prelude (&launch, shifted, NULL, prelude);
+    pxi_launch_lay_out (&launch, begin, end, &layout);
+    const pxi_device_program_spec spec = {
+        .source = shifted, .kernel = "shifted", .prelude = prelude};
+    const uint64_t result_at = up (layout.input_size);
+    pxi_device_run_spec run = {
+        .n_items = (end - begin) * WIDTH,
+        .limit_ns = 60 * SECOND,
+        .n_args = 2 + launch.n_args,
+        .args = {{.kind = PXI_DEVICE_ARG_IN, .size = layout.input_size},
+                 {.kind = PXI_DEVICE_ARG_OUT, .offset = result_at, .size = layout.result_size}}};
+    cr_assert_eq (pxi_device_program (rig->client, &spec, &run.program), PX_OK);
+    cr_assert_eq (pxi_device_slot (rig->client, result_at + layout.result_size, &slot, &data),
+                  PX_OK);
+    pxi_launch_put_input (&launch, begin, end, (const void *[]){in, NULL, NULL, &by}, data);
+    cr_assert_eq (pxi_device_run (rig->client, slot, &run, rig->now_ns), PX_OK);
+    px_err err = device_rig_wait (rig).err;
+    if (err == PX_OK)
+        pxi_launch_take_output (&launch, &layout, 1, (char *)data + result_at, out);
+    pxi_device_slot_release (rig->client, slot);
+    return err;
+}
+
+Test (device, chunks_of_a_launch_see_the_whole_range)
+{
+    static const uint64_t chunks[][2] = {{10, 24}, {0, 2}, {2, 10}};
+    int out[CELLS] = {0};
+    need_device ();
+    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    for (size_t i = 0; i < 3; i++) {
+        cr_assert_eq (run_shifted (&rig, chunks[i][0], chunks[i][1], 1, 64, out), PX_OK);
+        one_blend (&rig, 100); /* the chunk of a range task in between */
+    }
+    for (int i = 0; i < CELLS; i++) {
+        int right = (i - 1 + WIDTH) % CELLS + 1000 * (i / WIDTH / 2) + 100000 * (HEIGHT / 2);
+        cr_assert_eq (out[i], i % WIDTH ? right : 0, "element %d is %d", i, out[i]);
+    }
+    finish (&rig);
+}
+
+Test (device, refuses_a_wrong_launch_and_runs_the_next)
+{
+    int out[CELLS];
+    need_device ();
+    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    for (int i = 0; i < 2; i++)
+        cr_assert_eq (run_shifted (&rig, 4, 12, 2, 64, out), PX_EINVAL, "it reads beyond its halo");
+    cr_assert_eq (run_shifted (&rig, 4, 12, 1, UINT64_C (1) << 32, out), PX_ETOOBIG);
+    cr_assert_eq (run_shifted (&rig, 5, 12, 1, 64, out), PX_EMALFORMED, "it splits a work group");
+    cr_assert_eq (run_shifted (&rig, 4, 12, 1, 64, out), PX_OK);
+    finish (&rig);
 }
 
 /* ---- without devices ---------------------------------------------------------------------------- */

@@ -313,6 +313,7 @@ static void make_for_device (pxi_message *message)
     message->device =
         message->kind == PXI_OFFER || message->kind == PXI_DECLINE ? PXI_DEVICES_MAX : 0;
     message->for_device = message->kind == PXI_PROBE;
+    message->needs_device = message->for_device;
     message->task = message->for_device ? UINT32_MAX : 0;
     message->n_items = message->for_device ? UINT64_MAX : 0;
     if (message->kind == PXI_OFFER) {
@@ -559,12 +560,12 @@ bool wire_message_same (const pxi_message *a, const pxi_message *b)
            a->module == b->module && a->duration_ns == b->duration_ns &&
            a->sequence == b->sequence && a->n_slots == b->n_slots && a->level == b->level &&
            a->err == b->err && a->reserve == b->reserve && a->has_inline == b->has_inline &&
-           a->accepted == b->accepted && a->for_device == b->for_device && a->task == b->task &&
-           a->device == b->device && a->device_class == b->device_class &&
-           a->n_items == b->n_items && a->memory_bytes == b->memory_bytes &&
-           a->fixed_ns == b->fixed_ns && a->item_cost == b->item_cost &&
-           a->queue_ns == b->queue_ns && a->offset == b->offset && a->file_bytes == b->file_bytes &&
-           a->home == b->home && a->n_heirs == b->n_heirs &&
+           a->accepted == b->accepted && a->for_device == b->for_device &&
+           a->needs_device == b->needs_device && a->task == b->task && a->device == b->device &&
+           a->device_class == b->device_class && a->n_items == b->n_items &&
+           a->memory_bytes == b->memory_bytes && a->fixed_ns == b->fixed_ns &&
+           a->item_cost == b->item_cost && a->queue_ns == b->queue_ns && a->offset == b->offset &&
+           a->file_bytes == b->file_bytes && a->home == b->home && a->n_heirs == b->n_heirs &&
            memcmp (a->heirs, b->heirs, a->n_heirs * sizeof *a->heirs) == 0 &&
            pxi_same_shared (&a->shared, &b->shared) &&
            memcmp (&a->verified, &b->verified, sizeof a->verified) == 0 && arrays_same (a, b) &&

@@ -268,3 +268,122 @@ Test (devices, faults_break_nothing)
                (unsigned long long)seen.undone, (unsigned long long)seen.wrong,
                (unsigned long long)seen.redone);
 }
+
+/* ---- launches that need a device -------------------------------------------------------------- */
+
+struct launch_trace {
+    uint32_t n_failed, n_sent, n_repeated;
+    uint64_t took_ns;
+};
+
+static void look_at_launch (void *context, uint64_t now_ns, const char *who, const char *line)
+{
+    struct launch_trace *seen = context;
+    seen->n_failed += strstr (line, "its launch fails") != NULL;
+    seen->n_sent += strncmp (line, "device ", 7) == 0 && strstr (line, " sent");
+    seen->n_repeated += strstr (line, "redone here") != NULL;
+}
+
+/* A launch that takes one device 4 s, at the first of four peers. `where` has a bit for each peer with a device. */
+static void launch_init (struct rig *rig, uint64_t seed, uint32_t where)
+{
+    rig_init (rig, seed, PEERS_MAX, 1000000, ITEM_NS);
+    rig->job.tree.range_flags = PXI_RANGE_LAUNCH | PXI_RANGE_NEEDS_DEVICE;
+    for (uint32_t i = 0; i < PEERS_MAX; i++) {
+        rig->peers[i].n_devices = where >> i & 1;
+        rig->peers[i].devices[0] = rig->peers[i].devices[1] = device_of (4000000, 1);
+    }
+}
+
+static struct launch_trace launch (struct rig *rig)
+{
+    struct launch_trace seen = {0};
+    rig->config.sink = look_at_launch;
+    rig->config.sink_context = &seen;
+    play (rig, &seen.took_ns);
+    return seen;
+}
+
+static void crash (struct rig *rig, pxi_fault *fault, uint32_t peer)
+{
+    *fault =
+        (pxi_fault){.kind = PXI_FAULT_CRASH, .at_ns = rig->job.at_ns + PXI_SECOND, .peer = peer};
+    rig->config.faults = fault;
+    rig->config.n_faults = 1;
+    rig->config.calm_ns = 30 * PXI_SECOND;
+}
+
+Test (launches, share_the_devices_and_leave_the_slots_alone)
+{
+    for (uint32_t where = 1; where < 16; where++) {
+        struct rig rig;
+        launch_init (&rig, where, where);
+        struct launch_trace seen = launch (&rig);
+        double ideal_s = 4.0 / __builtin_popcount (where), took_s = (double)seen.took_ns * 1e-9;
+        cr_expect (!seen.n_failed && took_s >= ideal_s && took_s < 1.2 * ideal_s,
+                   "devices %x: %.3f s", where, took_s);
+    }
+}
+
+Test (launches, fail_soon_without_a_device)
+{
+    struct rig rig;
+    launch_init (&rig, 1, 0);
+    struct launch_trace seen = launch (&rig);
+    cr_assert (seen.n_failed == 1 && seen.took_ns < rig.config.core.detect_ns + PXI_SECOND);
+}
+
+Test (launches, fail_only_when_the_last_device_is_lost)
+{
+    struct rig rig;
+    pxi_fault fault;
+    launch_init (&rig, 1, 2 | 4);
+    crash (&rig, &fault, 1);
+    cr_assert_eq (launch (&rig).n_failed, 0);
+    launch_init (&rig, 1, 2);
+    crash (&rig, &fault, 1);
+    struct launch_trace seen = launch (&rig);
+    cr_assert (seen.n_failed == 1 && seen.took_ns < PXI_SECOND + 4 * rig.config.core.detect_ns,
+               "%u failed, after %.3f s", seen.n_failed, (double)seen.took_ns * 1e-9);
+}
+
+Test (launches, fail_after_a_few_tries_of_each_device_that_refuses)
+{
+    for (int bans = 0; bans < 2; bans++) {
+        struct rig rig;
+        launch_init (&rig, 1, 1 | 2 | 4);
+        for (uint32_t i = 0; i < 3; i++) {
+            rig.peers[i].devices[0].refuses = true;
+            rig.peers[i].devices[0].bans = bans;
+        }
+        struct launch_trace seen = launch (&rig);
+        cr_expect (seen.n_failed == 1 && seen.n_sent >= 2 && seen.n_sent <= (bans ? 2 : 10),
+                   "%u chunks sent", seen.n_sent);
+    }
+}
+
+Test (launches, find_the_second_device_of_a_peer_whose_first_refuses)
+{
+    for (uint32_t peer = 0; peer < 2; peer++) {
+        struct rig rig;
+        launch_init (&rig, 1, 0);
+        rig.peers[peer].n_devices = 2;
+        rig.peers[peer].devices[0].refuses = true;
+        rig.peers[peer].devices[1].processor = 2;
+        cr_expect_eq (launch (&rig).n_failed, 0);
+    }
+}
+
+/* The chunk of a device that compiles for a minute is repeated on the master's own device, and on no remote one. */
+Test (launches, repeat_a_late_chunk_only_without_a_transfer)
+{
+    struct rig rig;
+    launch_init (&rig, 1, 1 | 2);
+    rig.peers[1].devices[0].compile_ns = 60 * PXI_SECOND;
+    struct launch_trace seen = launch (&rig);
+    cr_assert (seen.n_repeated == 1 && seen.n_sent == 1 && seen.took_ns < 5 * PXI_SECOND);
+    launch_init (&rig, 1, 2 | 4);
+    rig.peers[1].devices[0].compile_ns = 6 * PXI_SECOND;
+    seen = launch (&rig);
+    cr_assert (!seen.n_repeated && !seen.n_failed && seen.took_ns > 6 * PXI_SECOND);
+}

@@ -103,7 +103,7 @@ static struct {
     pthread_cond_t changed;
     pxi_agent *agent;
     const pxi_module *module;
-    uint64_t n_runs, n_looks; /* PXI_EV_DEVICES so far */
+    uint64_t n_runs, n_looks; /* PXI_EV_DEVICES after the search */
     uint32_t n_devices, n_usable;
     uint32_t n_deaths; /* lines of the log about helpers that were killed */
     rig_end ends[RUNS_MAX];
@@ -129,7 +129,7 @@ void __wrap_pxi_core_step (pxi_core *core, const pxi_event *event, pxi_actions *
     pthread_mutex_lock (&rig.lock);
     if (is_own)
         take_end (event);
-    if (event->kind == PXI_EV_DEVICES) {
+    if (event->kind == PXI_EV_DEVICES && !event->flag) {
         rig.n_looks++;
         rig.n_devices = event->n_devices;
         rig.n_usable = 0;

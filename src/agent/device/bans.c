@@ -175,11 +175,27 @@ static pxi_bytes *append (pxi_bytes *bytes, const pxi_bytes *reason)
     return made ? made : bytes;
 }
 
+static bool concerns (const ban *at, const pxi_agent_job *job)
+{
+    return at->module == job->module->key &&
+           (at->device || at->at_ns + HEARD_NS > job->first_range_ns);
+}
+
+pxi_bytes *pxi_bans_reason (const pxi_agent *agent, const pxi_agent_job *job, uint32_t task)
+{
+    for (uint32_t i = 0; agent->bans && i < 2 * BANS_MAX; i++) {
+        const ban *at =
+            &(i < BANS_MAX ? &agent->bans->own : &agent->bans->heard)->all[i % BANS_MAX];
+        if (at->reason && at->task == task && concerns (at, job))
+            return pxi_bytes_acquire (at->reason);
+    }
+    return NULL;
+}
+
 static pxi_bytes *append_all (const ban_table *table, const pxi_agent_job *job, pxi_bytes *chain)
 {
     for (const ban *at = table->all; at < table->all + BANS_MAX && at->reason; at++) {
-        bool is_current = at->device || at->at_ns + HEARD_NS > job->first_range_ns;
-        if (is_current && at->module == job->module->key && (job->range_tasks & bit_of (at->task)))
+        if (concerns (at, job) && (job->range_tasks & bit_of (at->task)))
             chain = append (chain, at->reason);
     }
     return chain;

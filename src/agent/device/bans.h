@@ -19,6 +19,8 @@ bool pxi_bans_receive (pxi_agent *agent, uint64_t module, pxi_bytes *const *fram
 
 /* Note that the job has opened a range of this task. */
 void pxi_bans_use (pxi_agent_job *job, uint32_t task);
+/* Return a reference to the reason why the job's task is barred from some device; NULL = none is known. */
+pxi_bytes *pxi_bans_reason (const pxi_agent *agent, const pxi_agent_job *job, uint32_t task);
 /* Return the chain of a run that has succeeded, with the reasons for all barred kernels that its job has used.
  * Takes `chain`. `job` may be NULL. */
 pxi_bytes *pxi_bans_explain (const pxi_agent *agent, const pxi_agent_job *job, pxi_bytes *chain);

@@ -6,6 +6,9 @@
  * decides about malformed chunks. Chunks begin and end in the loop's passes only, as the core hears nothing while
  * its actions are carried out.
  *
+ * The chunk of a launch (device/launch.h) is passed to the helper as it is, and the helper writes its result. If the
+ * helper finds that the launch is wrong on any device, the chunk fails, as a task does.
+ *
  * A kernel cannot be interrupted: a run that is stopped ends with its kernel, or at its time limit. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +22,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "device/launch.h"
 #include "device/range.h"
 #include "wire/chain.h"
 
@@ -53,11 +57,11 @@ static pxi_device_task *task_of (pxi_agent_device *device, const pxi_agent_run *
     return task;
 }
 
-static uint64_t limit_ns (const pxi_device_task *task, uint64_t n)
+static uint64_t limit_ns (const pxi_device_task *task, uint64_t n, uint64_t least_ns)
 {
     double each = task->chunk_items ? (double)task->chunk_ns / (double)task->chunk_items : 0;
     double most = LIMIT_FACTOR * each * (double)n;
-    return most > (double)LIMIT_NS ? (uint64_t)most : LIMIT_NS;
+    return most > (double)least_ns ? (uint64_t)most : least_ns;
 }
 
 /* ---- ends ------------------------------------------------------------------------------------ */
@@ -137,6 +141,28 @@ static pxi_bytes *chain_of (const pxi_agent *agent, const pxi_agent_device *devi
     return pxi_chain_encode (&(pxi_chain){.failures = &failure, .n_failures = 1});
 }
 
+static bool is_launch (const pxi_agent_run *run)
+{
+    const px_range_def *def = run->module->range_of[run->attempt.task];
+    return def && pxi_range_def_is_kernel (def);
+}
+
+/* End the chunk of a launch that no device could run. */
+static void reject (pxi_agent *agent, pxi_agent_run *run, const char *text)
+{
+    char message[PXI_TEXT_MAX];
+    px_failure failure = {.code = PX_EINVAL,
+                          .attempt = run->attempt.key.attempt,
+                          .task = task_of (run->device, run)->name,
+                          .peer = agent->name,
+                          .file = "",
+                          .message = message};
+    snprintf (message, sizeof message, "kernel %s: %s", run->module->task_names[run->attempt.task],
+              text);
+    pxi_bytes *chain = pxi_chain_encode (&(pxi_chain){.failures = &failure, .n_failures = 1});
+    finish (agent, run, PXI_RESULT_FAILED, 0, &(pxi_outcome){.code = PX_EINVAL, .chain = chain});
+}
+
 /* End a run that the device has not done. PX_ECANCELLED: the device is not to blame. */
 static void give_up (pxi_agent *agent, pxi_agent_run *run, px_err code, bool banned,
                      const char *text)
@@ -150,6 +176,7 @@ static void give_up (pxi_agent *agent, pxi_agent_run *run, px_err code, bool ban
         .chain = chain_of (agent, device, task, run->attempt.key.attempt, code, text)};
     run->device_failed = code != PX_ECANCELLED;
     run->device_banned = banned;
+    run->device_refused = is_launch (run);
     pxi_log (&agent->log, run->device_failed ? PX_LOG_WARNING : PX_LOG_DEBUG, "device",
              "%s on %s: %.*s", task, device->info.name, length_of (text), text);
     if (banned) {
@@ -282,6 +309,10 @@ typedef struct device_chunk {
     const char *common_bytes, *in_bytes;
     uint64_t n_items; /* work items */
     uint64_t offsets[PX_ARGS_MAX], size;
+    uint64_t n; /* indices */
+    /* A launch has these in place of the views. Its input and its result are the two parts of the slot. */
+    pxi_launch launch;
+    pxi_launch_layout layout;
 } device_chunk;
 
 static bool part_of (const device_chunk *chunk, uint32_t arg, uint64_t *size)
@@ -292,6 +323,11 @@ static bool part_of (const device_chunk *chunk, uint32_t arg, uint64_t *size)
     return out || def->kind == PX_ARG_IN;
 }
 
+static uint64_t aligned (uint64_t size)
+{
+    return (size + PXI_DEVICE_ALIGNMENT - 1) / PXI_DEVICE_ALIGNMENT * PXI_DEVICE_ALIGNMENT;
+}
+
 static void place_parts (device_chunk *chunk)
 {
     uint64_t size;
@@ -299,9 +335,24 @@ static void place_parts (device_chunk *chunk)
         if (!part_of (chunk, i, &size))
             continue;
         chunk->offsets[i] = chunk->size;
-        chunk->size +=
-            (size + PXI_DEVICE_ALIGNMENT - 1) / PXI_DEVICE_ALIGNMENT * PXI_DEVICE_ALIGNMENT;
+        chunk->size += aligned (size);
     }
+}
+
+static px_err parse_launch (const pxi_agent *agent, size_t input_size, size_t shared_size,
+                            device_chunk *chunk, char *why)
+{
+    if (!pxi_launch_parse (chunk->in_bytes, input_size, &chunk->launch, &chunk->layout, why))
+        return PX_EFAILED;
+    if (chunk->layout.shared_size != shared_size)
+        return pxi_fail (PX_EFAILED, why, "its whole inputs have the wrong size");
+    if (chunk->layout.result_size > agent->config.result_size_max)
+        return pxi_fail (PX_ETOOBIG, why, "its results are larger than a message may be");
+    chunk->n = chunk->n_items =
+        (chunk->launch.end - chunk->launch.begin) * pxi_launch_row_items (&chunk->launch);
+    chunk->offsets[1] = aligned (input_size);
+    chunk->size = chunk->offsets[1] + aligned (chunk->layout.result_size);
+    return PX_OK;
 }
 
 /* Check a chunk, which another peer or its program has made. */
@@ -316,12 +367,15 @@ static px_err parse (const pxi_agent *agent, const pxi_agent_run *run, device_ch
     chunk->common_bytes = pxi_bytes_data (common);
     if (!chunk->def || !chunk->def->source)
         return pxi_fail (PX_ENOTASK, why, "the task is in C only");
+    if (is_launch (run))
+        return parse_launch (agent, pxi_bytes_size (input), pxi_bytes_size (common), chunk, why);
     if (!pxi_range_common_parse (chunk->def, chunk->common_bytes, pxi_bytes_size (common),
                                  &chunk->common, why) ||
         !pxi_range_input_parse (chunk->def, chunk->in_bytes, pxi_bytes_size (input), &chunk->in,
                                 why))
         return PX_EFAILED;
-    chunk->n_items = pxi_range_items (chunk->def, chunk->in.end - chunk->in.begin);
+    chunk->n = chunk->in.end - chunk->in.begin;
+    chunk->n_items = pxi_range_items (chunk->def, chunk->n);
     if (!chunk->n_items)
         return pxi_fail (PX_EFAILED, why, "the chunk is empty");
     if (!pxi_range_result_layout (chunk->def, chunk->in.begin, chunk->in.end, chunk->n_items,
@@ -340,16 +394,15 @@ static void add_value (pxi_device_arg *arg, const void *value, uint32_t size)
 }
 
 static px_err add_shared (pxi_agent_device *device, const pxi_agent_run *run,
-                          const device_chunk *chunk, uint32_t index, uint64_t now_ns,
+                          const device_chunk *chunk, pxi_span part, uint64_t now_ns,
                           pxi_device_arg *arg)
 {
-    uint64_t size = chunk->common.sizes[index];
     *arg = (pxi_device_arg){.kind = PXI_DEVICE_ARG_IN}; /* of nothing: a null pointer */
-    if (!size)
+    if (!part.size)
         return PX_OK;
     arg->kind = PXI_DEVICE_ARG_KEPT;
-    return keep (device, &run->attempt.shared, chunk->common_bytes, chunk->common.offsets[index],
-                 size, now_ns, &arg->kept);
+    return keep (device, &run->attempt.shared, chunk->common_bytes, part.at, part.size, now_ns,
+                 &arg->kept);
 }
 
 static px_err add_arg (pxi_agent_device *device, const pxi_agent_run *run,
@@ -357,10 +410,11 @@ static px_err add_arg (pxi_agent_device *device, const pxi_agent_run *run,
                        pxi_device_arg *arg)
 {
     const px_arg *def = &chunk->def->args[index];
-    const uint64_t n = chunk->in.end - chunk->in.begin;
     switch (def->kind) {
     case PX_ARG_SHARED:
-        return add_shared (device, run, chunk, index, now_ns, arg);
+        return add_shared (device, run, chunk,
+                           (pxi_span){chunk->common.offsets[index], chunk->common.sizes[index]},
+                           now_ns, arg);
     case PX_ARG_VALUE:
         add_value (arg, chunk->common_bytes + chunk->common.offsets[index], def->element_size);
         return PX_OK;
@@ -368,7 +422,7 @@ static px_err add_arg (pxi_agent_device *device, const pxi_agent_run *run,
         add_value (arg, &chunk->in.begin, sizeof chunk->in.begin);
         return PX_OK;
     case PX_ARG_COUNT:
-        add_value (arg, &n, sizeof n);
+        add_value (arg, &chunk->n, sizeof chunk->n);
         return PX_OK;
     default:
         *arg = (pxi_device_arg){.kind =
@@ -379,24 +433,62 @@ static px_err add_arg (pxi_agent_device *device, const pxi_agent_run *run,
     }
 }
 
+/* Add the arguments of a range task's chunk, and copy its inputs into the slot. */
+static px_err add_range (pxi_agent_device *device, const pxi_agent_run *run,
+                         const device_chunk *chunk, uint64_t now_ns, pxi_device_run_spec *spec)
+{
+    px_err err = PX_OK;
+    spec->n_args = chunk->def->n_args;
+    for (uint32_t i = 0; i < spec->n_args && err == PX_OK; i++) {
+        err = add_arg (device, run, chunk, i, now_ns, &spec->args[i]);
+        if (chunk->in.sizes[i])
+            memcpy ((char *)run->slot_data + chunk->offsets[i],
+                    chunk->in_bytes + chunk->in.offsets[i], chunk->in.sizes[i]);
+    }
+    return err;
+}
+
+/* The same for the chunk of a launch. */
+static px_err add_launch (pxi_agent_device *device, const pxi_agent_run *run,
+                          const device_chunk *chunk, uint64_t now_ns, pxi_device_run_spec *spec)
+{
+    const pxi_launch_layout *layout = &chunk->layout;
+    px_err err = PX_OK;
+    spec->verifies = run->attempt.verify_ppm == PXI_CHUNK_VERIFIED;
+    spec->n_args = 2 + chunk->launch.n_args;
+    spec->args[0] = (pxi_device_arg){.kind = PXI_DEVICE_ARG_IN, .size = layout->input_size};
+    spec->args[1] = (pxi_device_arg){
+        .kind = PXI_DEVICE_ARG_OUT, .offset = chunk->offsets[1], .size = layout->result_size};
+    for (uint32_t i = 0; i < chunk->launch.n_args && err == PX_OK; i++) {
+        const pxi_launch_arg *arg = &chunk->launch.args[i];
+        const pxi_span whole = {layout->in_at[i], arg->kind == PXI_LAUNCH_WHOLE ? arg->size : 0};
+        err = add_shared (device, run, chunk, whole, now_ns, &spec->args[2 + i]);
+    }
+    memcpy (run->slot_data, chunk->in_bytes, layout->input_size);
+    return err;
+}
+
 static px_err make_spec (pxi_agent_device *device, const pxi_agent_run *run,
                          const device_chunk *chunk, uint64_t now_ns, pxi_device_run_spec *spec)
 {
     const px_range_def *def = chunk->def;
+    char prelude[PXI_LAUNCH_PRELUDE_SIZE] = "";
+    if (is_launch (run))
+        pxi_launch_prelude (&chunk->launch, def->source, def->options, prelude);
+    uint64_t least_ns = chunk->launch.limit_s ? chunk->launch.limit_s * PXI_SECOND : LIMIT_NS;
     const pxi_device_program_spec program = {.source = def->source,
                                              .kernel = def->kernel,
                                              .options = def->options,
                                              .file = def->file,
-                                             .line = def->line};
-    *spec = (pxi_device_run_spec){
-        .n_items = chunk->n_items,
-        .limit_ns = limit_ns (task_of (device, run), chunk->in.end - chunk->in.begin),
-        .context = run->id,
-        .n_args = def->n_args};
+                                             .line = def->line,
+                                             .prelude = prelude};
+    *spec = (pxi_device_run_spec){.n_items = chunk->n_items,
+                                  .limit_ns = limit_ns (task_of (device, run), chunk->n, least_ns),
+                                  .context = run->id};
     px_err err = pxi_device_program (device->client, &program, &spec->program);
-    for (uint32_t i = 0; i < def->n_args && err == PX_OK; i++)
-        err = add_arg (device, run, chunk, i, now_ns, &spec->args[i]);
-    return err;
+    if (err != PX_OK)
+        return err;
+    return (is_launch (run) ? add_launch : add_range) (device, run, chunk, now_ns, spec);
 }
 
 /* Begin a run, or say in `why` what is wrong. */
@@ -415,11 +507,6 @@ static px_err begin (const pxi_agent *agent, pxi_agent_device *device, pxi_agent
                          pxi_device_is_usable (device) ? px_err_text (err)
                                                        : pxi_device_reason (device->client));
     err = make_spec (device, run, &chunk, now_ns, &spec);
-    for (uint32_t i = 0; err == PX_OK && i < chunk.def->n_args; i++) {
-        if (chunk.in.sizes[i])
-            memcpy ((char *)run->slot_data + chunk.offsets[i], chunk.in_bytes + chunk.in.offsets[i],
-                    chunk.in.sizes[i]);
-    }
     if (err == PX_OK)
         err = pxi_device_run (device->client, slot, &spec, now_ns);
     if (err == PX_OK)
@@ -465,6 +552,8 @@ bool pxi_device_runs_begin (pxi_agent *agent, const pxi_module *module, const px
 /* Return the result, with zeros between its parts; NULL = out of memory. */
 static pxi_bytes *take_result (const device_chunk *chunk, const char *slot)
 {
+    if (pxi_range_def_is_kernel (chunk->def))
+        return pxi_bytes_copy (slot + chunk->offsets[1], chunk->layout.result_size);
     pxi_bytes *result = pxi_bytes_new (chunk->out.size);
     if (!result)
         return NULL;
@@ -500,7 +589,7 @@ static void succeed (pxi_agent *agent, pxi_agent_device *device, pxi_agent_run *
      * chunk was running is the other's. */
     uint64_t from_ns = run->begun_ns > device->ended_ns ? run->begun_ns : device->ended_ns;
     device->ended_ns = pxi_clock_ns ();
-    uint64_t n = chunk.in.end - chunk.in.begin, ns = device->ended_ns - from_ns;
+    uint64_t n = chunk.n, ns = device->ended_ns - from_ns;
     task->n_failures = 0;
     task->n_chunks++;
     task->n_items += n;
@@ -513,22 +602,30 @@ static void succeed (pxi_agent *agent, pxi_agent_device *device, pxi_agent_run *
     finish (agent, run, PXI_RESULT_OK, ns, &outcome);
 }
 
-/* Count a failure, unless the helper ended because of another chunk, or the chunk never began. */
+/* Count a failure, unless the helper ended because of another chunk, or the chunk never began. A launch may fail
+ * because of its arguments, which says nothing about the next. So its kernel is banned only if it does not compile, or
+ * hangs. */
 static void fail (pxi_agent *agent, pxi_agent_device *device, pxi_agent_run *run,
                   const pxi_device_completion *completion)
 {
     px_err err = completion->err;
     const char *text = from_first_error (completion->text);
     bool of_task = err != PX_ELOST && err != PX_ESTATE && err != PX_ENOMODULE, banned = false;
+    if (is_launch (run) && err == PX_EINVAL) {
+        reject (agent, run, text);
+        return;
+    }
     if (of_task) {
         pxi_device_task *task = task_of (device, run);
         snprintf (task->why, sizeof task->why, "%.*s", length_of (text), text);
         task->n_failures += !task->n_failures || task->failed_at != device->passes;
         task->failed_at = device->passes;
         /* each failure takes the device from other tasks for a while */
-        banned = task->n_failures >= PXI_DEVICE_FAILURES_MAX || completion->program_failed;
+        banned = completion->program_failed || (task->n_failures >= PXI_DEVICE_FAILURES_MAX &&
+                                                (!is_launch (run) || err == PX_ETIMEOUT));
     }
-    give_up (agent, run, err, banned, text);
+    /* Programs print this code, so the user learns why a launch does not use the device. */
+    give_up (agent, run, is_launch (run) && err == PX_ETOOBIG ? PX_EFAILED : err, banned, text);
 }
 
 static void complete (pxi_agent *agent, pxi_agent_device *device,

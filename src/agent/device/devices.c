@@ -215,7 +215,9 @@ static bool tell_core (pxi_agent *agent)
 {
     pxi_agent_devices *devices = agent->devices;
     pxi_device_look looks[PXI_HOST_DEVICES_MAX];
-    bool changed = false;
+    bool searches = devices->search != PXI_SEARCH_DONE;
+    bool changed = searches != devices->reported_search;
+    devices->reported_search = searches;
     uint32_t n_usable = 0;
     for (uint32_t i = 0; i < devices->n; i++) {
         pxi_agent_device *device = devices->all[i];
@@ -236,7 +238,8 @@ static bool tell_core (pxi_agent *agent)
     if (!changed)
         return false;
     pxi_facts_set_devices (agent->facts, n_usable);
-    pxi_event event = {.kind = PXI_EV_DEVICES, .devices = looks, .n_devices = devices->n};
+    pxi_event event = {
+        .kind = PXI_EV_DEVICES, .devices = looks, .n_devices = devices->n, .flag = searches};
     pxi_agent_step (agent, &event);
     return true;
 }

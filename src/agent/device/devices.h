@@ -60,6 +60,7 @@ typedef enum pxi_devices_search {
 
 typedef struct pxi_agent_devices {
     pxi_devices_search search;
+    bool reported_search; /* the core knows that a search is under way */
     pxi_device_finder finder;
     pxi_watch finder_watch;
     uint32_t n;

@@ -201,6 +201,12 @@ pxi_agent_executor *pxi_executors_for_take (const pxi_agent_job *job)
     return most;
 }
 
+pxi_agent_executor *pxi_executors_with_range (const pxi_agent *agent, const pxi_agent_job *job)
+{
+    return PXI_LIST_FIND (pxi_agent_executor, executor, in_agent, &agent->all_executors,
+                          executor->job == job && executor->range.n_items);
+}
+
 static void join (pxi_agent_executor *executor, pxi_agent_job *job)
 {
     executor->job = job;
@@ -213,6 +219,7 @@ void pxi_executors_leave (pxi_agent_executor *executor)
     pxi_agent_job *job = executor->job;
     executor->job = NULL;
     executor->surplus = 0;
+    executor->range.n_items = 0;
     if (job && job->executor == executor)
         job->executor = PXI_LIST_FIND (pxi_agent_executor, other, in_agent,
                                        &executor->agent->all_executors, other->job == job);

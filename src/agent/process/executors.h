@@ -33,6 +33,7 @@ typedef struct pxi_agent_executor {
     uint64_t n_runs;            /* that it was given; counts on while it rests */
     pxi_note_active active;     /* as it said last */
     uint32_t surplus;
+    pxi_note_surplus range;  /* its last report; n_items 0 = it has no range for devices */
     uint64_t values_key;     /* of the variables that travel with its job; 0 = there are none */
     pxi_bests bests;         /* of tasks in this process; a process has its own table */
     struct pxi_sheet *sheet; /* in which it tells of its work; NULL = nothing */
@@ -46,6 +47,8 @@ pxi_agent_executor *pxi_executors_new (pxi_agent *agent, pxi_agent_job *job, cha
 pxi_agent_executor *pxi_executors_for_run (const pxi_agent_job *job);
 /* Return the job's executor in which most subtasks wait; NULL = it has none. */
 pxi_agent_executor *pxi_executors_for_take (const pxi_agent_job *job);
+/* Return the executor whose range the core is told of; NULL = the job has no range for devices. */
+pxi_agent_executor *pxi_executors_with_range (const pxi_agent *agent, const pxi_agent_job *job);
 /* Tell the executors of a job how many slots they may use. */
 void pxi_executors_allow (const pxi_agent_job *job);
 /* Part an executor from its job. */

@@ -78,7 +78,10 @@ static const frame_layout commands[] = {
                             {CMD (give_back.crashes, crashes)},
                             {CMD (give_back.answer, wanted)}},
                            {{CMD_PART (give_back.why, 2)}}},
-    [PXI_CMD_RANGE] = {{{CMD (range.task, task)}, {CMD (range.use, count)}}, {{0}}},
+    [PXI_CMD_RANGE] = {{{CMD (range.task, task)},
+                        {CMD (range.use, count)},
+                        {CMD (range.failed, token)}},
+                       {{CMD_PART (range.why, 2)}}},
     [PXI_CMD_CAP] =
         {{{CMD (cap.branch, branch)}, {CMD (cap.capped, flag)}, {CMD (cap.number, count)}}, {{0}}},
     [PXI_CMD_COMPLETE] = {{{CMD (complete.subtask, subtask)},
@@ -109,7 +112,9 @@ static const frame_layout commands[] = {
 static const frame_layout notices[] = {
     [PXI_NOTE_SURPLUS] = {{{NOTE (surplus.count, count)},
                            {NOTE (surplus.task, task)},
-                           {NOTE (surplus.n_items, n_items)}},
+                           {NOTE (surplus.n_items, n_items)},
+                           {NOTE (surplus.launch, token)},
+                           {NOTE (surplus.range_flags, flag)}},
                           {{0}}},
     [PXI_NOTE_ACTIVE] = {{{NOTE (active.executing, count)},
                           {NOTE (active.wanted, wanted)},

@@ -49,8 +49,10 @@ static void refuse_until (pxi_core *core, pxi_peer *peer, uint64_t key, uint64_t
 static bool may_ask (const pxi_core *core, const pxi_job *job, const pxi_peer *peer, uint64_t key)
 {
     const pxi_device_peer *known = peer->devices;
-    if (!(peer->record.flags & PXI_PEER_DEVICES) || peer->unresponsive || peer->leaving ||
-        !pxi_pick_fits (core, peer, job))
+    bool may_have = peer->record.flags & PXI_PEER_DEVICES || job->range->lacks_device ||
+                    (known && known->is_willing);
+    if (!may_have || peer->unresponsive || peer->leaving || job->range->flags & PXI_RANGE_LOCAL ||
+        !pxi_pick_fits (core, peer, job) || !pxi_launch_may_try (job, peer, 0))
         return false;
     bool wasted = known && known->wasted_moves == job->range->moves &&
                   pxi_same_job (known->wasted_job, job->id);
@@ -69,7 +71,8 @@ static void ask (pxi_core *core, pxi_job *job, pxi_peer *peer, uint64_t key)
     known->n_questions++;
     job->range->n_asked++;
     SEND (core, peer, PXI_PROBE, .probe = probe->id, .job = job->id, .module = job->module,
-          .n_slots = PXI_DEVICE_CHUNKS, .for_device = true, .task = job->range->task,
+          .n_slots = PXI_DEVICE_CHUNKS, .for_device = true,
+          .needs_device = job->range->flags & PXI_RANGE_NEEDS_DEVICE, .task = job->range->task,
           .n_items = job->range->n_items, .need = pxi_fit_need (job));
     SAY (core, "range of t%u -> probe p%llu for a device to %s", job->range->task,
          SAY_ID (probe->id), pxi_core_name (peer));
@@ -151,6 +154,19 @@ static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_m
     action->memory_bytes = offer->memory_bytes;
 }
 
+/* Note what an answer says about the peer as a candidate for a launch. Its program may be missing only for now. */
+static void note_answer (pxi_core *core, pxi_job *job, pxi_peer *from, uint64_t key,
+                         const pxi_message *message)
+{
+    from->devices->is_willing =
+        job && job->range->flags & PXI_RANGE_NEEDS_DEVICE && message && message->kind != PXI_CANNOT;
+    if (!job || !(job->range->flags & PXI_RANGE_NEEDS_DEVICE) || !message ||
+        message->kind != PXI_CANNOT)
+        return;
+    pxi_refusals_add (&from->devices->cannot, key, core->now_ns + message->duration_ns);
+    pxi_launch_tried (core, job, from, 0);
+}
+
 /* Handle the answer to a probe for a device; message NULL = no answer came in time. If the probe is gone, the offer
  * came too late, and its lease is declined. */
 void pxi_ask_answered (pxi_core *core, pxi_peer *from, pxi_probe *probe, const pxi_message *message)
@@ -167,6 +183,7 @@ void pxi_ask_answered (pxi_core *core, pxi_peer *from, pxi_probe *probe, const p
     from->devices->n_questions--;
     pxi_place_question_free (core, probe);
     core->seek_pending = true;
+    note_answer (core, job, from, key, message);
     if (message && message->kind == PXI_OFFER && message->device) {
         use_lease (core, job, from, message);
         return;
@@ -225,6 +242,8 @@ void pxi_ask_taken (pxi_core *core, pxi_job *job, const pxi_take *take, const px
     uint32_t n = 0;
     for (uint32_t i = 0; i < event->n_taken; i++) {
         pxi_subtask *subtask = pxi_branch_subtask (core, job, &event->taken[i]);
+        if (subtask)
+            pxi_launch_cut (subtask, take);
         if (subtask && specs && n < take->n_slots)
             n += send_there (core, subtask, take, &specs[n]);
         else if (subtask)
@@ -235,6 +254,8 @@ void pxi_ask_taken (pxi_core *core, pxi_job *job, const pxi_take *take, const px
         return;
     }
     take->peer->devices->n_wasted = 0;
+    if (take->range_flags)
+        pxi_launch_tried (core, job, take->peer, 0);
     SEND (core, take->peer, PXI_DISPATCH, .lease = take->lease, .attempts = specs, .n_attempts = n,
           .need = pxi_fit_need (job));
 }

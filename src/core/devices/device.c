@@ -31,6 +31,9 @@ enum {
 #define FAILED_NS (100 * PXI_MS)
 /* what a peer found not to be for its devices: hosts change */
 #define NOT_BETTER_NS (2 * PXI_SECOND)
+/* after a launch was refused: the master asks again sooner, and so gets another device of this peer */
+#define REFUSED_NS (200 * PXI_MS)
+#define SEARCH_NS (100 * PXI_MS) /* pause of a master while this peer looks for its devices */
 #define BANNED_NS (60 * PXI_SECOND)
 #define BUSY_MIN_NS PXI_MS
 #define BUSY_MAX_NS (500 * PXI_MS)
@@ -109,6 +112,7 @@ static void set_flag (pxi_core *core)
 void pxi_device_all (pxi_core *core, const pxi_event *event)
 {
     uint32_t n = pxi_min (event->n_devices, PXI_DEVICES_MAX);
+    core->searches_devices = event->flag;
     if (!core->devices && n && (core->devices = pxi_core_alloc (core, sizeof *core->devices)))
         pxi_rank_init (&core->devices->rank, core->self.slots ? core->self.slots : 1);
     pxi_devices *devices = core->devices;
@@ -150,22 +154,39 @@ static void ban (pxi_core *core, uint64_t key, uint32_t device)
     devices->bans[at].device = device;
 }
 
+/* Return whether the task may run on the device, now or after a pause. `job` is NULL for another master. */
+static bool may_run (const pxi_core *core, const pxi_job *job, uint64_t key, uint32_t index)
+{
+    return find (core, index)->look.usable && !is_banned (core, key, index) &&
+           (!job || pxi_launch_may_try (job, NULL, index));
+}
+
+bool pxi_device_is_candidate (const pxi_core *core, const pxi_job *job, uint64_t key)
+{
+    bool any = core->searches_devices;
+    for (uint32_t i = 1; core->devices && i <= core->devices->n; i++)
+        any |= may_run (core, job, key, i);
+    return any;
+}
+
 /* Choose takers for a range: use[0] is the answer for slots, use[1] for the first device, and so on. */
-static void choose (pxi_core *core, uint64_t key, uint64_t n_items, uint8_t *use)
+static void choose (pxi_core *core, const pxi_job *job, uint64_t key, uint64_t n_items,
+                    bool needs_device, uint8_t *use)
 {
     pxi_rank_choice choices[1 + PXI_DEVICES_MAX];
-    uint32_t n = 1;
+    const uint32_t n_slots = needs_device ? 0 : 1;
+    uint32_t n = n_slots;
     memset (use, PXI_RANK_NO, 1 + PXI_DEVICES_MAX);
-    use[0] = PXI_RANK_YES;
+    use[0] = needs_device ? PXI_RANK_NO : PXI_RANK_YES;
     choices[0] = (pxi_rank_choice){.count = core->self.slots};
     for (uint32_t i = 0; core->devices && i < core->devices->n; i++) {
         const pxi_device *device = &core->devices->all[i];
-        if (device->look.usable && !pxi_refusals_hold (&device->failed, key, core->now_ns) &&
-            !is_banned (core, key, i + 1))
+        if (may_run (core, job, key, i + 1) &&
+            !pxi_refusals_hold (&device->failed, key, core->now_ns))
             choices[n++] =
                 (pxi_rank_choice){.device = i + 1, .count = 1, .processor = device->look.processor};
     }
-    if (n == 1)
+    if (n == n_slots)
         return;
     pxi_rank_choose (&core->devices->rank, key, n_items, choices, n);
     for (uint32_t i = 0; i < n; i++)
@@ -244,14 +265,16 @@ bool pxi_device_is_in_the_way (const pxi_core *core, pxi_job_id job)
 
 /* ---- what waits ----------------------------------------------------------------------------- */
 
-void pxi_device_surplus (pxi_core *core, pxi_job *job, uint32_t task, uint64_t n_items)
+void pxi_device_surplus (pxi_core *core, pxi_job *job, const pxi_event *event)
 {
-    bool other = job->range->task != task;
-    job->range->task = task;
-    job->range->n_items = n_items;
+    bool other = job->range->task != event->task;
+    job->range->task = event->task;
+    job->range->n_items = event->n_items;
     job->range->n_reports++;
-    if (!n_items)
+    job->range->flags = event->range_flags;
+    if (!event->n_items)
         return;
+    pxi_launch_reported (core, job, event);
     job->range->choose = true;
     job->range->reported &= !other && job->range->reported_use != PXI_RANK_TRIAL;
     pxi_device_moved (core, job);
@@ -395,7 +418,8 @@ static void use_own (pxi_core *core, pxi_job *job)
 {
     uint64_t key = pxi_device_key (job->module, job->range->task);
     if (job->range->choose)
-        choose (core, key, job->range->n_items, job->range->use);
+        choose (core, job, key, job->range->n_items, job->range->flags & PXI_RANGE_NEEDS_DEVICE,
+                job->range->use);
     job->range->choose = false;
     tell_slots (core, job, slots_use (core, job, key));
     for (uint32_t i = 1; core->devices && i <= core->devices->n; i++) {
@@ -408,6 +432,9 @@ static void use_own (pxi_core *core, pxi_job *job)
 void pxi_device_seek (pxi_core *core, pxi_job *job)
 {
     if (core->now_ns < job->place.short_until_ns)
+        return;
+    pxi_launch_look (core, job);
+    if (!job->range->n_items)
         return;
     if (!job->unfit_here)
         use_own (core, job);
@@ -422,8 +449,27 @@ static bool run_here (pxi_core *core, pxi_subtask *subtask, uint32_t device)
     if (!run)
         return false;
     subtask->state = SUBTASK_AWAY;
+    if (subtask->range_flags)
+        pxi_launch_tried (core, subtask->job, NULL, device);
     SAY (core, "s%llu.%u -> device %u here", SAY_KEY (run->spec.key), device);
     return true;
+}
+
+void pxi_device_repeat (pxi_core *core, pxi_subtask *subtask)
+{
+    uint64_t key = pxi_device_key (subtask->spec.module, subtask->spec.task);
+    uint8_t use[1 + PXI_DEVICES_MAX];
+    if (subtask->job->unfit_here || core->host_busy)
+        return;
+    choose (core, subtask->job, key, subtask->spec.n_items, true, use);
+    for (uint32_t i = 1; core->devices && i <= core->devices->n; i++) {
+        if (use[i] != PXI_RANK_YES || find (core, i)->n_held ||
+            !pxi_worker_redo (core, subtask, i, true))
+            continue;
+        pxi_launch_tried (core, subtask->job, NULL, i);
+        SAY (core, "s%llu late and device %u free here -> redone here", SAY_ID (subtask->id), i);
+        return;
+    }
 }
 
 static void taken_here (pxi_core *core, pxi_job *job, const pxi_take *take, const pxi_event *event)
@@ -432,6 +478,8 @@ static void taken_here (pxi_core *core, pxi_job *job, const pxi_take *take, cons
     for (uint32_t i = 0; i < event->n_taken; i++) {
         pxi_subtask *subtask = pxi_branch_subtask (core, job, &event->taken[i]);
         bool fits = subtask && i == 0 && subtask->spec.n_items;
+        if (fits)
+            pxi_launch_cut (subtask, take);
         wasted &= !(fits && run_here (core, subtask, take->device));
         if (subtask && pxi_list_is_empty (&subtask->attempts))
             pxi_branch_give_back (core, subtask);
@@ -482,13 +530,13 @@ void pxi_device_begins (pxi_core *core, const pxi_run *run)
 static void failed (pxi_core *core, const pxi_run *run, const pxi_event *event)
 {
     pxi_device *device = find (core, run->spec.device);
-    uint32_t doublings =
-        device->n_failed < FAILED_DOUBLINGS ? device->n_failed++ : FAILED_DOUBLINGS;
+    uint64_t pause_ns = event->device_refused ? REFUSED_NS : FAILED_NS << device->n_failed;
+    device->n_failed += !event->device_refused && device->n_failed < FAILED_DOUBLINGS;
     if (event->device_banned) {
         ban (core, run_key (run), run->spec.device);
         device->n_failed = 0;
     } else {
-        uint64_t until_ns = core->now_ns + (FAILED_NS << doublings);
+        uint64_t until_ns = core->now_ns + pause_ns;
         pxi_refusals_add (&device->failed, run_key (run), until_ns);
         pxi_device_wake_at (core, until_ns);
     }
@@ -606,7 +654,7 @@ static void answer (pxi_core *core, pxi_peer *from, const pxi_message *probe)
 {
     uint64_t key = pxi_device_key (probe->module, probe->task), busy_ns = UINT64_MAX;
     uint8_t use[1 + PXI_DEVICES_MAX];
-    choose (core, key, probe->n_items, use);
+    choose (core, NULL, key, probe->n_items, probe->needs_device, use);
     for (uint32_t i = 1; i <= core->devices->n; i++) {
         const pxi_device *device = find (core, i);
         if (use[i] == PXI_RANK_NO ||
@@ -619,6 +667,8 @@ static void answer (pxi_core *core, pxi_peer *from, const pxi_message *probe)
         uint64_t ns = busy_for_ns (core, device);
         busy_ns = pxi_min (ns, busy_ns);
     }
+    if (busy_ns == UINT64_MAX && probe->needs_device && pxi_device_is_candidate (core, NULL, key))
+        busy_ns = REFUSED_NS; /* a device pauses, or is too slow beside one that does */
     if (busy_ns != UINT64_MAX) {
         pxi_worker_busy (core, from, probe, false, busy_ns);
         return;
@@ -629,12 +679,16 @@ static void answer (pxi_core *core, pxi_peer *from, const pxi_message *probe)
         banned &= !find (core, i)->look.usable || is_banned (core, key, i);
     }
     pxi_worker_cannot (core, from, probe, PX_ENOBODY,
-                       any && banned ? BANNED_NS : not_better_ns (core, key, probe->n_items));
+                       (any && banned) || probe->needs_device
+                           ? BANNED_NS
+                           : not_better_ns (core, key, probe->n_items));
 }
 
 void pxi_device_asked (pxi_core *core, pxi_peer *from, const pxi_message *probe)
 {
-    if (!core->devices || !probe->n_items)
+    if (core->searches_devices && probe->needs_device)
+        pxi_worker_busy (core, from, probe, false, SEARCH_NS);
+    else if (!core->devices || !probe->n_items)
         pxi_worker_cannot (core, from, probe, PX_ENOBODY, BANNED_NS);
     else if (core->host_busy)
         pxi_worker_busy (core, from, probe, false, BUSY_MAX_NS);

@@ -8,11 +8,14 @@
 
 /* Devices of another peer. Allocated when the peer is first asked for one (core/devices/ask.c). */
 typedef struct pxi_device_peer {
-    uint32_t n_questions;  /* probes and takes in flight; they keep the peer from being freed */
-    uint32_t n_chunks;     /* chunks of ours on its devices now */
-    uint32_t room;         /* n_chunks when it last answered busy; 0 = not known */
-    pxi_refusals wrong;    /* by task and device: results have differed from C's */
-    pxi_refusals refused;  /* by task */
+    uint32_t n_questions; /* probes and takes in flight; they keep the peer from being freed */
+    uint32_t n_chunks;    /* chunks of ours on its devices now */
+    uint32_t room;        /* n_chunks when it last answered busy; 0 = not known */
+    pxi_refusals wrong;   /* by task and device: results have differed from C's */
+    pxi_refusals refused; /* by task */
+    pxi_refusals cannot;  /* by task: it has no device for it, rather than no free one */
+    bool
+        is_willing; /* its last answer for a launch was an offer or busy, whatever its record says */
     pxi_job_id wasted_job; /* job whose last offer from here found nothing to take, */
     uint64_t wasted_moves; /* and range.moves of that job then: not asked again before it changes */
     uint32_t n_wasted;     /* such offers in a row */
@@ -55,6 +58,13 @@ typedef struct pxi_job_range {
     uint32_t n_asked;                 /* probes for devices of other peers in flight */
     uint64_t moves;                   /* chunks that have ended */
     uint64_t most_cost;               /* of an index, by the slowest taker so far */
+    /* Launches (core/devices/launches.c). */
+    uint8_t flags;
+    bool lacks_device;   /* it needs one, and no candidate is left */
+    uint64_t id, newest; /* of this launch; of the newest so far */
+    uint64_t lacks_since_ns;
+    uint64_t served_ns; /* time of the last result of a device, or of the first report */
+    pxi_map *tries;     /* since the last result, by peer or device; NULL = none */
 } pxi_job_range;
 
 enum {
@@ -66,7 +76,7 @@ void pxi_device_wrong (pxi_core *core, const pxi_event *event);
 /* Handle a DECLINE that names a device of this peer: the sender has got wrong results from it. */
 void pxi_device_declined (pxi_core *core, const pxi_peer *from, const pxi_message *decline);
 /* Note the indices of the job's range that wait to be cut; and that a chunk of it has ended. */
-void pxi_device_surplus (pxi_core *core, pxi_job *job, uint32_t task, uint64_t n_items);
+void pxi_device_surplus (pxi_core *core, pxi_job *job, const pxi_event *event);
 void pxi_device_moved (pxi_core *core, pxi_job *job);
 void pxi_device_slot_did (pxi_core *core, pxi_job *job, uint32_t task, uint64_t n_items,
                           uint64_t run_ns);
@@ -81,6 +91,10 @@ void pxi_device_begins (pxi_core *core, const pxi_run *run);
 void pxi_device_finished (pxi_core *core, const pxi_run *run, const pxi_event *event);
 /* True if a device on the same processor as the slots works for this job. */
 bool pxi_device_is_in_the_way (const pxi_core *core, pxi_job_id job);
+/* Return whether a device of this peer may still take chunks of the job's launch. */
+bool pxi_device_is_candidate (const pxi_core *core, const pxi_job *job, uint64_t key);
+/* Repeat a late chunk on a device of this peer, if one is idle and suits the task. */
+void pxi_device_repeat (pxi_core *core, pxi_subtask *subtask);
 /* Look at all devices again at `at_ns` or sooner. */
 void pxi_device_wake_at (pxi_core *core, uint64_t at_ns);
 
@@ -98,5 +112,15 @@ void pxi_ask_taken (pxi_core *core, pxi_job *job, const pxi_take *take, const px
 /* Results of a peer's device differ from those of the C implementation: notify the peer, and send the device no
  * more chunks of that task. */
 void pxi_ask_wrong (pxi_core *core, const pxi_event *event);
+
+/* In these functions, `peer` stands for all its devices, and NULL for this peer's `device`. */
+bool pxi_launch_may_try (const pxi_job *job, const pxi_peer *peer, uint32_t device);
+void pxi_launch_tried (pxi_core *core, pxi_job *job, const pxi_peer *peer, uint32_t device);
+void pxi_launch_served (const pxi_core *core, pxi_job *job, const pxi_peer *peer, uint32_t device);
+void pxi_launch_reported (pxi_core *core, pxi_job *job, const pxi_event *event);
+void pxi_launch_forget (pxi_core *core, pxi_job *job);
+void pxi_launch_cut (pxi_subtask *subtask, const pxi_take *take); /* a chunk for a device */
+/* Fail the job's launch if it needs a device and none is left. */
+void pxi_launch_look (pxi_core *core, pxi_job *job);
 
 #endif

@@ -126,6 +126,9 @@ const char *pxi_opencl_text (cl_int code)
         return "the kernel has more arguments than were given";
     case CL_INVALID_ARG_INDEX:
         return "the kernel has fewer arguments than were given";
+    case CL_INVALID_WORK_GROUP_SIZE:
+    case CL_INVALID_WORK_ITEM_SIZE:
+        return "the device does not allow this work-group size";
     case CL_INVALID_ARG_SIZE:
         return "an argument has another size than the kernel's";
     default:

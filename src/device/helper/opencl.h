@@ -27,6 +27,8 @@
     X (GetDeviceIDs)                                                                               \
     X (GetDeviceInfo)                                                                              \
     X (GetEventProfilingInfo)                                                                      \
+    X (GetKernelArgInfo)                                                                           \
+    X (GetKernelInfo)                                                                              \
     X (GetKernelWorkGroupInfo)                                                                     \
     X (GetPlatformIDs)                                                                             \
     X (GetPlatformInfo)                                                                            \
@@ -39,7 +41,8 @@
     X (ReleaseMemObject)                                                                           \
     X (ReleaseProgram)                                                                             \
     X (SetEventCallback)                                                                           \
-    X (SetKernelArg)
+    X (SetKernelArg)                                                                               \
+    X (WaitForEvents)
 
 typedef struct pxi_opencl {
 #define PXI_OPENCL_MEMBER(name) __typeof__ (&cl##name) name;

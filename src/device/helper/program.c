@@ -10,7 +10,7 @@
 #include "device/helper/state.h"
 
 typedef struct build_words {
-    const char *options, *kernel, *file;
+    const char *options, *kernel, *file, *prelude;
 } build_words;
 
 /* Return a word of the request's text by its place; "" = there is none. */
@@ -26,10 +26,11 @@ static const char *word_at (const pxi_device_message *request, uint32_t place)
 static pxi_bytes *make_text (const pxi_device_message *request, const build_words *words,
                              const pxi_device_memory *source)
 {
-    char head[512] = "";
-    int n = words->file[0]
-                ? snprintf (head, sizeof head, "#line %u \"%.400s\"\n", request->line, words->file)
-                : 0;
+    char head[PXI_LAUNCH_PRELUDE_SIZE + 512];
+    int n = snprintf (head, sizeof head, "%.*s", PXI_LAUNCH_PRELUDE_SIZE, words->prelude);
+    if (words->file[0])
+        n += snprintf (head + n, sizeof head - (size_t)n, "#line %u \"%.400s\"\n", request->line,
+                       words->file);
     pxi_bytes *text = pxi_bytes_new ((size_t)n + request->size);
     if (text) {
         memcpy (pxi_bytes_data (text), head, (size_t)n);
@@ -97,8 +98,13 @@ static void keep_log (pxi_helper *helper, pxi_helper_program *program)
 }
 
 /* Oclgrind ignores the #line of make_text (), and calls every source input.cl. Put the right places into its log. */
-static void correct_places (pxi_helper_program *program, const char *file, uint32_t first_line)
+static void correct_places (pxi_helper_program *program, const build_words *words,
+                            uint32_t first_line)
 {
+    const char *file = words->file;
+    unsigned long n_before = 2;
+    for (const char *at = words->prelude; *at; at++)
+        n_before += *at == '\n';
     char *log = NULL;
     size_t size;
     FILE *to = program->log && file[0] ? open_memstream (&log, &size) : NULL;
@@ -109,7 +115,7 @@ static void correct_places (pxi_helper_program *program, const char *file, uint3
     for (char *at; (at = strstr (rest, name));) {
         fprintf (to, "%.*s", (int)(at - rest), rest);
         unsigned long line = strtoul (at + sizeof name - 1, &rest, 10);
-        fprintf (to, "%s:%lu", file, line + first_line - 2);
+        fprintf (to, "%s:%lu", file, line + first_line - n_before);
     }
     fputs (rest, to);
     bool is_written = fclose (to) == 0;
@@ -145,9 +151,9 @@ static void reject (pxi_helper_program *program, const char *name, const char *w
 }
 
 /* Choose the size of the kernel's work groups. `required` is all 0 unless the kernel has reqd_work_group_size. */
-static void choose_local_size (pxi_helper_program *program, const char *name, size_t largest,
-                               const size_t required[3])
+static void choose_local_size (pxi_helper_program *program, const char *name)
 {
+    const size_t largest = program->largest, *required = program->required;
     char why[256];
     program->has_required_size = required[0] != 0;
     program->local_size = required[0]                   ? required[0]
@@ -156,8 +162,8 @@ static void choose_local_size (pxi_helper_program *program, const char *name, si
     if (required[0] <= largest && required[1] <= 1 && required[2] <= 1)
         return;
     snprintf (why, sizeof why,
-              "reqd_work_group_size (%zu, %zu, %zu) cannot be launched: ranges have one dimension, "
-              "and this device allows at most (%zu, 1, 1)",
+              "reqd_work_group_size (%zu, %zu, %zu) cannot be launched: a PX_RANGE_TASK () has one "
+              "dimension (PX_KERNEL () has three), and this device allows at most (%zu, 1, 1)",
               required[0], required[1], required[2], largest);
     reject (program, name, why);
 }
@@ -165,20 +171,23 @@ static void choose_local_size (pxi_helper_program *program, const char *name, si
 static void take_kernel (pxi_helper *helper, pxi_helper_program *program, const char *name)
 {
     cl_int code;
-    size_t largest = 0, required[3] = {0};
     program->kernel = helper->cl->CreateKernel (program->program, name, &code);
     if (code == CL_SUCCESS)
-        code = helper->cl->GetKernelWorkGroupInfo (program->kernel, helper->device,
-                                                   CL_KERNEL_WORK_GROUP_SIZE, sizeof largest,
-                                                   &largest, NULL);
+        code = helper->cl->GetKernelWorkGroupInfo (
+            program->kernel, helper->device, CL_KERNEL_WORK_GROUP_SIZE, sizeof program->largest,
+            &program->largest, NULL);
     if (code == CL_SUCCESS)
-        code = helper->cl->GetKernelWorkGroupInfo (program->kernel, helper->device,
-                                                   CL_KERNEL_COMPILE_WORK_GROUP_SIZE,
-                                                   sizeof required, required, NULL);
-    if (code == CL_SUCCESS)
-        choose_local_size (program, name, largest, required);
-    else
+        code = helper->cl->GetKernelWorkGroupInfo (
+            program->kernel, helper->device, CL_KERNEL_COMPILE_WORK_GROUP_SIZE,
+            sizeof program->required, program->required, NULL);
+    if (code == CL_SUCCESS && program->is_launched)
+        code = helper->cl->GetKernelWorkGroupInfo (
+            program->kernel, helper->device, CL_KERNEL_LOCAL_MEM_SIZE, sizeof program->local_memory,
+            &program->local_memory, NULL);
+    if (code != CL_SUCCESS)
         reject (program, name, pxi_opencl_text (code));
+    else if (!program->is_launched)
+        choose_local_size (program, name);
 }
 
 /* Refuse a kernel whose work groups the master's chunks would split. */
@@ -201,8 +210,11 @@ static void check_alignment (pxi_helper_program *program, const pxi_bytes *text,
 static bool build (pxi_helper *helper, pxi_helper_program *program, const pxi_bytes *text,
                    const build_words *words)
 {
-    char options[1024];
-    snprintf (options, sizeof options, "-cl-std=CL1.2 %.1000s", words->options);
+    char options[1100];
+    program->is_launched = words->prelude[0] != '\0';
+    bool has_version = program->is_launched && strstr (words->options, "-cl-std=");
+    snprintf (options, sizeof options, "%s%s%.1000s", has_version ? "" : "-cl-std=CL1.2 ",
+              program->is_launched ? "-cl-kernel-arg-info " : "", words->options);
     name_of (helper, options, text, &program->digest);
     int lock = pxi_cache_lock (helper->config->cache, &program->digest);
     bool cached = from_binary (helper, program, options);
@@ -220,7 +232,8 @@ void pxi_helper_build (pxi_helper *helper, const pxi_device_message *request,
                        const pxi_device_memory *source, pxi_device_message *answer)
 {
     pxi_helper_program *program = pxi_helper_program_find (helper, 0);
-    const build_words words = {word_at (request, 0), word_at (request, 1), word_at (request, 2)};
+    const build_words words = {word_at (request, 0), word_at (request, 1), word_at (request, 2),
+                               word_at (request, 3)};
     if (!program || !request->id || !words.kernel[0] || request->size > source->size) {
         pxi_helper_refuse (answer, program ? PX_EMALFORMED : PX_EFULL, "program %llu is refused",
                            (unsigned long long)request->id);
@@ -236,7 +249,7 @@ void pxi_helper_build (pxi_helper *helper, const pxi_device_message *request,
     answer->cached = build (helper, program, text, &words);
     pxi_bytes_release (text);
     if (strcmp (helper->info.platform, "Oclgrind") == 0)
-        correct_places (program, words.file, request->line);
+        correct_places (program, &words, request->line);
     answer->err = program->err;
     if (program->log && program->log[0])
         pxi_device_message_add (answer, program->log);

@@ -42,7 +42,7 @@ static void refuse_code (pxi_device_message *answer, cl_int code, const char *wh
 
 /* ---- shared inputs --------------------------------------------------------------------------- */
 
-static pxi_helper_buffer *buffer_find (pxi_helper *helper, uint64_t id)
+pxi_helper_buffer *pxi_helper_buffer_find (pxi_helper *helper, uint64_t id)
 {
     for (uint32_t i = 0; i < PXI_DEVICE_BUFFERS_MAX; i++) {
         if (helper->buffers[i].id == id)
@@ -69,7 +69,7 @@ static bool fits (const pxi_helper *helper, uint64_t size, uint64_t largest,
 void pxi_helper_keep (pxi_helper *helper, const pxi_device_message *request,
                       pxi_device_memory *memory, pxi_device_message *answer)
 {
-    pxi_helper_buffer *buffer = buffer_find (helper, 0);
+    pxi_helper_buffer *buffer = pxi_helper_buffer_find (helper, 0);
     if (!buffer || !request->id) {
         pxi_helper_refuse (answer, PX_EFULL, "%s", px_err_text (PX_EFULL));
         return;
@@ -93,7 +93,7 @@ void pxi_helper_keep (pxi_helper *helper, const pxi_device_message *request,
 /* The peer drops what no chunk of its uses; should one still do, it ends first. */
 void pxi_helper_drop (pxi_helper *helper, uint64_t id)
 {
-    pxi_helper_buffer *buffer = id ? buffer_find (helper, id) : NULL;
+    pxi_helper_buffer *buffer = id ? pxi_helper_buffer_find (helper, id) : NULL;
     if (!buffer)
         return;
     for (uint32_t i = 0; i < PXI_HELPER_QUEUES; i++)
@@ -198,7 +198,7 @@ static cl_int set_arg (pxi_helper *helper, pxi_helper_slot *slot, const pxi_devi
         return helper->cl->SetKernelArg (kernel, index, arg->value_size, arg->value);
     cl_mem none = NULL, *mem = &none;
     if (arg->kind == PXI_DEVICE_ARG_KEPT) {
-        pxi_helper_buffer *buffer = arg->kept ? buffer_find (helper, arg->kept) : NULL;
+        pxi_helper_buffer *buffer = arg->kept ? pxi_helper_buffer_find (helper, arg->kept) : NULL;
         if (!buffer)
             return CL_INVALID_MEM_OBJECT;
         mem = &buffer->mem;
@@ -394,6 +394,11 @@ bool pxi_helper_run (pxi_helper *helper, const pxi_device_message *request,
     answer->slot = request->slot;
     if (!may_run (helper, request, program, answer))
         return false;
+    if (program->is_launched) {
+        pxi_helper_launch (helper, program, request, answer);
+        return false;
+    }
+    pxi_helper_release_launch (helper);
     pxi_helper_slot *slot = &helper->slots[request->slot];
     slot->busy = true;
     slot->id = request->id;

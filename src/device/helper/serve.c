@@ -11,6 +11,8 @@
 
 #include "device/helper/state.h"
 
+enum { BUFFERS_MS = 10000 }; /* idle time after which the buffers of a launch are freed */
+
 int pxi_helper_list (const pxi_helper_config *config)
 {
     pxi_opencl cl;
@@ -71,6 +73,44 @@ static bool greet (pxi_helper *helper, bool opened, const char *why)
     return pxi_device_send (helper->config->fd, &message, -1) && opened;
 }
 
+/* ---- ends ------------------------------------------------------------------------------------ */
+
+/* 0 = go on; else the code to exit with. */
+static int on_end (pxi_helper *helper)
+{
+    pxi_helper_end end;
+    if (read (helper->done[0], &end, sizeof end) != sizeof end || end.slot >= PXI_DEVICE_SLOTS)
+        return 1;
+    pxi_helper_slot *slot = &helper->slots[end.slot];
+    pxi_device_message answer;
+    pxi_device_message_init (&answer, PXI_DEVICE_MSG_RAN, slot->id);
+    pxi_helper_ran (helper, slot, end.status, &answer);
+    if (!pxi_device_send (helper->config->fd, &answer, -1))
+        return 1;
+    return end.status < 0 ? PXI_DEVICE_EXIT_FAILED : 0;
+}
+
+static uint32_t n_busy (const pxi_helper *helper)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++)
+        n += helper->slots[i].busy;
+    return n;
+}
+
+/* The helper waits for the chunk of a launch. Let other chunks end first, or its time would count against their limits.
+ * Returns as on_end (). */
+static int wait_before (pxi_helper *helper, const pxi_device_message *request)
+{
+    const pxi_helper_program *program = request->kind == PXI_DEVICE_MSG_RUN && request->program
+                                            ? pxi_helper_program_find (helper, request->program)
+                                            : NULL;
+    int code = 0;
+    while (!code && program && program->is_launched && n_busy (helper))
+        code = on_end (helper);
+    return code;
+}
+
 /* ---- requests -------------------------------------------------------------------------------- */
 
 /* Memory that comes with a RUN is the slot's from now on. */
@@ -114,8 +154,9 @@ static bool serve_request (pxi_helper *helper, const pxi_device_message *request
     }
 }
 
-/* False: the peer is gone, or says what no peer of this build says. */
-static bool on_packet (pxi_helper *helper)
+/* False: the helper ends with the exit code *code. It is 0 if the peer is gone, or says what no peer of this build
+ * says. */
+static bool on_packet (pxi_helper *helper, int *code)
 {
     pxi_device_message request, answer;
     pxi_device_memory memory = {-1, NULL, 0};
@@ -125,39 +166,24 @@ static bool on_packet (pxi_helper *helper)
     if (request.kind < PXI_DEVICE_MSG_BUILD || request.kind > PXI_DEVICE_MSG_RUN ||
         (fd >= 0 && pxi_device_memory_map (&memory, fd, request.size) != PX_OK))
         return false;
-    bool good = take_slot_memory (helper, &request, &memory);
+    *code = wait_before (helper, &request);
+    bool good = !*code && take_slot_memory (helper, &request, &memory);
     if (good && serve_request (helper, &request, &memory, &answer))
         good = pxi_device_send (helper->config->fd, &answer, -1);
     pxi_device_memory_free (&memory);
-    return good;
+    if (helper->has_failed)
+        *code = PXI_DEVICE_EXIT_FAILED;
+    return good && !*code;
 }
 
-/* ---- ends ------------------------------------------------------------------------------------ */
-
-/* 0 = go on; else the code to exit with. */
-static int on_end (pxi_helper *helper)
-{
-    pxi_helper_end end;
-    if (read (helper->done[0], &end, sizeof end) != sizeof end || end.slot >= PXI_DEVICE_SLOTS)
-        return 1;
-    pxi_helper_slot *slot = &helper->slots[end.slot];
-    pxi_device_message answer;
-    pxi_device_message_init (&answer, PXI_DEVICE_MSG_RAN, slot->id);
-    pxi_helper_ran (helper, slot, end.status, &answer);
-    if (!pxi_device_send (helper->config->fd, &answer, -1))
-        return 1;
-    return end.status < 0 ? PXI_DEVICE_EXIT_FAILED : 0;
-}
+/* ---- the loop -------------------------------------------------------------------------------- */
 
 /* A device that uses the host's memory has nothing to copy while it computes, and where it is the host's
  * processor (PoCL) the end of a chunk is told by the threads that compute the next: it would be told with that
  * one's. So there the next one stays in the socket until this one has ended. */
 static bool is_full (const pxi_helper *helper)
 {
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++)
-        n += helper->slots[i].busy;
-    return helper->info.unified && n > 0;
+    return helper->info.unified && n_busy (helper) > 0;
 }
 
 static int loop (pxi_helper *helper)
@@ -166,7 +192,10 @@ static int loop (pxi_helper *helper)
         /* without POLLIN, that the peer is gone is told all the same */
         struct pollfd fds[] = {{.fd = helper->config->fd, .events = is_full (helper) ? 0 : POLLIN},
                                {.fd = helper->done[0], .events = POLLIN}};
-        if (poll (fds, 2, -1) < 0) {
+        int n = poll (fds, 2, helper->has_launch_buffers ? BUFFERS_MS : -1);
+        if (n == 0)
+            pxi_helper_release_launch (helper);
+        if (n < 0) {
             if (errno == EINTR)
                 continue;
             return 1;
@@ -174,8 +203,8 @@ static int loop (pxi_helper *helper)
         int code = fds[1].revents ? on_end (helper) : 0;
         if (code)
             return code;
-        if (fds[0].revents && !on_packet (helper))
-            return 0;
+        if (fds[0].revents && !on_packet (helper, &code))
+            return code;
     }
 }
 

@@ -7,6 +7,7 @@
 #include "base/digest.h"
 #include "device/helper/helper.h"
 #include "device/helper/opencl.h"
+#include "device/stage.h"
 
 enum {
     PXI_HELPER_QUEUES = 2, /* while one computes, the other copies */
@@ -21,7 +22,11 @@ typedef struct pxi_helper_program {
     bool has_required_size; /* reqd_work_group_size: no other size may be launched */
     px_err err;             /* of its build */
     char *log;
-    bool launched[2]; /* with local_size; with 1 */
+    bool launched[2];            /* with local_size; with 1 */
+    bool is_launched;            /* it runs chunks of launches (launch.c), which use the rest */
+    size_t largest, required[3]; /* work items of a group; reqd_work_group_size, or all 0 */
+    cl_ulong local_memory;       /* bytes that the kernel declares itself */
+    uint64_t variants[2];        /* work-group size of the last launch without and with an offset */
 } pxi_helper_program;
 
 typedef struct pxi_helper_buffer {
@@ -69,7 +74,11 @@ struct pxi_helper {
     pxi_helper_program programs[PXI_DEVICE_PROGRAMS_MAX];
     pxi_helper_buffer buffers[PXI_DEVICE_BUFFERS_MAX];
     pxi_helper_slot slots[PXI_DEVICE_SLOTS];
-    uint64_t ended_ns; /* of the last chunk */
+    uint64_t ended_ns;                                  /* of the last chunk */
+    pxi_helper_part launch_buffers[PX_KERNEL_ARGS_MAX]; /* of the last launch, by argument */
+    bool has_launch_buffers;
+    bool has_failed; /* the kernel of a launch has: the helper ends */
+    pxi_stage_history checked;
 };
 
 /* A command that has ended, as the pipe `done` carries it. */
@@ -89,6 +98,13 @@ pxi_helper_program *pxi_helper_program_find (pxi_helper *helper, uint64_t id);
 void pxi_helper_keep (pxi_helper *helper, const pxi_device_message *request,
                       pxi_device_memory *memory, pxi_device_message *answer);
 void pxi_helper_drop (pxi_helper *helper, uint64_t id);
+/* NULL where there is none; id 0 finds a free one. */
+pxi_helper_buffer *pxi_helper_buffer_find (pxi_helper *helper, uint64_t id);
+
+/* Compute the chunk of a launch, whose request is valid. It has ended when this returns. */
+void pxi_helper_launch (pxi_helper *helper, pxi_helper_program *program,
+                        const pxi_device_message *request, pxi_device_message *answer);
+void pxi_helper_release_launch (pxi_helper *helper); /* free the buffers of the last launch */
 
 /* Starts a chunk in its slot. False: it has ended at once, and `answer` says how. */
 bool pxi_helper_run (pxi_helper *helper, const pxi_device_message *request,

@@ -1,0 +1,404 @@
+/* A buffer has the chunk's window, and on both sides a guard, which is filled with a pattern. A write outside the own
+ * part is noticed because it changes a guard or the halo. A read outside the window is noticed by running the same rows
+ * with other patterns: a correct kernel computes the same each time. That costs four more runs, so it is done for one
+ * row of work groups in the first chunk of each shape of launch, and in every 64th chunk after it. Kernels treat the
+ * edges of a range specially, so its first and last rows count as shapes of their own.
+ *
+ * An output is not sent to the device, but the kernel may leave elements unwritten. So it starts filled with a mark,
+ * and the master skips the elements that still have it. For floating-point numbers, the mark is a NaN that no
+ * computation produces. An integer may equal any mark: if one does, the chunk runs again with another mark. */
+#include "device/stage.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <peerexec/typed.h>
+
+#include "base/error.h"
+#include "base/number.h"
+#include "base/prng.h"
+
+enum {
+    CHECK_EVERY = 64,
+    GUARD = 64,           /* bytes beside one stride */
+    GUARD_WIDE = 1 << 18, /* bytes beside GUARD_STRIDES */
+    GUARD_STRIDES = 16,
+    BLOCK = 1 << 20, /* bytes of a guard that are copied at once */
+    MARKS = 4,
+    VERIFIED_PARTS = 64, /* of a chunk, which are checked one by one with two patterns */
+};
+
+/* As floats and as doubles: a NaN, a large positive number, a large negative one, and zero. A minimum or a maximum
+ * ignores some of them, but not all. */
+static const uint32_t patterns[] = {0x7ff9c35a, 0x4e6e6b28, 0xce6e6b28, 0};
+enum { N_PATTERNS = sizeof patterns / sizeof *patterns };
+/* Outputs get other patterns than inputs, so that a copy of an input's guard counts as written. */
+#define OUTPUT_BITS UINT32_C (0x00035aa5)
+
+typedef enum stage_guard { NARROW, WIDE, WHOLE } stage_guard;
+
+/* One run of the kernel. */
+typedef struct stage_pass {
+    const pxi_stage *stage;
+    uint64_t begin, end; /* rows, within those of the chunk */
+    pxi_launch_layout layout;
+    stage_guard guard;
+    bool is_sample;
+    uint32_t fills[PX_KERNEL_ARGS_MAX];
+    char *block; /* 2 * BLOCK bytes */
+    char *why;
+} stage_pass;
+
+static void set_fill (stage_pass *pass, uint32_t index, uint32_t pattern)
+{
+    bool is_output = pass->stage->launch->args[index].kind == PXI_LAUNCH_OUT;
+    pass->fills[index] = is_output ? pattern ^ OUTPUT_BITS : pattern;
+}
+
+static void set_fills (stage_pass *pass, uint32_t pattern)
+{
+    for (uint32_t i = 0; i < pass->stage->launch->n_args; i++)
+        set_fill (pass, i, pattern);
+}
+
+static uint64_t guard_of (const stage_pass *pass, const pxi_launch_arg *arg)
+{
+    switch (pass->guard) {
+    case NARROW:
+        return arg->stride + GUARD;
+    case WIDE:
+        return GUARD_STRIDES * (arg->stride + arg->halo) + GUARD_WIDE;
+    default:
+        return arg->size;
+    }
+}
+
+/* ---- one run --------------------------------------------------------------------------------- */
+
+/* Write what a piece of a buffer has if the buffer is filled with a word. */
+static void fill (char *to, pxi_span piece, uint32_t word)
+{
+    uint8_t bytes[sizeof word];
+    uint64_t filled = 0;
+    memcpy (bytes, &word, sizeof word);
+    for (; filled < sizeof word && filled < piece.size; filled++)
+        to[filled] = (char)bytes[(piece.at + filled) % sizeof word];
+    for (; filled < piece.size; filled *= 2)
+        memcpy (to + filled, to, pxi_min (filled, piece.size - filled));
+}
+
+/* Return the bytes of the chunk's input for a piece that lies within its window. */
+static const char *input_of (const pxi_stage *stage, uint32_t index, pxi_span piece)
+{
+    uint64_t total = stage->launch->args[index].size;
+    return (const char *)stage->input + stage->layout->in_at[index] +
+           (piece.at + total - stage->layout->window[index].at) % total;
+}
+
+typedef px_err piece_fn (stage_pass *pass, uint32_t index, pxi_span piece);
+
+/* Call a function for the pieces of some spans, at most BLOCK bytes at a time. */
+static px_err for_pieces (stage_pass *pass, uint32_t index, const pxi_span *spans, uint32_t n_spans,
+                          piece_fn *function)
+{
+    for (uint32_t i = 0; i < 2 * n_spans; i++) {
+        pxi_span pieces[2];
+        pxi_span_pieces (spans[i / 2], pass->stage->launch->args[index].size, pieces);
+        const pxi_span piece = pieces[i % 2];
+        for (uint64_t done = 0; done < piece.size; done += BLOCK)
+            PX_TRY (function (pass, index,
+                              (pxi_span){piece.at + done, pxi_min (BLOCK, piece.size - done)}));
+    }
+    return PX_OK;
+}
+
+static px_err write_fill (stage_pass *pass, uint32_t index, pxi_span piece)
+{
+    fill (pass->block, piece, pass->fills[index]);
+    return pass->stage->ops->write (pass->stage->context, index, piece, pass->block);
+}
+
+static px_err write_input (stage_pass *pass, uint32_t index, pxi_span piece)
+{
+    const pxi_stage *stage = pass->stage;
+    return stage->ops->write (stage->context, index, piece, input_of (stage, index, piece));
+}
+
+static px_err expect (stage_pass *pass, uint32_t index, pxi_span piece, const char *expected)
+{
+    const pxi_stage *stage = pass->stage;
+    const pxi_launch_arg *arg = &stage->launch->args[index];
+    const pxi_span own = pass->layout.own[index];
+    uint64_t at = 0, each = arg->element_size, offset = stage->launch->offset[stage->launch->split];
+    PX_TRY (stage->ops->read (stage->context, index, piece, pass->block));
+    if (memcmp (pass->block, expected, piece.size) == 0)
+        return PX_OK;
+    while (pass->block[at] == expected[at])
+        at++;
+    return pxi_fail (PX_EINVAL, pass->why,
+                     "rows %" PRIu64 " to %" PRIu64 " write element %" PRIu64 " of argument %u, "
+                     "outside their part (%" PRIu64 " elements from %" PRIu64 " on): correct the "
+                     "stride or the split dimension, or pass the buffer with PX_WHOLE_INOUT ()",
+                     offset + pass->begin, offset + pass->end - 1, (piece.at + at) / each,
+                     index + 1, own.size / each, own.at / each);
+}
+
+static px_err expect_fill (stage_pass *pass, uint32_t index, pxi_span piece)
+{
+    fill (pass->block + BLOCK, piece, pass->fills[index]);
+    return expect (pass, index, piece, pass->block + BLOCK);
+}
+
+static px_err expect_input (stage_pass *pass, uint32_t index, pxi_span piece)
+{
+    return expect (pass, index, piece, input_of (pass->stage, index, piece));
+}
+
+static px_err upload (stage_pass *pass, uint32_t index)
+{
+    const pxi_launch_arg *arg = &pass->stage->launch->args[index];
+    const pxi_span *window = &pass->layout.window[index];
+    pxi_span guards[2];
+    pxi_span_flanks (*window, guard_of (pass, arg), arg->size, guards);
+    PX_TRY (for_pieces (pass, index, guards, 2, write_fill));
+    return for_pieces (pass, index, window, 1,
+                       arg->kind == PXI_LAUNCH_OUT ? write_fill : write_input);
+}
+
+static px_err download (stage_pass *pass, uint32_t index, char *result)
+{
+    const pxi_stage *stage = pass->stage;
+    const pxi_launch_arg *arg = &stage->launch->args[index];
+    const pxi_span own = pass->layout.own[index];
+    pxi_span halos[2], guards[2];
+    pxi_span_flanks (own, arg->halo, arg->size, halos);
+    pxi_span_flanks (pass->layout.window[index], guard_of (pass, arg), arg->size, guards);
+    PX_TRY (for_pieces (pass, index, halos, 2,
+                        arg->kind == PXI_LAUNCH_OUT ? expect_fill : expect_input));
+    PX_TRY (for_pieces (pass, index, guards, 2, expect_fill));
+    return own.size
+               ? stage->ops->read (stage->context, index, own, result + pass->layout.out_at[index])
+               : PX_OK;
+}
+
+static px_err run_once (stage_pass *pass, char *result)
+{
+    const pxi_stage *stage = pass->stage;
+    const pxi_launch *launch = stage->launch;
+    uint64_t filled = 0;
+    for (uint32_t i = 0; i < launch->n_args; i++) {
+        if (pxi_launch_is_sliced (&launch->args[i]))
+            PX_TRY (upload (pass, i));
+    }
+    PX_TRY (stage->ops->run (stage->context, pass->begin, pass->end, pass->is_sample));
+    for (uint32_t i = 0; i < launch->n_args; i++) {
+        if (!pxi_launch_is_written (&launch->args[i]))
+            continue;
+        memset (result + filled, 0, pass->layout.out_at[i] - filled);
+        filled = pass->layout.out_at[i] + pass->layout.own[i].size;
+        PX_TRY (download (pass, i, result));
+    }
+    return PX_OK;
+}
+
+/* ---- reads outside the windows --------------------------------------------------------------- */
+
+/* Return whether two runs have written the same. `first` had the first pattern, and `other` the present fills. */
+static bool are_same (const stage_pass *pass, const char *first, const char *other)
+{
+    const pxi_launch *launch = pass->stage->launch;
+    for (uint32_t i = 0; i < launch->n_args; i++) {
+        const pxi_launch_arg *arg = &launch->args[i];
+        uint64_t at = pass->layout.out_at[i], size = pass->layout.own[i].size;
+        if (!pxi_launch_is_written (arg) || memcmp (first + at, other + at, size) == 0)
+            continue;
+        if (arg->kind != PXI_LAUNCH_OUT)
+            return false;
+        for (uint64_t end = at + size; at < end; at += arg->element_size) {
+            if (memcmp (first + at, other + at, arg->element_size) != 0 &&
+                !(pxi_launch_is_mark (arg, first + at, patterns[0] ^ OUTPUT_BITS) &&
+                  pxi_launch_is_mark (arg, other + at, pass->fills[i])))
+                return false;
+        }
+    }
+    return true;
+}
+
+static px_err blame (const stage_pass *pass, uint32_t index)
+{
+    const pxi_launch *launch = pass->stage->launch;
+    const pxi_launch_arg *arg = &launch->args[index];
+    uint64_t offset = launch->offset[launch->split];
+    if (arg->kind == PXI_LAUNCH_OUT)
+        return pxi_fail (PX_EINVAL, pass->why,
+                         "argument %u is declared as an output, but the kernel reads it, or "
+                         "writes only a part of an element: pass it with PX_ROWS_INOUT ()",
+                         index + 1);
+    return pxi_fail (PX_EINVAL, pass->why,
+                     "rows %" PRIu64 " to %" PRIu64 " read argument %u beyond its halo of %" PRIu64
+                     ": declare a larger halo, correct the stride or the split dimension, or pass "
+                     "the whole buffer",
+                     offset + pass->begin, offset + pass->end - 1, index + 1,
+                     arg->halo / pxi_max (arg->stride, 1));
+}
+
+/* A pattern has changed the results. Find the argument by adding the pattern to one after the other. A kernel whose
+ * results differ even with the same patterns, for example through atomics, cannot be checked. */
+static px_err find_culprit (stage_pass *pass, uint32_t pattern, const char *first, char *other)
+{
+    const pxi_launch *launch = pass->stage->launch;
+    set_fills (pass, patterns[0]);
+    PX_TRY (run_once (pass, other));
+    if (!are_same (pass, first, other))
+        return PX_OK;
+    for (uint32_t i = 0; i < launch->n_args; i++) {
+        if (!pxi_launch_is_sliced (&launch->args[i]))
+            continue;
+        set_fill (pass, i, pattern);
+        PX_TRY (run_once (pass, other));
+        if (!are_same (pass, first, other))
+            return blame (pass, i);
+    }
+    return PX_OK;
+}
+
+static px_err compare_patterns (stage_pass *pass, uint32_t n_patterns, char *first, char *other)
+{
+    set_fills (pass, patterns[0]);
+    PX_TRY (run_once (pass, first));
+    for (uint32_t i = 1; i < n_patterns; i++) {
+        set_fills (pass, patterns[i]);
+        PX_TRY (run_once (pass, other));
+        if (!are_same (pass, first, other))
+            return find_culprit (pass, patterns[i], first, other);
+    }
+    return PX_OK;
+}
+
+static px_err check_rows (stage_pass *pass, uint64_t begin, uint64_t end, stage_guard guard,
+                          uint32_t n_patterns)
+{
+    pass->begin = begin;
+    pass->end = end;
+    pass->guard = guard;
+    pxi_launch_lay_out (pass->stage->launch, begin, end, &pass->layout);
+    char *first = malloc (pass->layout.result_size), *other = malloc (pass->layout.result_size);
+    px_err err = first && other ? compare_patterns (pass, n_patterns, first, other)
+                                : pxi_fail (PX_ENOMEM, pass->why, "%s", px_err_text (PX_ENOMEM));
+    free (first);
+    free (other);
+    return err;
+}
+
+static bool is_split (const pxi_launch *launch)
+{
+    bool any = false;
+    for (uint32_t i = 0; i < launch->n_args; i++)
+        any |= pxi_launch_is_sliced (&launch->args[i]) && launch->args[i].stride;
+    return any;
+}
+
+static px_err verify (stage_pass *pass)
+{
+    const pxi_launch *launch = pass->stage->launch;
+    uint64_t local = launch->local[launch->split], n_groups = (launch->end - launch->begin) / local;
+    uint64_t step = (n_groups + VERIFIED_PARTS - 1) / VERIFIED_PARTS * local;
+    for (uint64_t row = launch->begin; n_groups > 1 && row < launch->end; row += step)
+        PX_TRY (check_rows (pass, row, pxi_min (row + step, launch->end), WIDE, 2));
+    return check_rows (pass, launch->begin, launch->end, WHOLE, N_PATTERNS);
+}
+
+static uint64_t shape_of (const pxi_stage *stage, uint64_t row)
+{
+    const pxi_launch *launch = stage->launch;
+    bool is_last = row + launch->local[launch->split] == launch->global[launch->split];
+    uint64_t hash = pxi_mix64 (stage->kernel) + (row == 0 ? 1 : is_last ? 2 : 0);
+    size_t size = offsetof (pxi_launch, args) + launch->n_args * sizeof *launch->args;
+    for (size_t at = offsetof (pxi_launch, dims); at < size; at += sizeof hash) {
+        uint64_t word;
+        memcpy (&word, (const char *)launch + at, sizeof word);
+        hash = pxi_mix64 (pxi_mix64 (hash) ^ word);
+    }
+    return hash;
+}
+
+/* Check the chunk's middle row of work groups if it is due. An entry of the history has the hash of a shape, and in its
+ * low bits the chunks since the last check. A check that fails is not recorded, so the next launch fails, too. */
+static px_err sample (stage_pass *pass)
+{
+    const pxi_launch *launch = pass->stage->launch;
+    pxi_stage_history *history = pass->stage->history;
+    uint64_t local = launch->local[launch->split];
+    uint64_t row = launch->begin + (launch->end - launch->begin) / local / 2 * local;
+    uint64_t shape = shape_of (pass->stage, row) / CHECK_EVERY;
+    _Atomic uint64_t *entry = &history->shapes[shape % (sizeof history->shapes / sizeof shape)];
+    uint64_t before = atomic_load (entry);
+    uint64_t n = before / CHECK_EVERY == shape ? before % CHECK_EVERY : 0;
+    pass->is_sample = true;
+    if (!n)
+        PX_TRY (check_rows (pass, row, row + local, WIDE, N_PATTERNS));
+    atomic_store (entry, shape * CHECK_EVERY + (n + 1) % CHECK_EVERY);
+    return PX_OK;
+}
+
+/* ---- unwritten elements ---------------------------------------------------------------------- */
+
+/* Set the marks of a result. Return a hash of the places of integers that equal the mark; 0 = there are none. */
+static uint64_t find_marks (const stage_pass *pass, uint32_t mark, char *result)
+{
+    const pxi_launch *launch = pass->stage->launch;
+    pxi_launch_marks marks = {.mark = mark};
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < launch->n_args; i++) {
+        const pxi_launch_arg *arg = &launch->args[i];
+        uint64_t at = pass->layout.out_at[i], end = at + pass->layout.own[i].size;
+        for (; arg->kind == PXI_LAUNCH_OUT && at < end; at += arg->element_size) {
+            if (memcmp (result + at, &mark, sizeof mark) != 0 ||
+                !pxi_launch_is_mark (arg, result + at, mark))
+                continue;
+            marks.unwritten |= UINT32_C (1) << i;
+            if (arg->number != PX_NUMBER_BYTES)
+                break;
+            hash = pxi_mix64 (hash ^ at) | 1;
+        }
+    }
+    memcpy (result, &marks, sizeof marks);
+    return hash;
+}
+
+/* Elements that have the mark in two runs with different marks were not written. */
+static px_err compute (stage_pass *pass, char *result)
+{
+    uint64_t before = 0;
+    pass->begin = pass->stage->launch->begin;
+    pass->end = pass->stage->launch->end;
+    pass->guard = NARROW;
+    pass->is_sample = false;
+    pass->layout = *pass->stage->layout;
+    for (uint32_t i = 0; i < MARKS; i++) {
+        uint32_t pattern = patterns[0] + i * 0x1357; /* still a NaN */
+        set_fills (pass, pattern);
+        PX_TRY (run_once (pass, result));
+        uint64_t places = find_marks (pass, pattern ^ OUTPUT_BITS, result);
+        if (!places || places == before)
+            break;
+        before = places;
+    }
+    return PX_OK;
+}
+
+px_err pxi_stage_run (const pxi_stage *stage, void *result, char *why)
+{
+    const pxi_launch *launch = stage->launch;
+    stage_pass pass = {.stage = stage, .block = malloc (2 * BLOCK), .why = why};
+    if (!pass.block)
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    px_err err = PX_OK;
+    if (stage->history && is_split (launch))
+        err = stage->verifies ? verify (&pass) : sample (&pass);
+    if (err == PX_OK)
+        err = compute (&pass, result);
+    free (pass.block);
+    return err;
+}
