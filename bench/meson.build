@@ -19,3 +19,8 @@ openmp_cpp_dep = has_cpp ? dependency('openmp', language: 'cpp', required: false
 if openmp_cpp_dep.found() and get_option('b_sanitize') == 'none'
   bench_snapshots = executable('snapshots', 'snapshots.cpp', dependencies: [peerexec_dep, openmp_cpp_dep])
 endif
+
+# ---- px_kernel_launch () beside plain OpenCL ----
+if cl_headers
+  bench_kernels = executable('kernels', 'kernels.c', 'plain_launch.c', dependencies: [peerexec_dep, device_helper_dep])
+endif

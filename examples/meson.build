@@ -38,7 +38,7 @@ endforeach
 
 # Short programs, by typed calls
 example_programs = {}
-foreach name : ['clock', 'first', 'fold', 'kmeans', 'loop', 'pictures', 'records', 'recurrence', 'scan', 'sweep', 'sum', 'tree', 'words']
+foreach name : ['clock', 'first', 'fold', 'heat', 'kmeans', 'loop', 'matmul', 'pictures', 'records', 'recurrence', 'scan', 'sweep', 'sum', 'tree', 'words']
   example_sources += files(name + '.c')
   example_programs += {name: executable(name, name + '.c', dependencies: [peerexec_dep, m_dep, thread_dep])}
 endforeach
@@ -56,5 +56,5 @@ custom_target('peerexecutor.py', output: 'peerexecutor.py', depfile: 'peerexecut
   command: [find_program('python3'), '-I', files('../tools/python/peerexecutor/bundle.py'), '@OUTPUT@', '@DEPFILE@'],
   install: true, install_dir: examplesdir / 'python', install_mode: 'rw-r--r--')
 
-install_data(example_sources, 'collatz.cpp', 'mergesort.cpp', 'wordcount.cpp', 'readme_embed.c', 'readme_self.c',
+install_data(example_sources, 'collatz.cpp', 'heat_cl.h', 'matmul_cl.h', 'mergesort.cpp', 'wordcount.cpp', 'readme_embed.c', 'readme_self.c',
   'potential.f90', 'render.cpp', preserve_path: true, install_dir: examplesdir)

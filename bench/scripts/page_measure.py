@@ -31,7 +31,7 @@ import rivals
 from rival_systems import NEAR, PeerExecutor, harness
 
 SIZES = {'empty': 300, 'arguments': 50, 'broadcast': 50, 'chain': 12, 'files': 50, 'sort': 250, 'sort-hosts': 250,
-         'true': 1000, 'pool': 5000, 'faults': 64, 'sources': 16, 'small sources': 30}
+         'true': 1000, 'pool': 5000, 'faults': 64, 'sources': 16, 'small sources': 30, 'matrix': 1024, 'grid': 2048}
 SMOKE_SHARE = 25
 WORKER_TTL = '1s'  # Dask checks this often, but waits for at least ten heartbeats, which is 5 s
 
@@ -63,6 +63,14 @@ class Run:
         for case, systems in suite.figures.items():
             for system, rows in systems.items():
                 self.figures[f'{case}|{system}|'] = [round(row[0], 5) for row in rows]
+
+    def kernels(self) -> None:
+        for _ in self.rounds:
+            done = harness.run(self.build / 'bench/kernels', '--px-cluster', 'none', '--px-devices', 0,
+                               self.sizes['matrix'], self.sizes['grid'], 1, env=harness.with_devices(), check=True)
+            for case, times in zip(('matrix', 'grid'), re.findall(r'([\d.]+) ms +([\d.]+) ms', done.stdout)):
+                for system, took_ms in zip(('plain OpenCL', 'peerexec'), times):
+                    self.figures[f'{case}|{system}|'].append(float(took_ms))
 
     def true(self) -> None:
         slots, lines = str(os.cpu_count()), ''.join(f'{number}\n' for number in range(self.sizes['true']))

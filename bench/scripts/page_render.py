@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = 'docs/benchmarks.md'
 RIVAL = re.compile('OpenMP|oneTBB|Lace|libfork|libzmq|Dask|Ray|TaskVine|xargs|GNU|distcc|ProcessPool')
-BASELINE = re.compile('(?i)serial|ideal|radix|gcc|one TLS')
+BASELINE = re.compile('(?i)serial|ideal|radix|gcc|one TLS|plain OpenCL')
 WIDTH, LABEL_WIDTH, BAR_WIDTH, ROW_HEIGHT = 400, 160, 155, 21
 PYTHON = 'python-peerexec python-Dask python-Ray python-TaskVine'
 Rows = dict[str, list[float]]  # the values of all runs, by label
@@ -105,6 +105,8 @@ def blocks(results: dict[str, Any]) -> dict[str, Block]:
                                      case('compile', 'build', '{} files, three hosts', size='sources')]),
         'sort': Block('sort', [case('sort', 'sort', '{} MB, one slot'),
                                case('sort', 'sort-hosts', '{} MB, three hosts')]),
+        'kernels': Block('kernels', [case('kernels', 'matrix', 'Matrix product, n = {}', 'ms'),
+                                     case('kernels', 'grid', 'Stencil step, n = {}', 'ms')]),
         'startup': Block('startup', [Panel('Time from the start until', 'ms', {**named('startup', {
             'startup|one process|peer has joined': 'a program has joined the cluster',
             'startup|one process|first remote result': 'it has its first remote result'}),

@@ -20,6 +20,15 @@ endforeach
 # ---- devices ----
 cluster_kernels = shared_module('kernels', 'programs/kernels.c', name_prefix: '', dependencies: peerexec_dep)
 cluster_kernels_program = executable('kernels-program', 'programs/kernels.c', c_args: '-DPROGRAM', dependencies: peerexec_dep)
+if cl_headers
+  cluster_launches = executable('launches', 'programs/launches.c', '../../bench/plain_launch.c',
+    dependencies: [peerexec_dep, device_helper_dep])
+  cluster_launches_cpp = has_cpp ? [executable('launches-cpp', 'programs/launches.cpp', dependencies: peerexec_dep,
+    override_options: 'optimization=0')] : []
+  test('cluster-launches', pytest, args: files('devices/test_launches.py'), protocol: 'tap', suite: 'cluster', timeout: 900,
+    depends: [cluster_launches, cluster_launches_cpp, example_programs['heat'], example_programs['matmul'], peerd, peer_top,
+      px_device, px_exec, px_program])
+endif
 
 # ---- examples ----
 example_app_list = [readme_embed, readme_self]

@@ -75,6 +75,10 @@ test('compat-command-lines', python, protocol: 'tap', suite: 'compat', timeout: 
 test('compat-remote', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('remote.py'), meson.project_build_root(), released_builds],
   depends: [peerd, peer_jobs, peer_run, px_command, px_exec])
+if cl_headers
+  test('compat-kernels', pytest, args: files('test_kernels.py'), env: {'PX_RELEASED': released_builds}, protocol: 'tap',
+    suite: 'compat', timeout: 600, depends: [example_programs['heat'], peerd, peer_top, px_device, px_exec, px_program])
+endif
 test('compat-together', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('together.py'), meson.project_build_root(), released_builds],
   depends: [peerd, peer_run, peer_top, px_command, px_exec, px_program, released_mains, example_modules['queens'],

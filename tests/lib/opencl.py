@@ -1,12 +1,15 @@
 """Asks the OpenCL loader for a device. A test that asked peerexec would be skipped whenever peerexec is broken."""
 
 import ctypes
+import pathlib
 import sys
 
 import harness
 
 PLATFORMS_MAX, DEVICE_TYPE_ALL = 16, 0xffffffff
 DISABLED = 'built without OpenCL'
+VENDORS = {'pocl': pathlib.Path('/etc/OpenCL/vendors/pocl.icd'),
+           'oclgrind': pathlib.Path('/usr/lib/oclgrind/liboclgrind-rt-icd.so')}
 
 
 def count_devices():
@@ -30,6 +33,14 @@ def without_device(what, message):
     if int(harness.run(sys.executable, __file__, env=harness.with_devices(), check=True).stdout):
         return False, f'{what}: the OpenCL loader has a device, but peerexec finds none', message
     return True, f'{what} # SKIP the OpenCL loader has no device'
+
+
+def environment(build, vendor):
+    """Return the environment of a pytest test whose only device is the vendor's. Compiled kernels stay in the build."""
+    if not VENDORS[vendor].exists():
+        import pytest  # the script runs without it
+        pytest.skip(f'{vendor} is not installed')
+    return dict(harness.ENVIRONMENT, OCL_ICD_VENDORS=str(VENDORS[vendor]), XDG_CACHE_HOME=str(build / 'tests/cache'))
 
 
 if __name__ == '__main__':

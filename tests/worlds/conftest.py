@@ -46,6 +46,8 @@ def pytest_addoption(parser):
     group.addoption('--soak', type=minutes, metavar='MINUTES', help='play the cases of new seeds for this long')
     group.addoption('--loop-seeds', type=seed_range, metavar='FIRST[-LAST]', default=range(40),
                     help='the seeds of test_generated_loops.py')
+    group.addoption('--kernel-seeds', type=seed_range, metavar='FIRST[-LAST]',
+                    help='the seeds of test_generated_kernels.py')
     group.addoption('--loop-program', metavar='FILE', help='a build of loops.c to use for all of them')
 
 

@@ -24,6 +24,13 @@ if host_machine.cpu_family() == 'x86_64'
     depends: [peerd, px_exec, peerexec_static, executable('loops', 'loops.c', dependencies: [peerexec_dep, thread_dep])])
 endif
 
+# ---- launches of OpenCL kernels ----
+if cl_headers
+  test('worlds-kernels', pytest, args: files('test_generated_kernels.py'), protocol: 'tap', suite: ['worlds', 'seeds'], timeout: 600,
+    depends: [peerd, px_device, px_exec, px_program,
+      executable('kernels', 'kernels.c', '../../bench/plain_launch.c', dependencies: [peerexec_dep, device_helper_dep])])
+endif
+
 # ---- the matrix: interfaces, hosts, users, options and accidents together ----
 if not has_cpp
   subdir_done()

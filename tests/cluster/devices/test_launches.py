@@ -1,0 +1,228 @@
+"""Unchanged OpenCL kernels through px_kernel_launch (): the results are those of plain OpenCL, on PoCL and Oclgrind."""
+
+import contextlib
+import os
+import pathlib
+import signal
+import statistics
+import subprocess
+
+import pytest
+
+import harness
+import opencl
+
+CASES = ['split0', 'split1', 'split2', 'heat', 'matmul', 'sums', 'ghosts', 'strided', 'torus', 'red', 'red-c', 'marks',
+         'empty', 'histogram', 'aliased', 'linear']
+NO_DEVICE = 12  # the exit code for PX_ENOBODY
+LIMIT_S = 400  # a cold compiler on a loaded machine
+
+
+class Rig:
+    """Runs the program `launches` and daemons with one OpenCL implementation."""
+
+    def __init__(self, build, scratch, vendor):
+        self.build, self.scratch, self.program = build, scratch, build / 'tests/cluster/launches'
+        self.environment = opencl.environment(build, vendor)
+
+    def words(self, peers):
+        return ['--px-cluster', 'none', *(word for peer in peers for word in ('--px-join', peer.address))]
+
+    def run(self, *words, peers=(), program=None):
+        return harness.run(program or self.program, *self.words(peers), *words, env=self.environment, timeout_s=LIMIT_S)
+
+    def start(self, *words, peers):
+        return harness.start(self.program, *self.words(peers), *words, env=self.environment, stdout=subprocess.PIPE,
+                             stderr=subprocess.PIPE)
+
+    def plain(self, *cases):
+        done = self.run('plain', *cases)
+        assert done.returncode == 0 and len(done.stdout.splitlines()) == len(cases), done.stderr
+        return done.stdout
+
+    def daemon(self, name, *words, devices='0', **variables):
+        return harness.Peerd(self.build, self.scratch, name, '--cluster', 'none', '--devices', devices, *words,
+                             modules=(), env=dict(self.environment, **variables))
+
+    @contextlib.contextmanager
+    def daemons(self, n):
+        with contextlib.ExitStack() as stack:
+            first = stack.enter_context(self.daemon('w0'))
+            yield [first] + [stack.enter_context(self.daemon(f'w{i}', '--join', first.address)) for i in range(1, n)]
+
+    def status(self, peer):
+        return harness.wait_for(lambda: harness.look(self.build, peer.address, None))
+
+    def chunks(self, peer):
+        return sum(task['chunks'] for device in self.status(peer)['devices'] for task in device['tasks'])
+
+    def hold_a_chunk(self, peer):
+        """Stop the peer's device helper once it works, and wait until the peer has a chunk that cannot end."""
+        harness.wait_for(lambda: self.chunks(peer), LIMIT_S)
+        for pid in harness.descendants_of(peer.process.pid):
+            with contextlib.suppress(OSError):
+                if b'--device\0' in pathlib.Path(f'/proc/{pid}/cmdline').read_bytes():
+                    os.kill(pid, signal.SIGSTOP)
+        harness.wait_for(lambda: self.status(peer)['stats']['attempts_here'])
+
+
+@pytest.fixture(name='rig', params=opencl.VENDORS)
+def each_vendor(request, build, scratch):
+    return Rig(build, scratch, request.param)
+
+
+@pytest.fixture(name='pocl')
+def only_pocl(build, scratch):
+    return Rig(build, scratch, 'pocl')
+
+
+def test_a_local_device_computes_what_plain_opencl_does(rig):
+    done = rig.run('--px-devices', 'all', 'run', *CASES)
+    assert (done.stdout, done.stderr) == (rig.plain(*CASES), '')
+
+
+def test_remote_devices_compute_what_plain_opencl_does(rig):
+    with rig.daemons(3) as peers:
+        done = rig.run('run', *CASES, peers=peers)
+    assert done.stdout == rig.plain(*CASES), done.stderr
+
+
+@pytest.mark.parametrize('options', [(), ('--px-not-here',), ('--px-processes',)])
+def test_subtasks_launch_kernels_at_the_same_time(pocl, options):
+    with pocl.daemon('device') as device, pocl.daemon('none', '--join', device.address, devices='none') as none:
+        done = pocl.run(*options, '--px-slots', 2, 'several', 'heat', 'sums', 'required', peers=[device, none])
+    assert done.stdout == pocl.plain('heat', 'sums'), done.stderr
+    assert done.returncode and MISTAKES['required'] in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize('options', [('--px-processes',), ('--px-local', 2, '--px-not-here')])
+def test_the_peers_that_a_program_starts_have_its_devices(pocl, options):
+    done = pocl.run(*options, '--px-devices', 'all', 'several', 'heat')
+    assert done.stdout == pocl.plain('heat'), done.stderr
+
+
+@pytest.mark.parametrize('case', ['heat', 'matmul'])
+def test_the_chunks_of_a_killed_host_are_computed_elsewhere(rig, case):
+    stop = rig.scratch / 'stop'
+    with rig.daemon('seed', devices='none') as seed, rig.daemon('victim', '--join', seed.address) as victim, \
+            rig.start('until', stop, case, peers=[seed, victim]) as program:
+        try:
+            rig.hold_a_chunk(victim)
+            with rig.daemon('other', '--join', seed.address) as other:
+                harness.wait_for(lambda: rig.status(other)['stats']['peers_known'] == 3)
+                victim.kill()
+                stop.touch()
+                out, err = program.communicate(timeout=LIMIT_S)
+                assert out == rig.plain(case), err
+                assert rig.chunks(other)
+        finally:
+            program.kill()
+
+
+def test_a_launch_fails_when_its_last_device_is_lost(pocl):
+    with pocl.daemon('only') as only, pocl.start('until', pocl.scratch / 'never', 'heat', peers=[only]) as program:
+        try:
+            pocl.hold_a_chunk(only)
+            only.kill()
+            _, err = program.communicate(timeout=LIMIT_S)
+        finally:
+            program.kill()
+    assert program.returncode == NO_DEVICE and 'no OpenCL device is available' in err, err
+
+
+def test_without_a_device_only_a_version_in_c_runs(pocl):
+    with pocl.daemon('w', devices='none') as peer:
+        done = pocl.run('run', 'red-c', 'red', peers=[peer])
+        away = pocl.run('--px-not-here', 'run', 'red-c', peers=[peer])
+    assert done.returncode == NO_DEVICE and 'kernel red has no version in C' in done.stderr, done.stderr
+    assert done.stdout == away.stdout == pocl.plain('red-c'), away.stderr
+
+
+def test_a_device_that_differs_from_c_is_banned(pocl):
+    right = pocl.plain('red').replace('red', 'wrong-c')
+    with pocl.daemon('w') as peer:
+        def is_found():
+            done = pocl.run('--px-not-here', 'run', 'wrong-c', peers=[peer])
+            assert done.stdout == right, done.stderr
+            return 'otherwise than C' in done.stderr or 'computed what C does not' in done.stderr
+        harness.wait_for(is_found, LIMIT_S)  # slots do not wait for the compiler
+
+
+def test_each_job_gets_the_build_log(rig):
+    with rig.daemon('w') as peer:
+        for _ in range(2):  # the second finds the kernel banned
+            done = rig.run('run', 'broken', peers=[peer])
+            assert done.returncode == NO_DEVICE, done.stderr
+            assert 'broken (OpenCL C):3:' in done.stderr and "undeclared identifier 'undeclared'" in done.stderr
+
+
+MISTAKES = {
+    'halo': 'read argument 1 beyond its halo of 0',
+    'outside': 'of argument 2, outside their part',
+    'read-output': 'argument 2 is declared as an output, but the kernel reads it',
+    'overlap': 'arguments 1 and 2 are both written, and share memory',
+    'indivisible': 'the work-group size 16 does not divide the global size 7500 in dimension 0',
+    'required': 'it has reqd_work_group_size (16, 16, 1), but is launched with work groups of 8 x 8 x 1',
+    'few': 'the number of its parameters is 2, but the launch has 1',
+    'many': 'the number of its parameters is 2, but the launch has 3',
+    'kind': "argument 1 is a scalar, but the kernel's parameter is a buffer",
+    'size': "argument 2 has 8 bytes, but the kernel's parameter has another size",
+    'negative': 'argument 1 has a count, stride or halo that is negative or too large',
+    'large-group': 'work groups of 128 x 128 x 1 are too large',
+    'large-local': 'bytes of local memory, but the device has',
+}
+
+
+def test_mistakes_are_explained_and_ban_nothing(rig):
+    with rig.daemon('w') as peer:
+        for case in ['halo', *MISTAKES]:  # the first one twice: a device must not take it for checked
+            done = rig.run('run', case, peers=[peer])
+            assert done.returncode and not done.stdout and MISTAKES[case] in done.stderr, (case, done.stderr)
+        cases = ['aliased', 'marks', 'matmul', 'linear']
+        done = rig.run('run', *cases, peers=[peer])
+    assert done.stdout == rig.plain(*cases), done.stderr
+
+
+def test_a_kernel_that_crashes_fails_its_launch(pocl):
+    done = pocl.run('--px-devices', 'all', 'run', 'crash')
+    assert done.returncode == NO_DEVICE and 'the device helper died' in done.stderr, done.stderr
+
+
+def test_a_device_that_is_too_small_leaves_the_launch_to_another(pocl):
+    with pocl.daemon('small', POCL_MAX_WORK_GROUP_SIZE='64') as small:
+        alone = pocl.run('run', 'heat', peers=[small])
+        with pocl.daemon('large', '--join', small.address) as large:
+            both = pocl.run('run', 'heat', peers=[small, large])
+    assert alone.returncode == NO_DEVICE and 'work groups of 16 x 16 x 1 are too large' in alone.stderr, alone.stderr
+    assert both.stdout == pocl.plain('heat'), both.stderr
+
+
+def test_px_try_finds_a_rare_read_beyond_the_halo(pocl):
+    done = pocl.run('--px-try', '--px-devices', 'all', 'run', 'rare')
+    assert done.returncode and 'read argument 1 beyond its halo' in done.stdout + done.stderr, done
+
+
+@pytest.mark.parametrize('n_hosts', [1, 6])
+def test_a_step_of_the_stencil_moves_its_grid_twice(pocl, n_hosts):
+    with pocl.daemons(n_hosts) as peers:
+        done = pocl.run('--px-verify', '0.2', 'bytes', 1024, 21, peers=peers)
+    middles, grids = zip(*(map(float, line.split()) for line in done.stdout.splitlines()))
+    assert set(middles) == {1}, done.stderr
+    # The median, because early steps also ship the program, and a host that pauses for seconds loses its chunks.
+    assert 2 <= statistics.median(grids) <= 2.1, grids
+
+
+def test_the_examples(pocl):
+    heat = pocl.run('--px-devices', 'all', 4, 1, program=pocl.build / 'examples/heat')
+    assert heat.stdout == f'mean temperature {(4 * 100 + 2 * 25) / 16:.6f}\n', heat.stderr
+    n = 70
+    total = sum(sum((i * n + k) % 7 for i in range(n)) * sum((k * n + j) % 5 for j in range(n)) for k in range(n))
+    matmul = pocl.run('--px-devices', 'all', n, program=pocl.build / 'examples/matmul')
+    assert matmul.stdout == f'sum of the product {total}\n', matmul.stderr
+
+
+def test_cpp_launches_kernels_and_catches_exceptions_of_the_version_in_c(pocl):
+    if not (program := pocl.build / 'tests/cluster/launches-cpp').exists():
+        pytest.skip('built without C++')
+    done = pocl.run('--px-devices', 'all', program=program)
+    assert done.stdout == '198\n' and done.returncode and 'thrown in C' in done.stderr, done
