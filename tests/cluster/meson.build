@@ -170,7 +170,7 @@ endif
 
 # ---- transports ----
 test('cluster-transport', pytest, args: files('network/test_transport.py'), protocol: 'tap', suite: 'cluster',
-  timeout: 400, depends: [peerd, peer_jobs, peer_run, peer_top, px_command, px_exec, px_program])
+  timeout: 400, depends: [peerd, peer_cc, peer_jobs, peer_run, peer_top, peer_tune, peer_up, px_command, px_exec, px_program])
 
 # ---- large files ----
 cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)

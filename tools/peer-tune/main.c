@@ -40,6 +40,7 @@ static const option_entry ENTRIES[] = {
     {TEXT ("name", AT (name), "NAME", "peer name of this process")},
     KEY_ENTRY (AT (key)),
     CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
+    TRANSPORT_ENTRY (AT (transport)),
     STACK_ENTRY (AT (stack_kib)),
     FILES_ENTRIES (AT (with), AT (also)),
     {NUMBER ("seed", AT (seed), "N", 0, 1e15, "seed of the search; default 1")},
@@ -66,8 +67,8 @@ static const option_table TABLE = {
     .epilogue =
         "The first form runs any program that uses libpeerexec several times, and minimises its "
         "elapsed\n"
-        "time. --join, --local, --key, --cluster and --slots apply where the program leaves them "
-        "open.\n"
+        "time. --join, --local, --key, --cluster, --transport and --slots apply unless the program "
+        "sets them.\n"
         "In the second form, PROGRAM is a module (MODULE.so), or an executable that uses px_main "
         "().\n"
         "TASK is 'name' or 'module.name'. Results and output are not shown.\n"
@@ -185,6 +186,7 @@ static int open_peer (const settings_t *settings, const struct local_cluster *lo
     if (!executor_find (executor))
         return complain (executor, "not there: is the installation complete?");
     options.name = settings->name;
+    options.transport = settings->transport;
     options.key = cluster_key (settings->key, settings->cluster, settings->join.items);
     options.join = local->n ? local_join : settings->join.n ? settings->join.items : NULL;
     options.cluster = cluster_choose (settings->cluster, options.join || settings->key);
@@ -257,6 +259,7 @@ static int run_program (const settings_t *settings, const struct local_cluster *
     options->key = cluster_key (settings->key, settings->cluster, settings->join.items);
     options->join = local->n ? local_join : settings->join.items;
     options->cluster = settings->cluster;
+    options->transport = settings->transport;
     options->slots = (uint32_t)settings->slots;
     bed->program->compares = !settings->ignore_output;
     bed->argument = bed->program->arguments;
@@ -303,8 +306,10 @@ int main (int argc, char **argv)
     else if (!program_open (&program, argv + first))
         return complain (argv[first], strerror (errno));
     const char *modules[] = {bed.program ? NULL : argv[first], NULL};
-    const struct local_plan plan = {
-        .n = (uint32_t)settings.local, .modules = modules, .key = settings.key};
+    const struct local_plan plan = {.n = (uint32_t)settings.local,
+                                    .modules = modules,
+                                    .key = settings.key,
+                                    .transport = settings.transport};
     if (code == EXIT_DONE && settings.local && !local_start (&local, &plan))
         code = EXIT_FAILED;
     if (code == EXIT_DONE)

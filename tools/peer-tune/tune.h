@@ -30,7 +30,7 @@ typedef struct settings {
     list_option join, with, also;
     uint64_t local, slots, seed, stack_kib;
     double extra_percent;
-    const char *name, *profile, *budget, *objective, *json, *plot, *key, *cluster;
+    const char *name, *profile, *budget, *objective, *json, *plot, *key, *cluster, *transport;
     bool quiet, grain, ignore_output;
 } settings_t;
 
@@ -47,7 +47,7 @@ int complain (const char *what, const char *why);
 typedef struct program {
     char **words; /* its command line, ending with NULL */
     char path[PATH_MAX], arguments[PXI_PROFILE_TEXT_MAX + 1];
-    px_peer_options options; /* join, key, cluster and slots for its peer */
+    px_peer_options options; /* join, key, cluster, transport and slots for its peer */
     int input;               /* copy of what standard input has delivered; -1 = it is no pipe */
     bool has_input_ended;
     /* As the first run has reported. */

@@ -47,9 +47,10 @@ bool pxi_tune_request_write (int fd, const px_peer_options *options, const px_po
         json_array_append_new (join, json_string (options->join[i]));
     for (size_t i = 0; i < n_numbers; i++)
         json_object_set_new (by_name, numbers[i].point, json_integer (numbers[i].number));
-    return write_line (fd, json_pack ("{s:o, s:o, s:s*, s:s*, s:i}", "numbers", by_name, "join",
-                                      join, "key", options->key, "cluster", options->cluster,
-                                      "slots", (int)options->slots));
+    return write_line (fd,
+                       json_pack ("{s:o, s:o, s:s*, s:s*, s:s*, s:i}", "numbers", by_name, "join",
+                                  join, "key", options->key, "cluster", options->cluster,
+                                  "transport", options->transport, "slots", (int)options->slots));
 }
 
 static json_t *read_request (const char *path)
@@ -69,6 +70,8 @@ static void fill_options (pxi_tune_request *request, px_peer_options *options)
     const json_t *join = json_object_get (request->root, "join");
     const char *key = json_string_value (json_object_get (request->root, "key"));
     const char *cluster = json_string_value (json_object_get (request->root, "cluster"));
+    if (!options->transport)
+        options->transport = json_string_value (json_object_get (request->root, "transport"));
     if (!options->slots)
         options->slots = (uint32_t)json_integer_value (json_object_get (request->root, "slots"));
     if (options->join && options->join[0])

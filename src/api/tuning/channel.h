@@ -26,7 +26,7 @@ typedef struct pxi_tune_record {
 
 /* ---- in peer-tune ----------------------------------------------------------------------------- */
 
-/* Write the request. Of `options`, it has join, key, cluster and slots. */
+/* Write the request. Of `options`, it has join, key, cluster, transport and slots. */
 bool pxi_tune_request_write (int fd, const px_peer_options *options, const px_point_number *numbers,
                              size_t n_numbers);
 /* Merge the records in the file's text that are of the first record's module. False: there is none. */

@@ -49,8 +49,10 @@ def job(tool, build, options):
     if tool == 'module':
         return [peer_run, *options, '--need', 'name=worker', build / 'examples/bogosity.so', 'tree',
                 '--width 4 --depth 1'], ''
-    px_options = [f'--px-{word[2:]}' if word.startswith('--') else word for word in options]
-    return [build / 'examples/sum', *px_options, '--px-not-here'], ''
+    program = [build / 'examples/scan', 8, '--px-not-here']
+    if tool == 'peer-tune':
+        return [build / 'tools/peer-tune', *options, '--budget', 2, '--profile', 'profile', '--', *program], ''
+    return [*program, *(f'--px-{word[2:]}' if word.startswith('--') else word for word in options)], '1620'
 
 
 def takes_streams(build, scratch, daemon, peer_options=()):
@@ -77,7 +79,7 @@ def run_job(tool, build, scratch, stack, daemon, options):
 
 
 @pytest.mark.parametrize('tool, transport', [('command', 'streams'), ('command', 'zeromq'), ('module', 'zeromq'),
-                                             ('program', 'zeromq'), ('python', 'zeromq')])
+                                             ('program', 'zeromq'), ('python', 'zeromq'), ('peer-tune', 'zeromq')])
 def test_a_submitter_has_the_transport_of_its_option(build, scratch, stack, tool, transport):
     daemon, joining = start_daemon(build, scratch, stack)
     found = run_job(tool, build, scratch, stack, daemon, [*joining, '--transport', transport])
@@ -96,7 +98,7 @@ def test_a_daemon_with_zeromq_works_with_default_peers(build, scratch, stack):
     assert 'warning' not in daemon.log.read_text() + other.log.read_text()
 
 
-@pytest.mark.parametrize('tool', ['peerd', 'peer-run', 'peer-cc', 'peer-top', 'peer-jobs', 'peer-up'])
+@pytest.mark.parametrize('tool', ['peerd', 'peer-run', 'peer-cc', 'peer-top', 'peer-jobs', 'peer-tune', 'peer-up'])
 def test_an_unknown_transport_is_refused(build, tool):
     done = run(build / 'tools' / tool, '--transport', 'zmq')
     assert done.returncode == 2 and '--transport: expected streams|zeromq' in done.stderr, done.stderr
