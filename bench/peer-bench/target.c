@@ -22,14 +22,21 @@ options_end target_parse (const option_table *table, int argc, char **argv, void
     return options_parse (table, argc, argv, true, settings, first);
 }
 
-static void wait_for_hosts (const target *of, uint64_t deadline_ns)
+static void wait_for_hosts (const target *of, const char *program, uint64_t deadline_ns)
 {
     const uint64_t began_ns = px_now_ns ();
-    while (px_now_ns () < deadline_ns && !of->watch.stopped &&
+    struct pollfd event = interrupt_event ();
+    while (!interrupt_has_come () &&
            pxi_rendezvous_is_fresh (of->up.cluster, PXI_RENDEZVOUS_STARTING, "",
-                                    PXI_RENDEZVOUS_FRESH_S))
-        pxi_poll_until (&(struct pollfd){.fd = of->watch.stopped_fd, .events = POLLIN}, 1,
-                        pxi_backoff_ns (began_ns));
+                                    PXI_RENDEZVOUS_FRESH_S)) {
+        if (px_now_ns () >= deadline_ns) {
+            output_tell ("%s: some hosts of -S have not started within %.0f s, and may be missing "
+                         "from the results\n",
+                         program, (double)(px_now_ns () - began_ns) / 1e9);
+            return;
+        }
+        pxi_poll_until (&event, 1, pxi_backoff_ns (began_ns));
+    }
 }
 
 int target_open (target *of, const char *program, uint64_t deadline_ns)
@@ -41,15 +48,14 @@ int target_open (target *of, const char *program, uint64_t deadline_ns)
     }
     if (has_logins && !login_options_start (&of->logins, 0, of->asked.transport, &of->up))
         return EXIT_USAGE;
-    watch_block (&of->watch, "peer-bench: stopping; a second signal exits immediately");
-    if (!watch_begin (&of->watch)) {
+    if (!interrupt_catch ()) {
         output_tell ("%s: cannot watch for signals: %s\n", program, strerror (errno));
         pxi_up_end (&of->up);
         return EXIT_SHORT;
     }
     if (has_logins) {
         of->asked.cluster = of->up.cluster;
-        wait_for_hosts (of, deadline_ns);
+        wait_for_hosts (of, program, deadline_ns);
     }
     return EXIT_DONE;
 }
@@ -57,5 +63,4 @@ int target_open (target *of, const char *program, uint64_t deadline_ns)
 void target_close (target *of)
 {
     pxi_up_end (&of->up);
-    watch_end (&of->watch);
 }

@@ -4,15 +4,12 @@
 
 #include "cli/cluster.h"
 #include "cli/logins.h"
-#include "cli/watch.h"
-
-enum { EXIT_CANCELLED = 130 };
+#include "peer-bench/interrupt.h"
 
 typedef struct target {
     struct asked asked;
     struct login_options logins;
     pxi_up up;
-    watch_t watch;
 } target;
 
 /* `at` is the offset of a target in the command's settings. */

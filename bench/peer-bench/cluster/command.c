@@ -1,6 +1,9 @@
 /* peer-bench cluster: a row for each host of the user's cluster. The time limit is kept by deadlines: whatever is not
  * measured by then says so in its row. */
+#include <signal.h>
 #include <string.h>
+#include <sys/time.h>
+#include <unistd.h>
 
 #include "api/joining.h"
 #include "base/number.h"
@@ -17,8 +20,8 @@
 #define PROGRAM "peer-bench cluster"
 #define MODES_MIN_NS (2 * SECOND)
 enum { LIMIT_S = 20 };
-/* Percent of the time limit by which a step is over. The rest is for leaving the cluster. */
-enum { LOGINS_PERCENT = 40, MEASURED_PERCENT = 85 };
+/* Percent of the time limit by which a step is over. */
+enum { LOGINS_PERCENT = 40, MEASURED_PERCENT = 85, CLOSED_PERCENT = 92 };
 /* Percent of it for which a host may be silent: before its first answer, and during a measurement. */
 enum { ANSWER_PERCENT = 10, PATIENCE_PERCENT = 15 };
 
@@ -111,15 +114,31 @@ static int report (const cluster_settings *settings, host_list *hosts)
     return has_results ? EXIT_DONE : EXIT_NOBODY;
 }
 
+static volatile sig_atomic_t late_code;
+
+static void exit_late (int number)
+{
+    _exit (late_code);
+}
+
+/* Leaving a large cluster can take seconds on an overloaded host. The results are out, so the time limit comes first. */
+static void exit_at (uint64_t deadline_ns, int code)
+{
+    const uint64_t left_us = pxi_above (deadline_ns, px_now_ns ()) / 1000 + 1;
+    const struct itimerval once = {
+        .it_value = {(time_t)(left_us / 1000000), (suseconds_t)(left_us % 1000000)}};
+    late_code = code;
+    signal (SIGALRM, exit_late);
+    setitimer (ITIMER_REAL, &once, NULL);
+}
+
 static int measure (cluster_settings *settings, uint64_t began_ns, uint64_t percent_ns)
 {
     const uint64_t end_ns = began_ns + MEASURED_PERCENT * percent_ns;
     static host_list hosts;
     static prober jobs;
-    jobs = (prober){.watch = &settings->target.watch,
-                    .hosts = &hosts,
-                    .end_ns = end_ns,
-                    .patience_ns = PATIENCE_PERCENT * percent_ns};
+    jobs =
+        (prober){.hosts = &hosts, .end_ns = end_ns, .patience_ns = PATIENCE_PERCENT * percent_ns};
     progress (settings->quiet, "looking for hosts ");
     int code =
         find_hosts (&settings->target.asked, ANSWER_PERCENT * percent_ns, &hosts, &jobs.peer);
@@ -132,13 +151,14 @@ static int measure (cluster_settings *settings, uint64_t began_ns, uint64_t perc
         measure_all (&jobs, settings->quiet);
         jobs.end_ns = end_ns;
         prober_find_file_modes (&jobs);
-        code = jobs.watch->stopped ? EXIT_CANCELLED : report (settings, &hosts);
-        output_send ();
+        code = interrupt_has_come () ? EXIT_CANCELLED : report (settings, &hosts);
+        if (output_send ())
+            exit_at (began_ns + CLOSED_PERCENT * percent_ns, code);
     }
     prober_close (&jobs);
     EACH_HOST (at, &hosts)
         json_decref (at->devices);
-    return jobs.watch->stopped ? EXIT_CANCELLED : code;
+    return interrupt_has_come () ? EXIT_CANCELLED : code;
 }
 
 int cluster_command (int argc, char **argv)

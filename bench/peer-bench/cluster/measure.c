@@ -21,6 +21,7 @@ enum {
     PINGS_MIN = 3,
     PINGS_MAX = 25,
     BYTES_FIRST = 16 << 10,
+    BYTES_BURST = 4 << 20, /* more than rate limits let pass at once */
     BYTES_MAX = 16 << 20,
     BYTES_HEAD = 4096, /* room for the order in a host's size limit */
     GROWTH_MAX = 4,    /* of a transfer's size, which bounds the surprise after a burst */
@@ -110,14 +111,15 @@ static void measure_round_trip (prober *with, host *at, uint64_t allowed_ns)
         keep_best (at, METRIC_ROUND_TRIP, percentile (times_s, n, 0.25));
 }
 
-/* Transfers grow until one takes a good part of the allowed time. Only the last one counts, since a small one may fit
- * into the burst that a rate limit allows. */
+/* Transfers grow until one takes a good part of the allowed time. Small ones before the last one do not count, since
+ * they may fit into the burst that a rate limit allows. */
 static void measure_bandwidth (prober *with, host *at, metric direction, uint64_t allowed_ns)
 {
     const uint64_t began_ns = px_now_ns ();
     const double trip_s = at->values[METRIC_ROUND_TRIP];
     const double wanted_s = (double)allowed_ns / PXI_SECOND / 4;
     const uint64_t size_max = pxi_min (BYTES_MAX, pxi_above (at->bytes_max, BYTES_HEAD));
+    double best = 0;
     for (uint64_t size = pxi_min (BYTES_FIRST, size_max);;) {
         const probe_order order = {.input_size = direction == METRIC_SEND ? size : 0,
                                    .result_size = direction == METRIC_SEND ? 0 : size};
@@ -126,9 +128,12 @@ static void measure_bandwidth (prober *with, host *at, metric direction, uint64_
             return;
         /* Where the round trip is most of the time, the difference would be noise. */
         const double taken_s = total_s > 2 * trip_s ? total_s - trip_s : total_s / 2;
-        const bool is_long = taken_s >= wanted_s && taken_s >= 4 * trip_s;
-        if (is_long || size == size_max || px_now_ns () - began_ns >= 3 * allowed_ns) {
-            keep_best (at, direction, (double)size / taken_s);
+        const bool is_last = (taken_s >= wanted_s && taken_s >= 4 * trip_s) || size == size_max ||
+                             px_now_ns () - began_ns >= 3 * allowed_ns;
+        if ((is_last || size >= BYTES_BURST) && (double)size / taken_s > best)
+            best = (double)size / taken_s;
+        if (is_last) {
+            keep_best (at, direction, best);
             return;
         }
         size = pxi_min (size * (taken_s * 2 >= wanted_s ? 2 : GROWTH_MAX), size_max);

@@ -36,7 +36,7 @@ static px_job *submit (const prober *of, const host *to, const char *task, const
 /* Return true if the job has a message or an outcome. */
 static bool await (const prober *of, px_job *job, uint64_t deadline_ns)
 {
-    struct pollfd events[] = {{.events = POLLIN}, {.fd = of->watch->stopped_fd, .events = POLLIN}};
+    struct pollfd events[] = {{.events = POLLIN}, interrupt_event ()};
     return px_job_fd (job, &events[0].fd) == PX_OK &&
            pxi_poll_until (events, 2, pxi_min (deadline_ns, of->end_ns)) > 0 && events[0].revents;
 }
@@ -79,7 +79,7 @@ static void give_up (const prober *of, const host *at, px_job **job, char why[PX
 
 bool prober_may_ask (const prober *of, const host *asked)
 {
-    return of->jobs[asked - of->hosts->all] && !of->watch->stopped && px_now_ns () < of->end_ns;
+    return of->jobs[asked - of->hosts->all] && !interrupt_has_come () && px_now_ns () < of->end_ns;
 }
 
 void prober_send (prober *of, const host *to, const probe_order *order)
@@ -129,7 +129,7 @@ static uint32_t end_answered (prober *of, const errand *kind, uint32_t *rows, ui
         events[i] = (struct pollfd){.fd = -1, .events = POLLIN};
         px_job_fd (kind->jobs[rows[i]], &events[i].fd);
     }
-    events[n] = (struct pollfd){.fd = of->watch->stopped_fd, .events = POLLIN};
+    events[n] = interrupt_event ();
     pxi_poll_until (events, n + 1, until_ns);
     for (uint32_t i = 0; i < n; i++) {
         if (events[i].revents)
@@ -145,7 +145,7 @@ static uint32_t end_answered (prober *of, const errand *kind, uint32_t *rows, ui
 static void run_errand (prober *of, const errand *kind, uint64_t deadline_ns)
 {
     uint32_t rows[HOSTS_MAX], n = 0, next = 0, window = WINDOW;
-    while ((n || next < of->hosts->n) && px_now_ns () < deadline_ns && !of->watch->stopped) {
+    while ((n || next < of->hosts->n) && px_now_ns () < deadline_ns && !interrupt_has_come ()) {
         for (; next < of->hosts->n && n < window; next++) {
             host *at = &of->hosts->all[next];
             if (!*at->problem && (kind->jobs[next] = kind->begin (of, at)))

@@ -3,13 +3,14 @@
 #ifndef BENCH_PEER_BENCH_CLUSTER_PROBER_H
 #define BENCH_PEER_BENCH_CLUSTER_PROBER_H
 
-#include "cli/watch.h"
+#include <peerexec/job.h>
+
 #include "peer-bench/cluster/host.h"
+#include "peer-bench/interrupt.h"
 #include "peer-bench/tasks/probe.h"
 
 typedef struct prober {
     px_peer *peer;
-    const watch_t *watch;
     host_list *hosts;
     uint64_t end_ns;
     uint64_t patience_ns;    /* for one reply */

@@ -254,8 +254,7 @@ int scaling_command (int argc, char **argv)
     if (code != EXIT_DONE)
         return code;
     const bool is_ready = handover_begin (&cluster, &settings.target.asked, argv + first);
-    all.launcher = (launcher){.watch = &settings.target.watch,
-                              .words = cluster.words,
+    all.launcher = (launcher){.words = cluster.words,
                               .prepare = settings.prepare,
                               .timeout_s = settings.timeout_s,
                               .shows_output = settings.shows_output,
@@ -266,5 +265,5 @@ int scaling_command (int argc, char **argv)
     session_fini (&all);
     handover_end (&cluster);
     target_close (&settings.target);
-    return settings.target.watch.stopped ? EXIT_CANCELLED : code;
+    return interrupt_has_come () ? EXIT_CANCELLED : code;
 }

@@ -132,10 +132,9 @@ static int start (const launcher *of, process *started, pxi_child_plan plan, boo
 static bool await (launcher *of, process *running, uint64_t deadline_ns)
 {
     while (!pxi_child_has_died (&running->child)) {
-        struct pollfd events[] = {{.fd = running->child.fd, .events = POLLIN},
-                                  {.fd = of->watch->stopped_fd, .events = POLLIN},
-                                  feed (of, running)};
-        if (px_now_ns () >= deadline_ns || of->watch->stopped)
+        struct pollfd events[] = {
+            {.fd = running->child.fd, .events = POLLIN}, interrupt_event (), feed (of, running)};
+        if (px_now_ns () >= deadline_ns || interrupt_has_come ())
             return false;
         pxi_poll_until (events, 3, deadline_ns);
     }
@@ -183,11 +182,11 @@ static bool run (launcher *of, const char *name, const pxi_child_plan *plan, boo
         terminate (&running.child, -running.child.pid);
         pxi_format (what, sizeof what, "exceeded the --timeout of %g s", of->timeout_s);
     }
-    if (death.code != 0 && !of->watch->stopped)
+    if (death.code != 0 && !interrupt_has_come ())
         tell_failure (&running, what, where);
     pxi_descriptor_close (running.errors);
     pxi_descriptor_close (running.feed);
-    return death.code == 0 && !of->watch->stopped;
+    return death.code == 0 && !interrupt_has_come ();
 }
 
 /* ---- a measured run --------------------------------------------------------------------------- */

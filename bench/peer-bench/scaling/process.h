@@ -4,12 +4,11 @@
 
 #include <limits.h>
 
-#include "cli/watch.h"
+#include "peer-bench/interrupt.h"
 #include "peer-bench/scaling/hosts.h"
 
 /* The settings of all runs. */
 typedef struct launcher {
-    const watch_t *watch;
     const char *const *words; /* the program and its arguments, NULL last */
     const char *prepare;      /* shell command before each run; NULL = none */
     double timeout_s;         /* of a run; 0 = none */

@@ -139,6 +139,13 @@ def test_join_and_key_reach_a_program_without_a_cluster_file(site, scratch):
     assert [step['peers'] for step in found['steps']] == [['one']]
 
 
+def test_hosts_of_ssh_logins_are_measured(site):
+    logins = '--launcher', 'env NAME={}', '-S', '1/a,2/b'
+    found = results(site.bench('cluster', *logins, '--time-limit', 60, '--json'))
+    rows = [(row['name'], row['slots'], row['measured']) for row in found['hosts']]
+    assert rows == [('a-1', 1, True), ('b-2', 2, True)]
+
+
 def test_every_run_gets_the_same_standard_input(site):
     done = site.bench('--hosts', 1, '--repeats', 2, '--json', '--', 'sh', '-c', 'peer-run -k -- echo >> seen',
                       stdin=None, input='a\nb\n')
@@ -169,5 +176,6 @@ def test_ctrl_c_ends_the_program_and_its_commands(site, build):
                           cwd=site.work, stderr=subprocess.DEVNULL, **site.user)
     harness.wait_for((site.work / 'started').exists)
     bench.send_signal(signal.SIGINT)
+    bench.send_signal(signal.SIGTERM)  # must not cut the cleaning short
     assert bench.wait(harness.TIMEOUT_S) == 130
     harness.wait_for(lambda: not [command for command in harness.marked().values() if 'sleep' in command])
