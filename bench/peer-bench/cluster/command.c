@@ -121,7 +121,7 @@ static void exit_late (int number)
     _exit (late_code);
 }
 
-/* Leaving a large cluster can take seconds on an overloaded host. The results are out, so the time limit comes first. */
+/* Leaving a large cluster can take seconds on an overloaded host, which must not break the time limit. */
 static void exit_at (uint64_t deadline_ns, int code)
 {
     const uint64_t left_us = pxi_above (deadline_ns, px_now_ns ()) / 1000 + 1;

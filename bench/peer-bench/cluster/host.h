@@ -8,6 +8,7 @@
 #include <peerexec/peer.h>
 
 enum { HOSTS_MAX = 1024 };
+#define HOST_IS_TOO_OLD "its release is too old: upgrade peerd"
 #define HOST_TIME_IS_UP "the time was up; raise --time-limit"
 
 typedef enum metric {
@@ -23,6 +24,7 @@ typedef struct host {
     uint32_t slots, slots_used;
     uint32_t bytes_max;     /* largest input and result that it accepts */
     bool is_local;          /* the peer is on this host, so no network is between */
+    const char *refusal;    /* why its record says that it may refuse tasks; NULL = it does not */
     struct json_t *devices; /* array of names; NULL = not known */
     uint64_t kernel;        /* equal for hosts that share a kernel, and so CPUs */
     double values[METRICS]; /* best result so far; 0 = not measured */

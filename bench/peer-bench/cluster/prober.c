@@ -52,7 +52,7 @@ static const char *explain (const px_bystander *host_itself)
         return "it takes programs of other hosts and users only with a key";
     case PX_BYSTANDER_OLDER:
     case PX_BYSTANDER_RELEASE:
-        return "its release is too old: upgrade peerd";
+        return HOST_IS_TOO_OLD;
     default:
         return causes_explain (host_itself);
     }
@@ -69,6 +69,8 @@ static void give_up (const prober *of, const host *at, px_job **job, char why[PX
     const size_t n = pxi_min (px_job_bystanders (*job, unused, HOSTS_MAX), HOSTS_MAX);
     for (size_t i = 0; i < n; i++)
         reason = strcmp (unused[i].peer_name, at->name) ? reason : explain (&unused[i]);
+    if (!reason && outcome.code == PX_ENOBODY) /* a job that fails at once lists no unused peers */
+        reason = at->refusal;
     if (!reason && outcome.code != PX_ECANCELLED && outcome.n_failures)
         reason = outcome.code == PX_ENOBODY ? "it takes no tasks from this host"
                                             : outcome.failures[0].message;
