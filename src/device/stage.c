@@ -134,6 +134,11 @@ static px_err expect (stage_pass *pass, uint32_t index, pxi_span piece, const ch
     PX_TRY (stage->ops->read (stage->context, index, piece, pass->block));
     if (memcmp (pass->block, expected, piece.size) == 0)
         return PX_OK;
+    if (arg->kind == PXI_LAUNCH_IN)
+        return pxi_fail (PX_EINVAL, pass->why,
+                         "argument %u is declared as an input, but the kernel writes it: pass it "
+                         "with PX_ROWS_INOUT ()",
+                         index + 1);
     while (pass->block[at] == expected[at])
         at++;
     return pxi_fail (PX_EINVAL, pass->why,
@@ -193,6 +198,8 @@ static px_err run_once (stage_pass *pass, char *result)
     }
     PX_TRY (stage->ops->run (stage->context, pass->begin, pass->end, pass->is_sample));
     for (uint32_t i = 0; i < launch->n_args; i++) {
+        if (launch->args[i].kind == PXI_LAUNCH_IN && pass->guard != NARROW)
+            PX_TRY (for_pieces (pass, i, &pass->layout.window[i], 1, expect_input));
         if (!pxi_launch_is_written (&launch->args[i]))
             continue;
         memset (result + filled, 0, pass->layout.out_at[i] - filled);

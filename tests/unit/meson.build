@@ -85,7 +85,7 @@ units = {
   'net': {'sources': ['test_net.c', 'net_races.c', 'net_stories.c', 'net_tls.c', 'told.c'],
     'needs': [net_dep, wire_dep, czmq_dep, gnutls_dep],
     'define': {'TEST_STORIES': stories / 'net'}, 'env': stored},
-  'device': {'sources': ['device.c', 'device_range.c'], 'needs': [device_dep],
+  'device': {'sources': ['device.c', 'device_launch.c', 'device_range.c'], 'needs': [device_dep],
     'define': {'TEST_FAKE_DEVICE': device_fake.full_path()}, 'depends': [device_fake], 'timeout': 120},
   'agent': {'sources': ['test_agent.c', 'agent_arena.c', 'agent_bystanders.c', 'agent_deaths.c', 'agent_frame.c',
       'agent_description.c', 'agent_listing.c', 'agent_marks.c'], 'needs': [agent_dep, jansson_dep], 'timeout': 60},

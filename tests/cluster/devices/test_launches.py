@@ -160,6 +160,7 @@ MISTAKES = {
     'halo': 'read argument 1 beyond its halo of 0',
     'outside': 'of argument 2, outside their part',
     'read-output': 'argument 2 is declared as an output, but the kernel reads it',
+    'written-input': 'argument 2 is declared as an input, but the kernel writes it',
     'overlap': 'arguments 1 and 2 are both written, and share memory',
     'indivisible': 'the work-group size 16 does not divide the global size 7500 in dimension 0',
     'required': 'it has reqd_work_group_size (16, 16, 1), but is launched with work groups of 8 x 8 x 1',

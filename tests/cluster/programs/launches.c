@@ -285,6 +285,8 @@ static px_err run_faulty (px_task *task, data *d, const char *name)
         return LAUNCH (add, line, in, inout, nothing, PX_SCALAR (one));
     if (is (name, "read-output"))
         return LAUNCH (add, line, in, PX_ROWS_OUT (d->y, N, 1), nothing, nothing);
+    if (is (name, "written-input"))
+        return LAUNCH (add, line, in, PX_ROWS_IN (d->y, N, 1, 0), nothing, nothing);
     if (is (name, "overlap"))
         return LAUNCH (add, line, inout, inout, nothing, nothing);
     if (is (name, "indivisible"))

@@ -1,0 +1,151 @@
+/* The bytes of a launch's chunks, and their staging, with a kernel in C that stands for a device. */
+#include <criterion/criterion.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <peerexec/peer.h>
+
+#include "base/prng.h"
+#include "device/stage.h"
+
+enum { COUNT_MAX = 2000 };
+
+/* Element i of row r is the sum of the inputs `reach` rows before and after it. Every third one is not written. */
+typedef struct fake {
+    const pxi_launch *launch;
+    uint64_t reach, shift; /* shift: elements by which it writes too far */
+    uint32_t *buffers[2];
+    uint32_t n_runs;
+} fake;
+
+static px_err fake_write (void *context, uint32_t arg, pxi_span span, const void *bytes)
+{
+    memcpy ((char *)((fake *)context)->buffers[arg] + span.at, bytes, span.size);
+    return PX_OK;
+}
+
+static px_err fake_read (void *context, uint32_t arg, pxi_span span, void *bytes)
+{
+    memcpy (bytes, (char *)((fake *)context)->buffers[arg] + span.at, span.size);
+    return PX_OK;
+}
+
+static px_err fake_run (void *context, uint64_t begin, uint64_t end, bool is_sample)
+{
+    fake *device = context;
+    const pxi_launch_arg *arg = &device->launch->args[0];
+    const uint64_t count = arg->size / 4, stride = arg->stride / 4, by = device->reach * stride;
+    const uint32_t *in = device->buffers[0];
+    for (uint64_t i = arg->first / 4 + begin * stride; i < arg->first / 4 + end * stride; i++) {
+        if (i < count && i % 3)
+            device->buffers[1][(i + device->shift) % count] =
+                in[(i + by) % count] + in[(i + by * (count - 1)) % count];
+    }
+    device->n_runs++;
+    return PX_OK;
+}
+
+static pxi_launch launch_of (uint64_t rows, uint64_t count, uint64_t stride, uint64_t first,
+                             uint64_t halo)
+{
+    pxi_launch launch = {.dims = 1, .n_args = 2, .global = {rows, 1, 1}, .local = {2, 1, 1}};
+    launch.args[0] = launch.args[1] = (pxi_launch_arg){.kind = PXI_LAUNCH_OUT,
+                                                       .element_size = 4,
+                                                       .size = 4 * count,
+                                                       .stride = 4 * stride,
+                                                       .first = 4 * first};
+    launch.args[0].kind = PXI_LAUNCH_IN;
+    launch.args[0].halo = 4 * stride * halo;
+    return launch;
+}
+
+/* Take a chunk all the way from `in` to `out`. Each buffer has its exact size, for the sanitizers. */
+static px_err run_chunk (fake *device, pxi_stage_history *history, uint64_t begin, uint64_t end,
+                         const uint32_t *in, uint32_t *out)
+{
+    static const pxi_stage_ops ops = {fake_write, fake_read, fake_run};
+    char why[PX_WHY_SIZE];
+    pxi_launch_layout layout;
+    pxi_launch parsed;
+    pxi_launch_lay_out (device->launch, begin, end, &layout);
+    void *input = malloc (layout.input_size), *result = malloc (layout.result_size);
+    for (int i = 0; i < 2; i++)
+        device->buffers[i] = calloc (1, device->launch->args[i].size);
+    pxi_launch_put_input (device->launch, begin, end, (const void *[]){in, NULL}, input);
+    cr_assert_not (pxi_launch_parse (input, layout.input_size - 1, &parsed, &layout, why));
+    pxi_launch_lay_out (device->launch, begin, end, &layout);
+    cr_assert (pxi_launch_parse (input, layout.input_size, &parsed, &layout, why), "%s", why);
+    const pxi_stage stage = {&parsed, &layout, input, history, 1, begin % 3 == 1, &ops, device};
+    px_err err = pxi_stage_run (&stage, result, why);
+    if (err == PX_OK)
+        pxi_launch_take_output (&parsed, &layout, 1, result, out);
+    free (input);
+    free (result);
+    free (device->buffers[0]);
+    free (device->buffers[1]);
+    return err;
+}
+
+Test (launch, chunks_compute_what_one_launch_does)
+{
+    for (uint64_t seed = 1; seed <= 300; seed++) {
+        pxi_prng prng;
+        pxi_prng_init (&prng, seed);
+        uint64_t rows = 2 + 2 * pxi_prng_below (&prng, 40), stride = 1 + pxi_prng_below (&prng, 9);
+        uint64_t count = 1 + pxi_prng_below (&prng, (rows + 4) * stride),
+                 halo = pxi_prng_below (&prng, 5);
+        const pxi_launch launch = launch_of (rows, count, stride, pxi_prng_below (&prng, 12), halo);
+        uint32_t in[COUNT_MAX], out[COUNT_MAX], right[COUNT_MAX];
+        for (uint32_t i = 0; i < COUNT_MAX; i++) {
+            in[i] = (uint32_t)pxi_prng_next (&prng);
+            out[i] = right[i] = i;
+        }
+        fake device = {.launch = &launch, .reach = halo, .buffers = {in, right}};
+        pxi_stage_history history = {0};
+        fake_run (&device, 0, rows, false);
+        for (uint64_t begin = 0, end; begin < rows; begin = end) {
+            end = begin + 2 + 2 * pxi_prng_below (&prng, (rows - begin) / 2);
+            cr_assert_eq (run_chunk (&device, &history, begin, end, in, out), PX_OK);
+        }
+        cr_assert_arr_eq (out, right, sizeof out, "seed %llu", (unsigned long long)seed);
+    }
+}
+
+Test (launch, checks_are_sampled_and_a_failed_one_is_repeated)
+{
+    const pxi_launch launch = launch_of (100, 1000, 10, 0, 1);
+    uint32_t in[COUNT_MAX] = {0}, out[COUNT_MAX];
+    pxi_stage_history history = {0};
+    fake device = {.launch = &launch, .reach = 2};
+    for (int i = 0; i < 2; i++)
+        cr_assert_eq (run_chunk (&device, &history, 30, 60, in, out), PX_EINVAL);
+    device = (fake){.launch = &launch, .reach = 1};
+    for (int i = 0; i < 128; i++)
+        cr_assert_eq (run_chunk (&device, &history, 30, 60, in, out), PX_OK);
+    cr_assert_eq (device.n_runs, 2 * 128 + 2 * 4, "two marks for each chunk, and two checks");
+    device.shift = 2;
+    cr_assert_eq (run_chunk (&device, NULL, 30, 60, in, out), PX_EINVAL);
+}
+
+/* The parts of an accepted chunk lie within its input and its buffers, whatever another peer sends. */
+Test (launch, damaged_inputs_are_refused_or_harmless)
+{
+    const pxi_launch launch = launch_of (100, 1000, 10, 3, 1);
+    const uint32_t in[COUNT_MAX] = {0};
+    unsigned char input[1024];
+    pxi_launch_layout layout;
+    pxi_launch_lay_out (&launch, 4, 8, &layout);
+    const size_t size = layout.input_size;
+    cr_assert_leq (size, sizeof input);
+    for (size_t bit = 0; bit < 8 * size; bit++) {
+        pxi_launch parsed;
+        pxi_launch_put_input (&launch, 4, 8, (const void *[]){in, NULL}, input);
+        input[bit / 8] ^= (unsigned char)(1U << bit % 8);
+        bool is_accepted = pxi_launch_parse (input, size, &parsed, &layout, NULL);
+        for (uint32_t i = 0; is_accepted && i < parsed.n_args; i++) {
+            cr_assert_leq (layout.own[i].at + layout.own[i].size, parsed.args[i].size);
+            cr_assert_leq (layout.window[i].size, parsed.args[i].size);
+            cr_assert_leq (layout.in_at[i], size);
+        }
+    }
+}
