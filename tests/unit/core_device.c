@@ -836,3 +836,34 @@ Test (device, a_first_chunk_that_takes_long_is_done_again_in_a_slot)
     cr_assert (is_redone_in_a_slot (&rig));
     rig_free (&rig);
 }
+
+static void tell_launch (struct rig *rig, uint32_t task, uint64_t id)
+{
+    step (rig, (pxi_event){.kind = PXI_EV_SURPLUS,
+                           .job = {ME, 1},
+                           .task = task,
+                           .n_items = 1000,
+                           .token = id,
+                           .range_flags = PXI_RANGE_LAUNCH | PXI_RANGE_NEEDS_DEVICE});
+}
+
+/* No slot will move a launch that needs a device, so an empty take must not be the last. */
+Test (device, of_another_is_asked_again_for_a_launch_after_it_found_nothing)
+{
+    for (int is_next = 0; is_next < 2; is_next++) {
+        struct rig rig = rig_new (1);
+        meet_with_devices (&rig, 11);
+        submit (&rig);
+        tell_launch (&rig, TASK, 1);
+        uint64_t token = offer_device (&rig, asked (&rig)->probe);
+        if (is_next)
+            tell_launch (&rig, TASK + 1, 2);
+        hand_chunk (&rig, token, 40, 0);
+        uint32_t waited_ms = 0;
+        for (; !asked (&rig) && waited_ms < 1000; waited_ms++)
+            advance (&rig, PXI_MS);
+        cr_assert_leq (waited_ms, is_next ? 2 : 500);
+        cr_assert (asked (&rig)->needs_device);
+        rig_free (&rig);
+    }
+}

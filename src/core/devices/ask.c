@@ -206,7 +206,7 @@ static void found_nothing (pxi_core *core, const pxi_job *job, const pxi_take *t
 {
     pxi_device_peer *known = take->peer->devices;
     known->wasted_job = job->id;
-    known->wasted_moves = job->range->moves;
+    known->wasted_moves = job->range->moves - pxi_launch_is_newer (job, take);
     refuse_until (core, take->peer, pxi_device_key (job->module, job->range->task),
                   core->now_ns + (WASTED_NS << known->n_wasted));
     known->n_wasted += known->n_wasted < WASTED_DOUBLINGS;

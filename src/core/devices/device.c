@@ -484,7 +484,7 @@ static void taken_here (pxi_core *core, pxi_job *job, const pxi_take *take, cons
         if (subtask && pxi_list_is_empty (&subtask->attempts))
             pxi_branch_give_back (core, subtask);
     }
-    if (wasted)
+    if (wasted && !pxi_launch_is_newer (job, take))
         job->range->wasted |= 1u << take->device;
 }
 

@@ -63,6 +63,8 @@ typedef struct pxi_job_range {
     bool lacks_device;   /* it needs one, and no candidate is left */
     uint64_t id, newest; /* of this launch; of the newest so far */
     uint64_t lacks_since_ns;
+    uint64_t
+        retried_ns; /* time when devices that had found nothing to take were last let try again */
     uint64_t served_ns; /* time of the last result of a device, or of the first report */
     pxi_map *tries;     /* since the last result, by peer or device; NULL = none */
 } pxi_job_range;
@@ -120,6 +122,8 @@ void pxi_launch_served (const pxi_core *core, pxi_job *job, const pxi_peer *peer
 void pxi_launch_reported (pxi_core *core, pxi_job *job, const pxi_event *event);
 void pxi_launch_forget (pxi_core *core, pxi_job *job);
 void pxi_launch_cut (pxi_subtask *subtask, const pxi_take *take); /* a chunk for a device */
+/* Return whether a launch was reported after the take was made. If the take found nothing, the next one may. */
+bool pxi_launch_is_newer (const pxi_job *job, const pxi_take *take);
 /* Fail the job's launch if it needs a device and none is left. */
 void pxi_launch_look (pxi_core *core, pxi_job *job);
 

@@ -87,6 +87,11 @@ void pxi_launch_cut (pxi_subtask *subtask, const pxi_take *take)
     subtask->sampled = false;
 }
 
+bool pxi_launch_is_newer (const pxi_job *job, const pxi_take *take)
+{
+    return job->range->flags && take->n_reports != job->range->n_reports;
+}
+
 /* ---- no device ------------------------------------------------------------------------------- */
 
 static bool is_candidate (const pxi_core *core, const pxi_job *job, const pxi_peer *peer,
@@ -123,6 +128,12 @@ void pxi_launch_look (pxi_core *core, pxi_job *job)
     pxi_job_range *range = job->range;
     if (!(range->flags & PXI_RANGE_NEEDS_DEVICE))
         return;
+    /* A device that found nothing to take waits until the range moves. Here no slot would ever move it. */
+    if (core->now_ns - range->retried_ns >= LOOK_NS) {
+        range->retried_ns = core->now_ns;
+        range->moves++;
+        range->wasted = 0;
+    }
     bool lacked = range->lacks_device;
     range->lacks_device = !may_go_on (core, job);
     if (!lacked)
