@@ -131,7 +131,7 @@ bench_serial = files('../bench/peer-bench/plain_kernels.c', '../bench/peer-bench
 bench_module = shared_module('bench', '../bench/peer-bench/tasks/module.c', '../bench/peer-bench/tasks/call.c', '../bench/peer-bench/tasks/known.c',
   '../bench/peer-bench/tasks/memory.c', '../bench/peer-bench/tasks/range.c', '../bench/peer-bench/tasks/shared.c', '../bench/peer-bench/tasks/sort.c', '../bench/peer-bench/tasks/spawn.c', '../bench/peer-bench/tasks/stencil.c', '../bench/peer-bench/tasks/sum.c',
   '../bench/peer-bench/tasks/probe.c', '../bench/peer-bench/tasks/tail.c',
-  bench_serial, name_prefix: '', include_directories: [inc, include_directories('.', '../bench', '../examples')], gnu_symbol_visibility: 'hidden',
+  bench_serial, name_prefix: '', link_with: base_lib, include_directories: [src_inc, inc, include_directories('.', '../bench', '../examples')], gnu_symbol_visibility: 'hidden',
   install: true, install_dir: libexecdir)
 bench_build = vcs_tag(input: '../bench/peer-bench/build.h.in', output: 'build.h', replace_string: '@commit@',
   command: ['git', 'describe', '--always', '--dirty', '--abbrev=12'], fallback: 'unknown')

@@ -145,30 +145,37 @@ static uint64_t read_number (const group *at, const char *name)
     return numbers[0] > 0 ? (uint64_t)numbers[0] : 0;
 }
 
-static uint32_t processors_of (const group *at)
+static uint64_t permille_of (const group *at)
 {
     long long numbers[2]; /* quota, period */
     read_numbers (at, at->unified ? "cpu.max" : "cpu.cfs_quota_us", numbers);
     if (!at->unified)
         numbers[1] = (long long)read_number (at, "cpu.cfs_period_us");
     if (numbers[0] <= 0 || numbers[1] <= 0 || numbers[0] / numbers[1] >= UINT32_MAX)
-        return UINT32_MAX;
-    return (uint32_t)((numbers[0] + numbers[1] - 1) / numbers[1]);
+        return UINT64_MAX;
+    const uint64_t period = (uint64_t)numbers[1], rest = (uint64_t)numbers[0] % period;
+    return (uint64_t)numbers[0] / period * 1000 + (rest * 1000 + period - 1) / period;
 }
 
-uint32_t pxi_cgroup_processors (const pxi_cgroup_files *files)
+uint64_t pxi_cgroup_cpu_permille (const pxi_cgroup_files *files)
 {
     static const char *const controllers[] = {"cpu", NULL};
-    uint32_t least = UINT32_MAX;
+    uint64_t least = UINT64_MAX;
     for (int i = 0; i < 2; i++) {
         group at;
         bool found = find (files, controllers[i], &at);
         for (; found; found = go_up (&at)) {
-            uint32_t n = processors_of (&at);
+            uint64_t n = permille_of (&at);
             least = n < least ? n : least;
         }
     }
     return least;
+}
+
+uint32_t pxi_cgroup_processors (const pxi_cgroup_files *files)
+{
+    const uint64_t permille = pxi_cgroup_cpu_permille (files);
+    return permille == UINT64_MAX ? UINT32_MAX : (uint32_t)((permille + 999) / 1000);
 }
 
 /* Return the number in a line such as "oom_kill 3". 0 = there is no such line. */

@@ -15,6 +15,8 @@ extern const pxi_cgroup_files pxi_cgroup_own;
 
 /* Return how many processors the group and those above it may use at once, rounded up; UINT32_MAX = no limit. */
 uint32_t pxi_cgroup_processors (const pxi_cgroup_files *files);
+/* The same in thousandths of a processor; UINT64_MAX = no limit. */
+uint64_t pxi_cgroup_cpu_permille (const pxi_cgroup_files *files);
 /* Return how much memory the group and those above it may use, in bytes; UINT64_MAX = no limit. */
 uint64_t pxi_cgroup_memory (const pxi_cgroup_files *files);
 /* Return how much more memory the group and those above it may use, in bytes. File pages that can be dropped count as

@@ -77,6 +77,18 @@ Test (outliers, are_the_hosts_far_below_the_median)
     }
 }
 
+Test (outliers, a_low_quota_counts_even_if_load_hides_it)
+{
+    static host hosts[] = {
+        {.values = USUAL}, {.values = USUAL, .quota = 0.9}, {.values = USUAL, .quota = 0.25}};
+    outliers_mark (hosts, 3);
+    cr_assert (!hosts[0].is_suspect[METRIC_SPEED] && !hosts[1].is_suspect[METRIC_SPEED]);
+    cr_assert (hosts[2].is_suspect[METRIC_SPEED]);
+    hosts[0].quota = hosts[1].quota = 0.25;
+    outliers_mark (hosts, 3);
+    cr_assert_not (hosts[2].is_suspect[METRIC_SPEED], "all hosts have it");
+}
+
 Test (outliers, need_confirmation)
 {
     static host hosts[] = {{.values = USUAL},

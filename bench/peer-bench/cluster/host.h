@@ -27,6 +27,8 @@ typedef struct host {
     const char *refusal;    /* why its record says that it may refuse tasks; NULL = it does not */
     struct json_t *devices; /* array of names; NULL = not known */
     uint64_t kernel;        /* equal for hosts that share a kernel, and so CPUs */
+    double quota;       /* part of one CPU that its control group allows; 0 = at least one CPU */
+    double usual_quota; /* median of the measured hosts, at most 1 */
     double values[METRICS]; /* best result so far; 0 = not measured */
     double usual[METRICS];  /* median of the comparable hosts; 0 = there is none */
     uint32_t n_results[METRICS];

@@ -16,7 +16,7 @@
 #define COMPUTE_MAX_NS (300 * PXI_MS)
 #define COMPUTE_MIN_NS (3 * PXI_MS)
 #define TRANSFER_MAX_NS (300 * PXI_MS) /* for all transfers of one direction */
-#define PINGS_MAX_NS (50 * PXI_MS)
+#define PINGS_MAX_NS (150 * PXI_MS)
 enum {
     PINGS_MIN = 3,
     PINGS_MAX = 25,
@@ -108,7 +108,7 @@ static void measure_round_trip (prober *with, host *at, uint64_t allowed_ns)
            (times_s[n] = call (with, at, &(probe_order){0})) > 0)
         n++;
     if (n)
-        keep_best (at, METRIC_ROUND_TRIP, percentile (times_s, n, 0.25));
+        keep_best (at, METRIC_ROUND_TRIP, percentile (times_s, n, 0));
 }
 
 /* Transfers grow until one takes a good part of the allowed time. Small ones before the last one do not count, since

@@ -3,6 +3,8 @@
  * time. */
 #include "peer-bench/cluster/outliers.h"
 
+#include <math.h>
+
 #include "common/series.h"
 
 #define SPEED_RATIO 1.5
@@ -31,6 +33,31 @@ static double median (const host *hosts, uint32_t n, metric of, bool is_local)
     return values[of == METRIC_ROUND_TRIP ? (n_values - 1) / 2 : n_values / 2];
 }
 
+static double quota_of (const host *at)
+{
+    return at->quota > 0 ? at->quota : 1;
+}
+
+static double median_quota (const host *hosts, uint32_t n)
+{
+    double quotas[HOSTS_MAX];
+    uint32_t n_quotas = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        if (hosts[i].values[METRIC_SPEED] > 0)
+            quotas[n_quotas++] = quota_of (&hosts[i]);
+    }
+    percentile (quotas, n_quotas, 0.5); /* sorts them */
+    return n_quotas ? quotas[n_quotas / 2] : 1;
+}
+
+/* Return how many times slower the CPU is. A low quota counts by itself: while other programs slow all hosts down, the
+ * measurement does not show it. */
+static double slowness (const host *at)
+{
+    return fmax (at->usual[METRIC_SPEED] / at->values[METRIC_SPEED],
+                 at->usual_quota / quota_of (at));
+}
+
 /* A slow CPU also encrypts slowly. So the link of such a host counts only if it is slower than that explains. */
 double outliers_excess (const host *at, metric of)
 {
@@ -38,10 +65,8 @@ double outliers_excess (const host *at, metric of)
     if (!(value > 0))
         return 0;
     if (of == METRIC_SPEED)
-        return usual / value / SPEED_RATIO;
-    const double ratio =
-        LINK_RATIO *
-        (at->is_suspect[METRIC_SPEED] ? at->usual[METRIC_SPEED] / at->values[METRIC_SPEED] : 1);
+        return slowness (at) / SPEED_RATIO;
+    const double ratio = LINK_RATIO * (at->is_suspect[METRIC_SPEED] ? slowness (at) : 1);
     if (of == METRIC_ROUND_TRIP)
         return value > usual + ROUND_TRIP_EXCESS_S ? value / usual / ratio : 0;
     return usual / value / ratio;
@@ -49,9 +74,11 @@ double outliers_excess (const host *at, metric of)
 
 void outliers_mark (host *hosts, uint32_t n)
 {
+    const double usual_quota = median_quota (hosts, n);
     for (metric of = METRIC_SPEED; of < METRICS; of++) {
         const double usual[] = {median (hosts, n, of, false), median (hosts, n, of, true)};
         for (host *at = hosts; at < hosts + n; at++) {
+            at->usual_quota = usual_quota;
             at->usual[of] = usual[at->is_local];
             at->is_suspect[of] = outliers_excess (at, of) > 1;
             at->is_outlier[of] = at->is_suspect[of] && at->n_results[of] >= OUTLIER_RESULTS_MIN;

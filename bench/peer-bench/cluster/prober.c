@@ -175,8 +175,10 @@ static px_job *begin_probing (prober *of, host *at)
 static void take_kernel (prober *of, host *from, px_job **job)
 {
     probe_reply reply;
-    if (prober_receive (of, from, 0, &reply))
-        from->kernel = reply.kernel;
+    if (!prober_receive (of, from, 0, &reply))
+        return;
+    from->kernel = reply.kernel;
+    from->quota = reply.quota_permille < 1000 ? (double)reply.quota_permille / 1000 : 0;
 }
 
 void prober_open (prober *of, uint64_t deadline_ns)

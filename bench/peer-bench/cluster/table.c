@@ -86,6 +86,8 @@ static void print_notes (const host *of)
 {
     if (*of->problem)
         printf ("%s: measured only in part: %s\n", of->name, of->problem);
+    if (of->quota > 0)
+        printf ("%s: its control group allows only %.0f %% of a CPU\n", of->name, 100 * of->quota);
     if (of->slots_used)
         printf ("%s: %u of its slots were in use, which may have lowered its results\n", of->name,
                 of->slots_used);
@@ -163,6 +165,7 @@ static json_t *host_json (const host *of)
         if (of->is_outlier[at])
             json_array_append_new (outliers, json_string (metrics[at].name));
     }
+    json_object_set_new (row, "cpu_quota", number_or_null (of->quota));
     return with_worth (row, worth_of (of->values));
 }
 

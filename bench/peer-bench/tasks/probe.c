@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cgroup.h"
 #include "peer-bench/tasks.h"
 
 enum { STEPS = 20000 /* between two readings of the clock */ };
@@ -57,7 +58,10 @@ static px_err probe (px_task *task, const void *input, size_t input_size)
         steps_per_s (order.compute_ns / 3);
         reply.steps_per_s = steps_per_s (order.compute_ns - order.compute_ns / 3);
     }
-    reply.kernel = order.wants_kernel ? kernel_of (task) : 0;
+    if (order.wants_kernel) {
+        reply.kernel = kernel_of (task);
+        reply.quota_permille = pxi_cgroup_cpu_permille (&pxi_cgroup_own);
+    }
     PX_TRY (px_task_result (task, sizeof reply + order.result_size, &result));
     const uint64_t began_ns = px_now_ns ();
     fill_ballast ((unsigned char *)result + sizeof reply, order.result_size);

@@ -16,7 +16,8 @@ typedef struct probe_order {
 typedef struct probe_reply {
     uint64_t elapsed_ns; /* from adding the subtask to its outcome */
     uint64_t steps_per_s;
-    uint64_t kernel; /* a hash of the host's boot id, or else of the peer */
+    uint64_t kernel;         /* a hash of the host's boot id, or else of the peer */
+    uint64_t quota_permille; /* of a CPU that its control group allows; comes with the kernel */
 } probe_reply;
 
 #endif
