@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "net/address.h"
+#include "net/key.h"
 #include "net/search.h"
 #include "net/socket.h"
 #include "store/cluster.h"
@@ -80,6 +81,11 @@ const char *pxi_joining_key (const char *key, const char *cluster, const char *c
     if (key || cluster || !count (join) || !pxi_cluster_find (NULL, path))
         return key;
     return greet_any (join, count (join)) == GREETING_KEY ? path : NULL;
+}
+
+const char *pxi_joining_local_key (const char *key, const char *transport, char path[PATH_MAX])
+{
+    return !key && pxi_transport_is_zeromq (transport) && pxi_key_make_private (path) ? path : key;
 }
 
 const char *pxi_joining_listen (const char *key, const char *const *join)

@@ -12,5 +12,8 @@ const char *pxi_joining_key (const char *key, const char *cluster, const char *c
 /* Return where to listen, so that tools of other hosts reach this peer as they reach one that uses a cluster file.
  * NULL = on loopback: without a key, anybody could come. */
 const char *pxi_joining_listen (const char *key, const char *const *join);
+/* Return the key for a process and the peers that it starts on this host. That is `key`, or a new one in `path` if they
+ * use ZeroMQ: only a Unix socket could show them that they belong to the same user. */
+const char *pxi_joining_local_key (const char *key, const char *transport, char path[PATH_MAX]);
 
 #endif

@@ -318,6 +318,9 @@ void pxi_main_settings_fini (main_settings *settings)
 
 void pxi_main_settings_find_key (main_settings *of)
 {
-    if (pxi_joining_key (of->texts[KEY], of->texts[CLUSTER], of->join, of->key) == of->key)
+    const char *key = pxi_joining_key (of->texts[KEY], of->texts[CLUSTER], of->join, of->key);
+    if (of->numbers[LOCAL] && !of->n_joins && !of->texts[CLUSTER] && !of->texts[LISTEN])
+        key = pxi_joining_local_key (key, of->texts[TRANSPORT], of->key);
+    if (key == of->key)
         take_option (of, KEY, of->key);
 }

@@ -92,7 +92,7 @@ typedef struct main_settings {
  * what is wrong and return an exit code. Call pxi_main_settings_fini () in both cases. */
 int pxi_main_settings_init (main_settings *to, int argc, char **argv);
 void pxi_main_settings_fini (main_settings *settings);
-/* Take the usual cluster file as the key, if the peers to join want one and none is given. */
+/* If no key is given, take the usual cluster file for peers to join that want one, or make one for local copies. */
 void pxi_main_settings_find_key (main_settings *of);
 /* List the options on standard output. False: they could not be written. */
 bool pxi_main_settings_help (const char *program);

@@ -30,6 +30,12 @@ const char *cluster_key (const char *key, const char *cluster, const char *const
     return pxi_joining_key (key, cluster, join, path);
 }
 
+const char *cluster_local_key (const char *key, const char *transport, uint64_t n_local)
+{
+    static char path[PATH_MAX];
+    return n_local ? pxi_joining_local_key (key, transport, path) : key;
+}
+
 bool cluster_warn (const char *program, const char *name)
 {
     char why[PX_WHY_SIZE];

@@ -21,6 +21,8 @@ const char *cluster_choose (const char *given, bool is_told);
 bool cluster_is_none (const char *given, bool is_told);
 /* Return the key for peers to join, as pxi_joining_key () does. The text lasts until the next call. */
 const char *cluster_key (const char *key, const char *cluster, const char *const *join);
+/* Return the key for `n_local` peers that the tool starts, as pxi_joining_local_key () does. Call it once. */
+const char *cluster_local_key (const char *key, const char *transport, uint64_t n_local);
 /* Where no file was found for what cluster_choose () returned: say if there is one that cannot be read. False: there is
  * none. */
 bool cluster_warn (const char *program, const char *name);

@@ -24,9 +24,11 @@
 #include <zmq.h>
 
 #include "base/assert.h"
+#include "base/descriptor.h"
 #include "base/digest.h"
 #include "base/error.h"
 #include "base/file.h"
+#include "base/print.h"
 #include "base/secrets.h"
 #include "base/text.h"
 
@@ -175,20 +177,23 @@ px_err pxi_key_read (const char *path, pxi_cluster_key *key, char *why)
 
 /* ---- making ----------------------------------------------------------------------------------- */
 
-static bool write_text (int fd, const char *public_text, const char *secret_text)
+static bool write_new_key (int fd)
 {
+    char public_text[PXI_KEY_TEXT_SIZE], secret_text[PXI_KEY_TEXT_SIZE];
+    if (zmq_curve_keypair (public_text, secret_text) != 0)
+        return false;
     int n =
         dprintf (fd,
                  "#   The key of a peerexec cluster (a ZeroMQ CURVE certificate, secret half\n"
                  "#   included): who has this file is in. Every peer of the cluster has a copy.\n"
                  "\n" PXI_KEY_SECTION,
                  public_text, secret_text);
+    explicit_bzero (secret_text, sizeof secret_text);
     return n > 0 && fsync (fd) == 0;
 }
 
 px_err pxi_key_make (const char *path, char *why)
 {
-    char public_text[PXI_KEY_TEXT_SIZE], secret_text[PXI_KEY_TEXT_SIZE];
     px_err err = need_curve (why);
     if (err != PX_OK)
         return err;
@@ -200,9 +205,7 @@ px_err pxi_key_make (const char *path, char *why)
                          path);
     if (fd < 0)
         return cannot (path, "cannot be made", why);
-    bool made = zmq_curve_keypair (public_text, secret_text) == 0 &&
-                write_text (fd, public_text, secret_text);
-    explicit_bzero (secret_text, sizeof secret_text);
+    bool made = write_new_key (fd);
     int error = errno;
     if (close (fd) != 0)
         made = false;
@@ -213,6 +216,17 @@ px_err pxi_key_make (const char *path, char *why)
         unlink (path);
     }
     return err;
+}
+
+bool pxi_key_make_private (char path[PATH_MAX])
+{
+    const int fd = pxi_descriptor_memory ("key");
+    if (fd < 0 || fchmod (fd, S_IRUSR | S_IWUSR) != 0 || !write_new_key (fd)) {
+        pxi_descriptor_close (fd);
+        return false;
+    }
+    pxi_format (path, PATH_MAX, "/proc/%ld/fd/%d", (long)getpid (), fd);
+    return true;
 }
 
 /* ---- changing a file -------------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 #ifndef PXI_NET_KEY_H
 #define PXI_NET_KEY_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -41,6 +42,8 @@ uint32_t pxi_keys_find (const pxi_keys *keys, uint64_t id);
 px_err pxi_key_read (const char *path, pxi_cluster_key *key, char *why);
 /* Writes a new one: mode 0600. PX_ESYSTEM, where the file is there already as well. */
 px_err pxi_key_make (const char *path, char *why);
+/* Make a key in memory that lasts as long as this process. Its children can read it at `path`. False: errno. */
+bool pxi_key_make_private (char path[PATH_MAX]);
 void pxi_key_wipe (pxi_cluster_key *key);
 
 /* Put a new key in front of the others of a file. Whatever else is in the file stays. It is replaced as a whole, or

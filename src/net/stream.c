@@ -322,8 +322,9 @@ static px_err init (pxi_stream *stream)
 static void set_keys (pxi_stream *stream, const pxi_keys *keys)
 {
     static const pxi_keys none = {.n = 1}; /* a key of the id 0 */
+    stream->config.near &= !stream->config.is_off;
     stream->far =
-        stream->config.far && (!keys || pxi_tls_cluster_new (keys, &stream->tls) == PX_OK);
+        !stream->config.is_off && (!keys || pxi_tls_cluster_new (keys, &stream->tls) == PX_OK);
     pxi_renew_listen (stream, keys ? keys : &none);
 }
 

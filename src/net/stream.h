@@ -24,7 +24,7 @@ typedef struct pxi_stream_config {
     uint64_t message_size_max; /* bytes of one frame */
     uint32_t links_max;        /* opened from here; the longest unused is closed first */
     bool near;                 /* also to peers of this host by sockets of their own */
-    bool far;                  /* over TCP */
+    bool is_off;               /* no link is made or accepted */
     /* From pxi_stream_step () only. A whole message, whose references the receiver takes. */
     void (*received) (void *context, pxi_link link, pxi_bytes **frames, uint32_t n_frames);
     /* Bytes of a large message are arriving; at most every 100 ms. */

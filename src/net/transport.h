@@ -78,6 +78,7 @@ typedef struct pxi_transport_stats {
 
 /* Return whether `name` is NULL or one of PXI_TRANSPORTS. */
 bool pxi_transport_exists (const char *name);
+bool pxi_transport_is_zeromq (const char *name);
 
 /* PX_EADDRESS, PX_EINUSE, PX_ESYSTEM, PX_ECONFIG (the key); `why` (PX_WHY_SIZE bytes) says it in a sentence. */
 px_err pxi_transport_new (const pxi_transport_config *config, pxi_transport **transport, char *why);

@@ -376,20 +376,24 @@ static px_err system_error (char *why, const char *what)
     return PX_ESYSTEM;
 }
 
+bool pxi_transport_is_zeromq (const char *name)
+{
+    return name && !strcmp (name, "zeromq");
+}
+
 bool pxi_transport_exists (const char *name)
 {
-    return !name || !strcmp (name, "streams") || !strcmp (name, "zeromq");
+    return !name || !strcmp (name, "streams") || pxi_transport_is_zeromq (name);
 }
 
 static px_err open_stream (pxi_transport *transport, const char *name, char *why)
 {
-    const bool is_wanted = !name || strcmp (name, "zeromq") != 0;
     const pxi_stream_config config = {.endpoint = transport->endpoint,
                                       .keys = transport->keys.n ? &transport->keys : NULL,
                                       .message_size_max = transport->config.message_size_max,
                                       .links_max = transport->config.links_max,
-                                      .near = is_wanted && !transport->config.tcp_only,
-                                      .far = is_wanted,
+                                      .near = !transport->config.tcp_only,
+                                      .is_off = pxi_transport_is_zeromq (name),
                                       .received = deliver,
                                       .arriving = stream_arriving,
                                       .called = stream_called,

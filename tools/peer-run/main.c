@@ -733,6 +733,8 @@ int main (int argc, char **argv)
     watch_block (&run.watch, "peer-run: cancels everywhere; a second signal exits immediately");
     const char *modules[] = {argv[first], NULL};
     settings.each.n = (uint32_t)settings.local;
+    settings.each.key =
+        cluster_local_key (settings.each.key, settings.each.transport, settings.local);
     settings.each.modules = modules;
     settings.each.results_mib = &settings.results_mib;
     settings.each.warns = settings.is_tried;

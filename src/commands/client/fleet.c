@@ -971,6 +971,7 @@ fleet *fleet_open (const fleet_plan *plan)
     }
     made->plan = *plan;
     made->plan.key = cluster_key (plan->key, plan->cluster, plan->join);
+    made->plan.key = cluster_local_key (made->plan.key, plan->transport, plan->n_local);
     if (!begin (made))
         fleet_close (&made);
     return made;

@@ -55,6 +55,11 @@ def job(tool, build, options):
     return [*program, *(f'--px-{word[2:]}' if word.startswith('--') else word for word in options)], '1620'
 
 
+def environment(build):
+    return {**harness.ENVIRONMENT, 'PYTHONPATH': str(PYTHON_PACKAGE),
+            'PATH': f'{build}/tools:{harness.ENVIRONMENT["PATH"]}'}
+
+
 def takes_streams(build, scratch, daemon, peer_options=()):
     """Wait until the daemon knows other peers. Return whether each of them accepts streams."""
     def look():
@@ -66,10 +71,8 @@ def takes_streams(build, scratch, daemon, peer_options=()):
 
 def run_job(tool, build, scratch, stack, daemon, options):
     words, expected = job(tool, build, options)
-    environment = {**harness.ENVIRONMENT, 'PYTHONPATH': str(PYTHON_PACKAGE),
-                   'PATH': f'{build}/tools:{harness.ENVIRONMENT["PATH"]}'}
-    process = stack.enter_context(harness.start(*words, cwd=scratch, env=environment, stdout=subprocess.PIPE,
-                                                stderr=subprocess.PIPE))
+    process = stack.enter_context(harness.start(*words, cwd=scratch, env=environment(build),
+                                                stdout=subprocess.PIPE, stderr=subprocess.PIPE))
     stack.callback(process.kill)
     found = takes_streams(build, scratch, daemon)
     (scratch / 'busy').unlink()
@@ -96,6 +99,14 @@ def test_a_daemon_with_zeromq_works_with_default_peers(build, scratch, stack):
     assert run_job('command', build, scratch, stack, daemon, joining) == {True}
     assert takes_streams(build, scratch, daemon, ['--transport', 'zeromq']) == {True}
     assert 'warning' not in daemon.log.read_text() + other.log.read_text()
+
+
+@pytest.mark.parametrize('tool', ['command', 'module', 'program', 'python'])
+def test_local_peers_need_no_key(build, scratch, tool):
+    (scratch / 'payload').write_bytes(PAYLOAD)
+    words, expected = job(tool, build, ['--local', '2', '--transport', 'zeromq'])
+    done = run(*(word for word in words if word not in ('--need', 'name=worker')), cwd=scratch, env=environment(build))
+    assert done.returncode == 0 and expected in done.stdout and 'key' not in done.stderr, done.stderr
 
 
 @pytest.mark.parametrize('tool', ['peerd', 'peer-run', 'peer-cc', 'peer-top', 'peer-jobs', 'peer-tune', 'peer-up'])
