@@ -111,7 +111,7 @@ tools_plot_dep = declare_dependency(link_with: tools_plot, dependencies: [tools_
 # ---- peer-tune ----
 # It uses the library as an application does; of its layers only what writes profiles, beside it.
 peer_tune = executable('peer-tune', 'peer-tune/compare.c', 'peer-tune/main.c', 'peer-tune/profile.c', 'peer-tune/program.c',
-  'peer-tune/report.c', 'peer-tune/search.c', 'peer-tune/trial.c', 'common/program.c', '../src/cli/units.c', '../src/cli/watch.c',
+  'peer-tune/report.c', 'peer-tune/search.c', 'peer-tune/trial.c', 'common/program.c', 'common/rerun.c', '../src/cli/units.c', '../src/cli/watch.c',
   api_channel_src, include_directories: [src_inc, inc],
   dependencies: [peerexec_dep, jansson_dep, tune_dep, store_dep, base_dep, tools_common_dep, tools_plot_dep, thread_dep, dl_dep],
   install: true, install_rpath: bin_rpath)
@@ -179,7 +179,7 @@ peer_bench = executable('peer-bench', '../bench/peer-bench/main.c', '../bench/pe
   '../bench/peer-bench/known.c', '../bench/peer-bench/memory.c', '../bench/peer-bench/net.c', '../bench/peer-bench/peers.c', bench_plain, '../bench/peer-bench/ranges.c', '../bench/peer-bench/raw.c',
   '../bench/peer-bench/rivals.c', '../bench/peer-bench/contest/serial.c',  '../bench/peer-bench/report.c',
   '../bench/peer-bench/shared.c', '../bench/peer-bench/spawn.c', '../bench/peer-bench/startup.c', '../bench/peer-bench/stencil.c', '../bench/peer-bench/survive.c', '../bench/peer-bench/tail.c', '../bench/peer-bench/task.c', '../bench/peer-bench/whom.c', bench_serial,
-  'common/program.c', bench_build, bench_own_cluster,
+  'common/program.c', 'common/rerun.c', bench_build, bench_own_cluster,
   include_directories: [src_inc, inc, include_directories('.', '../bench', '../examples')],
   c_args: ['-DBUILD_COMPILER="@0@ @1@"'.format(cc.get_id(), cc.version()),
            '-DBUILD_TYPE="@0@"'.format(get_option('buildtype'))],

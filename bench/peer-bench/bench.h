@@ -20,6 +20,7 @@ enum { REPEATS_MAX = 101, TABLES_MAX = 8, FIGURES_MAX = 256, LABELS_MAX = 16, MO
 typedef struct settings { /* 0 or NULL: the command's own default */
     list_option join;
     const char *cluster, *key, *json, *plot, *sizes, *workers, *faults, *tree, *devices, *what;
+    const char *transport;
     const char *rival; /* a further program for `rivals` */
     uint64_t every_ms; /* a call; 0 = one after the other */
     uint64_t hosts;    /* 2: the others are on a second one */

@@ -22,6 +22,7 @@ static const option_entry common[] = {
            "--module for each file that --modules prints")},
     CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
     KEY_ENTRY (AT (key)),
+    TRANSPORT_ENTRY (AT (transport)),
     {NUMBER ("repeats", AT (repeats), "N", 1, REPEATS_MAX, "repeat each measurement N times")},
     {NUMBER ("slots", AT (slots), "N", 1, 1024,
              "slots of the local peer in measurements that use all of them (default: the number of "

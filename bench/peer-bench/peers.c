@@ -48,6 +48,7 @@ bool peers_start_others (peers_t *peers, const peers_plan_t *plan)
                                       .slots = plan->others_slots,
                                       .key = peers->key,
                                       .tcp_only = peers->key != NULL,
+                                      .transport = bench->settings.transport,
                                       .second_host = bench->settings.hosts == 2,
                                       .devices = plan->devices,
                                       .in_process = bench->settings.in_process};
@@ -69,6 +70,7 @@ static bool open_own (peers_t *peers, const peers_plan_t *plan)
     if (settings->hosts == 2)
         options.listen = "tcp://" HOSTS_HERE ":*";
     options.key = peers->key ? peers->key : settings->key;
+    options.transport = settings->transport;
     options.tcp_only = peers->key != NULL;
     options.slots = (uint32_t)(plan->slots ? plan->slots : settings->slots);
     options.modules = peers->modules;

@@ -34,13 +34,16 @@ static int once_main (bench_t *bench)
 static bool start_once (startup_run_t *run, const char *address, const char *key,
                         double ms[N_MOMENTS])
 {
-    const char *words[] = {THIS_PROGRAM, "startup", "--once", "--join", address,
-                           NULL,         NULL,      NULL,     NULL};
+    const char *words[11] = {THIS_PROGRAM, "startup", "--once", "--join", address};
     uint64_t moments[N_MOMENTS], began_ns = px_now_ns ();
     const settings_t *settings = &run->bench->settings;
     uint32_t n = 5;
     if (settings->executors)
         words[n++] = "--executors";
+    if (settings->transport) {
+        words[n++] = "--transport";
+        words[n++] = settings->transport;
+    }
     if (key) {
         words[n++] = "--key";
         words[n] = key;

@@ -24,6 +24,7 @@ static bool use (bench_t *bench, const pxi_cluster *cluster)
                                           .n_addresses = cluster->n_addresses,
                                           .is_any_enough = true,
                                           .key = cluster->path,
+                                          .transport = bench->settings.transport,
                                           .timeout_ns = ANSWER_NS,
                                           .answer = note};
     char why[PX_WHY_SIZE] = "";

@@ -47,6 +47,8 @@ SECTIONS = {
     'fib': Section(11, 100, 'rivals --what fib', '--small'),
     'call': Section(5, 50, 'call --hosts 2 --curve --sizes 64,65536,1000000', '--calls 10'),
     'rate': Section(5, 30, 'rate --hosts 2 --curve --workers 1', '--calls 500'),
+    'call-zeromq': Section(5, 50, 'call --hosts 2 --curve --sizes 64,65536,1000000 --transport zeromq', '--calls 10'),
+    'rate-zeromq': Section(5, 30, 'rate --hosts 2 --curve --workers 1 --transport zeromq', '--calls 500'),
     'uts': Section(5, 80, 'uts --executors --local 1', '-- -t 1 -a 3 -d 5 -b 4 -r 19'),
     'true': Section(3, 60),
     'python-peerexec': Section(3, 90),

@@ -16,6 +16,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = 'docs/benchmarks.md'
 RIVAL = re.compile('OpenMP|oneTBB|Lace|libfork|libzmq|Dask|Ray|TaskVine|xargs|GNU|distcc|ProcessPool')
 BASELINE = re.compile('(?i)serial|ideal|radix|gcc|one TLS|plain OpenCL')
+OVER_ZEROMQ = 'peerexec over ZeroMQ'
 WIDTH, LABEL_WIDTH, BAR_WIDTH, ROW_HEIGHT = 400, 160, 155, 21
 PYTHON = 'python-peerexec python-Dask python-Ray python-TaskVine'
 Rows = dict[str, list[float]]  # the values of all runs, by label
@@ -70,7 +71,9 @@ def blocks(results: dict[str, Any]) -> dict[str, Block]:
                 for n in counts]
 
     def latency(size: int, percentile: str, title: str) -> Panel:
-        return Panel(title, 'µs', ours_first(rows('call', f'call-curve,(.*) {percentile},{size}')))
+        return Panel(title, 'µs', ours_first({
+            **rows('call', f'call-curve,(.*) {percentile},{size}'),
+            **rows('call-zeromq', f'call-curve,peerexec {percentile},{size}', OVER_ZEROMQ)}))
 
     faults = 'faults-peerexec faults-Dask'
     return {
@@ -84,8 +87,9 @@ def blocks(results: dict[str, Any]) -> dict[str, Block]:
         'call': Block('call', [latency(64, 'p50', '64 bytes, median call'), latency(64, 'p99', '64 bytes, p99'),
                                latency(65536, 'p50', '64 KiB, median call'),
                                latency(1000000, 'p50', '1 MB, median call')]),
-        'rate': Block('rate', [Panel('Calls per second', '', named('rate', {
-            'rate|peerexec|1': 'peerexec', 'rate|libzmq, 64 under way|1': 'libzmq'}), 'higher')]),
+        'rate': Block('rate', [Panel('Calls per second', '', {
+            **named('rate', {'rate|peerexec|1': 'peerexec'}), **named('rate-zeromq', {'rate|peerexec|1': OVER_ZEROMQ}),
+            **named('rate', {'rate|libzmq, 64 under way|1': 'libzmq'})}, 'higher')]),
         'metg': Block('metg', [Panel('Efficiency', '%', rows('metg', 'metg-efficiency,.*,(.*)', 'tasks of {} µs'),
                                      'higher'), Panel('METG', 'µs', rows('metg', 'metg,(.*),.*'))]),
         'true': Block('true', [case('true', 'true', '{} commands')]),
@@ -199,10 +203,11 @@ def headlines(found: dict[str, Block]) -> str:
             ('compile', 0, 'compiling', 'Compiling a small file', ' on a remote host'),
             ('sort', 1, 'sorting', 'Sorting {}', ' that share the CPUs of one machine')]:
         for panel in found[name].panels[index:index + 1]:
-            ours = [label for label in panel.rows if not RIVAL.match(label) and not BASELINE.match(label)]
+            shown = [label for label in panel.rows if label != OVER_ZEROMQ]
+            ours = [label for label in shown if not RIVAL.match(label) and not BASELINE.match(label)]
             cells = ['; '.join(f'{label}: ' * (labels is not ours or len(ours) > 1) +
                                median(panel.rows[label], panel.unit) for label in labels)
-                     for labels in (ours, [label for label in panel.rows if label not in ours])]
+                     for labels in (ours, [label for label in shown if label not in ours])]
             if ours:
                 lines.append(f'| [{text.format(panel.title)}]({PAGE}#{heading}){rest} | {cells[0]} | {cells[1]} |')
     return '\n'.join(lines) + '\n'

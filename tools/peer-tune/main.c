@@ -304,8 +304,9 @@ int main (int argc, char **argv)
     if (!bed.program)
         code = set_module (&story, &bed, argv + first, argc - first);
     else if (!program_open (&program, argv + first))
-        return complain (argv[first], strerror (errno));
+        return EXIT_USAGE;
     const char *modules[] = {bed.program ? NULL : argv[first], NULL};
+    settings.key = cluster_local_key (settings.key, settings.transport, settings.local);
     const struct local_plan plan = {.n = (uint32_t)settings.local,
                                     .modules = modules,
                                     .key = settings.key,

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "api/tuning/channel.h"
@@ -19,45 +18,22 @@
 #include "cli/output.h"
 #include "tune.h"
 
-enum { PIECE_SIZE = 65536, ERRORS_SHOWN_MAX = 4096 };
+enum { ERRORS_SHOWN_MAX = 4096 };
 #define TERMINATE_NS (2 * SECOND) /* from SIGTERM to SIGKILL */
-
-static bool find_in_path (const char *name, char path[PATH_MAX])
-{
-    const char *all = getenv ("PATH");
-    if (strchr (name, '/')) {
-        snprintf (path, PATH_MAX, "%s", name);
-        return access (path, X_OK) == 0;
-    }
-    for (const char *at = all ? all : "/usr/bin:/bin", *end = at; *end; at = end + 1) {
-        end = strchrnul (at, ':');
-        if (snprintf (path, PATH_MAX, "%.*s%s%s", (int)(end - at), at, end > at ? "/" : "", name) <
-                PATH_MAX &&
-            access (path, X_OK) == 0)
-            return true;
-    }
-    errno = ENOENT;
-    return false;
-}
 
 bool program_open (program_t *program, char **words)
 {
-    struct stat status;
     pxi_printer to = {program->arguments, sizeof program->arguments, 0};
     program->words = words;
     for (char **word = words + 1; *word; word++)
         pxi_print (&to, "%s%s", word > words + 1 ? " " : "", *word);
-    const bool is_stream = fstat (STDIN_FILENO, &status) == 0 &&
-                           (S_ISFIFO (status.st_mode) || S_ISSOCK (status.st_mode));
-    program->input = is_stream ? pxi_descriptor_memory ("input") : -1;
     local_own_children ();
-    signal (SIGPIPE, SIG_IGN); /* the program need not read all of its input */
-    return (!is_stream || program->input >= 0) && find_in_path (words[0], program->path);
+    return rerun_open (&program->rerun, words[0]);
 }
 
 void program_close (program_t *program)
 {
-    pxi_descriptor_close (program->input);
+    rerun_close (&program->rerun);
     free (program->stable.all);
     pxi_slice_unmap (&program->reference);
 }
@@ -67,23 +43,9 @@ void program_close (program_t *program)
 typedef struct run {
     pxi_child child;
     int channel, outputs[2];
-    int feed;  /* pipe to its standard input; -1 = none, or closed */
-    off_t fed; /* bytes written to the pipe */
+    rerun_feed feed;
     pxi_child_death death;
 } run_t;
-
-/* Return the standard input of a run: a file from its beginning, a pipe that replays a stream, or -1 for none. */
-static int open_input (const program_t *program, run_t *run)
-{
-    struct stat status;
-    int ends[2] = {-1, -1};
-    if (fstat (STDIN_FILENO, &status) == 0 && S_ISREG (status.st_mode))
-        return open ("/proc/self/fd/0", O_RDONLY | O_CLOEXEC);
-    if (program->input >= 0 && pipe2 (ends, O_CLOEXEC) == 0)
-        fcntl (ends[1], F_SETFL, O_NONBLOCK);
-    run->feed = ends[1];
-    return ends[0];
-}
 
 /* Return 0 or an errno. The variable is set only meanwhile, so that local peers do not inherit it. */
 static int start (const program_t *program, const px_point_number *numbers, size_t n_numbers,
@@ -92,7 +54,7 @@ static int start (const program_t *program, const px_point_number *numbers, size
     char path[48];
     *run = (run_t){.channel = pxi_descriptor_memory ("channel"),
                    .outputs = {pxi_descriptor_memory ("output"), pxi_descriptor_memory ("error")},
-                   .feed = -1};
+                   .feed.fd = -1};
     if (run->channel < 0 || run->outputs[0] < 0 || run->outputs[1] < 0)
         return errno;
     /* Several processes may write to the outputs at once. */
@@ -102,8 +64,8 @@ static int start (const program_t *program, const px_point_number *numbers, size
     if (!pxi_tune_request_write (run->channel, &program->options, numbers, n_numbers))
         return errno;
     snprintf (path, sizeof path, "/proc/%d/fd/%d", (int)getpid (), run->channel);
-    const int input = open_input (program, run);
-    const pxi_child_plan plan = {.program = program->path,
+    const int input = rerun_open_input (&program->rerun, &run->feed);
+    const pxi_child_plan plan = {.program = program->rerun.path,
                                  .arguments = (const char *const *)program->words,
                                  .outputs = run->outputs,
                                  .input = input >= 0 ? &input : NULL};
@@ -114,37 +76,12 @@ static int start (const program_t *program, const px_point_number *numbers, size
     return error;
 }
 
-/* Pass on the stream as far as that does not block, and return what to wait for next. The stream is read only as fast
- * as a program takes it, so one that never ends does no harm. */
-static struct pollfd feed (program_t *program, run_t *run)
-{
-    char piece[PIECE_SIZE];
-    struct pollfd stream = {.fd = STDIN_FILENO, .events = POLLIN};
-    while (run->feed >= 0) {
-        ssize_t n = pxi_file_read_at (program->input, piece, sizeof piece, run->fed);
-        if (n == 0 && !program->has_input_ended) {
-            if (poll (&stream, 1, 0) <= 0)
-                return stream;
-            n = read (STDIN_FILENO, piece, sizeof piece);
-            program->has_input_ended = n <= 0 || !pxi_file_write (program->input, piece, (size_t)n);
-            continue;
-        }
-        const ssize_t written = n > 0 ? write (run->feed, piece, (size_t)n) : 0;
-        if (written < 0 && errno == EAGAIN)
-            return (struct pollfd){.fd = run->feed, .events = POLLOUT};
-        if (written <= 0)
-            run->feed = pxi_descriptor_close (run->feed);
-        run->fed += written;
-    }
-    return (struct pollfd){.fd = -1};
-}
-
 /* Return false if the program is still running at the deadline, or after Ctrl-C. `watch` may be NULL. */
 static bool wait_until (program_t *program, run_t *run, const watch_t *watch, uint64_t deadline_ns)
 {
     while (!pxi_child_has_died (&run->child)) {
         struct pollfd waited[] = {{.fd = run->child.fd, .events = POLLIN},
-                                  feed (program, run),
+                                  rerun_pass_input (&program->rerun, &run->feed),
                                   {.fd = watch ? watch->stopped_fd : -1, .events = POLLIN}};
         if (px_now_ns () >= deadline_ns || (watch && atomic_load (&watch->stopped)))
             return false;
@@ -238,7 +175,7 @@ void program_run (program_t *program, const watch_t *watch, const px_point_numbe
     }
     if (tells_failure && trial->code == PX_EFAILED && !trial->stopped)
         tell_failure (program, &run);
-    const int fds[] = {run.channel, run.outputs[0], run.outputs[1], run.feed};
+    const int fds[] = {run.channel, run.outputs[0], run.outputs[1], run.feed.fd};
     for (size_t i = 0; i < sizeof fds / sizeof *fds; i++)
         pxi_descriptor_close (fds[i]);
 }

@@ -11,6 +11,7 @@
 #include "base/slice.h"
 #include "cli/options.h"
 #include "common/program.h"
+#include "common/rerun.h"
 #include "cli/watch.h"
 #include "store/profile.h"
 #include "tune/search.h"
@@ -46,10 +47,9 @@ int complain (const char *what, const char *why);
 /* A whole program that is started for each run (program.c). */
 typedef struct program {
     char **words; /* its command line, ending with NULL */
-    char path[PATH_MAX], arguments[PXI_PROFILE_TEXT_MAX + 1];
+    rerun rerun;
+    char arguments[PXI_PROFILE_TEXT_MAX + 1];
     px_peer_options options; /* join, key, cluster, transport and slots for its peer */
-    int input;               /* copy of what standard input has delivered; -1 = it is no pipe */
-    bool has_input_ended;
     /* As the first run has reported. */
     char module[PX_NAME_SIZE_MAX + 1], digest[PXI_DIGEST_HEX_SIZE];
     pxi_fingerprint cluster;

@@ -258,7 +258,7 @@ int scaling_command (int argc, char **argv)
                               .prepare = settings.prepare,
                               .timeout_s = settings.timeout_s,
                               .shows_output = settings.shows_output,
-                              .input = -1};
+                              .program.input = -1};
     code = is_ready && launcher_open (&all.launcher) ? plan (&all) : EXIT_USAGE;
     if (code == EXIT_DONE)
         code = measure (&all);

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/monitor/samples.h"
@@ -18,94 +17,25 @@
 #include "common/words.h"
 #include "core/limits.h"
 
-enum { PIECE_SIZE = 65536, ERRORS_SHOWN_MAX = 4096 };
+enum { ERRORS_SHOWN_MAX = 4096 };
 #define TERMINATE_NS (3 * PXI_SECOND) /* from SIGTERM to SIGKILL */
 
 typedef struct process {
     const char *name; /* for messages */
     pxi_child child;
     int errors; /* file with its standard error; -1 = that is shown */
-    int feed;   /* pipe to its standard input; -1 = none, or closed */
-    off_t fed;  /* bytes written to the pipe */
+    rerun_feed feed;
 } process;
-
-static bool is_program (const char *path)
-{
-    struct stat status;
-    return access (path, X_OK) == 0 && stat (path, &status) == 0 && !S_ISDIR (status.st_mode);
-}
-
-static bool find_program (const char *name, char path[PATH_MAX])
-{
-    const char *all = getenv ("PATH");
-    if (strchr (name, '/'))
-        return pxi_format (path, PATH_MAX, "%s", name) < PATH_MAX && is_program (path);
-    for (const char *at = all ? all : "/usr/bin:/bin", *end = at; *end; at = end + 1) {
-        end = strchrnul (at, ':');
-        pxi_format (path, PATH_MAX, "%.*s%s%s", (int)(end - at), at, end > at ? "/" : "", name);
-        if (is_program (path))
-            return true;
-    }
-    return false;
-}
 
 bool launcher_open (launcher *of)
 {
-    struct stat status;
-    const bool is_stream = fstat (STDIN_FILENO, &status) == 0 &&
-                           (S_ISFIFO (status.st_mode) || S_ISSOCK (status.st_mode));
-    of->input = is_stream ? pxi_descriptor_memory ("input") : -1;
-    if (is_stream && of->input < 0)
-        return output_complain ("standard input", strerror (errno));
-    signal (SIGPIPE, SIG_IGN);         /* the program need not read all of its input */
     prctl (PR_SET_CHILD_SUBREAPER, 1); /* see end_peers () */
-    return find_program (of->words[0], of->path) ||
-           output_complain (of->words[0], "no such program, or it is not executable");
+    return rerun_open (&of->program, of->words[0]);
 }
 
 void launcher_close (launcher *of)
 {
-    of->input = pxi_descriptor_close (of->input);
-}
-
-/* ---- standard input --------------------------------------------------------------------------- */
-
-/* Return a file from its beginning, a pipe that replays a stream, or -1 for a terminal. */
-static int open_input (const launcher *of, process *for_run)
-{
-    struct stat status;
-    int ends[2] = {-1, -1};
-    if (fstat (STDIN_FILENO, &status) == 0 && S_ISREG (status.st_mode))
-        return open ("/proc/self/fd/0", O_RDONLY | O_CLOEXEC);
-    if (of->input >= 0 && pipe2 (ends, O_CLOEXEC) == 0)
-        fcntl (ends[1], F_SETFL, O_NONBLOCK);
-    for_run->feed = ends[1];
-    return ends[0];
-}
-
-/* Pass on the stream as far as that does not block, and return what to wait for next. The stream is read only as fast
- * as the program takes it, so one that never ends does no harm. */
-static struct pollfd feed (launcher *of, process *to)
-{
-    char piece[PIECE_SIZE];
-    struct pollfd stream = {.fd = STDIN_FILENO, .events = POLLIN};
-    while (to->feed >= 0) {
-        ssize_t n = pxi_file_read_at (of->input, piece, sizeof piece, to->fed);
-        if (n == 0 && !of->has_input_ended) {
-            if (poll (&stream, 1, 0) <= 0)
-                return stream;
-            n = read (STDIN_FILENO, piece, sizeof piece);
-            of->has_input_ended = n <= 0 || !pxi_file_write (of->input, piece, (size_t)n);
-            continue;
-        }
-        const ssize_t written = n > 0 ? write (to->feed, piece, (size_t)n) : 0;
-        if (written < 0 && errno == EAGAIN)
-            return (struct pollfd){.fd = to->feed, .events = POLLOUT};
-        if (written <= 0)
-            to->feed = pxi_descriptor_close (to->feed);
-        to->fed += written;
-    }
-    return (struct pollfd){.fd = -1};
+    rerun_close (&of->program);
 }
 
 /* ---- a process -------------------------------------------------------------------------------- */
@@ -114,7 +44,7 @@ static struct pollfd feed (launcher *of, process *to)
 static int start (const launcher *of, process *started, pxi_child_plan plan, bool has_input)
 {
     const int nowhere = pxi_child_fd (open ("/dev/null", O_WRONLY | O_CLOEXEC));
-    const int input = has_input ? open_input (of, started) : -1;
+    const int input = has_input ? rerun_open_input (&of->program, &started->feed) : -1;
     started->errors = of->shows_output ? -1 : pxi_descriptor_memory ("errors");
     if (started->errors >= 0)
         fcntl (started->errors, F_SETFL, O_APPEND); /* several processes may write at once */
@@ -132,8 +62,9 @@ static int start (const launcher *of, process *started, pxi_child_plan plan, boo
 static bool await (launcher *of, process *running, uint64_t deadline_ns)
 {
     while (!pxi_child_has_died (&running->child)) {
-        struct pollfd events[] = {
-            {.fd = running->child.fd, .events = POLLIN}, interrupt_event (), feed (of, running)};
+        struct pollfd events[] = {{.fd = running->child.fd, .events = POLLIN},
+                                  interrupt_event (),
+                                  rerun_pass_input (&of->program, &running->feed)};
         if (px_now_ns () >= deadline_ns || interrupt_has_come ())
             return false;
         pxi_poll_until (events, 3, deadline_ns);
@@ -167,7 +98,7 @@ static bool run (launcher *of, const char *name, const pxi_child_plan *plan, boo
                  const char *where)
 {
     char what[128];
-    process running = {.name = name, .errors = -1, .feed = -1};
+    process running = {.name = name, .errors = -1, .feed.fd = -1};
     pxi_child_death death = {.code = -1};
     const uint64_t deadline_ns =
         of->timeout_s > 0 ? px_deadline_ns ((uint64_t)(of->timeout_s * PXI_SECOND)) : PX_FOREVER;
@@ -185,7 +116,7 @@ static bool run (launcher *of, const char *name, const pxi_child_plan *plan, boo
     if (death.code != 0 && !interrupt_has_come ())
         tell_failure (&running, what, where);
     pxi_descriptor_close (running.errors);
-    pxi_descriptor_close (running.feed);
+    pxi_descriptor_close (running.feed.fd);
     return death.code == 0 && !interrupt_has_come ();
 }
 
@@ -223,7 +154,7 @@ bool launcher_run (launcher *of, const host_choice *hosts, measured_run *measure
                     hosts->n_hosts > 1 ? "s" : "");
     pxi_format (path, sizeof path, "/proc/%ld/fd/%d", (long)getpid (), channel);
     setenv (PXI_BENCH_VARIABLE, path, 1);
-    const pxi_child_plan plan = {.program = of->path, .arguments = of->words};
+    const pxi_child_plan plan = {.program = of->program.path, .arguments = of->words};
     const uint64_t began_ns = px_now_ns ();
     const bool is_fine = run (of, of->words[0], &plan, true, where);
     const uint64_t ended_ns = px_now_ns ();

@@ -2,8 +2,7 @@
 #ifndef BENCH_PEER_BENCH_SCALING_PROCESS_H
 #define BENCH_PEER_BENCH_SCALING_PROCESS_H
 
-#include <limits.h>
-
+#include "common/rerun.h"
 #include "peer-bench/interrupt.h"
 #include "peer-bench/scaling/hosts.h"
 
@@ -13,10 +12,7 @@ typedef struct launcher {
     const char *prepare;      /* shell command before each run; NULL = none */
     double timeout_s;         /* of a run; 0 = none */
     bool shows_output;
-    /* Private. */
-    char path[PATH_MAX];
-    int input; /* what has been read of a stream on standard input; -1 = it is no stream */
-    bool has_input_ended;
+    rerun program; /* private */
 } launcher;
 
 typedef struct measured_run {

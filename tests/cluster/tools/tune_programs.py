@@ -49,7 +49,7 @@ def set_number(profile, name, number):
 
 def mistakes(user):
     for words, code, says in (
-            (('--', user.home / 'none'), 2, 'No such file'),
+            (('--', user.home / 'none'), 2, 'no such program'),
             (('--', 'true'), 2, 'it ran no job'),
             (('--', 'sh', '-c', 'echo oops >&2; exit 3'), 1, 'exit code 3\noops'),
             (('--', PROGRAM), 5, 'without other peers'),
