@@ -172,6 +172,7 @@ bench_own_cluster = bench_decisions + files('../bench/peer-bench/amounts.c', '..
   '../bench/peer-bench/cluster/command.c', '../bench/peer-bench/cluster/measure.c', '../bench/peer-bench/cluster/prober.c',
   '../bench/peer-bench/cluster/survey.c', '../bench/peer-bench/cluster/table.c',
   '../bench/peer-bench/scaling/command.c', '../bench/peer-bench/scaling/handover.c',
+  '../bench/peer-bench/scaling/liveness.c',
   '../bench/peer-bench/scaling/process.c', '../bench/peer-bench/scaling/results.c',
   '../bench/peer-bench/interrupt.c', '../src/cli/logins.c')
 peer_bench = executable('peer-bench', '../bench/peer-bench/main.c', '../bench/peer-bench/call.c', '../bench/peer-bench/child.c', '../bench/peer-bench/compare.c', '../bench/peer-bench/devices.c', '../bench/peer-bench/examples.c',

@@ -45,7 +45,9 @@ Test (outliers, are_the_hosts_far_below_the_median)
         {"ordinary differences", "...", {USUAL, {70, 0.0008, 40, 40}, USUAL}, 3, 0},
         {"a fast host makes no other slow", "...", {USUAL, {900, 0.00001, 900, 900}, USUAL}, 3, 0},
         {"one host", ".", {{1, 1, 1, 1}}, 1, 0},
-        {"one of two", ".s.", {USUAL, {50, 0.0003, 100, 100}}, 2, 0},
+        {"one of two", ".s.", {USUAL, {40, 0.0003, 100, 100}}, 2, 0},
+        {"the link of one of two", ".rtf.", {USUAL, {100, 0.02, 10, 10}}, 2, 0},
+        {"the faster of two is not the median", "..", {USUAL, {60, 0.0014, 30, 30}}, 2, 0},
         {"slow hosts do not hide each other",
          "..s.s.",
          {USUAL, USUAL, {30, 0.0003, 100, 100}, {30, 0.0003, 100, 100}},
@@ -121,9 +123,9 @@ Test (limits, each_idle_slot_has_one_cause)
         double share;
         double base_s;                            /* of its tasks on one slot */
         double work_s, scheduling_s, duplicate_s; /* 0 = as the samples say */
-        moment moments[3]; /* seconds, known, open, running, waiting, bytes */
+        moment moments[3]; /* seconds, known, open, running, waiting, bytes, is_sending */
     } cases[] = {
-        {"full slots", LIMIT_NONE, 0, 10, 0, 0, 0, {{1, 99, 99, 10, 89, 0}}},
+        {"full slots", LIMIT_NONE, 0, 10, 0, 0, 0, {{1, 99, 99, 10, 89, 0, false}}},
         {"a serial end",
          LIMIT_SERIAL,
          0.45,
@@ -131,8 +133,8 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{0.5, 99, 99, 10, 89, 0}, {0.5, 99, 0, 1, 0, 0}}},
-        {"three tasks", LIMIT_FEW_TASKS, 0.7, 3, 0, 0, 0, {{1, 3, 3, 3, 0, 0}}},
+         {{0.5, 99, 99, 10, 89, 0, false}, {0.5, 99, 0, 1, 0, 0, false}}},
+        {"three tasks", LIMIT_FEW_TASKS, 0.7, 3, 0, 0, 0, {{1, 3, 3, 3, 0, 0, false}}},
         {"make -j2 after a wide phase",
          LIMIT_FEW_TASKS,
          0.64,
@@ -140,7 +142,9 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{0.2, 10, 10, 10, 0, 0}, {0.4, 11, 2, 2, 0, 0}, {0.4, 12, 2, 2, 0, 0}}},
+         {{0.2, 10, 10, 10, 0, 0, false},
+          {0.4, 11, 2, 2, 0, 0, false},
+          {0.4, 12, 2, 2, 0, 0, false}}},
         {"a long last task",
          LIMIT_LAST_TASK,
          0.72,
@@ -148,7 +152,7 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{0.2, 99, 99, 10, 89, 0}, {0.8, 99, 1, 1, 0, 0}}},
+         {{0.2, 99, 99, 10, 89, 0, false}, {0.8, 99, 1, 1, 0, 0, false}}},
         {"tasks that are counted late",
          LIMIT_LAST_TASK,
          0.72,
@@ -156,10 +160,17 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{0.2, 0, 10, 10, 0, 0}, {0.8, 10, 1, 1, 0, 0}}},
-        {"a repeated straggler", LIMIT_LAST_TASK, 0.3, 7, 7, 0, 3, {{1, 10, 10, 10, 0, 0}}},
-        {"tasks that stay home", LIMIT_TRANSFERS, 0.8, 2, 0, 0, 0, {{1, 99, 99, 2, 97, 0}}},
-        {"slots that wait for inputs", LIMIT_TRANSFERS, 0.6, 4, 4, 6, 0, {{1, 99, 99, 10, 89, 0}}},
+         {{0.2, 0, 10, 10, 0, 0, false}, {0.8, 10, 1, 1, 0, 0, false}}},
+        {"a repeated straggler", LIMIT_LAST_TASK, 0.3, 7, 7, 0, 3, {{1, 10, 10, 10, 0, 0, false}}},
+        {"tasks that stay home", LIMIT_TRANSFERS, 0.8, 2, 0, 0, 0, {{1, 99, 99, 2, 97, 0, false}}},
+        {"slots that wait for inputs",
+         LIMIT_TRANSFERS,
+         0.6,
+         4,
+         4,
+         6,
+         0,
+         {{1, 99, 99, 10, 89, 0, false}}},
         {"commands that wait for files",
          LIMIT_TRANSFERS,
          0.6,
@@ -167,20 +178,86 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{1, 99, 99, 10, 89, 9000000}}},
-        {"slow hosts", LIMIT_SLOWER_TASKS, 0.6, 4, 0, 0, 0, {{1, 99, 99, 10, 89, 9000}}},
-        {"subtasks of remote tasks", LIMIT_NONE, 0, 10, 10, 0, 0, {{1, 2, 2, 2, 0, 0}}},
+         {{1, 99, 99, 10, 89, 9000000, false}}},
+        {"files that are queued at once for a slow link",
+         LIMIT_TRANSFERS,
+         0.6,
+         4,
+         0,
+         0,
+         0,
+         {{0.1, 99, 99, 10, 89, 9000000, true},
+          {0.6, 99, 99, 10, 89, 0, true},
+          {0.3, 99, 99, 10, 89, 0, false}}},
+        {"the same files on a fast link to slow hosts",
+         LIMIT_SLOWER_TASKS,
+         0.6,
+         4,
+         0,
+         0,
+         0,
+         {{0.1, 99, 99, 10, 89, 9000000, true}, {0.9, 99, 99, 10, 89, 0, false}}},
+        {"slow hosts", LIMIT_SLOWER_TASKS, 0.6, 4, 0, 0, 0, {{1, 99, 99, 10, 89, 9000, false}}},
+        {"subtasks of remote tasks", LIMIT_NONE, 0, 10, 10, 0, 0, {{1, 2, 2, 2, 0, 0, false}}},
     };
     EACH_CASE (at, cases) {
         const timeline run = {at->moments, 3, at->work_s, at->scheduling_s, at->duplicate_s};
-        const timeline base = {&(moment){at->base_s, 99, 99, 1, 98, 0}, 1, 0, 0, 0};
+        const timeline base = {&(moment){at->base_s, 99, 99, 1, 98, 0, false}, 1, 0, 0, 0};
         const losses found = limits_divide (&run, 10, &base, 1);
         double sum = 0;
         for (limit of = LIMIT_SERIAL; of < LIMITS; of++)
             sum += found.shares[of];
-        cr_expect_eq (limits_largest (&found), at->largest, "%s", at->what);
+        cr_expect_eq (limits_largest (&found, 0), at->largest, "%s", at->what);
         cr_expect_float_eq (sum, at->share, 1e-9, "%s: %g", at->what, sum);
     }
+}
+
+Test (limits, the_verdict_agrees_with_the_efficiency)
+{
+    static const struct {
+        double serial, transfers, efficiency;
+        limit largest;
+        bool scales_well;
+    } cases[] = {
+        {0.08, 0.04, 0.95, LIMIT_NONE, true},    {0.05, 0.04, 0.90, LIMIT_NONE, true},
+        {0.08, 0.04, 0.89, LIMIT_SERIAL, false}, {0.02, 0.01, 0.80, LIMIT_NONE, false},
+        {0.08, 0.04, 0, LIMIT_SERIAL, false},    {0.10, 0.50, 0.95, LIMIT_TRANSFERS, false},
+    };
+    EACH_CASE (at, cases) {
+        const losses lost = {.shares = {at->serial, at->transfers}};
+        cr_expect_eq (limits_largest (&lost, at->efficiency), at->largest, "%td", at - cases);
+        cr_expect_eq (limits_scale_well (&lost, at->efficiency), at->scales_well, "%td",
+                      at - cases);
+    }
+}
+
+Test (limits, start_up_and_exit_are_told_from_a_serial_middle)
+{
+    moment moments[] = {{.s = 1}, {.s = 2, .open = 1}, {.s = 4}, {.s = 8, .open = 1}, {.s = 16}};
+    const timeline run = {.moments = moments, .n = 5};
+    const losses found = limits_divide (&run, 2, &run, 2);
+    cr_expect_float_eq (found.serial_s, 21, 1e-9);
+    cr_expect_float_eq (found.outer_s, 17, 1e-9);
+}
+
+Test (limits, a_warm_up_that_moved_far_more_is_reported)
+{
+    static const struct {
+        const char *what;
+        uint64_t warm_up_bytes, bytes;
+        uint32_t warm_up_hosts, hosts;
+        bool is_reported;
+    } cases[] = {
+        {"kept files", 24000000, 60000, 3, 3, true},
+        {"new files in each run", 26000000, 24000000, 3, 3, false},
+        {"a small program", 300000, 9000, 3, 3, false},
+        {"a warm-up on many more hosts", 800000000, 8000000, 100, 1, false},
+        {"only this host is measured", 24000000, 0, 3, 0, false},
+    };
+    EACH_CASE (at, cases)
+        cr_expect_eq (
+            limits_hide_transfers (at->warm_up_bytes, at->warm_up_hosts, at->bytes, at->hosts),
+            at->is_reported, "%s", at->what);
 }
 
 /* ---- records and hosts ------------------------------------------------------------------------ */
@@ -211,6 +288,80 @@ Test (records, samples_of_several_sources_add_up)
     records_fini (&read);
 }
 
+Test (records, data_waits_while_any_source_says_so)
+{
+    records read = read_text ("sending 9 1\nsample 1 2000000000 0 0 0 0 0 0\nsending 1 1\n"
+                              "sample 2 3000000000 0 0 0 0 0 0\nsending 2 0\n"
+                              "sample 1 4000000000 0 0 0 0 0 0\nsending 1 0\n");
+    cr_assert_eq (read.timeline.n, 4);
+    for (size_t i = 0; i < 4; i++)
+        cr_expect_eq (read.timeline.moments[i].is_sending, i == 1 || i == 2);
+    records_fini (&read);
+}
+
+Test (hosts, a_single_number_gets_a_baseline)
+{
+    uint32_t counts[STEPS_MAX] = {5};
+    cr_assert (hosts_add_baseline (counts, 1) == 2 && counts[0] == 1 && counts[1] == 5);
+    cr_assert_eq (hosts_add_baseline (counts, 1), 1);
+    counts[0] = 4;
+    cr_assert (hosts_add_baseline (counts, 2) == 2 && counts[0] == 4);
+}
+
+Test (hosts, that_neither_work_nor_answer_are_left_out)
+{
+    static const struct {
+        const char *what, *record;
+        bool answers, other_answers, is_usable, is_tried_again;
+    } cases[] = {
+        {"frozen", "", false, true, false, false},
+        {"frozen, and known by gossip", "unused 9 it\n", false, true, false, false},
+        {"not needed", "", true, true, true, false},
+        {"behind a full link", "unused 8 it\n", true, true, true, true},
+        {"out of reach for peer-bench", "worked it\n", false, true, true, false},
+        {"of another cluster", "", false, false, true, false},
+        {"unfit", "unused 10 it cpus=2\n", true, true, false, false},
+        {"unfit without a reason", "unused 10 it \n", true, true, false, true},
+    };
+    EACH_CASE (at, cases) {
+        char text[100];
+        snprintf (text, sizeof text, "peer 1 0 0 it\npeer 1 0 0 other\n%s", at->record);
+        records all = read_text (text);
+        cr_expect_eq (hosts_were_busy (&all), at->is_tried_again, "%s", at->what);
+        all.members[0].address[0] = at->answers ? 'a' : '\0';
+        all.members[1].address[0] = at->other_answers ? 'b' : '\0';
+        hosts_drop_silent (&all);
+        const host_order order = hosts_order (&all);
+        cr_expect_eq (order.n_usable, 1U + at->is_usable, "%s", at->what);
+        cr_expect_eq (hosts_find_silent (&order) != NULL, !at->is_usable && !at->answers, "%s",
+                      at->what);
+        records_fini (&all);
+    }
+}
+
+Test (hosts, this_one_counts_only_if_it_has_worked)
+{
+    static const struct {
+        const char *records;
+        uint32_t n_used;
+    } cases[] = {{"worked far\n", 1},
+                 {"worked own\n", 1},
+                 {"", 1},
+                 {"worked far\nworked own\n", 2},
+                 {"worked far\nworked beside\n", 2}};
+    EACH_CASE (at, cases) {
+        char text[100];
+        const member *other;
+        snprintf (text, sizeof text, "peer 1 1 1 own\npeer 1 1 0 beside\npeer 1 0 0 far\n%s",
+                  at->records);
+        records all = read_text (text);
+        const host_order order = hosts_order (&all);
+        const host_choice both = hosts_choose (&order, 2);
+        cr_expect_eq (hosts_used (&order, &both, &all, &other), at->n_used, "%s", at->records);
+        records_fini (&all);
+    }
+}
+
 Test (hosts, are_doubled_up_to_all)
 {
     uint32_t counts[STEPS_MAX];
@@ -224,8 +375,9 @@ Test (hosts, that_cannot_run_the_program_are_left_out)
 {
     records all = read_text ("peer 4 1 1 own\npeer 8 1 0 beside\npeer 2 0 0 good\npeer 2 0 0 busy\n"
                              "peer 2 0 0 freed\nunused 6 busy\nunused 6 freed \nworked good\n");
-    records again = read_text ("peer 2 0 0 busy\npeer 2 0 0 freed\nunused 6 busy\nworked freed\n");
-    const char *other;
+    records again =
+        read_text ("peer 2 0 0 busy\npeer 2 0 0 freed\nunused 6 busy\nworked freed\nworked own\n");
+    const member *other;
     cr_assert (hosts_were_busy (&all));
     hosts_reconsider (&all, &again);
     const host_order order = hosts_order (&all);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "api/joining.h"
+#include "base/cgroup.h"
 #include "base/number.h"
 #include "cli/output.h"
 #include "commands/protocol/protocol.h"
@@ -16,12 +17,13 @@
 #include "peer-bench/cluster/survey.h"
 #include "peer-bench/cluster/table.h"
 #include "peer-bench/target.h"
+#include "store/cluster.h"
 
 #define PROGRAM "peer-bench cluster"
 #define MODES_MIN_NS (2 * SECOND)
 enum { LIMIT_S = 20 };
 /* Percent of the time limit by which a step is over. */
-enum { LOGINS_PERCENT = 40, MEASURED_PERCENT = 85, CLOSED_PERCENT = 92 };
+enum { LOGINS_PERCENT = 40, MEASURED_PERCENT = 85, ASKED_PERCENT = 88, CLOSED_PERCENT = 92 };
 /* Percent of it for which a host may be silent: before its first answer, and during a measurement. */
 enum { ANSWER_PERCENT = 10, PATIENCE_PERCENT = 15 };
 
@@ -77,8 +79,20 @@ static px_err open_peer (const struct asked *cluster, px_peer **peer, char why[P
     return px_peer_open (&options, peer, why);
 }
 
-static int find_hosts (struct asked *cluster, uint64_t answer_ns, host_list *hosts, px_peer **peer)
+/* Return the slots of this host if -S lists it, or else 0. No peer is started for it, since a program is its own. */
+static uint32_t own_slots (const target *of)
 {
+    pxi_cluster file = {.not_here = false};
+    const bool is_listed = of->up.child.pid &&
+                           pxi_cluster_read (of->up.cluster, &file, NULL) == PX_OK &&
+                           !file.not_here;
+    pxi_cluster_fini (&file);
+    return is_listed ? pxi_processors () : 0;
+}
+
+static int find_hosts (target *of, uint64_t answer_ns, host_list *hosts, px_peer **peer)
+{
+    struct asked *cluster = &of->asked;
     char why[PX_WHY_SIZE] = "";
     if (!asked_find (PROGRAM, cluster))
         return EXIT_USAGE;
@@ -91,7 +105,7 @@ static int find_hosts (struct asked *cluster, uint64_t answer_ns, host_list *hos
     if (err == PX_OK)
         err = open_peer (cluster, peer, why);
     if (err == PX_OK)
-        survey_complete (*peer, hosts);
+        survey_complete (*peer, own_slots (of), hosts);
     else
         output_tell (PROGRAM ": %s\n", *why ? why : px_err_text (err));
     return err == PX_OK                              ? EXIT_DONE
@@ -140,8 +154,7 @@ static int measure (cluster_settings *settings, uint64_t began_ns, uint64_t perc
     jobs =
         (prober){.hosts = &hosts, .end_ns = end_ns, .patience_ns = PATIENCE_PERCENT * percent_ns};
     progress (settings->quiet, "looking for hosts ");
-    int code =
-        find_hosts (&settings->target.asked, ANSWER_PERCENT * percent_ns, &hosts, &jobs.peer);
+    int code = find_hosts (&settings->target, ANSWER_PERCENT * percent_ns, &hosts, &jobs.peer);
     if (code == EXIT_DONE) {
         const uint64_t opened_ns = px_now_ns ();
         prober_open (&jobs, opened_ns + 2 * pxi_above (end_ns, opened_ns) / 5);
@@ -151,6 +164,9 @@ static int measure (cluster_settings *settings, uint64_t began_ns, uint64_t perc
         measure_all (&jobs, settings->quiet);
         jobs.end_ns = end_ns;
         prober_find_file_modes (&jobs);
+        if (!interrupt_has_come ())
+            survey_ask_devices (&settings->target.asked,
+                                (ASKED_PERCENT - MEASURED_PERCENT) * percent_ns, &hosts);
         code = interrupt_has_come () ? EXIT_CANCELLED : report (settings, &hosts);
         if (output_send ())
             exit_at (began_ns + CLOSED_PERCENT * percent_ns, code);

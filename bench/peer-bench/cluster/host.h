@@ -24,6 +24,7 @@ typedef struct host {
     uint32_t slots, slots_used;
     uint32_t bytes_max;     /* largest input and result that it accepts */
     bool is_local;          /* the peer is on this host, so no network is between */
+    bool is_own;            /* it is the tool's own peer, so there is no link to measure */
     const char *refusal;    /* why its record says that it may refuse tasks; NULL = it does not */
     struct json_t *devices; /* array of names; NULL = not known */
     uint64_t kernel;        /* equal for hosts that share a kernel, and so CPUs */

@@ -167,7 +167,7 @@ static void measure_everything (prober *with, uint64_t allowed_ns)
     measure_speeds (with, &hosts, began_ns + 2 * allowed_ns / 5);
     for (uint32_t i = 0; i < hosts.n; i++) {
         const uint64_t host_ns = slice_ns (began_ns + allowed_ns, hosts.n - i, PX_FOREVER);
-        for (metric of = METRIC_ROUND_TRIP; of < METRICS; of++)
+        for (metric of = METRIC_ROUND_TRIP; of < METRICS && !hosts.all[i]->is_own; of++)
             measure_link (with, hosts.all[i], of, 2 * host_ns / 5);
     }
 }
@@ -232,7 +232,7 @@ void measure_all (prober *with, bool quiet)
     progress (quiet, "%s", "");
     EACH_HOST (at, with->hosts) {
         for (metric of = METRIC_SPEED; of < METRICS && !*at->problem; of++) {
-            if (!(at->values[of] > 0))
+            if (!(at->values[of] > 0) && (of == METRIC_SPEED || !at->is_own))
                 pxi_format (at->problem, sizeof at->problem, HOST_TIME_IS_UP);
         }
     }

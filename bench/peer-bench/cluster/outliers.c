@@ -18,7 +18,7 @@ bool metric_is_better (metric of, double one, double other)
     return one > 0 && (!(other > 0) || (of == METRIC_ROUND_TRIP ? one < other : one > other));
 }
 
-/* Return the better one of two middle values, so that one of two hosts can be an outlier. */
+/* Two middle values are averaged as rates, so that one of two hosts can be an outlier in each metric. */
 static double median (const host *hosts, uint32_t n, metric of, bool is_local)
 {
     double values[HOSTS_MAX];
@@ -30,7 +30,8 @@ static double median (const host *hosts, uint32_t n, metric of, bool is_local)
     if (!n_values)
         return 0;
     percentile (values, n_values, 0.5); /* sorts them */
-    return values[of == METRIC_ROUND_TRIP ? (n_values - 1) / 2 : n_values / 2];
+    const double low = values[(n_values - 1) / 2], high = values[n_values / 2];
+    return of == METRIC_ROUND_TRIP ? 2 / (1 / low + 1 / high) : (low + high) / 2;
 }
 
 static double quota_of (const host *at)

@@ -208,7 +208,7 @@ static int describe_place (survey_question *to)
 
 static px_job *begin_survey (prober *of, host *at)
 {
-    return submit (of, at, COMMAND_SURVEY_TASK, &question, sizeof question);
+    return at->file_mode ? NULL : submit (of, at, COMMAND_SURVEY_TASK, &question, sizeof question);
 }
 
 static void take_file_mode (prober *of, host *from, px_job **job)

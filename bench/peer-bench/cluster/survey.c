@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <peerexec/version.h>
+
 #include "agent/loop.h"
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/status.h"
@@ -138,6 +140,34 @@ px_err survey_ask (const struct asked *cluster, uint64_t answer_ns, host_list *t
     return PX_OK;
 }
 
+static void take_devices (void *hosts, const char *address, const json_t *answer)
+{
+    char name[PX_NAME_SIZE_MAX + 1];
+    copy_text (name, sizeof name, answer, "name");
+    host *row = find (hosts, name);
+    if (row) {
+        json_decref (row->devices);
+        row->devices = device_names (answer);
+    }
+}
+
+void survey_ask_devices (const struct asked *cluster, uint64_t answer_ns, host_list *hosts)
+{
+    static const char *addresses[HOSTS_MAX];
+    pxi_status_question question = {.addresses = addresses,
+                                    .key = cluster->key,
+                                    .transport = cluster->transport,
+                                    .timeout_ns = answer_ns,
+                                    .answer = take_devices,
+                                    .context = hosts};
+    EACH_HOST (at, hosts) {
+        if (!*at->problem && *at->address && !json_array_size (at->devices))
+            addresses[question.n_addresses++] = at->address;
+    }
+    if (question.n_addresses)
+        pxi_status_collect (&question, NULL, NULL, NULL);
+}
+
 static void take_record (host_list *hosts, const pxi_peer_record *record)
 {
     host *row = add (hosts, record->name);
@@ -177,12 +207,19 @@ static int by_name (const void *one, const void *other)
     return strverscmp (((const host *)one)->name, ((const host *)other)->name);
 }
 
-void survey_complete (px_peer *peer, host_list *hosts)
+void survey_complete (px_peer *peer, uint32_t own_slots, host_list *hosts)
 {
     uint32_t n_answered = 0;
     EACH_HOST (at, hosts)
         n_answered += at->devices != NULL;
     px_peer_wait (peer, n_answered, px_deadline_ns (SETTLE_NS));
     pxi_agent_call (peer->agent, read_view, hosts);
+    host *own = own_slots ? add (hosts, px_peer_name (peer)) : NULL;
+    if (own) {
+        pxi_format (own->version, sizeof own->version, "%s", PX_VERSION_TEXT);
+        own->slots = own_slots;
+        own->is_local = own->is_own = true;
+        own->file_mode = "in place";
+    }
     qsort (hosts->all, hosts->n, sizeof *hosts->all, by_name);
 }

@@ -9,7 +9,10 @@
  * `problem`. A frozen host takes all of `answer_ns`. Errors as of pxi_status_collect (). */
 px_err survey_ask (const struct asked *cluster, uint64_t answer_ns, host_list *to,
                    char why[PX_WHY_SIZE]);
-/* Add what the tool's own peer knows, and sort the rows by name. */
-void survey_complete (px_peer *peer, host_list *hosts);
+/* Add what the tool's own peer knows, and sort the rows by name. If `own_slots` is not 0, that peer gets a row for this
+ * host. */
+void survey_complete (px_peer *peer, uint32_t own_slots, host_list *hosts);
+/* Ask the measured hosts without devices again: a peer that has just started is still looking for them. */
+void survey_ask_devices (const struct asked *cluster, uint64_t answer_ns, host_list *hosts);
 
 #endif

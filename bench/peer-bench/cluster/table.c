@@ -41,7 +41,7 @@ static void print_devices (const host *of)
 {
     for (size_t i = 0; i < json_array_size (of->devices); i++)
         printf ("%s%s", i ? ", " : "", json_string_value (json_array_get (of->devices, i)));
-    puts (json_array_size (of->devices) ? "" : "none");
+    puts (json_array_size (of->devices) ? "" : of->devices ? "none" : "-");
 }
 
 static void print_row (const host *of, int width)

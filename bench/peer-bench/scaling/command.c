@@ -9,6 +9,7 @@
 #include "common/plot.h"
 #include "peer-bench/bench.h"
 #include "peer-bench/scaling/handover.h"
+#include "peer-bench/scaling/liveness.h"
 #include "peer-bench/scaling/process.h"
 #include "peer-bench/scaling/results.h"
 #include "peer-bench/target.h"
@@ -66,6 +67,7 @@ static const option_table table = {
 typedef struct session {
     const scaling_settings *settings;
     launcher launcher;
+    struct asked cluster;                 /* with the key and addresses of its file */
     uint32_t counts[STEPS_MAX], n_counts; /* of --hosts */
     measured_run warm_up;
     measured_run *runs; /* of all steps, each with its repeats */
@@ -82,6 +84,7 @@ static void read_counts (session *to, const char *text)
             wrong ("--hosts", text, COUNTS_WANTED);
         to->counts[i] = (uint32_t)counts[i];
     }
+    to->n_counts = hosts_add_baseline (to->counts, to->n_counts);
 }
 
 /* ---- the plan --------------------------------------------------------------------------------- */
@@ -137,6 +140,12 @@ static int plan (session *of)
             to->words[0]);
         return EXIT_SHORT;
     }
+    to->warm_up_s = of->warm_up.s;
+    to->warm_up_bytes = seen->bytes;
+    of->cluster = of->settings->target.asked;
+    if (asked_find ("peer-bench", &of->cluster))
+        liveness_find (&of->cluster, &of->warm_up.records);
+    hosts_drop_silent (&of->warm_up.records);
     to->order = hosts_order (&of->warm_up.records);
     const int code = check_hosts (of);
     if (code != EXIT_DONE)
@@ -154,22 +163,33 @@ static int plan (session *of)
 
 static bool run_once (session *of, step *at, measured_run *run)
 {
-    const char *other, *name = of->results.words[0];
+    const member *other;
+    const char *name = of->results.words[0];
     if (!launcher_run (&of->launcher, &at->hosts, run))
         return false;
     const uint32_t n_used = hosts_used (&of->results.order, &at->hosts, &run->records, &other);
     at->n_used = n_used > at->n_used ? n_used : at->n_used;
-    if (!run->records.n_processes || other)
+    const member *lost = liveness_check (&of->cluster, &of->results.order, &at->hosts);
+    const bool is_valid = run->records.n_processes && !other && !lost;
+    if (!is_valid)
         progress (of->settings->quiet, "%s", "");
     if (!run->records.n_processes)
         output_tell ("peer-bench: %s had nothing to do when it ran again; use --prepare to remove "
                      "its results before each run\n",
                      name);
+    else if (other && other->is_local)
+        output_tell ("peer-bench: %s also used %s, a new peer on this host; remove --px-local or "
+                     "--local, since the hosts must stay the same in all runs\n",
+                     name, other->unused.peer_name);
     else if (other)
         output_tell ("peer-bench: %s also used %s, which was not available in the warm-up run; the "
                      "hosts must stay the same, so start them before peer-bench, or with its -S\n",
-                     name, other);
-    return run->records.n_processes && !other;
+                     name, other->unused.peer_name);
+    else if (lost)
+        output_tell ("peer-bench: %s has stopped responding, so the times cannot be compared; run "
+                     "peer-bench again to measure without it\n",
+                     lost->unused.peer_name);
+    return is_valid;
 }
 
 static int by_time (const void *one, const void *other)

@@ -27,8 +27,9 @@ bool hosts_were_busy (const records *all)
 {
     for (size_t i = 0; i < all->n_members; i++) {
         const member *at = &all->members[i];
-        if (!at->has_worked &&
-            (at->unused.cause == PX_BYSTANDER_BUSY || at->unused.cause == PX_BYSTANDER_SILENT))
+        const px_bystander_cause cause = at->unused.cause;
+        if (!at->has_worked && (cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_SILENT ||
+                                (cause == PX_BYSTANDER_UNFIT && !*at->unused.why)))
             return true;
     }
     return false;
@@ -40,6 +41,20 @@ void hosts_reconsider (records *all, const records *again)
         member *before = records_find (all, again->members[i].unused.peer_name);
         if (before && group_of (&again->members[i], true) == USABLE)
             before->unused.cause = 0;
+    }
+}
+
+void hosts_drop_silent (records *all)
+{
+    bool is_known = false;
+    for (size_t i = 0; i < all->n_members; i++)
+        is_known |= *all->members[i].address != '\0';
+    for (size_t i = 0; i < all->n_members && is_known; i++) {
+        member *at = &all->members[i];
+        if (*at->address && at->unused.cause == PX_BYSTANDER_SILENT)
+            at->unused.cause = 0;
+        else if (!*at->address && !at->has_worked && group_of (at, true) == USABLE)
+            at->unused.cause = PX_BYSTANDER_SILENT;
     }
 }
 
@@ -76,6 +91,15 @@ host_order hosts_order (records *all)
     return order;
 }
 
+const member *hosts_find_silent (const host_order *in)
+{
+    for (uint32_t i = in->n_usable; i < in->n_usable + in->n_unable; i++) {
+        if (in->usable[i].unused.cause == PX_BYSTANDER_SILENT)
+            return &in->usable[i];
+    }
+    return NULL;
+}
+
 uint32_t hosts_double (uint32_t n_hosts, uint32_t counts[STEPS_MAX])
 {
     uint32_t n = 0;
@@ -83,6 +107,15 @@ uint32_t hosts_double (uint32_t n_hosts, uint32_t counts[STEPS_MAX])
         counts[n++] = count;
     counts[n] = n_hosts;
     return n + 1;
+}
+
+uint32_t hosts_add_baseline (uint32_t counts[STEPS_MAX], uint32_t n)
+{
+    if (n != 1 || counts[0] == 1)
+        return n;
+    counts[1] = counts[0];
+    counts[0] = 1;
+    return 2;
 }
 
 host_choice hosts_choose (const host_order *from, uint32_t n_hosts)
@@ -106,13 +139,16 @@ host_choice hosts_choose (const host_order *from, uint32_t n_hosts)
 }
 
 uint32_t hosts_used (const host_order *from, const host_choice *chosen, const records *run,
-                     const char **other)
+                     const member **other)
 {
-    uint32_t n = from->own_slots > 0;
+    uint32_t n = 0;
+    bool has_worked_here = run->has_worked_here;
     *other = NULL;
     for (size_t i = 0; i < run->n_members; i++) {
         const member *at = &run->members[i];
-        if (!at->has_worked || group_of (at, from->has_stand_ins) == BESIDE)
+        const bool is_beside = group_of (at, from->has_stand_ins) == BESIDE;
+        has_worked_here |= at->has_worked && is_beside;
+        if (!at->has_worked || is_beside)
             continue;
         uint32_t place = 0;
         while (place < chosen->n_members &&
@@ -121,7 +157,8 @@ uint32_t hosts_used (const host_order *from, const host_choice *chosen, const re
         if (place < chosen->n_members)
             n++;
         else
-            *other = at->unused.peer_name;
+            *other = at;
     }
-    return n;
+    /* A parallel loop that stays on this host submits no job. */
+    return n + (from->own_slots && (has_worked_here || !n));
 }

@@ -7,12 +7,17 @@
  *
  * Busy slots are lost too: to transfers while they wait for bytes, to the last task while they repeat a straggler, and
  * to slower tasks as far as the same work takes longer than in the base run. A command waits for its files inside its
- * run time, which no peer can tell from computing. So slower tasks count as transfers while bulk data flows. */
+ * run time, which no peer can tell from computing. So slower tasks count as transfers while bulk data flows, or
+ * waits for a link. */
 #include "peer-bench/scaling/limits.h"
 
 #include <math.h>
 
 #define SMALL_SHARE 0.1
+#define LARGE_SHARE 0.25
+#define GOOD_EFFICIENCY 0.895 /* which is printed as 90 % */
+#define HIDDEN_RATIO 10
+#define HIDDEN_BYTES_MIN 1000000
 #define WINDOW_S 0.1
 #define BULK_BYTES_PER_S 5e5 /* more than messages about tasks usually take */
 
@@ -22,7 +27,7 @@ typedef struct account {
     double busy;  /* by subtasks, with their overhead */
     double roots; /* by roots in the serial part */
     double elapsed_s, serial_s;
-    uint64_t open_max;
+    double first_s, last_s; /* when the first subtask began, and the last one ended */
 } account;
 
 static void charge (account *to, const moment *at, double slots, double peak)
@@ -59,8 +64,9 @@ static account account_of (const timeline *run, double slots)
         peak = has_new || !at->open || at->open > peak ? at->open : peak;
         known = at->known;
         sum.elapsed_s += at->s;
-        sum.open_max = peak > sum.open_max ? peak : sum.open_max;
         if (at->open) {
+            sum.first_s = sum.last_s > 0 ? sum.first_s : sum.serial_s;
+            sum.last_s = sum.elapsed_s;
             charge (&sum, at, slots, (double)peak);
         } else {
             sum.serial_s += at->s;
@@ -77,18 +83,19 @@ static account account_of (const timeline *run, double slots)
     return sum;
 }
 
-/* Return the busy slot seconds of the windows in which bulk data flows. */
+/* Return the busy slot seconds in which bulk data flows, or waits for a link. */
 static double busy_in_bulk (const timeline *run)
 {
-    double sum = 0, window_s = 0, bytes = 0, busy = 0;
+    double sum = 0, window_s = 0, bytes = 0, busy = 0, held = 0;
     for (size_t i = 0; i < run->n; i++) {
         const moment *at = &run->moments[i];
         window_s += at->s;
         bytes += (double)at->bytes;
         busy += (double)at->running * at->s;
+        held += at->is_sending ? (double)at->running * at->s : 0;
         if (window_s >= WINDOW_S || i + 1 == run->n) {
-            sum += bytes >= BULK_BYTES_PER_S * window_s ? busy : 0;
-            window_s = bytes = busy = 0;
+            sum += bytes >= BULK_BYTES_PER_S * window_s ? busy : held;
+            window_s = bytes = busy = held = 0;
         }
     }
     return sum;
@@ -103,19 +110,36 @@ losses limits_divide (const timeline *run, uint32_t slots, const timeline *base,
     const double fetching = fmin (slower, busy_in_bulk (run));
     now.lost[LIMIT_TRANSFERS] += fetching;
     now.lost[LIMIT_SLOWER_TASKS] = slower - fetching;
-    losses found = {.serial_s = now.serial_s, .open_max = now.open_max};
+    losses found = {.serial_s = now.serial_s, .outer_s = now.first_s + now.elapsed_s - now.last_s};
     for (limit of = LIMIT_SERIAL; of < LIMITS && now.elapsed_s > 0; of++)
         found.shares[of] = now.lost[of] / (slots * now.elapsed_s);
     return found;
 }
 
-limit limits_largest (const losses *of)
+static double sum_of (const losses *of)
+{
+    double sum = 0;
+    for (limit at = LIMIT_SERIAL; at < LIMITS; at++)
+        sum += of->shares[at];
+    return sum;
+}
+
+bool limits_scale_well (const losses *of, double efficiency)
+{
+    return efficiency >= GOOD_EFFICIENCY && sum_of (of) < LARGE_SHARE;
+}
+
+limit limits_largest (const losses *of, double efficiency)
 {
     limit largest = LIMIT_SERIAL;
-    double sum = 0;
-    for (limit at = LIMIT_SERIAL; at < LIMITS; at++) {
-        sum += of->shares[at];
+    for (limit at = LIMIT_SERIAL; at < LIMITS; at++)
         largest = of->shares[at] > of->shares[largest] ? at : largest;
-    }
-    return sum < SMALL_SHARE ? LIMIT_NONE : largest;
+    return limits_scale_well (of, efficiency) || sum_of (of) < SMALL_SHARE ? LIMIT_NONE : largest;
+}
+
+bool limits_hide_transfers (uint64_t warm_up_bytes, uint32_t warm_up_hosts, uint64_t bytes,
+                            uint32_t hosts)
+{
+    return warm_up_bytes >= HIDDEN_BYTES_MIN &&
+           warm_up_bytes * hosts > HIDDEN_RATIO * bytes * warm_up_hosts;
 }

@@ -2,6 +2,7 @@
 #ifndef BENCH_PEER_BENCH_SCALING_LIMITS_H
 #define BENCH_PEER_BENCH_SCALING_LIMITS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -9,7 +10,8 @@
 typedef struct moment {
     double s;
     uint64_t known, open, running, waiting;
-    uint64_t bytes; /* sent and received in it */
+    uint64_t bytes;  /* sent and received in it; a message counts as sent when it is queued */
+    bool is_sending; /* queued bulk data waits for a link */
 } moment;
 
 /* A run, from the program's start to its exit. */
@@ -32,14 +34,20 @@ typedef enum limit {
 typedef struct losses {
     double shares[LIMITS]; /* of all slot time, from 0 to 1 */
     double serial_s;       /* elapsed time without subtasks */
-    uint64_t open_max;     /* most subtasks that existed at once */
+    double outer_s;        /* the part of it before the first subtask and after the last one */
 } losses;
 
 /* Divide the slot time that a run has lost. `base` is a run of the same program with `base_slots`, which shows how long
  * its tasks take on fewer hosts. */
 losses limits_divide (const timeline *run, uint32_t slots, const timeline *base,
                       uint32_t base_slots);
-/* Return the largest loss, or LIMIT_NONE if all together are small. */
-limit limits_largest (const losses *of);
+/* Return true if the efficiency against another row is good, and that row does not hide large losses. 0 = there is no
+ * other row. */
+bool limits_scale_well (const losses *of, double efficiency);
+/* Return the largest loss, or LIMIT_NONE if the program scales well, or all losses together are small. */
+limit limits_largest (const losses *of, double efficiency);
+/* Return true if a warm-up run has moved far more bytes for each remote host than a measured run. */
+bool limits_hide_transfers (uint64_t warm_up_bytes, uint32_t warm_up_hosts, uint64_t bytes,
+                            uint32_t hosts);
 
 #endif

@@ -13,6 +13,7 @@ enum { LINE_SIZE = 512, NUMBERS_MAX = 8 };
 typedef struct source {
     uint64_t id;
     pxi_sample last;
+    bool is_sending;
 } source;
 
 typedef struct reader {
@@ -27,9 +28,10 @@ typedef struct reader {
 static void *grow (void *items, size_t n, size_t size)
 {
     char *grown = n & (n - 1) ? items : realloc (items, pxi_max (2 * n, 1) * size);
-    if (!grown)
+    if (grown)
+        memset (grown + n * size, 0, size);
+    else
         out_of_memory ();
-    memset (grown + n * size, 0, size);
     return grown;
 }
 
@@ -105,6 +107,16 @@ static void take_sample (reader *by, const uint64_t *numbers, char *rest)
     *last = sample;
 }
 
+static void take_sending (reader *by, const uint64_t *numbers, char *rest)
+{
+    by->now.is_sending = false;
+    for (size_t i = 0; i < by->n_sources; i++) {
+        if (by->sources[i].id == numbers[0])
+            by->sources[i].is_sending = numbers[1] != 0;
+        by->now.is_sending |= by->sources[i].is_sending;
+    }
+}
+
 static void take_job (reader *by, const uint64_t *numbers, char *rest)
 {
     by->to->has_tasks = true;
@@ -118,6 +130,8 @@ static void take_worked (reader *by, const uint64_t *numbers, char *rest)
     member *found = records_find (by->to, strsep (&rest, " "));
     if (found)
         found->has_worked = true;
+    else
+        by->to->has_worked_here = true;
 }
 
 static void take_unused (reader *by, const uint64_t *numbers, char *rest)
@@ -137,7 +151,8 @@ static void take_line (reader *by, char *line)
         void (*take) (reader *by, const uint64_t *numbers, char *rest);
     } kinds[] = {{"process", 1, take_process}, {"peer", 3, take_peer},
                  {"sample", 8, take_sample},   {"job", 3, take_job},
-                 {"worked", 0, take_worked},   {"unused", 1, take_unused}};
+                 {"worked", 0, take_worked},   {"unused", 1, take_unused},
+                 {"sending", 2, take_sending}};
     uint64_t numbers[NUMBERS_MAX];
     const char *kind = strsep (&line, " ");
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds && line; i++) {

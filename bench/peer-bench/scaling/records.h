@@ -15,6 +15,7 @@ typedef struct member {
         unused; /* its name, and the last reason why a job has not used it; cause 0 = none */
     uint32_t slots;
     bool is_local, has_worked;
+    char address[64]; /* at which it has answered peer-bench itself; "" = it has not */
 } member;
 
 typedef struct records {
@@ -22,9 +23,10 @@ typedef struct records {
     member *members;
     pid_t *processes; /* that have opened a peer */
     size_t n_members, n_processes;
-    uint32_t own_slots; /* that the program itself has on this host */
-    uint64_t bytes;     /* that it has sent and received */
-    bool has_tasks;     /* it has submitted a job, or made a call of peer-cc */
+    uint32_t own_slots;   /* that the program itself has on this host */
+    uint64_t bytes;       /* that it has sent and received */
+    bool has_worked_here; /* a peer of the program itself has run tasks of its jobs */
+    bool has_tasks;       /* it has submitted a job, or made a call of peer-cc */
 } records;
 
 /* Read the file's text of a run between two times of px_now_ns (). Lines that make no sense are skipped. */

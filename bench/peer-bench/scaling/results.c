@@ -41,13 +41,36 @@ static double ideal_speedup (const results *of, const step *at)
     return (double)at->hosts.slots / of->steps[0].hosts.slots;
 }
 
+/* The first row has nothing to be compared with. */
+static double compared_efficiency (const results *of, const step *at)
+{
+    return at == of->steps ? 0 : at->efficiency;
+}
+
+/* A program waits for a frozen host when it starts and exits, even if it does not use that host. */
+static const member *find_excuse (const results *of, const step *at)
+{
+    const bool is_outer =
+        limits_largest (&at->losses, compared_efficiency (of, at)) == LIMIT_SERIAL &&
+        2 * at->losses.outer_s > at->losses.serial_s;
+    return is_outer ? hosts_find_silent (&of->order) : NULL;
+}
+
+static limit limit_of (const results *of, const step *at)
+{
+    return find_excuse (of, at) ? LIMIT_NONE
+                                : limits_largest (&at->losses, compared_efficiency (of, at));
+}
+
 const char *results_explain (const member *unable)
 {
     switch (unable->unused.cause) {
     case PX_BYSTANDER_BUSY:
         return "it was busy or paused";
-    case PX_BYSTANDER_UNFIT:
-        return "it does not match the program's constraints";
+    case PX_BYSTANDER_UNFIT: /* the library also gives this cause to hosts that it has not asked */
+        return *unable->unused.why
+                   ? "it does not match the program's constraints"
+                   : "the program did not use it in two runs, and it gave no reason";
     case PX_BYSTANDER_OLDER:
         return "its release is too old for the program";
     case PX_BYSTANDER_UNABLE:
@@ -116,10 +139,15 @@ static void print_advice (const results *of, limit largest)
     const double serial_s = at->losses.serial_s;
     switch (largest) {
     case LIMIT_SERIAL:
-        printf ("No subtask exists for %s of %s, so the speed-up cannot exceed %.1f. Move more of "
-                "the\nwork into tasks, or measure a larger input.\n",
+        printf ("No subtask exists for %s of %s, so the speed-up cannot exceed %.1f.\n",
                 amount_of_time (serial_s).text, amount_of_time (at->median_s).text,
                 of->steps[0].median_s / serial_s);
+        if (2 * at->losses.outer_s > serial_s)
+            printf ("Of that, %s is start-up and exit: the time before the first subtask and after "
+                    "the last one.\nIt matters less in a longer run, so measure a larger input.\n",
+                    amount_of_time (at->losses.outer_s).text);
+        else
+            printf ("Move more of the work into tasks, or measure a larger input.\n");
         break;
     case LIMIT_TRANSFERS:
         printf ("Slots wait for tasks and their data (%s in all), or the tasks are not worth "
@@ -129,10 +157,9 @@ static void print_advice (const results *of, limit largest)
                 amount_of_bytes ((double)at->bytes, "").text);
         break;
     case LIMIT_FEW_TASKS:
-        printf ("There are fewer tasks than the %u slots, and this host saw at most %llu at once. "
-                "Split the work "
-                "into\nmore tasks, or submit more of them at once (make -j).\n",
-                at->hosts.slots, (unsigned long long)at->losses.open_max);
+        printf ("Fewer tasks exist at once than the %u slots. Split the work into more tasks, or "
+                "submit more of\nthem at once (make -j).\n",
+                at->hosts.slots);
         break;
     case LIMIT_LAST_TASK:
         printf (
@@ -149,11 +176,24 @@ static void print_advice (const results *of, limit largest)
 static void print_diagnosis (const results *of)
 {
     const step *at = last_step (of);
-    const limit largest = limits_largest (&at->losses);
+    const limit largest = limit_of (of, at);
     const char *plural = at->hosts.n_hosts > 1 ? "s" : "";
+    if (limits_scale_well (&at->losses, compared_efficiency (of, at))) {
+        printf ("On %u hosts, the program scales well: its efficiency is %.0f %%.\n",
+                at->hosts.n_hosts, 100 * at->efficiency);
+        return;
+    }
+    const member *silent = find_excuse (of, at);
+    if (silent) {
+        printf ("No diagnosis: the largest loss is start-up and exit, where the program may have "
+                "waited "
+                "for\n%s, which does not respond. Restart or stop that peer, and measure again.\n",
+                silent->unused.peer_name);
+        return;
+    }
     if (largest == LIMIT_NONE) {
-        printf ("On %u host%s, nothing limits the program: it loses less than 10 %% of the slot "
-                "time.\n",
+        printf ("On %u host%s, no limit stands out: the measured losses are less than 10 %% of the "
+                "slot time.\n",
                 at->hosts.n_hosts, plural);
         return;
     }
@@ -168,10 +208,21 @@ static void print_notes (const results *of)
     EACH_STEP (at, of) {
         is_noisy |= at->high_s - at->low_s > NOISY_SPREAD * at->median_s;
         if (at->n_used < at->hosts.n_hosts)
-            printf (
-                "Note: only %u of %u hosts ran tasks. The others were not needed, busy, or lost.\n",
-                at->n_used, at->hosts.n_hosts);
+            printf ("Note: only %u of %u hosts ran tasks. The others were not needed, or busy.\n",
+                    at->n_used, at->hosts.n_hosts);
     }
+    const step *last = last_step (of);
+    if (limits_hide_transfers (of->warm_up_bytes, of->order.n_usable, last->bytes,
+                               last->hosts.n_members))
+        printf ("Note: the warm-up run moved %s in %s, and a measured run only %s. Hosts keep "
+                "programs\nand input files, so a first run is slower than the table shows. To "
+                "measure it, change the input\nfiles with --prepare.\n",
+                amount_of_bytes ((double)of->warm_up_bytes, "").text,
+                amount_of_time (of->warm_up_s).text,
+                amount_of_bytes ((double)last->bytes, "").text);
+    if (of->n_steps == 1 && last->hosts.n_members)
+        printf ("Note: without a second row, slower tasks and their waiting for files cannot be "
+                "measured.\n");
     if (is_noisy)
         printf ("Note: the times vary widely. Use idle hosts, or more --repeats.\n");
     if (of->order.has_stand_ins)
@@ -189,9 +240,9 @@ void results_print (const results *of)
 
 /* ---- JSON ------------------------------------------------------------------------------------- */
 
-static json_t *limit_json (const step *of)
+static json_t *limit_json (const results *in, const step *of)
 {
-    const limit largest = limits_largest (&of->losses);
+    const limit largest = limit_of (in, of);
     return largest == LIMIT_NONE ? json_null () : json_string (limits[largest].key);
 }
 
@@ -209,7 +260,7 @@ static json_t *step_json (const results *in, const step *of)
                       (int)of->hosts.slots, "peers", peers, "time_s", of->median_s, "times_s",
                       times, "speedup", of->speedup, "efficiency", of->efficiency, "serial_s",
                       of->losses.serial_s, "bytes", (json_int_t)of->bytes, "lost", lost, "limit",
-                      limit_json (of));
+                      limit_json (in, of));
 }
 
 json_t *results_json (const results *of)
@@ -226,9 +277,11 @@ json_t *results_json (const results *of)
         json_array_append_new (unable, json_pack ("{s:s, s:s}", "name", at->unused.peer_name, "why",
                                                   results_explain (at)));
     }
-    return json_pack ("{s:s, s:s, s:o, s:b, s:o, s:o, s:o}", "command", "program", "version",
-                      PX_VERSION_TEXT, "program", words, "uses_this_host", of->order.own_slots > 0,
-                      "steps", steps, "limit", limit_json (last_step (of)), "unused", unable);
+    return json_pack ("{s:s, s:s, s:o, s:b, s:o, s:o, s:o, s:f, s:I}", "command", "program",
+                      "version", PX_VERSION_TEXT, "program", words, "uses_this_host",
+                      of->order.own_slots > 0, "steps", steps, "limit",
+                      limit_json (of, last_step (of)), "unused", unable, "warm_up_s", of->warm_up_s,
+                      "warm_up_bytes", (json_int_t)of->warm_up_bytes);
 }
 
 bool results_plot (const results *of, const char *directory)

@@ -20,6 +20,8 @@ typedef struct results {
     host_order order;
     step steps[STEPS_MAX]; /* with rising numbers of hosts */
     uint32_t n_steps, n_repeats;
+    double warm_up_s;
+    uint64_t warm_up_bytes;
 } results;
 
 /* Return why a member cannot run the program. */

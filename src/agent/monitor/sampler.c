@@ -2,8 +2,13 @@
  * its peer, and the dispatcher of a build outlives the build. */
 #include "agent/monitor/sampler.h"
 
+#include <dirent.h>
+#include <linux/sockios.h>
+#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "agent/jobs.h"
@@ -24,7 +29,8 @@
 #define PERIOD_MIN_NS (2 * PXI_MS)
 enum {
     PERIOD_PART = 1000, /* the period grows with the peer's age, which bounds the file */
-    PEERS_EVERY = 16,   /* samples between two looks at the view */
+    PEERS_EVERY = 16,   /* samples between two looks at the view and the sockets */
+    BACKLOG_MIN = 8192, /* bytes; more than messages about tasks take */
 };
 
 struct pxi_sampler {
@@ -34,6 +40,7 @@ struct pxi_sampler {
     pxi_sample last;
     uint64_t n_samples;
     bool has_jobs;
+    bool is_sending, was_sending;         /* at the last look, and in the last record */
     uint32_t slots;                       /* that run subtasks of these jobs */
     atomic_uint loop_threads, loop_slots; /* threads of a parallel loop: now, and of the last one */
     uint64_t view;                        /* checksum of the peers that were recorded last */
@@ -63,6 +70,29 @@ static void record_peers (pxi_agent *agent, pxi_sampler *sampler)
     }
     sampler->view = view;
     free (looks);
+}
+
+/* ---- sockets ---------------------------------------------------------------------------------- */
+
+static bool has_backlog (int fd)
+{
+    int protocol = 0, n_bytes = 0;
+    socklen_t size = sizeof protocol;
+    return getsockopt (fd, SOL_SOCKET, SO_PROTOCOL, &protocol, &size) == 0 &&
+           protocol == IPPROTO_TCP && ioctl (fd, SIOCOUTQ, &n_bytes) == 0 && n_bytes >= BACKLOG_MIN;
+}
+
+/* The transport counts a message when it is queued, which may be seconds before a slow link has carried it. Only the
+ * kernel knows this for all transports, since ZeroMQ hides its sockets. */
+static bool is_sending (void)
+{
+    bool is_found = false;
+    DIR *all = opendir ("/proc/self/fd");
+    for (const struct dirent *at; all && !is_found && (at = readdir (all));)
+        is_found = at->d_name[0] != '.' && has_backlog ((int)strtol (at->d_name, NULL, 10));
+    if (all)
+        closedir (all);
+    return is_found;
 }
 
 /* ---- samples ---------------------------------------------------------------------------------- */
@@ -98,7 +128,9 @@ static void add_job (pxi_agent *agent, const pxi_agent_job *job, pxi_sample *to)
     /* Threads update their counts only now and then, and spawned subtasks are counted when they end. */
     const uint64_t counted = pxi_above (here.known, here.done);
     const bool is_root_alone = !counted && !waiting && running == 1 && job->active;
-    to->open += is_root_alone ? 0 : pxi_max (counted, running + waiting);
+    /* A peer that only submits runs no subtasks, only the root. */
+    const uint64_t subtasks = pxi_above (running, agent->config.busy_file ? job->active : 0);
+    to->open += is_root_alone ? 0 : pxi_max (counted, subtasks + waiting);
     to->known += here.known;
     to->running += running;
     to->waiting += waiting;
@@ -133,10 +165,15 @@ static void record_sample (pxi_agent *agent, pxi_sampler *sampler)
     }
     now.slots = sampler->has_jobs ? sampler->slots : sampler->loop_slots;
     /* A peer that has never submitted a job, such as the one with the slots of peer-run, would count bytes twice. */
-    if (!(sampler->has_jobs || now.slots) || memcmp (&now, &sampler->last, sizeof now) == 0)
+    const bool has_turned = sampler->is_sending != sampler->was_sending;
+    if (!(sampler->has_jobs || now.slots) ||
+        (!has_turned && memcmp (&now, &sampler->last, sizeof now) == 0))
         return;
     now.at_ns = pxi_clock_ns ();
     pxi_sample_write (sampler->fd, agent->id, &now);
+    if (has_turned)
+        dprintf (sampler->fd, "sending %" PRIu64 " %d\n", agent->id, sampler->is_sending);
+    sampler->was_sending = sampler->is_sending;
     sampler->last = now;
 }
 
@@ -145,8 +182,10 @@ static void ring (pxi_agent *agent, void *owner)
     pxi_sampler *sampler = owner;
     const uint64_t period_ns =
         pxi_max (PERIOD_MIN_NS, (pxi_clock_ns () - agent->started_ns) / PERIOD_PART);
-    if (sampler->n_samples++ % PEERS_EVERY == 0)
+    if (sampler->n_samples++ % PEERS_EVERY == 0) {
         record_peers (agent, sampler);
+        sampler->is_sending = sampler->has_jobs && is_sending ();
+    }
     record_sample (agent, sampler);
     pxi_agent_alarm_after (agent, &sampler->alarm, ring, sampler, period_ns);
 }
@@ -171,8 +210,12 @@ void pxi_sampler_end_root (pxi_agent *agent, pxi_root *root)
     pthread_mutex_lock (&root->lock);
     dprintf (sampler->fd, "job %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", root->progress.work_ns,
              root->progress.scheduling_ns, root->progress.duplicate_ns);
-    for (size_t i = 0; i < root->chain.n_shares; i++)
-        dprintf (sampler->fd, "worked %s\n", root->chain.shares[i].peer_name);
+    for (size_t i = 0; i < root->chain.n_shares; i++) {
+        const px_job_share *share = &root->chain.shares[i];
+        if (share->peer_id != agent->id ||
+            !agent->config.busy_file) /* else only the root has run */
+            dprintf (sampler->fd, "worked %s\n", share->peer_name);
+    }
     for (uint32_t i = 0; i < root->n_bystanders; i++)
         dprintf (sampler->fd, "unused %d %s %s\n", (int)root->bystanders[i].cause,
                  root->bystanders[i].peer_name, root->bystanders[i].why);

@@ -140,10 +140,11 @@ def test_join_and_key_reach_a_program_without_a_cluster_file(site, scratch):
 
 
 def test_hosts_of_ssh_logins_are_measured(site):
-    logins = '--launcher', 'env NAME={}', '-S', '1/a,2/b'
+    logins = '--launcher', 'env NAME={}', '-S', '1/a,2/b,:'
     found = results(site.bench('cluster', *logins, '--time-limit', 60, '--json'))
-    rows = [(row['name'], row['slots'], row['measured']) for row in found['hosts']]
+    rows = [(row['name'], row['slots'], row['measured']) for row in found['hosts'] if row['address']]
     assert rows == [('a-1', 1, True), ('b-2', 2, True)]
+    assert [(row['local'], row['measured']) for row in found['hosts'] if not row['address']] == [(True, True)]
 
 
 def test_every_run_gets_the_same_standard_input(site):
