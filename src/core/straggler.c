@@ -44,6 +44,8 @@ enum {
     CLOSE = 2,            /* the same, if the next run time is to be predicted */
     STUCK_HANDSHAKES = 3, /* least time without progress: a subtask below may just be long */
     OVERDUE_LOOKS = 256,  /* attempts checked each time that a slot here is idle */
+    STALLED_MULTIPLE = 8, /* times its expected time, until the chunk of a launch is sent again */
+    STALLED_FIRST = 4,    /* times detect_ns, for a device that is not measured */
     HURRY_MAX = 16,       /* attempts in flight of a job that is about to end */
 };
 /* Intervals between two checks: WATCH_NS, or half the shortest run time, up to the others. */
@@ -67,6 +69,7 @@ void pxi_straggler_chunk (pxi_job *job, uint64_t n_items, uint64_t run_ns)
 {
     uint64_t cost = pxi_speed_cost (n_items, run_ns);
     job->range->most_cost = pxi_max (cost, job->range->most_cost);
+    job->range->last_cost = cost;
 }
 
 static int by_size (const void *a, const void *b)
@@ -306,7 +309,7 @@ static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi
     if (!only || subtask->spec.once || (!only->peer && !only->device) ||
         (only->peer == target && !only->device))
         return false;
-    /* The chunk of a launch is sent again only if its worker is silent, so that a launch moves its data once. */
+    /* The chunk of a launch is sent again only after a fault, so that a launch moves its data once. */
     if (subtask->range_flags & PXI_RANGE_NEEDS_DEVICE ||
         (subtask->range_flags && target && !silent (subtask)))
         return false;
@@ -484,16 +487,46 @@ void pxi_straggler_fetching (pxi_core *core, const pxi_event *event)
     pxi_straggler_idle (core, job);
 }
 
-/* Only a device can repeat a chunk that needs one. One of this peer does so without any transfer. */
+/* True if a chunk that needs a device is so late that the device has probably stopped, although its peer answers. A
+ * device that is not measured may be compiling, so it gets more time. Its chunk is judged by the last one that has
+ * ended, because the slowest one includes a compiler's time. */
+static bool is_stalled (const pxi_core *core, const pxi_subtask *subtask)
+{
+    const pxi_attempt_state *only = only_of (subtask);
+    if (!(subtask->range_flags & PXI_RANGE_NEEDS_DEVICE) || !only || !only->peer ||
+        pxi_branch_full (subtask->branch))
+        return false;
+    const pxi_speed last = {.item_cost = subtask->job->range->last_cost};
+    uint64_t ran_ns = age_ns (core, only);
+    uint64_t expect_ns =
+        subtask->expect_ns ? subtask->expect_ns : pxi_speed_ns (&last, subtask->spec.n_items);
+    return ran_ns / STALLED_MULTIPLE > expect_ns &&
+           ran_ns > (subtask->expect_ns ? 1 : STALLED_FIRST) * core->config.detect_ns;
+}
+
+pxi_subtask *pxi_straggler_stalled (const pxi_core *core, const pxi_job *job, const pxi_peer *peer,
+                                    uint64_t key)
+{
+    return PXI_LIST_FIND (pxi_subtask, subtask, in_job, &job->away.subtasks,
+                          core->config.speculation && is_stalled (core, subtask) &&
+                              first_of (subtask)->peer != peer &&
+                              pxi_device_key (job->module, subtask->spec.task) == key);
+}
+
+/* Only a device can repeat a chunk that needs one. One of this peer does so without a transfer, and so comes first. */
 static void redo_on_device (pxi_core *core, pxi_job *job)
 {
     PXI_LIST_EACH_OF (pxi_subtask, subtask, in_job, &job->away.subtasks) {
         const pxi_attempt_state *only = only_of (subtask);
-        if (subtask->range_flags & PXI_RANGE_NEEDS_DEVICE && only && only->peer &&
+        if (core->devices && subtask->range_flags & PXI_RANGE_NEEDS_DEVICE && only && only->peer &&
             (silent (subtask) || age_ns (core, only) > chunk_late_ns (subtask))) {
             pxi_device_repeat (core, subtask);
-            return;
+            break;
         }
+    }
+    PXI_LIST_EACH_OF (const pxi_subtask, subtask, in_job, &job->away.subtasks) {
+        if (is_stalled (core, subtask))
+            pxi_ask_repeat (core, subtask, first_of (subtask)->peer);
     }
 }
 
@@ -508,7 +541,7 @@ void pxi_straggler_timer (pxi_core *core, void *owner)
     pxi_subtask *late = idle_here ? pxi_straggler_pick (core, job, NULL) : NULL;
     if (late)
         redo_here (core, late);
-    if (core->config.speculation && core->devices && job->range->id)
+    if (core->config.speculation && job->range->id)
         redo_on_device (core, job);
     if (!pxi_list_is_empty (&job->away.subtasks))
         watch (core, job, pause_ns (job, hurried));

@@ -86,6 +86,8 @@ void pxi_sim_device_run (pxi_sim_peer *peer, const pxi_action *action, const pxi
     uint64_t compute_ns = node->n_items * config->item_ps / 1000;
     if (config->disturbed_ppm && pxi_prng_chance (&peer->world->prng, config->disturbed_ppm))
         compute_ns += pxi_prng_below (&peer->world->prng, 3 * compute_ns + 1);
+    if (config->hangs_ns && now_ns >= config->hangs_ns)
+        *free_ns = pxi_max (*free_ns, config->hangs_ns + 60 * PXI_SECOND);
     bool calm = peer->world->calm;
     *chunk = (struct pxi_sim_chunk){
         .peer = peer,

@@ -272,7 +272,7 @@ Test (devices, faults_break_nothing)
 /* ---- launches that need a device -------------------------------------------------------------- */
 
 struct launch_trace {
-    uint32_t n_failed, n_sent, n_repeated;
+    uint32_t n_failed, n_sent, n_repeated, n_sent_again;
     uint64_t took_ns;
 };
 
@@ -281,6 +281,7 @@ static void look_at_launch (void *context, uint64_t now_ns, const char *who, con
     struct launch_trace *seen = context;
     seen->n_failed += strstr (line, "its launch fails") != NULL;
     seen->n_sent += strncmp (line, "device ", 7) == 0 && strstr (line, " sent");
+    seen->n_sent_again += strstr (line, " sent again") != NULL;
     seen->n_repeated += strstr (line, "redone here") != NULL;
 }
 
@@ -320,7 +321,8 @@ Test (launches, share_the_devices_and_leave_the_slots_alone)
         launch_init (&rig, where, where);
         struct launch_trace seen = launch (&rig);
         double ideal_s = 4.0 / __builtin_popcount (where), took_s = (double)seen.took_ns * 1e-9;
-        cr_expect (!seen.n_failed && took_s >= ideal_s && took_s < 1.2 * ideal_s,
+        cr_expect (!seen.n_failed && !seen.n_sent_again && took_s >= ideal_s &&
+                       took_s < 1.2 * ideal_s,
                    "devices %x: %.3f s", where, took_s);
     }
 }
@@ -374,7 +376,7 @@ Test (launches, find_the_second_device_of_a_peer_whose_first_refuses)
     }
 }
 
-/* The chunk of a device that compiles for a minute is repeated on the master's own device, and on no remote one. */
+/* The chunk of a device that compiles is repeated on the master's own device, and not soon on a remote one. */
 Test (launches, repeat_a_late_chunk_only_without_a_transfer)
 {
     struct rig rig;
@@ -385,5 +387,32 @@ Test (launches, repeat_a_late_chunk_only_without_a_transfer)
     launch_init (&rig, 1, 2 | 4);
     rig.peers[1].devices[0].compile_ns = 6 * PXI_SECOND;
     seen = launch (&rig);
-    cr_assert (!seen.n_repeated && !seen.n_failed && seen.took_ns > 6 * PXI_SECOND);
+    cr_assert (!seen.n_repeated && !seen.n_sent_again && !seen.n_failed &&
+               seen.took_ns > 6 * PXI_SECOND);
+}
+
+/* The peer of the device still answers, so only the age of its chunks shows the fault. */
+Test (launches, send_the_chunks_of_a_stopped_device_to_another)
+{
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct rig rig;
+        launch_init (&rig, seed, 2 | 4);
+        if (seed % 2)
+            rig.peers[1].devices[0].hangs_ns = rig.job.at_ns + seed * 100 * PXI_MS;
+        else
+            rig.peers[1].devices[0].compile_ns = 60 * PXI_SECOND;
+        struct launch_trace seen = launch (&rig);
+        cr_expect (!seen.n_failed && seen.n_sent_again >= 1 && seen.n_sent_again <= 2 &&
+                       seen.took_ns < 15 * PXI_SECOND,
+                   "%u chunks sent again, %.3f s", seen.n_sent_again, (double)seen.took_ns * 1e-9);
+    }
+}
+
+Test (launches, wait_for_a_stopped_device_if_there_is_no_other)
+{
+    struct rig rig;
+    launch_init (&rig, 1, 2);
+    rig.peers[1].devices[0].compile_ns = 20 * PXI_SECOND;
+    struct launch_trace seen = launch (&rig);
+    cr_assert (!seen.n_failed && !seen.n_sent_again && seen.took_ns > 20 * PXI_SECOND);
 }

@@ -14,6 +14,7 @@
 #include "core/pick.h"
 #include "core/place.h"
 #include "core/state.h"
+#include "core/straggler.h"
 
 enum {
     ASKED_MAX = 16, /* questions for devices in flight for one job: enough for a large cluster */
@@ -46,7 +47,7 @@ static void refuse_until (pxi_core *core, pxi_peer *peer, uint64_t key, uint64_t
     pxi_device_wake_at (core, until_ns);
 }
 
-static bool may_ask (const pxi_core *core, const pxi_job *job, const pxi_peer *peer, uint64_t key)
+static bool may_offer (const pxi_core *core, const pxi_job *job, const pxi_peer *peer, uint64_t key)
 {
     const pxi_device_peer *known = peer->devices;
     bool may_have = peer->record.flags & PXI_PEER_DEVICES || job->range->lacks_device ||
@@ -54,28 +55,35 @@ static bool may_ask (const pxi_core *core, const pxi_job *job, const pxi_peer *p
     if (!may_have || peer->unresponsive || peer->leaving || job->range->flags & PXI_RANGE_LOCAL ||
         !pxi_pick_fits (core, peer, job) || !pxi_launch_may_try (job, peer, 0))
         return false;
-    bool wasted = known && known->wasted_moves == job->range->moves &&
-                  pxi_same_job (known->wasted_job, job->id);
     bool full = known && known->room && known->n_chunks >= known->room;
-    return !known || (!known->n_questions && !wasted && !full &&
+    return !known || (!known->n_questions && !full &&
                       !pxi_refusals_hold (&known->refused, key, core->now_ns));
 }
 
-static void ask (pxi_core *core, pxi_job *job, pxi_peer *peer, uint64_t key)
+static bool may_ask (const pxi_core *core, const pxi_job *job, const pxi_peer *peer, uint64_t key)
+{
+    const pxi_device_peer *known = peer->devices;
+    bool wasted = known && known->wasted_moves == job->range->moves &&
+                  pxi_same_job (known->wasted_job, job->id);
+    return !wasted && may_offer (core, job, peer, key);
+}
+
+static void ask (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t task, uint64_t n_items,
+                 uint8_t flags)
 {
     pxi_device_peer *known = known_of (core, peer);
     pxi_probe *probe = known ? pxi_place_question (core, job, peer) : NULL;
     if (!probe)
         return;
-    probe->device_key = key;
+    probe->device_key = pxi_device_key (job->module, task);
     known->n_questions++;
     job->range->n_asked++;
     SEND (core, peer, PXI_PROBE, .probe = probe->id, .job = job->id, .module = job->module,
           .n_slots = PXI_DEVICE_CHUNKS, .for_device = true,
-          .needs_device = job->range->flags & PXI_RANGE_NEEDS_DEVICE, .task = job->range->task,
-          .n_items = job->range->n_items, .need = pxi_fit_need (job));
-    SAY (core, "range of t%u -> probe p%llu for a device to %s", job->range->task,
-         SAY_ID (probe->id), pxi_core_name (peer));
+          .needs_device = flags & PXI_RANGE_NEEDS_DEVICE, .task = task, .n_items = n_items,
+          .need = pxi_fit_need (job));
+    SAY (core, "range of t%u -> probe p%llu for a device to %s", task, SAY_ID (probe->id),
+         pxi_core_name (peer));
 }
 
 void pxi_ask_others (pxi_core *core, pxi_job *job)
@@ -90,7 +98,18 @@ void pxi_ask_others (pxi_core *core, pxi_job *job)
     for (uint32_t i = 0; i < core->n_view && job->range->n_asked < ASKED_MAX; i++) {
         pxi_peer *peer = core->view[(from + i) % core->n_view];
         if (pxi_branch_room (core) && may_ask (core, job, peer, key))
-            ask (core, job, peer, key);
+            ask (core, job, peer, job->range->task, job->range->n_items, job->range->flags);
+    }
+}
+
+void pxi_ask_repeat (pxi_core *core, const pxi_subtask *subtask, const pxi_peer *except)
+{
+    pxi_job *job = subtask->job;
+    uint64_t key = pxi_device_key (job->module, subtask->spec.task);
+    for (uint32_t i = 0; i < core->n_view && job->range->n_asked < ASKED_MAX; i++) {
+        pxi_peer *peer = core->view[i];
+        if (peer != except && pxi_branch_room (core) && may_offer (core, job, peer, key))
+            ask (core, job, peer, subtask->spec.task, subtask->spec.n_items, subtask->range_flags);
     }
 }
 
@@ -117,6 +136,39 @@ static void tell_wrong (pxi_core *core, const pxi_peer *peer, uint32_t device, u
           .module = module, .task = task);
     SAY (core, "t%u on device %u of %s computes what C does not -> told, not sent there again",
          task, device, pxi_core_name (peer));
+}
+
+/* Begin an attempt of a chunk on a device of the peer. NULL = there is no room for it. */
+static pxi_attempt_state *attempt_at (pxi_core *core, pxi_subtask *subtask, pxi_peer *peer,
+                                      uint32_t device, bool is_repeat, pxi_attempt *spec)
+{
+    pxi_attempt_state *attempt = pxi_branch_attempt (core, subtask, peer, is_repeat);
+    if (!attempt)
+        return NULL;
+    attempt->device = device;
+    pxi_ask_count (peer, 1);
+    subtask->state = SUBTASK_AWAY;
+    *spec = subtask->spec;
+    spec->device = device;
+    SAY (core, "device %u of %s free -> s%llu.%u sent%s", device, pxi_core_name (peer),
+         SAY_ID (subtask->id), attempt->number, is_repeat ? " again" : "");
+    return attempt;
+}
+
+/* Use an offer for a chunk that is stalled at another peer. False = there is none. */
+static bool repeat_stalled (pxi_core *core, pxi_job *job, pxi_peer *from, uint64_t key,
+                            const pxi_message *offer)
+{
+    pxi_subtask *subtask = job && !from->leaving && !from->unresponsive
+                               ? pxi_straggler_stalled (core, job, from, key)
+                               : NULL;
+    pxi_attempt *spec = subtask ? pxi_core_scratch (core, sizeof *spec) : NULL;
+    if (!spec || !attempt_at (core, subtask, from, offer->device, true, spec))
+        return false;
+    pxi_launch_tried (core, job, from, 0);
+    SEND (core, from, PXI_DISPATCH, .lease = offer->lease, .attempts = spec, .n_attempts = 1,
+          .need = pxi_fit_need (job));
+    return true;
 }
 
 static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_message *offer)
@@ -185,7 +237,8 @@ void pxi_ask_answered (pxi_core *core, pxi_peer *from, pxi_probe *probe, const p
     core->seek_pending = true;
     note_answer (core, job, from, key, message);
     if (message && message->kind == PXI_OFFER && message->device) {
-        use_lease (core, job, from, message);
+        if (!repeat_stalled (core, job, from, key, message))
+            use_lease (core, job, from, message);
         return;
     }
     uint64_t pause_ns = message ? message->duration_ns : LOST_NS;
@@ -220,19 +273,12 @@ static bool send_there (pxi_core *core, pxi_subtask *subtask, const pxi_take *ta
     bool fits =
         pxi_place_still_there (take) && subtask->spec.n_items && !pxi_branch_full (subtask->branch);
     pxi_attempt_state *attempt =
-        fits ? pxi_branch_attempt (core, subtask, take->peer, false) : NULL;
+        fits ? attempt_at (core, subtask, take->peer, take->device, false, spec) : NULL;
     if (!attempt) {
         pxi_branch_give_back (core, subtask);
         return false;
     }
-    attempt->device = take->device;
-    pxi_ask_count (take->peer, 1);
     attempt->late = core->now_ns >= take->until_ns;
-    subtask->state = SUBTASK_AWAY;
-    *spec = subtask->spec;
-    spec->device = take->device;
-    SAY (core, "device %u of %s free -> s%llu.%u sent", take->device, pxi_core_name (take->peer),
-         SAY_ID (subtask->id), attempt->number);
     return true;
 }
 

@@ -58,6 +58,7 @@ typedef struct pxi_job_range {
     uint32_t n_asked;                 /* probes for devices of other peers in flight */
     uint64_t moves;                   /* chunks that have ended */
     uint64_t most_cost;               /* of an index, by the slowest taker so far */
+    uint64_t last_cost;               /* of an index, in the last chunk that has ended */
     /* Launches (core/devices/launches.c). */
     uint8_t flags;
     bool lacks_device;   /* it needs one, and no candidate is left */
@@ -103,6 +104,8 @@ void pxi_device_wake_at (pxi_core *core, uint64_t at_ns);
 void pxi_ask_forget_peer (pxi_core *core, pxi_peer *peer);
 /* Send probes to peers that may have a free device for the range of the job. */
 void pxi_ask_others (pxi_core *core, pxi_job *job);
+/* Ask the peers other than `except` for a device that repeats a stalled chunk. */
+void pxi_ask_repeat (pxi_core *core, const pxi_subtask *subtask, const pxi_peer *except);
 /* Add `change` (1 or -1) to the number of our chunks at the peer. */
 void pxi_ask_count (pxi_peer *peer, int32_t change);
 /* The peer handed back a chunk undone: do not ask it for this task for a while. */
