@@ -146,12 +146,14 @@ typedef struct px_kernel_arg {
     PX_KERNEL_BUFFER (PX_KERNEL_OUT, data, NULL, data, count, stride, 0, 0)
 #define PX_ROWS_INOUT(data, count, stride, halo)                                                   \
     PX_KERNEL_BUFFER (PX_KERNEL_INOUT, data, NULL, data, count, stride, halo, 0)
-/* Buffers that the kernel indexes by get_group_id (), such as the partial sums of a reduction. */
-#define PX_GROUPS_IN(data, count, stride)                                                          \
-    PX_KERNEL_BUFFER (PX_KERNEL_IN, data, data, NULL, count, stride, 0, 1)
+/* Buffers that the kernel indexes by get_group_id (), such as the partial sums of a reduction. The halo counts rows of
+ * work groups. */
+#define PX_GROUPS_IN(data, count, stride, halo)                                                    \
+    PX_KERNEL_BUFFER (PX_KERNEL_IN, data, data, NULL, count, stride, halo, 1)
 #define PX_GROUPS_OUT(data, count, stride)                                                         \
     PX_KERNEL_BUFFER (PX_KERNEL_OUT, data, NULL, data, count, stride, 0, 1)
-/* A buffer that any work item may read. Each host gets it once, and keeps it on the device. */
+/* A buffer that any work item may read. Each host gets it once. Declare the parameter `const` or `constant`: the buffer
+ * then stays on the device, and need not be checked for writes. */
 #define PX_WHOLE_IN(data, count) PX_KERNEL_BUFFER (PX_KERNEL_IN, data, data, NULL, count, 0, 0, 0)
 /* A buffer that any work item may write, also with atomics. The launch is then not split, and runs on one device. */
 #define PX_WHOLE_INOUT(data, count)                                                                \
@@ -171,10 +173,11 @@ typedef struct px_kernel_arg {
  *  has the arguments in the order of the kernel's parameters. An input may share memory with an output: the kernel then
  *  reads the values from before the launch. If the call fails, the outputs are undefined.
  *  Ownership: The caller keeps the memory of the arguments, which the library uses until the call returns.
- *  Errors:    PX_EINVAL if the range or an argument is not valid or does not match the kernel, or if the kernel was
- *             found to use more of a buffer than its argument declares. PX_ETOOBIG if the data of one row of work
- *             groups, or of the whole inputs, exceeds the message size limit. PX_ENOBODY if the kernel has no version
- *             in C, and no device can run it. Also the errors of px_branch_join (). The task's failure has the reason.
+ *  Errors:    PX_EINVAL if the range or an argument is not valid or does not match the kernel, if no argument is an
+ *             output, or if the kernel was found to write an input or to use more of a buffer than its argument
+ *             declares. PX_ETOOBIG if the data of one row of work groups, or of the whole inputs, exceeds the message
+ *             size limit. PX_ENOBODY if the kernel has no version in C, and no device can run it. Also the errors of
+ *             px_branch_join (). The task's failure has the reason.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.5 */
 PX_API px_err px_kernel_launch (px_task *task, const char *point, const px_range_def *kernel,

@@ -170,6 +170,11 @@ static void print_counts (pxi_printer *to, const pxi_compared *compared)
     const px_job_verified one = pxi_compared_read (compared), *of = &one;
     uint32_t n_chosen = compared->counts.n_chosen;
     uint64_t n = of->alike + of->impure + of->failed + of->exempt, ended = n + of->alone + of->late;
+    if (!n_chosen && compared->has_kernels) {
+        pxi_print (to, "no subtask was repeated at another peer; for the chunks of a kernel "
+                       "launch, the devices check the declared arguments instead");
+        return;
+    }
     if (!n_chosen) {
         pxi_print (to, "nothing was compared: no subtask of the sample ran at another peer");
         return;

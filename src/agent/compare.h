@@ -10,7 +10,8 @@
 enum { PXI_DIFFERENCES_MAX = 64 };
 
 typedef struct pxi_compared {
-    double wanted; /* px_job_options.verify */
+    double wanted;    /* px_job_options.verify */
+    bool has_kernels; /* the program has a PX_KERNEL () */
     pxi_verified counts;
     px_difference *differences; /* room for PXI_DIFFERENCES_MAX; NULL = none */
     size_t n;

@@ -21,6 +21,7 @@
 #include "base/sized.h"
 #include "core/need.h"
 #include "exec/port.h"
+#include "module/range.h"
 #include "module/values.h"
 
 #define OUTPUT_SIZE_MAX (UINT64_C (64) << 20) /* by default */
@@ -91,6 +92,15 @@ static px_err add_schedule (pxi_root *root, const px_job_options *options)
     return err != PX_OK ? err : pxi_spec_set_schedule (&root->spec, &schedule, options->why);
 }
 
+static bool has_kernels (const pxi_module *module)
+{
+    for (uint32_t i = 0; module && module->range_of && i < module->n_tasks; i++) {
+        if (module->range_of[i] && pxi_range_def_is_kernel (module->range_of[i]))
+            return true;
+    }
+    return false;
+}
+
 static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input, size_t input_size,
                          px_job_options *options)
 {
@@ -101,6 +111,7 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
     root->part_of = options->part_of ? options->part_of->root->id.number : 0;
     root->timeout_ns = options->timeout_ns;
     root->compared.wanted = options->verify;
+    root->compared.has_kernels = options->verify > 0 && has_kernels (root->module);
     root->n_wanted = options->want;
     root->n_copies = options->copies;
     root->start_ns = options->start_ns;

@@ -20,7 +20,19 @@ static void print_rest (pxi_printer *to, const char *rest, uint32_t indent)
     }
 }
 
-static void print_failure (pxi_printer *to, const px_failure *failure)
+/* Return whether a launch that found no device has quoted this failure before, and so has shown its build log. */
+static bool is_quoted (const px_outcome *outcome, const px_failure *failure)
+{
+    size_t size = strcspn (failure->message, "\n");
+    for (const px_failure *other = outcome->failures; size && other < failure; other++) {
+        if (other->code == PX_ENOBODY &&
+            memmem (other->message, strlen (other->message), failure->message, size))
+            return true;
+    }
+    return false;
+}
+
+static void print_failure (pxi_printer *to, const px_outcome *outcome, const px_failure *failure)
 {
     uint32_t indent = failure->level < INDENT_LEVELS_MAX ? failure->level : INDENT_LEVELS_MAX;
     pxi_print (to, "%*s%s", (int)(2 * indent), "", failure->task);
@@ -37,7 +49,8 @@ static void print_failure (pxi_printer *to, const px_failure *failure)
     if (failure->code != PX_EFAILED)
         pxi_print (to, " (%s)", px_err_name (failure->code));
     pxi_print (to, "\n");
-    print_rest (to, message + first_size, indent);
+    if (message[first_size] && !is_quoted (outcome, failure))
+        print_rest (to, message + first_size, indent);
 }
 
 size_t px_outcome_print (const px_outcome *outcome, char *text, size_t text_size)
@@ -48,7 +61,7 @@ size_t px_outcome_print (const px_outcome *outcome, char *text, size_t text_size
     if (outcome->code == PX_OK && !outcome->n_failures)
         pxi_print (&to, "no error\n");
     for (size_t i = 0; i < outcome->n_failures; i++)
-        print_failure (&to, &outcome->failures[i]);
+        print_failure (&to, outcome, &outcome->failures[i]);
     if (outcome->n_failures_dropped)
         pxi_print (&to, "and %zu more failures\n", outcome->n_failures_dropped);
     return to.needed;

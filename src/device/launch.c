@@ -44,7 +44,12 @@ static px_err check_range (const pxi_launch *launch, char *why)
             return pxi_fail (PX_EINVAL, why,
                              "the global size or offset in dimension %u is negative or too large",
                              i);
-        if (!local || local > PXI_LAUNCH_SIZE_MAX || global % local)
+        if (!local)
+            return pxi_fail (PX_EINVAL, why,
+                             "the work-group size is 0 in dimension %u only: give a size for each "
+                             "dimension, or 0 for all to have them chosen",
+                             i);
+        if (local > PXI_LAUNCH_SIZE_MAX || global % local)
             return pxi_fail (PX_EINVAL, why,
                              "the work-group size %" PRIu64 " does not divide the global size "
                              "%" PRIu64 " in dimension %u: round the global size up with "

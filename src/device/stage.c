@@ -1,8 +1,11 @@
 /* A buffer has the chunk's window, and on both sides a guard, which is filled with a pattern. A write outside the own
  * part is noticed because it changes a guard or the halo. A read outside the window is noticed by running the same rows
- * with other patterns: a correct kernel computes the same each time. That costs four more runs, so it is done for one
- * row of work groups in the first chunk of each shape of launch, and in every 64th chunk after it. Kernels treat the
- * edges of a range specially, so its first and last rows count as shapes of their own.
+ * with other patterns: a correct kernel computes the same each time. That costs six more runs, so it is done for one
+ * row of work groups in the first chunk of each shape of launch, in every 64th chunk after it, and when a scalar has
+ * changed. Kernels treat the edges of a range specially, so its first and last rows count as shapes of their own. The
+ * window always has its real values: with others, a correct kernel could index out of bounds, or never end.
+ *
+ * An input that the kernel is able to write is compared with its original after each chunk.
  *
  * An output is not sent to the device, but the kernel may leave elements unwritten. So it starts filled with a mark,
  * and the master skips the elements that still have it. For floating-point numbers, the mark is a NaN that no
@@ -26,12 +29,18 @@ enum {
     GUARD_STRIDES = 16,
     BLOCK = 1 << 20, /* bytes of a guard that are copied at once */
     MARKS = 4,
-    VERIFIED_PARTS = 64, /* of a chunk, which are checked one by one with two patterns */
+    VERIFIED_PARTS = 64, /* of a chunk, which are checked one by one */
+    PART_PATTERNS = 3,   /* with which such a part is checked */
+    VARIED_UNITS = 251,  /* after which the pattern VARIED repeats: a prime, so rows differ */
+    BUDGET_PART = 32,    /* of the time may go into the checks that one scalar causes, */
 };
+#define BUDGET_NS UINT64_C (100000000) /* and so much more */
 
 /* As floats and as doubles: a NaN, a large positive number, a large negative one, and zero. A minimum or a maximum
- * ignores some of them, but not all. */
-static const uint32_t patterns[] = {0x7ff9c35a, 0x4e6e6b28, 0xce6e6b28, 0};
+ * ignores some of them, but not all. In a buffer that is read, two words stand for small numbers of its own type: ONES
+ * for kernels that count or compare, and VARIED for those in which equal neighbours cancel. */
+enum { ONES = 0x01010101, VARIED = 0x02030507 };
+static const uint32_t patterns[] = {0x7ff9c35a, 0x4e6e6b28, ONES, 0xce6e6b28, 0, VARIED};
 enum { N_PATTERNS = sizeof patterns / sizeof *patterns };
 /* Outputs get other patterns than inputs, so that a copy of an input's guard counts as written. */
 #define OUTPUT_BITS UINT32_C (0x00035aa5)
@@ -76,14 +85,51 @@ static uint64_t guard_of (const stage_pass *pass, const pxi_launch_arg *arg)
 
 /* ---- one run --------------------------------------------------------------------------------- */
 
-/* Write what a piece of a buffer has if the buffer is filled with a word. */
-static void fill (char *to, pxi_span piece, uint32_t word)
+/* Write one period of the pattern ONES or VARIED, and return its size. A struct counts as integers. */
+static size_t put_numbers (char *to, const pxi_launch_arg *arg, uint32_t word)
 {
-    uint8_t bytes[sizeof word];
-    uint64_t filled = 0;
-    memcpy (bytes, &word, sizeof word);
-    for (; filled < sizeof word && filled < piece.size; filled++)
-        to[filled] = (char)bytes[(piece.at + filled) % sizeof word];
+    const uint32_t each = arg->element_size, n = word == ONES ? 1 : VARIED_UNITS;
+    const size_t unit = each == 8 ? 8 : each % 4 == 0 ? 4 : each % 2 == 0 ? 2 : 1;
+    for (uint32_t i = 0; i < n; i++) {
+        uint64_t drawn = pxi_mix64 (i + 1);
+        uint8_t value = word == ONES ? 1 : (uint8_t)(drawn >> 8 & (drawn % 4 ? 1 : 0xff));
+        union {
+            uint8_t u8;
+            uint16_t u16;
+            uint32_t u32;
+            uint64_t u64;
+            float f32;
+            double f64;
+        } number;
+        if (arg->number == PX_NUMBER_FLOAT)
+            number.f32 = value;
+        else if (arg->number == PX_NUMBER_DOUBLE)
+            number.f64 = value;
+        else if (unit == 8)
+            number.u64 = value;
+        else if (unit == 4)
+            number.u32 = value;
+        else if (unit == 2)
+            number.u16 = value;
+        else
+            number.u8 = value;
+        memcpy (to + i * unit, &number, unit);
+    }
+    return n * unit;
+}
+
+/* Write what a piece of an argument's buffer has if the buffer is filled with its pattern. */
+static void fill (char *to, const stage_pass *pass, uint32_t index, pxi_span piece)
+{
+    const uint32_t word = pass->fills[index];
+    char bytes[VARIED_UNITS * sizeof (uint64_t)];
+    uint64_t filled = 0, period = sizeof word;
+    if (word == ONES || word == VARIED)
+        period = put_numbers (bytes, &pass->stage->launch->args[index], word);
+    else
+        memcpy (bytes, &word, sizeof word);
+    for (; filled < period && filled < piece.size; filled++)
+        to[filled] = bytes[(piece.at + filled) % period];
     for (; filled < piece.size; filled *= 2)
         memcpy (to + filled, to, pxi_min (filled, piece.size - filled));
 }
@@ -92,6 +138,8 @@ static void fill (char *to, pxi_span piece, uint32_t word)
 static const char *input_of (const pxi_stage *stage, uint32_t index, pxi_span piece)
 {
     uint64_t total = stage->launch->args[index].size;
+    if (stage->launch->args[index].kind == PXI_LAUNCH_WHOLE)
+        return (const char *)stage->wholes[index] + piece.at;
     return (const char *)stage->input + stage->layout->in_at[index] +
            (piece.at + total - stage->layout->window[index].at) % total;
 }
@@ -115,7 +163,7 @@ static px_err for_pieces (stage_pass *pass, uint32_t index, const pxi_span *span
 
 static px_err write_fill (stage_pass *pass, uint32_t index, pxi_span piece)
 {
-    fill (pass->block, piece, pass->fills[index]);
+    fill (pass->block, pass, index, piece);
     return pass->stage->ops->write (pass->stage->context, index, piece, pass->block);
 }
 
@@ -134,24 +182,26 @@ static px_err expect (stage_pass *pass, uint32_t index, pxi_span piece, const ch
     PX_TRY (stage->ops->read (stage->context, index, piece, pass->block));
     if (memcmp (pass->block, expected, piece.size) == 0)
         return PX_OK;
-    if (arg->kind == PXI_LAUNCH_IN)
+    if (!pxi_launch_is_written (arg))
         return pxi_fail (PX_EINVAL, pass->why,
                          "argument %u is declared as an input, but the kernel writes it: pass it "
-                         "with PX_ROWS_INOUT ()",
+                         "with PX_ROWS_INOUT (), PX_GROUPS_OUT () or PX_WHOLE_INOUT (), or correct "
+                         "a count that is too small",
                          index + 1);
     while (pass->block[at] == expected[at])
         at++;
     return pxi_fail (PX_EINVAL, pass->why,
                      "rows %" PRIu64 " to %" PRIu64 " write element %" PRIu64 " of argument %u, "
                      "outside their part (%" PRIu64 " elements from %" PRIu64 " on): correct the "
-                     "stride or the split dimension, or pass the buffer with PX_WHOLE_INOUT ()",
+                     "stride or the split dimension, or pass the buffer with PX_GROUPS_OUT () if "
+                     "get_group_id () indexes it, and otherwise with PX_WHOLE_INOUT ()",
                      offset + pass->begin, offset + pass->end - 1, (piece.at + at) / each,
                      index + 1, own.size / each, own.at / each);
 }
 
 static px_err expect_fill (stage_pass *pass, uint32_t index, pxi_span piece)
 {
-    fill (pass->block + BLOCK, piece, pass->fills[index]);
+    fill (pass->block + BLOCK, pass, index, piece);
     return expect (pass, index, piece, pass->block + BLOCK);
 }
 
@@ -187,19 +237,36 @@ static px_err download (stage_pass *pass, uint32_t index, char *result)
                : PX_OK;
 }
 
+/* The bytes of a whole input are not compared after the runs of a check, of which there are many. */
+static px_err expect_unwritten (stage_pass *pass, uint32_t index)
+{
+    const pxi_launch_arg *arg = &pass->stage->launch->args[index];
+    const pxi_span *window = &pass->layout.window[index];
+    pxi_span guards[2];
+    bool may_write =
+        pass->guard == NARROW ? !(pass->stage->read_only >> index & 1) : arg->kind == PXI_LAUNCH_IN;
+    if (!may_write)
+        return PX_OK;
+    pxi_span_flanks (*window, guard_of (pass, arg), arg->size, guards);
+    PX_TRY (for_pieces (pass, index, window, 1, expect_input));
+    return for_pieces (pass, index, guards, 2, expect_fill);
+}
+
 static px_err run_once (stage_pass *pass, char *result)
 {
     const pxi_stage *stage = pass->stage;
     const pxi_launch *launch = stage->launch;
     uint64_t filled = 0;
     for (uint32_t i = 0; i < launch->n_args; i++) {
-        if (pxi_launch_is_sliced (&launch->args[i]))
+        bool is_copied = launch->args[i].kind == PXI_LAUNCH_WHOLE && pass->guard == NARROW &&
+                         !(stage->read_only >> i & 1);
+        if (is_copied || pxi_launch_is_sliced (&launch->args[i]))
             PX_TRY (upload (pass, i));
     }
     PX_TRY (stage->ops->run (stage->context, pass->begin, pass->end, pass->is_sample));
     for (uint32_t i = 0; i < launch->n_args; i++) {
-        if (launch->args[i].kind == PXI_LAUNCH_IN && pass->guard != NARROW)
-            PX_TRY (for_pieces (pass, i, &pass->layout.window[i], 1, expect_input));
+        if (launch->args[i].kind == PXI_LAUNCH_IN || launch->args[i].kind == PXI_LAUNCH_WHOLE)
+            PX_TRY (expect_unwritten (pass, i));
         if (!pxi_launch_is_written (&launch->args[i]))
             continue;
         memset (result + filled, 0, pass->layout.out_at[i] - filled);
@@ -240,14 +307,16 @@ static px_err blame (const stage_pass *pass, uint32_t index)
     if (arg->kind == PXI_LAUNCH_OUT)
         return pxi_fail (PX_EINVAL, pass->why,
                          "argument %u is declared as an output, but the kernel reads it, or "
-                         "writes only a part of an element: pass it with PX_ROWS_INOUT ()",
+                         "writes only a part of an element: pass it with PX_ROWS_INOUT (), or "
+                         "correct a count that is too small",
                          index + 1);
-    return pxi_fail (PX_EINVAL, pass->why,
-                     "rows %" PRIu64 " to %" PRIu64 " read argument %u beyond its halo of %" PRIu64
-                     ": declare a larger halo, correct the stride or the split dimension, or pass "
-                     "the whole buffer",
-                     offset + pass->begin, offset + pass->end - 1, index + 1,
-                     arg->halo / pxi_max (arg->stride, 1));
+    return pxi_fail (
+        PX_EINVAL, pass->why,
+        "rows %" PRIu64 " to %" PRIu64 " read argument %u beyond its halo of %" PRIu64
+        ": declare a larger halo, correct the count, the stride or the split dimension, or pass "
+        "the whole buffer",
+        offset + pass->begin, offset + pass->end - 1, index + 1,
+        arg->halo / pxi_max (arg->stride, 1));
 }
 
 /* A pattern has changed the results. Find the argument by adding the pattern to one after the other. A kernel whose
@@ -312,7 +381,7 @@ static px_err verify (stage_pass *pass)
     uint64_t local = launch->local[launch->split], n_groups = (launch->end - launch->begin) / local;
     uint64_t step = (n_groups + VERIFIED_PARTS - 1) / VERIFIED_PARTS * local;
     for (uint64_t row = launch->begin; n_groups > 1 && row < launch->end; row += step)
-        PX_TRY (check_rows (pass, row, pxi_min (row + step, launch->end), WIDE, 2));
+        PX_TRY (check_rows (pass, row, pxi_min (row + step, launch->end), WIDE, PART_PATTERNS));
     return check_rows (pass, launch->begin, launch->end, WHOLE, N_PATTERNS);
 }
 
@@ -330,6 +399,58 @@ static uint64_t shape_of (const pxi_stage *stage, uint64_t row)
     return hash;
 }
 
+/* Return a hash of a scalar, or of a whole input as small as one, which often holds parameters. 0 = it is neither. */
+static uint64_t scalar_hash (const pxi_stage *stage, uint64_t shape, uint32_t index)
+{
+    const pxi_launch_arg *arg = &stage->launch->args[index];
+    if ((arg->kind != PXI_LAUNCH_SCALAR && arg->kind != PXI_LAUNCH_WHOLE) || !arg->size ||
+        arg->size > PX_SCALAR_SIZE_MAX)
+        return 0;
+    const char *bytes = input_of (stage, index, (pxi_span){0, arg->size});
+    uint64_t hash = shape;
+    for (uint64_t at = 0; at < arg->size; at++)
+        hash = pxi_mix64 (hash + 1 + (uint8_t)bytes[at]);
+    return hash | 1;
+}
+
+/* The scalars of one shape have different places. */
+static pxi_stage_scalar *scalar_of (const pxi_stage *stage, uint64_t shape, uint32_t index)
+{
+    pxi_stage_history *history = stage->history;
+    return &history
+                ->scalars[(shape + index) % (sizeof history->scalars / sizeof *history->scalars)];
+}
+
+/* Return a bit for each scalar that has changed since the last check, and may cause another. Each has its own budget,
+ * so a step counter does not use up that of a radius. */
+static uint32_t changed_scalars (const pxi_stage *stage, uint64_t shape, uint64_t now_ns)
+{
+    uint32_t changed = 0;
+    for (uint32_t i = 0; i < stage->launch->n_args; i++) {
+        const pxi_stage_scalar *scalar = scalar_of (stage, shape, i);
+        uint64_t hash = scalar_hash (stage, shape, i);
+        if (hash && hash != atomic_load (&scalar->hash) &&
+            atomic_load (&scalar->paid_ns) <= now_ns + BUDGET_PART * BUDGET_NS)
+            changed |= UINT32_C (1) << i;
+    }
+    return changed;
+}
+
+/* Record the scalars of a check that has passed, and charge its time to those that caused it. */
+static void record_scalars (const pxi_stage *stage, uint64_t shape, uint32_t causes,
+                            uint64_t began_ns)
+{
+    uint64_t cost_ns = BUDGET_PART * (stage->ops->now_ns () - began_ns);
+    for (uint32_t i = 0; i < stage->launch->n_args; i++) {
+        pxi_stage_scalar *scalar = scalar_of (stage, shape, i);
+        uint64_t hash = scalar_hash (stage, shape, i), paid_ns = atomic_load (&scalar->paid_ns);
+        if (hash)
+            atomic_store (&scalar->hash, hash);
+        if (causes >> i & 1)
+            atomic_store (&scalar->paid_ns, pxi_max (paid_ns, began_ns) + cost_ns);
+    }
+}
+
 /* Check the chunk's middle row of work groups if it is due. An entry of the history has the hash of a shape, and in its
  * low bits the chunks since the last check. A check that fails is not recorded, so the next launch fails, too. */
 static px_err sample (stage_pass *pass)
@@ -343,8 +464,12 @@ static px_err sample (stage_pass *pass)
     uint64_t before = atomic_load (entry);
     uint64_t n = before / CHECK_EVERY == shape ? before % CHECK_EVERY : 0;
     pass->is_sample = true;
-    if (!n)
+    uint64_t now_ns = pass->stage->ops->now_ns ();
+    uint32_t causes = n ? changed_scalars (pass->stage, shape, now_ns) : 0;
+    if (!n || causes) {
         PX_TRY (check_rows (pass, row, row + local, WIDE, N_PATTERNS));
+        record_scalars (pass->stage, shape, causes, now_ns);
+    }
     atomic_store (entry, shape * CHECK_EVERY + (n + 1) % CHECK_EVERY);
     return PX_OK;
 }
@@ -381,7 +506,6 @@ static px_err compute (stage_pass *pass, char *result)
     pass->begin = pass->stage->launch->begin;
     pass->end = pass->stage->launch->end;
     pass->guard = NARROW;
-    pass->is_sample = false;
     pass->layout = *pass->stage->layout;
     for (uint32_t i = 0; i < MARKS; i++) {
         uint32_t pattern = patterns[0] + i * 0x1357; /* still a NaN */
@@ -401,11 +525,10 @@ px_err pxi_stage_run (const pxi_stage *stage, void *result, char *why)
     stage_pass pass = {.stage = stage, .block = malloc (2 * BLOCK), .why = why};
     if (!pass.block)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
-    px_err err = PX_OK;
-    if (stage->history && is_split (launch))
+    px_err err =
+        compute (&pass, result); /* first: it brings the whole inputs, and finds writes to them */
+    if (err == PX_OK && stage->history && is_split (launch))
         err = stage->verifies ? verify (&pass) : sample (&pass);
-    if (err == PX_OK)
-        err = compute (&pass, result);
     free (pass.block);
     return err;
 }

@@ -16,6 +16,7 @@
 #include <peerexec/peer.h>
 #include <peerexec/typed.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/number.h"
 #include "base/print.h"
@@ -120,21 +121,24 @@ static px_err c_run (void *context, uint64_t begin, uint64_t end, bool is_sample
 static px_err c_stage (px_task *task, const px_range_def *def, const pxi_stage *given,
                        const char *shared, void *result, char *why)
 {
-    static const pxi_stage_ops ops = {c_write, c_read, c_run};
+    static const pxi_stage_ops ops = {c_write, c_read, c_run, pxi_clock_ns};
     pxi_stage stage = *given;
+    const void *wholes[PX_KERNEL_ARGS_MAX] = {0};
     c_chunk c;
     px_err err = PX_OK;
     c_init (&c, task, def, stage.launch);
+    stage.wholes = wholes;
     stage.ops = &ops;
     stage.context = &c;
     why[0] = '\0';
     for (uint32_t i = 0; i < stage.launch->n_args && err == PX_OK; i++) {
         uint32_t kind = stage.launch->args[i].kind;
-        const char *bytes = kind == PXI_LAUNCH_WHOLE ? shared : stage.input;
-        if (kind != PXI_LAUNCH_WHOLE && kind != PXI_LAUNCH_SCALAR)
+        if (kind == PXI_LAUNCH_WHOLE && c.sizes[i])
+            wholes[i] = shared + stage.layout->in_at[i];
+        if (kind == PXI_LAUNCH_SCALAR)
+            c.args[i] = (char *)(uintptr_t)stage.input + stage.layout->in_at[i];
+        else
             err = c_map (&c, i);
-        else if (c.sizes[i])
-            c.args[i] = (char *)(uintptr_t)bytes + stage.layout->in_at[i];
     }
     if (err == PX_OK)
         err = pxi_stage_run (&stage, result, why);
@@ -463,13 +467,20 @@ static px_err take_args (launch_run *run, const px_kernel_arg *args, uint32_t n_
         PX_TRY (take_arg (run, i, &args[i], why));
     if (!pxi_launch_is_valid (&run->launch, why))
         return PX_EINVAL;
+    bool has_output = false;
     for (uint32_t i = 0; i < n_args; i++) {
+        has_output |= pxi_launch_is_written (&run->launch.args[i]);
         uint32_t other = find_overlap (run, i, run->outputs[i]);
         if (other < n_args)
             return pxi_fail (PX_EINVAL, why,
                              "arguments %u and %u are both written, and share memory", i + 1,
                              other + 1);
     }
+    if (!has_output)
+        return pxi_fail (
+            PX_EINVAL, why,
+            "no argument is an output: pass the buffers that it writes with PX_ROWS_OUT (), "
+            "PX_ROWS_INOUT (), PX_GROUPS_OUT () or PX_WHOLE_INOUT ()");
     if (!is_splittable (&run->launch))
         make_whole (run);
     return PX_OK;
@@ -585,6 +596,36 @@ static px_err open_branch (launch_run *run, const char *point, int32_t number)
     return err;
 }
 
+/* Return the length of the whole lines of a build log that fit into a message, after the words that introduce them. */
+static int fitting_length (const char *log)
+{
+    const size_t room = PXI_TEXT_MAX - PX_TASK_NAME_SIZE - 40;
+    const char *end = strlen (log) > room ? memrchr (log, '\n', room) : NULL;
+    return (int)(end ? (size_t)(end - log) : strlen (log));
+}
+
+static px_err fail_without_device (const launch_run *run)
+{
+    const pxi_range *range = &run->range;
+    if (range->refusal[0])
+        px_task_fail_at (run->task, "", 0, "no OpenCL device can run kernel %s: %.*s",
+                         range->def->name, fitting_length (range->refusal), range->refusal);
+    else if (range->n_cut || atomic_load (&run->task->fiber->pool->had_device))
+        px_task_fail_at (
+            run->task, "", 0,
+            "kernel %s has no version in C, and no OpenCL device is available any more: "
+            "the devices that were in use, or their hosts, have failed or left "
+            "(peer-top lists those that remain)",
+            range->def->name);
+    else
+        px_task_fail_at (run->task, "", 0,
+                         "kernel %s has no version in C, and no OpenCL device is available: "
+                         "enable this host's devices with --px-devices all or --devices all, or "
+                         "start peerd on a host with a device (peer-top lists them)",
+                         range->def->name);
+    return PX_ENOBODY;
+}
+
 static px_err run_launch (launch_run *run, const char *point, int32_t number, char *why)
 {
     static const pxi_range_ops ops = {run_here, make_input, most_items, take_result, is_same, name};
@@ -597,18 +638,9 @@ static px_err run_launch (launch_run *run, const char *point, int32_t number, ch
     PX_TRY (copy_changing (run));
     PX_TRY (open_branch (run, point, number));
     px_err err = pxi_branch_run_range (range->branch, range);
-    if (!range->lacks_device)
-        return err;
-    if (range->refusal[0])
-        px_task_fail_at (run->task, "", 0, "no OpenCL device can run kernel %s: %s",
-                         range->def->name, range->refusal);
-    else
-        px_task_fail_at (run->task, "", 0,
-                         "kernel %s has no version in C, and no OpenCL device is available%s: "
-                         "enable this host's devices with --px-devices all or --devices all, or "
-                         "start peerd on a host with a device (peer-top lists them)",
-                         range->def->name, range->n_cut ? " any more" : "");
-    return PX_ENOBODY;
+    if (err == PX_OK && !range->def->run)
+        atomic_store (&run->task->fiber->pool->had_device, true);
+    return range->lacks_device ? fail_without_device (run) : err;
 }
 
 static px_err check_call (const px_range_def *kernel, const px_ndrange *range, char *why)

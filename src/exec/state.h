@@ -463,6 +463,7 @@ struct pxi_pool {
     pxi_open_branch *free_branches; /* reserve for spawned subtasks that leave */
     pxi_list ranges;                /* oldest first */
     pxi_stage_history checked;      /* launches whose C version has run here */
+    _Atomic bool had_device;        /* a launch without a C version has succeeded */
     uint8_t *range_uses;            /* by task: a pxi_rank_use */
     atomic_uint n_running; /* runs that have started and not ended; only with config.effects */
     pxi_item *preparing;   /* subtask that exec/prepare.c holds; NULL = none. Under lock */

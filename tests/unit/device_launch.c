@@ -15,8 +15,18 @@ typedef struct fake {
     const pxi_launch *launch;
     uint64_t reach, shift; /* shift: elements by which it writes too far */
     uint32_t *buffers[2];
-    uint32_t n_runs;
+    uint32_t n_runs, n_samples;
+    uint32_t scalars[2]; /* arguments 3 and 4, if the launch has them */
+    uint32_t (*combine) (uint32_t before, uint32_t after); /* NULL = the sum */
+    uint64_t spoiled; /* an element of the input that it writes; 0 = none */
 } fake;
+
+static uint64_t clock_ns; /* a run takes a millisecond */
+
+static uint64_t fake_now_ns (void)
+{
+    return clock_ns;
+}
 
 static px_err fake_write (void *context, uint32_t arg, pxi_span span, const void *bytes)
 {
@@ -37,10 +47,15 @@ static px_err fake_run (void *context, uint64_t begin, uint64_t end, bool is_sam
     const uint64_t count = arg->size / 4, stride = arg->stride / 4, by = device->reach * stride;
     const uint32_t *in = device->buffers[0];
     for (uint64_t i = arg->first / 4 + begin * stride; i < arg->first / 4 + end * stride; i++) {
+        uint32_t after = in[(i + by) % count], before = in[(i + by * (count - 1)) % count];
         if (i < count && i % 3)
             device->buffers[1][(i + device->shift) % count] =
-                in[(i + by) % count] + in[(i + by * (count - 1)) % count];
+                device->combine ? device->combine (before, after) : before + after;
     }
+    if (device->spoiled)
+        device->buffers[0][device->spoiled]++;
+    clock_ns += 1000000;
+    device->n_samples += is_sample;
     device->n_runs++;
     return PX_OK;
 }
@@ -63,7 +78,7 @@ static pxi_launch launch_of (uint64_t rows, uint64_t count, uint64_t stride, uin
 static px_err run_chunk (fake *device, pxi_stage_history *history, uint64_t begin, uint64_t end,
                          const uint32_t *in, uint32_t *out)
 {
-    static const pxi_stage_ops ops = {fake_write, fake_read, fake_run};
+    static const pxi_stage_ops ops = {fake_write, fake_read, fake_run, fake_now_ns};
     char why[PX_WHY_SIZE];
     pxi_launch_layout layout;
     pxi_launch parsed;
@@ -71,11 +86,20 @@ static px_err run_chunk (fake *device, pxi_stage_history *history, uint64_t begi
     void *input = malloc (layout.input_size), *result = malloc (layout.result_size);
     for (int i = 0; i < 2; i++)
         device->buffers[i] = calloc (1, device->launch->args[i].size);
-    pxi_launch_put_input (device->launch, begin, end, (const void *[]){in, NULL}, input);
+    pxi_launch_put_input (device->launch, begin, end,
+                          (const void *[]){in, NULL, &device->scalars[0], &device->scalars[1]},
+                          input);
     cr_assert_not (pxi_launch_parse (input, layout.input_size - 1, &parsed, &layout, why));
     pxi_launch_lay_out (device->launch, begin, end, &layout);
     cr_assert (pxi_launch_parse (input, layout.input_size, &parsed, &layout, why), "%s", why);
-    const pxi_stage stage = {&parsed, &layout, input, history, 1, begin % 3 == 1, &ops, device};
+    const pxi_stage stage = {.launch = &parsed,
+                             .layout = &layout,
+                             .input = input,
+                             .history = history,
+                             .kernel = 1,
+                             .verifies = begin % 3 == 1,
+                             .ops = &ops,
+                             .context = device};
     px_err err = pxi_stage_run (&stage, result, why);
     if (err == PX_OK)
         pxi_launch_take_output (&parsed, &layout, 1, result, out);
@@ -122,9 +146,64 @@ Test (launch, checks_are_sampled_and_a_failed_one_is_repeated)
     device = (fake){.launch = &launch, .reach = 1};
     for (int i = 0; i < 128; i++)
         cr_assert_eq (run_chunk (&device, &history, 30, 60, in, out), PX_OK);
-    cr_assert_eq (device.n_runs, 2 * 128 + 2 * 4, "two marks for each chunk, and two checks");
+    cr_assert_eq (device.n_runs, 2 * 128 + 2 * 6, "two marks for each chunk, and two checks");
     device.shift = 2;
     cr_assert_eq (run_chunk (&device, NULL, 30, 60, in, out), PX_EINVAL);
+}
+
+Test (launch, a_write_to_an_input_is_found_in_any_chunk)
+{
+    const pxi_launch launch = launch_of (100, 1000, 10, 0, 1);
+    const uint64_t places[] = {285, 295, 450, 615}; /* guard, halo, own rows, guard */
+    uint32_t in[COUNT_MAX] = {0}, out[COUNT_MAX];
+    for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
+        fake device = {.launch = &launch, .spoiled = places[i]};
+        cr_assert_eq (run_chunk (&device, NULL, 30, 60, in, out), PX_EINVAL);
+    }
+}
+
+static uint32_t is_alive (uint32_t before, uint32_t after)
+{
+    return before + after == 1;
+}
+
+/* Two neighbours in the same row, of which this is the second, differ. */
+static uint32_t has_an_edge (uint32_t before, uint32_t after)
+{
+    static uint32_t last;
+    static unsigned n;
+    bool differs = n++ % 2 && before != last;
+    last = before;
+    return differs;
+}
+
+Test (launch, a_missing_halo_is_found_in_empty_data)
+{
+    uint32_t (*const kernels[]) (uint32_t, uint32_t) = {is_alive, has_an_edge};
+    const pxi_launch launch = launch_of (50, 1500, 30, 0, 0);
+    uint32_t in[COUNT_MAX] = {0}, out[COUNT_MAX];
+    for (size_t i = 0; i < 2; i++) {
+        pxi_stage_history history = {0};
+        fake device = {.launch = &launch, .reach = 1, .combine = kernels[i]};
+        cr_assert_eq (run_chunk (&device, &history, 12, 30, in, out), PX_EINVAL);
+    }
+}
+
+Test (launch, a_changed_scalar_is_checked_even_beside_a_step_counter)
+{
+    pxi_launch launch = launch_of (100, 1000, 10, 0, 1);
+    launch.n_args = 4;
+    launch.args[2] = launch.args[3] =
+        (pxi_launch_arg){.kind = PXI_LAUNCH_SCALAR, .element_size = 4, .size = 4};
+    uint32_t in[COUNT_MAX] = {0}, out[COUNT_MAX];
+    pxi_stage_history history = {0};
+    fake device = {.launch = &launch, .reach = 1};
+    for (; device.scalars[0] < 1000; device.scalars[0]++)
+        cr_assert_eq (run_chunk (&device, &history, 30, 60, in, out), PX_OK);
+    cr_assert_lt (device.n_samples, device.n_runs / 8, "the counter is checked within its budget");
+    device.reach = device.scalars[1] = 2;
+    for (int i = 0; i < 2; i++)
+        cr_assert_eq (run_chunk (&device, &history, 30, 60, in, out), PX_EINVAL);
 }
 
 /* The parts of an accepted chunk lie within its input and its buffers, whatever another peer sends. */

@@ -136,8 +136,11 @@ static pxi_bytes *chain_of (const pxi_agent *agent, const pxi_agent_device *devi
                           .file = file,
                           .message = message};
     place_of (text, file, sizeof file, &failure.line);
-    snprintf (message, sizeof message, PXI_RANGE_NOT_ON_DEVICE "%s: %.*s", device->info.name,
-              length_of (text), text);
+    int length = snprintf (message, sizeof message, PXI_RANGE_NOT_ON_DEVICE "%s: %.*s",
+                           device->info.name, length_of (text), text);
+    char *last_line = strrchr (message, '\n');
+    if (length >= (int)sizeof message && last_line)
+        *last_line = '\0'; /* it is incomplete */
     return pxi_chain_encode (&(pxi_chain){.failures = &failure, .n_failures = 1});
 }
 
@@ -251,12 +254,14 @@ uint64_t pxi_device_runs_wake_ns (const pxi_agent_device *device)
     return first_ns;
 }
 
-static pxi_device_shared *find_shared (pxi_agent_device *device, const pxi_shared_name *name,
+static pxi_device_shared *find_shared (pxi_agent_device *device, const pxi_attempt *attempt,
                                        uint64_t offset, uint64_t size)
 {
+    const pxi_shared_name *name = &attempt->shared;
     for (uint32_t i = 0; i < PXI_DEVICE_BUFFERS_MAX; i++) {
         pxi_device_shared *shared = &device->shared[i];
-        if (shared->kept && shared->offset == offset && shared->size == size &&
+        if (shared->kept && pxi_same_job (shared->job, attempt->job) &&
+            shared->task == attempt->task && shared->offset == offset && shared->size == size &&
             shared->name.size_bytes == name->size_bytes &&
             memcmp (shared->name.digest, name->digest, sizeof name->digest) == 0)
             return shared;
@@ -283,17 +288,18 @@ static pxi_device_shared *make_room (pxi_agent_device *device, uint64_t size, ui
 }
 
 /* Have a part of a shared input on the device. */
-static px_err keep (pxi_agent_device *device, const pxi_shared_name *name, const char *common,
+static px_err keep (pxi_agent_device *device, const pxi_attempt *attempt, const char *common,
                     uint64_t offset, uint64_t size, uint64_t now_ns, uint64_t *kept)
 {
-    pxi_device_shared *shared = find_shared (device, name, offset, size);
+    pxi_device_shared *shared = find_shared (device, attempt, offset, size);
     if (!shared) {
         shared = make_room (device, size, now_ns);
         px_err err =
             shared ? pxi_device_keep (device->client, common + offset, size, kept) : PX_EFULL;
         if (err != PX_OK)
             return err;
-        *shared = (pxi_device_shared){*kept, *name, offset, size, now_ns};
+        *shared = (pxi_device_shared){*kept,  attempt->job, attempt->task, attempt->shared,
+                                      offset, size,         now_ns};
     }
     shared->used_ns = now_ns;
     *kept = shared->kept;
@@ -401,7 +407,7 @@ static px_err add_shared (pxi_agent_device *device, const pxi_agent_run *run,
     if (!part.size)
         return PX_OK;
     arg->kind = PXI_DEVICE_ARG_KEPT;
-    return keep (device, &run->attempt.shared, chunk->common_bytes, part.at, part.size, now_ns,
+    return keep (device, &run->attempt, chunk->common_bytes, part.at, part.size, now_ns,
                  &arg->kept);
 }
 

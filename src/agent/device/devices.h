@@ -27,9 +27,12 @@ typedef struct pxi_device_task {
     char why[PX_WHY_SIZE];          /* of the last one */
 } pxi_device_task;
 
-/* A part of a branch's shared input that is on the device: `size` bytes from `offset`. */
+/* A part of a branch's shared input that is on the device: `size` bytes from `offset`. A faulty kernel may write it, so
+ * it serves only one task of one job. */
 typedef struct pxi_device_shared {
     uint64_t kept; /* 0 = free */
+    pxi_job_id job;
+    uint32_t task;
     pxi_shared_name name;
     uint64_t offset, size;
     uint64_t used_ns;

@@ -2,6 +2,8 @@
  * the whole size, of which device/stage.c fills only the chunk's windows. They stay for the next chunks. A chunk is
  * launched with a global offset, and the helper waits for its end.
  *
+ * The kernel gets the kept buffer of a whole input only if it cannot write it. Otherwise it gets a copy.
+ *
  * PX_EINVAL says that the launch is wrong on every device, and PX_ETOOBIG that only this device cannot run it. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,7 +26,9 @@ typedef struct device_launch {
     pxi_launch launch;
     pxi_launch_layout layout;
     const char *input;
-    bool compiled; /* the driver may have compiled the kernel for a launch */
+    const void *wholes[PX_KERNEL_ARGS_MAX];
+    uint32_t read_only; /* as in pxi_stage */
+    bool compiled;      /* the driver may have compiled the kernel for a launch */
     char why[PX_WHY_SIZE];
 } device_launch;
 
@@ -137,6 +141,27 @@ static px_err check_args (device_launch *run)
 
 /* ---- arguments ------------------------------------------------------------------------------- */
 
+/* Return whether a parameter points to `const` or `constant` memory. False if the driver does not know. */
+static bool is_const (const device_launch *run, uint32_t index)
+{
+    const pxi_opencl *cl = run->helper->cl;
+    cl_kernel kernel = run->program->kernel;
+    cl_kernel_arg_address_qualifier space = 0;
+    cl_kernel_arg_type_qualifier type = 0;
+    cl->GetKernelArgInfo (kernel, index, CL_KERNEL_ARG_ADDRESS_QUALIFIER, sizeof space, &space,
+                          NULL);
+    cl->GetKernelArgInfo (kernel, index, CL_KERNEL_ARG_TYPE_QUALIFIER, sizeof type, &type, NULL);
+    return space == CL_KERNEL_ARG_ADDRESS_CONSTANT || type & CL_KERNEL_ARG_TYPE_CONST;
+}
+
+/* Return whether an argument is in a buffer of the launch's own. */
+static bool is_staged (const device_launch *run, uint32_t index)
+{
+    const pxi_launch_arg *arg = &run->launch.args[index];
+    return pxi_launch_is_sliced (arg) ||
+           (arg->kind == PXI_LAUNCH_WHOLE && !(run->read_only >> index & 1));
+}
+
 static void release (pxi_helper *helper, pxi_helper_part *buffer)
 {
     if (buffer->mem)
@@ -158,7 +183,7 @@ static px_err make_buffers (device_launch *run)
     uint64_t sizes[PX_KERNEL_ARGS_MAX] = {0};
     cl_int code = CL_SUCCESS;
     for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX; i++) {
-        if (i < run->launch.n_args && pxi_launch_is_sliced (&run->launch.args[i]))
+        if (i < run->launch.n_args && is_staged (run, i))
             sizes[i] = run->launch.args[i].size;
         if (helper->launch_buffers[i].capacity != sizes[i])
             release (helper, &helper->launch_buffers[i]);
@@ -175,6 +200,18 @@ static px_err make_buffers (device_launch *run)
     return check_code (run, code, "the buffers");
 }
 
+static px_err refuse_size (device_launch *run, uint32_t index)
+{
+    char type[128];
+    if (run->helper->cl->GetKernelArgInfo (run->program->kernel, index, CL_KERNEL_ARG_TYPE_NAME,
+                                           sizeof type, type, NULL) != CL_SUCCESS)
+        strcpy (type, "unknown");
+    return pxi_fail (PX_EINVAL, run->why,
+                     "argument %u has %" PRIu64 " bytes, but the kernel's parameter has another "
+                     "size: use a variable of its type (%s)",
+                     index + 1, run->launch.args[index].size, type);
+}
+
 static px_err set_arg (device_launch *run, uint32_t index, const pxi_device_arg *whole)
 {
     const pxi_launch_arg *arg = &run->launch.args[index];
@@ -185,17 +222,15 @@ static px_err set_arg (device_launch *run, uint32_t index, const pxi_device_arg 
             whole->kept ? pxi_helper_buffer_find (run->helper, whole->kept) : NULL;
         if (!kept)
             return pxi_fail (PX_ETOOBIG, run->why, "argument %u is not on the device", index + 1);
-        mem = kept->mem;
+        run->wholes[index] = kept->memory.data;
+        mem = is_staged (run, index) ? mem : kept->mem;
     }
     if (arg->kind < PXI_LAUNCH_WHOLE)
         value = arg->kind == PXI_LAUNCH_SCALAR ? run->input + run->layout.in_at[index] : NULL;
     cl_int code = run->helper->cl->SetKernelArg (
         run->program->kernel, index, arg->kind < PXI_LAUNCH_WHOLE ? arg->size : sizeof mem, value);
     if (code == CL_INVALID_ARG_SIZE && arg->kind == PXI_LAUNCH_SCALAR)
-        return pxi_fail (PX_EINVAL, run->why,
-                         "argument %u has %" PRIu64 " bytes, but the kernel's parameter has "
-                         "another size: use a variable of the same type",
-                         index + 1, arg->size);
+        return refuse_size (run, index);
     if (code == CL_INVALID_ARG_SIZE || code == CL_INVALID_ARG_VALUE ||
         code == CL_INVALID_MEM_OBJECT)
         return pxi_fail (PX_EINVAL, run->why, "argument %u does not match the kernel's parameter",
@@ -285,7 +320,7 @@ static px_err run_rows (void *context, uint64_t begin, uint64_t end, bool is_sam
 
 static px_err run_chunk (device_launch *run, const pxi_device_message *request, char *memory)
 {
-    static const pxi_stage_ops ops = {write_buffer, read_buffer, run_rows};
+    static const pxi_stage_ops ops = {write_buffer, read_buffer, run_rows, pxi_clock_ns};
     const pxi_device_arg *input = &request->args[0], *result = &request->args[1];
     run->input = memory + input->offset;
     if (request->n_args < 2 || input->kind != PXI_DEVICE_ARG_IN ||
@@ -296,12 +331,17 @@ static px_err run_chunk (device_launch *run, const pxi_device_message *request, 
     PX_TRY (check_args (run));
     PX_TRY (check_groups (run));
     PX_TRY (check_memory (run));
+    /* A kernel can cast `const` away, so a chunk that is verified does not rely on it. */
+    for (uint32_t i = 0; i < run->launch.n_args && !request->verifies; i++)
+        run->read_only |= (uint32_t)is_const (run, i) << i;
     PX_TRY (make_buffers (run));
     for (uint32_t i = 0; i < run->launch.n_args; i++)
         PX_TRY (set_arg (run, i, &request->args[2 + i]));
     const pxi_stage stage = {.launch = &run->launch,
                              .layout = &run->layout,
                              .input = run->input,
+                             .wholes = run->wholes,
+                             .read_only = run->read_only,
                              .history = &run->helper->checked,
                              .kernel = run->program->id,
                              .verifies = request->verifies,

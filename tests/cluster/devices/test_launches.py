@@ -13,7 +13,7 @@ import harness
 import opencl
 
 CASES = ['split0', 'split1', 'split2', 'heat', 'matmul', 'sums', 'ghosts', 'strided', 'torus', 'red', 'red-c', 'marks',
-         'empty', 'histogram', 'aliased', 'linear']
+         'empty', 'histogram', 'aliased', 'linear', 'tiles', 'table']
 NO_DEVICE = 12  # the exit code for PX_ENOBODY
 LIMIT_S = 400  # a cold compiler on a loaded machine
 
@@ -127,7 +127,7 @@ def test_a_launch_fails_when_its_last_device_is_lost(pocl):
             _, err = program.communicate(timeout=LIMIT_S)
         finally:
             program.kill()
-    assert program.returncode == NO_DEVICE and 'no OpenCL device is available' in err, err
+    assert program.returncode == NO_DEVICE and 'their hosts, have failed or left' in err, err
 
 
 def test_without_a_device_only_a_version_in_c_runs(pocl):
@@ -153,6 +153,7 @@ def test_each_job_gets_the_build_log(rig):
         for _ in range(2):  # the second finds the kernel banned
             done = rig.run('run', 'broken', peers=[peer])
             assert done.returncode == NO_DEVICE, done.stderr
+            assert done.stderr.count("'another'") == 1, done.stderr
             assert 'broken (OpenCL C):3:' in done.stderr and "undeclared identifier 'undeclared'" in done.stderr
 
 
@@ -160,14 +161,19 @@ MISTAKES = {
     'halo': 'read argument 1 beyond its halo of 0',
     'outside': 'of argument 2, outside their part',
     'read-output': 'argument 2 is declared as an output, but the kernel reads it',
-    'written-input': 'argument 2 is declared as an input, but the kernel writes it',
+    'written-input': 'argument 1 is declared as an input, but the kernel writes it',
+    'table-write': 'argument 1 is declared as an input, but the kernel writes it',
+    'no-output': 'no argument is an output',
+    'sparse': 'read argument 1 beyond its halo of 0',
+    'radius': 'read argument 1 beyond its halo of 1',
+    'no-group': 'the work-group size is 0 in dimension 1',
     'overlap': 'arguments 1 and 2 are both written, and share memory',
     'indivisible': 'the work-group size 16 does not divide the global size 7500 in dimension 0',
     'required': 'it has reqd_work_group_size (16, 16, 1), but is launched with work groups of 8 x 8 x 1',
     'few': 'the number of its parameters is 2, but the launch has 1',
     'many': 'the number of its parameters is 2, but the launch has 3',
     'kind': "argument 1 is a scalar, but the kernel's parameter is a buffer",
-    'size': "argument 2 has 8 bytes, but the kernel's parameter has another size",
+    'size': "argument 2 has 8 bytes, but the kernel's parameter has another size: use a variable of its type (uint)",
     'negative': 'argument 1 has a count, stride or halo that is negative or too large',
     'large-group': 'work groups of 128 x 128 x 1 are too large',
     'large-local': 'bytes of local memory, but the device has',
@@ -179,9 +185,19 @@ def test_mistakes_are_explained_and_ban_nothing(rig):
         for case in ['halo', *MISTAKES]:  # the first one twice: a device must not take it for checked
             done = rig.run('run', case, peers=[peer])
             assert done.returncode and not done.stdout and MISTAKES[case] in done.stderr, (case, done.stderr)
-        cases = ['aliased', 'marks', 'matmul', 'linear']
+        cases = ['aliased', 'marks', 'matmul', 'linear', 'table', 'table-again']
         done = rig.run('run', *cases, peers=[peer])
     assert done.stdout == rig.plain(*cases), done.stderr
+
+
+def test_a_kernel_that_casts_const_away_harms_no_other_job(pocl):
+    with pocl.daemon('w') as peer:
+        pocl.run('run', 'table-cast-write', peers=[peer])
+        after = pocl.run('run', 'table-cast', peers=[peer])
+        verified = pocl.run('--px-verify', '100%', 'run', 'table-cast', 'table-cast-write', peers=[peer])
+    assert after.stdout == verified.stdout == pocl.plain('table-cast'), (after.stderr, verified.stderr)
+    assert verified.returncode and MISTAKES['table-write'] in verified.stderr, verified.stderr
+    assert 'the devices check the declared arguments' in verified.stderr, verified.stderr
 
 
 def test_a_kernel_that_crashes_fails_its_launch(pocl):

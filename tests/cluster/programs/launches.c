@@ -88,6 +88,25 @@ static const char source[] =
     "    int i = get_global_id (0);\n"
     "    out[i] = in[i == 20 ? 5000 : i];\n"
     "}\n"
+    "kernel void scratch (global int *table, global int *out, int by)\n"
+    "{\n"
+    "    int i = get_global_id (0);\n"
+    "    out[i] = table[i];\n"
+    "    table[i] += by;\n"
+    "}\n"
+    "kernel void cast (global const int *table, global int *out, int by)\n"
+    "{\n"
+    "    int i = get_global_id (0);\n"
+    "    out[i] = table[i];\n"
+    "    ((global int *) table)[i] += by;\n"
+    "}\n"
+    "kernel void life (global const uchar *in, global uchar *out, int w, int h, int by)\n"
+    "{\n"
+    "    int x = get_global_id (0), y = get_global_id (1), n = 0;\n"
+    "    for (int i = 0; i < 9; i++)\n"
+    "        n += in[(y + h + (i / 3 - 1) * by) % h * w + (x + w + i % 3 - 1) % w];\n"
+    "    out[y * w + x] = n == 3 || (n == 4 && in[y * w + x]);\n"
+    "}\n"
     "kernel void crash (global int *out, ulong far)\n"
     "{\n"
     "    out[get_global_id (0) + far] = 1;\n"
@@ -108,6 +127,7 @@ static const char linear_cl[] =
 static const char broken_cl[] = "kernel void broken (global int *out)\n"
                                 "{\n"
                                 "    out[0] = undeclared;\n"
+                                "    out[1] = another;\n"
                                 "}\n";
 
 static px_err red_in_c (px_task *task, const px_chunk *chunk)
@@ -134,6 +154,9 @@ PX_KERNEL (marks, source, "marks", "")
 PX_KERNEL (histogram, source, "histogram", "")
 PX_KERNEL (add, source, "add", "")
 PX_KERNEL (rare, source, "rare", "")
+PX_KERNEL (scratch, source, "scratch", "")
+PX_KERNEL (cast, source, "cast", "")
+PX_KERNEL (life, source, "life", "")
 PX_KERNEL (crash, source, "crash", "")
 PX_KERNEL (linear, linear_cl, "linear", "-cl-std=CL1.2")
 PX_KERNEL (broken, broken_cl, "broken", "")
@@ -172,7 +195,7 @@ static px_err launch (px_task *task, const px_range_def *kernel, const px_ndrang
     return PX_OK;
 }
 
-static const int w = W, h = H, n = N, zero = 0, one = 1;
+static const int w = W, h = H, n = N, zero = 0, one = 1, ten = 10;
 static const px_ndrange line = PX_NDRANGE_1D (N, 10);
 static const px_ndrange plane = PX_NDRANGE_2D (PX_ROUND_UP (W, 4), PX_ROUND_UP (H, 4), 4, 4);
 
@@ -233,6 +256,31 @@ static px_err run_ghosts (px_task *task, data *d)
     return launch (task, PX_RANGE (ghosts), &range, args, 3);
 }
 
+/* Steps of the Game of Life on an empty grid. The last one looks `by` rows up and down, and any other one row. */
+static px_err run_life (px_task *task, data *d, int halo, int n_steps, int by)
+{
+    const px_ndrange range = PX_NDRANGE_2D (W, H, 5, 3);
+    memset (d->bytes[0], 0, N);
+    for (int i = 1; i <= n_steps; i++)
+        PX_TRY (LAUNCH (life, range, PX_ROWS_IN (d->bytes[0], N, W, halo),
+                        PX_ROWS_OUT (d->bytes[1], N, W), PX_SCALAR (w), PX_SCALAR (h),
+                        PX_SCALAR (*(i == n_steps ? &by : &one))));
+    return PX_OK;
+}
+
+/* Kernels that may write a whole input. */
+static px_err run_table (px_task *task, data *d, const char *name)
+{
+    const px_kernel_arg table = PX_WHOLE_IN (d->in, N), out = PX_ROWS_OUT (d->out, N, 1);
+    const int by = strstr (name, "-write") != NULL;
+    if (strstr (name, "-cast"))
+        return LAUNCH (cast, line, table, out, PX_SCALAR (by));
+    if (is (name, "table-again") && task &&
+        LAUNCH (scratch, line, table, out, PX_SCALAR (one)) != PX_EINVAL)
+        return px_task_fail (task, "the write was not found");
+    return LAUNCH (scratch, line, table, out, PX_SCALAR (by));
+}
+
 /* Kernels that are right. PX_ENOTASK: there is no such case. */
 static px_err run_right (px_task *task, data *d, const char *name)
 {
@@ -241,6 +289,11 @@ static px_err run_right (px_task *task, data *d, const char *name)
     const px_ndrange empty = PX_NDRANGE_1D (0, 8);
     if (strncmp (name, "split", 5) == 0)
         return run_indices (task, d, (uint32_t)(name[5] - '0') % 3);
+    if (strncmp (name, "table", 5) == 0)
+        return run_table (task, d, name);
+    if (is (name, "tiles"))
+        return LAUNCH (add, line, PX_GROUPS_IN (d->x, N, 10, 1), PX_ROWS_INOUT (d->y, N, 1, 0),
+                       PX_SCALAR (ten), PX_SCALAR (zero));
     if (is (name, "heat") || is (name, "matmul"))
         return is (name, "heat") ? run_heat (task, d) : run_matmul (task, d, 16, 1024);
     if (is (name, "sums") || is (name, "ghosts"))
@@ -276,6 +329,7 @@ static px_err run_right (px_task *task, data *d, const char *name)
 static px_err run_faulty (px_task *task, data *d, const char *name)
 {
     const px_ndrange odd = PX_NDRANGE_1D (N, 16), huge = PX_NDRANGE_2D (128, 128, 128, 128);
+    const px_ndrange flat = PX_NDRANGE_2D (W, H, 5, 0);
     const px_kernel_arg in = PX_ROWS_IN (d->x, N, 1, 0), inout = PX_ROWS_INOUT (d->y, N, 1, 0);
     const px_kernel_arg out = PX_ROWS_OUT (d->out, N, 1), nothing = PX_SCALAR (zero);
     const uint64_t far = UINT64_C (1) << 44;
@@ -285,7 +339,13 @@ static px_err run_faulty (px_task *task, data *d, const char *name)
         return LAUNCH (add, line, in, inout, nothing, PX_SCALAR (one));
     if (is (name, "read-output"))
         return LAUNCH (add, line, in, PX_ROWS_OUT (d->y, N, 1), nothing, nothing);
+    if (is (name, "sparse") || is (name, "radius"))
+        return is (name, "sparse") ? run_life (task, d, 0, 1, 1) : run_life (task, d, 1, 2, 2);
     if (is (name, "written-input"))
+        return LAUNCH (scratch, line, PX_ROWS_IN (d->in, N, 1, 0), out, PX_SCALAR (one));
+    if (is (name, "no-group"))
+        return LAUNCH (linear, flat, out);
+    if (is (name, "no-output"))
         return LAUNCH (add, line, in, PX_ROWS_IN (d->y, N, 1, 0), nothing, nothing);
     if (is (name, "overlap"))
         return LAUNCH (add, line, inout, inout, nothing, nothing);
@@ -300,7 +360,7 @@ static px_err run_faulty (px_task *task, data *d, const char *name)
         return is (name, "few") ? LAUNCH (marks, line, out)
                                 : LAUNCH (marks, line, out, nothing, nothing);
     if (is (name, "kind") || is (name, "size"))
-        return is (name, "kind") ? LAUNCH (marks, line, PX_SCALAR (far), nothing)
+        return is (name, "kind") ? LAUNCH (rare, line, PX_SCALAR (far), out)
                                  : LAUNCH (marks, line, out, PX_SCALAR (far));
     if (is (name, "negative"))
         return LAUNCH (marks, line, PX_ROWS_OUT (d->out, -1, 1), nothing);
