@@ -638,9 +638,11 @@ static px_err run_launch (launch_run *run, const char *point, int32_t number, ch
     PX_TRY (copy_changing (run));
     PX_TRY (open_branch (run, point, number));
     px_err err = pxi_branch_run_range (range->branch, range);
+    if (range->lacks_device)
+        return fail_without_device (run);
     if (err == PX_OK && !range->def->run)
         atomic_store (&run->task->fiber->pool->had_device, true);
-    return range->lacks_device ? fail_without_device (run) : err;
+    return err;
 }
 
 static px_err check_call (const px_range_def *kernel, const px_ndrange *range, char *why)

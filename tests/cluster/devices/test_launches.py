@@ -135,6 +135,7 @@ def test_without_a_device_only_a_version_in_c_runs(pocl):
         done = pocl.run('run', 'red-c', 'red', peers=[peer])
         away = pocl.run('--px-not-here', 'run', 'red-c', peers=[peer])
     assert done.returncode == NO_DEVICE and 'kernel red has no version in C' in done.stderr, done.stderr
+    assert 'is available: enable' in done.stderr, done.stderr
     assert done.stdout == away.stdout == pocl.plain('red-c'), away.stderr
 
 
