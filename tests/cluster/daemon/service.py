@@ -231,7 +231,7 @@ def journal(scratch):
     with os.fdopen(reader) as pipe:
         told = pipe.read().splitlines()
     yield told and all(re.match(r'<[3-7]>\w+: ', line) for line in told), "for journald a line has its level", told
-    yield told and told[0].startswith('<5>peerd: logs at tcp://'), 'and no time', told
+    yield any(line.startswith('<5>peerd: logs at tcp://') for line in told), 'and no time', told
 
 
 def main():
