@@ -402,7 +402,7 @@ static void take_some (void)
 static void say_who (uint32_t use)
 {
     agent.use = use;
-    submit (PXI_COMMAND (RANGE, range, CELLS, use));
+    submit (PXI_COMMAND (RANGE, range, .task = CELLS, .use = use));
 }
 
 static void taken (const pxi_notice *notice)

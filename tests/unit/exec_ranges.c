@@ -334,7 +334,7 @@ static pxi_notice wait_range (struct rig *rig)
 
 static void use (struct rig *rig, pxi_rank_use use)
 {
-    submit (rig, PXI_COMMAND (RANGE, range, SQUARES, use));
+    submit (rig, PXI_COMMAND (RANGE, range, .task = SQUARES, .use = use));
 }
 
 static void expect_right (struct rig *rig)
