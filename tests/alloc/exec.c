@@ -153,7 +153,7 @@ static void taken (const pxi_notice *notice)
     if (notice->taken.n)
         take_one ();
     else
-        submit (PXI_COMMAND (RANGE, range, ONE_MORE, PXI_RANK_YES));
+        submit (PXI_COMMAND (RANGE, range, .task = ONE_MORE, .use = PXI_RANK_YES));
 }
 
 static void expect_end (const pxi_notice *finished)
@@ -172,7 +172,8 @@ static void expect_end (const pxi_notice *finished)
 static void run_one (bool by_device)
 {
     bool asked = false;
-    submit (PXI_COMMAND (RANGE, range, ONE_MORE, by_device ? PXI_RANK_NO : PXI_RANK_YES));
+    submit (PXI_COMMAND (RANGE, range, .task = ONE_MORE,
+                         .use = by_device ? PXI_RANK_NO : PXI_RANK_YES));
     submit (PXI_COMMAND (RUN, run, .run = 1, .task = ALL_MORE, .attempt = 1));
     for (;;) {
         pxi_notice notice = next_notice ();

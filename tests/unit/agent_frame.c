@@ -127,7 +127,8 @@ Test (frame, small_commands_pass_whole)
     cr_assert_eq (pass_command (PXI_COMMAND (STOP, stop, .run = 1)).stop.run, 1);
     cr_assert_eq (pass_command (PXI_COMMAND (SLOTS, slots, .count = 2)).slots.count, 2);
     pass_command ((pxi_command){.kind = PXI_CMD_CLOSE});
-    pxi_command passed = pass_command (PXI_COMMAND (RANGE, range, 3, PXI_RANK_TRIAL));
+    pxi_command passed =
+        pass_command (PXI_COMMAND (RANGE, range, .task = 3, .use = PXI_RANK_TRIAL));
     cr_assert (passed.range.task == 3 && passed.range.use == PXI_RANK_TRIAL);
     passed = pass_command (PXI_COMMAND (CAP, cap, 4, true, 5));
     cr_assert (passed.cap.branch == 4 && passed.cap.capped && passed.cap.number == 5);
@@ -216,7 +217,8 @@ Test (frame, a_duration_passes_whole)
 
 Test (frame, small_notices_pass_whole)
 {
-    pxi_notice passed = pass_notice (PXI_NOTICE (SURPLUS, surplus, 1, 2, 3));
+    pxi_notice passed =
+        pass_notice (PXI_NOTICE (SURPLUS, surplus, .count = 1, .task = 2, .n_items = 3));
     cr_assert (passed.surplus.count == 1 && passed.surplus.task == 2 &&
                passed.surplus.n_items == 3);
     passed = pass_notice (PXI_NOTICE (ACTIVE, active, 1, 2, 3, true));

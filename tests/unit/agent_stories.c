@@ -150,9 +150,9 @@ static void a_run (void)
     run (1, ONE);
     tell_step ("It says what it does.");
     says (PXI_NOTICE (ACTIVE, active, 1, 2, 1, true));
-    says (PXI_NOTICE (SURPLUS, surplus, 3, ONE, 70));
-    says (PXI_NOTICE (SURPLUS, surplus, 4, WIDE, 80));
-    says (PXI_NOTICE (SURPLUS, surplus, 5, 99, 90));
+    says (PXI_NOTICE (SURPLUS, surplus, .count = 3, .task = ONE, .n_items = 70));
+    says (PXI_NOTICE (SURPLUS, surplus, .count = 4, .task = WIDE, .n_items = 80));
+    says (PXI_NOTICE (SURPLUS, surplus, .count = 5, .task = 99, .n_items = 90));
     says (PXI_NOTICE (PROGRESS, progress, 1, 5, 3, 0));
     says (PXI_NOTICE (PROGRESS, progress, 2, 5, 3, 0));
     says (PXI_NOTICE (DURATION, duration, .task = 1, .nests = true, .run_ns = 2, .input_bytes = 3,
@@ -183,7 +183,7 @@ static void a_run (void)
     tell_step ("The job is over here: its executor rests.");
     close_job (theirs);
     says (PXI_NOTICE (ACTIVE, active, 1, 2, 1, true));
-    says (PXI_NOTICE (SURPLUS, surplus, 3, ONE, 70));
+    says (PXI_NOTICE (SURPLUS, surplus, .count = 3, .task = ONE, .n_items = 70));
     says (PXI_NOTICE (DURATION, duration, .task = 1));
 }
 
@@ -499,7 +499,7 @@ static void deaths (void)
     take (1, 1);
     hand_over (1, 1, 0);
     take (2, 1);
-    says (PXI_NOTICE (SURPLUS, surplus, 3, ONE, 0));
+    says (PXI_NOTICE (SURPLUS, surplus, .count = 3, .task = ONE, .n_items = 0));
     rig.now_ns += 30 * PXI_MS;
     report ();
     die (2, WIDE);
