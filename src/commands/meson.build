@@ -11,7 +11,7 @@ commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'prot
   include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
 
 # Without peers, so that unit tests can use it.
-commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c',
+commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c', 'protocol/fallback.c',
   'input/blocks.c', 'input/columns.c', 'input/dialect.c', 'input/references.c', 'input/sources.c', 'input/words.c',
   'files/commit.c', 'files/cursor.c', 'files/exports.c', 'files/facts.c', 'files/mentions.c', 'files/origin.c',
   'files/prefixes.c', 'files/recall.c', 'files/serve.c', 'files/stamps.c',

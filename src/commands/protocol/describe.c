@@ -17,8 +17,7 @@ static size_t word_size (const char *at)
     return size;
 }
 
-/* Return whether the first operand of this program is a script or another program. */
-static bool is_launcher (const char *name)
+bool describe_is_launcher (const char *name)
 {
     static const char *const all[] = {"Rscript", "bash", "dash",  "env",  "exec",   "julia",
                                       "nice",    "node", "nohup", "perl", "python", "ruby",
@@ -41,7 +40,7 @@ static bool take_word (char name[PX_JOB_NAME_SIZE], const char *word, size_t siz
     if (!size || strchr ("-#", *word) || strcspn (base, "{}()$`'\"\\=") < size)
         return false;
     pxi_format (name, PX_JOB_NAME_SIZE, "%.*s", (int)size, base);
-    return is_launcher (name);
+    return describe_is_launcher (name);
 }
 
 /* Only the first word can be shell text. */

@@ -9,6 +9,8 @@
 
 enum { DESCRIBE_ERROR_SIZE = 64 };
 
+/* Return whether the first operand of this program is a script or another program. */
+bool describe_is_launcher (const char *name);
 /* Write the default name of a job: the program or script of its command, or "commands" if that is not clear. */
 void describe_name (char name[PX_JOB_NAME_SIZE], char *const *words, size_t n);
 /* Fill in the fields after `number` from a result, which its output follows. They point into `result` and `error`. */
