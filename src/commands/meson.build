@@ -13,7 +13,8 @@ commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'prot
 # Without peers, so that unit tests can use it.
 commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c', 'protocol/fallback.c',
   'input/blocks.c', 'input/columns.c', 'input/dialect.c', 'input/references.c', 'input/sources.c', 'input/words.c',
-  'files/commit.c', 'files/cursor.c', 'files/exports.c', 'files/facts.c', 'files/mentions.c', 'files/origin.c',
+  'files/commit.c', 'files/cursor.c', 'files/explain.c', 'files/exports.c',
+  'files/facts.c', 'files/mentions.c', 'files/origin.c',
   'files/prefixes.c', 'files/recall.c', 'files/serve.c', 'files/stamps.c',
   'files/commit/area.c', 'files/commit/model.c', 'files/commit/order.c', 'files/commit/patch.c', 'files/commit/publish.c',
   'files/commit/reads.c', 'files/commit/recover.c', 'files/commit/redo.c', 'files/commit/stage.c', 'files/commit/steps.c',

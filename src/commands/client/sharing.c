@@ -149,8 +149,8 @@ bool sharing_name (const sharing *by, const template *command, const template_va
     for (int i = 0; i < SHARING_OPTIONS; i++)
         memory->options[i] = fill_all (by->options[i], &used);
     *names = (exports_names){
-        (const char *const *)memory->words, (const char *const *)memory->inputs,
-        (const char *const *)memory->options[0], (const char *const *)memory->options[1]};
+        .words = (const char *const *)memory->words, .inputs = (const char *const *)memory->inputs,
+        .with = (const char *const *)memory->options[0], .returns = (const char *const *)memory->options[1]};
     return memory->words && memory->inputs && memory->options[0] && memory->options[1];
 }
 

@@ -31,7 +31,7 @@
 #define SENDER_NS (10 * QUESTION_ALIVE_NS) /* without a chunk, until other senders get their turn */
 
 enum { SENDERS_MAX = 32 /* at once: each needs a descriptor, and memory for a chunk */ };
-enum { THREADS = 4, TICKETS_MAX = 1 << 20, LISTS = 4, WAITS = -1 /* in place of a reply_kind */ };
+enum { THREADS = 4, TICKETS_MAX = 1 << 20, LISTS = 5, WAITS = -1 /* in place of a reply_kind */ };
 
 typedef struct ticket {
     pxi_list in_desk;
@@ -87,7 +87,7 @@ bool desk_add (desk *to, const desk_ticket *added)
 {
     const exports_names *names = &added->names;
     const char *const *const lists[LISTS] = {names->words, names->inputs, names->with,
-                                             names->returns};
+                                             names->returns, names->arguments};
     ticket *made = malloc (sizeof *made);
     if (!made)
         return false;
@@ -167,7 +167,7 @@ static const exports *policy_of (desk *in, ticket *of)
         is_whole &= (lists[i] = text_strings (&at, end, of->n_strings[i])) != NULL;
     exports *made =
         is_whole ? exports_for_command (of->told.job,
-                                        &(exports_names){lists[0], lists[1], lists[2], lists[3]})
+                                        &(exports_names){lists[0], lists[1], lists[2], lists[3], lists[4]})
                  : NULL;
     for (int i = 0; i < LISTS; i++)
         free (lists[i]);

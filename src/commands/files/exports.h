@@ -26,6 +26,7 @@ typedef struct exports_names {
     const char *const *words;  /* as they are executed: a shell command is behind `/bin/sh -c` */
     const char *const *inputs; /* of the command */
     const char *const *with, *const *returns; /* --with and --return, filled in */
+    const char *const *arguments;             /* possible paths among the arguments of calls */
 } exports_names;
 
 /* Make the policy of a job: its project, its software and temporary files. The plan is copied. NULL: out of memory. */

@@ -86,6 +86,12 @@ enum {
     FILE_IS_INPUT = 1 << 12, /* of this command: other files are unlikely to have its content */
     FILE_IS_RACY = 1 << 13,  /* its content can change while its state holds (files/stamps.h) */
     FILE_HAS_ACL = 1 << 14,  /* the bytes of its RECORD_FILE are its ACLs (permissions.h) */
+    /* It may be changed, but the changes stay on the worker. So do all new names in a directory that the command
+     * makes with this flag. */
+    FILE_IS_DISPOSABLE = 1 << 15,
+
+    FILE_IS_UNVALIDATED = FILE_IS_CACHE | FILE_IS_DISPOSABLE,
+    FILE_IS_CHANGEABLE = FILE_WRITES | FILE_IS_UNVALIDATED,
 };
 
 enum {

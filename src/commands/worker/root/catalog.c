@@ -95,7 +95,9 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
         root_fail (in);
         return NULL;
     }
-    bool is_missing = !found->is_known && is_unlisted (above, leaf);
+    /* Only the submitter knows whether the user has named a path among disposable files. */
+    bool must_ask = in->plan.ask && (above->flags & FILE_IS_DISPOSABLE);
+    bool is_missing = !found->is_known && !must_ask && is_unlisted (above, leaf);
     if (strlen (path) >= PATH_MAX) {
         vroot_abort (in, ABORT_UNSUPPORTED, directory);
     } else if (!found->is_known && assumed && !is_missing) {
@@ -106,7 +108,7 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
         vroot_abort (in, ABORT_NOT_IN_SNAPSHOT, path);
     } else if (!found->is_known && (is_missing || !in->plan.ask)) {
         /* the commit checks the policy for such a name */
-        found->flags = FILE_WRITES | (above->flags & FILE_IS_CACHE);
+        found->flags = FILE_WRITES | (above->flags & FILE_IS_UNVALIDATED);
     } else if (!found->is_known) {
         uint32_t n = above->n_misses++;
         fetch (in, RECORD_WANT_FILE,

@@ -92,7 +92,7 @@ static int begin_change (vroot *in, node *file)
 
 static int touch (vroot *in, node *file)
 {
-    if (!(file->flags & (FILE_WRITES | FILE_IS_CACHE)))
+    if (!(file->flags & FILE_IS_CHANGEABLE))
         return root_abort_at (in, ABORT_NOT_WRITABLE, file, NULL);
     if (file->state.mode & (S_ISUID | S_ISGID))
         return root_abort_at (in, ABORT_UNSUPPORTED, file, NULL);

@@ -13,7 +13,7 @@ enum { SEARCHED_MAX = 1 << 14 /* nodes; beyond that, assume the worst */ };
 
 static bool is_exported (const node *of)
 {
-    return (of->flags & FILE_READS) && !(of->flags & FILE_IS_CACHE);
+    return (of->flags & FILE_READS) && !(of->flags & FILE_IS_UNVALIDATED);
 }
 
 static bool would_change (const node *file, uint64_t wanted)

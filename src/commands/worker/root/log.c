@@ -1,7 +1,7 @@
 /* The log of a transaction: its read set, its changes in their order, and last the times of what it wrote.
  *
  * A file or directory that the command made and removed again is left out, unless something that stays went through it.
- * A file gets its final content at its first change. */
+ * Disposable files are left out, too. A file gets its final content at its first change. */
 #include <errno.h>
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -20,6 +20,8 @@ void vroot_add_reads (vroot *of, text *to)
 {
     TABLE_EACH (fact, at, &of->facts) {
         const char *path = table_key (at);
+        if (at->flags & FILE_IS_DISPOSABLE)
+            continue;
         uint32_t saw =
             at->saw & (at->n_lookups ? SAW_CONTENT | SAW_LOCKED | SAW_FLOCKED : SAW_EMPTINESS);
         if (at->n_lookups || saw)
@@ -30,7 +32,7 @@ void vroot_add_reads (vroot *of, text *to)
                                   listing_sum (at->listing.bytes, at->listing.size), .path = path});
     }
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (tree_is_held (at) || (at->sums.size && at->origin && at->fact && at->fact->n_lookups))
+        if (tree_is_held (at) || (at->sums.size && at->origin && at->fact && at->fact->n_lookups && !(at->flags & FILE_IS_DISPOSABLE)))
             record_add (to, &(record){RECORD_SAW, 0, 0, at->base, at->origin, at->sums.bytes,
                                       at->sums.size});
     }
@@ -137,7 +139,7 @@ static void add_write (writer *by, const change *step)
 
 static bool is_kept (const node *of)
 {
-    return !of->is_new || of->state.n_links || of->is_needed;
+    return of->is_needed || (!(of->flags & FILE_IS_DISPOSABLE) && (!of->is_new || of->state.n_links));
 }
 
 /* A directory is made before all that goes through it, so one pass from the end finds all that are needed, unless it
@@ -210,7 +212,7 @@ static uint32_t taken_by (const change *step)
                         : step->kind == RECORD_MKDIR
                             ? !(step->flags & MKDIR_IF_MISSING)
                             : step->kind == RECORD_SYMLINK || step->kind == RECORD_LINK;
-    if ((!is_exclusive && !is_locked) || !parent->state.n_links)
+    if ((!is_exclusive && !is_locked) || !parent->state.n_links || (made->flags & FILE_IS_DISPOSABLE))
         return 0;
     const name *entry = table_find (&parent->names, strrchr (step->path, '/') + 1);
     if (!is_locked && entry && entry->node == made)
@@ -323,7 +325,7 @@ static void add_all (writer *by, char *const *returns)
         mode_t mode = at->state.mode;
         bool is_special = at->is_new && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode);
         bool is_sure = groups_are_sure (at);
-        if ((!returns && !at->sets && !is_special && is_sure) || !tree_path (in, at, NULL, path) ||
+        if ((at->flags & FILE_IS_DISPOSABLE) || (!returns && !at->sets && !is_special && is_sure) || !tree_path (in, at, NULL, path) ||
             (returns && !is_returned (returns, path)))
             continue;
         if (is_special || !is_sure)

@@ -38,11 +38,16 @@ const char *vroot_fault (const vroot *of)
     return of ? of->fault : "";
 }
 
+int root_abort_path (vroot *in, abort_cause cause, const char *path)
+{
+    vroot_abort (in, cause, path);
+    return EIO;
+}
+
 int root_abort_at (vroot *in, abort_cause cause, const node *at, const char *leaf)
 {
     char path[PATH_MAX];
-    vroot_abort (in, cause, tree_path (in, (node *)(uintptr_t)at, leaf, path) ? path : "/");
-    return EIO;
+    return root_abort_path (in, cause, tree_path (in, (node *)(uintptr_t)at, leaf, path) ? path : "/");
 }
 
 void vroot_explain (int error, char why[PX_WHY_SIZE])

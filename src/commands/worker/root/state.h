@@ -52,6 +52,7 @@ typedef struct name {
     node *node;      /* NULL = missing */
     fact *fact;      /* on which the entry still depends; NULL = none */
     bool is_changed; /* the command made or removed it */
+    bool is_disposable; /* that change stays on this host, also in later transactions */
     bool is_stale;   /* it is left from an earlier transaction */
 } name;
 
@@ -162,6 +163,7 @@ struct vroot {
 
 /* Abort at a node, or at a name in it if `leaf` is not NULL. Return EIO. */
 int root_abort_at (vroot *in, abort_cause cause, const node *at, const char *leaf);
+int root_abort_path (vroot *in, abort_cause cause, const char *path);
 /* Abort because of errno on this host. Return EIO. */
 int root_fail (vroot *in);
 /* Drop the mount, and all that its processes had open. The files stay. */

@@ -240,7 +240,7 @@ int tree_lookup (vroot *in, node *parent, const char *leaf, node **found, bool *
     *found = entry->node;
     uint32_t n = entry->fact ? ++entry->fact->n_lookups : 0;
     /* Only the first lookup of a file that may be written can be taken back. */
-    bool is_tentative = n == 1 && (entry->fact->flags & (FILE_WRITES | FILE_IS_CACHE)) &&
+    bool is_tentative = n == 1 && (entry->fact->flags & FILE_IS_CHANGEABLE) &&
                         (!*found || S_ISREG ((*found)->state.mode));
     /* The kernel detaches the mounts of an entry that it cannot confirm, so those of the host stay valid. */
     *is_final = (*found && (*found)->is_of_host) || (!in->plan.is_persistent && !is_tentative);
@@ -290,7 +290,7 @@ static int add_change (vroot *in, change *added, const char *path, const char *o
 
 static bool is_writable (uint32_t flags)
 {
-    return flags & (FILE_WRITES | FILE_IS_CACHE);
+    return flags & FILE_IS_CHANGEABLE;
 }
 
 int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags)
@@ -322,6 +322,25 @@ static int open_name (vroot *in, node *parent, const char *leaf, name **entry, c
     return is_allowed ? 0 : root_abort_at (in, ABORT_NOT_WRITABLE, parent, leaf);
 }
 
+static bool is_disposable (const node *parent, const name *entry)
+{
+    return entry->is_changed ? entry->is_disposable
+                             : (entry->fact ? entry->fact->flags : parent->flags) & FILE_IS_DISPOSABLE;
+}
+
+/* Keep a tree on this host. False: that would lose a file of the user. */
+static bool dispose (node *of)
+{
+    if (!of->is_new || (!S_ISDIR (of->state.mode) && of->state.n_links > 1))
+        return false;
+    of->flags |= FILE_IS_DISPOSABLE;
+    TABLE_EACH (name, at, &of->names) {
+        if (at->node && !dispose (at->node))
+            return false;
+    }
+    return true;
+}
+
 static void set_name (vroot *in, node *parent, name *entry, node *now)
 {
     node *old = entry->node;
@@ -331,7 +350,7 @@ static void set_name (vroot *in, node *parent, name *entry, node *now)
         place_node (old, NULL, NULL);
     if (now && (!now->parent || S_ISDIR (now->state.mode)))
         place_node (now, parent, table_key (entry));
-    *entry = (name){.node = now, .is_changed = true};
+    *entry = (name){.node = now, .is_changed = true, .is_disposable = is_disposable (parent, entry)};
     parent->state.mtime_ns = parent->state.ctime_ns = root_now_ns (in);
     parent->sets = 0;
 }
@@ -370,6 +389,7 @@ int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const cha
                               now_ns,
                               now_ns};
     uint32_t cached = (entry->fact ? entry->fact->flags : parent->flags) & FILE_IS_CACHE;
+    cached |= is_disposable (parent, entry) ? FILE_IS_DISPOSABLE : 0;
     if (!(*made =
               node_new (in, &state, FILE_OF_COMMAND | rights_of (in, mode) | cached, NULL, target)))
         return EIO;
@@ -408,6 +428,8 @@ int tree_link (vroot *in, node *old, node *parent, const char *leaf)
     if (!is_writable (old->flags) || !(old->flags & (FILE_IS_OWNED | FILE_MAY_WRITE)) ||
         !tree_path (in, old, NULL, old_path))
         return root_abort_at (in, ABORT_NOT_WRITABLE, old, NULL);
+    if (is_disposable (parent, entry) != !!(old->flags & FILE_IS_DISPOSABLE))
+        return root_abort_path (in, ABORT_NOT_WRITABLE, is_disposable (parent, entry) ? path : old_path);
     tree_observe (old, 0);
     set_name (in, parent, entry, old);
     old->state.n_links++;
@@ -463,6 +485,9 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
         return EACCES;
     if (replaced == moved || (replaced && (error = check_empty (in, replaced))))
         return error;
+    if (is_disposable (parent, from) != is_disposable (new_parent, to) &&
+        (is_disposable (parent, from) || !dispose (moved)))
+        return root_abort_path (in, ABORT_NOT_WRITABLE, is_disposable (parent, from) ? old_path : path);
     /* The kernel caches a symbolic link after one lookup, so it may have been followed since. */
     bool is_file = !is_directory && !(replaced && replaced->target);
     fact *blind = replaces && is_file && to->fact && to->fact->n_lookups == 1 ? to->fact : NULL;
@@ -561,13 +586,29 @@ void tree_forget (node *of, uint64_t n)
         node_free (of);
 }
 
-/* Directories that the kernel knows stay, since processes may be in them. So do mount points, open files, and the
- * ancestors of all these. */
+/* Return true if this host has the only copy of a node, or of the changes to it. */
+static bool is_private (const node *of)
+{
+    if (!of->state.n_links)
+        return false;
+    TABLE_EACH (name, at, &of->names) {
+        if (at->is_disposable)
+            return true;
+    }
+    return (of->flags & FILE_IS_DISPOSABLE) && (of->is_new || of->has_change);
+}
+
+/* Directories that the kernel knows stay, since processes may be in them. So do mount points, open files, disposable
+ * changes, and the ancestors of all these. */
 static void mark_staying (vroot *in)
 {
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
-        bool is_used = (S_ISDIR (at->state.mode) && at->n_kernel) || at->is_of_host || at->n_open;
-        for (node *kept = at; is_used && kept && !kept->stays; kept = kept->parent)
+        bool is_used = (S_ISDIR (at->state.mode) && at->n_kernel) || at->is_of_host || at->n_open || is_private (at);
+        TABLE_EACH (name, entry, &at->names) {
+            if (entry->is_disposable && entry->node)
+                entry->node->stays = true;
+        }
+        for (node *kept = at; is_used && kept && (kept == at || !kept->stays); kept = kept->parent)
             kept->stays = true;
     }
 }
@@ -577,7 +618,7 @@ static void mark_staying (vroot *in)
 bool tree_is_held (const node *of)
 {
     return of->is_read && of->origin && !of->fact && !of->is_code && S_ISREG (of->state.mode) &&
-           of->state.n_links && of->base.inode && !(of->flags & FILE_IS_CACHE);
+           of->state.n_links && of->base.inode && !(of->flags & FILE_IS_UNVALIDATED);
 }
 
 /* Return true if the commit has left the file with the content that the command sees. A blind append may have landed
@@ -597,13 +638,17 @@ static void rebase_node (vroot *in, node *of, record_reader written)
     table old = of->names;
     of->names = (table){0};
     TABLE_EACH (name, at, &old) {
-        name *kept = at->node && at->node->stays
+        bool is_own = at->is_disposable || (at->node && at->node->has_change && (at->node->flags & FILE_IS_DISPOSABLE));
+        name *kept = is_own || (at->node && at->node->stays)
                          ? table_get (&of->names, table_key (at), sizeof *kept)
                          : NULL;
         if (kept)
-            *kept = (name){.node = at->node, .is_stale = true};
+            *kept = (name){.node = at->node, .is_changed = is_own, .is_disposable = is_own, .is_stale = !is_own};
     }
     table_clear (&old);
+    of->fact = of->tentative = of->overwritten = NULL;
+    if (of->flags & FILE_IS_DISPOSABLE)
+        return;
     if (in->changes.size && tree_path (in, of, NULL, path)) {
         free (of->origin);
         if (!(of->origin = strdup (path)))
@@ -616,7 +661,6 @@ static void rebase_node (vroot *in, node *of, record_reader written)
         content_renew_sums (in, of);
         of->base = told.state;
     }
-    of->fact = of->tentative = of->overwritten = NULL;
     of->is_new = of->is_needed = of->has_change = false;
     of->only_appends = true;
     of->provenance = (provenance){0};
