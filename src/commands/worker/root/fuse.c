@@ -445,8 +445,7 @@ static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_inf
     /* A flush only releases locks, and those of a file that nobody may change never conflict. */
     const struct fuse_open_out reply = {
         .fh = count_open (of, file->flags),
-        .open_flags =
-            FOPEN_KEEP_CACHE | (of->flags & FILE_IS_CHANGEABLE ? 0 : NO_FLUSH)};
+        .open_flags = FOPEN_KEEP_CACHE | (of->flags & FILE_IS_CHANGEABLE ? 0 : NO_FLUSH)};
     fuse.reply_buf (request, (const char *)&reply, sizeof reply);
 }
 

@@ -32,7 +32,8 @@ void vroot_add_reads (vroot *of, text *to)
                                   listing_sum (at->listing.bytes, at->listing.size), .path = path});
     }
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (tree_is_held (at) || (at->sums.size && at->origin && at->fact && at->fact->n_lookups && !(at->flags & FILE_IS_DISPOSABLE)))
+        if (tree_is_held (at) || (at->sums.size && at->origin && at->fact && at->fact->n_lookups &&
+                                  !(at->flags & FILE_IS_DISPOSABLE)))
             record_add (to, &(record){RECORD_SAW, 0, 0, at->base, at->origin, at->sums.bytes,
                                       at->sums.size});
     }
@@ -139,7 +140,8 @@ static void add_write (writer *by, const change *step)
 
 static bool is_kept (const node *of)
 {
-    return of->is_needed || (!(of->flags & FILE_IS_DISPOSABLE) && (!of->is_new || of->state.n_links));
+    return of->is_needed ||
+           (!(of->flags & FILE_IS_DISPOSABLE) && (!of->is_new || of->state.n_links));
 }
 
 /* A directory is made before all that goes through it, so one pass from the end finds all that are needed, unless it
@@ -212,7 +214,8 @@ static uint32_t taken_by (const change *step)
                         : step->kind == RECORD_MKDIR
                             ? !(step->flags & MKDIR_IF_MISSING)
                             : step->kind == RECORD_SYMLINK || step->kind == RECORD_LINK;
-    if ((!is_exclusive && !is_locked) || !parent->state.n_links || (made->flags & FILE_IS_DISPOSABLE))
+    if ((!is_exclusive && !is_locked) || !parent->state.n_links ||
+        (made->flags & FILE_IS_DISPOSABLE))
         return 0;
     const name *entry = table_find (&parent->names, strrchr (step->path, '/') + 1);
     if (!is_locked && entry && entry->node == made)
@@ -325,8 +328,8 @@ static void add_all (writer *by, char *const *returns)
         mode_t mode = at->state.mode;
         bool is_special = at->is_new && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode);
         bool is_sure = groups_are_sure (at);
-        if ((at->flags & FILE_IS_DISPOSABLE) || (!returns && !at->sets && !is_special && is_sure) || !tree_path (in, at, NULL, path) ||
-            (returns && !is_returned (returns, path)))
+        if ((at->flags & FILE_IS_DISPOSABLE) || (!returns && !at->sets && !is_special && is_sure) ||
+            !tree_path (in, at, NULL, path) || (returns && !is_returned (returns, path)))
             continue;
         if (is_special || !is_sure)
             vroot_abort (in, is_special ? ABORT_SPECIAL : ABORT_OWNER, path);

@@ -47,7 +47,8 @@ int root_abort_path (vroot *in, abort_cause cause, const char *path)
 int root_abort_at (vroot *in, abort_cause cause, const node *at, const char *leaf)
 {
     char path[PATH_MAX];
-    return root_abort_path (in, cause, tree_path (in, (node *)(uintptr_t)at, leaf, path) ? path : "/");
+    return root_abort_path (in, cause,
+                            tree_path (in, (node *)(uintptr_t)at, leaf, path) ? path : "/");
 }
 
 void vroot_explain (int error, char why[PX_WHY_SIZE])

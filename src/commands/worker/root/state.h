@@ -49,11 +49,11 @@ typedef struct node node;
 
 /* An entry of a directory. */
 typedef struct name {
-    node *node;      /* NULL = missing */
-    fact *fact;      /* on which the entry still depends; NULL = none */
-    bool is_changed; /* the command made or removed it */
+    node *node;         /* NULL = missing */
+    fact *fact;         /* on which the entry still depends; NULL = none */
+    bool is_changed;    /* the command made or removed it */
     bool is_disposable; /* that change stays on this host, also in later transactions */
-    bool is_stale;   /* it is left from an earlier transaction */
+    bool is_stale;      /* it is left from an earlier transaction */
 } name;
 
 typedef struct extent {

@@ -324,8 +324,9 @@ static int open_name (vroot *in, node *parent, const char *leaf, name **entry, c
 
 static bool is_disposable (const node *parent, const name *entry)
 {
-    return entry->is_changed ? entry->is_disposable
-                             : (entry->fact ? entry->fact->flags : parent->flags) & FILE_IS_DISPOSABLE;
+    return entry->is_changed
+               ? entry->is_disposable
+               : (entry->fact ? entry->fact->flags : parent->flags) & FILE_IS_DISPOSABLE;
 }
 
 /* Keep a tree on this host. False: that would lose a file of the user. */
@@ -350,7 +351,8 @@ static void set_name (vroot *in, node *parent, name *entry, node *now)
         place_node (old, NULL, NULL);
     if (now && (!now->parent || S_ISDIR (now->state.mode)))
         place_node (now, parent, table_key (entry));
-    *entry = (name){.node = now, .is_changed = true, .is_disposable = is_disposable (parent, entry)};
+    *entry =
+        (name){.node = now, .is_changed = true, .is_disposable = is_disposable (parent, entry)};
     parent->state.mtime_ns = parent->state.ctime_ns = root_now_ns (in);
     parent->sets = 0;
 }
@@ -429,7 +431,8 @@ int tree_link (vroot *in, node *old, node *parent, const char *leaf)
         !tree_path (in, old, NULL, old_path))
         return root_abort_at (in, ABORT_NOT_WRITABLE, old, NULL);
     if (is_disposable (parent, entry) != !!(old->flags & FILE_IS_DISPOSABLE))
-        return root_abort_path (in, ABORT_NOT_WRITABLE, is_disposable (parent, entry) ? path : old_path);
+        return root_abort_path (in, ABORT_NOT_WRITABLE,
+                                is_disposable (parent, entry) ? path : old_path);
     tree_observe (old, 0);
     set_name (in, parent, entry, old);
     old->state.n_links++;
@@ -487,7 +490,8 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
         return error;
     if (is_disposable (parent, from) != is_disposable (new_parent, to) &&
         (is_disposable (parent, from) || !dispose (moved)))
-        return root_abort_path (in, ABORT_NOT_WRITABLE, is_disposable (parent, from) ? old_path : path);
+        return root_abort_path (in, ABORT_NOT_WRITABLE,
+                                is_disposable (parent, from) ? old_path : path);
     /* The kernel caches a symbolic link after one lookup, so it may have been followed since. */
     bool is_file = !is_directory && !(replaced && replaced->target);
     fact *blind = replaces && is_file && to->fact && to->fact->n_lookups == 1 ? to->fact : NULL;
@@ -603,7 +607,8 @@ static bool is_private (const node *of)
 static void mark_staying (vroot *in)
 {
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
-        bool is_used = (S_ISDIR (at->state.mode) && at->n_kernel) || at->is_of_host || at->n_open || is_private (at);
+        bool is_used = (S_ISDIR (at->state.mode) && at->n_kernel) || at->is_of_host || at->n_open ||
+                       is_private (at);
         TABLE_EACH (name, entry, &at->names) {
             if (entry->is_disposable && entry->node)
                 entry->node->stays = true;
@@ -638,12 +643,16 @@ static void rebase_node (vroot *in, node *of, record_reader written)
     table old = of->names;
     of->names = (table){0};
     TABLE_EACH (name, at, &old) {
-        bool is_own = at->is_disposable || (at->node && at->node->has_change && (at->node->flags & FILE_IS_DISPOSABLE));
+        bool is_own = at->is_disposable ||
+                      (at->node && at->node->has_change && (at->node->flags & FILE_IS_DISPOSABLE));
         name *kept = is_own || (at->node && at->node->stays)
                          ? table_get (&of->names, table_key (at), sizeof *kept)
                          : NULL;
         if (kept)
-            *kept = (name){.node = at->node, .is_changed = is_own, .is_disposable = is_own, .is_stale = !is_own};
+            *kept = (name){.node = at->node,
+                           .is_changed = is_own,
+                           .is_disposable = is_own,
+                           .is_stale = !is_own};
     }
     table_clear (&old);
     of->fact = of->tentative = of->overwritten = NULL;
