@@ -184,7 +184,7 @@ TreeTest (commands_exports, a_lying_worker_reads_no_secret)
         "ln -s ../.ssh/id to-id; echo SECRET >linked-id; ln -s ../project/linked-id ../.ssh/id2"));
     tree_begin_command ((exports_names){
         LIST ("cat", "%/home/.ssh/id", "to-ssh", "to-home"), LIST ("to-id", "keys/key"),
-        LIST ("%/home/.ssh", "%/home/.config", "keys", "hard"), NULL});
+        LIST ("%/home/.ssh", "%/home/.config", "keys", "hard"), NULL, NULL});
     tree_settle ();
     expect ("hidden", secrets);
     for (const char *const *path = secrets; *path; path++) {
@@ -211,8 +211,8 @@ TreeTest (commands_exports, files_planted_during_a_job_export_nothing)
     cr_assert (tree_shell (
         "ln -s ../other input; mkdir -p env/bin; echo \"home = $T/home/other\" >env/pyvenv.cfg;"
         "ln -s ../../other env/lib; echo '#!/bin/sh' >env/bin/x; chmod +x env/bin/x"));
-    tree_begin_command (
-        (exports_names){.words = LIST ("/bin/sh", "-c", "env/bin/x inpu*/*"), .inputs = LIST ("input")});
+    tree_begin_command ((exports_names){.words = LIST ("/bin/sh", "-c", "env/bin/x inpu*/*"),
+                                        .inputs = LIST ("input")});
     EXPECT ("hidden", "/home/other/diary");
     EXPECT ("", "/home/other");
 }
@@ -308,8 +308,9 @@ TreeTest (commands_exports, the_start_has_named_files_and_their_ways)
 {
     cr_assert (
         tree_shell ("echo far >$T/data/far; ln -s ../../data/far link; truncate -s 40K 1 2"));
-    tree_begin_command ((exports_names){.words = LIST ("/bin/cat", "link", "1", "2", "out", "/dev/null"),
-                                        .inputs = LIST ("/usr/bin")});
+    tree_begin_command (
+        (exports_names){.words = LIST ("/bin/cat", "link", "1", "2", "out", "/dev/null"),
+                        .inputs = LIST ("/usr/bin")});
     tree_settle ();
     clear (&reply);
     serve_start (tree_command, NULL, &reply);

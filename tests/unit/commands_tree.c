@@ -87,7 +87,8 @@ void tree_begin_command (exports_names names)
         tree_begin_job ("", NULL, NULL);
     exports_free (&tree_command);
     names = (exports_names){fill (names.words, filled[0]), fill (names.inputs, filled[1]),
-                            fill (names.with, filled[2]), fill (names.returns, filled[3]), fill (names.arguments, filled[4])};
+                            fill (names.with, filled[2]), fill (names.returns, filled[3]),
+                            fill (names.arguments, filled[4])};
     cr_assert (tree_command = exports_for_command (tree_job, &names));
 }
 

@@ -11,7 +11,8 @@ static bool open_common (struct run *in, px_peer *peer, char why[PX_WHY_SIZE])
     const fleet_plan *plan = &in->settings.fleet;
     const char *const script[] = {"/bin/sh", "-c", plan->words[0], NULL};
     bool is_script = plan->head.n_words == 1 && shell_is_needed (script[2], strlen (script[2]));
-    const exports_names names = {.words = is_script ? script : plan->words, .with = in->settings.with.items};
+    const exports_names names = {.words = is_script ? script : plan->words,
+                                 .with = in->settings.with.items};
     copies *to = &in->copies;
     if (!to->common_policy)
         to->common_policy = exports_for_command (in->sharing.exports, &names);

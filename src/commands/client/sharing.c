@@ -148,9 +148,10 @@ bool sharing_name (const sharing *by, const template *command, const template_va
         memcpy (memory->inputs, used.inputs, used.n_inputs * sizeof *memory->inputs);
     for (int i = 0; i < SHARING_OPTIONS; i++)
         memory->options[i] = fill_all (by->options[i], &used);
-    *names = (exports_names){
-        .words = (const char *const *)memory->words, .inputs = (const char *const *)memory->inputs,
-        .with = (const char *const *)memory->options[0], .returns = (const char *const *)memory->options[1]};
+    *names = (exports_names){.words = (const char *const *)memory->words,
+                             .inputs = (const char *const *)memory->inputs,
+                             .with = (const char *const *)memory->options[0],
+                             .returns = (const char *const *)memory->options[1]};
     return memory->words && memory->inputs && memory->options[0] && memory->options[1];
 }
 

@@ -166,8 +166,8 @@ static const exports *policy_of (desk *in, ticket *of)
     for (int i = 0; i < LISTS; i++)
         is_whole &= (lists[i] = text_strings (&at, end, of->n_strings[i])) != NULL;
     exports *made =
-        is_whole ? exports_for_command (of->told.job,
-                                        &(exports_names){lists[0], lists[1], lists[2], lists[3], lists[4]})
+        is_whole ? exports_for_command (of->told.job, &(exports_names){lists[0], lists[1], lists[2],
+                                                                       lists[3], lists[4]})
                  : NULL;
     for (int i = 0; i < LISTS; i++)
         free (lists[i]);
