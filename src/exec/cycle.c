@@ -211,17 +211,29 @@ static uint64_t pause_after (uint64_t took_ns)
     return pause_ns > PART_OF_LONG * took_ns ? pause_ns : PART_OF_LONG * took_ns;
 }
 
+/* Fail the run and return true if there is a cycle. `n_looks` is as for find_repeated (). */
+static bool fail_if_cyclic (const pxi_fiber *fiber, uint32_t *n_looks)
+{
+    char steps[PXI_STEPS_SIZE];
+    const pxi_item *repeated = find_repeated (fiber->task->item, n_looks);
+    if (repeated) {
+        name_steps (fiber->pool, repeated, steps);
+        fail_run (fiber->pool, repeated, steps);
+    }
+    return repeated != NULL;
+}
+
+bool pxi_cycle_check_all (const pxi_fiber *fiber)
+{
+    return fail_if_cyclic (fiber, &(uint32_t){UINT32_MAX});
+}
+
 void pxi_cycle_look (const pxi_fiber *fiber, uint64_t now_ns)
 {
     pxi_thread *thread = fiber->thread;
     uint32_t most = thread->n_looks > LOOKS_LEAST ? thread->n_looks : LOOKS_LEAST, n = most;
-    const pxi_item *repeated = find_repeated (fiber->task->item, &n);
+    fail_if_cyclic (fiber, &n);
     thread->n_looks = n < most ? 0 : most < LOOKS_MOST ? 2 * most : most;
-    if (repeated) {
-        char steps[PXI_STEPS_SIZE];
-        name_steps (thread->pool, repeated, steps);
-        fail_run (thread->pool, repeated, steps);
-    }
     uint64_t ended_ns = pxi_clock_ns ();
     thread->look_ns = ended_ns + pause_after (ended_ns - now_ns);
 }

@@ -20,6 +20,7 @@
 #include "base/number.h"
 #include "exec/fiber.h"
 #include "exec/pool.h"
+#include "exec/reuse.h"
 #include "exec/run.h"
 
 enum {
@@ -42,11 +43,14 @@ static bool is_deep (const px_task *task)
     return n_levels >= LEVELS_MIN;
 }
 
+/* Searches for cycles are periodic, so a cycle may reach the limit first. It is the more precise cause. */
 static void fail_run (pxi_fiber *fiber)
 {
     char name[PX_TASK_NAME_SIZE], message[256];
     pxi_pool *pool = fiber->pool;
     pool->nesting.has_failed = true;
+    if (pxi_cycle_check_all (fiber))
+        return;
     pxi_pool_name_task (pool, fiber->task->item, name);
     snprintf (message, sizeof message,
               "subtasks are nested so deeply that the waiting tasks have used %" PRIu64 " MiB, "

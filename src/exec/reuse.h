@@ -6,6 +6,8 @@
 
 /* Fail the run if the fiber's task asks for itself through its ancestors. Call it without the lock. */
 void pxi_cycle_look (const pxi_fiber *fiber, uint64_t now_ns);
+/* The same for all its ancestors, however many. Return true if there is a cycle. */
+bool pxi_cycle_check_all (const pxi_fiber *fiber);
 /* Before a run begins that comes from another peer: compare it with the chain of subtasks that has led here. */
 void pxi_cycle_arrived (pxi_pool *pool, const pxi_item *root);
 /* Add what the item asks for to a list for people. */

@@ -5,6 +5,7 @@
 #include <peerexec/device.h>
 
 #include "base/clock.h"
+#include "exec/state.h"
 #include "exec_rig.h"
 #include "wire/chain.h"
 
@@ -52,6 +53,14 @@ static px_err carries (px_task *task, const void *input, size_t input_size)
 {
     static char large[LARGE];
     return ask (task, carries, large, sizeof large, 1);
+}
+
+/* The same while no periodic search is due, as after one that the system has interrupted for long. */
+static px_err unwatched (px_task *task, const void *input, size_t input_size)
+{
+    static char large[LARGE];
+    task->fiber->thread->look_ns = UINT64_MAX;
+    return ask (task, unwatched, large, sizeof large, 1);
 }
 
 static px_err long_circle (px_task *task, const void *input, size_t input_size)
@@ -151,18 +160,22 @@ enum {
     TRIES_AGAIN,
     TRAVELS,
     SLOWLY,
+    UNWATCHED,
     N_TASKS
 };
 
 static struct rig_tasks rig_tasks (void)
 {
     static const char *const names[] = {
-        "circle", "fans_out",    "carries", "long_circle", "spawns", "descends", "over_range",
-        "honest", "tries_again", "travels", "slowly",      "range",  "leaf"};
-    static px_task_fn *const functions[] = {
-        circle,     fans_out,        carries,     long_circle, px_whole_spawns, px_whole_descends,
-        over_range, px_whole_honest, tries_again, travels,     px_whole_slowly, range,
-        leaf};
+        "circle", "fans_out",    "carries", "long_circle", "spawns",    "descends", "over_range",
+        "honest", "tries_again", "travels", "slowly",      "unwatched", "range",    "leaf"};
+    static px_task_fn *const functions[] = {circle,          fans_out,
+                                            carries,         long_circle,
+                                            px_whole_spawns, px_whole_descends,
+                                            over_range,      px_whole_honest,
+                                            tries_again,     travels,
+                                            px_whole_slowly, unwatched,
+                                            range,           leaf};
     return (struct rig_tasks){names, functions, N_TASKS + 2};
 }
 
@@ -171,6 +184,8 @@ static struct rig_tasks rig_tasks (void)
 static void expect_cycle (uint32_t slots, uint32_t task, uint64_t input, const char *steps)
 {
     struct rig *rig = rig_new (slots, 0);
+    if (task == UNWATCHED)
+        ((pxi_pool *)rig->pool)->nesting.limit_bytes = 32 * LARGE;
     start (rig, task, input);
     pxi_notice notice = wait_notice (rig, PXI_NOTE_FINISHED);
     pxi_chain chain;
@@ -178,8 +193,8 @@ static void expect_cycle (uint32_t slots, uint32_t task, uint64_t input, const c
     cr_assert_eq (notice.finished.outcome.code, PX_EFAILED);
     cr_assert_eq (pxi_chain_decode (notice.finished.outcome.chain, &chain), PX_OK);
     cr_assert_eq (chain.n_failures, 2);
-    cr_assert_eq (chain.failures[1].code, PX_ECYCLE);
     const char *message = chain.failures[1].message;
+    cr_assert_eq (chain.failures[1].code, PX_ECYCLE, "%s: %s", rig_tasks ().names[task], message);
     cr_assert (strstr (message, steps), "%s: %s", rig_tasks ().names[task], message);
     pxi_chain_fini (&chain);
     pxi_notice_release (&notice);
@@ -208,6 +223,11 @@ Test (exec_cycle, whoever_asks_for_itself_fails, .timeout = 60)
         for (uint32_t slots = 1; slots <= 4; slots += 3)
             expect_cycle (slots, cases[i].task, cases[i].input, cases[i].steps);
     }
+}
+
+Test (exec_cycle, a_cycle_that_reaches_the_limit_on_nesting_is_still_named, .timeout = 60)
+{
+    expect_cycle (1, UNWATCHED, 0, "unwatched (1048576 bytes, 30e14955) -> unwatched (");
 }
 
 /* Take the only subtask that waits, and have it run as if another peer had sent it. Return its id. */
