@@ -68,8 +68,7 @@ typedef struct command_plan {
     bool same_programs;    /* a host with other versions of the programs runs no commands */
     bool spares_host;      /* no peer on the host of peer-run runs commands, except its own */
     bool is_detached;      /* nobody is there to take files that travel by themselves */
-    bool
-        is_call; /* commands/cc/call.h: the words are no template, and all comes back in the result */
+    bool is_call;          /* commands/cc/call.h: the words are no template */
     bool has_desk;     /* the submitter answers the questions of commands/protocol/questions.h */
     bool has_fallback; /* a command that aborts can run on the submitter */
     bool may_copy;  /* a host without a virtual root works in copy mode (commands/worker/copy.h) */
@@ -78,6 +77,8 @@ typedef struct command_plan {
     bool needs_gpu; /* --gpu */
     char own_peer[PX_NAME_SIZE_MAX + 1]; /* with the slots of peer-run; "" = none */
     bool has_driver;                     /* --driver: each request has its own resources */
+    bool guards_input;                   /* a command that reads standard input is aborted */
+    bool merges_outputs;                 /* standard error is the same file as standard output */
 } command_plan;
 
 /* The form of the messages that a program with --server gets, and of its answers. */

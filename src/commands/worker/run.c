@@ -49,8 +49,22 @@ PX_MODULE ("command", "1")
 
 /* ---- the program ------------------------------------------------------------------------------ */
 
+enum { GUARD = 3, STREAMS }; /* the write end of a guarded standard input follows the other three */
+
+/* A pipe of one page with one byte in it becomes writable as soon as the command reads. */
+static bool open_guard (int streams[STREAMS])
+{
+    int ends[2];
+    if (pipe2 (ends, O_CLOEXEC) != 0)
+        return false;
+    streams[0] = pxi_child_fd (ends[0]);
+    streams[GUARD] = pxi_child_fd (ends[1]);
+    return streams[0] >= 0 && fcntl (streams[GUARD], F_SETPIPE_SZ, 1) >= 0 &&
+           pxi_file_write (streams[GUARD], " ", 1);
+}
+
 /* Open standard input, output and error. False: errno says why. */
-static bool open_streams (const work *of, int streams[3])
+static bool open_streams (const work *of, int streams[STREAMS])
 {
     const command_request *request = of->request;
     const char *block =
@@ -62,6 +76,8 @@ static bool open_streams (const work *of, int streams[3])
         if (i) /* processes of one command write behind each other */
             fcntl (streams[i], F_SETFL, O_APPEND);
     }
+    if (of->plan->guards_input && !request->block_size)
+        return open_guard (streams);
     return !request->block_size || pxi_file_write_at (streams[0], block, request->block_size, 0);
 }
 
@@ -87,11 +103,13 @@ void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *a
 }
 
 /* Wait for the program's end, and end it if nobody wants it any more or its time is up. Return false if it was. */
-static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t start_ns,
+static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], uint64_t start_ns,
                       pxi_child_death *death)
 {
     uint64_t streamed[2] = {0, 0};
-    struct pollfd end = {.fd = child->fd, .events = POLLIN};
+    const int *outputs = of->plan->streams ? streams + 1 : NULL;
+    struct pollfd events[] = {{.fd = child->fd, .events = POLLIN},
+                              {.fd = of->root ? streams[GUARD] : -1, .events = POLLOUT}};
     suspend_watch (of, child->pid);
     if (outputs)
         memcpy (of->watch.outputs, outputs, sizeof of->watch.outputs);
@@ -106,8 +124,12 @@ static bool wait_for (work *of, pxi_child *child, const int *outputs, uint64_t s
             of->result.was_ended = true;
             return now_ns < until_ns;
         }
-        if (watch_poll (of, &end, 1, suspend_deadline_ns (of, until_ns)) &&
-            pxi_child_reap (child, death))
+        watch_poll (of, events, 2, suspend_deadline_ns (of, until_ns));
+        if (events[1].revents) {
+            vroot_abort (of->root, ABORT_SPECIAL, "/dev/stdin");
+            events[1].fd = -1;
+        }
+        if (events[0].revents && pxi_child_reap (child, death))
             break;
         for (int i = 0, n = outputs && watch_has_output (of) ? 2 : 0; i < n; i++)
             work_stream (of->request->serial, outputs[i], i, 0, &streamed[i]);
@@ -140,7 +162,7 @@ static void wait_for_others (work *of, int errors)
 }
 
 /* Return false if this host cannot start the program now. */
-static bool run_program (work *of, char *const *words, const int streams[3])
+static bool run_program (work *of, char *const *words, const int streams[STREAMS])
 {
     command_result *result = &of->result;
     pxi_child child = PXI_CHILD_NONE;
@@ -148,7 +170,8 @@ static bool run_program (work *of, char *const *words, const int streams[3])
     uint32_t mark = blame_begin ();
     result->start_ns = pxi_clock_unix_ns ();
     uint64_t start_ns = pxi_clock_ns ();
-    int error = launch_start (&child, of, words, streams);
+    const int given[3] = {streams[0], streams[1], streams[of->plan->merges_outputs ? 1 : 2]};
+    int error = launch_start (&child, of, words, given);
     pid_t pid = child.pid;
     if (error == LAUNCH_HOST_FAULT)
         return false;
@@ -158,8 +181,7 @@ static bool run_program (work *of, char *const *words, const int streams[3])
         result->exit_code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
         result->is_unstarted = true;
     } else {
-        bool in_time =
-            wait_for (of, &child, of->plan->streams ? streams + 1 : NULL, start_ns, &death);
+        bool in_time = wait_for (of, &child, streams, start_ns, &death);
         result->exit_code = !in_time ? -1 : death.signal ? 0 : death.code;
         usage_record (result, &death);
         blame_memory (of, pid, mark);
@@ -190,7 +212,7 @@ static px_err return_all (work *of, const int fds[2], int log)
     if (!result->fault && of->setup->differs[0])
         text_push (&of->note, of->setup->differs);
     result->note_size = (uint32_t)of->note.size;
-    bool is_inside = of->plan->is_detached || of->plan->is_call;
+    bool is_inside = of->plan->is_detached || (of->plan->is_call && !of->plan->has_desk);
     px_err err = make_result (of, &printed, is_inside ? UINT64_MAX : OUTPUTS_INSIDE_MAX, &bytes);
     if (err == PX_ETOOBIG && !is_inside)
         err = make_result (of, &printed, 0, &bytes);
@@ -342,7 +364,7 @@ static px_err finish (work *of, char *const *words, const int streams[3])
 }
 
 /* Only a detached job has the common snapshot in its place. Otherwise that follows the command's own. */
-static px_err run_copied (work *of, char *const *words, const int streams[3])
+static px_err run_copied (work *of, char *const *words, const int streams[STREAMS])
 {
     px_err err = work_unpack (of, of->request, (const char *)of->request + of->size);
     if (err == PX_OK)
@@ -359,7 +381,7 @@ static px_err run_copied (work *of, char *const *words, const int streams[3])
 
 static px_err run_one (work *of)
 {
-    int streams[3] = {-1, -1, -1};
+    int streams[STREAMS] = {-1, -1, -1, -1};
     char **words = work_words (of);
     px_err err = PX_OK;
     if (!words || !words[0])
@@ -380,7 +402,7 @@ static px_err run_one (work *of)
     else if (!of->is_lost)
         err = finish (of, words, streams);
     vroot_free (&of->root);
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < STREAMS; i++)
         pxi_descriptor_close (streams[i]);
     free (words);
     return err;
