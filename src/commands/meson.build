@@ -37,7 +37,7 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c',
   'worker/store.c', 'worker/survey.c', 'worker/suspend.c', 'worker/upload.c', 'worker/usage.c', 'worker/wait.c', 'worker/watch.c', 'worker/work.c',
   'worker/root/blocks.c', 'worker/root/catalog.c', 'worker/root/content.c', 'worker/root/fuse.c', 'worker/root/locks.c',
   'worker/root/log.c', 'worker/root/mount.c', 'worker/root/proxy.c', 'worker/root/root.c', 'worker/root/tree.c',
-  'worker/root/acls.c', 'worker/root/groups.c', 'worker/root/writeback.c')
+  'worker/root/acls.c', 'worker/root/groups.c', 'worker/root/scratch.c', 'worker/root/writeback.c')
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',

@@ -946,14 +946,15 @@ static bool begin (fleet *made)
     if (!open_peers (made, plan) ||
         (plan->prepare && !plan->prepare (plan->context, made->submitter, plan)))
         return false;
-    const desk_plan answers = {made->submitter,
-                               take_finished,
-                               made,
-                               made->local_peer ? px_peer_name (made->local_peer) : made->reserve,
-                               made->local_peer ? plan->slots : 0,
-                               plan->is_ordered,
-                               plan->head.server != COMMAND_ENDS,
-                               wakeup_ring};
+    const desk_plan answers = {.peer = made->submitter,
+                               .finish = take_finished,
+                               .context = made,
+                               .own_peer = made->local_peer ? px_peer_name (made->local_peer)
+                                                            : made->reserve,
+                               .claims_max = made->local_peer ? plan->slots : 0,
+                               .is_ordered = plan->is_ordered,
+                               .is_persistent = plan->head.server != COMMAND_ENDS,
+                               .wake = wakeup_ring};
     bool needs_desk = plan->exports || !plan->head.server; /* if only for large outputs */
     if (needs_desk && !plan->head.is_detached && !(made->desk = desk_open (&answers)))
         return output_complain ("threads", strerror (errno));

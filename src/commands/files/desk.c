@@ -375,6 +375,8 @@ static void answer_heartbeats (desk *in, px_question *asked)
         ticket *of = head.attempt ? acquire (in, head.serial) : NULL;
         int kind = decide (in, of, &head, asked->peer_name);
         pthread_mutex_unlock (&in->lock);
+        if (kind == REPLY_GO && in->plan.note_heartbeat)
+            in->plan.note_heartbeat (in->plan.context, head.serial, head.attempt, asked->peer_name);
         if (kind == REPLY_GO)
             carry_out (in, of, &head, one + sizeof head, size - sizeof head, &reply);
         release (in, of);

@@ -165,7 +165,7 @@ enum {
 
 /* The part of a host in the end of a command, as far as it knows. The result's note says more. */
 typedef enum command_fault {
-    FAULT_NONE,  /* note: a program that has another version there, if any */
+    FAULT_NONE,  /* note: a program that has another version there, or ""; then scratch files */
     FAULT_LACKS, /* note: names of programs that can't start there, each followed by what it lacks */
     FAULT_SURE,  /* note: what is wrong with the host, as a full disk */
     FAULT_MAYBE,   /* the same, unless the command fails like this on any host */

@@ -211,6 +211,8 @@ static px_err return_all (work *of, const int fds[2], int log)
     outputs_set printed = {.fds = {fds[0], fds[1], log}};
     if (!result->fault && of->setup->differs[0])
         text_push (&of->note, of->setup->differs);
+    if (!result->fault && !of->plan->is_call && !of->plan->is_detached)
+        vroot_note_scratch (of->root, &of->note);
     result->note_size = (uint32_t)of->note.size;
     bool is_inside = of->plan->is_detached || (of->plan->is_call && !of->plan->has_desk);
     px_err err = make_result (of, &printed, is_inside ? UINT64_MAX : OUTPUTS_INSIDE_MAX, &bytes);

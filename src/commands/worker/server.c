@@ -652,14 +652,19 @@ static px_err add_log (work *from, text *results, size_t last)
     outputs_set files = {.fds = {-1, -1, attempt_write_log (from)}};
     px_err err = files.fds[2] >= 0 ? upload_outputs (&files, from, ROOM_KEPT, &sizes) : PX_EFULL;
     char *log = err == PX_OK ? malloc (sizes.files_size + 1) : NULL;
+    text note = {0};
+    vroot_note_scratch (from->root, &note);
     results->failed |= !log || !outputs_read (&files, log);
     if (!results->failed) {
         memcpy (&result, results->bytes + last, sizeof result);
         result.files_size = sizes.files_size;
         result.flags |= sizes.flags;
+        result.note_size = (uint32_t)note.size;
         memcpy (results->bytes + last, &result, sizeof result);
         text_add (results, log, sizes.files_size);
+        text_add (results, note.size ? note.bytes : "", note.size);
     }
+    free (note.bytes);
     free (log);
     pxi_descriptor_close (files.fds[2]);
     return err;

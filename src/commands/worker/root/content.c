@@ -135,6 +135,8 @@ int content_open (vroot *in, node *file, int flags)
     if ((flags & O_TRUNC) && looked)
         detach (file, looked);
     file->is_read |= (flags & (O_ACCMODE | O_APPEND)) != (O_WRONLY | O_APPEND);
+    file->is_input |= !writes && !file->has_change && !file->is_new;
+    file->is_read_back |= !writes && (file->has_change || file->is_new);
     if (!writes && !(flags & OPEN_FOR_EXEC) && !is_library (file->leaf))
         groups_open (in, file);
     file->is_code |= (flags & OPEN_FOR_EXEC) || is_library (file->leaf);

@@ -78,6 +78,8 @@ void vroot_add_reads (vroot *of, text *to);
 /* Write the log to a file. With `returns`, a list of patterns of absolute paths, the only changes are the files that
  * match. False: errno says why. */
 bool vroot_write_log (vroot *of, char *const *returns, int fd);
+/* Add the paths of the command's scratch files to the note of its result, as FAULT_NONE has them. `of` may be NULL. */
+void vroot_note_scratch (const vroot *of, text *note);
 /* Return true if the log would be empty. */
 bool vroot_is_idle (const vroot *of);
 /* The log of a persistent root was committed: begin the next transaction. `written` has facts about the files that the

@@ -11,6 +11,7 @@
  *     writeback.c the dirty pages of mapped files
  *     proxy.c     a thread for calls that wait for this file system
  *     log.c       the read set and the changes, as records
+ *     scratch.c   temporary files that local commands would share
  *     mount.c     namespaces and mounts
  *     root.c      the life of a root
  *
@@ -100,8 +101,9 @@ struct node {
     bool stays;             /* in the next transaction */
     bool is_retired;        /* no name leads to it, and it is freed when the kernel forgets it */
     bool is_of_host, is_code;
-    bool is_locked; /* the command has locked it */
-    bool is_read;   /* it was opened for more than appending */
+    bool is_locked;              /* the command has locked it */
+    bool is_read;                /* it was opened for more than appending */
+    bool is_input, is_read_back; /* it was opened read-only before, or after, its first change */
     /* A regular file has its first `kept` bytes from the submitter, and the rest in its scratch file. */
     uint64_t kept;
     uint64_t cut,
