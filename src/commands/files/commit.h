@@ -6,7 +6,7 @@
 
 #include <limits.h>
 
-#include "commands/files/exports.h"
+#include "commands/files/streams.h"
 
 typedef enum commit_answer {
     COMMIT_DONE,
@@ -45,6 +45,7 @@ typedef struct commit_plan {
     bool
         is_consumed; /* the log is a writable shared mapping, whose data is freed as it is staged */
     commit_receipt receipt;
+    streams *streams; /* that the log may refer to, which the commit uses up; NULL = none */
 } commit_plan;
 
 /* Create the directory of redo records. Call this before a command can see any file: if the first commit created

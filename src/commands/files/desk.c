@@ -39,8 +39,9 @@ typedef struct ticket {
     text strings; /* of told.names */
     size_t n_strings[LISTS];
     exports *policy;           /* made at its first use */
-    pthread_mutex_t receiving; /* protects the inbox */
+    pthread_mutex_t receiving; /* protects the inbox and the streams */
     inbox outputs;
+    streams streamed;
     upload *log;  /* a large one between its validation and its commit */
     text written; /* facts for the reply to a persistent worker */
     uint32_t n_users;
@@ -119,6 +120,7 @@ static void release (desk *in, ticket *of)
         return;
     exports_free (&of->policy);
     inbox_clear (&of->outputs);
+    streams_clear (&of->streamed);
     upload_free (&of->log);
     free (of->written.bytes);
     free (of->strings.bytes);
@@ -253,7 +255,7 @@ static int decide (desk *in, ticket *of, const question_head *head, const char *
     if (!of || of->is_done || in->is_closing || head->kind > QUESTION_ALONE)
         return REPLY_DONE;
     bool is_oldest = of->runner == head->attempt || in->now_ns >= of->runner_lost_ns;
-    if (head->kind == QUESTION_ALONE)
+    if (head->kind == QUESTION_ALONE || (head->kind == QUESTION_STREAM && !is_oldest))
         return is_oldest ? REPLY_GO : REPLY_BACK;
     if (is_oldest) {
         of->runner = head->attempt;
@@ -264,6 +266,8 @@ static int decide (desk *in, ticket *of, const question_head *head, const char *
         of->is_own && (uint32_t)of->pid == head->pid)
         of->claimant = head->attempt;
     bool is_claimant = of->claimant == head->attempt, is_twin = !is_claimant && is_claimed (in, of);
+    if (is_twin && head->kind == QUESTION_STREAM)
+        return REPLY_BACK;
     if (is_twin)
         return head->kind == QUESTION_LOOK || head->kind == QUESTION_ALIVE ? REPLY_GO : WAITS;
     int reply = head->kind == QUESTION_CLAIM && !is_claimant ? decide_claim (in, of) : REPLY_GO;
@@ -319,6 +323,14 @@ static reply_kind carry_out (desk *in, ticket *of, const question_head *head, co
     if (kind == QUESTION_CHUNK) {
         take_chunk (in, of, head->attempt, bytes, size, to);
         return REPLY_GO;
+    }
+    if (kind == QUESTION_STREAM) {
+        const exports *policy = policy_of (in, of);
+        pthread_mutex_lock (&of->receiving);
+        if (policy)
+            streams_receive (&of->streamed, policy, head->attempt, records_of (bytes, size), to);
+        pthread_mutex_unlock (&of->receiving);
+        return policy && !to->failed ? REPLY_GO : REPLY_BACK;
     }
     if (kind == QUESTION_FINISH) {
         if (!in->plan.finish || !in->plan.finish (in->plan.context, of->told.serial, bytes, size))
@@ -565,13 +577,19 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     if (of->told.earlier)
         recall_learn (of->told.earlier, policy, log, size);
     PXI_DELAY ("desk.commit");
+    pthread_mutex_lock (&of->receiving);
     pthread_mutex_lock (&by->committing);
-    const commit_plan plan = {policy, log, size, .is_ordered = by->plan.is_ordered,
-                              .is_consumed = of->log != NULL};
+    const commit_plan plan = {policy,
+                              log,
+                              size,
+                              .is_ordered = by->plan.is_ordered,
+                              .is_consumed = of->log != NULL,
+                              .streams = &of->streamed};
     found->answer = replays ? commit_run (&plan, &fault) : commit_validate (&plan, &fault);
     if (found->answer == COMMIT_DONE && by->plan.is_persistent)
         add_written (policy, log, size, &of->written);
     pthread_mutex_unlock (&by->committing);
+    pthread_mutex_unlock (&of->receiving);
     if (found->answer != COMMIT_DONE) {
         found->cause = fault.cause;
         found->error = fault.error;

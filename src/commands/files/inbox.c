@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "commands/files/rules.h"
+#include "commands/files/unnamed.h"
 #include "commands/protocol/outputs.h"
 
 static const char *temporary_directory (void)
@@ -19,48 +19,6 @@ static const char *temporary_directory (void)
 }
 
 /* ---- the file system of a chunk --------------------------------------------------------------- */
-
-static int open_unlinked (const char *directory)
-{
-    char path[PATH_MAX + 32];
-    pxi_format (path, sizeof path, "%s/.peer-run-XXXXXX", directory);
-    int fd = mkostemp (path, O_CLOEXEC);
-    return fd >= 0 && unlink (path) != 0 ? pxi_descriptor_close (fd) : fd;
-}
-
-/* Open an unnamed file on the file system of a canonical directory. NFS has no O_TMPFILE, and lists an unlinked file
- * until it is closed, which would disturb commands and commits. So such a file is made in the highest directory of that
- * file system that takes it. */
-static int open_unnamed (const char *directory, dev_t device)
-{
-    char parent[PATH_MAX];
-    struct stat status;
-    int fd = open (directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    if (fd >= 0)
-        return fd;
-    path_parent (directory, parent);
-    if (directory[1] && stat (parent, &status) == 0 && status.st_dev == device)
-        fd = open_unnamed (parent, device);
-    return fd >= 0 ? fd : open_unlinked (directory);
-}
-
-/* Write the nearest existing directory above `path`, and return its device. The worker is not trusted, so that is the
- * start directory unless the command may write there. */
-static dev_t find_directory (const exports *command, const char *path, char directory[PATH_MAX])
-{
-    cursor at = {0};
-    const char *name;
-    struct stat status = {0};
-    strcpy (directory, path);
-    while (directory[1] && cursor_parent (&at, directory, &name) < 0)
-        path_parent (directory, directory);
-    cursor_close (&at);
-    if (directory[1] && (rules_judge (command, directory, 0) & (ALLOWS_WRITE | ALLOWS_CREATE)))
-        path_parent (directory, directory);
-    else
-        strcpy (directory, exports_directory (command));
-    return stat (directory, &status) == 0 ? status.st_dev : 0;
-}
 
 /* NFS may report a full disk only when the file is closed. */
 static bool close_file (upload *of)
@@ -74,15 +32,15 @@ static bool close_file (upload *of)
 static bool choose_file (upload *of, const exports *command, const char *path)
 {
     char directory[PATH_MAX];
-    dev_t device = find_directory (command, path, directory);
+    dev_t device = unnamed_find_directory (command, path, directory);
     if (of->fd >= 0 && device == of->device)
         return true;
     if (!close_file (of))
         return false;
     of->device = device;
-    of->fd = open_unnamed (directory, device);
+    of->fd = unnamed_open (directory, device, &(bool){false});
     if (of->fd < 0)
-        of->fd = open_unlinked (temporary_directory ());
+        of->fd = unnamed_open_unlinked (temporary_directory ());
     return of->fd >= 0;
 }
 

@@ -11,6 +11,8 @@
 
 #include <stdint.h>
 
+#include "core/limits.h"
+
 typedef enum question_kind {
     QUESTION_CLAIM, /* may this attempt start in place? */
     QUESTION_BEGIN, /* may it start in a virtual root? Requests follow, and the reply has facts */
@@ -20,6 +22,9 @@ typedef enum question_kind {
     /* A part of a large output: a chunk_head follows, and a RECORD_DATA with the path of the file that most of its
      * bytes are for. The reply has a RECORD_DATA with the first offset that is missing. */
     QUESTION_CHUNK,
+    /* Parts of files that the command is still writing: RECORD_DATAs with the id of a stream as state.inode, the first
+     * of them empty. A RECORD_REMOVE ends a stream. The reply has one for each stream that is refused. */
+    QUESTION_STREAM,
     QUESTION_FINISH, /* the results follow */
     QUESTION_MODE, /* the host's choice of a file_mode follows, as a byte. The reply has the one that holds */
     QUESTION_ALONE, /* REPLY_GO: no other attempt runs the command, so giving it back loses no work */
@@ -51,6 +56,9 @@ enum {
     CHUNK_UNIT =
         1 << 16, /* offsets are multiples of the largest page size, so that chunks can be mapped */
     CHUNK_MAX = 4 << 20,
+    CHUNK_PIPELINED_MAX =
+        PXI_PART_BYTES - CHUNK_UNIT, /* a question of one frame is not copied on arrival */
+    CHUNKS_AHEAD = 6,
 };
 
 /* While another attempt has the claim or sends chunks, or earlier commands come first, the reply waits. */

@@ -126,6 +126,8 @@ enum {
         16, /* it is not in the read set. If it exists, it must have state.mode and state.n_links */
 };
 
+/* The record has no bytes. It stands for the state.size bytes of the stream state.inode (QUESTION_STREAM). */
+enum { DATA_IS_STREAMED = 1 };
 enum { MKDIR_IF_MISSING = 1 };
 enum { REMOVE_DIRECTORY = 1, REMOVE_IF_PRESENT = 2 };
 

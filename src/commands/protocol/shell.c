@@ -10,21 +10,28 @@
 #define LAST_TWO(a, b) ((uint32_t)(a) << 8 | (uint32_t)(b))
 #define LAST_CASE UINT32_C (0x63617365) /* the word `case` */
 
-void text_add (text *to, const char *bytes, size_t size)
+char *text_grow (text *to, size_t size)
 {
     if (to->size + size >= to->room) {
         size_t room = 2 * (to->size + size) + 64;
         char *grown = to->failed ? NULL : realloc (to->bytes, room);
         if (!grown) {
             to->failed = true;
-            return;
+            return NULL;
         }
         to->bytes = grown;
         to->room = room;
     }
-    memcpy (to->bytes + to->size, bytes, size);
     to->size += size;
     to->bytes[to->size] = '\0';
+    return to->bytes + to->size - size;
+}
+
+void text_add (text *to, const char *bytes, size_t size)
+{
+    char *added = text_grow (to, size);
+    if (added)
+        memcpy (added, bytes, size);
 }
 
 void text_push (text *to, const char *string)

@@ -20,6 +20,8 @@ typedef struct text {
     bool failed; /* out of memory */
 } text;
 
+/* Append bytes that the caller fills in, and return them. NULL: out of memory. */
+char *text_grow (text *to, size_t size);
 void text_add (text *to, const char *bytes, size_t size);
 /* Add a string with its NUL byte. */
 void text_push (text *to, const char *string);

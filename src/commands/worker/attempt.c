@@ -189,7 +189,7 @@ int attempt_write_log (work *of)
     /* A short command has written little, and saves the round trip. */
     if (of->watch.n_beats || work_order (of->task).stop)
         attempt_announce_end (of);
-    char **returns = *of->place.returns ? work_returns (of) : NULL;
+    char **returns = *of->place.returns ? work_patterns (of, of->place.returns) : NULL;
     pxi_format (path, sizeof path, "%s/log-XXXXXX", within && *within ? within : "/tmp");
     int fd = returns || !*of->place.returns ? mkostemp (path, O_CLOEXEC) : -1;
     if (fd >= 0 && (unlink (path) != 0 || !(of->copy ? copy_collect (of->copy, returns, fd)

@@ -24,6 +24,7 @@
 #include "commands/worker/blame.h"
 #include "commands/worker/launch.h"
 #include "commands/worker/limits.h"
+#include "commands/worker/outflow.h"
 #include "commands/worker/reserve.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/slots.h"
@@ -124,7 +125,7 @@ static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], ui
             of->result.was_ended = true;
             return now_ns < until_ns;
         }
-        watch_poll (of, events, 2, suspend_deadline_ns (of, until_ns));
+        outflow_poll (of, events, 2, suspend_deadline_ns (of, until_ns));
         if (events[1].revents) {
             vroot_abort (of->root, ABORT_SPECIAL, "/dev/stdin");
             events[1].fd = -1;

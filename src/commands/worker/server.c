@@ -36,6 +36,7 @@
 #include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
 #include "commands/worker/launch.h"
+#include "commands/worker/outflow.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/store.h"
 #include "commands/worker/upload.h"
@@ -372,7 +373,7 @@ static bool wait_for_more (exchange *of, bool *has_died, end_kind *how)
     else
         until_ns = suspend_deadline_ns (of->work, until_ns);
     of->work->watch.outputs[0] = of->place->errors;
-    watch_poll (of->work, polled, 3, until_ns);
+    outflow_poll (of->work, polled, 3, until_ns);
     *has_died = polled[1].revents && pxi_child_has_died (&with->child);
     if (watch_has_output (of->work))
         work_stream (of->request->serial, of->place->errors, 1, (uint64_t)of->place->n_told,

@@ -13,15 +13,8 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/worker/attempt.h"
-#include "core/limits.h"
 
 #pragma weak px_task_ask /* releases up to 0.3.0 lack it */
-
-enum {
-    CHUNKS_AHEAD = 6,
-    PIPELINED_MAX =
-        PXI_PART_BYTES - CHUNK_UNIT, /* a question of one frame is not copied on arrival */
-};
 
 /* A position in a log. */
 typedef struct scan {
@@ -54,13 +47,9 @@ static const char *find_destination (scan *at, const char *begin, const char *en
 /* Append bytes of a file. False: errno says why. */
 static bool add_bytes (text *to, int fd, uint64_t offset, size_t size)
 {
-    size_t room = to->size + size + 1;
-    char *grown = room > to->room ? realloc (to->bytes, room) : to->bytes;
-    if (!grown)
-        return false;
-    *to = (text){grown, to->size + size, pxi_max (room, to->room), to->failed};
-    errno = EIO;
-    return pxi_file_read_at (fd, grown + to->size - size, size, (off_t)offset) == (ssize_t)size;
+    char *bytes = text_grow (to, size);
+    errno = bytes ? EIO : ENOMEM;
+    return bytes && pxi_file_read_at (fd, bytes, size, (off_t)offset) == (ssize_t)size;
 }
 
 /* One output on its way. */
@@ -81,7 +70,7 @@ static uint64_t next_size (const sender *of)
 {
     uint64_t per_beat = of->missing / ((pxi_clock_ns () - of->begun_ns) / PXI_MS + 1) *
                         (QUESTION_ALIVE_NS / PXI_MS);
-    uint64_t size = px_task_ask_pipelined ? pxi_min (per_beat / CHUNKS_AHEAD, PIPELINED_MAX)
+    uint64_t size = px_task_ask_pipelined ? pxi_min (per_beat / CHUNKS_AHEAD, CHUNK_PIPELINED_MAX)
                                           : pxi_min (per_beat, CHUNK_MAX);
     size = pxi_min (size, 4 * of->missing); /* the first bytes say little about the rate */
     return pxi_min (pxi_max (size / CHUNK_UNIT, 1) * CHUNK_UNIT, of->head.size - of->sent);

@@ -164,18 +164,18 @@ static char *fill_pattern (const work *of, const char *pattern, const template_v
 }
 
 /* Inputs stand for themselves in the patterns, whatever their bytes are. */
-char **work_returns (const work *of)
+char **work_patterns (const work *of, const char *const *given)
 {
     template_values values = {.number = of->request->number, .slot = of->result.slot};
     char **inputs = of->plan->server ? NULL : work_inputs (of, &values.n_inputs);
     char **quoted = calloc (values.n_inputs + 1, sizeof *quoted);
-    char **patterns = calloc (text_count (of->place.returns) + 1, sizeof *patterns);
+    char **patterns = calloc (text_count (given) + 1, sizeof *patterns);
     bool is_whole = quoted && patterns && (inputs || of->plan->server);
     for (size_t i = 0; is_whole && i < values.n_inputs; i++)
         is_whole = (quoted[i] = quote (inputs[i])) != NULL;
     values.inputs = quoted;
-    for (size_t i = 0; is_whole && of->place.returns[i]; i++)
-        is_whole = (patterns[i] = fill_pattern (of, of->place.returns[i], &values)) != NULL;
+    for (size_t i = 0; is_whole && given[i]; i++)
+        is_whole = (patterns[i] = fill_pattern (of, given[i], &values)) != NULL;
     text_free_all (quoted);
     free (inputs);
     if (!is_whole)

@@ -55,6 +55,9 @@ typedef struct work {
         uint64_t tick_ns, beat_ns, printed_ns, n_beats, validated_beat, output_size;
         bool beats, has_ticked, follows, has_output, is_cancelled;
     } watch;
+    struct {
+        unsigned chunk_shift; /* chunks have CHUNK_UNIT times 2 to this power */
+    } outflow;
     /* attempt.c's own: */
     uint64_t attempt;
     pxi_list in_claims; /* zero unless it has asked for the claim */
@@ -78,8 +81,8 @@ char **work_inputs (const work *of, size_t *n);
 char **work_words (const work *of);
 /* Return the directory of --workdir for this command, which the caller frees. NULL: as for work_words (). */
 char *work_directory (const work *of);
-/* Return the patterns of --return for this command, as absolute paths, for text_free_all (). NULL: as above. */
-char **work_returns (const work *of);
+/* Fill in the patterns of an option, such as --return, as absolute paths, for text_free_all (). NULL: as above. */
+char **work_patterns (const work *of, const char *const *given);
 /* Unpack the snapshots of a request, whose bytes end at `end`, into of->copy, which is made if it is missing. Return
  * what copy_unpack () does. */
 px_err work_unpack (work *of, const command_request *request, const char *end);

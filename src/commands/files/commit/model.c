@@ -20,10 +20,14 @@ commit_answer model_check_form (transaction *in)
 {
     record_reader from = records_of (in->plan->log, in->plan->size);
     record read;
-    for (bool has_file = false; record_next (&from, &read); has_file |= read.kind == RECORD_WRITE) {
-        if (read.kind < RECORD_SAW || (read.kind == RECORD_DATA && !has_file) ||
+    for (const char *written = NULL; record_next (&from, &read);) {
+        if (read.kind < RECORD_SAW || (read.kind == RECORD_DATA && !written) ||
             (read.kind == RECORD_WRITE && read.state.size > INT64_MAX))
             return refuse_log (in, EBADMSG);
+        if (read.kind == RECORD_DATA && (read.flags & DATA_IS_STREAMED) &&
+            (read.state.size > INT64_MAX - read.offset || !streams_find (in->plan->streams, &read)))
+            return transaction_refuse (in, ABORT_CHANGED, written);
+        written = read.kind == RECORD_WRITE ? read.path : written;
         if (read.kind == RECORD_ABORT)
             return transaction_refuse (in, (abort_cause)read.flags, read.path);
     }

@@ -43,6 +43,8 @@ static bool next_write (walk *on)
 static bool next_piece (walk *on, record *piece)
 {
     while (record_next (&on->rest, piece) && piece->kind != RECORD_WRITE) {
+        if (piece->kind == RECORD_DATA && (piece->flags & DATA_IS_STREAMED))
+            piece->size = piece->state.size;
         if (piece->kind == RECORD_DATA && piece->size)
             return true;
     }
@@ -93,8 +95,53 @@ static void release (transaction *in, const char *bytes, size_t size)
     in->resident = end;
 }
 
-static bool write_piece (transaction *in, int fd, const record *piece, uint64_t offset)
+static bool have_same_xattrs (int a, int b)
 {
+    char names[XATTRS_MAX], values[2][XATTRS_MAX];
+    ssize_t size = flistxattr (a, names, sizeof names);
+    if (size < 0)
+        return errno == EOPNOTSUPP;
+    for (const char *name = names; name < names + size; name += strlen (name) + 1) {
+        ssize_t n = fgetxattr (a, name, values[0], XATTRS_MAX);
+        if (n < 0 || fgetxattr (b, name, values[1], XATTRS_MAX) != n ||
+            memcmp (values[0], values[1], (size_t)n))
+            return false;
+    }
+    return flistxattr (b, NULL, 0) == size;
+}
+
+/* Return true if the file of a stream can take the place of an empty staged file: it has inherited the same. */
+static bool can_adopt (const received_stream *stream, const step *of, int fd)
+{
+    struct stat received, staged;
+    return stream->directory &&
+           path_is_within (table_key (of->file->parent->disk), stream->directory) &&
+           fstat (stream->fd, &received) == 0 && fstat (fd, &staged) == 0 && !staged.st_nlink &&
+           !staged.st_size && staged.st_dev == received.st_dev &&
+           staged.st_gid == received.st_gid && fchmod (stream->fd, staged.st_mode & 07777) == 0 &&
+           have_same_xattrs (stream->fd, fd);
+}
+
+static bool write_stream (transaction *in, const step *of, int fd, const record *piece,
+                          uint64_t offset)
+{
+    received_stream *stream = streams_find (in->plan->streams, piece);
+    if (!stream)
+        return errno = EBADMSG, false;
+    bool is_written = !offset && can_adopt (stream, of, fd)
+                          ? dup3 (stream->fd, fd, O_CLOEXEC) >= 0
+                          : patch_copy (stream->fd, 0, piece->size, fd, offset);
+    int error = errno;
+    streams_end (stream);
+    errno = error;
+    return is_written;
+}
+
+static bool write_piece (transaction *in, const step *of, int fd, const record *piece,
+                         uint64_t offset)
+{
+    if (piece->flags & DATA_IS_STREAMED)
+        return write_stream (in, of, fd, piece, offset);
     for (size_t at = 0, n; at < piece->size; at += n) {
         const char *bytes = (const char *)piece->bytes + at;
         n = pxi_min (piece->size - at, RESIDENT_MAX - (uintptr_t)bytes % RESIDENT_MAX);
@@ -117,7 +164,7 @@ static bool write_all (transaction *in, const step *of, int fd)
             return false;
         while (next_piece (&on, &piece)) {
             uint64_t offset = on.write.flags & WRITE_APPENDS ? size : piece.offset;
-            if (!write_piece (in, fd, &piece, offset - from))
+            if (!write_piece (in, of, fd, &piece, offset - from))
                 return false;
             size = pxi_max (size, offset + piece.size);
             filled = pxi_max (filled, offset + piece.size - from);
@@ -235,21 +282,6 @@ static bool stage_new (transaction *in, step *of)
 }
 
 /* ---- rewriting by rename ---------------------------------------------------------------------- */
-
-static bool have_same_xattrs (int a, int b)
-{
-    char names[XATTRS_MAX], values[2][XATTRS_MAX];
-    ssize_t size = flistxattr (a, names, sizeof names);
-    if (size < 0)
-        return errno == EOPNOTSUPP;
-    for (const char *name = names; name < names + size; name += strlen (name) + 1) {
-        ssize_t n = fgetxattr (a, name, values[0], XATTRS_MAX);
-        if (n < 0 || fgetxattr (b, name, values[1], XATTRS_MAX) != n ||
-            memcmp (values[0], values[1], (size_t)n))
-            return false;
-    }
-    return flistxattr (b, NULL, 0) == size;
-}
 
 /* Drop a staged file that turns out not to be needed under its step's name. */
 static bool unname (const transaction *in, const step *of, bool is_unnamed)

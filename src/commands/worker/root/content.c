@@ -65,6 +65,10 @@ void content_drop (vroot *in, node *of)
     char path[PATH_MAX];
     if (in->written == of)
         close_written (in);
+    if (of->state.n_links)
+        streams_forget (of);
+    else
+        streams_drop (in, of);
     name_scratch (in, of, path);
     if (of->has_scratch)
         unlink (path);
@@ -206,7 +210,7 @@ size_t content_merge_extents (node *file)
     return n;
 }
 
-static void add_extent (node *file, uint64_t begin, uint64_t end)
+void content_add_extent (node *file, uint64_t begin, uint64_t end)
 {
     text *all = &file->extents;
     extent *last = all->size ? (extent *)(void *)(all->bytes + all->size) - 1 : NULL;
@@ -229,7 +233,7 @@ static int add_stores (vroot *in, node *file, const char *pages, size_t size, ui
         while (at < size && old[at] != pages[at])
             at++;
         if (at > begin)
-            add_extent (file, offset + begin, offset + at);
+            content_add_extent (file, offset + begin, offset + at);
     }
     free (old);
     file->flags |= FILE_IS_RACY;
@@ -251,10 +255,11 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
     if (!error && kind == WRITING_PAGES && offset < file->cut)
         error = add_stores (in, file, bytes, size, offset);
     else
-        add_extent (file, offset, offset + size);
+        content_add_extent (file, offset, offset + size);
     errno = ENOMEM;
     if (!error && (file->extents.failed || !pxi_file_write_at (fd, bytes, size, (off_t)offset)))
         error = root_fail (in);
+    streams_note_write (in, file, size);
     file->dirty = pxi_min (file->dirty, offset);
     file->state.size = pxi_max (file->state.size, offset + size);
     return error;
@@ -287,6 +292,8 @@ int content_resize (vroot *in, node *file, uint64_t size)
     pxi_descriptor_close (fd);
     if (size && file->cut)
         tree_observe (file, 0);
+    if (size < file->stream.end)
+        streams_drop (in, file);
     file->only_appends = false;
     file->cut = pxi_min (file->cut, pxi_min (size, file->state.size));
     file->kept = pxi_min (file->kept, size);
@@ -301,7 +308,7 @@ void content_renew_sums (vroot *in, node *file)
         return;
     char *block = malloc (BLOCK_BYTES);
     if (file->cut != NOWHERE || file->state.size > file->base.size)
-        add_extent (file, pxi_min (file->cut, file->base.size), file->state.size);
+        content_add_extent (file, pxi_min (file->cut, file->base.size), file->state.size);
     size_t n = content_merge_extents (file);
     const extent *all = (const void *)file->extents.bytes;
     for (uint64_t i = 0, at = 0; i < n; i++) {

@@ -659,6 +659,7 @@ bool fuse_begin (vroot *in)
 
 static void process (vroot *in, size_t size)
 {
+    in->n_requests++;
     in->caller = ((const struct fuse_in_header *)in->buffer)->pid;
     fuse.session_process_buf (in->session, &(struct fuse_buf){.size = size, .mem = in->buffer});
 }

@@ -105,6 +105,13 @@ static void add_data (writer *by, node *file)
     const extent *all = (const void *)file->extents.bytes;
     int fd = file->has_scratch && n ? content_scratch (by->root, file) : -1;
     by->has_failed |= by->root->is_aborted;
+    if (file->stream.end > file->stream.begin)
+        add (by,
+             &(record){RECORD_DATA,
+                       DATA_IS_STREAMED,
+                       file->stream.begin,
+                       {.inode = file->stream.id, .size = file->stream.end - file->stream.begin},
+                       .path = "/"});
     for (size_t i = 0; fd >= 0 && i < n; i++)
         add_extent (by, fd, &all[i]);
     pxi_descriptor_close (fd);
@@ -285,7 +292,7 @@ static void add_directories (writer *by, node *directory)
     add_permissions (by, directory, path);
 }
 
-static bool is_returned (char *const *patterns, const char *path)
+bool log_matches (char *const *patterns, const char *path)
 {
     while (*patterns && fnmatch (*patterns, path, FNM_PATHNAME | FNM_LEADING_DIR) != 0)
         patterns++;
@@ -329,7 +336,7 @@ static void add_all (writer *by, char *const *returns)
         bool is_special = at->is_new && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode);
         bool is_sure = groups_are_sure (at);
         if ((at->flags & FILE_IS_DISPOSABLE) || (!returns && !at->sets && !is_special && is_sure) ||
-            !tree_path (in, at, NULL, path) || (returns && !is_returned (returns, path)))
+            !tree_path (in, at, NULL, path) || (returns && !log_matches (returns, path)))
             continue;
         if (is_special || !is_sure)
             vroot_abort (in, is_special ? ABORT_SPECIAL : ABORT_OWNER, path);

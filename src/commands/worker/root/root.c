@@ -112,6 +112,11 @@ void vroot_serve (vroot *of, const struct pollfd fds[VROOT_FDS])
         fuse_serve (of);
 }
 
+uint64_t vroot_count_requests (const vroot *of)
+{
+    return of->n_requests;
+}
+
 void vroot_await (vroot *of, int fd)
 {
     struct pollfd all[] = {[VROOT_FDS] = {.fd = fd, .events = POLLIN}};
@@ -161,6 +166,7 @@ vroot *vroot_new (const vroot_plan *plan)
     pxi_list_init (&made->nodes);
     pxi_list_init (&made->retired);
     pxi_list_init (&made->listings);
+    pxi_list_init (&made->due_streams);
     pxi_format (made->scratch, sizeof made->scratch, "%s/root-XXXXXX",
                 within && *within == '/' ? within : "/tmp");
     if (!mkdtemp (made->scratch))
@@ -219,6 +225,7 @@ void vroot_free (vroot **of)
     if (freed->scratch[0] && rmdir (freed->scratch) != 0)
         nftw (freed->scratch, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS);
     free (freed->served.bytes);
+    free (freed->dropped_streams.bytes);
     free (freed->locks.bytes);
     free (freed);
 }

@@ -59,6 +59,7 @@ enum { VROOT_FDS = 2 };
 /* Fill in the descriptors to poll, and serve the file system after the poll. `of` may be NULL. */
 void vroot_list_fds (vroot *of, struct pollfd fds[VROOT_FDS]);
 void vroot_serve (vroot *of, const struct pollfd fds[VROOT_FDS]);
+uint64_t vroot_count_requests (const vroot *of);
 /* Serve the file system until `fd` is readable. */
 void vroot_await (vroot *of, int fd);
 /* Return true if processes are left in the root, after the first one was reaped. */
@@ -72,6 +73,15 @@ const char *vroot_fault (const vroot *of);
 
 /* Write the phrase for an errno with which this host has failed to store or serve files. */
 void vroot_explain (int error, char why[PX_WHY_SIZE]);
+
+typedef enum vroot_chunk { VROOT_NO_CHUNK, VROOT_CHUNK, VROOT_FIRST_CHUNK } vroot_chunk;
+
+/* Return true if a large output may have grown enough for a QUESTION_STREAM. */
+bool vroot_has_chunk (const vroot *of);
+/* Then add its records. `returns` is as for vroot_write_log (). Await the reply to a first chunk. */
+vroot_chunk vroot_add_chunk (vroot *of, char *const *returns, size_t size_max, text *to);
+/* The submitter does not have this stream; 0 = it has none. */
+void vroot_refuse_stream (vroot *of, uint64_t id);
 
 /* Add the read set so far. */
 void vroot_add_reads (vroot *of, text *to);

@@ -4,6 +4,7 @@
  *     blocks.c    the content of the submitter's files, in this host's cache
  *     tree.c      nodes and names: the file system as the command has changed it
  *     content.c   reading and writing regular files
+ *     streams.c   large outputs that are sent while they grow
  *     locks.c     file locks among the processes of the command
  *     groups.c    the groups of the files that the command writes
  *     acls.c      system calls on ACLs
@@ -61,6 +62,15 @@ typedef struct extent {
     uint64_t begin, end;
 } extent;
 
+/* The part of a file that was sent ahead. */
+typedef struct stream {
+    uint64_t id; /* 0 = none */
+    uint64_t begin, end;
+    uint64_t n_written; /* bytes since the last chunk */
+    pxi_list in_due;    /* zero unless a chunk may be ready */
+    bool is_refused;
+} stream;
+
 /* The evidence for a file's group in this transaction; see groups.c. */
 typedef struct provenance {
     uint32_t creator, remover; /* processes; 0 = none */
@@ -109,8 +119,9 @@ struct node {
     uint64_t cut,
         dirty; /* lowest size that it was truncated to, and lowest offset written; or NOWHERE */
     bool has_scratch, has_change, only_appends;
-    text extents;              /* an array of the bytes that were written */
-    uint64_t gap;              /* the largest between two extents that are merged */
+    text extents; /* an array of the bytes that were written */
+    uint64_t gap; /* the largest between two extents that are merged */
+    stream stream;
     text sums;                 /* of a racy file, as in RECORD_SAW */
     uint64_t fetched, n_ahead; /* the end of the last blocks that were fetched, and their number */
     bool skips_digests;        /* the cache had none of those blocks under another name */
@@ -142,6 +153,9 @@ struct vroot {
     uint64_t n_nodes, device; /* of the start directory */
     text changes, locks;      /* arrays of `change`, and of what locks.c keeps */
     pxi_list listings;        /* of open directories */
+    pxi_list due_streams;
+    text dropped_streams; /* records for the submitter */
+    uint64_t n_requests;  /* of the kernel */
     struct fuse_session *session;
     void *buffer;        /* for a request of the kernel */
     const node *written; /* last, whose scratch file is still open; NULL = none */
@@ -244,10 +258,24 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
 /* Overwrite a range with zeros, as far as the file reaches. */
 int content_zero (vroot *in, node *file, uint64_t offset, uint64_t end);
 int content_resize (vroot *in, node *file, uint64_t size);
+void content_add_extent (node *file, uint64_t begin, uint64_t end);
 /* Sort and merge the extents of a file, and return their number. */
 size_t content_merge_extents (node *file);
 /* Update the checksums of a file whose changes were committed, before it gets its new base. */
 void content_renew_sums (vroot *in, node *file);
+
+/* ---- streams.c -------------------------------------------------------------------------------- */
+
+void streams_note_write (vroot *in, node *file, size_t size);
+/* Give up the stream of a file, so that the log has its bytes. */
+void streams_drop (vroot *in, node *file);
+/* The changes of a file were committed. */
+void streams_forget (node *file);
+
+/* ---- log.c ------------------------------------------------------------------------------------ */
+
+/* Return true if a path, or a directory above it, matches one of the patterns. */
+bool log_matches (char *const *patterns, const char *path);
 
 /* ---- groups.c --------------------------------------------------------------------------------- */
 

@@ -675,6 +675,7 @@ static void rebase_node (vroot *in, node *of, record_reader written)
     of->provenance = (provenance){0};
     of->cut = of->dirty = NOWHERE;
     of->gap = of->extents.size = 0;
+    streams_forget (of);
     of->sets = 0;
 }
 

@@ -1,0 +1,10 @@
+/* Data that an attempt sends to the submitter while its command runs. */
+#ifndef PXI_COMMANDS_WORKER_OUTFLOW_H
+#define PXI_COMMANDS_WORKER_OUTFLOW_H
+
+#include "commands/worker/work.h"
+
+/* Wait as watch_poll () does, and meanwhile stream large outputs. */
+bool outflow_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns);
+
+#endif

@@ -1,0 +1,148 @@
+/* Large outputs are sent to the submitter while the command still writes them, so that little is left when it ends.
+ *
+ * A stream is a copy of one range of a scratch file, which grows at its end. Bytes that were sent leave the extents of
+ * their file. If the command overwrites them, they are extents again, which the log puts on top of the stream. The
+ * scratch file keeps everything, so giving up a stream only restores its extent. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/number.h"
+#include "commands/worker/root/state.h"
+
+enum {
+    FIRST_BYTES = 4 << 20, /* smaller outputs are not worth the round trips */
+    NEXT_BYTES = 1 << 20,
+    EXTENTS_SEARCHED = 1024, /* a file with more is written at random */
+};
+
+static uint64_t threshold (const node *file)
+{
+    return file->stream.id ? NEXT_BYTES : FIRST_BYTES;
+}
+
+void streams_note_write (vroot *in, node *file, size_t size)
+{
+    stream *of = &file->stream;
+    of->n_written += size;
+    if (of->n_written >= threshold (file) && !of->in_due.next && !of->is_refused && in->plan.ask &&
+        !(file->flags & FILE_IS_UNVALIDATED))
+        pxi_list_add_last (&in->due_streams, &of->in_due);
+}
+
+static void postpone (node *file)
+{
+    if (file->stream.in_due.next)
+        pxi_list_remove (&file->stream.in_due);
+    file->stream.in_due = (pxi_list){0};
+    file->stream.n_written = 0;
+}
+
+void streams_forget (node *file)
+{
+    postpone (file);
+    file->stream = (stream){0};
+}
+
+void streams_drop (vroot *in, node *file)
+{
+    const stream *of = &file->stream;
+    if (of->id) {
+        record_add (&in->dropped_streams,
+                    &(record){RECORD_REMOVE, .state.inode = of->id, .path = "/"});
+        content_add_extent (file, of->begin, of->end);
+    }
+    streams_forget (file);
+    errno = ENOMEM;
+    if (file->extents.failed)
+        root_fail (in);
+}
+
+/* Return the extent in which a stream begins or continues; NULL = none. Only bytes that the submitter's file lacks
+ * begin a stream. */
+static extent *find_tail (node *file)
+{
+    if (file->extents.size / sizeof (extent) > EXTENTS_SEARCHED)
+        return NULL;
+    const stream *of = &file->stream;
+    size_t n = content_merge_extents (file);
+    for (extent *at = (void *)file->extents.bytes; n--; at++) {
+        uint64_t end = pxi_min (at->end, file->state.size);
+        if (of->id ? at->begin <= of->end && of->end < end
+                   : at->begin >= pxi_min (file->cut, file->base.size) &&
+                         at->begin + FIRST_BYTES <= end)
+            return at;
+    }
+    return NULL;
+}
+
+/* A hole reads as zeros. */
+static void add_bytes (vroot *in, node *file, size_t size, text *to)
+{
+    char *bytes = text_grow (to, size);
+    int fd = bytes ? content_scratch (in, file) : -1;
+    ssize_t n = fd < 0 ? -1 : pxi_file_read_at (fd, bytes, size, (off_t)file->stream.end);
+    pxi_descriptor_close (fd);
+    if (n < 0)
+        root_fail (in);
+    else
+        memset (bytes + n, 0, size - (size_t)n);
+}
+
+static void add_chunk (vroot *in, node *file, extent *tail, const char *path, size_t size_max,
+                       text *to)
+{
+    stream *of = &file->stream;
+    const extent rewritten = {tail->begin, of->end};
+    const uint64_t left = pxi_min (tail->end, file->state.size) - of->end,
+                   size = pxi_min (left, size_max);
+    record_add_head (to, &(record){RECORD_DATA, .offset = of->end - of->begin,
+                                   .state.inode = of->id, .path = path, .size = size});
+    add_bytes (in, file, size, to);
+    tail->begin = of->end += size;
+    if (rewritten.begin < rewritten.end)
+        content_add_extent (file, rewritten.begin, rewritten.end);
+    if (left - size < size_max)
+        postpone (file);
+}
+
+bool vroot_has_chunk (const vroot *of)
+{
+    return !of->is_aborted && (of->dropped_streams.size || pxi_list_first (&of->due_streams));
+}
+
+vroot_chunk vroot_add_chunk (vroot *of, char *const *returns, size_t size_max, text *to)
+{
+    char path[PATH_MAX];
+    if (of->dropped_streams.size) {
+        text_add (to, of->dropped_streams.bytes, of->dropped_streams.size);
+        of->dropped_streams.size = 0;
+        return VROOT_CHUNK;
+    }
+    node *file = PXI_LIST_ENTRY (pxi_list_first (&of->due_streams), node, stream.in_due);
+    extent *tail = find_tail (file);
+    if (!tail || !tree_path (of, file, NULL, path) || (returns && !log_matches (returns, path))) {
+        postpone (file);
+        return VROOT_NO_CHUNK;
+    }
+    bool is_first = !file->stream.id;
+    if (is_first) {
+        file->stream.id = pxi_system_seed ();
+        file->stream.begin = file->stream.end = tail->begin;
+    }
+    add_chunk (of, file, tail, path, is_first ? 0 : size_max, to);
+    return of->is_aborted ? VROOT_NO_CHUNK : is_first ? VROOT_FIRST_CHUNK : VROOT_CHUNK;
+}
+
+void vroot_refuse_stream (vroot *of, uint64_t id)
+{
+    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+        if (at->stream.id && (!id || at->stream.id == id)) {
+            streams_drop (of, at);
+            at->stream.is_refused = true;
+        }
+    }
+}
