@@ -79,12 +79,14 @@ peer_up = executable('peer-up', 'peer-up/bundles.c', 'peer-up/helper.c', 'peer-u
 peer_sim = executable('peer-sim', '../bench/peer-sim/main.c', 'common/words.c', include_directories: [src_inc, inc],
   dependencies: [sim_dep, tune_dep, carrier_dep, tree_dep, tools_common_dep, core_dep, base_dep], install: true)
 
-# ---- peer-cc, and the dispatcher of its calls ----
+# ---- peer-cc, peer-sh, and the dispatcher of their calls ----
 px_dispatch = executable('px_dispatch', 'libexec/px_dispatch.c', commands_dispatch_src, core_need_src,
   include_directories: [src_inc, inc], link_depends: px_command,
   dependencies: [peerexec_dep, commands_dep, tools_common_dep, store_dep, thread_dep],
   install: true, install_dir: libexecdir, install_rpath: libexec_rpath)
 peer_cc = executable('peer-cc', 'peer-cc/main.c', include_directories: [src_inc, inc], link_depends: px_dispatch,
+  dependencies: [commands_dep, tools_common_dep], install: true)
+peer_sh = executable('peer-sh', 'peer-sh/main.c', include_directories: [src_inc, inc], link_depends: px_dispatch,
   dependencies: [commands_dep, tools_common_dep], install: true)
 
 # ---- peer-run, peer-top, peer-jobs ----
@@ -188,4 +190,4 @@ peer_bench = executable('peer-bench', '../bench/peer-bench/main.c', '../bench/pe
   link_depends: px_command, dependencies: [peerexec_private, tools_common_dep, tools_plot_dep, commands_dep], install: true)
 
 # The tools that users have, each with a man page and completion.
-shown_tools = [peer_bench, peer_cc, peer_figures, peer_jobs, peer_run, peer_sim, peer_top, peer_tune, peer_up, peerd]
+shown_tools = [peer_bench, peer_cc, peer_figures, peer_jobs, peer_run, peer_sh, peer_sim, peer_top, peer_tune, peer_up, peerd]

@@ -18,7 +18,7 @@ from typing import Optional
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MODULE = ROOT / 'tools/python'
 MTIME = 315619200  # of all files, so that archives are reproducible; some tools refuse dates before 1980
-TOOLS = 'peer-cc', 'peer-jobs', 'peer-run', 'peer-top', 'peer-up', 'peerd'
+TOOLS = 'peer-cc', 'peer-jobs', 'peer-run', 'peer-sh', 'peer-top', 'peer-up', 'peerd'
 SCRIPT = '''#!python
 import importlib.util, os, signal, sys
 program = os.path.join(os.path.dirname(importlib.util.find_spec('peerexecutor').origin), 'native', 'bin', '%s')

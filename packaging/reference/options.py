@@ -14,7 +14,8 @@ from tables import Command, Option, Table
 from tools import bounds, common_options, joined, own_options, sentence, split_exits
 
 PAGES = pathlib.Path(__file__).resolve().parents[2] / 'docs/reference/options'
-TOOLS = ['peerd', 'peer-up', 'peer-cc', 'peer-jobs', 'peer-top', 'peer-tune', 'peer-bench', 'peer-sim', 'peer-figures']
+TOOLS = ['peerd', 'peer-up', 'peer-cc', 'peer-sh', 'peer-jobs', 'peer-top', 'peer-tune', 'peer-bench', 'peer-sim',
+         'peer-figures']
 NOTICE = '<!-- Generated from the help texts by "python3 packaging/reference/options.py BUILD". Do not edit. -->'
 # Text that is set as code: a quotation, an option, a function, and a word with a path, a placeholder or markup in it.
 CODE = re.compile(r"(make -j .*'|(?<!\w)'[^']+'(?!\w)|(?<![\w-])--?[a-zA-Z][\w-]*|\bpx_\w+ \(\)|"

@@ -18,7 +18,7 @@ commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c
   'files/prefixes.c', 'files/recall.c', 'files/serve.c', 'files/stamps.c', 'files/streams.c', 'files/unnamed.c',
   'files/commit/area.c', 'files/commit/model.c', 'files/commit/order.c', 'files/commit/patch.c', 'files/commit/publish.c',
   'files/commit/reads.c', 'files/commit/recover.c', 'files/commit/redo.c', 'files/commit/stage.c', 'files/commit/steps.c',
-  'cc/client.c', 'cc/compiler.c',
+  'cc/client.c', 'cc/compiler.c', 'cc/foreground.c', 'cc/make.c', 'cc/recipe.c', 'cc/relay.c', 'cc/shell.c',
   'client/joblog.c', 'client/verdicts.c', include_directories: commands_inc)
 commands_dep = declare_dependency(link_with: [commands, commands_shared, base_lib], dependencies: nettle_dep,
   include_directories: src_inc)
@@ -28,8 +28,8 @@ commands_run_src = files('files/desk.c', 'files/inbox.c', 'files/snapshot.c', 'f
   'client/wakeup.c',
   'client/live.c', 'client/loop.c', 'client/payoff.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
   'client/settings.c', 'client/sharing.c', 'client/stopping.c')
-commands_dispatch_src = files('cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c', 'cc/request.c', 'cc/toolchain.c',
-  'files/desk.c', 'files/inbox.c')
+commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',
+  'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c', 'files/desk.c', 'files/inbox.c')
 
 px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c',
   'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c',

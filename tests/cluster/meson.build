@@ -50,7 +50,8 @@ cluster_slow_disk = shared_module('slow_disk', 'programs/slow_disk.c', name_pref
 
 # ---- the examples of the manual ----
 # tests/unit/documents.py fails if a page with examples is missing here. The quick check builds only what its pages need.
-manual_needs = [peerexec_shared, peerd, peer_cc, peer_jobs, peer_run, peer_top, peer_up, px_command, px_device, px_exec, px_program]
+manual_needs = [peerexec_shared, peerd, peer_cc, peer_jobs, peer_run, peer_sh, peer_top, peer_up, px_command, px_device, px_exec,
+  px_program]
 manual_quick = ['tutorials/commands', 'guides/commands', 'concepts/files']
 manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', 'protocol', 'figures/README']}
 foreach directory, names : {
@@ -97,6 +98,8 @@ test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), p
   timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-driver', pytest, args: files('commands/test_driver.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
   depends: [peerd, peer_cc, peer_jobs, peer_run, px_command, px_dispatch, px_exec])
+test('cluster-shell', pytest, args: files('commands/test_shell.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+  depends: [peerd, peer_sh, px_command, px_dispatch, px_exec])
 test('cluster-waiting', pytest, args: files('commands/test_waiting.py'), protocol: 'tap', suite: 'cluster',
   timeout: 180, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-r-worker', pytest, args: files('commands/test_r_worker.py'), protocol: 'tap', suite: 'cluster', timeout: 120,

@@ -36,7 +36,7 @@ static const option_entry ENTRIES[] = {
 static const option_table TABLE = {
     .program = CALL_DISPATCHER,
     .usage = "[OPTION]...",
-    .purpose = "Serve the calls of peer-cc and peer-run, which start this program.",
+    .purpose = "Serve the calls of peer-cc, peer-sh and peer-run, which start this program.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES};
 
@@ -88,7 +88,8 @@ int main (int argc, char **argv)
     if (end != OPTIONS_RUN)
         return end == OPTIONS_SHOWN ? 0 : 2;
     if (fcntl (PXI_CHILD_FD_FIRST, F_SETFD, FD_CLOEXEC) != 0)
-        return fputs (CALL_DISPATCHER ": only peer-cc and peer-run start this program\n", stderr),
+        return fputs (CALL_DISPATCHER ": only peer-cc, peer-sh and peer-run start this program\n",
+                      stderr),
                2;
     memory_reuse (true);
     if (getrlimit (RLIMIT_NOFILE, &files) == 0)

@@ -18,6 +18,8 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "commands/cc/compiler.h"
+#include "commands/cc/foreground.h"
+#include "commands/cc/relay.h"
 #include "commands/files/commit.h"
 #include "commands/protocol/programs.h"
 #include "commands/protocol/protocol.h"
@@ -115,7 +117,7 @@ static int reach_dispatcher (const text *arguments, const place_host *host)
     enum { LOOKS_MAX = 2000 };
     struct sockaddr_un address;
     socklen_t size = name_socket (arguments, host, &address);
-    int fd = socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = pxi_standard_avoid (socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
     for (int look = 0; fd >= 0 && connect (fd, (const struct sockaddr *)&address, size) != 0;
          look++) {
         int error = errno == ECONNREFUSED ? start_dispatcher (arguments, &address, size) : errno;
@@ -144,6 +146,8 @@ static void say (const char *line)
 
 typedef struct call {
     const call_plan *plan;
+    const call_recipe *recipe; /* NULL = it is none */
+    relay outputs[2];
     channel dispatcher;
     pxi_child child;
     text errors; /* of a remote command, until its completion */
@@ -160,8 +164,22 @@ static void pass_on (int number)
     raise (number);
 }
 
+static int start_recipe (call *of)
+{
+    char parent[24];
+    const int output = relay_open (&of->outputs[0]), errors = relay_open (&of->outputs[1]);
+    const int outputs[] = {output, of->recipe->flags & CALL_MERGES_OUTPUTS ? output : errors};
+    pxi_format (parent, sizeof parent, "%c%d", CALL_PARENT, (int)getpid ());
+    int error = setenv (CALL_INSIDE, parent, 1) == 0
+                    ? foreground_start (&of->child, of->plan->words, outputs)
+                    : errno;
+    pxi_descriptor_close (output);
+    pxi_descriptor_close (errors);
+    return error;
+}
+
 /* The child has a process group of its own, so that all of it can be ended. Return 0 or an errno. */
-static int start_here (call *of)
+static int start_program (call *of)
 {
     static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
     const struct sigaction passing = {.sa_handler = pass_on, .sa_flags = (int)SA_RESETHAND};
@@ -192,6 +210,11 @@ static int start_here (call *of)
     return error;
 }
 
+static int start_here (call *of)
+{
+    return of->recipe ? start_recipe (of) : start_program (of);
+}
+
 static int tell_unstarted (const call *of, int error)
 {
     output_tell ("%s: %s\n", of->plan->words[0], strerror (error));
@@ -212,6 +235,11 @@ static int take_end (call *of, const pxi_child_death *death)
         channel_complete (&of->dispatcher, CALL_ID, head, "", NULL, 0);
         channel_flush (&of->dispatcher);
     }
+    channel_close (&of->dispatcher);
+    for (int i = 0; i < 2; i++)
+        relay_close (&of->outputs[i]);
+    if (of->recipe)
+        foreground_end (death);
     return status;
 }
 
@@ -225,7 +253,7 @@ static void say_part (const char *bytes, size_t size)
 }
 
 /* The dispatcher has written the files. It completes no call that has failed elsewhere: that one runs here. */
-static int take_result (const call *of, channel_message *from)
+static int take_result (call *of, channel_message *from)
 {
     driver_completion head;
     if (!channel_take (from, &head, sizeof head) || head.status != DRIVER_SUCCEEDED) {
@@ -233,8 +261,8 @@ static int take_result (const call *of, channel_message *from)
         return -1;
     }
     errno = ENOMEM;
-    return (!of->errors.failed && pxi_file_write (STDOUT_FILENO, from->bytes, from->size) &&
-            pxi_file_write (STDERR_FILENO, of->errors.bytes, of->errors.size)) ||
+    return (!of->errors.failed && relay_print (&of->outputs[0], from->bytes, from->size) &&
+            relay_print (&of->outputs[1], of->errors.bytes, of->errors.size)) ||
                    output_complain ("output", strerror (errno))
                ? 0
                : -1;
@@ -253,6 +281,8 @@ static int hear (call *of)
             return take_result (of, &next);
         if (next.kind == DRIVER_ERRORS)
             text_add (&of->errors, next.bytes, next.size);
+        else if ((int)next.kind == CALL_EARLY)
+            relay_show (&of->outputs[next.id != 0], next.bytes, next.size);
         else if (next.kind == DRIVER_WARNING)
             say_part (next.bytes, next.size);
         else if (next.kind == DRIVER_GRANT && (error = start_here (of)))
@@ -272,8 +302,12 @@ static int wait_for_end (call *of)
         pxi_child_death death;
         short wanted = channel_flush (&of->dispatcher) ? POLLIN : POLLIN | POLLOUT;
         struct pollfd events[] = {{.fd = of->dispatcher.fd, .events = wanted},
-                                  {.fd = of->child.fd, .events = POLLIN}};
-        poll (events, 2, -1);
+                                  {.fd = of->child.fd, .events = POLLIN},
+                                  {.fd = of->outputs[0].from, .events = POLLIN},
+                                  {.fd = of->outputs[1].from, .events = POLLIN}};
+        poll (events, sizeof events / sizeof *events, -1);
+        for (int i = 0; i < 2; i++)
+            relay_read (&of->outputs[i]);
         if (events[0].revents)
             status = hear (of);
         else if (events[1].revents && pxi_child_reap (&of->child, &death))
@@ -297,24 +331,71 @@ static int ask (call *of, const text *arguments, const text *request)
     return status;
 }
 
+static uint64_t inode_of_pipe (int fd)
+{
+    struct stat status;
+    return fstat (fd, &status) == 0 && S_ISFIFO (status.st_mode) ? status.st_ino : 0;
+}
+
+static void add_request (text *to, const call_plan *plan, const call_recipe *recipe)
+{
+    const char *terminal = getenv ("TERM"), *parent = getenv (CALL_INSIDE);
+    const text *withheld = &plan->origin->withheld;
+    call_packet packet = {
+        .kind = plan->kind,
+        .n_words = (uint32_t)text_count (plan->words),
+        .has_terminal = isatty (STDERR_FILENO) && terminal && strcmp (terminal, "dumb"),
+        .pid = (uint32_t)getpid (),
+        .parent = parent && *parent ? (uint32_t)strtoul (parent + 1, NULL, 10) : 0};
+    if (recipe) {
+        packet.flags = recipe->flags;
+        packet.n_with = text_count (recipe->with);
+        packet.pipes[0] = inode_of_pipe (STDIN_FILENO);
+        packet.pipes[1] = inode_of_pipe (STDOUT_FILENO);
+    }
+    text_add (to, (const char *)&packet, sizeof packet);
+    if (recipe) {
+        text_push (to, recipe->script);
+        text_push (to, withheld->size ? withheld->bytes : "");
+        for (size_t i = 0; i < packet.n_with; i++)
+            text_push (to, recipe->with[i]);
+    }
+    for (const char *const *word = plan->words; *word; word++)
+        text_push (to, *word);
+    place_add (to, &plan->origin->place);
+}
+
+bool call_is_inside (void)
+{
+    const char *value = getenv (CALL_INSIDE);
+    return value && *value != CALL_PARENT;
+}
+
+bool call_recover (void)
+{
+    return commit_recover (say);
+}
+
 int call_run (const call_plan *plan)
 {
+    return call_run_recipe (plan, NULL);
+}
+
+int call_run_recipe (const call_plan *plan, const call_recipe *recipe)
+{
     char program[PATH_MAX], line[PX_WHY_SIZE];
-    call own = {.plan = plan, .dispatcher = {.fd = -1}, .child = PXI_CHILD_NONE};
-    const char *terminal = getenv ("TERM");
-    const call_packet packet = {plan->kind, .n_words = (uint32_t)text_count (plan->words),
-                                .has_terminal = isatty (STDERR_FILENO) && terminal &&
-                                                strcmp (terminal, "dumb")};
+    call own = {.plan = plan,
+                .recipe = recipe,
+                .outputs = {{.to = STDOUT_FILENO, .from = -1}, {.to = STDERR_FILENO, .from = -1}},
+                .dispatcher = {.fd = -1},
+                .child = PXI_CHILD_NONE};
     text arguments = {0}, request = {0};
-    bool stays = plan->kind == CALL_HERE || getenv (CALL_INSIDE);
+    bool stays = plan->kind == CALL_HERE || call_is_inside ();
     int status = IS_LOST;
     signal (SIGCHLD, SIG_DFL);
     module_find (CALL_DISPATCHER, program);
     add_arguments (&arguments, program, &plan->cluster);
-    text_add (&request, (const char *)&packet, sizeof packet);
-    for (const char *const *word = plan->words; *word; word++)
-        text_push (&request, *word);
-    place_add (&request, &plan->origin->place);
+    add_request (&request, plan, recipe);
     errno = ENOMEM;
     for (int i = 0;
          i < TRIES_MAX && status == IS_LOST && !stays && !arguments.failed && !request.failed; i++)
@@ -327,6 +408,8 @@ int call_run (const call_plan *plan)
         status = error ? tell_unstarted (&own, error) : wait_for_end (&own);
     }
     channel_close (&own.dispatcher);
+    for (int i = 0; i < 2; i++)
+        relay_close (&own.outputs[i]);
     free (own.errors.bytes);
     free (arguments.bytes);
     free (request.bytes);
@@ -341,7 +424,7 @@ int call_compile (const char *const *words, const call_cluster *cluster)
     const origin_plan place = {.names = names, .n_names = 1};
     const call_plan plan = {compiler_compiles (words) ? CALL_COMPILE : CALL_HERE, words, &from,
                             *cluster};
-    int status = commit_recover (say) && origin_open (&from, &place) ? call_run (&plan) : -1;
+    int status = call_recover () && origin_open (&from, &place) ? call_run (&plan) : -1;
     origin_close (&from);
     return status;
 }

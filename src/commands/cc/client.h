@@ -19,8 +19,20 @@ typedef struct call_plan {
     call_cluster cluster;
 } call_plan;
 
+typedef struct call_recipe {
+    const char *script;      /* the command as shell text */
+    const char *const *with; /* NULL last */
+    uint32_t flags;          /* as in call_packet */
+} call_recipe;
+
+/* Return true if this process is part of a call that has a slot for all that it starts. */
+bool call_is_inside (void);
+/* Complete interrupted commits. False: the command must not run, and the cause was printed. */
+bool call_recover (void);
 /* Return the exit status of the command, as a shell has it; -1 = it has not run, and the cause was said. */
 int call_run (const call_plan *plan);
+/* The same for a command of peer-sh. If a signal kills it on this host, this process dies of the same one. */
+int call_run_recipe (const call_plan *plan, const call_recipe *recipe);
 /* The same for gcc or clang, which need no shared directory. */
 int call_compile (const char *const *words, const call_cluster *cluster);
 

@@ -277,3 +277,11 @@ void compiler_free (compilation *of)
     free (of->named.bytes);
     free (of->target.bytes);
 }
+
+bool compiler_has_source (const char *const *words, const char *directory)
+{
+    compilation read;
+    compiler_read (&read, words, directory);
+    compiler_free (&read);
+    return *read.language;
+}

@@ -27,6 +27,8 @@ bool compiler_compiles (const char *const *words);
 /* Read a command that starts in `directory`, with its response files. */
 void compiler_read (compilation *read, const char *const *words, const char *directory);
 void compiler_free (compilation *of);
+/* Return true if the command has a source in a known language. */
+bool compiler_has_source (const char *const *words, const char *directory);
 /* Return true for -march=native and the like. */
 bool compiler_is_native (const char *word);
 

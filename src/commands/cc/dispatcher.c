@@ -9,298 +9,25 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <peerexec/talk.h>
-
 #include "agent/monitor/samples.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
-#include "base/list.h"
 #include "base/number.h"
-#include "base/print.h"
 #include "base/wait.h"
-#include "commands/cc/request.h"
-#include "commands/protocol/causes.h"
-#include "commands/protocol/describe.h"
-#include "commands/protocol/outputs.h"
-#include "core/limits.h"
-#include "wire/text.h"
+#include "commands/cc/state.h"
 
 #define END_NS (10 * PXI_SECOND) /* without a call */
 #define FRESH_NS (100 * PXI_MS)  /* for which the list of hosts is reused */
 #define IDLE_NS (50 * PXI_MS) /* a slot waits so long for the next call, before it takes one back */
 #define ALONE_NS PXI_SECOND   /* until people hear that no other host is there */
 #define LATE_NS PXI_SECOND /* beyond twice the longest call here, until a compiler is taken back */
+#define QUIET_NS (500 * PXI_MS) /* for which the output of a remote recipe waits for its end */
 enum {
-    CLIENTS_MAX = 4096,           /* further ones wait at the socket */
-    BACKOFF_MS = 10,              /* while there is no descriptor for a client */
-    STARTS_MAX = 3,               /* of one call on other hosts */
-    TOLD_OBSTACLE = ABORT_CAUSES, /* among the causes that were reported */
+    CLIENTS_MAX = 4096, /* further ones wait at the socket */
+    BACKOFF_MS = 10,    /* while there is no descriptor for a client */
 };
 
-typedef struct client {
-    pxi_list in_all;
-    channel channel; /* closed = the client has gone, and only its job is left */
-    uint64_t number; /* among all calls */
-    call_packet asked;
-    text request;     /* size 0 = it has not come yet */
-    bool stays;       /* on this host */
-    bool is_over;     /* the command has ended */
-    uint64_t here_ns; /* when it got a slot of this host; 0 = it has none */
-    px_job *job;      /* NULL = none */
-    uint64_t away_ns; /* when the job began; 0 = its result is not wanted */
-    request sent;
-    uint32_t n_starts;
-    text errors; /* of a remote failure. A local compiler writes to the terminal directly */
-    char failed_at[PX_NAME_SIZE_MAX + 1], failure[LIMITS_WHY_SIZE];
-} client;
-
-typedef struct dispatcher {
-    hosts *hosts;
-    request_maker maker;
-    pxi_list clients;
-    size_t n_clients;
-    px_job
-        *build; /* the job that monitors show, with those of all calls as its parts; NULL = none */
-    px_report counts;
-    uint64_t wake_ns, look_ns; /* when a decision is due, and when the list of hosts expires */
-    bool is_full;
-    uint64_t longest_ns; /* time of a call here */
-    uint64_t full_ns;    /* when all slots of this host were last taken */
-    uint64_t alone_ns;   /* from when on a call that waits is news; 0 = never */
-    uint32_t told;       /* a bit for each cause for which a call has stayed here */
-    text lines;          /* for people, each with a NUL byte, until a client is there */
-    int samples;         /* file of peer-bench; -1 = it does not measure this build */
-} dispatcher;
-
-#define EACH_CLIENT(at, in) PXI_LIST_EACH_OF_SAFE (client, at, in_all, &(in)->clients)
-
-/* ---- the build -------------------------------------------------------------------------------- */
-
-/* The root of this job only waits for the end of the build. Without it, calls are jobs of their own. */
-static void open_build (dispatcher *by, char *program)
-{
-    static const command_plan plan;
-    char name[PX_JOB_NAME_SIZE];
-    px_job_options options = PX_JOB_OPTIONS_INIT;
-    describe_name (name, &program, 1);
-    options.name = name;
-    options.talks = 1;
-    px_job_submit (by->hosts->peer, COMMAND_TASK, &plan, sizeof plan, &options, &by->build);
-}
-
-static void report (const dispatcher *by, const px_report *told)
-{
-    if (by->build)
-        px_job_report (by->build, told);
-}
-
-static void count_end (dispatcher *by, client *call, const driver_completion *end)
-{
-    char error[DESCRIBE_ERROR_SIZE];
-    call->is_over = true;
-    by->counts.done++;
-    by->counts.failed += end->status != DRIVER_SUCCEEDED;
-    pxi_format (error, sizeof error, end->signal ? "signal %d" : "exit code %d",
-                end->signal ? end->signal : end->exit_code);
-    px_report told = by->counts;
-    told.number = call->number;
-    told.peer = call->here_ns ? px_peer_name (by->hosts->peer) : end->peer;
-    told.run_ns = call->here_ns ? px_now_ns () - call->here_ns : end->run_ns;
-    told.cpu_ns = end->cpu_ns;
-    told.memory_bytes = end->memory_bytes;
-    told.error = end->status == DRIVER_SUCCEEDED ? NULL : error;
-    told.detail = call->errors.bytes;
-    told.detail_size = call->errors.size;
-    report (by, &told);
-}
-
-static void close_build (dispatcher *by)
-{
-    by->counts.is_total = 1;
-    report (by, &by->counts);
-    if (by->build && px_job_tell_end (by->build) == PX_OK)
-        px_job_wait (by->build, px_deadline_ns (END_NS), &(px_outcome){0});
-    px_job_free (&by->build);
-}
-
-/* ---- answers ---------------------------------------------------------------------------------- */
-
-static void send_line (channel *to, const char *line)
-{
-    char clean[PX_WHY_SIZE];
-    pxi_text_clean (clean, sizeof clean - 1, line, strlen (line));
-    channel_put (to, DRIVER_WARNING, 0, clean, strlen (clean), NULL, 0);
-}
-
-/* The oldest client may end before it reads a line, so the latest one prints it. */
-static void tell (dispatcher *by)
-{
-    client *to = NULL;
-    EACH_CLIENT (at, by)
-        to = at->request.size && !at->is_over ? at : to;
-    for (size_t at = 0; to && at < by->lines.size; at += strlen (by->lines.bytes + at) + 1)
-        send_line (&to->channel, by->lines.bytes + at);
-    by->lines.size = to ? 0 : by->lines.size;
-}
-
-static void complete (dispatcher *by, client *call, const command_result *result, const char *host)
-{
-    const char *output = (const char *)(result + 1);
-    driver_completion head = {.run_ns = result->run_ns,
-                              .cpu_ns = command_cpu_ns (result),
-                              .memory_bytes = command_peak_bytes (result)};
-    strcpy (head.peer, host);
-    channel_put (&call->channel, DRIVER_ERRORS, CALL_ID, output + result->output_size,
-                 result->error_size, NULL, 0);
-    channel_complete (&call->channel, CALL_ID, head, "", output, result->output_size);
-    count_end (by, call, &head);
-}
-
-static void run_here (client *call)
-{
-    call->here_ns = px_now_ns ();
-    channel_put (&call->channel, DRIVER_GRANT, CALL_ID, NULL, 0, NULL, 0);
-}
-
-static void tell_stay (dispatcher *by, const client *call, unsigned cause, const char *why)
-{
-    if (by->told >> cause & 1)
-        return;
-    by->told |= 1U << cause;
-    text_put (&by->lines, call->sent.subject);
-    text_put (&by->lines, " stays on this host: ");
-    text_push (&by->lines, why);
-}
-
-static void leave_out (dispatcher *by, const char *host, const char *why, bool is_transient)
-{
-    char line[PX_WHY_SIZE];
-    if (hosts_leave_out (by->hosts, host, why, is_transient, line))
-        text_push (&by->lines, line);
-}
-
-/* ---- other hosts ------------------------------------------------------------------------------ */
-
-/* From here on, no result of another host counts. */
-static void give_up (dispatcher *by, client *call)
-{
-    request_end (&by->maker, &call->sent);
-    call->away_ns = 0;
-}
-
-static void cancel (dispatcher *by, client *call)
-{
-    if (call->away_ns)
-        px_job_cancel (call->job);
-    give_up (by, call);
-}
-
-static void send_away (dispatcher *by, client *call)
-{
-    char why[PX_WHY_SIZE] = "";
-    const text *input = &call->sent.bytes;
-    px_job_options options = PX_JOB_OPTIONS_INIT;
-    options.need = by->hosts->need;
-    options.why = why;
-    options.part_of = by->build;
-    options.question_context = by->maker.desk;
-    call->stays = true; /* it leaves once */
-    call->n_starts++;
-    const char *obstacle = request_make (&by->maker, &call->asked, &call->request, &call->sent);
-    if (!obstacle && px_job_submit (by->hosts->peer, COMMAND_CALL_TASK, input->bytes, input->size,
-                                    &options, &call->job) == PX_OK)
-        call->away_ns = px_now_ns ();
-    else if (obstacle || *why)
-        tell_stay (by, call, TOLD_OBSTACLE, obstacle ? obstacle : why);
-    if (!call->away_ns)
-        give_up (by, call);
-}
-
-static void take_bystanders (dispatcher *by, px_job *job)
-{
-    static px_bystander all[HOSTS_MAX];
-    size_t n = px_job_bystanders (job, all, HOSTS_MAX);
-    for (size_t i = 0; i < n && i < HOSTS_MAX; i++) {
-        char line[PX_WHY_SIZE];
-        const char *why = causes_explain (&all[i]);
-        if (all[i].cause != PX_BYSTANDER_SILENT) {
-            if (why || all[i].cause == PX_BYSTANDER_UNFIT)
-                leave_out (by, all[i].peer_name, why, false);
-        } else if (hosts_note_silence (by->hosts, all[i].peer_name)) {
-            causes_print (line, sizeof line, all[i].peer_name, "is not used for now", why);
-            text_push (&by->lines, line);
-        }
-    }
-}
-
-/* Return the result of a job, if it is whole. */
-static const command_result *result_of (const px_outcome *outcome)
-{
-    command_result head;
-    const char *at = outcome->bytes;
-    return outcome->code == PX_OK && at && outputs_next (at, at + outcome->bytes_size, &head) &&
-                   (!head.err || (head.flags & RESULT_HOST_PAUSES)) &&
-                   !(head.flags & (RESULT_LARGE_OUTPUT | RESULT_LARGE_ERRORS | RESULT_LARGE_FILES |
-                                   RESULT_IS_RECEIPT))
-               ? outcome->bytes
-               : NULL;
-}
-
-/* Return true if the files of a result are on this host now. The log of an abort changes nothing. */
-static bool commit (dispatcher *by, const client *call, const void *log, size_t size)
-{
-    desk_verdict verdict;
-    desk_commit (by->maker.desk, call->sent.serial, log, size, false, NULL, &verdict);
-    if (verdict.answer == COMMIT_ABORT)
-        tell_stay (by, call, pxi_min (verdict.cause, ABORT_CAUSES), verdict.why);
-    return verdict.answer == COMMIT_DONE;
-}
-
-static void take_result (dispatcher *by, client *call, const command_result *result)
-{
-    char host[sizeof call->failed_at];
-    size_t size = sizeof *result + result->output_size + result->error_size;
-    const char *log = (const char *)result + size;
-    bool has_log = call->sent.serial != 0, is_aborted = result->flags & RESULT_IS_ABORTED;
-    pxi_format (host, sizeof host, "%.*s", PX_NAME_SIZE_MAX, result->peer);
-    if (result->flags & RESULT_HOST_PAUSES) {
-        causes_last_words (result, call->failure);
-        leave_out (by, host, call->failure, true);
-    } else if (has_log && request_has_escaped (&by->maker, &call->sent, log, result->files_size)) {
-        call->stays = call->n_starts >= STARTS_MAX;
-        if (call->stays)
-            tell_stay (by, call, TOLD_OBSTACLE, "its headers are links to files of the system");
-    } else if (result->fault ||
-               (!is_aborted && command_status (result->exit_code, result->signal))) {
-        text_add (&call->errors, log - result->error_size, result->error_size);
-        strcpy (call->failed_at, host);
-        causes_last_words (result, call->failure);
-    } else if ((!has_log || commit (by, call, log, result->files_size)) && !is_aborted) {
-        hosts_count (by->hosts, host, true);
-        complete (by, call, result, host);
-    }
-}
-
-static void take_job (dispatcher *by, client *call, const px_outcome *outcome)
-{
-    const command_result *result = call->away_ns ? result_of (outcome) : NULL;
-    take_bystanders (by, call->job);
-    if (result)
-        take_result (by, call, result);
-    give_up (by, call);
-    px_job_free (&call->job);
-}
-
 /* ---- clients ---------------------------------------------------------------------------------- */
-
-static void take_end (dispatcher *by, client *call, uint32_t status)
-{
-    char why[PX_WHY_SIZE];
-    by->longest_ns = pxi_max (by->longest_ns, px_now_ns () - call->here_ns);
-    pxi_format (why, sizeof why, "commands fail there, and not here: %s", call->failure);
-    if (!status && call->failed_at[0] && hosts_count (by->hosts, call->failed_at, false))
-        leave_out (by, call->failed_at, why, false);
-}
 
 /* The options of a dispatcher hold for all its calls, so a request has none. */
 static bool take_request (dispatcher *by, client *call, channel_message *from)
@@ -314,10 +41,13 @@ static bool take_request (dispatcher *by, client *call, channel_message *from)
     text_add (&call->request, from->bytes, from->size);
     if (!call->request.size)
         return false;
+    call->stays = call->asked.flags & CALL_STAYS;
+    if (call->asked.kind == CALL_RECIPE)
+        call->kind = fallback_kind_of_script (call->request.bytes) | 1;
     if (!by->build)
-        open_build (by, call->request.bytes);
+        answers_open_build (by, call->request.bytes);
     call->number = ++by->counts.known;
-    report (by, &by->counts);
+    answers_report (by, &by->counts);
     return true;
 }
 
@@ -335,16 +65,20 @@ static void hear (dispatcher *by, client *call)
         return;
     if (has_next && call->here_ns && next.kind == DRIVER_COMPLETION &&
         channel_take (&next, &end, sizeof end)) {
-        take_end (by, call, end.status);
-        count_end (by, call, &end);
+        by->longest_ns = pxi_max (by->longest_ns, px_now_ns () - call->here_ns);
+        if (!end.status && call->failed_at[0])
+            away_blame (by, call);
+        answers_count_end (by, call, &end);
     } else if (call->number && !call->is_over) {
         by->counts.known--;
-        report (by, &by->counts);
+        answers_report (by, &by->counts);
     }
-    cancel (by, call);
+    away_cancel (by, call);
     channel_close (&call->channel);
     call->is_over = true;
     call->here_ns = 0;
+    EACH_CLIENT (at, by)
+        at->lender = at->lender == call ? call->lender : at->lender;
 }
 
 static void accept_one (dispatcher *by, int listener)
@@ -365,12 +99,19 @@ static void client_free (dispatcher *in, client *freed)
 {
     pxi_list_remove (&freed->in_all);
     in->n_clients--;
+    streamed_clear (&freed->early);
     free (freed->errors.bytes);
     free (freed->request.bytes);
     free (freed);
 }
 
 /* ---- deciding --------------------------------------------------------------------------------- */
+
+static void run_here (client *call)
+{
+    call->here_ns = px_now_ns ();
+    channel_put (&call->channel, DRIVER_GRANT, CALL_ID, NULL, 0, NULL, 0);
+}
 
 static bool waits (const client *call)
 {
@@ -405,7 +146,8 @@ static bool take_back (dispatcher *by, client *call)
         wake_at (by, px_deadline_ns (age_ns)); /* its host may still refuse it */
         return false;
     }
-    cancel (by, call);
+    away_discard (by, call, progress.attempts_away ? "it was late" : "the host was lost");
+    away_cancel (by, call);
     run_here (call);
     return true;
 }
@@ -418,14 +160,58 @@ static void tell_alone (dispatcher *by)
     by->alone_ns = 0;
 }
 
+static bool is_piped (const call_packet *from, const call_packet *to)
+{
+    return from->pipes[1] && from->pipes[1] == to->pipes[0];
+}
+
+/* A running call may wait for those that it has started, and for its neighbours in a pipeline. So it lends them its
+ * slot: the former one at a time. Return true if a call has started. */
+static bool lend_slot (dispatcher *by, client *lender)
+{
+    bool is_lent = false, has_started = false;
+    const call_packet *own = &lender->asked;
+    EACH_CLIENT (at, by)
+        is_lent |= at->lender == lender && at->here_ns && at->asked.parent == own->pid;
+    EACH_CLIENT (at, by) {
+        const bool is_child = at->asked.parent == own->pid;
+        if (!waits (at) ||
+            !((is_child && !is_lent) || is_piped (own, &at->asked) || is_piped (&at->asked, own)))
+            continue;
+        at->lender = lender;
+        run_here (at);
+        is_lent |= is_child;
+        has_started = true;
+    }
+    return has_started;
+}
+
+static void lend_slots (dispatcher *by)
+{
+    for (bool goes_on = true; goes_on;) {
+        goes_on = false;
+        EACH_CLIENT (at, by)
+            goes_on |= at->here_ns && lend_slot (by, at);
+    }
+}
+
+/* Return false while recipes of its kind keep aborting on other hosts. */
+static bool may_leave (dispatcher *by, client *call)
+{
+    const fallback_place place = fallback_choose (&by->kinds, call->kind, px_now_ns ());
+    call->is_probe = place == FALLBACK_PROBE;
+    return place != FALLBACK_LOCAL;
+}
+
 /* Calls that have to stay get the slots of this host first. */
 static void decide (dispatcher *by)
 {
     uint32_t n_here = 0, n_away = 0, slots = by->hosts->slots_here;
     if (by->is_full)
         by->full_ns = px_now_ns ();
+    lend_slots (by);
     EACH_CLIENT (at, by) {
-        n_here += at->here_ns != 0;
+        n_here += at->here_ns && !at->lender;
         n_away += at->away_ns != 0;
     }
     for (int all = 0; all < 2; all++) {
@@ -436,11 +222,17 @@ static void decide (dispatcher *by)
             }
         }
     }
+    lend_slots (by);
     EACH_CLIENT (at, by) {
+        if (at->away_ns)
+            away_watch (by, at);
+        if (at->away_ns && at->kind && is_due (by, at->away_ns + QUIET_NS))
+            answers_send_early (at);
         if (waits (at))
             tell_alone (by);
-        if (waits (at) && !at->stays && n_away < by->hosts->slots_away) {
-            send_away (by, at);
+        if (waits (at) && !at->stays && !at->job && n_away < by->hosts->slots_away &&
+            may_leave (by, at)) {
+            away_send (by, at);
             n_away += at->away_ns != 0;
         }
         if (n_here < slots)
@@ -488,7 +280,7 @@ static void wait_for_news (dispatcher *by, int listener)
         if (events[n].revents)
             hear (by, at);
         if (at->job && px_job_wait (at->job, 0, &outcome) == PX_OK)
-            take_job (by, at, &outcome);
+            away_take_job (by, at, &outcome);
         if (at->channel.fd < 0 && !at->job)
             client_free (by, at);
         n += 2;
@@ -537,17 +329,18 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
         if (own.n_clients)
             wake_at (&own, px_deadline_ns (DESK_TICK_NS));
         decide (&own);
-        tell (&own);
+        answers_flush (&own);
         if (own.samples >= 0)
             record_sample (&own);
         end_ns = own.n_clients || had_clients ? px_deadline_ns (END_NS) : end_ns;
     }
     close (listener);
     pxi_descriptor_close (own.samples);
-    close_build (&own);
+    answers_close_build (&own);
     desk_close (&own.maker.desk);
     request_maker_free (&own.maker);
     px_peer_close (&with->peer, 0);
+    table_clear (&own.told);
     free (own.lines.bytes);
 }
 

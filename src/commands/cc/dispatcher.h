@@ -3,7 +3,7 @@
  *
  * Only a success counts from another host, once its files are committed: after a failure, a conflict or an abort, the
  * command runs here. If a slot here is idle, it takes back a call that no host has started, or a compiler that is late.
- * So a slow cluster delays no build for long. */
+ * So a slow cluster delays no build for long. A recipe may take any time, and is never late. */
 #ifndef PXI_COMMANDS_CC_DISPATCHER_H
 #define PXI_COMMANDS_CC_DISPATCHER_H
 

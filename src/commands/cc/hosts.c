@@ -97,11 +97,13 @@ bool hosts_note_silence (hosts *of, const char *name)
     return true;
 }
 
-bool hosts_count (hosts *of, const char *name, bool has_succeeded)
+bool hosts_count (hosts *of, const char *name, bool has_succeeded, uint64_t kind)
 {
     call_host *host = find (of, name);
-    if (host)
-        host->n_failed = has_succeeded ? 0 : host->n_failed + 1;
+    if (host) {
+        host->n_failed = has_succeeded ? 0 : host->n_failed + (!kind || kind != host->failed_kind);
+        host->failed_kind = has_succeeded ? 0 : kind;
+    }
     if (host && has_succeeded) {
         host->outage = (outage){0};
         host->is_accounted = true;

@@ -11,8 +11,9 @@ enum { HOSTS_MAX = 1024 };
 
 typedef struct call_host {
     char name[PX_NAME_SIZE_MAX + 1];
-    uint64_t out_ns;   /* it gets no calls until then */
-    uint32_t n_failed; /* calls in a row that failed there, and not here */
+    uint64_t out_ns;      /* it gets no calls until then */
+    uint32_t n_failed;    /* calls in a row that failed there, and not here */
+    uint64_t failed_kind; /* of the last one */
     outage outage;
     bool is_told;
     bool is_accounted; /* it has done a call, or its silence was reported */
@@ -42,7 +43,8 @@ bool hosts_leave_out (hosts *of, const char *name, const char *why, bool is_tran
                       char line[PX_WHY_SIZE]);
 /* Note that a host does not respond. Return true if that is news about a host that has done no call. */
 bool hosts_note_silence (hosts *of, const char *name);
-/* Note whether a host has done a call that succeeds here. Return true if it has failed too often. */
-bool hosts_count (hosts *of, const char *name, bool has_succeeded);
+/* Note whether a host has done a call that succeeds here. Return true if it has failed too often. Failures of one
+ * `kind` of recipe count once; 0 = the call is no recipe. */
+bool hosts_count (hosts *of, const char *name, bool has_succeeded, uint64_t kind);
 
 #endif

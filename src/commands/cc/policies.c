@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "commands/cc/call.h"
+#include "commands/protocol/variables.h"
 
 /* A thread of the desk may still be answering a question of a call that was taken back. */
 #define LINGER_NS UINT64_C (600000000000)
@@ -35,16 +37,20 @@ static policy *take (policy **list, const text *key)
     return NULL;
 }
 
-policy *policies_acquire (policy **known, const exports_plan *plan)
+policy *policies_acquire (policy **known, const exports_plan *plan, bool is_compiler)
 {
     text key = {0};
     text_push (&key, plan->directory);
-    text_push (&key, plan->words[0]);
-    for (char *const *variable = plan->environment; *variable; variable++)
-        text_push (&key, *variable);
+    for (const char *const *word = plan->words; *word; word++)
+        text_push (&key, *word);
+    text_push (&key, is_compiler ? "=compiler" : "=");
+    for (char *const *variable = plan->environment; *variable; variable++) {
+        if (!variable_is (*variable, CALL_INSIDE))
+            text_push (&key, *variable);
+    }
     policy *found = key.failed ? NULL : take (known, &key);
     if (!found && !key.failed && (found = calloc (1, sizeof *found))) {
-        found->job = exports_new_for_compiler (plan);
+        found->job = is_compiler ? exports_new_for_compiler (plan) : exports_new (plan);
         found->key = key;
     } else {
         free (key.bytes);

@@ -1,4 +1,4 @@
-/* The export policies of recent calls, by directory, environment and compiler. A policy takes milliseconds to make, and
+/* The export policies of recent calls, by directory, environment and programs. A policy takes milliseconds to make, and
  * most calls of a build share a few. */
 #ifndef PXI_COMMANDS_CC_POLICIES_H
 #define PXI_COMMANDS_CC_POLICIES_H
@@ -13,8 +13,8 @@ typedef struct policy {
     struct policy *next; /* the one that was used before it */
 } policy;
 
-/* Return the policy of a plan, whose only word is the compiler. NULL: out of memory. */
-policy *policies_acquire (policy **known, const exports_plan *plan);
+/* Return the policy of a plan, whose words are programs. NULL: out of memory. */
+policy *policies_acquire (policy **known, const exports_plan *plan, bool is_compiler);
 void policies_release (policy **of);
 void policies_free (policy **known);
 

@@ -1,5 +1,5 @@
-/* A call as the input of a job, whose root `command.call` has another host run the command. A compiler runs there in a
- * virtual root, so its call also gets a ticket at the desk (commands/files/desk.h). */
+/* A call as the input of a job, whose root `command.call` has another host run the command. A compiler or a recipe
+ * runs there in a virtual root, so its call also gets a ticket at the desk (commands/files/desk.h). */
 #ifndef PXI_COMMANDS_CC_REQUEST_H
 #define PXI_COMMANDS_CC_REQUEST_H
 
@@ -15,7 +15,8 @@ typedef struct request_maker {
     const char *const *secrets; /* as in exports_plan */
     toolchain *toolchains;
     policy *policies;
-    table linked; /* paths in the system's directories to which links of headers have led */
+    table recalls; /* for each kind of recipe, a pointer to the paths that earlier ones have read */
+    table linked;  /* paths in the system's directories to which links of headers have led */
     uint64_t n_tickets;
 } request_maker;
 
@@ -23,11 +24,13 @@ typedef struct request {
     text bytes;      /* the input of its job */
     uint64_t serial; /* of its ticket; 0 = it has none */
     policy *common;
+    bool is_compiler;
     text inputs;      /* as in compilation, with the compiler's own directories */
-    char subject[96]; /* its source, for messages */
+    char subject[96]; /* its source or its first words, for messages */
 } request;
 
-/* Make the request for a packet and its file. Return NULL, or why the call stays on this host. End it in any case. */
+/* Make the request for a packet and its file. Return NULL, or why the call stays on this host, which is ""
+ * if that is no news. End the request in any case. */
 const char *request_make (request_maker *by, const call_packet *packet, const text *file,
                           request *made);
 /* Return true if a compiler has followed a symbolic link to files of the remote host, so that its result does not

@@ -1,0 +1,196 @@
+/* A call on another host, from its job to its result. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/print.h"
+#include "commands/cc/state.h"
+#include "commands/protocol/causes.h"
+#include "commands/protocol/outputs.h"
+
+enum { STARTS_MAX = 3 /* of one call on other hosts */ };
+
+static void leave_out (dispatcher *by, const char *host, const char *why, bool is_transient)
+{
+    char line[PX_WHY_SIZE];
+    if (hosts_leave_out (by->hosts, host, why, is_transient, line))
+        text_push (&by->lines, line);
+}
+
+/* From here on, no result of another host counts. */
+static void give_up (dispatcher *by, client *call)
+{
+    request_end (&by->maker, &call->sent);
+    call->away_ns = 0;
+    call->host[0] = '\0';
+}
+
+void away_cancel (dispatcher *by, client *call)
+{
+    if (call->away_ns)
+        px_job_cancel (call->job);
+    if (call->away_ns && call->is_probe)
+        fallback_note_missed_probe (&by->kinds, call->kind);
+    give_up (by, call);
+}
+
+void away_send (dispatcher *by, client *call)
+{
+    char why[PX_WHY_SIZE] = "";
+    const text *input = &call->sent.bytes;
+    px_job_options options = PX_JOB_OPTIONS_INIT;
+    options.need = by->hosts->need;
+    options.why = why;
+    options.part_of = by->build;
+    options.question_context = by->maker.desk;
+    options.output = call->kind ? streamed_take : NULL;
+    options.output_context = &call->early;
+    streamed_clear (&call->early);
+    call->stays = true; /* it leaves once */
+    call->n_starts++;
+    const char *obstacle = request_make (&by->maker, &call->asked, &call->request, &call->sent);
+    if (!obstacle && px_job_submit (by->hosts->peer, COMMAND_CALL_TASK, input->bytes, input->size,
+                                    &options, &call->job) == PX_OK)
+        call->away_ns = px_now_ns ();
+    else if (obstacle || *why)
+        answers_tell_stay (by, call, obstacle ? obstacle : why);
+    if (!call->away_ns)
+        give_up (by, call);
+}
+
+/* A host that lacks a program of one recipe still gets the others. */
+static void take_bystanders (dispatcher *by, client *call)
+{
+    static px_bystander all[HOSTS_MAX];
+    size_t n = px_job_bystanders (call->job, all, HOSTS_MAX);
+    for (size_t i = 0; i < n && i < HOSTS_MAX; i++) {
+        char line[PX_WHY_SIZE];
+        const char *why = causes_explain (&all[i]);
+        if (call->kind && why && !strncmp (why, COMMAND_LACKS, strlen (COMMAND_LACKS)) &&
+            strncmp (why, COMMAND_LACKS_ROOT, strlen (COMMAND_LACKS_ROOT))) {
+            causes_print (line, sizeof line, all[i].peer_name, "is not used for some commands",
+                          why);
+            if (answers_is_news (by, why))
+                text_push (&by->lines, line);
+        } else if (all[i].cause != PX_BYSTANDER_SILENT) {
+            if (why || all[i].cause == PX_BYSTANDER_UNFIT)
+                leave_out (by, all[i].peer_name, why, false);
+        } else if (hosts_note_silence (by->hosts, all[i].peer_name)) {
+            causes_print (line, sizeof line, all[i].peer_name, "is not used for now", why);
+            text_push (&by->lines, line);
+        }
+    }
+}
+
+/* Return the result of a job with both outputs, if it is whole. The caller frees it. */
+static command_result *result_of (dispatcher *by, px_job *job, const px_outcome *outcome)
+{
+    command_result head;
+    const char *at = outcome->bytes;
+    return outcome->code == PX_OK && at && outputs_next (at, at + outcome->bytes_size, &head) &&
+                   (!head.err || (head.flags & RESULT_HOST_PAUSES)) &&
+                   !(head.flags & RESULT_IS_RECEIPT)
+               ? desk_receive (by->maker.desk, job, &head, at + sizeof head)
+               : NULL;
+}
+
+static void note_abort (dispatcher *by, const client *call, uint64_t run_ns)
+{
+    if (call->kind)
+        fallback_note_abort (&by->kinds, call->kind, run_ns, px_now_ns ());
+}
+
+/* Return true if the files of a result are on this host now. The log of an abort changes nothing. */
+static bool commit (dispatcher *by, client *call, const command_result *result, const char *host)
+{
+    desk_verdict verdict;
+    const char *log = (const char *)(result + 1) + result->output_size + result->error_size;
+    desk_commit (by->maker.desk, call->sent.serial, log, result->files_size,
+                 result->flags & RESULT_LARGE_FILES, call->job, &verdict);
+    if (verdict.answer == COMMIT_DONE)
+        return true;
+    const char *why = verdict.cause == ABORT_SPECIAL && strstr (verdict.why, " /dev/stdin,")
+                          ? "it reads standard input"
+                          : verdict.why;
+    answers_tell_discarded (by, call, host, result->run_ns, why);
+    if (verdict.answer == COMMIT_ABORT) {
+        answers_tell_stay (by, call, why);
+        note_abort (by, call, result->run_ns);
+    }
+    if (verdict.answer == COMMIT_CONFLICT && call->kind && !call->has_printed)
+        call->stays = call->n_starts > 1;
+    return false;
+}
+
+static void take_result (dispatcher *by, client *call, const command_result *result)
+{
+    char host[sizeof call->failed_at];
+    size_t size = sizeof *result + result->output_size + result->error_size;
+    const char *log = (const char *)result + size;
+    bool has_log = call->sent.serial != 0, is_aborted = result->flags & RESULT_IS_ABORTED;
+    pxi_format (host, sizeof host, "%.*s", PX_NAME_SIZE_MAX, result->peer);
+    if (result->flags & RESULT_HOST_PAUSES) {
+        causes_last_words (result, call->failure);
+        leave_out (by, host, call->failure, true);
+        answers_tell_discarded (by, call, host, result->run_ns, call->failure);
+    } else if (has_log && !(result->flags & RESULT_LARGE_FILES) &&
+               request_has_escaped (&by->maker, &call->sent, log, result->files_size)) {
+        call->stays = call->n_starts >= STARTS_MAX || call->has_printed;
+        if (call->stays)
+            answers_tell_stay (by, call, "its headers are links to files of the system");
+    } else if (result->fault ||
+               (!is_aborted && command_status (result->exit_code, result->signal))) {
+        text_add (&call->errors, log - result->error_size, result->error_size);
+        strcpy (call->failed_at, host);
+        call->failed_ns = result->run_ns;
+        causes_last_words (result, call->failure);
+        answers_tell_discarded (by, call, host, result->run_ns, "it failed there");
+    } else if ((!has_log || commit (by, call, result, host)) && !is_aborted) {
+        hosts_count (by->hosts, host, true, call->kind);
+        if (call->kind) {
+            fallback_note_success (&by->kinds, call->kind);
+            answers_tell_withheld (by, call);
+        }
+        answers_complete (by, call, result, host);
+    }
+}
+
+void away_discard (dispatcher *by, client *call, const char *why)
+{
+    if (call->host[0])
+        answers_tell_discarded (by, call, call->host, px_now_ns () - call->started_ns, why);
+}
+
+void away_take_job (dispatcher *by, client *call, const px_outcome *outcome)
+{
+    command_result *result = call->away_ns ? result_of (by, call->job, outcome) : NULL;
+    take_bystanders (by, call);
+    if (result)
+        take_result (by, call, result);
+    else if (call->away_ns && call->host[0])
+        away_discard (by, call, "its result was lost");
+    else if (call->away_ns)
+        note_abort (by, call, 0);
+    free (result);
+    give_up (by, call);
+    px_job_free (&call->job);
+}
+
+/* The library starts a command again by itself if its host is lost. */
+void away_watch (dispatcher *by, client *call)
+{
+    const desk_progress progress = desk_progress_of (by->maker.desk, call->sent.serial);
+    if (!strcmp (progress.peer, call->host))
+        return;
+    away_discard (by, call, "the host was lost");
+    strcpy (call->host, progress.peer);
+    call->started_ns = px_now_ns ();
+}
+
+void away_blame (dispatcher *by, client *call)
+{
+    char why[PX_WHY_SIZE];
+    pxi_format (why, sizeof why, "commands fail there, and not here: %s", call->failure);
+    note_abort (by, call, call->failed_ns);
+    if (hosts_count (by->hosts, call->failed_at, false, call->kind))
+        leave_out (by, call->failed_at, why, false);
+}

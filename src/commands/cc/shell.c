@@ -1,0 +1,244 @@
+#include "commands/cc/shell.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "commands/cc/foreground.h"
+#include "commands/cc/make.h"
+#include "commands/cc/recipe.h"
+#include "cli/output.h"
+
+#define SHELL_VARIABLE "PEEREXEC_SHELL"
+
+/* The arguments of a shell. */
+typedef struct invocation {
+    char **operands;  /* the command or the script file, and its arguments */
+    bool has_command; /* -c */
+    bool reads_input; /* the commands come from standard input */
+    bool needs_bash;  /* an option is unknown to other shells */
+    bool is_plain;    /* no option changes what a single command does or prints */
+} invocation;
+
+static invocation read_arguments (char **at)
+{
+    invocation read = {.is_plain = true};
+    for (; *at && (**at == '-' || **at == '+'); at++) {
+        const char *letters = *at + 1;
+        if (!*letters || !strcmp (letters, "-")) {
+            at++;
+            break;
+        }
+        read.needs_bash |= *letters == '-' || strchr (letters, 'O');
+        read.is_plain &= !letters[strspn (letters, "ceou")];
+        for (bool is_long = *letters == '-'; !is_long && *letters; letters++) {
+            read.has_command |= *letters == 'c';
+            read.reads_input |= *letters == 's' || *letters == 'i';
+            if ((*letters != 'o' && *letters != 'O') || !at[1])
+                continue;
+            bool is_pipefail = !strcmp (*++at, "pipefail");
+            read.needs_bash |= is_pipefail;
+            read.is_plain &= is_pipefail;
+        }
+    }
+    read.operands = at;
+    read.reads_input |= !*at;
+    return read;
+}
+
+/* ---- the shell -------------------------------------------------------------------------------- */
+
+/* Snakemake begins its commands with `set -euo pipefail`, and puts the very long ones into files. */
+static bool asks_for_bash (const invocation *of)
+{
+    char head[256] = "";
+    struct stat status;
+    if (of->needs_bash || of->reads_input)
+        return of->needs_bash;
+    if (!of->has_command && stat (*of->operands, &status) == 0 && S_ISREG (status.st_mode)) {
+        int fd = open (*of->operands, O_RDONLY | O_CLOEXEC);
+        pxi_file_read (fd, head, sizeof head - 1);
+        pxi_descriptor_close (fd);
+        head[strcspn (head, "\n")] = '\0';
+    }
+    return strstr (of->has_command ? *of->operands : head, "o pipefail") ||
+           fnmatch ("#!*bash*", head, 0) == 0;
+}
+
+/* Add the words of the shell, each with a NUL byte, and return their number. The variable passes the choice on to
+ * $(SHELL) in a recipe. */
+static size_t choose_shell (const shell_plan *plan, const invocation *of, bool is_of_make, text *to)
+{
+    text chosen = {0};
+    size_t n = 0;
+    const char *inherited = getenv (SHELL_VARIABLE);
+    if (plan->shell)
+        text_put (&chosen, plan->shell);
+    else if (is_of_make)
+        make_find_shell (&chosen);
+    if (chosen.size)
+        to->failed |= setenv (SHELL_VARIABLE, chosen.bytes, 1) != 0;
+    else
+        text_put (&chosen, inherited && *inherited ? inherited : "/bin/sh");
+    bool is_upgraded =
+        !plan->shell && !chosen.failed && !strcmp (chosen.bytes, "/bin/sh") && asks_for_bash (of);
+    for (char *rest = is_upgraded ? NULL : chosen.bytes, *word; (word = strsep (&rest, " \t"));) {
+        if (*word)
+            text_push (to, word);
+        n += *word != '\0';
+    }
+    if (!n)
+        text_push (to, is_upgraded ? "bash" : "/bin/sh");
+    to->failed |= chosen.failed;
+    free (chosen.bytes);
+    return n ? n : 1;
+}
+
+/* ---- the call --------------------------------------------------------------------------------- */
+
+/* Describe the command as shell text, in which the dispatcher finds its programs and paths. */
+static void add_script (const shell_plan *plan, const invocation *of, text *to)
+{
+    char **word = plan->is_program ? plan->arguments : of->operands;
+    if (!plan->is_program)
+        text_put (to, of->has_command ? *word++ : "sh ");
+    text_put (to, !plan->is_program && of->has_command && *word ? "\n: " : "");
+    for (; *word; word++) {
+        shell_print (to, *word);
+        text_put (to, word[1] ? " " : "");
+    }
+}
+
+/* make gives all jobs but one a pipe that has ended. */
+static bool has_input (void)
+{
+    struct stat own, null;
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    if (fstat (STDIN_FILENO, &own) != 0)
+        return false;
+    if (S_ISFIFO (own.st_mode))
+        return poll (&input, 1, 0) != 1 || input.revents != POLLHUP;
+    return !S_ISCHR (own.st_mode) || stat ("/dev/null", &null) != 0 || own.st_rdev != null.st_rdev;
+}
+
+/* An attempt that is discarded must not leave its output in data, so only logs get standard output early. */
+static uint32_t describe_streams (bool is_of_make)
+{
+    struct stat output, errors;
+    if (fstat (STDOUT_FILENO, &output) != 0 || fstat (STDERR_FILENO, &errors) != 0)
+        return CALL_STAYS;
+    uint32_t flags = has_input () ? CALL_HAS_INPUT : 0;
+    if (output.st_dev == errors.st_dev && output.st_ino == errors.st_ino)
+        return flags | CALL_MERGES_OUTPUTS | CALL_STREAMS_OUTPUT;
+    bool is_log = isatty (STDOUT_FILENO) || (is_of_make && make_shares_output ());
+    return flags | (is_log ? CALL_STREAMS_OUTPUT : 0);
+}
+
+/* Return true for $(shell), for which make itself waits, and which often asks about this host. */
+static bool is_function_of_make (void)
+{
+    struct stat output;
+    return fstat (STDOUT_FILENO, &output) == 0 && S_ISFIFO (output.st_mode) &&
+           !make_shares_output ();
+}
+
+/* Recipes of a recursive make may use the whole tree in which the build has begun. */
+static void note_project (void)
+{
+    char directory[PATH_MAX];
+    if (getcwd (directory, sizeof directory))
+        setenv (CALL_PROJECT, directory, 0);
+}
+
+/* List the variables that are sent whatever their names are. Compilers write the directory into objects as $PWD
+ * spells it. */
+static void list_variables (const shell_plan *plan, const char *script, variables *names)
+{
+    variables_put_named (names, script);
+    for (size_t i = 0; i < names->n; i++)
+        *strchrnul (names->all[i], '=') = '\0';
+    variables_put (names, "PWD");
+    for (const char *const *name = plan->variables; *name; name++)
+        variables_put (names, *name);
+}
+
+/* A make that a script starts on a remote host needs MAKEFLAGS. If that names a FIFO, the recipe aborts there. */
+static int ask (const shell_plan *plan, const char *const *words, const call_recipe *recipe)
+{
+    static origin from;
+    text flags = {0};
+    variables names = {0};
+    int status = -1;
+    list_variables (plan, recipe->script, &names);
+    make_add_flags (&flags);
+    const origin_plan place = {.names = (const char *const *)names.all, .n_names = names.n};
+    if (call_recover () && origin_open (&from, &place)) {
+        if (flags.size)
+            variables_put (&from.environment, flags.bytes);
+        from.place.environment = (const char *const *)from.environment.all;
+        if (flags.failed || names.failed || from.environment.failed)
+            output_complain ("environment", strerror (ENOMEM));
+        else
+            status =
+                call_run_recipe (&(call_plan){CALL_RECIPE, words, &from, plan->cluster}, recipe);
+    }
+    origin_close (&from);
+    variables_free (&names);
+    free (flags.bytes);
+    return status;
+}
+
+static int run (const shell_plan *plan, const invocation *of, bool is_of_make,
+                const char *const *words)
+{
+    text script = {0};
+    struct stat here;
+    if (of->reads_input || call_is_inside () || (is_of_make && is_function_of_make ()) ||
+        (stat (".", &here) == 0 && !here.st_nlink))
+        foreground_become (words);
+    add_script (plan, of, &script);
+    if (is_of_make)
+        note_project ();
+    if (script.failed || recipe_needs_no_slot (script.bytes))
+        foreground_become (words);
+    call_recipe recipe = {script.bytes, plan->with, describe_streams (is_of_make)};
+    if (make_has_passed_jobserver () || recipe_names_descriptor (script.bytes))
+        recipe.flags |= CALL_STAYS;
+    if (of->is_plain)
+        recipe.flags |= CALL_IS_PLAIN;
+    int status = ask (plan, words, &recipe);
+    free (script.bytes);
+    return status;
+}
+
+int shell_run (const shell_plan *plan)
+{
+    text shell = {0};
+    const bool is_of_make = !plan->is_program && make_is_parent ();
+    const invocation program = {.is_plain = true},
+                     given = plan->is_program ? program : read_arguments (plan->arguments);
+    if (is_of_make && given.has_command && *given.operands)
+        make_strip_prefixes (*given.operands);
+    const size_t n = plan->is_program ? 0 : choose_shell (plan, &given, is_of_make, &shell),
+                 n_more = text_count ((const char *const *)plan->arguments);
+    const char **words = shell.failed ? NULL : calloc (n + n_more + 1, sizeof *words);
+    int status = -1;
+    if (words) {
+        for (size_t i = 0, at = 0; i < n; at += strlen (words[i++]) + 1)
+            words[i] = shell.bytes + at;
+        memcpy (words + n, plan->arguments, n_more * sizeof *words);
+        status = run (plan, &given, is_of_make, words);
+    } else {
+        output_complain ("command", strerror (ENOMEM));
+    }
+    free (words);
+    free (shell.bytes);
+    return status;
+}

@@ -1,0 +1,98 @@
+/* peer-sh: a shell that uses all hosts. Like peer-cc, it is a client of commands/cc/call.h, and links no peer, to start
+ * quickly. */
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/names.h"
+#include "commands/cc/shell.h"
+#include "cli/cluster.h"
+#include "cli/output.h"
+
+enum { EXIT_USAGE = 2, EXIT_OTHER = 255 };
+
+struct settings {
+    list_option join, with, variables;
+    shell_plan plan;
+};
+
+#define AT(member) offsetof (struct settings, member)
+static const option_entry ENTRIES[] = {
+    CALL_ENTRIES (AT (join), AT (plan.cluster.key), AT (plan.cluster.cluster),
+                  AT (plan.cluster.transport), AT (plan.cluster.need), AT (plan.cluster.slots)),
+    {TEXT ("shell", AT (plan.shell), "SHELL",
+           "shell that runs the command, such as bash; default: the SHELL of the makefile, "
+           "$PEEREXEC_SHELL, or /bin/sh")},
+    {FLAG ("exec", AT (plan.is_program),
+           "run a program with its arguments and without a shell, as a launcher does")},
+    {LIST ("with", AT (with), "PATH",
+           "let remote commands read and write this file or directory, too (repeatable)")},
+    {LIST ("env", AT (variables), "NAME",
+           "send this environment variable even if it looks like a secret (repeatable)")},
+};
+static const option_table TABLE = {
+    .program = "peer-sh",
+    .usage = "[OPTION]... [SHELL-OPTION]... {-c COMMAND | SCRIPT | --exec PROGRAM} [ARGUMENT]...",
+    .purpose = "Run a shell command on any host of the cluster: 'make -j 64 SHELL=peer-sh'.\n"
+               "Remote hosts need no shared file system. Options such as -e go to the shell.",
+    .entries = ENTRIES,
+    .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
+    .letters = (const option_letter[]){{'j', "jobs"}, {0, NULL}},
+    .epilogue = "Exit codes: the command's; 2 invalid options; 255 another error.\n",
+};
+
+/* Return the index of the first word that is for the shell. */
+static int skip_own_options (int argc, char **argv)
+{
+    static const char *const of_bash[] = {"--login", "--noprofile", "--norc", "--posix", NULL};
+    int i = 1;
+    while (i < argc && pxi_names_find (of_bash, argv[i]) < 0) {
+        const char *word = argv[i];
+        if (!strncmp (word, "-j", 2))
+            i += word[2] ? 1 : 2;
+        else if (!strncmp (word, "--", 2) && word[2])
+            i += strchr (word, '=') || !strncmp (word, "--exec", strlen (word)) ? 1 : 2;
+        else
+            break;
+    }
+    return i < argc ? i : argc;
+}
+
+/* A misspelled name would only show as commands that stay on this host. A relative one may be missing in the directory
+ * of a recursive make. */
+static bool check_with (const list_option *with)
+{
+    struct stat status;
+    for (uint32_t i = 0; i < with->n; i++) {
+        const char *path = with->items[i];
+        if (*path == '/' && !strpbrk (path, "*?[") && lstat (path, &status) != 0) {
+            output_tell ("peer-sh: --with %s: %s\n", path, strerror (errno));
+            return false;
+        }
+    }
+    return true;
+}
+
+int main (int argc, char **argv)
+{
+    static struct settings settings;
+    shell_plan *plan = &settings.plan;
+    int first;
+    options_end end =
+        options_parse (&TABLE, skip_own_options (argc, argv), argv, true, &settings, &first);
+    if (end != OPTIONS_RUN)
+        return end == OPTIONS_SHOWN ? 0 : EXIT_USAGE;
+    first += plan->is_program && first < argc && !strcmp (argv[first], "--");
+    if (plan->is_program && first == argc) {
+        output_complain ("--exec", "a program must follow, as in peer-sh --exec ./test");
+        return EXIT_USAGE;
+    }
+    if (!check_with (&settings.with))
+        return EXIT_USAGE;
+    plan->arguments = argv + first;
+    plan->with = settings.with.items;
+    plan->variables = settings.variables.items;
+    plan->cluster.join = settings.join.items;
+    int status = shell_run (plan);
+    return status < 0 ? EXIT_OTHER : status;
+}
