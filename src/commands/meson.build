@@ -11,7 +11,7 @@ commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'prot
   include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
 
 # Without peers, so that unit tests can use it.
-commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c', 'protocol/fallback.c',
+commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c', 'protocol/fallback.c', 'protocol/waste.c',
   'input/blocks.c', 'input/columns.c', 'input/dialect.c', 'input/references.c', 'input/sources.c', 'input/words.c',
   'files/commit.c', 'files/cursor.c', 'files/explain.c', 'files/exports.c',
   'files/facts.c', 'files/mentions.c', 'files/origin.c',
@@ -25,7 +25,7 @@ commands_dep = declare_dependency(link_with: [commands, commands_shared, base_li
 commands_run_src = files('files/desk.c', 'files/inbox.c', 'files/snapshot.c', 'files/version1.c', 'client/copies.c',
   'client/backups.c', 'client/detach.c', 'client/ends.c', 'client/fleet.c', 'client/helpers.c',
   'client/driver.c', 'client/fetches.c', 'client/released.c', 'client/replay.c', 'client/send.c', 'client/state.c',
-  'client/wakeup.c',
+  'client/losses.c', 'client/wakeup.c',
   'client/live.c', 'client/loop.c', 'client/payoff.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
   'client/settings.c', 'client/sharing.c', 'client/stopping.c')
 commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',

@@ -84,6 +84,8 @@ foreach name, pages : manual_pages
 endforeach
 test('cluster-manual-mistakes', python, protocol: 'tap', suite: 'cluster', timeout: 120, depends: manual_needs,
   args: [files('tools/manual_mistakes.py'), meson.project_build_root()])
+test('cluster-fallback', pytest, args: files('commands/test_fallback.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 300, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-lost-reader', pytest, args: files('commands/test_lost_reader.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peer_run, peer_top, px_command, px_exec])
 test('cluster-descriptions', pytest, args: files('failover/test_descriptions.py'), protocol: 'tap', suite: 'cluster',

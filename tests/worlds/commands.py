@@ -266,12 +266,13 @@ def is_reason(step, line, number=None):
 def read_messages(step, said):
     """Return the numbers of the commands that peer-run has failed with good reason, and all unexpected messages."""
     refused, others, options = set(), [], step['options']
-    notes = ['w2 was not used: it lacks the locale',
+    notes = ['w2 was not used: it lacks the locale', r'(.*: )?discarded \S+ s of work',
+             r'warning: several commands use .* as a scratch file',
              *([r'w. was .*: it (did not respond|takes no in)'] if step['fault'] else []),
              *([r'w. was .* and ran again locally'] if '--retries' in options else [])]  # where the next try succeeded
     for line in said:
         found = re.match(r'command (\d+) \(', line)
-        if found and is_reason(step, line.rsplit('): ', 1)[-1], int(found[1])) and \
+        if found and ' of work on ' not in line and is_reason(step, line.rsplit('): ', 1)[-1], int(found[1])) and \
                 ('--once' in options or '--not-here' in options and not re.search(ONLY_ONCE, line)):
             refused.add(int(found[1]))
         elif not re.match('|'.join(notes), line) and \

@@ -20,6 +20,7 @@ typedef struct pending {
     pxi_list in_driver;
     queue_item item;
     driver_request options;
+    call_info call;
     bool is_cancelled;
     char need[];
 } pending;
@@ -96,14 +97,21 @@ void driver_complete (struct run *in, const struct command *of, const fleet_end 
         in->driver.kill_ns = 0;
 }
 
+static void pending_free (pending *of)
+{
+    pxi_list_remove (&of->in_driver);
+    inputs_free (&of->item.inputs);
+    free (of->call.paths);
+    free (of->call.strings);
+    free (of);
+}
+
 static void complete_unstarted (struct run *in, pending *of, driver_status status, const char *why)
 {
     channel_complete (&in->driver.channel, of->item.number, (driver_completion){.status = status},
                       why, NULL, 0);
     in->driver.n_requests--;
-    pxi_list_remove (&of->in_driver);
-    inputs_free (&of->item.inputs);
-    free (of);
+    pending_free (of);
 }
 
 /* ---- from the driver -------------------------------------------------------------------------- */
@@ -130,6 +138,26 @@ static const char *read_input (const struct run *in, const channel_message *from
     return to->n ? NULL : strerror (ENOMEM);
 }
 
+/* Return NULL, or why the description is invalid. */
+static const char *read_call (channel_message *from, call_info *to)
+{
+    driver_call head;
+    size_t n = 0;
+    if (!channel_take (from, &head, sizeof head) || !head.size || head.size > from->size ||
+        from->bytes[head.size - 1])
+        return "the request has flag 8, but no name and paths that end with NUL bytes";
+    if (!(to->strings = malloc (head.size)))
+        return strerror (ENOMEM);
+    channel_take (from, to->strings, head.size);
+    for (size_t i = 0; i < head.size; i++)
+        n += !to->strings[i];
+    const char *at = to->strings + strlen (to->strings) + 1;
+    to->kind = head.kind;
+    to->name = to->strings;
+    to->paths = text_strings (&at, to->strings + head.size, n - 1);
+    return to->paths ? NULL : strerror (ENOMEM);
+}
+
 static bool take_request (struct run *in, channel_message *from)
 {
     char why[PX_WHY_SIZE];
@@ -146,9 +174,12 @@ static bool take_request (struct run *in, channel_message *from)
     pxi_list_add_last (&in->driver.pending, &made->in_driver);
     in->driver.n_requests++;
     const char *fault = options.flags & ~DRIVER_FLAGS ? "the request has unknown flags"
-                        : *made->need && !pxi_need_check (made->need, why)
-                            ? why
-                            : read_input (in, from, &made->item.inputs);
+                        : *made->need && !pxi_need_check (made->need, why) ? why
+                        : options.flags & DRIVER_HAS_CALL ? read_call (from, &made->call)
+                                                          : NULL;
+    made->options.flags &= (uint16_t)~DRIVER_HAS_CALL;
+    if (!fault)
+        fault = read_input (in, from, &made->item.inputs);
     if (fault)
         complete_unstarted (in, made, DRIVER_REFUSED, fault);
     return true;
@@ -329,6 +360,7 @@ queue_answer driver_next (struct run *in, struct command *next)
         if (home < 0)
             continue;
         next->item = at->item;
+        next->call = at->call;
         next->home = home;
         next->resources = resources_of (&in->settings.fleet.head, at->options.resources);
         next->is_cancelled = at->is_cancelled;
@@ -359,10 +391,8 @@ bool driver_open (struct run *in)
 void driver_close (struct run *in)
 {
     output_divert (NULL, NULL);
-    PXI_LIST_EACH_OF_SAFE (pending, at, in_driver, &in->driver.pending) {
-        inputs_free (&at->item.inputs);
-        free (at);
-    }
+    PXI_LIST_EACH_OF_SAFE (pending, at, in_driver, &in->driver.pending)
+        pending_free (at);
     fetches_close (in);
     if (in->driver.channel.fd)
         channel_close (&in->driver.channel);

@@ -107,8 +107,11 @@ static void tell_failure (struct run *in, const struct command *failed, uint32_t
 {
     char *command = run_line (in, &failed->item, slot);
     report_hide (in->report);
-    output_tell ("peer-run: command %llu (%s): %.*s\n", (unsigned long long)failed->item.number,
-                 command, (int)size, why);
+    if (failed->call.name)
+        output_tell ("peer-run: a call of %s: %.*s\n", failed->call.name, (int)size, why);
+    else
+        output_tell ("peer-run: command %llu (%s): %.*s\n", (unsigned long long)failed->item.number,
+                     command, (int)size, why);
     free (command);
 }
 
@@ -130,26 +133,43 @@ static bool run_again (struct run *in, struct command *command, fleet_end *ended
     int lane = is_conflict && !command->n_conflicts++ ? 0 : run_lane (in, command, NULL);
     if (!lane && (!is_conflict || command->n_conflicts > CONFLICTS_MAX))
         return false;
-    if (lane) {
-        sharing_note_abort (&in->sharing, &ended->verdict);
+    losses_note_rerun (in, command, ended, lane != 0);
+    if (lane)
         start_in (command, lane, ended);
-    } else {
+    else
         free (ended->memory);
-    }
     command->was_sent_home = lane != 0;
     control_redo (in->control, command->item.number);
     return true;
 }
 
+/* Say why a command does not run again locally. An option is named only if the user has typed it. */
+static const char *explain_no_rerun (const struct run *in, const struct command *failed)
+{
+    const fleet_plan *plan = &in->settings.fleet;
+    if (is_once (in, failed))
+        return plan->head.once ? "; without --once, it would run again locally"
+                               : "; it may start only once, so it does not run again locally";
+    if (plan->head.isolates && !plan->not_here)
+        return "; without --isolate, it would run locally on your real files";
+    if (plan->is_left_out)
+        return plan->is_managed
+                   ? "; it would run locally if this host (':') were among the listed hosts"
+                   : "; it would run locally, but the cluster file keeps this host free";
+    if (plan->not_here)
+        return "; without --not-here, it would run locally";
+    return in->cancel_ns ? "" : "; it would run locally if this host met its requirements";
+}
+
 static void tell_uncommitted (struct run *in, const struct command *failed, const fleet_end *ended)
 {
-    char why[PX_WHY_SIZE + PX_NAME_SIZE_MAX];
-    const fleet_plan *plan = &in->settings.fleet;
-    pxi_format (why, sizeof why, "%s%s", ended->verdict.why,
-                ended->verdict.answer == COMMIT_FAILED ? ""
-                : is_once (in, failed) ? "; without --once, it would run again locally"
-                : plan->not_here       ? "; without --not-here, it would run locally"
-                                       : "; it would run locally if this host matched --need");
+    char why[2 * PX_WHY_SIZE];
+    pxi_printer to = {why, sizeof why, 0};
+    pxi_print (&to, "%s", ended->verdict.why);
+    if (ended->verdict.answer != COMMIT_FAILED)
+        pxi_print (&to, "%s", explain_no_rerun (in, failed));
+    if (ended->verdict.extent == COMMIT_UNCHANGED && ended->result->run_ns >= WASTE_LONG_NS)
+        pxi_print (&to, "; discarded %.0f s of work", (double)ended->result->run_ns / 1e9);
     tell_failure (in, failed, ended->result->slot, why, strlen (why));
 }
 
@@ -167,6 +187,26 @@ static bool is_hosts_fault (const command_result *of)
     return of->fault == FAULT_SURE || of->fault == FAULT_HUNGRY || of->fault == FAULT_CROWDED;
 }
 
+/* With -j 1, a local command runs only while no other one is committed. */
+static void warn_of_scratch (struct run *in, const struct command *command, const fleet_end *ended)
+{
+    const fleet_plan *plan = &in->settings.fleet;
+    if (!ended->result->note_size || ended->result->fault || plan->not_here ||
+        plan->head.isolates || in->sharing.is_ordered)
+        return;
+    const char *path = sharing_find_scratch (&in->sharing, command->item.number, ended->note,
+                                             ended->result->note_size);
+    if (!path)
+        return;
+    const size_t n = strlen (in->origin.home);
+    report_hide (in->report);
+    output_tell ("peer-run: warning: several %s use %s as a scratch file. Local ones share that "
+                 "file, and may produce "
+                 "wrong results; give each its own name, or add --isolate\n",
+                 command->call.name ? "calls" : "commands",
+                 !strncmp (path, in->origin.home, n) && path[n] == '/' ? path + n + 1 : path);
+}
+
 /* Commit the files of a command, also if it has failed or was interrupted: in place they would be there, too. Return
  * false if it runs again instead. */
 static bool take_files (struct run *in, struct command *command, fleet_end *ended,
@@ -177,10 +217,11 @@ static bool take_files (struct run *in, struct command *command, fleet_end *ende
         return true;
     commit_files (in, command, ended);
     commit_answer answer = ended->verdict.answer;
-    if (answer == COMMIT_DONE && (result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED)))
-        sharing_note_commit (&in->sharing);
-    if (answer == COMMIT_DONE)
+    if (answer == COMMIT_DONE) {
+        losses_note_commit (in, command, result);
+        warn_of_scratch (in, command, ended);
         return true;
+    }
     if (answer != COMMIT_FAILED && !in->cancel_ns && !is_hosts_fault (result) &&
         run_again (in, command, ended))
         return false;
@@ -218,7 +259,7 @@ static void tell_memory (struct run *in, const struct command *killed, const com
 static void settle (struct run *in, struct command *command, fleet_end *ended,
                     const control_death *death)
 {
-    in->sharing.n_local += command->was_sent_home;
+    in->n_sent_home += command->was_sent_home;
     forget_files (ended);
     const command_result *result = ended->result;
     report_end (in->report, name_of_host (in, command, result), result ? result->run_ns : 0,
@@ -310,6 +351,7 @@ static bool move_hungry (struct run *in, struct command *command, fleet_end *end
     int lane = result->fault == FAULT_HUNGRY ? run_lane (in, command, need) : 0;
     if (result->fault == FAULT_HUNGRY && !lane)
         return false;
+    losses_note_failure (in, command, result, "it was over the host's memory limit");
     if (lane)
         start_in (command, lane, ended);
     else
@@ -375,6 +417,10 @@ static bool doubt (struct run *in, struct command *command, fleet_end *ended)
             return false;
     }
     verdict found = verdicts_judge (&in->verdicts, &judged, px_now_ns ());
+    if (found != VERDICT_WAIT && found != VERDICT_FINAL &&
+        (judged.fault || !in->settings.has_tries))
+        losses_note_failure (in, command, result,
+                             judged.fault ? why : "it failed there, and may not fail locally");
     if (found == VERDICT_WAIT) {
         command->held = *ended;
         command->is_held = true;
@@ -402,6 +448,7 @@ static void take_back (struct run *in, struct command *command, fleet_end *unsta
     if (unstarted->result->flags & RESULT_HOST_PAUSES) {
         note_pause (in, unstarted->result->peer, why);
         command->has_moved = true;
+        losses_note_failure (in, command, unstarted->result, why);
         command->n_wasted += unstarted->result->run_ns != 0;
     } else if (!copies_notice (in, unstarted) && *why) {
         report_limit (in->report, host, why);
@@ -580,6 +627,7 @@ void ends_take_next (struct run *in, const fleet_end *ended)
         free (next.memory);
         return;
     }
+    losses_note_end (in, command, next.result);
     if (next.result && next.result->err == PX_ENOBODY && command->lane) {
         free (next.memory);
         command->is_unfit = true;

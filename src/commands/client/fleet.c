@@ -36,9 +36,10 @@ enum {
     EXIT_OTHER = 255,
     OTHERS_MAX = 1024,
     LANES_MAX = 96,
-    HOMES_MAX = 64,       /* so that lanes are left for reruns */
-    LANES_KEPT = 8,       /* beyond which unused ones are closed, with their workers */
-    PIECES_AHEAD = 2,     /* for each slot, beyond which a piece waits for more requests */
+    HOMES_MAX = 64,   /* so that lanes are left for reruns */
+    LANES_KEPT = 8,   /* beyond which unused ones are closed, with their workers */
+    PIECES_AHEAD = 2, /* for each slot, beyond which a piece waits for more requests */
+    HEARTBEATS_MAX = 1 << 16,
     COPIES = 2,           /* of a detached job */
     OUTPUT_MAX = 1 << 30, /* bytes, of one command */
 };
@@ -92,7 +93,7 @@ struct fleet {
     bool is_cancelled;    /* by fleet_cancel () */
     pthread_mutex_t lock; /* protects what follows */
     struct heard *first, *last;
-    text printed;
+    text printed, heartbeats;
 };
 
 #define EACH_LANE(at, of)                                                                          \
@@ -123,6 +124,7 @@ void fleet_read_cluster (fleet_plan *plan)
         pxi_cluster_read (path, &file, NULL) == PX_OK) {
         plan->is_managed = file.is_managed;
         plan->has_only_listed = file.is_managed && file.not_here;
+        plan->is_left_out = file.not_here;
         plan->not_here |= file.not_here;
     }
     pxi_cluster_fini (&file);
@@ -319,7 +321,7 @@ static void make_input (fleet *of)
     head.has_desk = of->desk && plan->exports;
     /* With --spool, the packets name the files that a task needs. */
     head.may_copy = may_copy (plan) || (plan->place->spool && *plan->place->spool);
-    head.has_fallback = of->local_peer && !head.once;
+    head.has_fallback = of->local_peer && !head.once && !head.isolates;
     snprintf (head.own_peer, sizeof head.own_peer, "%s",
               of->local_peer ? px_peer_name (of->local_peer) : "");
     if (getrandom (&head.nonce, sizeof head.nonce, GRND_NONBLOCK) != sizeof head.nonce)
@@ -384,14 +386,21 @@ void fleet_explain (const fleet *of, int index, char *why, size_t size)
     char details[4096] = "";
     px_job *job = of->lanes[index].job;
     const char *need = of->lanes[index].terms.need;
+    const bool is_typed = of->plan.need && !of->plan.head.memory && !strcmp (need, of->plan.need);
     px_job_wait (job, 0, &outcome);
     if (outcome.code == PX_ENOBODY) {
         /* The job's own constraint has words that the user did not type, so it is not quoted. */
         if (!px_job_bystanders_print (job, details, sizeof details) && outcome.n_failures &&
             !strstr (outcome.failures[0].message, "--need '"))
             pxi_format (details, sizeof details, "%s", outcome.failures[0].message);
+        char *option = is_typed ? NULL : strstr (details, " --need");
+        if (option)
+            memmove (option, option + strlen (" --need"), strlen (option + strlen (" --need")) + 1);
         pxi_format (why, size, "no host in reach can run the commands%s%s%s%s",
-                    *need ? " and fits --need " : "", need, *details ? ": " : "", details);
+                    !*need     ? ""
+                    : is_typed ? " and fits --need "
+                               : " and fits the constraint ",
+                    need, *details ? ": " : "", details);
     } else {
         px_outcome_print (&outcome, details, sizeof details);
         pxi_format (why, size, "%s\n%s", px_err_text (outcome.code), details);
@@ -650,6 +659,18 @@ static bool take_finished (void *context, uint64_t serial, const void *results, 
     return verdict.answer == COMMIT_DONE;
 }
 
+/* On a thread of the desk. If the main thread is blocked for long, further heartbeats are dropped. */
+static void add_heartbeat (void *context, uint64_t serial, uint64_t attempt, const char *peer)
+{
+    fleet *of = context;
+    fleet_heartbeat beat = {.serial = serial, .attempt = attempt, .heard_ns = px_now_ns ()};
+    pxi_format (beat.peer, sizeof beat.peer, "%s", peer);
+    pthread_mutex_lock (&of->lock);
+    if (of->heartbeats.size < HEARTBEATS_MAX * sizeof beat)
+        text_add (&of->heartbeats, (const char *)&beat, sizeof beat);
+    pthread_mutex_unlock (&of->lock);
+}
+
 void fleet_commit (fleet *of, fleet_end *ended)
 {
     const command_result *result = ended->result;
@@ -753,6 +774,7 @@ static int open_lane (fleet *of, fleet_terms terms, char *why)
     *made = (lane){.in = of, .terms = terms};
     head.once = terms.once;
     head.has_fallback &= !terms.once;
+    head.isolates &= !terms.is_local; /* a driver asks for that to share files with the command */
     if (terms.is_local && *of->reserve)
         strcpy (head.own_peer, of->reserve);
     if (!of->input.failed)
@@ -838,7 +860,7 @@ int fleet_lane (fleet *of, int home, const char *need)
 {
     char why[PX_WHY_SIZE];
     fleet_terms terms = of->lanes[home].terms;
-    if (!need && (!of->local_peer || of->plan.not_here || terms.is_local))
+    if (!need && (!of->local_peer || of->plan.not_here || of->plan.head.isolates || terms.is_local))
         return 0;
     terms.is_local |= !need;
     add_need (&terms, need);
@@ -884,13 +906,23 @@ uint64_t fleet_flush (fleet *of)
     return of->n_waiting ? of->flush_ns : PX_FOREVER;
 }
 
-text fleet_take_output (fleet *of)
+static text take_text (fleet *of, text *from)
 {
     pthread_mutex_lock (&of->lock);
-    text printed = of->printed;
-    of->printed = (text){0};
+    text taken = *from;
+    *from = (text){0};
     pthread_mutex_unlock (&of->lock);
-    return printed;
+    return taken;
+}
+
+text fleet_take_output (fleet *of)
+{
+    return take_text (of, &of->printed);
+}
+
+text fleet_take_heartbeats (fleet *of)
+{
+    return take_text (of, &of->heartbeats);
 }
 
 static void note_end (fleet *of, const fleet_end *end)
@@ -954,7 +986,8 @@ static bool begin (fleet *made)
                                .claims_max = made->local_peer ? plan->slots : 0,
                                .is_ordered = plan->is_ordered,
                                .is_persistent = plan->head.server != COMMAND_ENDS,
-                               .wake = wakeup_ring};
+                               .wake = wakeup_ring,
+                               .note_heartbeat = add_heartbeat};
     bool needs_desk = plan->exports || !plan->head.server; /* if only for large outputs */
     if (needs_desk && !plan->head.is_detached && !(made->desk = desk_open (&answers)))
         return output_complain ("threads", strerror (errno));
@@ -995,6 +1028,7 @@ void fleet_close (fleet **of)
     local_end (&closed->local);
     pthread_mutex_destroy (&closed->lock);
     free (closed->printed.bytes);
+    free (closed->heartbeats.bytes);
     free (closed->waiting.bytes);
     free (closed->input.bytes);
     free (closed->collected.bytes);
@@ -1044,6 +1078,14 @@ px_peer_other fleet_local (fleet *of)
     while (n && !fleet_is_here (of, others[n - 1].name))
         n--;
     return n ? others[n - 1] : (px_peer_other){0};
+}
+
+const px_peer_other *fleet_find (const fleet *of, const char *name)
+{
+    size_t n = of->n_others;
+    while (n && strcmp (of->others[n - 1].name, name))
+        n--;
+    return n ? &of->others[n - 1] : NULL;
 }
 
 uint32_t fleet_hosts (fleet *of)

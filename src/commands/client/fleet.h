@@ -32,10 +32,11 @@ typedef struct fleet_plan {
     command_plan head;        /* as far as the user says it */
     uint32_t slots;           /* of this host; 0 = its processors */
     bool not_here;
-    bool has_only_listed;    /* its user has listed all hosts, which may include this one by name */
-    bool is_managed;         /* peer-up starts the hosts, so they may come later */
-    uint64_t n_local;        /* peers that are started for this run */
-    const char *const *join; /* NULL = none */
+    bool is_left_out;     /* not_here comes from the cluster file or from -S, not from the option */
+    bool has_only_listed; /* its user has listed all hosts, which may include this one by name */
+    bool is_managed;      /* peer-up starts the hosts, so they may come later */
+    uint64_t n_local;     /* peers that are started for this run */
+    const char *const *join;                      /* NULL = none */
     const char *key, *cluster, *need, *transport; /* NULL = not given */
     job_terms terms;
     const command_place *place; /* where commands start */
@@ -84,6 +85,13 @@ typedef struct fleet_end {
     int refused_lane; /* not 0: this is no command's end. No host fits that lane, and it is over */
 } fleet_end;
 
+/* A sign of life from an attempt. */
+typedef struct fleet_heartbeat {
+    uint64_t serial, attempt;
+    uint64_t heard_ns;
+    char peer[PX_NAME_SIZE_MAX + 1];
+} fleet_heartbeat;
+
 /* Return the end that is in this memory: a result with all that follows it. */
 fleet_end fleet_end_of (command_result *memory);
 
@@ -112,6 +120,8 @@ bool fleet_has_changed (const fleet *of);
 uint32_t fleet_slots (fleet *of, uint32_t cpus);
 /* Return the peer that has the slots of this host; all 0 = there is none. */
 px_peer_other fleet_local (fleet *of);
+/* Return the peer of this name; NULL = it has left, or was declared dead. */
+const px_peer_other *fleet_find (const fleet *of, const char *name);
 /* Wait until no further hosts are heard of. */
 void fleet_settle (fleet *of);
 /* Return the number of peers whose slots fleet_slots () counts. */
@@ -137,6 +147,8 @@ bool fleet_has_lane (fleet *of, int lane);
 bool fleet_is_local_lane (const fleet *of, int lane);
 /* Return the lines that tasks have printed with --line-buffer since the last call. The caller frees them. */
 text fleet_take_output (fleet *of);
+/* The same for heartbeats, as an array of fleet_heartbeat. */
+text fleet_take_heartbeats (fleet *of);
 /* Give an order to all commands that were handed out. */
 void fleet_order (fleet *of, const command_order *order);
 /* Kill the command with this number, or its persistent worker, now or before the next such call. */

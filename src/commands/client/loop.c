@@ -162,6 +162,7 @@ static void review (struct run *in, uint64_t now_ns)
         in->review_ns = pxi_min (in->review_ns, in->settled_ns);
     in->reviewed_ns = now_ns;
     look_for_any (in);
+    losses_look (in);
     tell_waits (in);
     tell_timeout (in);
     run_report (in, NULL, NULL, NULL);

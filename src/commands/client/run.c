@@ -347,9 +347,12 @@ static bool prepare (struct run *in)
         plan->join = settings->join.n ? settings->join.items : NULL;
     if (in->results && !results_begin (in->results))
         return !run_complain (settings->results, strerror (errno));
+    if (plan->head.isolates && settings->shared)
+        return !run_complain ("--isolate",
+                              "does not go with --shared, which runs all commands in place");
     if (!find_hosts (in))
         return false;
-    const origin_plan from = origin_of (in, fleet_is_alone (plan));
+    const origin_plan from = origin_of (in, fleet_is_alone (plan) && !plan->head.isolates);
     if (!origin_open (&in->origin, &from) ||
         !sharing_open (&in->sharing, settings, in->workdir, &in->origin) ||
         (!in->kept && !run_open_fleet (in)))
@@ -378,6 +381,7 @@ static int run_all (struct run *in)
     if (in->log && !joblog_end (in->log))
         run_fail (in, settings->joblog);
     report_hide (in->report);
+    losses_finish (in);
     sharing_tell (&in->sharing, &in->origin);
     int code = in->failed ? EXIT_OTHER : control_exit_code (in->control);
     code = helpers_report (in, code) ? code : EXIT_OTHER;

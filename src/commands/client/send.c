@@ -57,8 +57,9 @@ static void add_note (text *to, char kind, const char *note)
 /* Return true if this host surely can run the command. */
 static bool fits_here (const struct run *in, const struct command *sent)
 {
-    return in->local.slots && !*fleet_terms_of (in->fleet, sent->home)->need &&
-           !sent->resources.memory && !sent->resources.gpus && !in->settings.fleet.head.needs_gpu;
+    return in->local.slots && !in->settings.fleet.head.isolates &&
+           !*fleet_terms_of (in->fleet, sent->home)->need && !sent->resources.memory &&
+           !sent->resources.gpus && !in->settings.fleet.head.needs_gpu;
 }
 
 /* Return true if a command must stay away from a host with an outage, which other commands keep trying. It may be the
@@ -179,14 +180,15 @@ void send_command (struct run *in, struct command *sent)
     const template_values values = run_values (in, &sent->item, 1);
     if (!sharing_name (&in->sharing, in->template, &values, &names, &command.names))
         exit (run_complain ("inputs", strerror (ENOMEM)));
+    command.names.arguments = sent->call.paths;
     if (in->settings.fleet.head.is_driven)
         driven_read (command.inputs->block, command.inputs->block_size, &command.driven);
     const driven_worker *worker = &command.driven.worker;
     if (worker->peer && !sent->lane && !sent->is_unfit && fleet_has_lane (in->fleet, worker->lane))
         sent->lane = worker->lane == sent->home ? 0 : worker->lane;
-    else if (!sent->lane && sharing_stays_local (&in->sharing))
+    else if (!sent->lane && losses_keep_local (in, sent))
         sent->was_sent_home = (sent->lane = run_lane (in, sent, NULL)) != 0;
-    else if (!sent->lane)
+    else if (!sent->lane && !sent->is_probe)
         weigh (in, sent, &command);
     /* If no host fits the lane, the end before is committed after all. */
     if (sent->has_started &&

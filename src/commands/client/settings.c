@@ -123,6 +123,9 @@ static const option_entry ENTRIES[] = {
     {FLAG ("copy", AT (fleet.head.must_copy),
            "run remote commands in a private directory with copies of the files that they name, "
            "instead of a virtual root")},
+    {FLAG ("isolate", AT (fleet.head.isolates),
+           "give local commands a private view of the files too, so that scratch files with a "
+           "fixed name do not collide")},
     {LIST ("with", AT (with), "FILE",
            "also let remote commands read and write FILE, a file or directory; replacement strings "
            "such as {} work (repeatable)")},

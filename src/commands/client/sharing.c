@@ -1,7 +1,6 @@
 #include "commands/client/sharing.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -10,7 +9,7 @@
 #include "cli/output.h"
 #include "commands/protocol/paths.h"
 
-enum { ABORTS_MAX = 3 };
+enum { SCRATCH_MAX = 4096 /* paths that are remembered; most have random names */ };
 
 /* NULL: what is wrong was said. */
 static template **read_options (const list_option *given, const char *more, size_t n_inputs)
@@ -109,6 +108,7 @@ void sharing_close (sharing *of)
             template_free (at);
         free (of->options[i]);
     }
+    table_clear (&of->scratch);
     template_free (&of->program);
     recall_close (&of->earlier);
     exports_free (&of->exports);
@@ -163,30 +163,24 @@ void sharing_names_free (sharing_names *of)
         text_free_all (of->options[i]);
 }
 
-void sharing_note_commit (sharing *in)
+const char *sharing_find_scratch (sharing *in, uint64_t number, const char *note, size_t size)
 {
-    in->n_remote++;
-    in->n_aborts = sharing_stays_local (in) ? in->n_aborts : 0;
-}
-
-void sharing_note_abort (sharing *in, const desk_verdict *verdict)
-{
-    if (sharing_stays_local (in))
-        return;
-    in->n_aborts = verdict->cause == in->last.cause ? in->n_aborts + 1 : 1;
-    in->last = *verdict;
-}
-
-bool sharing_stays_local (const sharing *of)
-{
-    return of->n_aborts >= ABORTS_MAX;
+    for (size_t at = strlen (note) + 1; at < size && !in->has_warned_of_scratch;
+         at += strlen (note + at) + 1) {
+        if (in->scratch.n == SCRATCH_MAX)
+            table_clear (&in->scratch);
+        uint64_t *first = table_get (&in->scratch, note + at, sizeof *first);
+        if (first && !*first)
+            *first = number;
+        in->has_warned_of_scratch = first && *first != number;
+        if (in->has_warned_of_scratch)
+            return note + at;
+    }
+    return NULL;
 }
 
 void sharing_tell (const sharing *of, const origin *from)
 {
-    if (of->n_local)
-        output_tell ("peer-run: %" PRIu64 " command%s ran locally: %s\n", of->n_local,
-                     of->n_local == 1 ? "" : "s", of->last.why);
     if (of->n_remote && from->withheld.size)
         output_tell ("peer-run: remote commands did not get these variables, which look like "
                      "secrets: %s; --env NAME sends one\n",

@@ -1,10 +1,11 @@
 /* The user's files as one run shares them with remote hosts: the export policy, the paths that each command names, and
- * what the user hears of commands that had to run locally. */
+ * their scratch files. */
 #ifndef PXI_COMMANDS_CLIENT_SHARING_H
 #define PXI_COMMANDS_CLIENT_SHARING_H
 
 #include "commands/client/settings.h"
 #include "commands/files/origin.h"
+#include "commands/protocol/table.h"
 #include "commands/protocol/template.h"
 
 enum { SHARING_OPTIONS = 2 /* --with, and --return with --workdir */ };
@@ -17,9 +18,9 @@ typedef struct sharing {
     template **options[SHARING_OPTIONS]; /* NULL last */
     text software;                       /* with --software host */
     const char **hosts_paths;
-    uint64_t n_remote, n_local; /* commands that were committed; that remote hosts could not run */
-    uint32_t n_aborts;          /* in a row, with the cause of `last` */
-    desk_verdict last;
+    uint64_t n_remote; /* commands that were committed */
+    table scratch;     /* the number of the first command that has reported each scratch file */
+    bool has_warned_of_scratch;
 } sharing;
 
 /* The memory of an exports_names. */
@@ -36,12 +37,10 @@ bool sharing_name (const sharing *by, const template *command, const template_va
                    sharing_names *memory, exports_names *names);
 void sharing_names_free (sharing_names *of);
 
-void sharing_note_commit (sharing *in);
-/* A command has to run locally. */
-void sharing_note_abort (sharing *in, const desk_verdict *verdict);
-/* Return true if so many commands in a row had to run locally that no more are sent to other hosts. */
-bool sharing_stays_local (const sharing *of);
-/* Say at the end why commands ran locally, and which variables remote commands lacked. */
+/* Take the scratch files in the note of a committed result (FAULT_NONE). Return one that another command has used too,
+ * once in a run; else NULL. */
+const char *sharing_find_scratch (sharing *in, uint64_t number, const char *note, size_t size);
+/* Say at the end which variables remote commands lacked. */
 void sharing_tell (const sharing *of, const origin *from);
 
 #endif

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/print.h"
 #include "cli/output.h"
 #include "commands/protocol/describe.h"
 
@@ -43,6 +44,20 @@ char *run_line (const struct run *from, const queue_item *of, uint32_t slot)
     if (!line)
         exit (run_complain ("inputs", strerror (ENOMEM)));
     return line;
+}
+
+void run_name (const struct run *in, const struct command *command, char name[PX_WHY_SIZE])
+{
+    enum { LINE_MAX_SHOWN = 120 };
+    if (command->call.name) {
+        pxi_format (name, PX_WHY_SIZE, "a call of %s", command->call.name);
+        return;
+    }
+    char *line = run_line (in, &command->item, 1);
+    pxi_format (name, PX_WHY_SIZE, "command %llu (%.*s%s)",
+                (unsigned long long)command->item.number, LINE_MAX_SHOWN, line,
+                strlen (line) > LINE_MAX_SHOWN ? "..." : "");
+    free (line);
 }
 
 queue_answer run_next_item (struct run *in, queue_item *next)
@@ -98,6 +113,8 @@ void run_forget (struct command *command)
     inputs_free (&command->item.inputs);
     snapshot_free (&command->snapshot);
     free (command->extra.bytes);
+    free (command->call.paths);
+    free (command->call.strings);
     free (command->live.bytes[0].bytes);
     free (command->live.bytes[1].bytes);
     *command = (struct command){0};

@@ -11,6 +11,8 @@
 
 #include "base/list.h"
 #include "commands/protocol/channel.h"
+#include "commands/protocol/fallback.h"
+#include "commands/protocol/waste.h"
 #include "commands/input/columns.h"
 #include "commands/client/copies.h"
 #include "commands/client/payoff.h"
@@ -29,6 +31,23 @@ typedef struct live {
     text bytes[2];
     size_t n_printed[2];
 } live;
+
+/* An attempt of a command, as its heartbeats show it. */
+typedef struct attempt_seen {
+    fleet_heartbeat last; /* attempt 0 = there is none */
+    uint64_t first_ns;    /* time of its first heartbeat */
+    bool is_told;         /* as lost */
+} attempt_seen;
+
+enum { ATTEMPTS_MAX = 3 };
+
+/* The driver_call of a request. */
+typedef struct call_info {
+    uint64_t kind;
+    const char *name;   /* NULL = the request has none */
+    const char **paths; /* NULL last */
+    char *strings;      /* the memory of both */
+} call_info;
 
 /* A command that runs, or will start again. */
 struct command {
@@ -51,6 +70,7 @@ struct command {
     bool was_attached;    /* an earlier --attach has put its files in place */
     bool has_moved;       /* away from a host that was at fault */
     bool was_limited;     /* a host over a limit gave it back, and it has not run since */
+    bool is_probe;        /* see protocol/fallback.h */
     bool is_trial;        /* see verdicts.h */
     /* It has ended, and waits: for its turn to be committed, or its failure for a trial. */
     bool is_held, is_early;
@@ -60,6 +80,8 @@ struct command {
     snapshot *snapshot; /* of its last start; NULL = none */
     text extra;         /* further paths for its next one */
     live live;
+    call_info call;
+    attempt_seen attempts[ATTEMPTS_MAX]; /* of its last start */
 };
 
 /* The command and its inputs, as the command line has them. */
@@ -118,6 +140,10 @@ struct run {
     window window;
     pxi_up up; /* the hosts of -S */
     payoff payoff;
+    fallback fallback;
+    waste waste;
+    uint64_t n_sent_home; /* commands that have run locally since remote hosts could not run them */
+    desk_verdict last_abort; /* which says why */
     bool is_alone;           /* there is no cluster */
     px_peer_other local;     /* the peer with the slots of this host, at the last look */
     uint32_t n_remote_slots; /* the same */
@@ -132,6 +158,9 @@ struct run {
 #define EACH_COMMAND(at, in)                                                                       \
     for (struct command *at = (in)->commands; at < (in)->commands + (in)->n_used; at++)
 
+#define EACH_ATTEMPT(at, of)                                                                       \
+    for (attempt_seen *at = (of)->attempts; at < (of)->attempts + ATTEMPTS_MAX; at++)
+
 /* ---- state.c ---------------------------------------------------------------------------------- */
 
 /* Say what is wrong, and return EXIT_OTHER. */
@@ -141,6 +170,8 @@ void run_fail (struct run *in, const char *what);
 template_values run_values (const struct run *in, const queue_item *of, uint32_t slot);
 /* Return a command as people write it. The caller frees it. */
 char *run_line (const struct run *from, const queue_item *of, uint32_t slot);
+/* Write how messages refer to a command: "command 3 (gzip a)", or "a call of load". */
+void run_name (const struct run *in, const struct command *command, char name[PX_WHY_SIZE]);
 /* Open the fleet, if it is not open. False: what is wrong was said. */
 bool run_open_fleet (struct run *in);
 queue_answer run_next_item (struct run *in, queue_item *next);
@@ -208,6 +239,25 @@ bool live_hear (struct run *in);
 void live_print (struct run *in);
 /* Take what was printed already out of the last end of a command. Return true if that is anything. */
 bool live_trim (const struct command *command, fleet_end *ended);
+
+/* ---- losses.c --------------------------------------------------------------------------------- */
+
+/* Return true if a command is to run locally, because others of its kind have aborted. */
+bool losses_keep_local (struct run *in, struct command *sent);
+void losses_note_commit (struct run *in, const struct command *command,
+                         const command_result *result);
+/* Note that a command runs again after a conflict or an abort, */
+void losses_note_rerun (struct run *in, struct command *command, const fleet_end *ended,
+                        bool runs_locally);
+/* or after a failure for which its host may be to blame. */
+void losses_note_failure (struct run *in, const struct command *command,
+                          const command_result *result, const char *why);
+/* Take the heartbeats that have arrived, and report attempts that were lost. */
+void losses_look (struct run *in);
+/* Report the attempts of a start other than the one with this result, which may be NULL. */
+void losses_note_end (struct run *in, struct command *command, const command_result *result);
+/* Report what is left at the end of the run. */
+void losses_finish (struct run *in);
 
 /* ---- send.c ----------------------------------------------------------------------------------- */
 

@@ -34,7 +34,8 @@ enum {
     DRIVER_ONCE = 1,
     DRIVER_LOCAL = 2, /* on the submitting host, in spite of --not-here and --need */
     DRIVER_HAS_PRIORITY = 4,
-    DRIVER_FLAGS = 7,
+    DRIVER_HAS_CALL = 8, /* a driver_call follows the constraint */
+    DRIVER_FLAGS = 15,
 };
 
 /* Zeros stand for the options of the command line. */
@@ -44,6 +45,13 @@ typedef struct driver_request {
     uint16_t flags;
     uint16_t need_size;
 } driver_request;
+
+/* The function that a request calls. Strings follow, each with a NUL byte: its name, and the paths among its
+ * arguments. */
+typedef struct driver_call {
+    uint32_t kind; /* requests with the same number need the same of a host (protocol/fallback.h) */
+    uint32_t size; /* bytes of the strings */
+} driver_call;
 
 typedef enum driver_status {
     DRIVER_SUCCEEDED,

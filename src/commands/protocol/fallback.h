@@ -1,8 +1,8 @@
 /* Decides which commands run locally without a remote attempt, because others of their kind have aborted on remote
  * hosts. A kind is a program, or a function of a driver.
  *
- * After FALLBACK_ABORTS aborts in a row, a kind stays local for a pause. Then one command is sent as a probe. If the probe
- * aborts too, the pause doubles. Any remote success of the kind ends the pause.
+ * After FALLBACK_ABORTS aborts in a row, a kind stays local for a pause. Then one command is sent as a probe. If
+ * that aborts too, the pause doubles. Any remote success of the kind ends the pause.
  *
  * Nothing here does I/O or reads a clock. One thread at a time. */
 #ifndef PXI_COMMANDS_PROTOCOL_FALLBACK_H

@@ -128,7 +128,9 @@ static void make_environment (setup *made, const work *of)
     if (!has_all)
         put_zone (to, place);
     put_sent (to, of, has_all);
-    if (*place->home && !made->is_own)
+    for (size_t i = 0; made->is_like_here && of->plan->isolates && i < to->n; i++)
+        variables_put (&made->rooted, to->all[i]);
+    if (*place->home && (!made->is_own || of->plan->isolates))
         make_rooted (&made->rooted, of);
 }
 
@@ -254,7 +256,8 @@ bool setup_take (work *of)
     if (!of->setup)
         return false;
     of->result.is_like_here = of->setup->is_like_here;
-    if (of->setup->is_like_here && *of->place.home && (of->setup->is_own || px_task_ask))
+    if (of->setup->is_like_here && *of->place.home && (of->setup->is_own || px_task_ask) &&
+        !of->plan->isolates)
         of->place.folder = of->place.home;
     return true;
 }
@@ -311,10 +314,11 @@ static bool choose_mode (work *of, char why[PX_WHY_SIZE])
         vroot_support support = attempt_probe_root (of->plan, &of->place, why);
         if (support == VROOT_UNKNOWN)
             return false;
-        mode = support == VROOT_SUPPORTED       ? FILE_MODE_ROOT
-               : !of->plan->may_copy            ? FILE_MODE_NONE
-               : place_shares_home (&of->place) ? FILE_MODE_SHARED
-                                                : FILE_MODE_COPY;
+        const bool isolates = of->plan->isolates;
+        mode = support == VROOT_SUPPORTED                         ? FILE_MODE_ROOT
+               : !of->plan->may_copy && !(isolates && in->is_own) ? FILE_MODE_NONE
+               : !isolates && place_shares_home (&of->place)      ? FILE_MODE_SHARED
+                                                                  : FILE_MODE_COPY;
         if (!attempt_agree_on_mode (of, &mode)) {
             pxi_format (why, PX_WHY_SIZE, "it gets no answer from peer-run");
             return false;
@@ -340,7 +344,7 @@ static setup_answer admit (work *of, char why[PX_WHY_SIZE])
         return SETUP_FAULT;
     if (in->mode == FILE_MODE_SHARED)
         of->place.folder = of->place.home;
-    of->is_copied = in->mode == FILE_MODE_COPY;
+    of->is_copied = is_remote && in->mode == FILE_MODE_COPY;
     if (!in->has_looked && !in->is_own)
         look_for_programs (of);
     in->has_looked = true;

@@ -201,7 +201,8 @@ def as_here(hosts, scratch):
         alone = harness.run(RUN, '--cluster', 'none', '-k', '--', *command, ':::', *inputs, cwd=here, text=False)
         done = hosts.run(there, '-k', *options, '--', *command, ':::', *inputs)
         same = done.stdout == alone.stdout and done.returncode == alone.returncode
-        yield (same and not done.stderr, (done, alone)), f'the same output as here: {" ".join(command)}'
+        said = [line for line in done.stderr.splitlines() if b'which changed while it ran' not in line]  # of a rerun
+        yield (same and not said, (done, alone)), f'the same output as here: {" ".join(command)}'
         wrong = differences(look(scratch / 'here'), look(scratch / 'there'))
         yield (not wrong, wrong), 'and the same files'
 

@@ -103,8 +103,8 @@ def aborts(site):
     done = harness.until_placed(
         lambda: site.run('-j', 2, '--', './run-hidden; sleep 0.1; : {}', ':::', *range(12)),
         lambda done: (done.returncode, done.stdout) == (0, 'setting\nsurvived\n' * 12), lambda done: done.stderr)
-    yield (done.returncode, done.stdout) == (0, 'setting\nsurvived\n' * 12) and done.stderr.count('\n') == 1 and \
-        'ran locally' in done.stderr and '.toolrc' in done.stderr, 'or it runs locally, and one line says why', done
+    yield (done.returncode, done.stdout) == (0, 'setting\nsurvived\n' * 12) and done.stderr.count('--with') == 1 \
+        and 'ran locally: it uses ~/.toolrc' in done.stderr, 'or it runs locally, and the advice is given once', done
 
 
 @contextlib.contextmanager

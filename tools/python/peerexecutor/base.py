@@ -53,6 +53,8 @@ def is_chunk(function: Any) -> bool:
 def name_of_function(function: Any) -> str:
     while isinstance(function, functools.partial):
         function = function.args[0] if function.func is run_chunk else function.func
+    if type(function).__name__ == 'BatchedCalls' and function.items:  # of joblib
+        return name_of_function(function.items[0][0])
     return str(getattr(function, '__name__', '') or type(function).__name__)
 
 

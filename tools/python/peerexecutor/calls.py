@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Any, Optional
 
 from .memo import Code
 from .messages import CALL, FILE, FILES_MAX, IS_ANCHORED, NOBODY, TASK, Input, Resumption
+from .protocol import CALL_HEAD
 from .settings import Options
 from .spool import LARGE, Shared
 from .transport import OWN_NAME
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
 class Call:
     """Most attributes keep the defaults of the class."""
     pickle = b''
+    name = b''                             # of its function
+    paths: tuple[bytes, ...] = ()          # among its arguments
     spooled: Optional[Shared[Any]] = None  # the pickle, if it is large
     arguments: list[Handle] = []           # values of the futures among its arguments
     future: Any = None                     # futures.Result; None for a subtask, and when a value is recomputed
@@ -64,6 +67,7 @@ class Call:
         """Return a new call of the same function, without its arguments."""
         made = Call(self.code, self.files, self.by_value, self.kind, self.options, False)
         made.pickle, made.spooled, made.is_urgent = self.pickle, self.spooled, True
+        made.name, made.paths = self.name, self.paths
         return made
 
     def may_share(self) -> bool:
@@ -88,3 +92,18 @@ class Call:
         details = pickle.dumps((barred, inputs, self.resumption)) if barred or inputs or self.resumption else b''
         return CALL.pack(by_value or self.by_value, bool(self.spooled), not self.is_wanted, len(details),
                          len(body)) + details + body
+
+
+def describe(batch: list[Call]) -> bytes:
+    """Return the driver_call of a request. A batch with several functions is a kind of its own, so that an abort is not
+    held against the wrong one."""
+    first = batch[0]
+    kind, name, paths = hash((first.kind, first.name)), first.name, first.paths
+    if len(batch) > 1:
+        if len(kinds := {(call.kind, call.name) for call in batch}) > 1:
+            kind, name = hash(frozenset(kinds)), b' or '.join(sorted({name for _, name in kinds})[:4])
+        paths = tuple({path: None for call in batch for path in call.paths})
+    for file in first.files:  # the initializer's arguments, and shared objects
+        paths += file.paths
+    strings = b'\0'.join([name, *paths, b''])
+    return CALL_HEAD.pack(kind & 0xffffffff, len(strings)) + strings

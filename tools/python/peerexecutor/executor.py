@@ -19,6 +19,7 @@ from .dispatcher import Dispatcher
 from .futures import Result
 from .hosts import Hosts
 from .memo import Code
+from .paths import PathFinder
 from .pickles import Main, dumps
 from .scheduler import Rules
 from .settings import Options, check
@@ -26,7 +27,7 @@ from .sources import AUTHKEY, Script, Sources, find_guarded, find_main
 from .spool import LARGE, Shared, Spool, make_spool, remove
 from .subtasks import current_executor
 from .transport import OWN_NAME, START, Client, Runner
-from .window import kind_of
+from .window import KINDS_MAX, kind_of
 from .worker import MIB
 
 T = TypeVar('T')
@@ -132,6 +133,8 @@ class PeerExecutor(BaseExecutor):
         self.files, self.main, self.sources = Spool(self.spool), find_main() if import_main else ('', ''), Sources()
         main_file = os.path.abspath(getattr(sys.modules['__main__'], '__file__', None) or '')
         self.names = Main(find_guarded(self.sources.files.get(main_file, b'')) if any(self.main) else None)
+        self.finder = PathFinder(os.getcwd(), os.getcwd())
+        self.function_names: dict[object, bytes] = {}  # by kind
         self.initializer = [self.share((initializer, tuple(initargs)))] if initializer else []
         self.calls_max, self.worker_version, self.pid = max_tasks_per_child or 0, find_version(python), os.getpid()
         self.lock = threading.RLock()  # protects the script
@@ -176,7 +179,9 @@ class PeerExecutor(BaseExecutor):
         pickled = dumps(value, self.names)
         if pickled.awaited:
             raise pickle.PicklingError('a shared object cannot contain futures: give them to submit()')
-        return self.files.share(pickled)
+        shared = self.files.share(pickled)
+        shared.paths = self.finder.find(value, pickled)
+        return shared
 
     def __reduce__(self) -> tuple[Callable[[], BaseExecutor], tuple[()]]:
         """As an argument, the executor stands for that of the running call."""
@@ -185,6 +190,7 @@ class PeerExecutor(BaseExecutor):
     def take_environment(self) -> None:
         """The workers of a ProcessPoolExecutor start with the first call, and inherit what was changed until then."""
         self.workers_cwd = os.getcwd()
+        self.finder = PathFinder(self.workers_cwd, self.cwd)
         if dict(os.environ) != self.own_variables:
             self.variables = worker_environment(self.more_variables)
             self.dispatcher.restart()
@@ -215,6 +221,13 @@ class PeerExecutor(BaseExecutor):
                 self.state = list(sys.path), *state[1:]
             return self.script
 
+    def name_of(self, fn: object, kind: object) -> bytes:
+        if (name := self.function_names.get(kind)) is None:
+            if len(self.function_names) > KINDS_MAX:
+                self.function_names.clear()
+            name = self.function_names[kind] = name_of_function(fn)[:100].replace('\0', '').encode(errors='replace')
+        return name
+
     def submit_call(self, fn: Callable[..., T], args: tuple[Any, ...], kwargs: dict[str, Any],
                     options: Options) -> Result[T]:
         if self not in executors and self.pid != os.getpid():
@@ -228,6 +241,7 @@ class PeerExecutor(BaseExecutor):
             self.dispatcher.rename(name_of_function(fn))
         files = [*files, *dict.fromkeys(pickled.shared)] if pickled.shared else files
         call = Call(self.code, files, pickled.by_value, kind, options, is_chunk(fn))
+        call.name, call.paths = self.name_of(fn, kind), self.finder.find((fn, args, kwargs), pickled)
         if pickled.awaited:
             call.arguments = [future.as_input(self.names) for future in pickled.awaited]
         if pickled.memmaps:  # recomputing a resident result would write to them again

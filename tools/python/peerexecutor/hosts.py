@@ -70,8 +70,8 @@ class Hosts:
     def note_memmap(self, filename: object) -> None:
         if not self.has_reported_memmap:
             self.has_reported_memmap = True
-            log.warning('peerexecutor: calls that get a writable memmap (%s) run on this host only, even with '
-                        "--not-here or --need: to use other hosts, open it with mode='r' and return the results",
+            log.warning('peerexecutor: calls that get a writable memmap (%s) run on this host only, whatever their '
+                        "options are: to use other hosts, open it with mode='r' and return the results",
                         filename or 'a file without a name')
 
     def judge(self, host: str, suspicion: str, trace: str) -> None:

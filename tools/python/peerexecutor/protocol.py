@@ -5,13 +5,15 @@ import struct
 VERSION = 1
 HELLO, REQUEST, CANCEL, FETCH, REPORT, END = range(1, 7)
 COMPLETION, ERRORS, HOSTS, WARNING, WAITING = range(16, 21)
-ONCE, LOCAL, HAS_PRIORITY = 1, 2, 4
+ONCE, LOCAL, HAS_PRIORITY, HAS_CALL = 1, 2, 4, 8
 SUCCEEDED, FAILED, TIMED_OUT, CANCELLED, UNPLACED, LOST, UNCOMMITTED, REFUSED = range(8)
 
 HEADER = struct.Struct('<IIQ')  # the size of the body, the kind, the id
 REQUEST_HEAD = struct.Struct('<IIQiHH')  # CPUs, GPUs, memory, priority, flags, and the size of the constraint
+CALL_HEAD = struct.Struct('<II')        # the kind, and the size of the name and the paths
 # The status, the errno of a failed commit, whether that commit has changed files, and the size of the reason.
 COMPLETION_HEAD = struct.Struct('<I8xiII56x')
 HOSTS_BODY = struct.Struct('<III')  # slots, hosts, and whether the initial search is over
 REPORT_HEAD = struct.Struct('<7Q')  # known, done, failed, is_total; a call's run time, CPU time and peak memory
 NO_OPTIONS = bytes(REQUEST_HEAD.size)
+ONLY_CALL = REQUEST_HEAD.pack(0, 0, 0, 0, HAS_CALL, 0)

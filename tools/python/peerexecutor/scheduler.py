@@ -12,14 +12,14 @@ import functools
 from typing import Any, Callable, NamedTuple, Optional
 
 from . import logs
-from .calls import Call
+from .calls import Call, describe
 from .futures import load
 from .hosts import Hosts, is_surely_hosts
 from .lanes import Lane
 from .loop import Loop
 from .memo import Memo
 from .messages import NO_VALUE, NOBODY, REFERENCE, Answer, Status
-from .protocol import NO_OPTIONS
+from .protocol import ONLY_CALL
 from .settings import DEFAULTS
 from .spool import Spool
 from .trees import Children
@@ -183,9 +183,9 @@ class Scheduler:
             parts.append(call.encode(by_value, self.hosts.barred, inputs))
             call.request = request
             is_killed |= call.is_killed
-        options = NO_OPTIONS if first.options is DEFAULTS and not first.is_local else \
+        options = ONLY_CALL if first.options is DEFAULTS and not first.is_local else \
             first.options.encode(first.is_local)
-        lane.runner.send(batch, options, b''.join(parts))
+        lane.runner.send(batch, options + describe(batch), b''.join(parts))
         if is_killed:
             lane.runner.cancel(request)
 

@@ -4,7 +4,7 @@ import math
 import re
 from typing import Any, Callable, NamedTuple, Optional, TypeVar, Union
 
-from .protocol import HAS_PRIORITY, LOCAL, ONCE, REQUEST_HEAD
+from .protocol import HAS_CALL, HAS_PRIORITY, LOCAL, ONCE, REQUEST_HEAD
 
 F = TypeVar('F', bound=Callable[..., Any])
 ATTRIBUTE = '_peerexecutor_options'
@@ -29,7 +29,7 @@ class Options(NamedTuple):
     def encode(self, is_local: bool) -> bytes:
         """Return the beginning of a request. `peer-run` refuses a constraint that is invalid or too long."""
         need = (self.need or '').encode(errors='replace')[:0xffff]
-        flags = ONCE * bool(self.once) | LOCAL * is_local | HAS_PRIORITY * (self.priority is not None)
+        flags = HAS_CALL | ONCE * bool(self.once) | LOCAL * is_local | HAS_PRIORITY * (self.priority is not None)
         return REQUEST_HEAD.pack(self.cpus * (self.cpus > 1), bool(self.gpu), self.memory_bytes(), self.priority or 0,
                                  flags, len(need)) + need
 

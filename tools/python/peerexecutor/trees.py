@@ -14,6 +14,8 @@ from .values import Handle, Value, Values
 
 KEPT_MAX = 4096  # bytes of a result that is kept for another attempt after its future is gone
 
+SUBTASK = b"'s subtask"
+
 
 class Owner(Protocol):
     loop: Loop
@@ -59,6 +61,8 @@ class Children:
                     subtask.is_wanted)
         call.arguments = [handle for index in subtask.inputs if (handle := self.all[index].handle)]
         call.lanes, call.is_urgent = parent.lanes, True
+        # A worker must not choose what is exported to it, so a subtask gets the paths of its parent.
+        call.name, call.paths = parent.name.removesuffix(SUBTASK) + SUBTASK, parent.paths
         if len(subtask.pickle) >= LARGE:
             call.spooled = self.owner.spool.add_bytes(subtask.pickle)
         else:

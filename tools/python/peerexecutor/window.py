@@ -18,6 +18,8 @@ def kind_of(function: Any, identify: Callable[[Any], int] = id) -> object:
     if isinstance(function, functools.partial):
         first = function.args[0] if function.args else None
         return kind_of(function.func, identify), kind_of(first, identify) if callable(first) else None
+    if type(function).__name__ == 'BatchedCalls' and function.items:  # of joblib
+        return 'batch', kind_of(function.items[0][0], identify)
     code = getattr(function, '__code__', None)
     return identify(code) if code else str(getattr(function, '__qualname__', None) or type(function))
 

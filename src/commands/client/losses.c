@@ -1,0 +1,190 @@
+/* Discarded attempts: find them, report them (protocol/waste.h), and keep kinds of commands local that always abort
+ * (protocol/fallback.h).
+ *
+ * The library repeats lost and slow subtasks without notice. But each attempt sends a heartbeat every second, so those
+ * that have run for longer are known. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/number.h"
+#include "base/print.h"
+#include "cli/output.h"
+#include "commands/client/state.h"
+#include "commands/protocol/questions.h"
+
+#define SILENT_NS (2 * QUESTION_ALIVE_NS) /* after which an attempt may be lost */
+#define LOST "the host was lost, or stopped responding"
+
+static void tell (void *context, const char *line)
+{
+    const struct run *in = context;
+    report_hide (in->report);
+    output_tell ("peer-run: %s\n", line);
+}
+
+static waste *waste_of (struct run *in)
+{
+    in->waste.tell = tell;
+    in->waste.context = in;
+    return &in->waste;
+}
+
+static void add (struct run *in, const struct command *command, waste_loss loss)
+{
+    char subject[PX_WHY_SIZE];
+    run_name (in, command, subject);
+    loss.subject = subject;
+    loss.host = fleet_is_here (in->fleet, loss.host) ? "this host" : loss.host;
+    waste_add (waste_of (in), &loss, px_now_ns ());
+}
+
+/* ---- attempts with a result ------------------------------------------------------------------- */
+
+/* The tasks of a persistent worker are one kind, unless its driver tells them apart. */
+static uint64_t kind_of (const struct run *in, const struct command *command)
+{
+    if (command->call.name || in->settings.fleet.head.server)
+        return command->call.kind;
+    const template_values values = run_values (in, &command->item, 1);
+    char **words = template_fill (in->template, &values);
+    const uint64_t kind = words ? fallback_kind_of_words ((const char *const *)words) : 0;
+    free (words);
+    return kind;
+}
+
+bool losses_keep_local (struct run *in, struct command *sent)
+{
+    const fallback_place place =
+        in->fallback.n ? fallback_choose (&in->fallback, kind_of (in, sent), px_now_ns ())
+                       : FALLBACK_ANYWHERE;
+    sent->is_probe = place == FALLBACK_PROBE;
+    return place == FALLBACK_LOCAL;
+}
+
+void losses_note_commit (struct run *in, const struct command *command,
+                         const command_result *result)
+{
+    const bool was_remote = result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED);
+    in->sharing.n_remote += was_remote && !result->is_like_here;
+    if (was_remote && in->fallback.n)
+        fallback_note_success (&in->fallback, kind_of (in, command));
+    else if (command->is_probe && !command->was_sent_home)
+        fallback_note_missed_probe (&in->fallback, kind_of (in, command));
+}
+
+/* The reason why a detached command runs again is told by replay.c. */
+void losses_note_rerun (struct run *in, struct command *command, const fleet_end *ended,
+                        bool runs_locally)
+{
+    const command_result *result = ended->result;
+    const bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;
+    if (runs_locally) {
+        fallback_note_abort (&in->fallback, kind_of (in, command), result->run_ns, px_now_ns ());
+        in->last_abort = ended->verdict;
+    }
+    if (!command->is_kept || result->run_ns >= WASTE_LONG_NS)
+        add (in, command,
+             (waste_loss){.cause = is_conflict ? WASTE_CONFLICT : WASTE_ABORT,
+                          .host = result->peer,
+                          .why = ended->verdict.why,
+                          .runs_locally =
+                              runs_locally && !*fleet_terms_of (in->fleet, command->home)->need,
+                          .run_ns = result->run_ns});
+}
+
+void losses_note_failure (struct run *in, const struct command *command,
+                          const command_result *result, const char *why)
+{
+    if (result->run_ns)
+        add (in, command,
+             (waste_loss){.cause = WASTE_FAILURE,
+                          .host = result->peer,
+                          .why = why,
+                          .run_ns = result->run_ns});
+}
+
+/* ---- attempts without a result ---------------------------------------------------------------- */
+
+static bool is_open (const attempt_seen *of)
+{
+    return of->last.attempt && !of->is_told;
+}
+
+static void lose (struct run *in, const struct command *command, attempt_seen *lost, bool is_twin)
+{
+    add (in, command,
+         (waste_loss){.cause = is_twin ? WASTE_TWIN : WASTE_LOST,
+                      .host = lost->last.peer,
+                      .why = is_twin ? "another attempt finished first" : LOST,
+                      .run_ns = lost->last.heard_ns - lost->first_ns + QUESTION_ALIVE_NS});
+    lost->is_told = true;
+}
+
+/* Return the record of a heartbeat's attempt. A new one replaces the attempt that has been silent longest. */
+static attempt_seen *find (struct run *in, struct command *command, const fleet_heartbeat *beat)
+{
+    attempt_seen *oldest = command->attempts;
+    EACH_ATTEMPT (at, command) {
+        if (at->last.attempt == beat->attempt)
+            return at;
+        oldest = at->last.heard_ns < oldest->last.heard_ns ? at : oldest;
+    }
+    if (is_open (oldest))
+        lose (in, command, oldest, false);
+    *oldest = (attempt_seen){.first_ns = beat->heard_ns};
+    return oldest;
+}
+
+static void take_heartbeats (struct run *in)
+{
+    text all = fleet_take_heartbeats (in->fleet);
+    for (size_t i = 0; i < all.size / sizeof (fleet_heartbeat); i++) {
+        const fleet_heartbeat *beat = (const fleet_heartbeat *)(void *)all.bytes + i;
+        EACH_COMMAND (at, in)
+        {
+            if (at->is_away && at->serial == beat->serial)
+                find (in, at, beat)->last = *beat;
+        }
+    }
+    free (all.bytes);
+}
+
+/* Silence alone means nothing here: the attempt may be sending its files. */
+void losses_look (struct run *in)
+{
+    take_heartbeats (in);
+    const uint64_t now_ns = px_now_ns ();
+    EACH_COMMAND (command, in)
+    {
+        EACH_ATTEMPT (at, command) {
+            if (is_open (at) && now_ns - at->last.heard_ns >= SILENT_NS &&
+                !fleet_is_here (in->fleet, at->last.peer) && !fleet_find (in->fleet, at->last.peer))
+                lose (in, command, at, false);
+        }
+    }
+}
+
+/* A command that fails since its host is lost has a message of its own. */
+void losses_note_end (struct run *in, struct command *command, const command_result *result)
+{
+    const attempt_seen *winner = NULL;
+    take_heartbeats (in);
+    EACH_ATTEMPT (at, command) {
+        if (result && !strcmp (at->last.peer, result->peer) &&
+            (!winner || at->last.heard_ns > winner->last.heard_ns))
+            winner = at;
+    }
+    EACH_ATTEMPT (at, command) {
+        if (is_open (at) && at != winner && result && result->err == PX_OK && !in->cancel_ns)
+            lose (in, command, at, px_now_ns () - at->last.heard_ns < SILENT_NS);
+    }
+    memset (command->attempts, 0, sizeof command->attempts);
+}
+
+void losses_finish (struct run *in)
+{
+    if (in->n_sent_home)
+        waste_tell_local (waste_of (in), in->n_sent_home,
+                          in->settings.fleet.head.server ? "task" : "command", in->last_abort.why);
+    waste_finish (waste_of (in));
+}

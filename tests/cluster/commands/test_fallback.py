@@ -1,0 +1,210 @@
+"""Commands and calls that abort, are lost or share a scratch file: where they run, and what the user is told."""
+
+import contextlib
+import pathlib
+import re
+import subprocess
+
+import pytest
+
+import harness
+
+PACKAGES = pathlib.Path(__file__).resolve().parents[3] / 'tools/python'
+SECONDS = r'discarded \d+\.\d+ s of work'
+PRELUDE = '''import dataclasses, functools, os, pathlib, sys, time
+from peerexecutor import PeerExecutor
+DATA = os.path.expanduser('~/data')
+def host():
+    return os.environ.get('SLURM_HOST', 'local')
+'''
+
+
+class Site:
+    """A user with a project and ~/data, and hosts that have neither. A command finds its host in $SLURM_HOST, and may
+    wait for the end of the process $GATE, which no virtual root observes."""
+
+    def __init__(self, build, scratch, lan, stack):
+        self.build, self.scratch, self.lan, self.stack = build, scratch, lan, stack
+        self.home, self.work, self.peers = scratch / 'home', scratch / 'home/project', {}
+        self.user = harness.user_at(lan.host(), self.home)
+        self.gate = self.own(harness.start('sleep', 600))
+        self.user['env'].update(PATH=f'{build}/tools:/usr/bin:/bin', PYTHONPATH=str(PACKAGES), GATE=str(self.gate.pid),
+                                PYTHONDONTWRITEBYTECODE='1')
+        for name in [name for name in self.user['env'] if re.search('TOKEN|SECRET|PASSW|KEY', name)]:
+            del self.user['env'][name]
+        self.work.mkdir()
+        (self.home / 'data').mkdir()
+        for name in 'abcdefghijkl':
+            (self.home / 'data' / name).write_text(name)
+        harness.run(build / 'tools/peerd', '--new-key', scratch / 'key')
+        self.options = ['--key', scratch / 'key']
+
+    def own(self, process):
+        self.stack.enter_context(process)
+        self.stack.callback(process.kill)
+        return process
+
+    def add_worker(self, name, slots):
+        there = self.lan.host()
+        self.peers[name] = self.stack.enter_context(harness.Peerd(
+            self.build, self.scratch, name, *self.options, '--listen', f'tcp://{there.address}:*', slots=slots, cwd='/',
+            modules=(), host=harness.Masked(there, self.home),
+            env={**harness.without_programs(self.scratch), 'SLURM_HOST': name}))
+        self.options += '--join', self.peers[name].address
+
+    def open_gate(self):
+        self.gate.kill()
+        self.gate.wait()
+
+    def run(self, *words):
+        return harness.run(*words, cwd=self.work, **self.user)
+
+    def start(self, *words):
+        """Return the process, and a function that returns its standard error so far."""
+        said = self.scratch / 'said'
+        with said.open('w') as errors:
+            return self.own(harness.start(*words, cwd=self.work, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                          stderr=errors, text=True, **self.user)), said.read_text
+
+    def script(self, text):
+        (self.work / 'main.py').write_text(PRELUDE + text)
+        return '/usr/bin/python3', 'main.py', *self.options
+
+
+@pytest.fixture
+def site(build, scratch, lan):
+    if not harness.has_virtual_root():
+        pytest.skip('no virtual root here: it needs user namespaces and /dev/fuse')
+    with contextlib.ExitStack() as stack:
+        yield Site(build, scratch, lan, stack)
+
+
+def test_advice_comes_once_while_the_run_goes_on(site):
+    site.add_worker('far', 4)
+    (site.work / 'load.sh').write_text('cat ~/data/$1; while [ -e /proc/$GATE ]; do sleep 0.05; done')
+    run, said = site.start('peer-run', *site.options, '-j', 2, '-k', '--', 'sh', 'load.sh', ':::', *'abcdef')
+    harness.wait_for(lambda: '~/data' in said())
+    assert re.match(rf'peer-run: command \d \(sh load.sh .\) restarts locally: {SECONDS} on far: it uses', said())
+    site.open_gate()
+    assert run.stdout.read() == 'abcdef' and run.wait() == 0
+    assert said().count('--with') == 1 and re.search(r'\d commands? ran locally', said())
+
+
+def test_a_function_that_aborts_leaves_the_cluster_to_the_others(site):
+    site.add_worker('far', 4)
+    run, said = site.start(*site.script('''
+def block():
+    if host() == 'local':
+        open('blocked', 'w').close()
+        while os.path.exists('/proc/' + os.environ['GATE']):
+            time.sleep(0.05)
+def load(name):
+    return open(f'{DATA}/{name}').read()
+if __name__ == '__main__':
+    with PeerExecutor('-j', '1', *sys.argv[1:]) as pool:
+        pool.with_options(need='name!=far').submit(block)
+        while not os.path.exists('blocked'):
+            time.sleep(0.05)
+        loads = [pool.submit(load, name) for name in 'abcd']
+        input()
+        print(*{pool.submit(host).result() for _ in range(200)}, flush=True)
+        print(*[future.result() for future in loads])
+'''))
+    harness.wait_for(lambda: re.search(rf'a call of load restarts locally: {SECONDS} on far: .*--with ~/data', said()))
+    print(file=run.stdin, flush=True)
+    assert run.stdout.readline() == 'far\n'
+    site.open_gate()
+    assert run.stdout.read() == 'a b c d\n' and run.wait() == 0
+
+
+def test_a_failure_names_only_options_that_were_typed(site):
+    site.add_worker('far', 1)
+    done = site.run(*site.script('''
+def load():
+    return open(DATA + '/a').read()
+if __name__ == '__main__':
+    with PeerExecutor(*sys.argv[1:]) as pool:
+        for options in {'need': 'name=far'}, {'need': 'name=far', 'once': True}, {'need': 'name=none'}:
+            print(pool.with_options(**options).submit(load).exception())
+'''))
+    assert done.stdout.count('not exported') == 2 and 'name=none' in done.stdout, done.stderr
+    assert not re.search('--(once|need|not-here)', done.stdout + done.stderr)
+    (cluster := site.scratch / 'free.conf').write_text(
+        f'cluster\n    format = 1\n    not-here = yes\n    address = "{site.peers["far"].address}"\n' +
+        (site.scratch / 'key').read_text())
+    cluster.chmod(0o600)
+    (site.work / 'load.sh').write_text('cat ~/data/a')
+    done = site.run('peer-run', '--cluster', cluster, '--', 'sh', ':::', 'load.sh')
+    assert 'the cluster file keeps this host free' in done.stderr and '--not-here' not in done.stderr
+
+
+def test_a_conflict_is_reported_with_its_duration(site):
+    site.add_worker('far', 1)
+    (site.work / 'n').write_text('1')
+    run, said = site.start('peer-run', *site.options, '--not-here', '--line-buffer', '--',
+                           'n=$(cat n); echo $n; while [ -e /proc/$GATE ]; do sleep 0.05; done; echo $n{} > n',
+                           ':::', 0)
+    assert run.stdout.readline() == '1\n'
+    (site.work / 'n').write_text('22')
+    site.open_gate()
+    assert run.wait() == 0 and (site.work / 'n').read_text() == '220\n'
+    assert re.search(rf'{SECONDS} .* it uses \S*n, which changed', said())
+
+
+def test_an_attempt_that_is_lost_with_its_host_is_reported(site):
+    """A worker sends a heartbeat that is due before it passes on output."""
+    site.add_worker('one', 1)
+    site.add_worker('two', 1)
+    run, said = site.start('peer-run', *site.options, '--not-here', '--line-buffer', '--',
+                           'sleep {}; if [ -e /proc/$GATE ]; then echo $SLURM_HOST; sleep 600; fi', ':::', 2)
+    host = run.stdout.readline().strip()
+    site.open_gate()
+    site.peers[host].process.kill()
+    assert run.wait() == 0 and re.search(rf'{SECONDS} .*: the host was lost', said())
+
+
+@pytest.mark.parametrize('command, warns', [
+    ('echo {} > tmp; cat tmp > {}.out', True), ('echo {} > tmp; cat tmp; rm tmp', True),
+    ('echo {} > tmp; mv tmp {}.out', True), ('echo {} > tmp; echo {} > {}.out; cat {}.out', False),
+    ('echo {} >> tmp; t=$(mktemp); echo {} > $t; cat $t; rm $t', False)])
+def test_a_fixed_scratch_file_gets_one_warning(site, command, warns):
+    site.add_worker('far', 1)
+    done = site.run('peer-run', *site.options, '--need', 'name=far', '--', command, ':::', 1, 2, 3)
+    assert done.returncode == 0 and done.stderr.count('several commands use tmp as a scratch file') == warns
+
+
+def test_a_fixed_scratch_file_of_calls_gets_a_warning(site):
+    site.add_worker('far', 1)
+    done = site.run(*site.script('''
+def solve(x):
+    pathlib.Path('tmp').write_text(x)
+    return pathlib.Path('tmp').read_text()
+if __name__ == '__main__':
+    with PeerExecutor('--need', 'name=far', *sys.argv[1:]) as pool:
+        print(*[pool.submit(solve, x).result() for x in 'abc'])
+'''))
+    assert done.stdout == 'a b c\n' and done.stderr.count('several calls use tmp as a scratch file') == 1
+
+
+@pytest.mark.parametrize('has_fuse', [True, False])
+def test_isolated_commands_have_their_own_scratch_file_without_a_cluster(site, has_fuse):
+    """Both commands write the file before either reads it."""
+    site.user['env']['MY_TOKEN'] = 'kept'
+    run, said = site.start(
+        'unshare', '-m', 'sh', '-c', f'{has_fuse and "true" or "mount --bind /dev/null /dev/fuse"} && exec "$@"', 'sh',
+        'peer-run', '--isolate', '-j', 2, '--line-buffer', '--',
+        'echo {} > tmp; printenv MY_TOKEN >&2; while [ -e /proc/$GATE ]; do sleep 0.05; done; cat tmp > {}.out; rm tmp',
+        ':::', 'a', 'b')
+    harness.wait_for(lambda: said().count('kept') == 2 or 'copy mode' in said())
+    site.open_gate()
+    assert run.wait() == 0 and ('copy mode' in said()) != has_fuse, said()
+    assert {path.name: path.read_text() for path in site.work.iterdir()} == {'a.out': 'a\n', 'b.out': 'b\n'}
+
+
+def test_an_isolated_command_never_runs_in_place(site):
+    (site.work / 'load.sh').write_text('cat ~/data/a')
+    done = site.run('peer-run', '--isolate', '--', 'sh', ':::', 'load.sh')
+    assert done.returncode == 1 and re.search('--with ~/data.*without --isolate', done.stderr)
+    assert site.run('peer-run', '--isolate', '--with', site.home / 'data', '--', 'sh', ':::', 'load.sh').stdout == 'a'
+    done = site.run('peer-run', '--isolate', '--shared', '.', '--', 'true', ':::', 1)
+    assert done.returncode == 255 and 'does not go with --shared' in done.stderr
