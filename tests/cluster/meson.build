@@ -98,6 +98,8 @@ test('cluster-long-commands', pytest, args: files('commands/test_long_commands.p
   timeout: 400, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-conflicts', pytest, args: files('commands/test_conflicts.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 400, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-driver', pytest, args: files('commands/test_driver.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
   depends: [peerd, peer_cc, peer_jobs, peer_run, px_command, px_dispatch, px_exec])
 test('cluster-shell', pytest, args: files('commands/test_shell.py'), protocol: 'tap', suite: 'cluster', timeout: 400,

@@ -46,6 +46,9 @@ typedef struct commit_plan {
         is_consumed; /* the log is a writable shared mapping, whose data is freed as it is staged */
     commit_receipt receipt;
     streams *streams; /* that the log may refer to, which the commit uses up; NULL = none */
+    /* Return true if the caller holds the command's locks on a file. NULL = it holds none. */
+    bool (*holds_locks) (const void *context, const file_state *file);
+    const void *context;
 } commit_plan;
 
 /* Create the directory of redo records. Call this before a command can see any file: if the first commit created

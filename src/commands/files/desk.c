@@ -15,7 +15,9 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/files/facts.h"
+#include "commands/files/rules.h"
 #include "commands/files/serve.h"
+#include "commands/files/tenants.h"
 #include "commands/protocol/detached.h"
 #include "commands/protocol/outputs.h"
 #include "commands/protocol/questions.h"
@@ -61,6 +63,7 @@ struct desk {
     desk_plan plan;
     pthread_t threads[THREADS];
     int n_threads;
+    tenants *tenants;
     pthread_mutex_t committing;
     pthread_mutex_t lock; /* protects what follows, and the tickets */
     pxi_map by_serial;
@@ -118,6 +121,7 @@ static void release (desk *in, ticket *of)
     pthread_mutex_unlock (&in->lock);
     if (!is_last)
         return;
+    tenants_evict (in->tenants, of->told.serial);
     exports_free (&of->policy);
     inbox_clear (&of->outputs);
     streams_clear (&of->streamed);
@@ -249,11 +253,25 @@ static void note_progress (const desk *in, ticket *of, question_kind kind, const
             in->now_ns + SENDER_NS + (kind == QUESTION_ENDED ? in->now_ns - of->added_ns : 0);
 }
 
+static tenant_visit visit_of (const desk *in, const ticket *of, const question_head *head)
+{
+    return (tenant_visit){.serial = of->told.serial,
+                          .attempt = head->attempt,
+                          .now_ns = in->now_ns,
+                          .age_ns = in->now_ns - of->added_ns,
+                          .is_ordered = in->plan.is_ordered,
+                          .is_ahead = in->plan.is_ordered && of->told.number != in->turn,
+                          .has_claimant = of->claimant != head->attempt && is_claimed (in, of)};
+}
+
 /* Return a reply_kind, or WAITS. */
 static int decide (desk *in, ticket *of, const question_head *head, const char *peer)
 {
-    if (!of || of->is_done || in->is_closing || head->kind > QUESTION_ALONE)
+    if (!of || of->is_done || in->is_closing ||
+        (head->kind > QUESTION_ALONE && head->kind != QUESTION_SETTLE))
         return REPLY_DONE;
+    const tenant_visit visit = visit_of (in, of, head);
+    tenants_renew (in->tenants, &visit);
     bool is_oldest = of->runner == head->attempt || in->now_ns >= of->runner_lost_ns;
     if (head->kind == QUESTION_ALONE || (head->kind == QUESTION_STREAM && !is_oldest))
         return is_oldest ? REPLY_GO : REPLY_BACK;
@@ -273,6 +291,11 @@ static int decide (desk *in, ticket *of, const question_head *head, const char *
     int reply = head->kind == QUESTION_CLAIM && !is_claimant ? decide_claim (in, of) : REPLY_GO;
     if (reply != REPLY_GO)
         return reply;
+    if (head->kind == QUESTION_CLAIM)
+        tenants_evict (in->tenants, of->told.serial);
+    if ((head->kind == QUESTION_FINISH || head->kind == QUESTION_SETTLE) &&
+        !tenants_settle (in->tenants, &visit))
+        return WAITS;
     if (!is_claimant) {
         of->claimant = head->kind == QUESTION_CLAIM ? head->attempt : 0;
         of->pid = (pid_t)(head->pid & INT32_MAX);
@@ -314,11 +337,40 @@ static void take_chunk (desk *in, ticket *of, uint64_t attempt, const char *byte
     record_add (to, &(record){RECORD_DATA, .offset = next, .path = "/"});
 }
 
+/* Answer requests, or validate the read set of a heartbeat. */
+static reply_kind serve (desk *in, ticket *of, const question_head *head, const char *bytes,
+                         size_t size, text *to)
+{
+    commit_fault fault = {0};
+    const exports *policy = policy_of (in, of);
+    const commit_plan check = {
+        .command = policy, .log = bytes, .size = size, .is_ordered = in->plan.is_ordered};
+    to->failed |= !policy;
+    if (!policy || to->failed)
+        return REPLY_GO;
+    pthread_mutex_lock (&in->lock);
+    const tenant_visit visit = visit_of (in, of, head);
+    pthread_mutex_unlock (&in->lock);
+    if (head->kind == QUESTION_ALIVE && commit_validate (&check, &fault) == COMMIT_CONFLICT) {
+        record_add (to, &(record){RECORD_ABORT, ABORT_CHANGED, .offset = head->attempt,
+                                  .path = record_path_is_valid (fault.path) ? fault.path : "/"});
+        return REPLY_CONFLICT;
+    }
+    uint32_t turn = (visit.is_ordered ? TURN_IS_ORDERED : 0) |
+                    (visit.is_ahead ? TURN_IS_AHEAD : 0) |
+                    (policy->job->is_compiler ? TURN_IS_STRICT : 0);
+    record_add (to, &(record){RECORD_TURN, turn, .offset = head->attempt, .path = "/"});
+    if (head->kind == QUESTION_BEGIN)
+        serve_start (policy, of->told.earlier, to);
+    if (head->kind != QUESTION_ALIVE)
+        tenants_serve (in->tenants, &visit, policy, bytes, size, to);
+    return REPLY_GO;
+}
+
 /* Return the reply to a question that was granted, and add its records. */
 static reply_kind carry_out (desk *in, ticket *of, const question_head *head, const char *bytes,
                              size_t size, text *to)
 {
-    commit_fault fault = {0};
     question_kind kind = (question_kind)head->kind;
     if (kind == QUESTION_CHUNK) {
         take_chunk (in, of, head->attempt, bytes, size, to);
@@ -340,21 +392,9 @@ static reply_kind carry_out (desk *in, ticket *of, const question_head *head, co
         return REPLY_GO;
     }
     if (kind == QUESTION_CLAIM || kind == QUESTION_ENDED || kind == QUESTION_ALONE ||
-        (kind == QUESTION_ALIVE && !size))
+        kind == QUESTION_SETTLE || (kind == QUESTION_ALIVE && !size))
         return REPLY_GO;
-    const exports *policy = policy_of (in, of);
-    to->failed |= !policy;
-    if (policy && kind == QUESTION_BEGIN)
-        serve_start (policy, of->told.earlier, to);
-    if (policy && kind != QUESTION_ALIVE)
-        serve_requests (policy, bytes, size, to);
-    if (!policy || kind != QUESTION_ALIVE ||
-        commit_validate (&(commit_plan){policy, bytes, size, .is_ordered = in->plan.is_ordered},
-                         &fault) != COMMIT_CONFLICT)
-        return REPLY_GO;
-    record_add (to, &(record){RECORD_ABORT, ABORT_CHANGED, .offset = head->attempt,
-                              .path = record_path_is_valid (fault.path) ? fault.path : "/"});
-    return REPLY_CONFLICT;
+    return serve (in, of, head, bytes, size, to);
 }
 
 /* The submitter keeps the mode, because a host may run several executor processes for one run. */
@@ -456,6 +496,7 @@ uint64_t desk_tick (desk *of, uint64_t turn)
     lock_now (of);
     of->turn_ns = turn == of->turn ? of->turn_ns : of->now_ns;
     of->turn = turn;
+    tenants_expire (of->tenants, of->now_ns);
     text waiting = of->waiting;
     of->waiting = (text){0};
     pthread_mutex_unlock (&of->lock);
@@ -579,15 +620,19 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     PXI_DELAY ("desk.commit");
     pthread_mutex_lock (&of->receiving);
     pthread_mutex_lock (&by->committing);
+    tenant *settled = tenants_enter (by->tenants, of->told.serial);
     const commit_plan plan = {policy,
                               log,
                               size,
                               .is_ordered = by->plan.is_ordered,
                               .is_consumed = of->log != NULL,
-                              .streams = &of->streamed};
+                              .streams = &of->streamed,
+                              .holds_locks = tenants_hold,
+                              .context = settled};
     found->answer = replays ? commit_run (&plan, &fault) : commit_validate (&plan, &fault);
     if (found->answer == COMMIT_DONE && by->plan.is_persistent)
         add_written (policy, log, size, &of->written);
+    tenants_leave (by->tenants, of->told.serial, settled);
     pthread_mutex_unlock (&by->committing);
     pthread_mutex_unlock (&of->receiving);
     if (found->answer != COMMIT_DONE) {
@@ -638,13 +683,14 @@ desk *desk_open (const desk_plan *plan)
     if (!made)
         return NULL;
     *made = (desk){.plan = *plan,
+                   .tenants = tenants_new (),
                    .committing = PTHREAD_MUTEX_INITIALIZER,
                    .lock = PTHREAD_MUTEX_INITIALIZER,
                    .ticked_ns = pxi_clock_ns ()};
     pxi_map_init (&made->by_serial, TICKETS_MAX, 1);
     pxi_list_init (&made->tickets);
-    int error = 0;
-    while (made->n_threads < THREADS &&
+    int error = ENOMEM;
+    while (made->tenants && made->n_threads < THREADS &&
            !(error = pthread_create (&made->threads[made->n_threads], NULL, answer_all, made)))
         made->n_threads++;
     if (!made->n_threads)
@@ -662,9 +708,11 @@ void desk_close (desk **of)
     while (closed->n_threads)
         pthread_join (closed->threads[--closed->n_threads], NULL);
     closed->is_closing = true;
-    desk_tick (closed, 0);
+    if (closed->tenants)
+        desk_tick (closed, 0);
     PXI_LIST_EACH_OF_SAFE (ticket, at, in_desk, &closed->tickets)
         desk_remove (closed, at->told.serial);
+    tenants_free (&closed->tenants);
     table_clear (&closed->modes);
     pxi_map_fini (&closed->by_serial);
     free (closed);

@@ -3,7 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/descriptor.h"
+#include "base/file.h"
 #include "base/print.h"
+#include "commands/files/changes.h"
 #include "commands/files/rules.h"
 
 enum {
@@ -40,6 +43,7 @@ void serve_start (const exports *command, recall *earlier, text *to)
             !facts_add_content (&of, file))
             room -= file->state.size;
     }
+    changes_report_added (&of);
     facts_close (&of);
 }
 
@@ -73,17 +77,36 @@ static uint64_t size_of_block (const record *want)
     return rest < BLOCK_BYTES ? rest : BLOCK_BYTES;
 }
 
+typedef struct versions {
+    serve_version_fn *open; /* NULL = there are none */
+    void *context;
+} versions;
+
+/* Append a block of a file, or of its replaced version. Return 0 or one of BLOCK_. */
+static uint32_t read_block (facts *of, const versions *kept, const record *want, uint64_t size)
+{
+    uint32_t why = facts_read (of, want->path, &want->state, want->offset, size, of->to);
+    int fd = why == BLOCK_CHANGED && kept->open ? kept->open (kept->context, &want->state) : -1;
+    char *block = fd >= 0 ? malloc (size + 1) : NULL;
+    if (block && pxi_file_read_at (fd, block, size, (off_t)want->offset) == (ssize_t)size) {
+        text_add (of->to, block, size);
+        why = of->to->failed ? BLOCK_REFUSED : 0;
+    }
+    free (block);
+    pxi_descriptor_close (fd);
+    return why;
+}
+
 /* `room` is what is left of the reply's bytes for blocks, or for digests. */
-static void add_block (facts *of, const record *want, bool as_digest, uint64_t *room)
+static void add_block (facts *of, const versions *kept, const record *want, bool as_digest,
+                       uint64_t *room)
 {
     uint8_t digest[BLOCK_DIGEST_SIZE];
     uint64_t size = size_of_block (want);
     record reply = {RECORD_BLOCK, 0, want->offset, want->state, want->path, .size = size};
     size_t before = of->to->size;
     record_add_head (of->to, &reply);
-    reply.flags = size > *room
-                      ? BLOCK_POSTPONED
-                      : facts_read (of, want->path, &want->state, want->offset, size, of->to);
+    reply.flags = size > *room ? BLOCK_POSTPONED : read_block (of, kept, want, size);
     reply.size = 0;
     if (!reply.flags) {
         *room -= size;
@@ -98,13 +121,26 @@ static void add_block (facts *of, const record *want, bool as_digest, uint64_t *
     record_add (of->to, &reply);
 }
 
+static bool is_of_dialogue (const record *request)
+{
+    return request->kind == RECORD_SAW || request->kind == RECORD_LOCK ||
+           request->kind == RECORD_RESERVATION;
+}
+
 bool serve_requests (const exports *command, const void *requests, size_t size, text *to)
 {
+    return serve_with_versions (command, requests, size, NULL, NULL, to);
+}
+
+bool serve_with_versions (const exports *command, const void *requests, size_t size,
+                          serve_version_fn *open_version, void *context, text *to)
+{
+    const versions kept = {open_version, context};
     record want;
     record_reader from = records_of (requests, size);
     uint64_t wanted = 0, room[2] = {BLOCKS_REPLY_MAX, DIGESTED_MAX};
     while (record_next (&from, &want)) {
-        if (want.kind > RECORD_WANT_BLOCK || want.offset % BLOCK_BYTES)
+        if (!is_of_dialogue (&want) && (want.kind > RECORD_WANT_BLOCK || want.offset % BLOCK_BYTES))
             return false;
         wanted += want.kind == RECORD_WANT_BLOCK ? size_of_block (&want) : 0;
     }
@@ -112,16 +148,21 @@ bool serve_requests (const exports *command, const void *requests, size_t size, 
         return false;
     facts of = {.command = command, .to = to};
     for (from = records_of (requests, size); record_next (&from, &want);) {
+        if (want.kind == RECORD_SAW)
+            changes_report (&of, &want);
+        if (is_of_dialogue (&want))
+            continue;
         bool as_digest = (want.flags & WANT_DIGEST) && wanted > INLINE_BYTES_MAX;
         fact *file = want.kind == RECORD_WANT_BLOCK ? NULL : facts_add_entry (&of, want.path, 0);
         if (want.kind == RECORD_WANT_BLOCK)
-            add_block (&of, &want, as_digest, &room[as_digest]);
+            add_block (&of, &kept, &want, as_digest, &room[as_digest]);
         else if (file && want.kind == RECORD_WANT_LISTING)
             facts_add_listing (&of, file, SIZE_MAX, NULL);
         else if (want.flags & (WANT_SIBLINGS | WANT_ALL_SIBLINGS))
             add_siblings (&of, want.path,
                           want.flags & WANT_ALL_SIBLINGS ? ALL_SIBLINGS_MAX : SIBLINGS_MAX);
     }
+    changes_report_added (&of);
     facts_close (&of);
     return true;
 }

@@ -9,7 +9,12 @@
 /* Add what a command is likely to need at its start: RECORD_DISK, RECORD_SERVED, its start directory, the paths that it
  * names with the content of small files, and what earlier commands read. `earlier` may be NULL. */
 void serve_start (const exports *command, recall *earlier, text *to);
-/* Add the replies to RECORD_WANT_ requests. Return false if they are malformed. */
+/* Add the replies to RECORD_WANT_ requests and to RECORD_SAW. Return false if they are malformed. */
 bool serve_requests (const exports *command, const void *requests, size_t size, text *to);
+/* Return a descriptor of a file that had this state before it was replaced. -1 = there is none. */
+typedef int serve_version_fn (void *context, const file_state *wanted);
+/* The same as serve_requests (), but blocks may come from replaced files. */
+bool serve_with_versions (const exports *command, const void *requests, size_t size,
+                          serve_version_fn *open_version, void *context, text *to);
 
 #endif

@@ -29,8 +29,11 @@ typedef enum question_kind {
     QUESTION_MODE, /* the host's choice of a file_mode follows, as a byte. The reply has the one that holds */
     QUESTION_ALONE, /* REPLY_GO: no other attempt runs the command, so giving it back loses no work */
     /* A block (block_add ()) with a whole QUESTION_ALIVE follows for each waiting attempt of a process. The reply has
-     * their RECORD_ABORTs, with the attempt as the offset. */
+     * a RECORD_ABORT or a RECORD_TURN for each read set, with the attempt as the offset. */
     QUESTION_HEARTBEATS,
+    /* Wait as QUESTION_FINISH does, for the command's locks and for reserved directories. For results that are not
+     * sent as questions. */
+    QUESTION_SETTLE,
 } question_kind;
 
 /* How the commands on a remote host get their files. The first choice of a host holds for the whole run. */

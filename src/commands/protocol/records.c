@@ -81,6 +81,8 @@ static bool has_valid_bytes (const record *read)
         return read->size == BLOCK_DIGEST_SIZE;
     case RECORD_DISK:
         return read->size == sizeof (disk_state);
+    case RECORD_LOCK:
+        return read->size == sizeof (lock_request);
     case RECORD_ABORT:
         return read->flags < ABORT_CAUSES;
     case RECORD_SYMLINK:

@@ -57,6 +57,12 @@ typedef enum record_kind {
     RECORD_RENAME, /* bytes: the old path, with a NUL byte. The new path is replaced if it exists */
     RECORD_REMOVE, /* flags: REMOVE_DIRECTORY, REMOVE_IF_PRESENT */
     RECORD_SET,    /* flags: SET_, with the values in `state` */
+
+    /* The dialogue of a running command. It may also send a RECORD_SAW, which gets a reply only if it has changed. */
+    RECORD_CHANGED, /* the file now has `state`. flags: CHANGED_ONLY_CTIME */
+    RECORD_TURN,    /* begins a reply. flags: TURN_ */
+    RECORD_LOCK, /* bytes: a lock_request. flags: LOCK_. In the reply, `offset` is a lock_outcome */
+    RECORD_RESERVATION, /* of a directory with `state`, and the ownership in `offset`. flags: RESERVATION_ */
     RECORD_KINDS
 } record_kind;
 
@@ -64,6 +70,7 @@ enum {
     WANT_SIBLINGS = 1,     /* also the listing and all files of its directory, if that is small */
     WANT_ALL_SIBLINGS = 2, /* the same for a large directory */
     WANT_DIGEST = 4,       /* the digest is enough, since the block may be in the worker's cache */
+    WANT_VERSION = 8,      /* the file is open, so the command reads on if it is replaced */
 };
 
 enum {
@@ -89,6 +96,7 @@ enum {
     /* It may be changed, but the changes stay on the worker. So do all new names in a directory that the command
      * makes with this flag. */
     FILE_IS_DISPOSABLE = 1 << 15,
+    FILE_IS_RESERVED = 1 << 24, /* a directory that another command has made, but not committed */
 
     FILE_IS_UNVALIDATED = FILE_IS_CACHE | FILE_IS_DISPOSABLE,
     FILE_IS_CHANGEABLE = FILE_WRITES | FILE_IS_UNVALIDATED,
@@ -104,13 +112,55 @@ enum {
 enum {
     SAW_CONTENT = 1,   /* the command read the file */
     SAW_EMPTINESS = 2, /* it only appended: the file must still be empty or missing, or still not */
-    SAW_LOCKED = 4,    /* it held a shared lock of fcntl () */
-    SAW_FLOCKED = 8,   /* it held a shared lock of flock () */
+    SAW_LOCKED = 4,    /* it held a lock of fcntl () */
+    SAW_FLOCKED = 8,   /* it held a lock of flock () */
     SAW_STRICT = 16,   /* it relied on the exact listing, as rmdir () does */
+    SAW_EXCLUSIVE = 32, /* one of those locks was exclusive */
+    SAW_IDENTITY = 64,  /* the name only has to be the same inode, if it had one */
     /* The name was missing, and the command may have used it as a lock. The commit does the same. */
     SAW_TAKEN = 1 << 8,           /* it created the name exclusively, */
     SAW_TAKEN_DIRECTORY = 1 << 9, /* as a directory, */
     SAW_TAKEN_LOCKED = 1 << 10,   /* or as a file that it locked */
+    /* Only -j 1 validates this record: the state is known to have held at a time that fits the command's other
+     * accesses. */
+    SAW_IS_SETTLED = 1 << 11,
+    SAW_IS_SUMMED = 1 << 12,  /* checksums cover all that it read, and `offset` is the ownership */
+    SAW_IS_STAMPED = 1 << 13, /* the checksums need no comparison while the ctime is the same */
+};
+
+enum { CHANGED_ONLY_CTIME = 1 };
+
+enum {
+    TURN_IS_ORDERED = 1, /* -j 1 */
+    TURN_IS_AHEAD = 2,   /* and an earlier command has not been committed yet */
+    TURN_IS_STRICT = 4,  /* any change of what the command uses is a conflict, as for compilers */
+};
+
+/* The arguments of fcntl () or flock (). In the reply to a test, the lock that is in the way. */
+typedef struct lock_request {
+    uint64_t owner;
+    int64_t start, length;
+    uint32_t type; /* F_RDLCK, F_WRLCK or F_UNLCK */
+    uint16_t is_whole, is_test;
+} lock_request;
+
+enum {
+    LOCK_RELEASES = 1, /* the request only weakens a lock, and gets no reply */
+    LOCK_ABANDONS = 2, /* the attempt is aborted: release all its locks */
+};
+
+typedef enum lock_outcome {
+    LOCK_IS_GRANTED,
+    LOCK_IS_BUSY,
+    LOCK_IS_DELAYED, /* ask again, even for a program that does not wait */
+    LOCK_IS_STALE,   /* the file was removed or replaced */
+    LOCK_IS_IMPOSSIBLE,
+} lock_outcome;
+
+enum {
+    RESERVATION_BEGINS, /* if another command has the name, the reply has its RECORD_FILE */
+    RESERVATION_ENDS,   /* for this path, and all paths below it */
+    RESERVATION_AWAITS, /* the command has seen this reservation, so its commit needs the directory */
 };
 
 enum {
@@ -143,7 +193,7 @@ typedef enum abort_cause {
     ABORT_NOT_EXPORTED,
     ABORT_NOT_WRITABLE,
     ABORT_SPECIAL,     /* a socket, FIFO or device */
-    ABORT_LOCK,        /* an exclusive lock on an existing file, or a wait for a lock */
+    ABORT_LOCK,        /* a lock that the submitter cannot take or keep */
     ABORT_OWNER,       /* an owner, group or ACL that cannot be reproduced */
     ABORT_UNSUPPORTED, /* extended attributes, and other operations that are not implemented */
     ABORT_BACKGROUND,  /* a process outlived the command */

@@ -196,6 +196,8 @@ int attempt_write_log (work *of)
                                                      : vroot_write_log (of->root, returns, fd))))
         fd = pxi_descriptor_close (fd);
     text_free_all (returns);
+    if (of->plan->is_call && fd >= 0 && vroot_must_settle (of->root))
+        ask (of, QUESTION_SETTLE, NULL, 0, NULL);
     return fd;
 }
 

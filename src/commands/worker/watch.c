@@ -13,7 +13,7 @@
 #include "commands/worker/attempt.h"
 
 enum {
-    BEATS_PER_VALIDATION = 4,
+    BEATS_PER_VALIDATION = 2,
     /* A read set is deferred if the heartbeat has so many bytes for each beat that the set has waited. */
     DEFERRAL_BYTES = 64 << 10,
 };
@@ -58,7 +58,8 @@ static void sample_output (work *of)
     wait_wake (of->task);
 }
 
-/* Now and then the submitter validates the read set, so that a command that is bound to conflict stops early. */
+/* Now and then the submitter validates the read set, so that a command sees changes, or stops early if it is bound to
+ * conflict. */
 static void add_heartbeat (work *of, text *to)
 {
     text one = {0};
@@ -88,13 +89,11 @@ static void beat (work *by, uint64_t now_ns)
     attempt_send_heartbeats (by, &beats, &reply);
     free (beats.bytes);
     pthread_mutex_lock (&lock);
-    for (record conflict; record_next (&reply, &conflict);) {
+    for (record check; record_next (&reply, &check);) {
         work *one = PXI_LIST_FIND (work, at, watch.in_waiting, &waiting,
-                                   at->attempt == conflict.offset && at->root);
-        if (one) {
-            vroot_abort (one->root, ABORT_CHANGED, conflict.path);
+                                   at->attempt == check.offset && at->root);
+        if (one && vroot_take_check (one->root, &check))
             wait_wake (one->task);
-        }
     }
 }
 
@@ -163,6 +162,7 @@ bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
         all[VROOT_FDS + i] = (struct pollfd){.fd = fds[i].fd, .events = fds[i].events};
     pthread_mutex_lock (&lock);
     until_ns = pxi_min (until_ns, enter (of));
+    until_ns = pxi_min (until_ns, vroot_due_ns (of->root));
     pthread_mutex_unlock (&lock);
     if (of->watch.is_cancelled)
         pxi_poll_until (all, VROOT_FDS + n, until_ns);
@@ -177,6 +177,7 @@ bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
         resign (of);
     pthread_mutex_unlock (&lock);
     vroot_serve (of->root, all);
+    vroot_tend (of->root);
     return is_ready;
 }
 

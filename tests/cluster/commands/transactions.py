@@ -83,8 +83,7 @@ def aborts(site):
     (site.home / '.toolrc').write_text('setting\n')
     cases = {'hidden': ('cat ~/.toolrc', '--with'), 'ssh': ('cat ~/.ssh/id', '.ssh'), 'link': ('cat link', '.ssh'),
              'outside': ('mkdir ~/results', 'results'), 'fifo': ('test -p fifo', 'fifo'),
-             'lock': ('flock data true', 'lock'), 'owner': ('chgrp 50 data', 'owner'),
-             'git': ('touch .git/hook', '.git')}
+             'owner': ('chgrp 50 data', 'owner'), 'git': ('touch .git/hook', '.git')}
     site.begin('aborts', data='', **{f'run-{name}': f'#!/bin/sh\necho > begun\n{line} 2> /dev/null\necho survived'
                                      for name, (line, _) in cases.items()})
     os.mkfifo(site.work / 'fifo')

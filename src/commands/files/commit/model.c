@@ -21,7 +21,8 @@ commit_answer model_check_form (transaction *in)
     record_reader from = records_of (in->plan->log, in->plan->size);
     record read;
     for (const char *written = NULL; record_next (&from, &read);) {
-        if (read.kind < RECORD_SAW || (read.kind == RECORD_DATA && !written) ||
+        if (read.kind < RECORD_SAW || read.kind >= RECORD_CHANGED ||
+            (read.kind == RECORD_DATA && !written) ||
             (read.kind == RECORD_WRITE && read.state.size > INT64_MAX))
             return refuse_log (in, EBADMSG);
         if (read.kind == RECORD_DATA && (read.flags & DATA_IS_STREAMED) &&
@@ -46,7 +47,7 @@ static node *node_on_disk (transaction *in, const char *path, node *parent)
     *known = (node){now.state,
                     now.flags,
                     saw ? *saw : 0,
-                    .is_seen = saw,
+                    .is_seen = saw && !(*saw & SAW_IDENTITY),
                     .disk = known,
                     .parent = parent,
                     .n_names = (uint32_t)pxi_max (now.state.n_links, 1),
@@ -371,7 +372,8 @@ static void add_hold (transaction *in, const record *saw)
     slot *name = NULL;
     if ((rules_judge (in->plan->command, saw->path, 0) & IS_CACHE) || is_pinned (in, saw->path) ||
         /* NOLINTNEXTLINE(*.NullDereference): find_slot () sets the slot if it succeeds */
-        find_slot (in, saw->path, true, &name) || name->taken)
+        find_slot (in, saw->path, true, &name) || name->taken ||
+        ((saw->flags & SAW_IDENTITY) && name->original->state.mode))
         return;
     name->taken = saw->flags;
     transaction_add (
@@ -383,12 +385,16 @@ static void add_hold (transaction *in, const record *saw)
 
 static void add_seen (transaction *in, const record *saw)
 {
-    if ((saw->flags & (SAW_EMPTINESS | SAW_CONTENT)) == SAW_EMPTINESS)
+    if ((saw->flags & (SAW_EMPTINESS | SAW_CONTENT)) == SAW_EMPTINESS ||
+        (saw->flags & SAW_IS_SETTLED))
         return;
+    size_t n = in->seen.n;
     uint32_t *flags = table_get (&in->seen, saw->path, sizeof *flags);
     in->steps.failed |= !flags;
-    if (flags)
-        *flags |= saw->flags;
+    if (flags) /* SAW_IDENTITY stays only if all records of the path have it */
+        *flags = in->seen.n > n ? saw->flags
+                                : ((*flags | saw->flags) & ~(uint32_t)SAW_IDENTITY) |
+                                      (*flags & saw->flags & SAW_IDENTITY);
 }
 
 /* ---- all -------------------------------------------------------------------------------------- */

@@ -1,42 +1,47 @@
 /* Validation: the files that a command read must be as it saw them. */
+#include "commands/files/changes.h"
 #include "commands/files/commit/state.h"
 
+/* A lock file that the command has created may be missing. The commit then creates and locks it. */
 static commit_answer take_locks (transaction *in, const record *saw)
 {
+    const commit_plan *plan = in->plan;
     const fact now = facts_state (&in->facts, saw->path);
     bool is_file = S_ISREG (now.state.mode) || S_ISDIR (now.state.mode);
+    bool is_exclusive = saw->flags & SAW_EXCLUSIVE;
+    if (!now.state.mode && !saw->state.mode && (saw->flags & SAW_IDENTITY))
+        return COMMIT_DONE;
     if (!is_file || !(now.flags & FILE_READS))
         return transaction_refuse (in, is_file ? ABORT_NOT_EXPORTED : ABORT_CHANGED, saw->path);
-    int fd = cursor_open (&in->facts.at, saw->path, O_RDONLY, 0);
+    if (plan->holds_locks && plan->holds_locks (plan->context, &now.state))
+        return COMMIT_DONE;
+    int fd = cursor_open (&in->facts.at, saw->path,
+                          is_exclusive && (saw->flags & SAW_LOCKED) ? O_RDWR : O_RDONLY, 0);
     if (!descriptors_add (&in->locks, fd))
         return transaction_refuse (in, ABORT_LOCK, saw->path);
     if (((saw->flags & SAW_LOCKED) &&
-         fcntl (fd, F_OFD_SETLK, &(struct flock){.l_type = F_RDLCK})) ||
-        ((saw->flags & SAW_FLOCKED) && pxi_file_lock (fd, LOCK_SH | LOCK_NB) != PXI_LOCK_DONE))
+         fcntl (fd, F_OFD_SETLK, &(struct flock){.l_type = is_exclusive ? F_WRLCK : F_RDLCK})) ||
+        ((saw->flags & SAW_FLOCKED) &&
+         pxi_file_lock (fd, (is_exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) != PXI_LOCK_DONE))
         return transaction_refuse (
             in, errno == EAGAIN || errno == EACCES ? ABORT_CHANGED : ABORT_LOCK, saw->path);
     return COMMIT_DONE;
 }
 
-/* A hidden path conflicts whatever state the log claims, so the answer reveals nothing. */
 static commit_answer check_saw (transaction *in, const record *saw)
 {
+    file_state now;
+    const node *known = saw->state.mode ? NULL : table_find (&in->nodes, saw->path);
+    if ((known && known->is_held) || ((saw->flags & SAW_IS_SETTLED) && !in->plan->is_ordered))
+        return COMMIT_DONE;
     commit_answer answer =
         saw->flags & (SAW_LOCKED | SAW_FLOCKED) ? take_locks (in, saw) : COMMIT_DONE;
-    const node *known = saw->state.mode ? NULL : table_find (&in->nodes, saw->path);
-    if (answer || (known && known->is_held))
-        return answer;
-    const fact now = facts_state (&in->facts, saw->path);
-    bool only_appends = (saw->flags & (SAW_EMPTINESS | SAW_CONTENT)) == SAW_EMPTINESS;
-    bool holds = only_appends ? (!now.state.mode || S_ISREG (now.state.mode)) &&
-                                    !now.state.size == !(saw->state.mode && saw->state.size)
-                              : file_state_holds (&saw->state, &now.state) &&
-                                    facts_content_holds (&in->facts, saw);
-    if ((!holds || (now.flags & FILE_IS_HIDDEN)) && !(now.flags & FILE_IS_CACHE))
+    if (!answer && changes_since (&in->facts, saw, &now) == CHANGES_REAL)
         return transaction_refuse (in, ABORT_CHANGED, saw->path);
-    return COMMIT_DONE;
+    return answer;
 }
 
+/* A directory that the log creates if it is missing is empty if it is missing. */
 static commit_answer check_listing (transaction *in, const record *saw)
 {
     text listing = {0};
@@ -45,8 +50,9 @@ static commit_answer check_listing (transaction *in, const record *saw)
         return COMMIT_DONE;
     if (!(verdict & ALLOWS_READ))
         return transaction_refuse (in, ABORT_NOT_EXPORTED, saw->path);
-    bool holds = facts_list (&in->facts, saw->path, SIZE_MAX, &listing) >= 0 &&
-                 listing_sum (listing.bytes, listing.size) == saw->offset;
+    bool holds = facts_list (&in->facts, saw->path, SIZE_MAX, &listing) >= 0
+                     ? listing_sum (listing.bytes, listing.size) == saw->offset
+                     : !saw->offset && !facts_state (&in->facts, saw->path).state.mode;
     free (listing.bytes);
     return holds ? COMMIT_DONE : transaction_refuse (in, ABORT_CHANGED, saw->path);
 }

@@ -26,6 +26,8 @@
 
 #define CACHE_BYTES (UINT64_C (4) << 30)
 #define PREFETCH_BYTES (UINT64_C (256) << 20)
+/* Checksums show that a file whose ctime has changed still has the same content. Each later validation reads it. */
+#define SUMMED_BYTES_MAX (UINT64_C (64) << 20)
 
 enum {
     NAME_SIZE = 2 * BLOCK_DIGEST_SIZE + 1,
@@ -274,7 +276,7 @@ static bool take (vroot *in, int directory, batch *of, record *wanted, const rec
         bool is_hit = fd >= 0 && put_link (in, directory, wanted, hex);
         pxi_descriptor_close (fd);
         of->n_hits += is_hit;
-        wanted->flags = 0;
+        wanted->flags &= ~(uint32_t)WANT_DIGEST;
         return !is_hit;
     }
     if (told->flags == BLOCK_TOO_NEW && is_first && of->waits) {
@@ -324,6 +326,14 @@ static file_state key_of (const vroot *in, file_state state, uint32_t flags, uin
     return state;
 }
 
+static bool has_only_new_ctime (vroot *in, const node *file)
+{
+    int64_t ctime_ns = file->base.ctime_ns;
+    if (file->fact && file->fact->file == file)
+        refresh_check (in, file->fact);
+    return file->base.ctime_ns != ctime_ns;
+}
+
 /* While a file is read from front to back, each fetch takes twice as many blocks as the one before. */
 static int fetch_block (vroot *in, int directory, node *file, const file_state *base,
                         uint64_t offset)
@@ -334,11 +344,16 @@ static int fetch_block (vroot *in, int directory, node *file, const file_state *
     for (uint64_t at = offset; at < file->fetched; at += BLOCK_BYTES) {
         if (at == offset || !is_cached (in, directory, base, at))
             want (&next, file->origin, base, at,
-                  file->skips_digests || next.is_input ? 0 : WANT_DIGEST);
+                  WANT_VERSION | (file->skips_digests || next.is_input ? 0 : WANT_DIGEST));
     }
     fetch_all (in, directory, &next);
     file->skips_digests = !next.n_hits;
     int fd = open_linked (in, directory, base, offset);
+    if (fd < 0 && next.refusal == BLOCK_CHANGED && has_only_new_ctime (in, file)) {
+        file_state touched = *base;
+        touched.ctime_ns = file->base.ctime_ns;
+        return fetch_block (in, directory, file, &touched, offset);
+    }
     if (fd <
         0) /* a sweep of another process may have taken it at once: then the command runs again */
         vroot_abort (in, next.refusal == BLOCK_REFUSED ? ABORT_NOT_EXPORTED : ABORT_CHANGED,
@@ -372,10 +387,17 @@ void blocks_set_sum (vroot *in, node *file, uint64_t offset, uint64_t sum)
         memcpy (file->sums.bytes + at, &sum, sizeof sum);
 }
 
+bool blocks_are_summed (const node *file)
+{
+    return (file->flags & FILE_IS_RACY) ||
+           (file->fact && file->fact->file == file && file->base.size <= SUMMED_BYTES_MAX &&
+            ((file->flags & FILE_WRITES) || file->base.size <= BLOCK_BYTES / 16));
+}
+
 static bool needs_sum (const node *file, uint64_t offset)
 {
     const uint64_t *all = (const void *)file->sums.bytes, i = offset / BLOCK_BYTES;
-    return (file->flags & FILE_IS_RACY) && (i >= file->sums.size / sizeof *all || !all[i]);
+    return blocks_are_summed (file) && (i >= file->sums.size / sizeof *all || !all[i]);
 }
 
 int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)

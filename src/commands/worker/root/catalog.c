@@ -1,9 +1,10 @@
-/* Facts about the submitter's paths. All are fetched after the transaction has begun, and one that the command has used
- * never changes. So the command sees one state of each path, and the submitter can check that it still holds. */
+/* Facts about the submitter's paths. All are fetched after the transaction has begun. Only refresh.c changes one that
+ * the command has used. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/print.h"
 #include "commands/worker/root/state.h"
 
@@ -21,9 +22,37 @@ static bool keep_bytes (fact *in, const record *told)
     return true;
 }
 
+/* A listing that the commit validates stays as the command saw it. */
+static bool is_frozen (const vroot *in, const fact *directory)
+{
+    return directory->is_listed &&
+           ((directory->saw & SAW_STRICT) || (in->view.turn & (TURN_IS_ORDERED | TURN_IS_STRICT)));
+}
+
+static void set_listing (const vroot *in, fact *directory, const char *names, size_t size)
+{
+    table_clear (&directory->listed);
+    directory->listing.size = 0;
+    text_add (&directory->listing, names, size);
+    refresh_stamp_listing (in, directory);
+}
+
+void catalog_promise (vroot *in, fact *directory)
+{
+    directory->is_promised = true;
+    set_listing (in, directory, "", 0);
+    directory->view.listed.since = 0;
+}
+
 /* False: out of memory. */
 static bool learn (vroot *in, const record *told)
 {
+    if (told->kind == RECORD_TURN)
+        in->view.turn = told->flags;
+    if (told->kind == RECORD_ABORT)
+        vroot_abort (in, (abort_cause)told->flags, told->path);
+    if (told->kind == RECORD_LOCK)
+        locks_learn (in, told);
     fact *known = table_get (&in->facts, told->path, sizeof *known);
     if (!known)
         return false;
@@ -31,16 +60,24 @@ static bool learn (vroot *in, const record *told)
         memcpy (&in->disk, told->bytes, sizeof in->disk);
     if (told->kind == RECORD_SERVED && mount_host_part (in, told->path) >= HOST_BELOW)
         text_push (&in->served, told->path);
-    if (told->kind == RECORD_LISTING && !known->listing.bytes)
-        text_add (&known->listing, told->bytes, told->size);
+    if (told->kind == RECORD_LISTING && !is_frozen (in, known))
+        set_listing (in, known, told->bytes, told->size);
+    if (told->kind == RECORD_CHANGED)
+        refresh_learn_change (in, known, told);
+    if (told->kind == RECORD_FILE && (told->flags & known->flags & FILE_IS_RESERVED))
+        known->view.is_outdated = false; /* it is missing on the disk, but still reserved */
     if (told->kind == RECORD_FILE && !known->is_used) {
-        if (!file_state_holds (&known->state, &told->state)) {
+        bool is_same = known->is_known && file_state_holds (&known->state, &told->state);
+        if (!is_same || known->view.is_outdated) {
             free (known->bytes);
             known->bytes = NULL;
         }
         known->is_known = true;
         known->state = told->state;
         known->flags = told->flags;
+        refresh_stamp (in, known, is_same);
+        if (told->flags & FILE_IS_RESERVED)
+            catalog_promise (in, known);
         if (!permissions_read (&in->acls, told, &known->permissions))
             return false;
     }
@@ -53,6 +90,7 @@ static bool learn (vroot *in, const record *told)
 
 void catalog_learn (vroot *in, record_reader facts)
 {
+    in->view.n_replies++;
     for (record told; record_next (&facts, &told);) {
         errno = ENOMEM;
         if (!learn (in, &told))
@@ -60,14 +98,41 @@ void catalog_learn (vroot *in, record_reader facts)
     }
 }
 
-static void fetch (vroot *in, record_kind kind, uint32_t flags, const char *path)
+void catalog_fetch (vroot *in, record_kind kind, uint32_t flags, const char *path)
 {
     text request = {0};
-    record_reader reply;
     record_add (&request, &(record){.kind = kind, .flags = flags, .path = path});
-    if (root_ask (in, &request, &reply))
-        catalog_learn (in, reply);
-    free (request.bytes);
+    refresh_ask (in, &request);
+}
+
+static bool has_old_listing (const vroot *in, const fact *directory)
+{
+    return directory->listing.bytes && !is_frozen (in, directory) &&
+           refresh_is_old (in, directory, &directory->view.listed);
+}
+
+/* A directory that is gone keeps its last listing, and the commit finds the conflict. */
+static void fetch_listing (vroot *in, fact *directory)
+{
+    directory->view.listed.checked_ns = pxi_clock_ns ();
+    catalog_fetch (in, RECORD_WANT_LISTING, 0, table_key (directory));
+}
+
+/* Forget what was prefetched too long ago. The names in its directory are then requested as at first. */
+static void expire (vroot *in, fact *above, fact *found)
+{
+    if (found->is_known && !found->is_used &&
+        (found->view.is_outdated || refresh_is_old (in, found, &found->view.known)))
+        found->is_known = false;
+    if (found->is_known)
+        return;
+    if (above->is_promised && has_old_listing (in, above))
+        fetch_listing (in, above);
+    if (above->n_misses > MISSES_LARGE && refresh_has_expired (in, above, &above->view.listed)) {
+        above->n_misses = 0;
+        if (!above->listing.bytes)
+            refresh_stamp_listing (in, above);
+    }
 }
 
 /* Return true if the listing of a directory is known, and lacks this name. */
@@ -95,27 +160,32 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
         root_fail (in);
         return NULL;
     }
+    expire (in, above, found);
     /* Only the submitter knows whether the user has named a path among disposable files. */
-    bool must_ask = in->plan.ask && (above->flags & FILE_IS_DISPOSABLE);
+    bool must_ask =
+        in->plan.ask && ((above->flags & FILE_IS_DISPOSABLE) || found->view.is_renewed ||
+                         found->view.known.since || has_old_listing (in, above));
     bool is_missing = !found->is_known && !must_ask && is_unlisted (above, leaf);
     if (strlen (path) >= PATH_MAX) {
         vroot_abort (in, ABORT_UNSUPPORTED, directory);
     } else if (!found->is_known && assumed && !is_missing) {
         found->state = assumed->state;
-        found->flags = assumed->flags;
+        found->flags = assumed->flags & ~(uint32_t)FILE_IS_RESERVED;
+        found->view.known = (period){0};
         found->permissions = assumed->permissions;
     } else if (!found->is_known && !in->plan.ask && above->listing.bytes && !is_missing) {
         vroot_abort (in, ABORT_NOT_IN_SNAPSHOT, path);
     } else if (!found->is_known && (is_missing || !in->plan.ask)) {
         /* the commit checks the policy for such a name */
         found->flags = FILE_WRITES | (above->flags & FILE_IS_UNVALIDATED);
+        found->view.known = above->view.listed;
     } else if (!found->is_known) {
         uint32_t n = above->n_misses++;
-        fetch (in, RECORD_WANT_FILE,
-               n == MISSES_SMALL   ? WANT_SIBLINGS
-               : n == MISSES_LARGE ? WANT_ALL_SIBLINGS
-                                   : 0,
-               path);
+        catalog_fetch (in, RECORD_WANT_FILE,
+                       n == MISSES_SMALL   ? WANT_SIBLINGS
+                       : n == MISSES_LARGE ? WANT_ALL_SIBLINGS
+                                           : 0,
+                       path);
         if (!found->is_known)
             vroot_abort (in, ABORT_NOT_EXPORTED, path);
     }
@@ -130,8 +200,9 @@ fact *catalog_list (vroot *in, const node *directory)
         root_fail (in);
         return NULL;
     }
-    if (!found->listing.bytes && in->plan.ask)
-        fetch (in, RECORD_WANT_LISTING, 0, directory->origin);
+    if (in->plan.ask && (!found->listing.bytes || has_old_listing (in, found)))
+        fetch_listing (in, found);
+    refresh_advance (in, &found->view.listed);
     /* An exported directory has no listing if it was removed after the lookup. */
     abort_cause cause = directory->flags & FILE_READS ? ABORT_CHANGED : ABORT_NOT_EXPORTED;
     if (!found->listing.bytes)
@@ -148,4 +219,5 @@ void catalog_clear (vroot *in)
         table_clear (&at->listed);
     }
     table_clear (&in->facts);
+    in->view = (view){.turn = in->view.turn};
 }

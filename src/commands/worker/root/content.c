@@ -102,6 +102,7 @@ static int touch (vroot *in, node *file)
         return root_abort_at (in, ABORT_UNSUPPORTED, file, NULL);
     file->state.mtime_ns = file->state.ctime_ns = root_now_ns (in);
     file->sets = SET_WRITTEN;
+    refresh_note_write (in, file->fact, file->flags);
     return begin_change (in, file);
 }
 
@@ -136,6 +137,7 @@ int content_open (vroot *in, node *file, int flags)
     if (writes && (flags & (O_TRUNC | O_APPEND)) && (file->flags & FILE_WRITES) && looked &&
         looked->n_lookups)
         looked->n_lookups--;
+    refresh_open (in, file);
     if ((flags & O_TRUNC) && looked)
         detach (file, looked);
     file->is_read |= (flags & (O_ACCMODE | O_APPEND)) != (O_WRONLY | O_APPEND);

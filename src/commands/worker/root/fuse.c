@@ -45,6 +45,7 @@ enum { BLOCK_SHOWN = 1 << 16, UNKNOWN_INODE = -1 };
     X (reply_statfs)                                                                               \
     X (reply_write)                                                                                \
     X (reply_xattr)                                                                                \
+    X (req_interrupted)                                                                            \
     X (req_ctx) X (req_userdata) X (session_destroy) X (session_mount) X (session_process_buf)
 
 static struct {
@@ -442,10 +443,11 @@ static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_inf
     if ((file->flags & O_APPEND) && (file->flags & O_ACCMODE) == O_RDWR)
         tree_observe (of, 0);
     enum { NO_FLUSH = 1 << 5 /* kernels before 5.16 ignore it */ };
-    /* A flush only releases locks, and those of a file that nobody may change never conflict. */
+    /* A flush only releases locks. Those on a file that nobody may change can wait for its release. */
     const struct fuse_open_out reply = {
         .fh = count_open (of, file->flags),
-        .open_flags = FOPEN_KEEP_CACHE | (of->flags & FILE_IS_CHANGEABLE ? 0 : NO_FLUSH)};
+        .open_flags = (is_of_proxy (request) && of->has_stale_pages ? 0 : FOPEN_KEEP_CACHE) |
+                      (of->flags & FILE_IS_CHANGEABLE ? 0 : NO_FLUSH)};
     fuse.reply_buf (request, (const char *)&reply, sizeof reply);
 }
 
@@ -512,40 +514,73 @@ static void on_release (fuse_req_t request, fuse_ino_t number, struct fuse_file_
     node *of = node_of (request, number);
     const struct fuse_release_in *sent = (const void *)(head_of (request) + 1);
     of->n_mappable -= sent->fh != 0;
-    if (!--of->n_open)
+    if (!--of->n_open) {
         locks_release (in, of, LOCKS_ANY_OWNER);
-    else if (sent->release_flags & FUSE_RELEASE_FLOCK_UNLOCK)
+        refresh_close (in, of);
+    } else if (sent->release_flags & FUSE_RELEASE_FLOCK_UNLOCK) {
         locks_release (in, of, sent->lock_owner);
+    }
     if (!of->n_open && !of->state.n_links)
         content_drop (in, of);
     fuse.reply_err (request, 0);
 }
 
+bool fuse_is_interrupted (const lock_call *call)
+{
+    return fuse.req_interrupted (call->request);
+}
+
+void fuse_answer_lock (const lock_call *call, int error)
+{
+    const lock_request *found = &call->asked;
+    if (error || !found->is_test)
+        fuse.reply_err (call->request, error);
+    else
+        fuse.reply_lock (call->request, &(struct flock){.l_type = (short)found->type,
+                                                        .l_start = found->start,
+                                                        .l_len = found->length});
+}
+
+static void lock (fuse_req_t request, fuse_ino_t number, const lock_request *asked, bool waits)
+{
+    const lock_call call = {
+        .request = request, .file = node_of (request, number), .asked = *asked, .waits = waits};
+    int error = locks_call (root_of (request), &call);
+    if (error != LOCKS_WAITS)
+        fuse_answer_lock (&call, error);
+}
+
+static lock_request request_of (const struct fuse_file_info *file, const struct flock *range)
+{
+    return (lock_request){.owner = file->lock_owner,
+                          .start = range->l_start,
+                          .length = range->l_len,
+                          .type = (uint32_t)range->l_type};
+}
+
 static void on_getlk (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file,
                       struct flock *range)
 {
-    int error = locks_call (root_of (request), node_of (request, number), file->lock_owner, false,
-                            LOCK_TEST, range);
-    if (error)
-        fuse.reply_err (request, error);
-    else
-        fuse.reply_lock (request, range);
+    lock_request asked = request_of (file, range);
+    asked.is_test = true;
+    lock (request, number, &asked, false);
 }
 
 static void on_setlk (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file,
                       struct flock *range, int waits)
 {
-    fuse.reply_err (request,
-                    locks_call (root_of (request), node_of (request, number), file->lock_owner,
-                                false, waits ? LOCK_WAIT : LOCK_TRY, range));
+    const lock_request asked = request_of (file, range);
+    lock (request, number, &asked, waits);
 }
 
 static void on_flock (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file, int how)
 {
-    struct flock range = {.l_type = how & LOCK_UN ? F_UNLCK : how & LOCK_EX ? F_WRLCK : F_RDLCK};
-    fuse.reply_err (request,
-                    locks_call (root_of (request), node_of (request, number), file->lock_owner,
-                                true, how & LOCK_NB ? LOCK_TRY : LOCK_WAIT, &range));
+    const lock_request asked = {.owner = file->lock_owner,
+                                .type = how & LOCK_UN   ? F_UNLCK
+                                        : how & LOCK_EX ? F_WRLCK
+                                                        : F_RDLCK,
+                                .is_whole = true};
+    lock (request, number, &asked, !(how & LOCK_NB));
 }
 
 static void on_ioctl (fuse_req_t request, fuse_ino_t number, int command, void *argument,
@@ -715,6 +750,7 @@ bool fuse_serve (vroot *in)
 
 void fuse_end (vroot *in)
 {
+    locks_refuse_all (in);
     if (in->session)
         fuse.session_destroy (in->session); /* which closes the descriptor */
     PXI_LIST_EACH_OF_SAFE (listing, at, in_root, &in->listings)

@@ -110,7 +110,11 @@ int groups_chown (vroot *in, node *file, bool sets_group)
             (!sets_group && in->plan.place->from.host.user) ||
             (!*owner && !may_differ (in, file)) ||
             (is_creator && !S_ISREG (file->state.mode) && find_like (in, file) == LIKE_SAME_OWNER);
-        return file->is_new && is_void ? 0 : root_abort_at (in, ABORT_OWNER, file, NULL);
+        /* As root, SQLite gives an existing journal the owner of its database, which it has already. */
+        bool is_plain = !*owner && !may_differ (in, file) && (file->flags & FILE_IS_OWNED) &&
+                        file->n_open && !(file->state.mode & (S_ISUID | S_ISGID));
+        return (file->is_new && is_void) || is_plain ? 0
+                                                     : root_abort_at (in, ABORT_OWNER, file, NULL);
     }
     uint64_t wanted = source->permissions.owner;
     if (wanted & OWNER_OTHER_USER)

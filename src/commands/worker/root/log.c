@@ -16,26 +16,51 @@ enum { FLUSH_BYTES = 1 << 18 };
 
 /* ---- the read set ----------------------------------------------------------------------------- */
 
-void vroot_add_reads (vroot *of, text *to)
+/* A heartbeat leaves out what may change until the commit. */
+static void add_reads (vroot *of, bool is_heartbeat, text *to)
 {
     TABLE_EACH (fact, at, &of->facts) {
-        const char *path = table_key (at);
-        if (at->flags & FILE_IS_DISPOSABLE)
+        if ((at->flags & FILE_IS_DISPOSABLE) ||
+            (is_heartbeat && !refresh_is_checked (at, of->view.n_replies)))
             continue;
-        uint32_t saw =
-            at->saw & (at->n_lookups ? SAW_CONTENT | SAW_LOCKED | SAW_FLOCKED : SAW_EMPTINESS);
-        if (at->n_lookups || saw)
-            record_add (to, &(record){RECORD_SAW, saw, 0, at->state, path, NULL, 0});
+        record saw = refresh_describe (at);
+        bool is_seen = at->n_lookups || (saw.flags & SAW_EMPTINESS);
+        saw.flags |= !is_heartbeat && refresh_is_settled (of, at) ? SAW_IS_SETTLED : 0;
+        if (is_seen)
+            record_add (to, &saw);
         if (at->is_listed)
-            record_add (to,
-                        &(record){RECORD_SAW_LISTING, at->saw & SAW_STRICT,
-                                  listing_sum (at->listing.bytes, at->listing.size), .path = path});
+            record_add (to, &(record){RECORD_SAW_LISTING, at->saw & SAW_STRICT,
+                                      listing_sum (at->listing.bytes, at->listing.size),
+                                      .path = saw.path});
     }
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (tree_is_held (at) || (at->sums.size && at->origin && at->fact && at->fact->n_lookups &&
-                                  !(at->flags & FILE_IS_DISPOSABLE)))
+        bool has_sums = at->sums.size && (at->flags & FILE_IS_RACY);
+        if (tree_is_held (at) || (has_sums && at->origin && at->fact && at->fact->file != at &&
+                                  at->fact->n_lookups && !(at->flags & FILE_IS_DISPOSABLE)))
             record_add (to, &(record){RECORD_SAW, 0, 0, at->base, at->origin, at->sums.bytes,
-                                      at->sums.size});
+                                      has_sums ? at->sums.size : 0});
+    }
+}
+
+void vroot_add_reads (vroot *of, text *to)
+{
+    add_reads (of, true, to);
+}
+
+/* The locks come first in a log, so the commit holds them while it validates the rest. */
+static void add_locks (const vroot *of, text *to)
+{
+    PXI_LIST_EACH_OF (const node, at, in_root, &of->nodes) {
+        const char *path = !at->locks ? NULL : at->lock_path ? at->lock_path : locks_path (of, at);
+        if (!path && at->locks && !at->is_new && !(at->flags & FILE_IS_UNVALIDATED))
+            path = at->origin; /* the command has removed it */
+        if (!path)
+            continue;
+        uint32_t taken = at->is_new ? SAW_TAKEN | SAW_TAKEN_LOCKED : 0;
+        record_add (to, &(record){.kind = RECORD_SAW,
+                                  .flags = at->locks | SAW_IDENTITY | taken,
+                                  .state = at->is_new ? (file_state){0} : at->base,
+                                  .path = path});
     }
 }
 
@@ -45,7 +70,7 @@ bool vroot_is_idle (const vroot *of)
         if (tree_is_held (at) || writeback_is_due (at))
             return false;
     }
-    return !of->is_aborted && !of->facts.n && !of->changes.size;
+    return !of->is_aborted && !of->locks.holders.size && !of->facts.n && !of->changes.size;
 }
 
 /* ---- writing ---------------------------------------------------------------------------------- */
@@ -324,7 +349,8 @@ static void add_all (writer *by, char *const *returns)
 {
     char path[PATH_MAX];
     vroot *in = by->root;
-    vroot_add_reads (in, &by->pending);
+    add_locks (in, &by->pending);
+    add_reads (in, false, &by->pending);
     add_taken (by);
     if (!returns) {
         find_needed (in);
@@ -362,6 +388,9 @@ bool vroot_write_log (vroot *of, char *const *returns, int fd)
     writeback_run (of);
     if (of->plan.is_persistent)
         serve_pending (of);
+    refresh_conclude (of);
+    locks_conclude (of);
+    reservations_conclude (of);
     if (!of->is_aborted)
         add_all (&by, returns);
     if (by.has_failed)
@@ -369,7 +398,8 @@ bool vroot_write_log (vroot *of, char *const *returns, int fd)
     if (of->is_aborted) {
         by.has_failed = ftruncate (fd, 0) != 0 || lseek (fd, 0, SEEK_SET) != 0;
         add (&by, &(record){RECORD_ABORT, of->cause, .path = of->path});
-        vroot_add_reads (of, &by.pending);
+        add_reads (of, false, &by.pending);
+        locks_abandon (of);
         flush (&by);
     }
     free (by.pending.bytes);

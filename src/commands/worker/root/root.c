@@ -87,6 +87,9 @@ bool root_ask (vroot *in, const text *requests, record_reader *reply)
         root_fail (in);
     else if (!in->is_aborted && !in->plan.ask (in->plan.context, requests, reply))
         vroot_abort (in, ABORT_CHANGED, "/");
+    record turn;
+    if (!in->is_aborted && record_next (reply, &turn))
+        in->view.turn = turn.flags;
     return !in->is_aborted;
 }
 
@@ -115,6 +118,26 @@ void vroot_serve (vroot *of, const struct pollfd fds[VROOT_FDS])
 uint64_t vroot_count_requests (const vroot *of)
 {
     return of->n_requests;
+}
+
+uint64_t vroot_due_ns (const vroot *of)
+{
+    if (!of || of->is_aborted)
+        return UINT64_MAX;
+    return of->view.is_refresh_due || of->view.has_stale_pages ? 0 : locks_due_ns (of);
+}
+
+void vroot_tend (vroot *of)
+{
+    if (!of || of->is_aborted)
+        return;
+    refresh_tend (of);
+    locks_tend (of);
+}
+
+bool vroot_must_settle (const vroot *of)
+{
+    return of && of->must_settle && !of->is_aborted;
 }
 
 void vroot_await (vroot *of, int fd)
@@ -226,6 +249,8 @@ void vroot_free (vroot **of)
         nftw (freed->scratch, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS);
     free (freed->served.bytes);
     free (freed->dropped_streams.bytes);
-    free (freed->locks.bytes);
+    free (freed->locks.holders.bytes);
+    free (freed->locks.waiting.bytes);
+    free (freed->locks.released.bytes);
     free (freed);
 }

@@ -60,6 +60,10 @@ enum { VROOT_FDS = 2 };
 void vroot_list_fds (vroot *of, struct pollfd fds[VROOT_FDS]);
 void vroot_serve (vroot *of, const struct pollfd fds[VROOT_FDS]);
 uint64_t vroot_count_requests (const vroot *of);
+/* Do what does not depend on a descriptor, such as trying a lock again. Call it after each vroot_serve (), and by the
+ * monotonic time that vroot_due_ns () returns. `of` may be NULL. */
+void vroot_tend (vroot *of);
+uint64_t vroot_due_ns (const vroot *of);
 /* Serve the file system until `fd` is readable. */
 void vroot_await (vroot *of, int fd);
 /* Return true if processes are left in the root, after the first one was reaped. */
@@ -83,8 +87,12 @@ vroot_chunk vroot_add_chunk (vroot *of, char *const *returns, size_t size_max, t
 /* The submitter does not have this stream; 0 = it has none. */
 void vroot_refuse_stream (vroot *of, uint64_t id);
 
-/* Add the read set so far. */
+/* Add the read set so far, for a heartbeat. */
 void vroot_add_reads (vroot *of, text *to);
+/* Take the reply to that. Return true if the root's own thread has to be woken. */
+bool vroot_take_check (vroot *of, const record *reply);
+/* Return true if the log needs locks, or directories that other commands have reserved. `of` may be NULL. */
+bool vroot_must_settle (const vroot *of);
 /* Write the log to a file. With `returns`, a list of patterns of absolute paths, the only changes are the files that
  * match. False: errno says why. */
 bool vroot_write_log (vroot *of, char *const *returns, int fd);

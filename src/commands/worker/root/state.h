@@ -5,7 +5,9 @@
  *     tree.c      nodes and names: the file system as the command has changed it
  *     content.c   reading and writing regular files
  *     streams.c   large outputs that are sent while they grow
- *     locks.c     file locks among the processes of the command
+ *     refresh.c   changes on the submitter while the command runs
+ *     locks.c     file locks
+ *     reservations.c  new directories that other commands may want, too
  *     groups.c    the groups of the files that the command writes
  *     acls.c      system calls on ACLs
  *     fuse.c      requests of the kernel
@@ -30,6 +32,43 @@
 
 #define NOWHERE UINT64_MAX /* as an offset */
 
+typedef struct node node;
+
+/* The replies, by their numbers, between which something is known to have held on the submitter. */
+typedef struct period {
+    uint32_t since, until;
+    uint64_t checked_ns; /* monotonic time of the latest one */
+} period;
+
+/* How a fact was used; see refresh.c. */
+typedef struct fact_view {
+    period known, listed;
+    uint32_t needed; /* the clock at its last use */
+    uint32_t sent;   /* the number of replies when it was last in a heartbeat */
+    uint32_t n_looks, n_opens;
+    bool is_volatile; /* the kernel does not cache its name */
+    bool is_pinned;   /* the command has changed it, or uses it in a way that is not seen */
+    bool follows_write, is_guarded; /* a use came after a write, or after a lock */
+    bool is_outdated, is_replaced;  /* the submitter has another state, or even another inode */
+    bool is_asked;                  /* in the present question */
+    uint64_t outdated_ns;           /* when that was found, unless by a refresh */
+    bool is_renewed, was_read, was_missing; /* the command has seen an earlier state */
+} fact_view;
+
+enum { WATCHED_MAX = 16 };
+
+/* The command's view of the submitter in one transaction. */
+typedef struct view {
+    uint32_t n_replies, clock;
+    uint32_t turn;         /* TURN_ flags of the last reply */
+    uint64_t refreshed_ns; /* what was fetched before and not used is old */
+    struct fact *watched[WATCHED_MAX];
+    size_t n_displaced;
+    bool has_written, has_locked;
+    bool is_guarded; /* the command has taken a lock, or created a name that may be one */
+    bool is_refresh_due, is_refreshing, has_stale_pages;
+} view;
+
 /* One path of the submitter, which is its key in the catalog. It lasts for one transaction. */
 typedef struct fact {
     bool is_known, is_used;
@@ -45,9 +84,10 @@ typedef struct fact {
     uint32_t n_lookups;
     uint32_t saw; /* SAW_ */
     bool is_listed;
+    bool is_promised; /* a directory that may be missing until a commit creates it */
+    node *file;       /* that was made from it; NULL = none */
+    fact_view view;
 } fact;
-
-typedef struct node node;
 
 /* An entry of a directory. */
 typedef struct name {
@@ -56,6 +96,8 @@ typedef struct name {
     bool is_changed;    /* the command made or removed it */
     bool is_disposable; /* that change stays on this host, also in later transactions */
     bool is_stale;      /* it is left from an earlier transaction */
+    /* The kernel may still have this name for a retired node. The number is 1 + n_pruned of that time; 0 = no. */
+    uint64_t cached;
 } name;
 
 typedef struct extent {
@@ -114,6 +156,12 @@ struct node {
     bool is_locked;              /* the command has locked it */
     bool is_read;                /* it was opened for more than appending */
     bool is_input, is_read_back; /* it was opened read-only before, or after, its first change */
+    bool is_untested;            /* it was created without O_EXCL, and without a look at the name */
+    bool is_lock_file;    /* and locked while it was empty, so others may have created it, too */
+    bool is_reserved;     /* a new directory whose name the submitter has reserved */
+    bool has_stale_pages; /* in the kernel */
+    uint32_t locks;       /* the SAW_ flags of its locks in this transaction */
+    char *lock_path;      /* by which the submitter has locked it; NULL = none */
     /* A regular file has its first `kept` bytes from the submitter, and the rest in its scratch file. */
     uint64_t kept;
     uint64_t cut,
@@ -122,7 +170,7 @@ struct node {
     text extents; /* an array of the bytes that were written */
     uint64_t gap; /* the largest between two extents that are merged */
     stream stream;
-    text sums;                 /* of a racy file, as in RECORD_SAW */
+    text sums;                 /* as in RECORD_SAW; see blocks_are_summed () */
     uint64_t fetched, n_ahead; /* the end of the last blocks that were fetched, and their number */
     bool skips_digests;        /* the cache had none of those blocks under another name */
 };
@@ -134,6 +182,23 @@ typedef struct change {
     node *node, *replaced, *parents[2];
     char *path, *old_path;
 } change;
+
+/* A request of the kernel for a lock. */
+typedef struct lock_call {
+    void *request;
+    node *file;
+    lock_request asked;
+    bool waits;
+    uint64_t since_ns, retry_ns;
+} lock_call;
+
+typedef struct lock_state {
+    text holders, waiting; /* arrays of what locks.c keeps, and of lock_call */
+    text released;         /* RECORD_LOCKs that are sent at `release_ns` */
+    uint64_t release_ns;
+    lock_outcome outcome; /* of the last request to the submitter */
+    lock_request reply;
+} lock_state;
 
 struct vroot {
     vroot_plan plan;
@@ -151,8 +216,12 @@ struct vroot {
     node *top;
     uint64_t n_pruned;        /* n_nodes when the caches were last pruned */
     uint64_t n_nodes, device; /* of the start directory */
-    text changes, locks;      /* arrays of `change`, and of what locks.c keeps */
-    pxi_list listings;        /* of open directories */
+    text changes;             /* an array */
+    view view;
+    lock_state locks;
+    uint32_t n_reservations;
+    bool must_settle;  /* the commit needs locks, or directories that others have reserved */
+    pxi_list listings; /* of open directories */
     pxi_list due_streams;
     text dropped_streams; /* records for the submitter */
     uint64_t n_requests;  /* of the kernel */
@@ -198,7 +267,61 @@ void catalog_learn (vroot *in, record_reader facts);
 fact *catalog_find (vroot *in, const char *directory, const char *leaf, const node *assumed);
 /* Return the fact of a directory with its listing, which joins the read set. NULL: the command was aborted. */
 fact *catalog_list (vroot *in, const node *directory);
+/* Send one request to the submitter, and learn the reply. */
+void catalog_fetch (vroot *in, record_kind kind, uint32_t flags, const char *path);
+/* Take a directory for empty as long as the submitter lacks it. */
+void catalog_promise (vroot *in, fact *directory);
 void catalog_clear (vroot *in);
+
+/* ---- refresh.c -------------------------------------------------------------------------------- */
+
+/* Note that the present reply has the state of a fact, or its listing, or a RECORD_CHANGED for it. */
+void refresh_stamp (vroot *in, fact *of, bool is_same);
+void refresh_stamp_listing (const vroot *in, fact *of);
+void refresh_learn_change (const vroot *in, fact *of, const record *told);
+/* Return true if an unused state or a listing must be fetched again: because of its age, or for any reason. */
+bool refresh_has_expired (const vroot *in, const fact *of, const period *known);
+bool refresh_is_old (const vroot *in, const fact *of, const period *known);
+/* Make an entry stale if the command should see its new state. */
+void refresh_before_lookup (vroot *in, name *entry);
+/* Note a lookup. Return true if the kernel must not cache it. */
+bool refresh_use (vroot *in, fact *of);
+/* Note that the command sees something from this period. */
+void refresh_advance (vroot *in, const period *used);
+/* Note any open (), and the last close (). */
+void refresh_open (vroot *in, const node *file);
+void refresh_close (vroot *in, const node *file);
+/* From now on a fact must hold at the commit. It may be NULL. */
+void refresh_pin (vroot *in, fact *of);
+/* The same for the fact of a file or name that the command changes. `flags` are its FILE_ flags. */
+void refresh_note_write (vroot *in, fact *of, uint32_t flags);
+/* Send requests, free them, and learn the reply. */
+void refresh_ask (vroot *in, text *requests);
+/* The same, and find all changes of the used facts that have one of these FILE_ flags. */
+void refresh_run (vroot *in, uint32_t flags, text *requests);
+/* Find out whether one fact has changed. */
+void refresh_check (vroot *in, fact *of);
+/* Do what cannot be done during a request of the kernel. */
+void refresh_tend (vroot *in);
+/* Call this before the log is written. It may abort the command. */
+void refresh_conclude (vroot *in);
+/* Return the RECORD_SAW of a fact. */
+record refresh_describe (const fact *of);
+bool refresh_is_settled (const vroot *in, const fact *of);
+/* Return true if a heartbeat should carry a fact, and note that it does. */
+bool refresh_is_checked (fact *of, uint32_t n_replies);
+
+/* ---- reservations.c --------------------------------------------------------------------------- */
+
+/* Return true if it does not matter whether another command makes this directory, too. */
+bool reservations_can_share (const vroot *in, const name *entry);
+enum { RESERVED = -1 };
+/* Reserve the name of a directory that will be like this node. Return RESERVED, an errno, or 0 if there is no need. */
+int reservations_make (vroot *in, const node *parent, name *entry, const char *path,
+                       const node *like);
+void reservations_end (vroot *in, const char *path);
+/* Tell the submitter which reservations of others the commit needs. */
+void reservations_conclude (vroot *in);
 
 /* ---- blocks.c --------------------------------------------------------------------------------- */
 
@@ -206,6 +329,8 @@ void catalog_clear (vroot *in);
 int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset);
 /* Set the checksum that the block at `offset` of a racy file must have at the commit. */
 void blocks_set_sum (vroot *in, node *file, uint64_t offset, uint64_t sum);
+/* Return true if each block that is read from a file gets a checksum. */
+bool blocks_are_summed (const node *file);
 void blocks_prefetch (vroot *in);
 /* Remove the blocks of the inputs that the command has changed or removed: nothing will read them again. */
 void blocks_drop_consumed (vroot *in);
@@ -236,6 +361,8 @@ void tree_observe (node *of, uint32_t saw);
 int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags);
 /* Return true if an earlier transaction left a file open, so that it is in this read set without a lookup. */
 bool tree_is_held (const node *of);
+/* Detach a node whose name has another file on the submitter by now. It stays readable while it is open. */
+void tree_abandon (node *of);
 void tree_forget (node *of, uint64_t n);
 
 /* ---- content.c -------------------------------------------------------------------------------- */
@@ -302,6 +429,8 @@ node *writeback_find (const vroot *in, const char *leaf);
 /* Return true if the kernel may have dirty pages of a file. */
 bool writeback_is_due (const node *of);
 void writeback_run (vroot *in);
+/* Have the kernel drop the cached pages and attributes of the nodes with `has_stale_pages`. */
+void writeback_drop_pages (vroot *in);
 
 /* ---- proxy.c ---------------------------------------------------------------------------------- */
 
@@ -312,11 +441,22 @@ bool proxy_run (vroot *in, proxy_fn *call, void *context);
 
 /* ---- locks.c ---------------------------------------------------------------------------------- */
 
-typedef enum lock_call { LOCK_TEST, LOCK_TRY, LOCK_WAIT } lock_call;
-
-/* As fcntl (), or with `is_whole` as flock (). */
-int locks_call (vroot *in, node *file, uint64_t owner, bool is_whole, lock_call call,
-                struct flock *range);
+enum { LOCKS_WAITS = -1 };
+/* As fcntl () or flock (). With LOCKS_WAITS, fuse_answer_lock () follows. */
+int locks_call (vroot *in, const lock_call *call);
+/* Serve the requests that wait, and send releases. Not during a request of the kernel. */
+void locks_tend (vroot *in);
+/* Return the monotonic time at which locks_tend () has work; UINT64_MAX = never. */
+uint64_t locks_due_ns (const vroot *in);
+void locks_refuse_all (vroot *in);
+void locks_learn (vroot *in, const record *told);
+/* Return the path at which the submitter locks a file; NULL = its locks are this command's own. */
+const char *locks_path (const vroot *in, const node *file);
+/* Call one of these before the log is written: that of a command that goes on to its commit, or of an aborted one. */
+void locks_conclude (vroot *in);
+void locks_abandon (vroot *in);
+/* Note that the submitter has released all locks after a commit. */
+void locks_rebase (vroot *in);
 #define LOCKS_ANY_OWNER UINT64_MAX
 /* Release the locks of an owner; `file` NULL = all locks. */
 void locks_release (vroot *in, const node *file, uint64_t owner);
@@ -328,6 +468,9 @@ bool fuse_begin (vroot *in);
 /* Answer one request. False: none waits. */
 bool fuse_serve (vroot *in);
 void fuse_end (vroot *in);
+/* Return true if the process that waits for a lock has got a signal. */
+bool fuse_is_interrupted (const lock_call *call);
+void fuse_answer_lock (const lock_call *call, int error);
 /* Return the inode number that the command sees. */
 uint64_t fuse_inode (const vroot *in, const node *of);
 /* Have the kernel drop the attributes that it has cached. */

@@ -48,6 +48,7 @@ static void node_free (node *of)
     free (of->leaf);
     free (of->origin);
     free (of->target);
+    free (of->lock_path);
     free (of->extents.bytes);
     free (of->sums.bytes);
     free (of);
@@ -142,6 +143,7 @@ static bool is_current (vroot *in, const node *old, const fact *known)
 /* A file that an earlier transaction left open stays in the read set, even if an open () takes back its lookup. */
 static void attach (node *old, fact *known)
 {
+    known->view.is_pinned = true;
     known->n_lookups += tree_is_held (old);
     old->fact = known;
 }
@@ -164,12 +166,15 @@ static node *node_of_fact (vroot *in, fact *known)
     if (shared && *shared && is_current (in, *shared, known)) {
         if (!(*shared)->fact)
             attach (*shared, known);
+        refresh_pin (in, (*shared)->fact);
+        refresh_pin (in, known);
         return *shared;
     }
     node *made = node_new (in, state, known->flags, table_key (known),
                            S_ISLNK (state->mode) ? known->bytes : NULL);
     if (made) {
         made->fact = known;
+        known->file = made;
         made->permissions = known->permissions;
         groups_see (in, made);
     }
@@ -218,6 +223,7 @@ static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
 /* NULL: the command was aborted. */
 static name *find_name (vroot *in, node *parent, const char *leaf)
 {
+    refresh_pin (in, parent->fact);
     name *found = table_find (&parent->names, leaf);
     if (found && !found->is_stale)
         return found;
@@ -234,23 +240,34 @@ int tree_lookup (vroot *in, node *parent, const char *leaf, node **found, bool *
         return EACCES;
     if (strlen (leaf) > NAME_MAX)
         return ENAMETOOLONG;
-    name *entry = find_name (in, parent, leaf);
-    if (!entry)
+    /* If the kernel is checking its old entry, it would look again, and the second lookup would count as a test. With
+     * this error it looks again in any case. */
+    name *entry = table_find (&parent->names, leaf);
+    if (entry && entry->cached) {
+        entry->cached = 0;
+        return ESTALE;
+    }
+    if (entry)
+        refresh_before_lookup (in, entry);
+    if (!(entry = find_name (in, parent, leaf)))
         return EIO;
+    bool is_volatile = entry->fact && refresh_use (in, entry->fact);
     *found = entry->node;
     uint32_t n = entry->fact ? ++entry->fact->n_lookups : 0;
     /* Only the first lookup of a file that may be written can be taken back. */
     bool is_tentative = n == 1 && (entry->fact->flags & FILE_IS_CHANGEABLE) &&
                         (!*found || S_ISREG ((*found)->state.mode));
     /* The kernel detaches the mounts of an entry that it cannot confirm, so those of the host stay valid. */
-    *is_final = (*found && (*found)->is_of_host) || (!in->plan.is_persistent && !is_tentative);
+    *is_final = (*found && (*found)->is_of_host) ||
+                (!in->plan.is_persistent && !is_tentative && !is_volatile);
     if (*found)
-        (*found)->tentative = *is_final ? NULL : entry->fact;
+        (*found)->tentative = in->plan.is_persistent || is_tentative ? entry->fact : NULL;
     return 0;
 }
 
 int tree_list (vroot *in, node *directory, text *to)
 {
+    refresh_pin (in, directory->fact);
     const fact *known = directory->origin ? catalog_list (in, directory) : NULL;
     if (in->is_aborted)
         return EIO;
@@ -316,6 +333,8 @@ static int open_name (vroot *in, node *parent, const char *leaf, name **entry, c
     if (!parent->is_of_host && (~parent->flags & (FILE_MAY_WRITE | FILE_MAY_EXECUTE)))
         return EACCES;
     const name *at = *entry;
+    refresh_note_write (in, at->fact,
+                        at->fact ? at->fact->flags : (at->node ? at->node : parent)->flags);
     bool is_allowed = at->fact   ? is_writable (at->fact->flags)
                       : at->node ? is_writable (at->node->flags)
                                  : !parent->is_of_host;
@@ -371,8 +390,16 @@ static record_kind kind_of (mode_t mode)
     return S_ISDIR (mode) ? RECORD_MKDIR : S_ISLNK (mode) ? RECORD_SYMLINK : RECORD_WRITE;
 }
 
-/* `mkdir -p` looks like a lock, so two commands that make one directory conflict. If that would fail a command, they
- * share it. */
+/* Names in a directory that other commands may make, too, are looked up on the submitter. */
+static void share_directory (vroot *in, node *made, fact *missing)
+{
+    if (!missing || !in->plan.ask || (made->flags & FILE_IS_UNVALIDATED))
+        return;
+    if (!(made->origin = strdup (table_key (missing))))
+        root_fail (in);
+    catalog_promise (in, missing);
+}
+
 int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const char *target,
                int flags, node **made)
 {
@@ -390,16 +417,27 @@ int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const cha
                                                        : 0,
                               now_ns,
                               now_ns};
+    const permissions inherited =
+        permissions_inherit (&parent->permissions, parent->state.mode, mode);
+    bool is_shared = S_ISDIR (mode) && reservations_can_share (in, entry);
+    if (S_ISDIR (mode) && !is_shared &&
+        (error = reservations_make (in, parent, entry, path,
+                                    &(node){.state = state, .permissions = inherited})) > 0)
+        return error;
     uint32_t cached = (entry->fact ? entry->fact->flags : parent->flags) & FILE_IS_CACHE;
     cached |= is_disposable (parent, entry) ? FILE_IS_DISPOSABLE : 0;
     if (!(*made =
               node_new (in, &state, FILE_OF_COMMAND | rights_of (in, mode) | cached, NULL, target)))
         return EIO;
-    (*made)->permissions = permissions_inherit (&parent->permissions, parent->state.mode, mode);
+    (*made)->permissions = inherited;
+    (*made)->is_reserved = error == RESERVED;
+    in->view.is_guarded |= (flags & O_EXCL) && (!is_shared || in->plan.is_once) && !cached;
     groups_create (in, *made);
     fact *missing = entry->fact;
     bool is_blind = !(flags & O_EXCL) && (flags & (O_TRUNC | O_APPEND));
-    bool is_shared = S_ISDIR (mode) && in->plan.is_once;
+    (*made)->is_untested = !(flags & O_EXCL) && missing && missing->n_lookups == 1;
+    if (is_shared)
+        share_directory (in, *made, missing);
     if (missing && missing->n_lookups &&
         (is_shared || (is_blind && (missing->n_lookups == 1 || in->plan.is_persistent))))
         missing->n_lookups = is_shared ? 0 : missing->n_lookups - 1;
@@ -434,6 +472,8 @@ int tree_link (vroot *in, node *old, node *parent, const char *leaf)
         return root_abort_path (in, ABORT_NOT_WRITABLE,
                                 is_disposable (parent, entry) ? path : old_path);
     tree_observe (old, 0);
+    refresh_pin (in, old->fact);
+    in->view.is_guarded |= !(old->flags & FILE_IS_UNVALIDATED);
     set_name (in, parent, entry, old);
     old->state.n_links++;
     old->state.ctime_ns = root_now_ns (in);
@@ -465,6 +505,8 @@ int tree_remove (vroot *in, node *parent, const char *leaf)
         return error ? error : ENOENT;
     set_name (in, parent, entry, NULL);
     drop_link (in, removed);
+    if (removed->is_reserved)
+        reservations_end (in, path);
     uint32_t flags = S_ISDIR (removed->state.mode) ? REMOVE_DIRECTORY : 0;
     return add_change (in, &(change){RECORD_REMOVE, flags, .node = removed, .parents = {parent}},
                        path, NULL);
@@ -496,6 +538,9 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
     bool is_file = !is_directory && !(replaced && replaced->target);
     fact *blind = replaces && is_file && to->fact && to->fact->n_lookups == 1 ? to->fact : NULL;
     tree_observe (moved, 0);
+    if (moved->is_reserved)
+        reservations_end (in, old_path);
+    moved->is_reserved = false;
     if (replaced)
         drop_link (in, replaced);
     if (blind && !(replaced && replaced->has_change))
@@ -515,6 +560,7 @@ static int open_attributes (vroot *in, node *of, uint32_t rights)
         return root_abort_at (in, ABORT_NOT_WRITABLE, of, NULL);
     if (!(of->flags & rights))
         return rights == FILE_IS_OWNED ? EPERM : EACCES;
+    refresh_note_write (in, of->fact, of->flags);
     of->state.ctime_ns = root_now_ns (in);
     return 0;
 }
@@ -569,7 +615,8 @@ static void clear_changes (vroot *in)
     }
     free (in->changes.bytes);
     in->changes = (text){0};
-    in->has_synced = false;
+    in->has_synced = in->must_settle = false;
+    in->n_reservations = 0;
     memset (in->opened, 0, sizeof in->opened);
     table_clear (&in->inodes);
 }
@@ -581,6 +628,13 @@ void tree_close (vroot *in)
         node_free (at);
     PXI_LIST_EACH_OF_SAFE (node, at, in_root, &in->retired)
         node_free (at);
+}
+
+void tree_abandon (node *of)
+{
+    of->fact = of->tentative = NULL;
+    of->state.n_links = 0;
+    place_node (of, NULL, NULL);
 }
 
 void tree_forget (node *of, uint64_t n)
@@ -645,11 +699,15 @@ static void rebase_node (vroot *in, node *of, record_reader written)
     TABLE_EACH (name, at, &old) {
         bool is_own = at->is_disposable ||
                       (at->node && at->node->has_change && (at->node->flags & FILE_IS_DISPOSABLE));
-        name *kept = is_own || (at->node && at->node->stays)
-                         ? table_get (&of->names, table_key (at), sizeof *kept)
-                         : NULL;
+        bool stays = is_own || (at->node && at->node->stays);
+        bool is_cached = at->node ? at->node->n_kernel && S_ISREG (at->node->state.mode) &&
+                                        (at->node->flags & FILE_WRITES)
+                                  : at->cached == in->n_pruned + 1;
+        name *kept =
+            stays || is_cached ? table_get (&of->names, table_key (at), sizeof *kept) : NULL;
         if (kept)
-            *kept = (name){.node = at->node,
+            *kept = (name){.node = stays ? at->node : NULL,
+                           .cached = stays ? 0 : in->n_pruned + 1,
                            .is_changed = is_own,
                            .is_disposable = is_own,
                            .is_stale = !is_own};
@@ -671,6 +729,10 @@ static void rebase_node (vroot *in, node *of, record_reader written)
         of->base = told.state;
     }
     of->is_new = of->is_needed = of->has_change = false;
+    of->is_untested = of->is_lock_file = of->is_reserved = false;
+    of->locks = 0;
+    free (of->lock_path);
+    of->lock_path = NULL;
     of->only_appends = true;
     of->provenance = (provenance){0};
     of->cut = of->dirty = NOWHERE;
@@ -703,6 +765,7 @@ void vroot_rebase (vroot *of, record_reader written)
         tree_forget (at, 0);
     }
     clear_changes (of);
+    locks_rebase (of);
     catalog_clear (of);
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
         bool is_linkable = S_ISREG (at->state.mode) && at->state.n_links && at->base.inode;

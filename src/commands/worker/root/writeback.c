@@ -1,6 +1,7 @@
 /* Stores through a shared mapping stay in the kernel's page cache until the file is unmapped, which a persistent worker
  * may never do. So before a log is written, each file that may be mapped for writing gets an fsync (). The proxy thread
- * opens it by its number, as a name in the top directory that no other thread can look up. */
+ * opens it by its number, as a name in the top directory that no other thread can look up. Such an open () also makes
+ * the kernel drop the pages of a file that has changed on the submitter. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,12 +38,12 @@ static int sync_all (void *context, int mount)
     return error;
 }
 
-void writeback_run (vroot *in)
+static void open_all (vroot *in, bool (*is_wanted) (const node *of))
 {
     char leaf[64];
     text names = {0};
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
-        if (!writeback_is_due (at))
+        if (!is_wanted (at))
             continue;
         pxi_format (leaf, sizeof leaf, NAME_FORMAT, (unsigned long long)at->number);
         text_push (&names, leaf);
@@ -50,4 +51,19 @@ void writeback_run (vroot *in)
     if ((names.size || names.failed) && in->session && !in->is_aborted)
         proxy_run (in, sync_all, &names);
     free (names.bytes);
+}
+
+void writeback_run (vroot *in)
+{
+    open_all (in, writeback_is_due);
+}
+
+static bool has_stale_pages (const node *of)
+{
+    return of->has_stale_pages;
+}
+
+void writeback_drop_pages (vroot *in)
+{
+    open_all (in, has_stale_pages);
 }

@@ -1,0 +1,99 @@
+/* New directories that other commands may want, too. `mkdir -p results` looks like a mkdir () that takes a lock or
+ * claims a piece of work, for which only one command may succeed. So the submitter reserves the name for the first
+ * attempt (files/tenants/reservations.c), and the others get EEXIST. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/print.h"
+#include "commands/worker/root/state.h"
+
+enum { RESERVATIONS_MAX = 16 /* of a transaction: each costs a round trip */ };
+
+/* Return true if the caller is `mkdir -p` without other options. It shows nobody whether it has made a directory. */
+static bool is_indifferent (const vroot *in)
+{
+    char path[64], words[4096];
+    pxi_format (path, sizeof path, "/proc/%u/cmdline", in->caller);
+    int fd = open (path, O_RDONLY | O_CLOEXEC);
+    ssize_t size = fd < 0 ? -1 : pxi_file_read (fd, words, sizeof words);
+    pxi_descriptor_close (fd);
+    if (size <= 0 || words[size - 1] || size == sizeof words)
+        return false;
+    const char *slash = strrchr (words, '/');
+    bool has_parents = false;
+    for (const char *at = words; (at += strlen (at) + 1) < words + size && strcmp (at, "--");) {
+        if (*at == '-' && strcmp (at, "-p") && strcmp (at, "--parents"))
+            return false;
+        has_parents |= *at == '-';
+    }
+    return has_parents && !strcmp (slash ? slash + 1 : words, "mkdir");
+}
+
+bool reservations_can_share (const vroot *in, const name *entry)
+{
+    const fact *missing = entry->fact;
+    return in->plan.is_once || (in->plan.ask && missing && missing->n_lookups == 1 &&
+                                !(missing->flags & FILE_IS_UNVALIDATED) && is_indifferent (in));
+}
+
+/* The name is fetched again, since its fact may be old. A program that has tested it does not expect EEXIST. */
+int reservations_make (vroot *in, const node *parent, name *entry, const char *path,
+                       const node *like)
+{
+    fact *missing = entry->fact;
+    bool is_temporary =
+        (like->state.mode & 0777) == S_IRWXU && missing && !missing->view.is_renewed;
+    if (!in->plan.ask || (in->view.turn & (TURN_IS_ORDERED | TURN_IS_STRICT)) ||
+        ((missing ? missing->flags : parent->flags) & FILE_IS_UNVALIDATED) ||
+        (missing ? is_temporary : !parent->is_reserved) || in->n_reservations >= RESERVATIONS_MAX)
+        return 0;
+    text requests = {0};
+    record_add (&requests, &(record){.kind = RECORD_RESERVATION,
+                                     .flags = RESERVATION_BEGINS,
+                                     .offset = like->permissions.owner,
+                                     .state = like->state,
+                                     .path = path});
+    if (missing) {
+        record_add (&requests, &(record){.kind = RECORD_WANT_FILE, .path = path});
+        missing->is_used = false;
+    }
+    refresh_ask (in, &requests);
+    if (missing)
+        missing->is_used = true;
+    if (in->is_aborted || !missing || !missing->state.mode) {
+        in->n_reservations++;
+        return in->is_aborted ? EIO : RESERVED;
+    }
+    if (missing->n_lookups > 1 && !missing->view.is_renewed)
+        return root_abort_path (in, ABORT_CHANGED, path);
+    reservations_end (in, path);
+    missing->view.is_pinned = false;
+    refresh_use (in, missing);
+    *entry = (name){.is_stale = true};
+    return EEXIST;
+}
+
+void reservations_end (vroot *in, const char *path)
+{
+    text requests = {0};
+    record_add (&requests,
+                &(record){.kind = RECORD_RESERVATION, .flags = RESERVATION_ENDS, .path = path});
+    refresh_ask (in, &requests);
+}
+
+void reservations_conclude (vroot *in)
+{
+    text requests = {0};
+    TABLE_EACH (const fact, at, &in->facts) {
+        if ((at->flags & FILE_IS_RESERVED) && at->n_lookups)
+            record_add (&requests, &(record){.kind = RECORD_RESERVATION,
+                                             .flags = RESERVATION_AWAITS,
+                                             .path = table_key (at)});
+    }
+    in->must_settle |= requests.size != 0;
+    if (requests.size || requests.failed)
+        refresh_ask (in, &requests);
+}

@@ -1,0 +1,334 @@
+"""Remote commands meet changes, locks and new directories of others, and restart only after real conflicts."""
+
+import contextlib
+import fcntl
+import os
+import signal
+import socket
+import sqlite3
+import subprocess
+import types
+
+import pytest
+
+import harness
+
+ADDRESS = '10.9.0.200'
+
+
+class Site:
+    """A project, and a remote host with three slots. The command `meet` waits until the test lets it go on."""
+
+    def __init__(self, build, scratch, lan, stack):
+        self.stack, self.work, key, there = stack, scratch / 'home/project', scratch / 'key', lan.host()
+        self.work.mkdir(parents=True)
+        harness.run(build / 'tools/peerd', '--new-key', key)
+        self.peer = stack.enter_context(harness.Peerd(
+            build, scratch, 'worker', '--key', key, '--listen', f'tcp://{there.address}:*', modules=(), cwd='/',
+            slots=3, host=harness.Masked(there, self.work.parent), env=harness.without_programs(scratch)))
+        self.words = build / 'tools/peer-run', '--key', key, '--join', self.peer.address, '--not-here'
+        self.user = harness.user_at(lan.host(), self.work.parent)
+        self.user['env']['PATH'] = '/usr/bin:/bin'
+        harness.ip(f'addr replace {ADDRESS}/24 dev lan')
+        self.server = stack.enter_context(socket.create_server((ADDRESS, 0)))
+        self.server.settimeout(harness.TIMEOUT_S)
+        self.port = self.server.getsockname()[1]
+
+    def __truediv__(self, name):
+        return self.work / name
+
+    def launch(self, *words, **keywords):
+        process = self.stack.enter_context(harness.start(
+            *self.words, *words, cwd=self.work, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **self.user, **keywords))
+        self.stack.callback(process.kill)
+        return process
+
+    def start(self, script, *options, inputs=(1,)):
+        meet = f'meet () {{ exec 8<>/dev/tcp/{ADDRESS}/{self.port}; echo "$*" >&8; read -r <&8; exec 8<&-; }}'
+        (self / 'script').write_text(f'{meet}\n{script}\n')
+        return self.launch('-k', *options, '--', 'bash', 'script', ':::', *inputs)
+
+    def meet(self):
+        """Wait for a command to call `meet`. Return its argument, and a function that lets the command go on."""
+        connection = self.stack.enter_context(self.server.accept()[0])
+        with connection.makefile() as lines:
+            return types.SimpleNamespace(said=lines.readline().strip(), go=connection.close)
+
+    def finish(self, process):
+        output, errors = process.communicate(timeout=harness.TIMEOUT_S)
+        assert process.returncode == 0, errors
+        return output
+
+    def fail(self, process):
+        errors = process.communicate(timeout=harness.TIMEOUT_S)[1]
+        assert process.returncode == 1, errors
+        return errors
+
+    def replace(self, name, content):
+        (self / 'next').write_bytes(content)
+        (self / 'next').rename(self / name)
+
+    def is_locked(self, name, lock=fcntl.flock):
+        with open(self / name, 'r+') as file:
+            try:
+                lock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                return True
+        return False
+
+
+@pytest.fixture
+def site(build, scratch, lan):
+    if not harness.has_virtual_root():
+        pytest.skip('no virtual root here: it needs user namespaces and /dev/fuse')
+    with contextlib.ExitStack() as stack:
+        made = Site(build, scratch, lan, stack)
+        (made / 'data').write_text('old\n')
+        (made / 'lock').touch()
+        yield made
+
+
+# With --once, any conflict fails the command.
+
+@pytest.mark.parametrize('change', ['write', 'replace', 'remove'])
+def test_a_file_may_change_after_it_was_read(site, change):
+    run = site.start('x=$(cat data); meet; echo $x > out', '--once')
+    command = site.meet()
+    {'write': lambda: (site / 'data').write_text('new\n'), 'replace': lambda: site.replace('data', b'new\n'),
+     'remove': (site / 'data').unlink}[change]()
+    command.go()
+    site.finish(run)
+    assert (site / 'out').read_text() == 'old\n'
+
+
+@pytest.mark.parametrize('script, path', [
+    ('echo > out; cat data; meet', 'data'),
+    ('x=$(cat data); meet; echo $x+ > data', 'data'),
+    ('x=$(cat data); meet; until [ -e late ]; do sleep 0.05; done; echo $x+ > data', 'data'),
+    ('echo > out; [ -e late ]; meet', 'late'),
+    ('echo > out; [ -e late ]; meet; sleep 0.2; [ -e late ] || :', 'late'),
+    ('[ -e late ] || { meet; echo > late; }', 'late'),
+    ('flock lock cat data; meet; echo > out', 'data'),
+    ('mkdir mutex; cat data; cat data; meet; sleep 0.2; cat data; rmdir mutex', 'data')])
+def test_a_real_conflict_names_its_path(site, script, path):
+    run = site.start(script, '--once')
+    command = site.meet()
+    for name in 'data', 'late':
+        (site / name).write_text('new\n')
+    command.go()
+    assert f'it uses {path}, which changed' in site.fail(run)
+    assert (site / 'data').read_text() == (site / 'late').read_text() == 'new\n' and not (site / 'out').exists()
+
+
+@pytest.mark.parametrize('edits', [False, True])
+def test_a_new_ctime_alone_is_no_conflict(site, edits):
+    (site / 'large').write_bytes(b'.' * 3000000)
+    run = site.start('cat data > out; exec 3< large; head -c 1 <&3; meet; cat <&3 | wc -c', '--once')
+    command, before = site.meet(), (site / 'data').stat()
+    for name in 'data', 'large':
+        (site / f'{name}.link').hardlink_to(site / name)
+    if edits:
+        (site / 'data').write_text('new\n')
+        os.utime(site / 'data', ns=(before.st_atime_ns, before.st_mtime_ns))
+    command.go()
+    assert 'it uses data' in site.fail(run) if edits else site.finish(run) == '.2999999\n'
+
+
+@pytest.mark.parametrize('test, options', [('[ -e STOP ]', ()), ('ls | grep -q STOP', ()), ('grep -q new data', ()),
+                                           ('[ -e STOP ]', ('-j', 1))])
+def test_a_running_command_sees_a_stop_file(site, test, options):
+    run = site.start(f'n=0; until {test}; do echo step >> steps; [ $((n += 1)) = 3 ] && meet; sleep 0.05; done',
+                     '--once', *options)
+    command = site.meet()
+    site.replace('data', b'new\n') if 'data' in test else (site / 'STOP').touch()
+    command.go()
+    site.finish(run)
+    assert (site / 'steps').read_text().count('step') >= 3
+
+
+def test_a_marker_never_appears_beside_old_data(site):
+    (site / 'unread').write_text('old\n')
+    run = site.start('exec 3< data; cat data; [ -e done ]; meet; until [ -e done ]; do sleep 0.05; done; '
+                     'cat data unread - <&3', '--once')
+    command = site.meet()
+    for name in 'data', 'unread', 'done':
+        (site / name).write_text('newer\n')
+    command.go()
+    assert site.finish(run) == 'old\n' + 'newer\n' * 3
+
+
+def test_an_open_file_that_is_replaced_keeps_its_version(site):
+    (site / 'large').write_bytes(b'.' * 5000000)
+    run = site.start('exec 3< large; head -c 1 <&3; [ -e done ]; meet; until [ -e done ]; do sleep 0.05; done; '
+                     'cat large; tr -cd . <&3 | wc -c', '--once')
+    command = site.meet()
+    site.replace('large', b'new')
+    (site / 'done').touch()
+    command.go()
+    assert site.finish(run) == '.new4999999\n'
+
+
+MKDIR = 'python3 -IS -c "import os, sys; os.makedirs(sys.argv[1], exist_ok=True)"'
+
+
+@pytest.mark.parametrize('mkdir', ['mkdir -p', MKDIR], ids=['mkdir', 'python'])
+def test_commands_share_a_new_directory(site, mkdir):
+    run = site.start(f'meet $1; {mkdir} results; meet $1; echo $1 > results/$1; meet $1', inputs=(1, 2, 3))
+    commands = []
+    for first in [site.meet() for _ in range(3)]:
+        first.go()
+        commands.append(site.meet())
+    assert not (site / 'results').exists()
+    for command in reversed(commands):
+        command.go()
+        site.meet().go()
+    site.finish(run)
+    assert sorted(os.listdir(site / 'results')) == ['1', '2', '3']
+
+
+def test_only_one_command_claims_a_directory(site):
+    run = site.start('mkdir claim 2> /dev/null && echo mine; meet', inputs=(1, 2, 3))
+    for command in [site.meet() for _ in range(3)]:
+        command.go()
+    assert site.finish(run) == 'mine\n'
+
+
+def test_a_reservation_ends_with_its_attempt(site):
+    run = site.start('meet $1; mkdir claim 2> /dev/null && echo $1 > claim/owner; meet $1; '
+                     '[ $1 = 2 ] || cat ~/.secret', inputs=(1, 2))
+    (site.work.parent / '.secret').touch()
+    commands = []
+    for first in sorted([site.meet(), site.meet()], key=lambda command: command.said):
+        first.go()
+        commands.append(site.meet())
+    for command in commands:
+        command.go()
+    for _ in range(2):
+        site.meet().go()
+    site.fail(run)
+    assert (site / 'claim/owner').read_text() == '2\n'
+
+
+LOCKF = 'python3 -IS -c "import fcntl, os, sys; fcntl.lockf(f := open(sys.argv[1], \'r+\'), fcntl.LOCK_EX); ' \
+    'os.spawnlp(os.P_WAIT, \'bash\', \'bash\', \'-c\', sys.argv[2])"'
+
+
+@pytest.mark.parametrize('words, lock', [('flock lock bash -c', fcntl.flock), (f'{LOCKF} lock', fcntl.lockf)],
+                         ids=['flock', 'fcntl'])
+def test_the_submitter_takes_and_releases_a_lock(site, words, lock):
+    with open(site / 'lock', 'r+') as held:
+        lock(held, fcntl.LOCK_EX)
+        run = site.start(f'export -f meet; cat data; meet; {words} "cat data; meet"; meet', '--once')
+        site.meet().go()
+        (site / 'data').write_text('new\n')
+    inside = site.meet()
+    assert site.is_locked('lock', lock)
+    inside.go()
+    after = site.meet()
+    harness.wait_for(lambda: not site.is_locked('lock', lock))
+    after.go()
+    assert site.finish(run) == 'old\nnew\n'
+
+
+def test_a_busy_lock_can_be_refused_or_given_up(site):
+    with open(site / 'lock') as held:
+        fcntl.flock(held, fcntl.LOCK_SH)
+        run = site.start('flock -s lock echo shared; flock -n lock true || echo busy; '
+                         'flock -w 0.1 lock true || echo late; timeout 0.1 flock lock true || echo killed', '--once')
+        assert site.finish(run) == 'shared\nbusy\nlate\nkilled\n'
+
+
+def test_processes_of_one_command_wait_for_each_other(site):
+    run = site.start('echo 0 > count; for i in 1 2 3 4; do flock own sh -c "echo \\$((\\$(cat count) + 1)) > count" & '
+                     'done; wait; rm own; cat count', '--once')
+    assert site.finish(run) == '4\n'
+
+
+@pytest.mark.parametrize('accident', ['lost host', 'timeout'])
+def test_no_lock_is_left_behind(site, accident):
+    run = site.start('[ $1 = 2 ] || { exec 9< lock; flock 9; }; meet $1', inputs=(1, 2))
+    site.meet(), site.meet()
+    assert site.is_locked('lock')
+    if accident == 'timeout':
+        run.send_signal(signal.SIGTERM)
+    else:
+        site.peer.kill()
+    harness.wait_for(lambda: not site.is_locked('lock'))
+
+
+STEP = 'n=$(cat count); echo $((n + 1)) > count'
+COUNTERS = {'flock': f"flock lock sh -c '{STEP}'", 'new file': f'exec 9> new; flock 9; {STEP}',
+            'mkdir': f'until mkdir mutex 2> /dev/null; do sleep 0.01; done; {STEP}; rmdir mutex'}
+
+
+@pytest.mark.parametrize('name', COUNTERS)
+def test_a_counter_stays_exact_beside_local_commands(site, name):
+    (site / 'count').write_text('0\n')
+    run, n_local = site.start(COUNTERS[name], inputs=range(12)), 0
+    while n_local < 30 and run.poll() is None:
+        harness.run('sh', '-c', f'sleep 0.02; {COUNTERS[name]}', cwd=site.work, check=True)
+        n_local += 1
+    site.finish(run)
+    assert int((site / 'count').read_text()) == 12 + n_local
+
+
+def test_with_one_job_locks_are_taken_in_order(site):
+    run = site.start('flock lock sh -c "echo \\$(cat data) $1 > data"', '-j', 1, inputs=range(6))
+    site.finish(run)
+    assert (site / 'data').read_text() == 'old 0 1 2 3 4 5\n'
+
+
+@pytest.mark.parametrize('mode', ['delete', 'wal'])
+def test_sqlite_runs_remotely(site, mode):
+    with contextlib.closing(sqlite3.connect(site / 'db')) as database:
+        database.executescript(f'pragma journal_mode = {mode}; create table t (n)')
+    (site / 'insert.py').write_text('''import sqlite3, sys
+database = sqlite3.connect('db', timeout=60, isolation_level=None)
+for _ in range(3):
+    database.execute('insert into t select count (*) from t')
+database.close()''')
+    site.finish(site.start('python3 -IS insert.py', '--once'))
+    site.finish(site.start('python3 -IS insert.py', inputs=range(5)))
+    with contextlib.closing(sqlite3.connect(site / 'db')) as database:
+        assert [n for n, in database.execute('select n from t order by n')] == list(range(18))
+        assert database.execute('pragma integrity_check').fetchall() == [('ok',)]
+
+
+@pytest.fixture
+def call(site):
+    """A function that has a persistent worker run a line of Python, and returns what it printed."""
+    (site / 'worker.py').write_text('import fcntl, os, sys, time\nfor line in sys.stdin:\n'
+                                    '    exec(line.replace("|", "\\n"))\n    sys.stdout.flush()')
+    run = site.launch('--once', '--persistent', '--line-buffer', '--', 'python3', '-IS', 'worker.py',
+                      stdin=subprocess.PIPE)
+
+    def answer_to(line):
+        print(line.replace('meet()', f'__import__("socket").create_connection(("{ADDRESS}", {site.port}))'
+                           '.makefile("rwb", 0).__enter__().write(b"\\n")'), file=run.stdin, flush=True)
+        return lambda: run.stdout.readline().strip()
+    yield answer_to
+    site.finish(run)
+
+
+def test_appends_of_calls_are_no_conflict(site, call):
+    for i in range(4):
+        answer = call(f'with open("data", "a") as file: file.write("call\\n")|meet()|'
+                      f'while not os.path.exists("go{i}"): time.sleep(0.02)|print("done")')
+        site.meet()
+        with open(site / 'data', 'a') as file:
+            file.write('local\n')
+        (site / f'go{i}').touch()
+        assert answer() == 'done'
+    assert (site / 'data').read_text() == 'old\n' + 'local\ncall\n' * 4
+
+
+def test_a_call_takes_a_lock(site, call):
+    for i in range(2):
+        with open(site / 'lock') as held:
+            fcntl.flock(held, fcntl.LOCK_EX)
+            answer = call('meet()|with open("lock") as file: fcntl.flock(file, fcntl.LOCK_EX); '
+                          'print(open("data").read().strip())')
+            site.meet()
+            (site / 'data').write_text(f'round {i}')
+        assert answer() == f'round {i}'
+        harness.wait_for(lambda: not site.is_locked('lock'))
