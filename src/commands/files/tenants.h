@@ -1,4 +1,4 @@
-/* What running attempts have on the submitter before their commit: file locks, reserved directory names, and open files.
+/* The resources of running attempts on the submitter: file locks, reserved directory names, and open files.
  * An attempt with any of these is a tenant. It loses everything when it stays silent, so a lost host leaves no lock
  * behind. tenants/state.h describes the inside. Any thread; no call waits for a lock on a file. */
 #ifndef PXI_COMMANDS_FILES_TENANTS_H

@@ -39,7 +39,8 @@ class Site:
 
     def launch(self, *words, **keywords):
         process = self.stack.enter_context(harness.start(
-            *self.words, *words, cwd=self.work, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **self.user, **keywords))
+            *self.words, *words, cwd=self.work, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **self.user,
+            **keywords))
         self.stack.callback(process.kill)
         return process
 

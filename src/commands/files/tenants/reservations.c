@@ -121,7 +121,7 @@ static const tenant *find_awaited (const tenants *all, const tenant *of)
     return NULL;
 }
 
-/* Of tenants that wait for each other, the last one to finish gives up. */
+/* If tenants wait for each other, the last one to finish gives up. */
 bool reservations_are_pending (const tenants *all, const tenant *of)
 {
     const tenant *first = find_awaited (all, of), *next = first;

@@ -162,7 +162,7 @@ void locks_release (vroot *in, const node *file, uint64_t owner)
 
 /* ---- requests --------------------------------------------------------------------------------- */
 
-/* Other commands may create the same empty lock file. That is no conflict, since the commit locks whichever is there. */
+/* Other commands may create the same empty lock file. That is no conflict: the commit locks whichever is there. */
 static void share_lock_file (node *file)
 {
     fact *missing = file->overwritten;

@@ -17,7 +17,7 @@
 #include "commands/worker/root/state.h"
 
 #define POLL_NS UINT64_C (100000000) /* between two questions about a name that is used again */
-/* What was prefetched is not used after this time. It grows with the cost of fetching all names again. */
+/* A prefetched fact is not used after this time. It grows with the cost of fetching all names again. */
 #define OLD_NS UINT64_C (2000000000)
 #define OLD_PER_NAME_NS UINT64_C (200000)
 
