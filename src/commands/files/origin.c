@@ -328,6 +328,7 @@ static void take_process (place_process *to, bool stays)
     place_host_read (&to->host);
     to->pid = stays ? (uint64_t)getpid () : 0;
     to->group = getegid ();
+    to->n_groups = (uint64_t)getgroups (PLACE_GROUPS_MAX, to->groups);
     to->umask = umask (0);
     umask ((mode_t)to->umask);
     for (int i = 0; i < PLACE_LIMITS; i++)

@@ -17,7 +17,7 @@
 
 struct text; /* commands/protocol/shell.h */
 
-enum { PLACE_LIMITS = 7 };
+enum { PLACE_LIMITS = 7, PLACE_GROUPS_MAX = 32 };
 extern const int place_resources[PLACE_LIMITS]; /* whose soft limits travel */
 
 /* The identity of a host. Network namespaces are hosts, and so are containers. */
@@ -33,6 +33,8 @@ typedef struct place_process {
     uint64_t pid; /* 0 = it does not stay */
     uint64_t group, umask, limits[PLACE_LIMITS];
     uint64_t device, inode; /* of the folder, if there is no mark */
+    uint64_t n_groups;      /* supplementary ones; above the maximum, they are not listed */
+    uint32_t groups[PLACE_GROUPS_MAX];
 } place_process;
 
 typedef struct command_place {

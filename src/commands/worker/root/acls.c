@@ -1,6 +1,8 @@
 /* The system calls that read and write POSIX ACLs. In a user namespace, the kernel refuses them before FUSE sees them,
  * and programs such as `sed -i` then silently drop the ACL. So the seccomp filter of mount.c reports all calls on
- * extended attributes, and those on ACLs are answered here. A change that is more than a chmod () aborts. */
+ * extended attributes, and those on ACLs are answered here. A change that is more than a chmod () aborts.
+ *
+ * The filter also reports a chown () to ids that the namespace lacks. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,17 +18,24 @@ enum { LINKS_MAX = 40, FOR_KERNEL = INT_MIN /* in place of a result */ };
 
 static const struct call {
     int number;
-    enum { GETS, SETS, REMOVES } action;
-    enum { BY_PATH, BY_LINK, BY_DESCRIPTOR } by;
-} CALLS[] = {{SYS_getxattr, GETS, BY_PATH},
-             {SYS_lgetxattr, GETS, BY_LINK},
-             {SYS_fgetxattr, GETS, BY_DESCRIPTOR},
-             {SYS_setxattr, SETS, BY_PATH},
-             {SYS_lsetxattr, SETS, BY_LINK},
-             {SYS_fsetxattr, SETS, BY_DESCRIPTOR},
-             {SYS_removexattr, REMOVES, BY_PATH},
-             {SYS_lremovexattr, REMOVES, BY_LINK},
-             {SYS_fremovexattr, REMOVES, BY_DESCRIPTOR}};
+    enum { GETS, SETS, REMOVES, OWNS } action;
+    enum { BY_PATH, BY_LINK, BY_DESCRIPTOR, BY_DIRECTORY } by;
+} CALLS[] = {
+#ifdef SYS_chown
+    {SYS_chown, OWNS, BY_PATH},
+    {SYS_lchown, OWNS, BY_LINK},
+#endif
+    {SYS_fchown, OWNS, BY_DESCRIPTOR},
+    {SYS_fchownat, OWNS, BY_DIRECTORY},
+    {SYS_getxattr, GETS, BY_PATH},
+    {SYS_lgetxattr, GETS, BY_LINK},
+    {SYS_fgetxattr, GETS, BY_DESCRIPTOR},
+    {SYS_setxattr, SETS, BY_PATH},
+    {SYS_lsetxattr, SETS, BY_LINK},
+    {SYS_fsetxattr, SETS, BY_DESCRIPTOR},
+    {SYS_removexattr, REMOVES, BY_PATH},
+    {SYS_lremovexattr, REMOVES, BY_LINK},
+    {SYS_fremovexattr, REMOVES, BY_DESCRIPTOR}};
 
 typedef struct request {
     pxi_seccomp_question asked;
@@ -47,15 +56,23 @@ static ssize_t copy (const request *of, int argument, void *bytes, size_t size, 
                                                             1, 0);
 }
 
+static int read_path (void *context, int mount)
+{
+    request *of = context;
+    of->is_copied = of->call->by == BY_DESCRIPTOR ||
+                    copy (of, of->call->by == BY_DIRECTORY, of->path, PATH_MAX - 1, false) > 0;
+    return 0;
+}
+
 static int read_arguments (void *context, int mount)
 {
     request *of = context;
     uint64_t size = of->call->action == SETS ? of->asked.arguments[3] : 0;
     of->value.size = (uint32_t)size;
-    of->is_copied =
-        copy (of, 1, of->key, sizeof of->key, false) > 0 &&
-        (of->call->by == BY_DESCRIPTOR || copy (of, 0, of->path, PATH_MAX - 1, false) > 0) &&
-        size <= ACL_SIZE_MAX && copy (of, 2, ACL_VALUE (&of->value), size, false) == (ssize_t)size;
+    read_path (of, mount);
+    of->is_copied = of->is_copied && copy (of, 1, of->key, sizeof of->key, false) > 0 &&
+                    size <= ACL_SIZE_MAX &&
+                    copy (of, 2, ACL_VALUE (&of->value), size, false) == (ssize_t)size;
     return 0;
 }
 
@@ -93,7 +110,12 @@ static node *node_of_descriptor (vroot *in, const request *of, int fd)
     return in->top;
 }
 
-/* Resolve a path as the kernel does. NULL: that fails, or leads to a file of the host. */
+static bool is_hosts (const vroot *in, const node *of)
+{
+    return of->is_of_host && of != in->top && mount_host_part (in, of->origin) == HOST_ITSELF;
+}
+
+/* Resolve a path as the kernel does, but no further than to a directory of the host. NULL: that fails. */
 static node *walk (vroot *in, node *at, const char *path, bool follows, int *n_links)
 {
     char leaf[NAME_MAX + 2];
@@ -109,25 +131,26 @@ static node *walk (vroot *in, node *at, const char *path, bool follows, int *n_l
             at = parent == in->top ? parent : parent->parent;
         else if (strcmp (leaf, ".") && tree_lookup (in, parent, leaf, &at, &unused))
             return NULL;
-        if (at && at->is_of_host && at != in->top &&
-            mount_host_part (in, at->origin) == HOST_ITSELF &&
-            (strcmp (at->origin, "/dev") || strncmp (path, "/shm", strlen ("/shm"))))
-            return NULL;
         if (at && at->target && (follows || *path))
             at = ++*n_links > LINKS_MAX ? NULL : walk (in, parent, at->target, true, n_links);
+        if (at && is_hosts (in, at) &&
+            (strcmp (at->origin, "/dev") || strncmp (path, "/shm", strlen ("/shm"))))
+            return at;
     }
     return at;
 }
 
-/* These calls take no directory descriptor, so programs name one through /proc. */
+/* Most of these calls take no directory descriptor, so programs name one through /proc. */
 static node *find_file (vroot *in, const request *of)
 {
-    int fd = of->call->by == BY_DESCRIPTOR ? (int)of->asked.arguments[0] : AT_FDCWD, n_links = 0,
+    int fd = of->call->by >= BY_DESCRIPTOR ? (int)of->asked.arguments[0] : AT_FDCWD, n_links = 0,
         size = 0;
     const char *path = of->path;
     if (sscanf (path, "/proc/self/fd/%d%n", &fd, &size) == 1)
         path += size + (path[size] == '/');
-    return walk (in, node_of_descriptor (in, of, fd), path, of->call->by == BY_PATH, &n_links);
+    bool follows = of->call->by == BY_DIRECTORY ? !(of->asked.arguments[4] & AT_SYMLINK_NOFOLLOW)
+                                                : of->call->by == BY_PATH;
+    return walk (in, node_of_descriptor (in, of, fd), path, follows, &n_links);
 }
 
 /* ---- answering -------------------------------------------------------------------------------- */
@@ -170,11 +193,20 @@ static int answer (vroot *in, request *of)
     bool is_default = !strncmp (of->key, ACL_DEFAULT, sizeof of->key);
     node *file =
         is_default || !strncmp (of->key, ACL_ACCESS, sizeof of->key) ? find_file (in, of) : NULL;
-    if (!file || file->target)
+    if (!file || file->target || is_hosts (in, file))
         return FOR_KERNEL;
     tree_observe (file, 0);
     return of->call->action == GETS ? get (in, of, file, is_default)
                                     : set (in, of, file, is_default);
+}
+
+static int answer_chown (vroot *in, request *of)
+{
+    if (!in->serves_acls || !proxy_run (in, read_path, of) || !of->is_copied)
+        return -root_abort_at (in, ABORT_OWNER, in->top, NULL);
+    const node *file = find_file (in, of);
+    const uint64_t *ids = &of->asked.arguments[1 + (of->call->by == BY_DIRECTORY)];
+    return file ? -groups_refuse_chown (in, file, (uint32_t)ids[0], (uint32_t)ids[1]) : FOR_KERNEL;
 }
 
 void acls_serve (vroot *in)
@@ -186,9 +218,10 @@ void acls_serve (vroot *in)
         made.call = CALLS[i].number == made.asked.call ? &CALLS[i] : made.call;
     bool syncs = made.asked.call == SYS_sync || made.asked.call == SYS_syncfs;
     in->has_synced |= syncs;
-    int result = syncs       ? 0
-                 : made.call ? answer (in, &made)
-                             : -root_abort_at (in, ABORT_OWNER, in->top, NULL);
+    int result = syncs                       ? 0
+                 : !made.call                ? -root_abort_at (in, ABORT_OWNER, in->top, NULL)
+                 : made.call->action == OWNS ? answer_chown (in, &made)
+                                             : answer (in, &made);
     pxi_seccomp_answer reply = {.id = made.asked.id};
     if (result == FOR_KERNEL)
         reply.flags = PXI_SECCOMP_CONTINUE;

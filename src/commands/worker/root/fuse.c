@@ -592,49 +592,45 @@ static void on_ioctl (fuse_req_t request, fuse_ino_t number, int command, void *
 
 /* ---- extended attributes ---------------------------------------------------------------------- */
 
-/* Return 0 if the file has no such attribute, as nearly all have none. The kernel itself asks for
- * security.capability. */
-static int check_xattrs (fuse_req_t request, fuse_ino_t number, const char *key)
+/* With a `size` of 0, the program asks how much room it needs. */
+static void reply_xattr (fuse_req_t request, int error, text *found, size_t size)
 {
-    node *of = node_of (request, number);
-    return (of->flags & FILE_HAS_XATTRS) && strncmp (key, "security.", strlen ("security."))
-               ? root_abort_at (root_of (request), ABORT_UNSUPPORTED, of, NULL)
-               : 0;
+    errno = ENOMEM;
+    if (found->failed)
+        error = root_fail (root_of (request));
+    if (error || (size && size < found->size))
+        fuse.reply_err (request, error ? error : ERANGE);
+    else if (size)
+        fuse.reply_buf (request, found->bytes, found->size);
+    else
+        fuse.reply_xattr (request, found->size);
+    free (found->bytes);
 }
 
 static void on_getxattr (fuse_req_t request, fuse_ino_t number, const char *key, size_t size)
 {
-    fuse.reply_err (request, check_xattrs (request, number, key) ? EIO : ENODATA);
-}
-
-static void on_removexattr (fuse_req_t request, fuse_ino_t number, const char *key)
-{
-    on_getxattr (request, number, key, 0);
+    text value = {0};
+    reply_xattr (request, xattrs_get (root_of (request), node_of (request, number), key, &value),
+                 &value, size);
 }
 
 static void on_listxattr (fuse_req_t request, fuse_ino_t number, size_t size)
 {
-    static const char both[] = ACL_ACCESS "\0" ACL_DEFAULT;
-    const permissions *has = &node_of (request, number)->permissions;
-    size_t n = (has->access ? sizeof ACL_ACCESS : 0) + (has->defaults ? sizeof ACL_DEFAULT : 0);
-    if (check_xattrs (request, number, ""))
-        fuse.reply_err (request, EIO);
-    else if (!size)
-        fuse.reply_xattr (request, n);
-    else if (size < n)
-        fuse.reply_err (request, ERANGE);
-    else
-        fuse.reply_buf (request, has->access ? both : both + sizeof ACL_ACCESS, n);
+    text keys = {0};
+    reply_xattr (request, xattrs_list (root_of (request), node_of (request, number), &keys), &keys,
+                 size);
 }
 
-/* `cp -p` and `sed -i` first try to set a plain mode as an ACL of three entries, and then call chmod (). */
 static void on_setxattr (fuse_req_t request, fuse_ino_t number, const char *key, const char *value,
                          size_t size, int flags)
 {
-    fuse.reply_err (request, !strcmp (key, ACL_ACCESS) && size <= ACL_PLAIN_SIZE
-                                 ? EOPNOTSUPP
-                                 : root_abort_at (root_of (request), ABORT_UNSUPPORTED,
-                                                  node_of (request, number), NULL));
+    fuse.reply_err (request, xattrs_set (root_of (request), node_of (request, number), key, value,
+                                         size, flags));
+}
+
+static void on_removexattr (fuse_req_t request, fuse_ino_t number, const char *key)
+{
+    fuse.reply_err (request, xattrs_remove (root_of (request), node_of (request, number), key));
 }
 
 /* ---- the session ------------------------------------------------------------------------------ */

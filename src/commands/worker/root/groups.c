@@ -5,6 +5,7 @@
  * A chown () is reproduced if the new file evidently stands for the one that its process had just opened, its source:
  * it gets the source's mtime, or the process removes the source. In other cases in which a local run might give a file
  * another ownership, the command aborts. */
+#include <errno.h>
 #include <string.h>
 
 #include "commands/worker/root/state.h"
@@ -127,6 +128,23 @@ int groups_chown (vroot *in, node *file, bool sets_group)
         return 0;
     *owner = wanted;
     return tree_change (in, file, RECORD_SET, SET_GROUP);
+}
+
+static bool may_be_member (const place_process *user, uint32_t group)
+{
+    bool is_member = group == user->group || user->n_groups > PLACE_GROUPS_MAX;
+    for (uint64_t i = 0; !is_member && i < user->n_groups; i++)
+        is_member = user->groups[i] == group;
+    return is_member;
+}
+
+int groups_refuse_chown (vroot *in, const node *file, uint32_t user, uint32_t group)
+{
+    const place_process *from = &in->plan.place->from;
+    bool is_forbidden = (user != UINT32_MAX && user != from->host.user) ||
+                        (group != UINT32_MAX && !may_be_member (from, group) &&
+                         !(file->permissions.owner & OWNER_NOT_MEMBER));
+    return is_forbidden && from->host.user ? EPERM : root_abort_at (in, ABORT_OWNER, file, NULL);
 }
 
 bool groups_are_sure (const node *file)

@@ -360,12 +360,16 @@ static void add_all (writer *by, char *const *returns)
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
         mode_t mode = at->state.mode;
         bool is_special = at->is_new && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode);
-        bool is_sure = groups_are_sure (at);
+        bool is_sure = groups_are_sure (at) && !at->xattrs.size;
         if ((at->flags & FILE_IS_DISPOSABLE) || (!returns && !at->sets && !is_special && is_sure) ||
             !tree_path (in, at, NULL, path) || (returns && !log_matches (returns, path)))
             continue;
         if (is_special || !is_sure)
-            vroot_abort (in, is_special ? ABORT_SPECIAL : ABORT_OWNER, path);
+            vroot_abort (in,
+                         is_special        ? ABORT_SPECIAL
+                         : at->xattrs.size ? ABORT_UNSUPPORTED
+                                           : ABORT_OWNER,
+                         path);
         if (returns)
             add_returned (by, at, path);
         add_time (by, at, path);

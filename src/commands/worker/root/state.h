@@ -9,7 +9,8 @@
  *     locks.c     file locks
  *     reservations.c  new directories that other commands may want, too
  *     groups.c    the groups of the files that the command writes
- *     acls.c      system calls on ACLs
+ *     acls.c      system calls on ACLs and owners
+ *     xattrs.c    other extended attributes
  *     fuse.c      requests of the kernel
  *     writeback.c the dirty pages of mapped files
  *     proxy.c     a thread for calls that wait for this file system
@@ -147,6 +148,7 @@ struct node {
     fact *tentative;        /* whose last lookup an open () may take back */
     fact *overwritten;      /* a name that this file replaced without looking */
     char *target;           /* of a symbolic link */
+    text xattrs;            /* see xattrs.c */
     table names;            /* of a directory */
     uint32_t sets;          /* SET_MTIME or SET_WRITTEN, for the end of the log */
     bool is_new, is_needed; /* in this transaction; see log.c */
@@ -414,8 +416,17 @@ void groups_set_time (const vroot *in, node *file);
 void groups_set_mode (node *file);
 /* Serve a chown () to the ids that all files seem to have. */
 int groups_chown (vroot *in, node *file, bool sets_group);
+/* Answer a chown () with other ids; -1 = unchanged. It fails as it would locally, or else aborts. */
+int groups_refuse_chown (vroot *in, const node *file, uint32_t user, uint32_t group);
 /* Return true if a file ends up with the ownership that a local run gives it. */
 bool groups_are_sure (const node *file);
+
+/* ---- xattrs.c --------------------------------------------------------------------------------- */
+
+int xattrs_get (vroot *in, const node *of, const char *key, text *value);
+int xattrs_list (vroot *in, const node *of, text *keys);
+int xattrs_set (vroot *in, node *of, const char *key, const char *value, size_t size, int flags);
+int xattrs_remove (vroot *in, node *of, const char *key);
 
 /* ---- acls.c ----------------------------------------------------------------------------------- */
 

@@ -49,6 +49,7 @@ static void node_free (node *of)
     free (of->origin);
     free (of->target);
     free (of->lock_path);
+    free (of->xattrs.bytes);
     free (of->extents.bytes);
     free (of->sums.bytes);
     free (of);
