@@ -175,6 +175,8 @@ static int set (vroot *in, const request *of, node *file, bool is_default)
         return -root_abort_at (in, ABORT_OWNER, file, NULL);
     if (is_default || !wanted)
         return file->flags & FILE_IS_OWNED ? 0 : -EPERM;
+    if (file->names.n && !(acl_mode (wanted) & S_IXUSR)) /* the kernel may have cached its names */
+        return -root_abort_at (in, ABORT_UNSUPPORTED, file, NULL);
     int error = tree_set_mode (in, file, (file->state.mode & 07000) | acl_mode (wanted));
     fuse_invalidate (in, file);
     return -error;

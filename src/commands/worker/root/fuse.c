@@ -155,7 +155,7 @@ static struct stat status_of (const vroot *in, const node *of)
                          .st_blksize = BLOCK_SHOWN,
                          .st_blocks =
                              S_ISLNK (state->mode) ? 0 : (blkcnt_t)(state->size + 4095) / 4096 * 8,
-                         .st_atim = time_of (state->mtime_ns),
+                         .st_atim = time_of (of->has_atime ? of->atime_ns : state->mtime_ns),
                          .st_mtim = time_of (state->mtime_ns),
                          .st_ctim = time_of (state->ctime_ns)};
 }
@@ -221,6 +221,56 @@ static void on_getattr (fuse_req_t request, fuse_ino_t number, struct fuse_file_
     fuse.reply_attr (request, &status, LONG_S);
 }
 
+/* The kernel checks no permission for the names that it has cached. So a chmod () that closes a directory returns only
+ * after they are dropped, which needs other requests to be served. */
+typedef struct closing {
+    fuse_req_t request;
+    node *directory;
+} closing;
+
+static bool postpone_closing (fuse_req_t request, node *of)
+{
+    text *all = &root_of (request)->closings;
+    size_t size = all->size;
+    if (of->names.n && !(of->flags & FILE_MAY_EXECUTE))
+        text_add (all, (const char *)&(closing){request, of}, sizeof (closing));
+    errno = ENOMEM;
+    if (all->failed)
+        root_fail (root_of (request));
+    return all->size > size;
+}
+
+static void answer_closings (vroot *in, size_t size)
+{
+    for (size_t at = 0; at < size; at += sizeof (closing)) {
+        closing one;
+        memcpy (&one, in->closings.bytes + at, sizeof one);
+        const struct stat status = status_of (in, one.directory);
+        fuse.reply_attr (one.request, &status, LONG_S);
+    }
+    in->closings.size -= size;
+    if (size)
+        memmove (in->closings.bytes, in->closings.bytes + size, in->closings.size);
+}
+
+/* A name that is in use cannot be dropped. */
+void fuse_tend (vroot *in)
+{
+    const size_t size = in->closings.size;
+    bool is_pruned = size && mount_prune (in);
+    if (is_pruned)
+        fuse_serve_pending (in);
+    for (size_t at = 0; at < size && in->session; at += sizeof (closing)) {
+        node *directory = ((closing *)(void *)(in->closings.bytes + at))->directory;
+        TABLE_EACH (const name, entry, &directory->names) {
+            if (!is_pruned || (entry->node && entry->node->n_kernel))
+                root_abort_at (in, ABORT_UNSUPPORTED, directory, NULL);
+        }
+    }
+    if (in->session)
+        answer_closings (in, size);
+}
+
 static void on_setattr (fuse_req_t request, fuse_ino_t number, struct stat *wanted, int which,
                         struct fuse_file_info *file)
 {
@@ -238,10 +288,14 @@ static void on_setattr (fuse_req_t request, fuse_ino_t number, struct stat *want
                     : content_resize (in, of, (uint64_t)wanted->st_size);
     else if (!error && (which & FUSE_SET_ATTR_MTIME))
         error = tree_set_time (in, of, which & FUSE_SET_ATTR_MTIME_NOW ? NULL : &mtime_ns);
+    if (!error && (which & FUSE_SET_ATTR_ATIME)) {
+        of->has_atime = !(which & FUSE_SET_ATTR_ATIME_NOW);
+        of->atime_ns = file_state_of (&(struct stat){.st_mtim = wanted->st_atim}).mtime_ns;
+    }
     const struct stat status = status_of (in, of);
     if (error)
         fuse.reply_err (request, error);
-    else
+    else if (!(which & FUSE_SET_ATTR_MODE) || !postpone_closing (request, of))
         fuse.reply_attr (request, &status, LONG_S);
 }
 
@@ -375,7 +429,10 @@ static void on_readdir (fuse_req_t request, fuse_ino_t number, size_t size, off_
     }
     for (size_t at = (size_t)offset, n; !error && at + 1 < all->size; filled += n) {
         const char *listed = all->bytes + at;
-        const struct stat status = {.st_ino = (uint32_t)UNKNOWN_INODE,
+        const name *known = table_find (&node_of (request, number)->names, listed + 1);
+        const struct stat status = {.st_ino = known && known->node && !known->is_stale
+                                                  ? fuse_inode (in, known->node)
+                                                  : (uint32_t)UNKNOWN_INODE,
                                     .st_mode = (mode_t)*listed << 12};
         at += strlen (listed + 1) + 2;
         n = fuse.add_direntry (request, reply + filled, size - filled, listed + 1, &status,
@@ -744,9 +801,17 @@ bool fuse_serve (vroot *in)
     return size > 0;
 }
 
+void fuse_serve_pending (vroot *in)
+{
+    enum { REQUESTS_MAX = 1024 }; /* threads of the command may never stop */
+    for (int n = 0; n < REQUESTS_MAX && in->session && !in->is_aborted && fuse_serve (in); n++)
+        continue;
+}
+
 void fuse_end (vroot *in)
 {
     locks_refuse_all (in);
+    answer_closings (in, in->closings.size);
     if (in->session)
         fuse.session_destroy (in->session); /* which closes the descriptor */
     PXI_LIST_EACH_OF_SAFE (listing, at, in_root, &in->listings)

@@ -377,21 +377,14 @@ static void add_all (writer *by, char *const *returns)
     flush (by);
 }
 
-/* The kernel reports a close () after it has returned. Unnoticed, the file would be in the next read set. */
-static void serve_pending (vroot *in)
-{
-    enum { REQUESTS_MAX = 1024 }; /* threads of the command may never stop */
-    for (int n = 0; n < REQUESTS_MAX && in->session && !in->is_aborted && fuse_serve (in); n++)
-        continue;
-}
-
 /* The read set of an aborted command still shows what the next one should prefetch. */
 bool vroot_write_log (vroot *of, char *const *returns, int fd)
 {
     writer by = {.root = of, .fd = fd};
     writeback_run (of);
+    /* The kernel reports a close () after it has returned. Unnoticed, the file would be in the next read set. */
     if (of->plan.is_persistent)
-        serve_pending (of);
+        fuse_serve_pending (of);
     refresh_conclude (of);
     locks_conclude (of);
     reservations_conclude (of);

@@ -397,10 +397,11 @@ static _Noreturn void remount (const vroot *in, int socket)
     pxi_close_from (STDOUT_FILENO + 1);
     _exit (!join_namespace (in->pid, "user") || !join_namespace (in->pid, "mnt") ||
            fchdir (STDIN_FILENO) != 0 ||
-           mount (NULL, ".", NULL, MS_REMOUNT | MS_NOSUID | MS_NODEV, NULL) != 0);
+           mount (NULL, ".", NULL, MS_REMOUNT | MS_NOSUID | MS_NODEV, NULL) != 0 ||
+           write (STDOUT_FILENO, "", 1) != 1);
 }
 
-void mount_prune (vroot *in)
+bool mount_prune (vroot *in)
 {
     int socket = -1;
     pid_t pid = in->session && in->pid ? fork_connected (&socket) : -1;
@@ -409,7 +410,9 @@ void mount_prune (vroot *in)
     if (pid > 0)
         vroot_await (in, socket);
     reap (pid);
+    bool is_done = pid > 0 && recv (socket, &(char){0}, 1, MSG_DONTWAIT) == 1;
     pxi_descriptor_close (socket);
+    return is_done;
 }
 
 bool vroot_is_lacking (const char *why)

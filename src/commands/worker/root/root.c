@@ -124,7 +124,9 @@ uint64_t vroot_due_ns (const vroot *of)
 {
     if (!of || of->is_aborted)
         return UINT64_MAX;
-    return of->view.is_refresh_due || of->view.has_stale_pages ? 0 : locks_due_ns (of);
+    return of->view.is_refresh_due || of->view.has_stale_pages || of->closings.size
+               ? 0
+               : locks_due_ns (of);
 }
 
 void vroot_tend (vroot *of)
@@ -133,6 +135,7 @@ void vroot_tend (vroot *of)
         return;
     refresh_tend (of);
     locks_tend (of);
+    fuse_tend (of);
 }
 
 bool vroot_must_settle (const vroot *of)
@@ -248,6 +251,7 @@ void vroot_free (vroot **of)
     if (freed->scratch[0] && rmdir (freed->scratch) != 0)
         nftw (freed->scratch, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS);
     free (freed->served.bytes);
+    free (freed->closings.bytes);
     free (freed->dropped_streams.bytes);
     free (freed->locks.holders.bytes);
     free (freed->locks.waiting.bytes);

@@ -142,12 +142,14 @@ struct node {
     provenance provenance;
     node *parent; /* with `leaf`, one of its names; NULL = none is known */
     char *leaf;
-    char *origin;           /* its path on the submitter; NULL = new */
-    file_state base;        /* its state there */
-    fact *fact;             /* of `origin`; NULL = new, or of an earlier transaction */
-    fact *tentative;        /* whose last lookup an open () may take back */
-    fact *overwritten;      /* a name that this file replaced without looking */
-    char *target;           /* of a symbolic link */
+    char *origin;      /* its path on the submitter; NULL = new */
+    file_state base;   /* its state there */
+    fact *fact;        /* of `origin`; NULL = new, or of an earlier transaction */
+    fact *tentative;   /* whose last lookup an open () may take back */
+    fact *overwritten; /* a name that this file replaced without looking */
+    char *target;      /* of a symbolic link */
+    int64_t atime_ns;  /* that the command has set, if `has_atime`; it is not committed */
+    bool has_atime;
     text xattrs;            /* see xattrs.c */
     table names;            /* of a directory */
     uint32_t sets;          /* SET_MTIME or SET_WRITTEN, for the end of the log */
@@ -227,6 +229,7 @@ struct vroot {
     pxi_list due_streams;
     text dropped_streams; /* records for the submitter */
     uint64_t n_requests;  /* of the kernel */
+    text closings;        /* see fuse.c */
     struct fuse_session *session;
     void *buffer;        /* for a request of the kernel */
     const node *written; /* last, whose scratch file is still open; NULL = none */
@@ -478,6 +481,9 @@ void locks_release (vroot *in, const node *file, uint64_t owner);
 bool fuse_begin (vroot *in);
 /* Answer one request. False: none waits. */
 bool fuse_serve (vroot *in);
+void fuse_serve_pending (vroot *in);
+/* Answer the requests that had to wait for others. Not during a request of the kernel. */
+void fuse_tend (vroot *in);
 void fuse_end (vroot *in);
 /* Return true if the process that waits for a lock has got a signal. */
 bool fuse_is_interrupted (const lock_call *call);
@@ -493,7 +499,7 @@ typedef enum host_part { HOST_NONE, HOST_ABOVE, HOST_BELOW, HOST_ITSELF } host_p
 
 /* Return whether this path shows the host's own file, or lies above or below such a path. */
 host_part mount_host_part (const vroot *in, const char *path);
-/* Have the kernel forget the nodes that no process uses. If that fails, it forgets them when memory is short. */
-void mount_prune (vroot *in);
+/* Have the kernel forget the nodes that no process uses. False: it forgets them only when memory is short. */
+bool mount_prune (vroot *in);
 
 #endif

@@ -566,11 +566,9 @@ static int open_attributes (vroot *in, node *of, uint32_t rights)
     return 0;
 }
 
-/* A directory cannot lose its search permission for names that the kernel has cached. */
 int tree_set_mode (vroot *in, node *of, mode_t mode)
 {
-    bool locks_out = of->names.n && !(rights_of (in, S_IFDIR | mode) & FILE_MAY_EXECUTE);
-    if (locks_out || (S_ISREG (of->state.mode) && (mode & (S_ISUID | S_ISGID))))
+    if (S_ISREG (of->state.mode) && (mode & (S_ISUID | S_ISGID)))
         return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
     /* Where acls.c gets no calls, this may be the fallback of a program that could not copy an ACL. */
     if (in->acls.n && !in->serves_acls)
