@@ -208,3 +208,33 @@ def test_an_isolated_command_never_runs_in_place(site):
     assert site.run('peer-run', '--isolate', '--with', site.home / 'data', '--', 'sh', ':::', 'load.sh').stdout == 'a'
     done = site.run('peer-run', '--isolate', '--shared', '.', '--', 'true', ':::', 1)
     assert done.returncode == 255 and 'does not go with --shared' in done.stderr
+
+
+def test_the_search_for_paths_is_bounded_and_survives_odd_arguments(scratch):
+    (scratch / 'main.py').write_text('''import os, pathlib
+from peerexecutor.paths import PATHS_MAX, PathFinder
+from peerexecutor.pickles import dumps
+class Broken:
+    def __fspath__(self):
+        raise ValueError
+class Proxy:
+    __slots__ = ()
+    def __getattr__(self, name):
+        raise (SystemExit if name == '__dict__' and searching else AttributeError)(name)
+def find(*args, cwd='/project', **kwargs):
+    global searching
+    searching = False
+    pickled = dumps((args, kwargs))
+    searching = True
+    return PathFinder(cwd, '/project').find(pickled, len, args, kwargs).split(b'\\0')[:-1]
+cycle = ['/a']
+cycle += [cycle] * 3
+assert set(find(cycle)) == {b'/a'}
+assert find(Broken(), Proxy(), '/\\0', '/\\ud800', '/' * 5000, 'name', b'/\\xff', '~/x') == \\
+    [b'/\\xff', os.fsencode(os.environ['HOME'] + '/x')]
+assert find('name', pathlib.Path('a/b'), cwd='/other') == [b'/other/name', b'/other/a/b']
+assert len(find([f'/{i}' for i in range(100_000)])) == PATHS_MAX
+assert find(list(range(100_000)), [{'key': '/last'}]) == [b'/last']
+''')
+    done = harness.run('/usr/bin/python3', '-B', 'main.py', cwd=scratch, env={'PYTHONPATH': PACKAGES, 'HOME': '/me'})
+    assert done.returncode == 0, done.stderr

@@ -21,7 +21,7 @@ class Call:
     """Most attributes keep the defaults of the class."""
     pickle = b''
     name = b''                             # of its function
-    paths: tuple[bytes, ...] = ()          # among its arguments
+    paths = b''                            # among its arguments, each with a NUL byte
     spooled: Optional[Shared[Any]] = None  # the pickle, if it is large
     arguments: list[Handle] = []           # values of the futures among its arguments
     future: Any = None                     # futures.Result; None for a subtask, and when a value is recomputed
@@ -102,8 +102,8 @@ def describe(batch: list[Call]) -> bytes:
     if len(batch) > 1:
         if len(kinds := {(call.kind, call.name) for call in batch}) > 1:
             kind, name = hash(frozenset(kinds)), b' or '.join(sorted({name for _, name in kinds})[:4])
-        paths = tuple({path: None for call in batch for path in call.paths})
+        paths = b''.join({call.paths for call in batch})
     for file in first.files:  # the initializer's arguments, and shared objects
         paths += file.paths
-    strings = b'\0'.join([name, *paths, b''])
+    strings = name + b'\0' + paths
     return CALL_HEAD.pack(kind & 0xffffffff, len(strings)) + strings

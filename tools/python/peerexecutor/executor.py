@@ -180,7 +180,7 @@ class PeerExecutor(BaseExecutor):
         if pickled.awaited:
             raise pickle.PicklingError('a shared object cannot contain futures: give them to submit()')
         shared = self.files.share(pickled)
-        shared.paths = self.finder.find(value, pickled)
+        shared.paths = self.finder.find(pickled, None, (value,), {})
         return shared
 
     def __reduce__(self) -> tuple[Callable[[], BaseExecutor], tuple[()]]:
@@ -241,7 +241,7 @@ class PeerExecutor(BaseExecutor):
             self.dispatcher.rename(name_of_function(fn))
         files = [*files, *dict.fromkeys(pickled.shared)] if pickled.shared else files
         call = Call(self.code, files, pickled.by_value, kind, options, is_chunk(fn))
-        call.name, call.paths = self.name_of(fn, kind), self.finder.find((fn, args, kwargs), pickled)
+        call.name, call.paths = self.name_of(fn, kind), self.finder.find(pickled, fn, args, kwargs)
         if pickled.awaited:
             call.arguments = [future.as_input(self.names) for future in pickled.awaited]
         if pickled.memmaps:  # recomputing a resident result would write to them again

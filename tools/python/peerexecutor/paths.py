@@ -10,18 +10,21 @@ import functools
 import itertools
 import logging
 import os
+import sys
 import types
 from typing import Any, Iterable
 
+from .base import is_chunk
 from .pickles import Pickled
 from .spool import LARGE, Shared
 
 OBJECTS_MIN, OBJECTS_MAX = 64, 1 << 14  # that are visited for one call
-ROOM, PATH_COST = 1 << 19, 64           # bytes for the paths of one call; what each takes beyond its size
+PATHS_MAX, BYTES_MAX = 4096, 1 << 19    # of one call
 PATH_SIZE_MAX = 4095
 ATTRIBUTES_MAX = 64                     # of an object that counts as small
 FEW = 8                                 # items of a list that are always visited
 SCALARS = frozenset([int, float, complex, bool, type(None), types.BuiltinFunctionType])
+FUNCTION, ENCODING = types.FunctionType, sys.getfilesystemencoding()
 SEQUENCES = list, tuple, set, frozenset, collections.deque
 # The attributes of these are not sent with a call.
 OPAQUE = type, types.ModuleType, logging.Logger, concurrent.futures.Future, concurrent.futures.Executor, Shared
@@ -49,9 +52,7 @@ def attributes_of(value: Any) -> list[Any]:
 
 
 def contents_of(value: Any, kind: type) -> Iterable[Any]:
-    if issubclass(kind, types.FunctionType):
-        if not (value.__closure__ or value.__defaults__ or value.__kwdefaults__):
-            return ()
+    if kind is FUNCTION:
         cells = []
         for cell in value.__closure__ or ():
             with contextlib.suppress(ValueError):  # it is empty
@@ -75,12 +76,11 @@ def is_numeric(values: Any) -> bool:
                for item in [*values[::len(values) // 8], values[-1]])
 
 
-def find_strings(root: Any, n_max: int) -> list[Any]:
-    """Return the strings, bytes and path objects in a value. The search is breadth-first, and a container gets half of
-    the room that is left, so a large one does not hide the arguments beside it."""
-    found: list[Any] = []
+def find_strings(queue: list[Any], n_max: int) -> list[str]:
+    """Return the strings, bytes and path objects in some values. The search is breadth-first, and a container gets half
+    of the room that is left, so a large one does not hide the arguments beside it."""
+    found: list[str] = []
     seen: set[int] = set()
-    queue = [root]
     for value in queue:
         kind = type(value)
         if kind is str:
@@ -90,45 +90,47 @@ def find_strings(root: Any, n_max: int) -> list[Any]:
                 queue += value
             elif len(value) <= OBJECTS_MIN or not is_numeric(value):
                 queue += value[:max(n_max - len(queue), 0) // 2]
-        elif kind in SCALARS or kind is dict and not value or id(value) in seen:
+        elif kind in SCALARS or kind is FUNCTION and not (
+                value.__closure__ or value.__defaults__ or value.__kwdefaults__) or id(value) in seen:
             continue
         elif issubclass(kind, (str, bytes)) or hasattr(kind, '__fspath__'):
-            found.append(value)
+            with contextlib.suppress(Exception):  # of __fspath__ ()
+                found += [] if issubclass(kind, bytes) and len(value) > PATH_SIZE_MAX else [os.fsdecode(value)]
         else:
             seen.add(id(value))
             queue += itertools.islice(contents_of(value, kind), max(n_max - len(queue), 0) // 2)
     return found
 
 
+def encode(paths: list[str]) -> bytes:
+    """Return the paths that fit, each with a NUL byte."""
+    try:
+        data = '\0'.join([*paths, '']).encode(ENCODING, 'surrogateescape')
+    except UnicodeError:
+        return b''.join([encode([path]) for path in paths]) if len(paths) > 1 else b''
+    return data if len(data) <= BYTES_MAX else data[:data.rfind(0, 0, BYTES_MAX) + 1]
+
+
 class PathFinder:
     """`cwd` is the directory of the workers, and `start` that of `peer-run`."""
 
     def __init__(self, cwd: str, start: str) -> None:
-        self.cwd = b'' if cwd == start else os.fsencode(cwd)
+        self.cwd = '' if cwd == start else cwd
         # Elsewhere, a name without a slash is in the project, which is exported anyway.
         self.takes_names = cwd != start or os.path.join(os.path.realpath(os.path.expanduser('~')), '').startswith(
             os.path.join(cwd, ''))
 
-    def find(self, value: Any, pickled: Pickled) -> tuple[bytes, ...]:
-        if not self.takes_names and not may_have_paths(pickled):
-            return ()
-        paths: dict[bytes, None] = {}
-        room = ROOM
+    def find(self, pickled: Pickled, function: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
+        """Return the paths of a call, each with a NUL byte."""
+        takes_names = self.takes_names
+        if not takes_names and not may_have_paths(pickled):
+            return b''
+        values = [function.args[0] if is_chunk(function) else function, *args, *kwargs.values()]
         try:
-            strings = find_strings(value, min(OBJECTS_MIN + pickled.size, OBJECTS_MAX))
+            strings = find_strings(values, min(OBJECTS_MIN + pickled.size, OBJECTS_MAX))
         except RuntimeError:  # another thread has changed a container
-            return ()
-        for string in strings:
-            if type(string) is str and not self.takes_names and '/' not in string and string != '..':
-                continue
-            if isinstance(string, (str, bytes)) and len(string) > PATH_SIZE_MAX or room < 0:
-                continue
-            try:
-                path = os.fsencode(string)
-            except Exception:  # of __fspath__ (), or a surrogate
-                continue
-            if path and 0 not in path and 10 not in path and (self.takes_names or 47 in path or path == b'..'):
-                room -= len(path) + PATH_COST
-                path = os.path.expanduser(path) if path.startswith(b'~/') else path
-                paths[os.path.join(self.cwd, path) if self.cwd else path] = None
-        return tuple(paths)
+            return b''
+        paths = [os.path.expanduser(path) if path[:2] == '~/' else path for path in strings
+                 if 0 < len(path) <= PATH_SIZE_MAX and ('/' in path or takes_names or path == '..') and
+                 '\0' not in path and '\n' not in path][:PATHS_MAX]
+        return encode([os.path.join(self.cwd, path) for path in paths] if self.cwd else paths)

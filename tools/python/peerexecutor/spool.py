@@ -28,7 +28,7 @@ class Shared(Generic[T]):
         """Without parts, the caller puts the file in place."""
         self.path, self.name, self.size = path, os.path.basename(path), pickled.size
         self.by_value, self.shared = pickled.by_value, pickled.shared
-        self.paths: tuple[bytes, ...] = ()  # in the object
+        self.paths = b''  # in the object, each with a NUL byte
         weakref.finalize(self, remove, path, os.getpid()).atexit = False  # calls that finish at exit still need it
         if pickled.parts:
             with open(path, 'wb') as file:
