@@ -95,7 +95,7 @@ test('cluster-torn-journal', pytest, args: files('failover/test_torn_journal.py'
 test('cluster-bench-own', pytest, args: files('tools/test_bench_own.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peer_bench, bench_module, manual_needs, example_apps['queens'], example_apps.get('render', [])])
 test('cluster-long-commands', pytest, args: files('commands/test_long_commands.py'), protocol: 'tap', suite: 'cluster',
-  timeout: 400, depends: [peerd, peer_run, px_command, px_exec])
+  timeout: 400, depends: [peerd, peer_run, peer_top, px_command, px_exec])
 test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-conflicts', pytest, args: files('commands/test_conflicts.py'), protocol: 'tap', suite: 'cluster',

@@ -189,10 +189,15 @@ static bool has_stand_ins (const fleet_plan *plan)
 }
 
 /* Without other hosts in copy mode, released command lines with these options could not run. */
+static bool has_live_files (const fleet_plan *plan)
+{
+    return plan->place->live && *plan->place->live;
+}
+
 static bool may_copy (const fleet_plan *plan)
 {
-    return plan->head.must_copy || plan->not_here || plan->need || plan->head.is_detached ||
-           plan->is_managed;
+    return !has_live_files (plan) && (plan->head.must_copy || plan->not_here || plan->need ||
+                                      plan->head.is_detached || plan->is_managed);
 }
 
 /* Open the peer that submits the job. The need of the job names this peer, which keeps the commands away from it. */
@@ -215,7 +220,7 @@ static bool open_submitter (fleet *of, const fleet_plan *plan, const char *modul
     const command_plan *head = &plan->head;
     options.speculation = !fleet_is_alone (plan) && head->cpus < 2 && !head->memory &&
                           !head->needs_gpu && !head->limits.memory && !head->limits.load &&
-                          !head->limits.load_percent;
+                          !head->limits.load_percent && !has_live_files (plan);
     /* A released peer cannot hand in its result as a question, so it could overtake a run in place. */
     if (may_copy (plan) && *plan->place->home && (!plan->not_here || has_stand_ins (plan)))
         options.speculation = 0;
@@ -320,7 +325,8 @@ static void make_input (fleet *of)
     head.spares_host = spares_host (of, plan);
     head.has_desk = of->desk && plan->exports;
     /* With --spool, the packets name the files that a task needs. */
-    head.may_copy = may_copy (plan) || (plan->place->spool && *plan->place->spool);
+    head.may_copy =
+        may_copy (plan) || (plan->place->spool && *plan->place->spool && !has_live_files (plan));
     head.has_fallback = of->local_peer && !head.once && !head.isolates;
     snprintf (head.own_peer, sizeof head.own_peer, "%s",
               of->local_peer ? px_peer_name (of->local_peer) : "");
@@ -659,6 +665,16 @@ static bool take_finished (void *context, uint64_t serial, const void *results, 
     return verdict.answer == COMMIT_DONE;
 }
 
+/* On a thread of the desk. */
+static void tell_resumed (void *context, uint64_t number, const char *peer, const char *before)
+{
+    const fleet *of = context;
+    output_tell ("peer-run: %s %" PRIu64
+                 " restarts on %s, with the live files that it has published from %s\n",
+                 of->plan.head.server ? "task" : "command", number,
+                 fleet_is_here (of, peer) ? "this host" : peer, before);
+}
+
 /* On a thread of the desk. If the main thread is blocked for long, further heartbeats are dropped. */
 static void add_heartbeat (void *context, uint64_t serial, uint64_t attempt, const char *peer)
 {
@@ -987,6 +1003,7 @@ static bool begin (fleet *made)
                                .is_ordered = plan->is_ordered,
                                .is_persistent = plan->head.server != COMMAND_ENDS,
                                .wake = wakeup_ring,
+                               .note_resumed = has_live_files (plan) ? tell_resumed : NULL,
                                .note_heartbeat = add_heartbeat};
     bool needs_desk = plan->exports || !plan->head.server; /* if only for large outputs */
     if (needs_desk && !plan->head.is_detached && !(made->desk = desk_open (&answers)))

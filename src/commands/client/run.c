@@ -241,6 +241,8 @@ static bool check_texts (const struct run *in, const char *const *given)
         is_right = check_text (in, "--with", settings->with.items[i]);
     for (size_t i = 0; is_right && i < settings->returns.n; i++)
         is_right = check_text (in, "--return", settings->returns.items[i]);
+    for (size_t i = 0; is_right && i < settings->live.n; i++)
+        is_right = check_text (in, "--live", settings->live.items[i]);
     if (is_right && !settings->is_quoted && !settings->from.lines)
         warn (words_warn_of_shell (given, n));
     if (is_right && settings->repeats_unasked)

@@ -131,6 +131,9 @@ static const option_entry ENTRIES[] = {
            "such as {} work (repeatable)")},
     {LIST ("return", AT (returns), "NAME",
            "copy back only the files that match NAME, such as '{.}.*' (repeatable)")},
+    {LIST ("live", AT (live), "NAME",
+           "publish the files that match NAME, such as logs and checkpoints, while a remote "
+           "command runs (repeatable)")},
     {LIST ("env", AT (environment), "NAME",
            "send this environment variable to remote hosts even if it looks like a secret; _ sends "
            "all (repeatable)")},
@@ -472,6 +475,9 @@ static bool is_right (struct settings *settings, control_limits *limits)
         return output_complain ("--detach",
                                 "does not go with --once: a peer that goes on with the job "
                                 "cannot know which commands have started");
+    if (settings->live.n && (settings->fleet.head.is_detached || settings->fleet.head.must_copy))
+        return output_complain ("--live", "does not work with --detach, --every or --copy, which "
+                                          "return files only when a command has ended");
     if (settings->fleet.terms.at && !settings->fleet.head.is_detached)
         return output_complain ("--at", "commands that start later need --detach or --every");
     return terms_read (&settings->fleet.terms, false);

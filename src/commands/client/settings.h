@@ -17,7 +17,7 @@ struct settings {
     fleet_plan fleet; /* as far as options say it */
     sources_plan from;
     struct login_options logins;
-    list_option files, join, environment, with, returns;
+    list_option files, join, environment, with, returns, live;
     uint64_t take, tries, lines;
     const char *joblog, *halt, *timeout, *delay, *jobs, *delimiter, *separator, *header;
     const char *tag, *results, *block, *json, *load, *memory, *shared;

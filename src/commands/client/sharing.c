@@ -5,6 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/number.h"
+#include "base/print.h"
 #include "cli/cluster.h"
 #include "cli/output.h"
 #include "commands/protocol/paths.h"
@@ -12,13 +14,18 @@
 enum { SCRATCH_MAX = 4096 /* paths that are remembered; most have random names */ };
 
 /* NULL: what is wrong was said. */
-static template **read_options (const list_option *given, const char *more, size_t n_inputs)
+static template **read_options (const char *const *given, const char *const *more, const char *last,
+                                size_t n_inputs)
 {
     char why[PX_WHY_SIZE] = "out of memory";
-    template **all = calloc (given->n + 2, sizeof *all);
-    size_t n = 0, n_wanted = given->n + (more != NULL);
+    const size_t n_given = text_count (given), n_listed = n_given + text_count (more);
+    template **all = calloc (n_listed + 2, sizeof *all);
+    size_t n = 0, n_wanted = n_listed + (last != NULL);
     while (all && n < n_wanted &&
-           (all[n] = template_text (n < given->n ? given->items[n] : more, n_inputs, why)))
+           (all[n] = template_text (n < n_given    ? given[n]
+                                    : n < n_listed ? more[n - n_given]
+                                                   : last,
+                                    n_inputs, why)))
         n++;
     if (all && n == n_wanted) {
         /* cppcheck-suppress CastIntegerToAddressAtReturn ; it takes `template` for the C++ keyword */
@@ -71,6 +78,33 @@ static bool leave_software (sharing *in, origin *to)
     return in->hosts_paths && !in->software.failed;
 }
 
+/* Workers match canonical paths, so resolve the links in the longest plain prefix that exists, as in logs/{}.log. */
+static char *resolve_pattern (const char *pattern)
+{
+    char prefix[PATH_MAX], real[PATH_MAX], *whole = NULL;
+    for (size_t size = pxi_min (strcspn (pattern, "*?[{\\"), PATH_MAX - 1); size; size--) {
+        if (pattern[size] && pattern[size] != '/')
+            continue;
+        pxi_format (prefix, sizeof prefix, "%.*s", (int)size, pattern);
+        if (realpath (prefix, real) && !strpbrk (real, "*?[{\\"))
+            return asprintf (&whole, "%s%s", real, pattern + size) < 0 ? NULL : whole;
+    }
+    return strdup (pattern);
+}
+
+/* NULL: out of memory. */
+static char **resolve_patterns (const char *const *given)
+{
+    char **all = calloc (text_count (given) + 1, sizeof *all);
+    for (size_t i = 0; all && given[i]; i++) {
+        if (!(all[i] = resolve_pattern (given[i]))) {
+            text_free_all (all);
+            return NULL;
+        }
+    }
+    return all;
+}
+
 bool sharing_open (sharing *made, const struct settings *settings, const char *workdir,
                    origin *from)
 {
@@ -87,8 +121,13 @@ bool sharing_open (sharing *made, const struct settings *settings, const char *w
         return output_complain ("command", why);
     made->is_ordered = plan->slots == 1 && !made->program;
     from->place.returns = settings->returns.items;
-    if (!(made->options[0] = read_options (&settings->with, NULL, plan->head.n_inputs)) ||
-        !(made->options[1] = read_options (&settings->returns, workdir, plan->head.n_inputs)) ||
+    if (!(made->live = resolve_patterns (settings->live.items)))
+        return output_complain ("--live", strerror (ENOMEM));
+    from->place.live = (const char *const *)made->live;
+    if (!(made->options[0] =
+              read_options (settings->with.items, NULL, NULL, plan->head.n_inputs)) ||
+        !(made->options[1] = read_options (settings->returns.items, settings->live.items, workdir,
+                                           plan->head.n_inputs)) ||
         !check_with (made, settings))
         return false;
     const char *served[] = {"/etc/ld.so.cache", NULL};
@@ -114,6 +153,7 @@ void sharing_close (sharing *of)
     exports_free (&of->exports);
     free (of->software.bytes);
     free (of->hosts_paths);
+    text_free_all (of->live);
     *of = (sharing){0};
 }
 

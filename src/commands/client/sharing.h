@@ -8,7 +8,7 @@
 #include "commands/protocol/table.h"
 #include "commands/protocol/template.h"
 
-enum { SHARING_OPTIONS = 2 /* --with, and --return with --workdir */ };
+enum { SHARING_OPTIONS = 2 /* --with, and --return with --live and --workdir */ };
 
 typedef struct sharing {
     exports *exports; /* NULL = all commands run in place */
@@ -18,6 +18,7 @@ typedef struct sharing {
     template **options[SHARING_OPTIONS]; /* NULL last */
     text software;                       /* with --software host */
     const char **hosts_paths;
+    char **live;       /* the patterns of --live */
     uint64_t n_remote; /* commands that were committed */
     table scratch;     /* the number of the first command that has reported each scratch file */
     bool has_warned_of_scratch;

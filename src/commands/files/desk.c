@@ -15,6 +15,7 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/files/facts.h"
+#include "commands/files/publications.h"
 #include "commands/files/rules.h"
 #include "commands/files/serve.h"
 #include "commands/files/tenants.h"
@@ -44,8 +45,11 @@ typedef struct ticket {
     pthread_mutex_t receiving; /* protects the inbox and the streams */
     inbox outputs;
     streams streamed;
-    upload *log;  /* a large one between its validation and its commit */
-    text written; /* facts for the reply to a persistent worker */
+    uint64_t published[2]; /* the attempt and the sequence number of the last publication */
+    publications live;
+    bool is_stale; /* the attempt that has finished was */
+    upload *log;   /* a large one between its validation and its commit */
+    text written;  /* facts for the reply to a persistent worker */
     uint32_t n_users;
     bool is_done;
     uint64_t claimant; /* the attempt that runs in place; 0 = none */
@@ -68,8 +72,9 @@ struct desk {
     pthread_mutex_t lock; /* protects what follows, and the tickets */
     pxi_map by_serial;
     pxi_list tickets;
-    table modes;  /* the file_mode of each host, as a byte */
-    text waiting; /* an array of questions */
+    table publishers; /* by the number of a command that has published: the name of that peer */
+    table modes;      /* the file_mode of each host, as a byte */
+    text waiting;     /* an array of questions */
     uint64_t now_ns, ticked_ns;
     uint64_t turn, turn_ns;
     uint64_t senders[SENDERS_MAX]; /* serial numbers plus 1 of the tickets that got a sender last */
@@ -125,6 +130,7 @@ static void release (desk *in, ticket *of)
     exports_free (&of->policy);
     inbox_clear (&of->outputs);
     streams_clear (&of->streamed);
+    publications_clear (&of->live);
     upload_free (&of->log);
     free (of->written.bytes);
     free (of->strings.bytes);
@@ -264,6 +270,28 @@ static tenant_visit visit_of (const desk *in, const ticket *of, const question_h
                           .has_claimant = of->claimant != head->attempt && is_claimed (in, of)};
 }
 
+/* Return the name of the peer that has last published live files of a command, which may have had another ticket then.
+ * NULL: there is none, or no memory. */
+static char *publisher_of (desk *in, const ticket *of, bool adds)
+{
+    char key[32];
+    pxi_format (key, sizeof key, "%llu", (unsigned long long)of->told.number);
+    return adds ? table_get (&in->publishers, key, PX_NAME_SIZE_MAX + 1)
+                : table_find (&in->publishers, key);
+}
+
+/* Runs in place and commits change live files, too. Return false for a publication that must wait. */
+static bool decide_live (desk *in, ticket *of, const question_head *head, const char *peer)
+{
+    const char *before = publisher_of (in, of, false);
+    if (publications_meet (&of->live, head->attempt) && before && *before &&
+        head->kind != QUESTION_FINISH)
+        in->plan.note_resumed (in->plan.context, of->told.number, peer, before);
+    if (head->kind == QUESTION_CLAIM || head->kind == QUESTION_FINISH)
+        of->is_stale = !publications_grant (&of->live, head->attempt);
+    return head->kind != QUESTION_PUBLISH || !in->plan.is_ordered || of->told.number == in->turn;
+}
+
 /* Return a reply_kind, or WAITS. */
 static int decide (desk *in, ticket *of, const question_head *head, const char *peer)
 {
@@ -284,7 +312,7 @@ static int decide (desk *in, ticket *of, const question_head *head, const char *
         of->is_own && (uint32_t)of->pid == head->pid)
         of->claimant = head->attempt;
     bool is_claimant = of->claimant == head->attempt, is_twin = !is_claimant && is_claimed (in, of);
-    if (is_twin && head->kind == QUESTION_STREAM)
+    if (is_twin && (head->kind == QUESTION_STREAM || head->kind == QUESTION_PUBLISH))
         return REPLY_BACK;
     if (is_twin)
         return head->kind == QUESTION_LOOK || head->kind == QUESTION_ALIVE ? REPLY_GO : WAITS;
@@ -296,6 +324,8 @@ static int decide (desk *in, ticket *of, const question_head *head, const char *
     if ((head->kind == QUESTION_FINISH || head->kind == QUESTION_SETTLE) &&
         !tenants_settle (in->tenants, &visit))
         return WAITS;
+    if (in->plan.note_resumed && !decide_live (in, of, head, peer))
+        return REPLY_BACK;
     if (!is_claimant) {
         of->claimant = head->kind == QUESTION_CLAIM ? head->attempt : 0;
         of->pid = (pid_t)(head->pid & INT32_MAX);
@@ -367,6 +397,9 @@ static reply_kind serve (desk *in, ticket *of, const question_head *head, const 
     return REPLY_GO;
 }
 
+static reply_kind publish (desk *in, ticket *of, uint64_t attempt, const char *bytes, size_t size,
+                           text *to);
+
 /* Return the reply to a question that was granted, and add its records. */
 static reply_kind carry_out (desk *in, ticket *of, const question_head *head, const char *bytes,
                              size_t size, text *to)
@@ -384,6 +417,8 @@ static reply_kind carry_out (desk *in, ticket *of, const question_head *head, co
         pthread_mutex_unlock (&of->receiving);
         return policy && !to->failed ? REPLY_GO : REPLY_BACK;
     }
+    if (kind == QUESTION_PUBLISH)
+        return publish (in, of, head->attempt, bytes, size, to);
     if (kind == QUESTION_FINISH) {
         if (!in->plan.finish || !in->plan.finish (in->plan.context, of->told.serial, bytes, size))
             return REPLY_CONFLICT;
@@ -629,7 +664,13 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
                               .streams = &of->streamed,
                               .holds_locks = tenants_hold,
                               .context = settled};
-    found->answer = replays ? commit_run (&plan, &fault) : commit_validate (&plan, &fault);
+    if (of->is_stale) {
+        fault = (commit_fault){.cause = ABORT_CHANGED};
+        strcpy (fault.path, exports_directory (policy));
+    }
+    found->answer = of->is_stale ? COMMIT_CONFLICT
+                    : replays    ? commit_run (&plan, &fault)
+                                 : commit_validate (&plan, &fault);
     if (found->answer == COMMIT_DONE && by->plan.is_persistent)
         add_written (policy, log, size, &of->written);
     tenants_leave (by->tenants, of->told.serial, settled);
@@ -643,6 +684,68 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     }
     pxi_format (found->why, sizeof found->why, "%s", why.size ? why.bytes : "");
     free (why.bytes);
+}
+
+/* The ticket's `receiving` is locked. An attempt that another one has overtaken gets a conflict. */
+static reply_kind commit_live (desk *in, ticket *of, uint64_t attempt, const upload *large,
+                               const char *log, size_t size, text *to)
+{
+    commit_fault fault = {.cause = ABORT_CHANGED};
+    const commit_plan plan = {.command = of->policy,
+                              .log = large ? large->bytes : log,
+                              .size = large ? large->size : size,
+                              .is_ordered = in->plan.is_ordered,
+                              .is_consumed = large != NULL,
+                              .streams = &of->streamed};
+    pthread_mutex_lock (&in->committing);
+    pthread_mutex_lock (&in->lock);
+    bool is_granted = !of->is_done && publications_grant (&of->live, attempt);
+    pthread_mutex_unlock (&in->lock);
+    commit_answer answer = is_granted ? commit_run (&plan, &fault) : COMMIT_CONFLICT;
+    pthread_mutex_unlock (&in->committing);
+    if (answer == COMMIT_DONE)
+        return REPLY_GO;
+    if (answer == COMMIT_FAILED && fault.extent == COMMIT_UNCHANGED)
+        return REPLY_BACK; /* the last commit reports a disk that stays full */
+    record_add (to, &(record){RECORD_ABORT, fault.cause,
+                              .path = record_path_is_valid (fault.path)
+                                          ? fault.path
+                                          : exports_directory (of->policy)});
+    return REPLY_CONFLICT;
+}
+
+static reply_kind publish (desk *in, ticket *of, uint64_t attempt, const char *bytes, size_t size,
+                           text *to)
+{
+    publish_head head;
+    px_file file;
+    if (size < sizeof head || !in->plan.note_resumed || !policy_of (in, of))
+        return REPLY_BACK;
+    memcpy (&head, bytes, sizeof head);
+    bytes += sizeof head;
+    size -= sizeof head;
+    if (head.is_large && size != sizeof file)
+        return REPLY_BACK;
+    pthread_mutex_lock (&of->receiving);
+    reply_kind reply = REPLY_GO;
+    if (of->published[0] != attempt || of->published[1] < head.sequence) {
+        upload *large =
+            head.is_large ? inbox_take (&of->outputs, OUTPUT_LOG, memcpy (&file, bytes, size), NULL)
+                          : NULL;
+        reply = head.is_large && (!large || large->error)
+                    ? REPLY_BACK
+                    : commit_live (in, of, attempt, large, bytes, size, to);
+        upload_free (&large);
+    }
+    if (reply == REPLY_GO)
+        memcpy (of->published, (uint64_t[]){attempt, head.sequence}, sizeof of->published);
+    pthread_mutex_unlock (&of->receiving);
+    pthread_mutex_lock (&in->lock);
+    char *name = reply == REPLY_GO ? publisher_of (in, of, true) : NULL;
+    if (name)
+        strcpy (name, of->progress.peer);
+    pthread_mutex_unlock (&in->lock);
+    return reply;
 }
 
 static void take_log (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
@@ -714,6 +817,7 @@ void desk_close (desk **of)
         desk_remove (closed, at->told.serial);
     tenants_free (&closed->tenants);
     table_clear (&closed->modes);
+    table_clear (&closed->publishers);
     pxi_map_fini (&closed->by_serial);
     free (closed);
     *of = NULL;

@@ -29,6 +29,8 @@ typedef struct desk_plan {
     bool
         is_persistent; /* `finish` commits, and the worker gets the new state of the files that it wrote */
     void (*wake) (void *context); /* asks for a desk_tick (); may be NULL */
+    /* Notified when a command starts again after a publication from `before`; NULL = there are no live files. */
+    void (*note_resumed) (void *context, uint64_t number, const char *peer, const char *before);
     /* Notified of each heartbeat of an attempt whose command has no result yet; may be NULL. */
     void (*note_heartbeat) (void *context, uint64_t serial, uint64_t attempt, const char *peer);
 } desk_plan;

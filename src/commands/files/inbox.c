@@ -197,7 +197,7 @@ upload *inbox_take (inbox *from, uint64_t which, const px_file *file, px_job *jo
 {
     upload **at = find (from, file->peer, which), *taken = *at;
     if (!taken || taken->received < taken->size || taken->size != file->size)
-        return take_delivered (job, file);
+        return job ? take_delivered (job, file) : (errno = ESTALE, NULL);
     *at = taken->next;
     return taken;
 }

@@ -24,7 +24,7 @@ static const size_t texts[] = {AT (folder),  AT (mark),      AT (home),  AT (pat
                                AT (zone),    AT (zone_rule), AT (shell), AT (spool),
                                AT (workdir), AT (user),      AT (group)};
 static const size_t lists[] = {AT (environment), AT (returns),  AT (programs), AT (versions),
-                               AT (locales),     AT (software), AT (ambient)};
+                               AT (locales),     AT (software), AT (ambient),  AT (live)};
 enum { N_TEXTS = sizeof texts / sizeof *texts, N_LISTS = sizeof lists / sizeof *lists };
 #define TEXT_OF(place, i) (*(const char **)((uintptr_t)(place) + texts[i]))
 #define LIST_OF(place, i) (*(const char *const **)((uintptr_t)(place) + lists[i]))

@@ -52,6 +52,7 @@ typedef struct command_place {
     const char *user, *group;       /* their lines of /etc/passwd and /etc/group; "" = none */
     const char *const *ambient;     /* the user's further variables, but no secrets; NULL last */
     const char *const *returns;     /* --return, as of template_text (); NULL last */
+    const char *const *live;        /* --live, in the same form */
     const char *const *programs;    /* that commands need; NULL last */
     const char *const *versions;    /* for each program, as of program_version () */
     const char *const *locales;     /* that commands need; NULL last */

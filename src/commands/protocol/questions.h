@@ -25,6 +25,9 @@ typedef enum question_kind {
     /* Parts of files that the command is still writing: RECORD_DATAs with the id of a stream as state.inode, the first
      * of them empty. A RECORD_REMOVE ends a stream. The reply has one for each stream that is refused. */
     QUESTION_STREAM,
+    /* A publish_head and a log of live files follow, to be committed now. REPLY_BACK: ask again later. REPLY_CONFLICT:
+     * a RECORD_ABORT follows. */
+    QUESTION_PUBLISH,
     QUESTION_FINISH, /* the results follow */
     QUESTION_MODE, /* the host's choice of a file_mode follows, as a byte. The reply has the one that holds */
     QUESTION_ALONE, /* REPLY_GO: no other attempt runs the command, so giving it back loses no work */
@@ -49,6 +52,11 @@ typedef struct question_head {
     uint64_t serial;    /* of the first request of the piece */
     uint64_t attempt;   /* 1 to INT64_MAX: the monotonic time of its claim, or else random */
 } question_head;
+
+typedef struct publish_head {
+    uint64_t sequence; /* a question that is delivered again has the same */
+    uint64_t is_large; /* a px_file stands for the log, as in a result */
+} publish_head;
 
 typedef struct chunk_head {
     uint64_t which; /* index of the output, as in protocol/outputs.h */

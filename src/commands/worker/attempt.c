@@ -125,6 +125,7 @@ void attempt_end (work *of)
         pxi_list_remove (&of->in_claims);
     wait_notify (&claimants);
     pthread_mutex_unlock (&claims_lock);
+    text_free_all (of->live);
 }
 
 static bool look (void *context, const text *requests, record_reader *reply)
@@ -147,8 +148,14 @@ reply_kind attempt_open_root (work *of)
 {
     text requests = {0};
     record_reader facts;
-    const vroot_plan plan = {&of->place, look, of, of->plan->server != COMMAND_ENDS,
-                             of->plan->once};
+    if (*of->place.live)
+        of->live = work_patterns (of, of->place.live);
+    const vroot_plan plan = {.place = &of->place,
+                             .ask = look,
+                             .context = of,
+                             .is_persistent = of->plan->server != COMMAND_ENDS,
+                             .is_once = of->plan->once,
+                             .live = of->live};
     if (of->plan->is_detached) {
         learn_snapshots (of, plan);
         return REPLY_GO;
@@ -181,19 +188,30 @@ void attempt_announce_end (work *of)
         ask (of, QUESTION_ENDED, NULL, 0, NULL);
 }
 
+reply_kind attempt_publish (work *of, const text *question, record_reader *refusal)
+{
+    return ask (of, QUESTION_PUBLISH, question->bytes, question->size, refusal);
+}
+
 /* The file is on the disk, since it has all that the command wrote. */
-int attempt_write_log (work *of)
+int attempt_open_log (void)
 {
     char path[PATH_MAX];
     const char *within = getenv ("TMPDIR");
+    pxi_format (path, sizeof path, "%s/log-XXXXXX", within && *within ? within : "/tmp");
+    int fd = mkostemp (path, O_CLOEXEC);
+    return fd >= 0 && unlink (path) != 0 ? pxi_descriptor_close (fd) : fd;
+}
+
+int attempt_write_log (work *of)
+{
     /* A short command has written little, and saves the round trip. */
     if (of->watch.n_beats || work_order (of->task).stop)
         attempt_announce_end (of);
     char **returns = *of->place.returns ? work_patterns (of, of->place.returns) : NULL;
-    pxi_format (path, sizeof path, "%s/log-XXXXXX", within && *within ? within : "/tmp");
-    int fd = returns || !*of->place.returns ? mkostemp (path, O_CLOEXEC) : -1;
-    if (fd >= 0 && (unlink (path) != 0 || !(of->copy ? copy_collect (of->copy, returns, fd)
-                                                     : vroot_write_log (of->root, returns, fd))))
+    int fd = returns || !*of->place.returns ? attempt_open_log () : -1;
+    if (fd >= 0 && !(of->copy ? copy_collect (of->copy, returns, fd)
+                              : vroot_write_log (of->root, returns, fd)))
         fd = pxi_descriptor_close (fd);
     text_free_all (returns);
     if (of->plan->is_call && fd >= 0 && vroot_must_settle (of->root))

@@ -27,6 +27,10 @@ bool attempt_has_heartbeats (const work *of);
 void attempt_send_heartbeats (work *by, const text *beats, record_reader *conflicts);
 /* Tell the submitter that the command has ended, so that it waits for the files even after Ctrl-C. */
 void attempt_announce_end (work *of);
+/* Ask a QUESTION_PUBLISH. */
+reply_kind attempt_publish (work *of, const text *question, record_reader *refusal);
+/* Return an empty file for a log. -1: errno says why there is none. */
+int attempt_open_log (void);
 /* Return a file with the log of the virtual root, or of the copy. -1: errno says why there is none. */
 int attempt_write_log (work *of);
 /* Hand in the results that the task has made. The task then returns a receipt in their place. `reply` may be NULL. */

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/number.h"
 #include "commands/worker/attempt.h"
+#include "commands/worker/publish.h"
 #include "commands/worker/watch.h"
 
 enum {
@@ -111,7 +112,9 @@ static bool stream_outputs (work *of, struct pollfd *fds, nfds_t n, uint64_t unt
 
 bool outflow_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
 {
-    bool streams = of->root && vroot_has_chunk (of->root) && px_task_ask_pipelined &&
-                   attempt_has_heartbeats (of);
+    if (!of->root || !attempt_has_heartbeats (of))
+        return watch_poll (of, fds, n, until_ns);
+    until_ns = pxi_min (until_ns, publish_if_due (of));
+    bool streams = vroot_has_chunk (of->root) && px_task_ask_pipelined;
     return (streams ? stream_outputs : watch_poll) (of, fds, n, until_ns);
 }

@@ -4,7 +4,7 @@
 
 #include "commands/worker/work.h"
 
-/* Wait as watch_poll () does, and meanwhile stream large outputs. */
+/* Wait as watch_poll () does, and meanwhile stream large outputs and publish live files. */
 bool outflow_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns);
 
 #endif

@@ -19,6 +19,13 @@ enum { RUN_SLOTS_MAX = 4096 /* of one host */ };
 
 typedef struct setup setup;
 
+/* The state of publish.c. */
+typedef struct publishing {
+    uint64_t sequence;   /* of the last question */
+    uint64_t due_ns;     /* the earliest time of the next one; 0 = nothing has changed yet */
+    uint64_t waiting_ns; /* since when it waits for a file to be closed; 0 = it does not */
+} publishing;
+
 typedef struct work {
     px_task *task;
     const command_plan *plan;
@@ -58,7 +65,9 @@ typedef struct work {
     struct {
         unsigned chunk_shift; /* chunks have CHUNK_UNIT times 2 to this power */
     } outflow;
+    publishing publishing;
     /* attempt.c's own: */
+    char **live; /* the patterns of --live; NULL = none */
     uint64_t attempt;
     pxi_list in_claims; /* zero unless it has asked for the claim */
     int64_t submitter_ns;

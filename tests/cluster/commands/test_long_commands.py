@@ -1,6 +1,7 @@
 """Data that a remote command sends while it runs: streams of large outputs, and live files."""
 
 import contextlib
+import fnmatch
 import os
 import pathlib
 import subprocess
@@ -11,6 +12,7 @@ import pytest
 import harness
 
 MIB = 1 << 20
+PACKAGE = pathlib.Path(__file__).resolve().parents[3] / 'tools/python'
 
 
 @pytest.fixture
@@ -26,7 +28,7 @@ def site(build, scratch, lan):
             there = lan.host()
             return stack.enter_context(harness.Peerd(
                 build, scratch, name, '--key', key, '--listen', f'tcp://{there.address}:*', *arguments, modules=(),
-                cwd='/', host=harness.Masked(there, project.parent), env=harness.without_programs(scratch)))
+                slots=3, cwd='/', host=harness.Masked(there, project.parent), env=harness.without_programs(scratch)))
 
         def launch(*command, **more):
             process = stack.enter_context(harness.start(*command, **more))
@@ -114,3 +116,124 @@ def test_a_removed_output_frees_its_space_at_once(site):
     release_second()
     finish(run)
     assert not list(site.project.iterdir())
+
+
+# ---- live files -----------------------------------------------------------------------------------------------------
+
+def text_of(path):
+    return harness.read_each([path], pathlib.Path.read_text).get(path)
+
+
+def test_a_live_log_grows_in_place_while_other_files_wait_for_the_commit(site):
+    (first, release_first), (second, release_second) = site.gate(), site.gate()
+    (site.project / 'disk').mkdir()
+    (site.project / 'logs').symlink_to('disk')
+    (log := site.project / 'disk/a[1].log').write_text('of an earlier run\n')
+    with log.open() as follower:
+        run = site.start('--live', 'logs/{}.log', '--', 'exec > logs/{}.log; mkdir out; echo result > out/{}; '
+                         f'echo one; {first}; echo two; {second}; echo three', ':::', 'a[1]')
+        harness.wait_for(lambda: text_of(log) == 'one\n')
+        release_first()
+        harness.wait_for(lambda: text_of(log) == 'one\ntwo\n')
+        assert not (site.project / 'out').exists()
+        release_second()
+        assert finish(run) == ('', '')
+        assert follower.read() == 'one\ntwo\nthree\n'
+    assert (site.project / 'out/a[1]').read_text() == 'result\n'
+
+
+@pytest.mark.parametrize('options', [[], ['-j', 1], ['--return', '*']])
+@pytest.mark.parametrize('patterns, steps', [
+    (['old'], ['echo 1 >> old', 'cat old > copy; echo 2 >> old', 'wc old > count']),
+    (['old'], ['echo 1 > tmp; mv tmp old', 'mv old backup; echo 2 > old', 'mv backup kept; cat kept old > both']),
+    (['old'], ['printf X | dd of=old conv=notrunc status=none', 'chmod 600 old; truncate -s 5 old', 'cat old > copy']),
+    (['new/*.log'], ['mkdir new; echo 1 > new/a.log; echo > new/r', 'rm new/a.log; echo 2 > new/b.log', 'ls new > n']),
+    (['saved'], ['mkdir t; echo 1 > t/a; mv t saved', 'mkdir t; echo 2 > t/b; mv saved o; mv t saved; rm -r o', ':']),
+    (['big', 'old'], ['seq 2000000 > big; ln -s big link', 'seq 2000000 >> old; seq 5 300000 > big', 'wc old > sum']),
+    (['deep'], ['mv deep/er deep/moved', 'cat deep/moved/file > deep/copy', 'cat deep/moved/other > copy']),
+])
+def test_live_files_follow_a_local_run_step_by_step(site, scratch, patterns, steps, options):
+    def live(directory):
+        with contextlib.suppress(FileNotFoundError):
+            return {name: state for name, state in tree(directory).items()
+                    if any(fnmatch.fnmatch(name, each) or name.startswith(each + '/') for each in patterns)}
+
+    (local := scratch / 'local').mkdir()
+    for directory in local, site.project:
+        (directory / 'deep/er').mkdir(parents=True)
+        for name in 'old', 'deep/er/file', 'deep/er/other':
+            (directory / name).write_text(f'{name} of an earlier run\n')
+    gates = [site.gate() for _ in steps]
+    run = site.start(*options, *[f'--live={each}' for each in patterns], '-N0', '--',
+                     'set -e' + ''.join(f'; {step}; {wait}' for step, (wait, _) in zip(steps, gates)), ':::', 'x')
+    for step, (_, release) in zip(steps, gates):
+        harness.run('sh', '-ec', step, cwd=local, check=True)
+        harness.wait_for(lambda: run.poll() is not None or live(site.project) == live(local))
+        release()
+    assert finish(run) == ('', '')
+    assert tree(site.project) == tree(local)
+
+
+def test_a_retry_after_a_lost_host_continues_from_the_checkpoint(site, build):
+    wait, _ = site.gate()
+    (site.project / 'count').write_text(f'''n=$(cat state || echo 0); first=$n
+while [ $n -lt 6 ]; do n=$((n + 1)); echo step $n >> log; echo $n > state; [ $n != 3 ] || {wait}; done
+echo began at $first > result''')
+    run = site.start('--live', 'state', '--live', 'log', '-N0', '--', 'sh', 'count', ':::', 'x')
+    harness.wait_for(lambda: text_of(site.project / 'state') == '3\n')
+    second = site.add_worker('second', '--join', site.worker.address)
+    harness.wait_for(lambda: len(harness.top(build, second.address, '--key', site.key, host=site.user['host'])) == 3)
+    site.worker.kill()
+    _, errors = finish(run)
+    assert 'command 1 restarts on second, with the live files that it has published from first' in errors
+    assert (site.project / 'result').read_text() == 'began at 3\n'
+    assert (site.project / 'log').read_text() == ''.join(f'step {n}\n' for n in range(1, 7))
+
+
+def test_a_half_written_checkpoint_does_not_replace_a_complete_one(site):
+    (first, release_first), (second, release_second) = site.gate(), site.gate()
+    run = site.start('--live', 'state', '-N0', '--', f'echo old > state; {first}; '
+                     f'(echo half; seq 1000000 > large; {second}; echo whole) > state; sleep infinity', ':::', 'x')
+    state = site.project / 'state'
+    harness.wait_for(lambda: text_of(state) == 'old\n')
+    release_first()
+    harness.wait_for(lambda: staged(run, site.project))
+    release_second()
+    assert harness.wait_for(lambda: (text := text_of(state)) != 'old\n' and [text]) == ['half\nwhole\n']
+
+
+def test_with_one_job_live_files_appear_in_input_order(site):
+    wait, release = site.gate()
+    run = site.start('-j', 1, '--live', 'log', '--', f'echo begin {{}} >> log; {wait}; echo end {{}} >> log',
+                     ':::', *'abc')
+    harness.wait_for(lambda: text_of(site.project / 'log') == 'begin a\n')
+    release()
+    finish(run)
+    assert (site.project / 'log').read_text() == ''.join(f'begin {name}\nend {name}\n' for name in 'abc')
+
+
+def test_python_calls_publish_live_files(site, build):
+    wait, release = site.gate()
+    program = f'''import os, sys, peerexecutor
+def call(name):
+    with open('log', 'a') as log:
+        print('begin', name, file=log, flush=True)
+        os.system({wait!r})
+        print('end', name, file=log)
+with peerexecutor.PeerExecutor(*sys.argv[1:]) as executor:
+    for name in 'ab':
+        executor.submit(call, name).result()'''
+    site.user['env'].update(PATH=f'{build}/tools:/usr/bin:/bin', PYTHONPATH=str(PACKAGE))
+    run = site.launch('/usr/bin/python3', '-c', program, '--key', site.key, '--join', site.worker.address, '--not-here',
+                      '--live', 'log', cwd=site.project, stderr=subprocess.PIPE, **site.user)
+    harness.wait_for(lambda: run.poll() is not None or text_of(site.project / 'log') == 'begin a\n')
+    assert run.poll() is None
+    release()
+    finish(run)
+    assert (site.project / 'log').read_text() == 'begin a\nend a\nbegin b\nend b\n'
+
+
+@pytest.mark.parametrize('option', ['--detach', '--copy'])
+def test_live_files_need_a_virtual_root_and_a_submitter(build, scratch, option):
+    done = harness.run(build / 'tools/peer-run', option, '--live', 'log', '--', 'true', ':::', 'x', cwd=scratch)
+    assert done.returncode and '--live: does not work with' in done.stderr

@@ -211,13 +211,20 @@ fact *catalog_list (vroot *in, const node *directory)
     return in->is_aborted ? NULL : found;
 }
 
+void catalog_forget (fact *of)
+{
+    free (of->bytes);
+    free (of->listing.bytes);
+    table_clear (&of->listed);
+    of->bytes = NULL;
+    of->listing = (text){0};
+    of->is_known = of->is_used = of->is_listed = of->is_promised = false;
+}
+
 void catalog_clear (vroot *in)
 {
-    TABLE_EACH (fact, at, &in->facts) {
-        free (at->bytes);
-        free (at->listing.bytes);
-        table_clear (&at->listed);
-    }
+    TABLE_EACH (fact, at, &in->facts)
+        catalog_forget (at);
     table_clear (&in->facts);
     in->view = (view){.turn = in->view.turn};
 }

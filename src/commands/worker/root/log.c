@@ -26,9 +26,9 @@ static void add_reads (vroot *of, bool is_heartbeat, text *to)
         record saw = refresh_describe (at);
         bool is_seen = at->n_lookups || (saw.flags & SAW_EMPTINESS);
         saw.flags |= !is_heartbeat && refresh_is_settled (of, at) ? SAW_IS_SETTLED : 0;
-        if (is_seen)
+        if (is_seen && !at->is_live)
             record_add (to, &saw);
-        if (at->is_listed)
+        if (at->is_listed && !at->has_live_names)
             record_add (to, &(record){RECORD_SAW_LISTING, at->saw & SAW_STRICT,
                                       listing_sum (at->listing.bytes, at->listing.size),
                                       .path = saw.path});
@@ -54,7 +54,7 @@ static void add_locks (const vroot *of, text *to)
         const char *path = !at->locks ? NULL : at->lock_path ? at->lock_path : locks_path (of, at);
         if (!path && at->locks && !at->is_new && !(at->flags & FILE_IS_UNVALIDATED))
             path = at->origin; /* the command has removed it */
-        if (!path)
+        if (!path || at->is_published)
             continue;
         uint32_t taken = at->is_new ? SAW_TAKEN | SAW_TAKEN_LOCKED : 0;
         record_add (to, &(record){.kind = RECORD_SAW,
@@ -155,9 +155,10 @@ static void add_write (writer *by, const change *step)
     bool is_cut = file->cut != NOWHERE;
     if (!file->is_new && !is_cut && file->dirty == NOWHERE && !is_blind (file))
         return;
-    uint32_t flags = step->flags | (is_cut               ? WRITE_TRUNCATES
-                                    : file->only_appends ? WRITE_APPENDS
-                                                         : 0);
+    uint32_t flags = step->flags | (file->is_published ? WRITE_CREATES : 0) |
+                     (is_cut               ? WRITE_TRUNCATES
+                      : file->only_appends ? WRITE_APPENDS
+                                           : 0);
     add (by, &(record){RECORD_WRITE,
                        flags | (is_blind (file) ? WRITE_IS_BLIND : 0),
                        is_cut ? file->cut : 0,
@@ -178,13 +179,15 @@ static bool is_kept (const node *of)
 
 /* A directory is made before all that goes through it, so one pass from the end finds all that are needed, unless it
  * was moved later. */
-static void find_needed (vroot *in)
+static void find_needed (vroot *in, bool only_selected)
 {
     change *all = (void *)in->changes.bytes;
     for (bool has_more = true; has_more;) {
         has_more = false;
         for (size_t i = in->changes.size / sizeof *all; i--;) {
-            for (int k = 0; k < 2 && is_kept (all[i].node); k++) {
+            for (int k = 0;
+                 k < 2 && is_kept (all[i].node) && (!only_selected || all[i].node->is_selected);
+                 k++) {
                 node *parent = all[i].parents[k];
                 has_more |= parent && !is_kept (parent);
                 if (parent)
@@ -303,7 +306,8 @@ static void add_permissions (writer *by, const node *of, const char *path)
 static void add_directories (writer *by, node *directory)
 {
     char path[PATH_MAX];
-    if (!directory->is_new || directory->is_needed || !tree_path (by->root, directory, NULL, path))
+    if (!directory->is_new || directory->is_needed || directory->is_selected ||
+        !tree_path (by->root, directory, NULL, path))
         return;
     directory->is_needed = true;
     add_directories (by, directory->parent);
@@ -345,36 +349,65 @@ static void add_returned (writer *by, node *of, const char *path)
 
 /* ---- all -------------------------------------------------------------------------------------- */
 
-static void add_all (writer *by, char *const *returns)
+static void add_changes (writer *by, bool only_selected)
+{
+    find_needed (by->root, only_selected);
+    EACH_CHANGE (at, by->root) {
+        if (!only_selected || at->node->is_selected)
+            add_change (by, at);
+    }
+}
+
+/* Add the final state of a node. With `returns`, that is all that the log has about it. */
+static void add_final (writer *by, node *of, char *const *returns)
 {
     char path[PATH_MAX];
+    mode_t mode = of->state.mode;
+    bool is_special = of->is_new && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode);
+    bool is_sure = groups_are_sure (of) && !of->xattrs.size;
+    if ((of->flags & FILE_IS_DISPOSABLE) || (!returns && !of->sets && !is_special && is_sure) ||
+        !tree_path (by->root, of, NULL, path) || (returns && !log_matches (returns, path)))
+        return;
+    if (is_special || !is_sure)
+        vroot_abort (by->root,
+                     is_special        ? ABORT_SPECIAL
+                     : of->xattrs.size ? ABORT_UNSUPPORTED
+                                       : ABORT_OWNER,
+                     path);
+    if (returns)
+        add_returned (by, of, path);
+    add_time (by, of, path);
+}
+
+/* Live files count as returned. */
+static void add_all (writer *by, char *const *returns)
+{
     vroot *in = by->root;
+    const bool has_live = returns && in->plan.live && vroot_select_live (in) != VROOT_LIVE_NONE;
     add_locks (in, &by->pending);
     add_reads (in, false, &by->pending);
     add_taken (by);
-    if (!returns) {
-        find_needed (in);
-        EACH_CHANGE (at, in)
-            add_change (by, at);
-    }
-    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
-        mode_t mode = at->state.mode;
-        bool is_special = at->is_new && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode);
-        bool is_sure = groups_are_sure (at) && !at->xattrs.size;
-        if ((at->flags & FILE_IS_DISPOSABLE) || (!returns && !at->sets && !is_special && is_sure) ||
-            !tree_path (in, at, NULL, path) || (returns && !log_matches (returns, path)))
-            continue;
-        if (is_special || !is_sure)
-            vroot_abort (in,
-                         is_special        ? ABORT_SPECIAL
-                         : at->xattrs.size ? ABORT_UNSUPPORTED
-                                           : ABORT_OWNER,
-                         path);
-        if (returns)
-            add_returned (by, at, path);
-        add_time (by, at, path);
-    }
+    if (!returns || has_live)
+        add_changes (by, has_live);
+    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
+        add_final (by, at, has_live && at->is_selected ? NULL : returns);
     flush (by);
+}
+
+/* A command must not publish a checkpoint of work that its commit would reject. */
+bool vroot_write_live_log (vroot *of, int fd)
+{
+    writer by = {.root = of, .fd = fd};
+    if (of->live.has_new_paths)
+        add_reads (of, false, &by.pending);
+    add_changes (&by, true);
+    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+        if (at->is_selected)
+            add_final (&by, at, NULL);
+    }
+    flush (&by);
+    free (by.pending.bytes);
+    return !by.has_failed && !of->is_aborted;
 }
 
 /* The read set of an aborted command still shows what the next one should prefetch. */

@@ -220,7 +220,7 @@ static bool is_doomed (const vroot *in, const fact *of)
 /* Return true if the command has replaced a file whose present state it never read. */
 static bool has_lost_update (const fact *of)
 {
-    if (!of->view.is_pinned || !of->state.mode)
+    if (!of->view.is_pinned || !of->state.mode || of->is_live)
         return false;
     return of->view.was_read ? !(of->saw & SAW_CONTENT) : of->view.was_missing && !of->n_lookups;
 }

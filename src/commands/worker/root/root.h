@@ -26,6 +26,7 @@ typedef struct vroot_plan {
     void *context;
     bool is_persistent; /* several transactions follow each other */
     bool is_once;       /* the command cannot run again, so only real conflicts may count */
+    char *const *live;  /* patterns of absolute paths, valid like `place`; NULL = none */
 } vroot_plan;
 
 /* Return true if this host has libfuse3. Otherwise write what it lacks, with the cure. */
@@ -86,6 +87,24 @@ bool vroot_has_chunk (const vroot *of);
 vroot_chunk vroot_add_chunk (vroot *of, char *const *returns, size_t size_max, text *to);
 /* The submitter does not have this stream; 0 = it has none. */
 void vroot_refuse_stream (vroot *of, uint64_t id);
+
+typedef enum vroot_live {
+    VROOT_LIVE_NONE,
+    VROOT_LIVE_READY,
+    VROOT_LIVE_OPEN,      /* a file is being written, other than at the end of its published part */
+    VROOT_LIVE_TRUNCATED, /* and it replaces a version that the command has read or published */
+} vroot_live;
+
+/* Return true if live files may have changed since the last selection, or if a selected one was closed. */
+bool vroot_has_live_changes (const vroot *of);
+bool vroot_has_closed_live (const vroot *of);
+/* Select the changes for the next publication. */
+vroot_live vroot_select_live (vroot *of);
+/* Write their log. One of the following two calls comes next, before the file system is served again. */
+bool vroot_write_live_log (vroot *of, int fd);
+void vroot_take_published (vroot *of);
+/* `refusal` is the submitter's RECORD_ABORT; NULL = try again later. */
+void vroot_take_unpublished (vroot *of, const record *refusal);
 
 /* Add the read set so far, for a heartbeat. */
 void vroot_add_reads (vroot *of, text *to);

@@ -4,6 +4,7 @@
  *     blocks.c    the content of the submitter's files, in this host's cache
  *     tree.c      nodes and names: the file system as the command has changed it
  *     content.c   reading and writing regular files
+ *     live.c      files that are published while the command runs
  *     streams.c   large outputs that are sent while they grow
  *     refresh.c   changes on the submitter while the command runs
  *     locks.c     file locks
@@ -85,8 +86,9 @@ typedef struct fact {
     uint32_t n_lookups;
     uint32_t saw; /* SAW_ */
     bool is_listed;
-    bool is_promised; /* a directory that may be missing until a commit creates it */
-    node *file;       /* that was made from it; NULL = none */
+    bool is_live, has_live_names; /* it, or a name in it, was published, and is not validated */
+    bool is_promised;             /* a directory that may be missing until a commit creates it */
+    node *file;                   /* that was made from it; NULL = none */
     fact_view view;
 } fact;
 
@@ -161,11 +163,14 @@ struct node {
     bool is_read;                /* it was opened for more than appending */
     bool is_input, is_read_back; /* it was opened read-only before, or after, its first change */
     bool is_untested;            /* it was created without O_EXCL, and without a look at the name */
-    bool is_lock_file;    /* and locked while it was empty, so others may have created it, too */
-    bool is_reserved;     /* a new directory whose name the submitter has reserved */
-    bool has_stale_pages; /* in the kernel */
-    uint32_t locks;       /* the SAW_ flags of its locks in this transaction */
-    char *lock_path;      /* by which the submitter has locked it; NULL = none */
+    bool is_lock_file;       /* and locked while it was empty, so others may have created it, too */
+    bool is_reserved;        /* a new directory whose name the submitter has reserved */
+    bool is_selected;        /* for the next publication of live files */
+    bool is_published;       /* a regular file that was in one, */
+    uint64_t published_size; /* with this size */
+    bool has_stale_pages;    /* in the kernel */
+    uint32_t locks;          /* the SAW_ flags of its locks in this transaction */
+    char *lock_path;         /* by which the submitter has locked it; NULL = none */
     /* A regular file has its first `kept` bytes from the submitter, and the rest in its scratch file. */
     uint64_t kept;
     uint64_t cut,
@@ -229,7 +234,11 @@ struct vroot {
     pxi_list due_streams;
     text dropped_streams; /* records for the submitter */
     uint64_t n_requests;  /* of the kernel */
-    text closings;        /* see fuse.c */
+    struct {
+        bool has_changed, has_closed; /* any file, or a selected one, since the last selection */
+        bool has_new_paths;           /* among the selected changes */
+    } live;
+    text closings; /* see fuse.c */
     struct fuse_session *session;
     void *buffer;        /* for a request of the kernel */
     const node *written; /* last, whose scratch file is still open; NULL = none */
@@ -276,6 +285,8 @@ fact *catalog_list (vroot *in, const node *directory);
 void catalog_fetch (vroot *in, record_kind kind, uint32_t flags, const char *path);
 /* Take a directory for empty as long as the submitter lacks it. */
 void catalog_promise (vroot *in, fact *directory);
+/* Have the next use of a fact fetch it again. No node may refer to it. */
+void catalog_forget (fact *of);
 void catalog_clear (vroot *in);
 
 /* ---- refresh.c -------------------------------------------------------------------------------- */
@@ -366,6 +377,8 @@ void tree_observe (node *of, uint32_t saw);
 int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags);
 /* Return true if an earlier transaction left a file open, so that it is in this read set without a lookup. */
 bool tree_is_held (const node *of);
+/* The changes of a node were committed. */
+void tree_forget_changes (node *of);
 /* Detach a node whose name has another file on the submitter by now. It stays readable while it is open. */
 void tree_abandon (node *of);
 void tree_forget (node *of, uint64_t n);

@@ -294,6 +294,7 @@ int tree_list (vroot *in, node *directory, text *to)
 
 static int add_change (vroot *in, change *added, const char *path, const char *old_path)
 {
+    in->live.has_changed = true;
     added->path = strdup (path);
     added->old_path = old_path ? strdup (old_path) : NULL;
     if (added->path && !old_path == !added->old_path)
@@ -688,6 +689,18 @@ static bool is_exact (const node *of)
            (!of->cut || (before ? before->n_lookups : of->is_new || tree_is_held (of)));
 }
 
+void tree_forget_changes (node *of)
+{
+    of->is_new = of->is_needed = of->has_change = false;
+    of->is_untested = of->is_lock_file = false;
+    of->only_appends = true;
+    of->provenance = (provenance){0};
+    of->cut = of->dirty = NOWHERE;
+    of->gap = of->extents.size = 0;
+    streams_forget (of);
+    of->sets = 0;
+}
+
 /* A file that stays open keeps its old base unless it is exact, and then conflicts when the command depends on it. */
 static void rebase_node (vroot *in, node *of, record_reader written)
 {
@@ -727,17 +740,11 @@ static void rebase_node (vroot *in, node *of, record_reader written)
         content_renew_sums (in, of);
         of->base = told.state;
     }
-    of->is_new = of->is_needed = of->has_change = false;
-    of->is_untested = of->is_lock_file = of->is_reserved = false;
+    tree_forget_changes (of);
+    of->is_reserved = false;
     of->locks = 0;
     free (of->lock_path);
     of->lock_path = NULL;
-    of->only_appends = true;
-    of->provenance = (provenance){0};
-    of->cut = of->dirty = NOWHERE;
-    of->gap = of->extents.size = 0;
-    streams_forget (of);
-    of->sets = 0;
 }
 
 void vroot_rebase (vroot *of, record_reader written)
