@@ -15,7 +15,10 @@
 #define LATE "ended by --timeout"
 #define AGAIN_NS UINT64_C (60000000000) /* a command that has run for longer is not tried here */
 
-enum { CONFLICTS_MAX = 100 /* of a command that cannot run locally */ };
+enum {
+    CONFLICTS_MAX = 100,  /* of a command that cannot run locally */
+    CONFLICTS_SERIAL = 3, /* of one command, after which serialize_copies () applies */
+};
 
 /* ---- output ----------------------------------------------------------------------------------- */
 
@@ -123,6 +126,22 @@ static void start_in (struct command *command, int lane, const fleet_end *ended)
     command->was_kept = command->is_kept;
 }
 
+/* Copy mode cannot tell whether a command has read a file that it leaves behind, so each commit of a scratch file
+ * conflicts with all running commands. With --isolate, no run in place can end that. */
+static void serialize_copies (struct run *in, const struct command *command, const fleet_end *ended)
+{
+    if (in->is_serial || !in->settings.fleet.head.isolates ||
+        command->n_conflicts < CONFLICTS_SERIAL || !(ended->result->flags & RESULT_WAS_COPIED))
+        return;
+    in->is_serial = true;
+    send_resize (in);
+    report_hide (in->report);
+    output_tell ("peer-run: warning: commands keep conflicting in copy mode, and now run one at a "
+                 "time: %s; remove "
+                 "scratch files in the command, or name its results with --return\n",
+                 ended->verdict.why);
+}
+
 /* After a conflict, a command runs once more on any host, and then on this one; after an abort, on this one at once.
  * Return false if it cannot. */
 static bool run_again (struct run *in, struct command *command, fleet_end *ended)
@@ -131,8 +150,10 @@ static bool run_again (struct run *in, struct command *command, fleet_end *ended
     if (is_once (in, command) || !run_open_fleet (in))
         return false;
     int lane = is_conflict && !command->n_conflicts++ ? 0 : run_lane (in, command, NULL);
-    if (!lane && (!is_conflict || command->n_conflicts > CONFLICTS_MAX))
+    if (!lane &&
+        (!is_conflict || command->n_conflicts > CONFLICTS_MAX + (in->is_serial ? in->n_used : 0)))
         return false;
+    serialize_copies (in, command, ended);
     losses_note_rerun (in, command, ended, lane != 0);
     if (lane)
         start_in (command, lane, ended);

@@ -44,7 +44,7 @@ void send_resize (struct run *in)
                            ? RUNNING_MAX
                            : window_size (&in->window, used, RUNNING_MAX) + count_waiting (in);
     control_allow (in->control, allowed);
-    control_throttle (in->control, keeps ? allowed : 0);
+    control_throttle (in->control, in->is_serial ? 1 : keeps ? allowed : 0);
     in->review_ns = keeps ? keeps_ns : in->review_ns > px_now_ns () ? in->review_ns : PX_FOREVER;
 }
 

@@ -144,6 +144,7 @@ struct run {
     waste waste;
     uint64_t n_sent_home; /* commands that have run locally since remote hosts could not run them */
     desk_verdict last_abort; /* which says why */
+    bool is_serial;          /* a new command starts only when all others have finished */
     bool is_alone;           /* there is no cluster */
     px_peer_other local;     /* the peer with the slots of this host, at the last look */
     uint32_t n_remote_slots; /* the same */

@@ -71,6 +71,14 @@ def drive(build, scratch):
         yield start
 
 
+def test_the_description_of_a_call_is_checked(drive):
+    driver = drive()
+    calls = [struct.pack('<II', 7, size) + strings + b'true' for size, strings in [
+        (5, b'f\0/a\0'), (0, b''), (1, b'f'), (1 << 31, b'f\0')]] + [b'true']
+    driver.send(b''.join(request(id, call, flags=8) for id, call in enumerate(calls, 1)) + message(END, 0))
+    assert [driver.completion(id).status for id in range(1, 6)] == [0, *[REFUSED] * 4]
+
+
 def test_completions_are_typed(drive):
     driver = drive('-j', 3)
     driver.send(request(1, b'echo out; echo err >&2; exit 3') + request(2, b'true', need=b'colour=blue') +

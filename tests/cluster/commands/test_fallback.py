@@ -201,6 +201,13 @@ def test_isolated_commands_have_their_own_scratch_file_without_a_cluster(site, h
     assert {path.name: path.read_text() for path in site.work.iterdir()} == {'a.out': 'a\n', 'b.out': 'b\n'}
 
 
+def test_isolated_copies_that_keep_conflicting_all_succeed(site):
+    (site.work / 'solve.sh').write_text('echo $1 > tmp; cat tmp >> all')
+    done = site.run('peer-run', '--isolate', '--copy', '-j', 4, '--', 'sh', 'solve.sh', ':::', *range(40))
+    assert done.returncode == 0 and sorted(map(int, (site.work / 'all').read_text().split())) == [*range(40)]
+    assert done.stderr.count('one at a time') <= 1, done.stderr
+
+
 def test_an_isolated_command_never_runs_in_place(site):
     (site.work / 'load.sh').write_text('cat ~/data/a')
     done = site.run('peer-run', '--isolate', '--', 'sh', ':::', 'load.sh')
