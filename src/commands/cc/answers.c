@@ -134,12 +134,40 @@ void answers_tell_withheld (dispatcher *by, client *call)
         send_line (&call->channel, line);
 }
 
-void answers_tell_discarded (dispatcher *by, client *call, const char *host, uint64_t run_ns,
-                             const char *why)
+static void tell_waste (void *context, const char *line)
+{
+    client *to = context;
+    send_line (&to->channel, line);
+    to->is_told = true;
+}
+
+/* A compiler is quick, and is cheap to repeat. The user has to know about a recipe whose output has begun. */
+void answers_tell_discarded (dispatcher *by, client *call, waste_loss loss)
 {
     char line[PX_WHY_SIZE];
-    pxi_format (line, sizeof line, "%s runs again, after %.1f s on %s: %s", call->sent.subject,
-                (double)run_ns / PXI_SECOND, host, why);
-    if (run_ns >= PXI_SECOND || call->has_printed)
+    if (!call->kind && (loss.run_ns < WASTE_LONG_NS || loss.cause == WASTE_ABORT))
+        return;
+    loss.subject = call->sent.subject;
+    by->waste.tell = tell_waste;
+    by->waste.context = call;
+    call->is_told = false;
+    waste_add (&by->waste, &loss, px_now_ns ());
+    pxi_format (line, sizeof line, "%s restarts after its attempt on %s: %s", loss.subject,
+                loss.host, loss.why);
+    if (call->has_printed && !call->is_told)
         send_line (&call->channel, line);
+}
+
+/* The dispatcher cannot see the end of a build. So it reports the sums whenever only one call is left. */
+void answers_tell_sums (dispatcher *by)
+{
+    client *last = NULL;
+    EACH_CLIENT (at, by) {
+        if (last && !at->is_over)
+            return;
+        last = at->is_over ? last : at;
+    }
+    by->waste.context = last;
+    if (last && last->number && by->waste.tell)
+        waste_finish (&by->waste);
 }

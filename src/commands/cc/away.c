@@ -99,8 +99,22 @@ static void note_abort (dispatcher *by, const client *call, uint64_t run_ns)
         fallback_note_abort (&by->kinds, call->kind, run_ns, px_now_ns ());
 }
 
+static void discard (dispatcher *by, client *call, const command_result *result, waste_cause cause,
+                     const char *why)
+{
+    char host[PX_NAME_SIZE_MAX + 1];
+    pxi_format (host, sizeof host, "%.*s", PX_NAME_SIZE_MAX, result->peer);
+    if (result->run_ns)
+        answers_tell_discarded (by, call,
+                                (waste_loss){.cause = cause,
+                                             .host = host,
+                                             .why = why,
+                                             .runs_locally = call->stays,
+                                             .run_ns = result->run_ns});
+}
+
 /* Return true if the files of a result are on this host now. The log of an abort changes nothing. */
-static bool commit (dispatcher *by, client *call, const command_result *result, const char *host)
+static bool commit (dispatcher *by, client *call, const command_result *result)
 {
     desk_verdict verdict;
     const char *log = (const char *)(result + 1) + result->output_size + result->error_size;
@@ -111,13 +125,14 @@ static bool commit (dispatcher *by, client *call, const command_result *result, 
     const char *why = verdict.cause == ABORT_SPECIAL && strstr (verdict.why, " /dev/stdin,")
                           ? "it reads standard input"
                           : verdict.why;
-    answers_tell_discarded (by, call, host, result->run_ns, why);
-    if (verdict.answer == COMMIT_ABORT) {
+    if (verdict.answer == COMMIT_ABORT && !call->kind)
         answers_tell_stay (by, call, why);
-        note_abort (by, call, result->run_ns);
-    }
     if (verdict.answer == COMMIT_CONFLICT && call->kind && !call->has_printed)
         call->stays = call->n_starts > 1;
+    if (call->stays)
+        note_abort (by, call, result->run_ns);
+    discard (by, call, result, verdict.answer == COMMIT_CONFLICT ? WASTE_CONFLICT : WASTE_ABORT,
+             why);
     return false;
 }
 
@@ -131,7 +146,7 @@ static void take_result (dispatcher *by, client *call, const command_result *res
     if (result->flags & RESULT_HOST_PAUSES) {
         causes_last_words (result, call->failure);
         leave_out (by, host, call->failure, true);
-        answers_tell_discarded (by, call, host, result->run_ns, call->failure);
+        discard (by, call, result, WASTE_FAILURE, call->failure);
     } else if (has_log && !(result->flags & RESULT_LARGE_FILES) &&
                request_has_escaped (&by->maker, &call->sent, log, result->files_size)) {
         call->stays = call->n_starts >= STARTS_MAX || call->has_printed;
@@ -143,8 +158,8 @@ static void take_result (dispatcher *by, client *call, const command_result *res
         strcpy (call->failed_at, host);
         call->failed_ns = result->run_ns;
         causes_last_words (result, call->failure);
-        answers_tell_discarded (by, call, host, result->run_ns, "it failed there");
-    } else if ((!has_log || commit (by, call, result, host)) && !is_aborted) {
+        discard (by, call, result, WASTE_FAILURE, "it failed there");
+    } else if ((!has_log || commit (by, call, result)) && !is_aborted) {
         hosts_count (by->hosts, host, true, call->kind);
         if (call->kind) {
             fallback_note_success (&by->kinds, call->kind);
@@ -154,10 +169,14 @@ static void take_result (dispatcher *by, client *call, const command_result *res
     }
 }
 
-void away_discard (dispatcher *by, client *call, const char *why)
+void away_discard (dispatcher *by, client *call, waste_cause cause, const char *why)
 {
     if (call->host[0])
-        answers_tell_discarded (by, call, call->host, px_now_ns () - call->started_ns, why);
+        answers_tell_discarded (by, call,
+                                (waste_loss){.cause = cause,
+                                             .host = call->host,
+                                             .why = why,
+                                             .run_ns = px_now_ns () - call->started_ns});
 }
 
 void away_take_job (dispatcher *by, client *call, const px_outcome *outcome)
@@ -167,7 +186,7 @@ void away_take_job (dispatcher *by, client *call, const px_outcome *outcome)
     if (result)
         take_result (by, call, result);
     else if (call->away_ns && call->host[0])
-        away_discard (by, call, "its result was lost");
+        away_discard (by, call, WASTE_LOST, "its result was lost");
     else if (call->away_ns)
         note_abort (by, call, 0);
     free (result);
@@ -181,7 +200,7 @@ void away_watch (dispatcher *by, client *call)
     const desk_progress progress = desk_progress_of (by->maker.desk, call->sent.serial);
     if (!strcmp (progress.peer, call->host))
         return;
-    away_discard (by, call, "the host was lost");
+    away_discard (by, call, WASTE_LOST, AWAY_LOST);
     strcpy (call->host, progress.peer);
     call->started_ns = px_now_ns ();
 }

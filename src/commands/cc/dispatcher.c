@@ -141,12 +141,15 @@ static bool take_back (dispatcher *by, client *call)
     if (!call->away_ns || !is_due (by, pxi_max (call->away_ns, by->full_ns) + IDLE_NS) ||
         px_job_progress_read (call->job, &progress) != PX_OK || progress.subtasks_done)
         return false;
+    /* A host may ask for files before the job knows that it has started. */
+    if (call->host[0] && !is_due (by, call->started_ns + LATE_NS))
+        return false;
     if (progress.attempts_away && (call->asked.kind != CALL_COMPILE ||
                                    !is_due (by, call->away_ns + 2 * by->longest_ns + LATE_NS))) {
         wake_at (by, px_deadline_ns (age_ns)); /* its host may still refuse it */
         return false;
     }
-    away_discard (by, call, progress.attempts_away ? "it was late" : "the host was lost");
+    away_discard (by, call, WASTE_LOST, progress.attempts_away ? "it was late" : AWAY_LOST);
     away_cancel (by, call);
     run_here (call);
     return true;
@@ -330,6 +333,7 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
             wake_at (&own, px_deadline_ns (DESK_TICK_NS));
         decide (&own);
         answers_flush (&own);
+        answers_tell_sums (&own);
         if (own.samples >= 0)
             record_sample (&own);
         end_ns = own.n_clients || had_clients ? px_deadline_ns (END_NS) : end_ns;

@@ -9,6 +9,7 @@
 #include "commands/cc/request.h"
 #include "commands/cc/streamed.h"
 #include "commands/protocol/fallback.h"
+#include "commands/protocol/waste.h"
 #include "core/limits.h"
 
 typedef struct client {
@@ -31,6 +32,7 @@ typedef struct client {
     bool is_probe;
     streamed early;
     bool has_printed;   /* the client has got some of that */
+    bool is_told;       /* of its last discarded attempt */
     uint64_t failed_ns; /* run time of a remote failure */
     text errors;        /* of a remote failure. A local compiler writes to the terminal directly */
     char failed_at[PX_NAME_SIZE_MAX + 1], failure[LIMITS_WHY_SIZE];
@@ -40,6 +42,7 @@ typedef struct dispatcher {
     hosts *hosts;
     request_maker maker;
     fallback kinds;
+    waste waste;
     pxi_list clients;
     size_t n_clients;
     px_job
@@ -71,15 +74,18 @@ bool answers_is_news (dispatcher *by, const char *about);
 void answers_tell_stay (dispatcher *by, client *call, const char *why);
 void answers_send_early (client *call);
 void answers_tell_withheld (dispatcher *by, client *call);
-void answers_tell_discarded (dispatcher *by, client *call, const char *host, uint64_t run_ns,
-                             const char *why);
+/* Report an attempt of the call that does not count. */
+void answers_tell_discarded (dispatcher *by, client *call, waste_loss loss);
+void answers_tell_sums (dispatcher *by);
 
 /* ---- away.c ---- */
+
+#define AWAY_LOST "the host was lost, or stopped responding"
 
 void away_cancel (dispatcher *by, client *call);
 void away_send (dispatcher *by, client *call);
 /* Report that the work of the call's present host, if it has one, is thrown away. */
-void away_discard (dispatcher *by, client *call, const char *why);
+void away_discard (dispatcher *by, client *call, waste_cause cause, const char *why);
 void away_take_job (dispatcher *by, client *call, const px_outcome *outcome);
 /* Note which host runs the call. */
 void away_watch (dispatcher *by, client *call);

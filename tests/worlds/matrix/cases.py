@@ -9,7 +9,7 @@ INTERFACES = {
     'python': {'cpus', 'memory', 'priority', 'once', 'not-here'},
     'c': {'cpus', 'memory', 'priority', 'once', 'not-here'},
     'cpp': {'cpus', 'memory', 'priority', 'not-here'},
-    'make': {'memory'},
+    'make': {'memory', 'peer-sh'},  # the latter in place of peer-cc
     'detached': {'cpus', 'memory', 'priority'},
 }
 RELEASES = '0.1.0', '0.2.0', '0.3.0', '0.4.0'
@@ -32,6 +32,9 @@ PINNED = [
     'commands+ssh+killed+not-here',  # remote peers must exit with their sessions
     '21655+python+killed+ssh+shared-home+team+not-here',  # calls outlived their program, and SIGPIPE left a marker
     '28990+make+partition+shared-home+0.2.0',  # peer-cc did not name a host that was silent
+    'make+peer-sh+partition+team+rerun',
+    'make+peer-sh+ctrl-c+settings+outside',
+    'make+peer-sh+full-submitter+second-user',
 ]
 
 
@@ -99,6 +102,7 @@ def draw(seed):
         options = options | {'second-user'}
         words += [rng.choice(RELEASES)] * (rng.random() < 0.5)
     words += [word for word, probability in TRANSPORTS.items() if rng.random() < probability]
+    words += ['peer-sh'] * (interface == 'make' and seed not in SEEDS and rng.random() < 0.5)
     if seed // (len(INTERFACES) * len(ACCIDENTS)) % 2 == 0:
         words = [word for word in words if word not in OBSTACLES]
     return Case((interface, accident, *(word for word in words if word in options or word not in OPTIONS)), seed)

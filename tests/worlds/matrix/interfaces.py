@@ -63,9 +63,11 @@ def program(case, n_tasks, is_serial):
 
 
 def make(case, n_tasks, is_serial):
-    launcher = ['peer-cc', *local_slots(case, '-j'), *transport(case),
+    launcher = [case.has('peer-sh') or 'peer-cc', *local_slots(case, '-j'), *transport(case),
                 *chosen(case, {'memory': ['--need', '"memory>=10M"']})]
-    return ['make', '-kr', *(['CC=gcc'] if is_serial else ['-j', 10, f'CC={" ".join(launcher)} gcc']),
+    joined = ' '.join(launcher)
+    tools = ['CC=gcc', f'SHELL={joined}'] if case.has('peer-sh') else [f'CC={joined} gcc']
+    return ['make', '-kr', *(['CC=gcc'] if is_serial else ['-j', 10, *tools]),
             *chosen(case, {'outside': [f'CFLAGS=-I{os.path.dirname(TABLE)}']}),
             f'NUMBERS={" ".join(map(str, range(1, n_tasks + 1)))}']
 
