@@ -10,6 +10,8 @@ commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'prot
   'protocol/template.c', 'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
   include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
 
+default_exports = custom_target('default-exports', input: 'files/default-exports', output: 'default_exports.c',
+  command: [find_program('python3'), files('../../packaging/embed.py'), 'lists_default', '@INPUT@', '@OUTPUT@'])
 # Without peers, so that unit tests can use it.
 commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c', 'protocol/fallback.c', 'protocol/waste.c',
   'input/blocks.c', 'input/columns.c', 'input/dialect.c', 'input/references.c', 'input/sources.c', 'input/words.c',
@@ -17,6 +19,7 @@ commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c
   'files/facts.c', 'files/mentions.c', 'files/origin.c',
   'files/prefixes.c', 'files/recall.c', 'files/serve.c', 'files/stamps.c', 'files/publications.c', 'files/streams.c', 'files/unnamed.c',
   'files/changes.c', 'files/tenants.c', 'files/tenants/locks.c', 'files/tenants/reservations.c', 'files/tenants/versions.c',
+  'files/credentials.c', 'files/listed.c', 'files/lists.c', default_exports,
   'files/commit/area.c', 'files/commit/model.c', 'files/commit/order.c', 'files/commit/patch.c', 'files/commit/publish.c',
   'files/commit/reads.c', 'files/commit/recover.c', 'files/commit/redo.c', 'files/commit/stage.c', 'files/commit/steps.c',
   'cc/client.c', 'cc/compiler.c', 'cc/foreground.c', 'cc/make.c', 'cc/recipe.c', 'cc/relay.c', 'cc/shell.c',
@@ -28,7 +31,7 @@ commands_run_src = files('files/desk.c', 'files/inbox.c', 'files/snapshot.c', 'f
   'client/driver.c', 'client/fetches.c', 'client/released.c', 'client/replay.c', 'client/send.c', 'client/state.c',
   'client/losses.c', 'client/wakeup.c',
   'client/live.c', 'client/loop.c', 'client/payoff.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
-  'client/settings.c', 'client/sharing.c', 'client/stopping.c')
+  'client/saved.c', 'client/settings.c', 'client/sharing.c', 'client/stopping.c')
 commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',
   'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c', 'files/desk.c', 'files/inbox.c')
 

@@ -371,11 +371,11 @@ TreeTest (commands_commit, an_abort_names_its_cure)
         const char *path, *phrase;
     } rows[] = {
         {ABORT_NOT_EXPORTED, "/home/.bashrc",
-         "it uses ~/.bashrc, which is not exported; to allow that on remote hosts, add --with "
-         "~/.bashrc"},
+         "it uses ~/.bashrc, which is not exported; to allow that on remote hosts, run once: "
+         "peer-run --save-export read ~/.bashrc"},
         {ABORT_NOT_EXPORTED, "/home/other/diary",
-         "it uses ~/other/diary, which is not exported; to allow that on remote hosts, add --with "
-         "~/other"},
+         "it uses ~/other/diary, which is not exported; to allow that on remote hosts, run once: "
+         "peer-run --save-export write ~/other"},
         {ABORT_NOT_EXPORTED, "/home/.ssh/id", "it uses ~/.ssh/id, which is never exported"},
         {ABORT_NOT_WRITABLE, ".git/index",
          "it changes .git/index, which remote commands may not change"},

@@ -72,9 +72,11 @@ void tree_begin_job (const char *directory, const char *const *more, const char 
         variables_put (&all, *variable);
     exports_free (&tree_command);
     exports_free (&tree_job);
-    tree_job =
-        exports_new (&(exports_plan){tree_path (directory), all.all, fill (words, filled),
-                                     LIST (tree_path ("keys/key")), NULL, tree_path ("/spool")});
+    tree_job = exports_new (&(exports_plan){.directory = tree_path (directory),
+                                            .environment = all.all,
+                                            .words = fill (words, filled),
+                                            .secrets = LIST (tree_path ("keys/key")),
+                                            .spool = tree_path ("/spool")});
     variables_free (&all);
     cr_assert (tree_job);
     tree_begin_command ((exports_names){.words = words});

@@ -73,7 +73,7 @@ units = {
     'needs': [commands_dep, store_dep, base_dep, jansson_dep]},
   'commands-desk': {'sources': ['commands_desk.c', '../../src/commands/files/desk.c', '../../src/commands/files/inbox.c'],
     'needs': [commands_dep, base_dep, peerexec_dep]},
-  'commands-exports': {'sources': ['commands_commit.c', 'commands_exports.c', 'commands_tree.c'],
+  'commands-exports': {'sources': ['commands_commit.c', 'commands_exports.c', 'commands_lists.c', 'commands_tree.c'],
     'needs': [commands_dep, base_dep], 'timeout': 60},
   'commands-crash': {'sources': ['commands_crash.c', 'commands_logs.c', 'commands_tree.c', 'intercept.c'],
     'needs': [commands_dep, base_dep], 'env': stored, 'timeout': 600},

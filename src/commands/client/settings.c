@@ -14,6 +14,7 @@
 
 #include "base/cgroup.h"
 #include "base/compat.h"
+#include "commands/client/saved.h"
 #include "commands/input/blocks.h"
 #include "cli/cluster.h"
 #include "cli/local.h"
@@ -129,6 +130,14 @@ static const option_entry ENTRIES[] = {
     {LIST ("with", AT (with), "FILE",
            "also let remote commands read and write FILE, a file or directory; replacement strings "
            "such as {} work (repeatable)")},
+    {LIST ("read", AT (reads), "FILE",
+           "also let remote commands read FILE, a file or directory, except for credentials in it "
+           "(repeatable)")},
+    {CHOICE ("save-export", AT (saved_kind), "read|write|cache|list|private",
+             "save the paths that follow in your export list, which applies to all later commands, "
+             "Python calls and builds, and exit")},
+    {FLAG ("list-exports", AT (lists_exports),
+           "print the default export list and your own, and exit")},
     {LIST ("return", AT (returns), "NAME",
            "copy back only the files that match NAME, such as '{.}.*' (repeatable)")},
     {LIST ("live", AT (live), "NAME",
@@ -499,6 +508,10 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
     read->fleet.head.is_detached &= !is_attached;
     if (parsed != OPTIONS_RUN)
         return parsed;
+    if (read->saved_kind)
+        return saved_add (read->saved_kind, argv + *first) ? OPTIONS_SHOWN : OPTIONS_WRONG;
+    if (read->lists_exports)
+        return saved_print () ? OPTIONS_SHOWN : OPTIONS_WRONG;
     if (read->cites && *first == argc && !is_attached) {
         puts ("peer-run has no citation notice.");
         return OPTIONS_SHOWN;
@@ -515,7 +528,8 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
     bool all_right = read_jobs (read) && read_header (read) && read_delimiter (read) &&
                      read_blocks (read) && read_host (read) && read_reserved (read) &&
                      read_termseq (read) && read_texts (read) && is_right (read, limits) &&
-                     check_driver (read) && open_log (read, log);
+                     check_driver (read) && saved_check (read->reads.items, is_attached) &&
+                     open_log (read, log);
     return all_right ? OPTIONS_RUN : OPTIONS_WRONG;
 }
 
@@ -543,14 +557,15 @@ static const option_entry *entry_of (const char *word, bool *has_value)
 
 bool settings_are_among (char **argv, const option_table *others, bool *is_all)
 {
-    bool are_among = false, has_value;
+    bool are_among = false, has_operands = false, has_value;
     char **word = argv + 1;
     for (const option_entry *entry;
          *word && **word == '-' && (entry = entry_of (*word, &has_value));) {
         are_among = are_among || !options_find (others, entry->name);
+        has_operands |= entry->offset == AT (saved_kind);
         word += 1 + (entry->kind != OPTION_FLAG && !has_value && word[1]);
     }
-    *is_all = !*word;
+    *is_all = !*word || has_operands;
     return are_among;
 }
 

@@ -17,12 +17,14 @@ struct settings {
     fleet_plan fleet; /* as far as options say it */
     sources_plan from;
     struct login_options logins;
-    list_option files, join, environment, with, returns, live;
+    list_option files, join, environment, with, returns, reads, live;
     uint64_t take, tries, lines;
     const char *joblog, *halt, *timeout, *delay, *jobs, *delimiter, *separator, *header;
     const char *tag, *results, *block, *json, *load, *memory, *shared;
     const char *mark, *termseq, *reserved, *tmpdir, *software;
     const char *spool, *workdir;
+    const char *saved_kind; /* --save-export */
+    bool lists_exports;
     uint64_t driver, control;   /* descriptors; 0 = none */
     char spool_path[PATH_MAX];  /* absolute; "" = none */
     char need[PXI_NEED_SIZE];   /* with that of --memory */

@@ -132,8 +132,15 @@ bool sharing_open (sharing *made, const struct settings *settings, const char *w
         return false;
     const char *served[] = {"/etc/ld.so.cache", NULL};
     bool serves = !settings->uses_hosts_software && has_own_libraries (served[0]);
-    made->exports = exports_new (&(exports_plan){home, environ, plan->words, secrets,
-                                                 serves ? served : NULL, settings->spool_path});
+    made->exports =
+        exports_new (&(exports_plan){.directory = home,
+                                     .environment = environ,
+                                     .words = plan->words,
+                                     .secrets = secrets,
+                                     .served = serves ? served : NULL,
+                                     .spool = settings->spool_path,
+                                     .reads = settings->reads.items,
+                                     .has_options = !settings->driver && !settings->control});
     made->earlier = recall_open (home, plan->words);
     return (made->exports && made->earlier &&
             (!settings->uses_hosts_software || leave_software (made, from))) ||

@@ -1,17 +1,230 @@
 /* Messages about commits that did not happen: the cause, and advice. */
+#include <fts.h>
+
 #include "commands/files/commit/state.h"
 
-static void show_path (const exports *job, const char *path, text *to)
+enum { ADVISED_MAX = 4 /* paths */, SEARCHED_MAX = 2000 /* files that are searched for secrets */ };
+
+static void spell_path (const exports *job, const char *path, bool may_be_relative, text *to)
 {
-    const char *base = job->directory[1] && path_is_within (path, job->directory) ? job->directory
-                       : job->home[1] && path_is_within (path, job->home)         ? job->home
-                                                                                  : NULL;
+    const char *base = may_be_relative && job->directory[1] && path_is_within (path, job->directory)
+                           ? job->directory
+                       : job->home[1] && path_is_within (path, job->home) ? job->home
+                                                                          : NULL;
     const char *rest = base ? path + strlen (base) + (path[strlen (base)] == '/') : path;
     if (base == job->home)
         text_put (to, *rest ? "~/" : "~");
     if (*rest || base != job->home)
         shell_show (to, *rest ? rest : ".");
 }
+
+static void show_path (const exports *job, const char *path, text *to)
+{
+    spell_path (job, path, true, to);
+}
+
+/* ---- advice ----------------------------------------------------------------------------------- */
+
+static mode_t mode_at (const char *path)
+{
+    struct stat status;
+    return lstat (path, &status) == 0 ? status.st_mode : 0;
+}
+
+/* Return true for a directory whose entries have nothing to do with each other. */
+static bool is_container (const exports *of, const char *path)
+{
+    static const char *const usual[] = {"Desktop",  "Documents", "Downloads", "data",
+                                        "projects", "scratch",   "src",       NULL};
+    char parent[PATH_MAX];
+    const char *name = strrchr (path, '/') + 1;
+    path_parent (path, parent);
+    for (const char *const *at = usual; *at; at++) {
+        if (!strcmp (name, *at) && (rules_at (of, parent) & RULE_HOME))
+            return true;
+    }
+    return !parent[1] || rules_is_too_wide (of, path) || (rules_at (of, path) & RULE_BASE) ||
+           path_is_within (of->job->directory, path) ||
+           !strcmp (name, strrchr (of->job->home, '/') + 1) ||
+           (rules_at (of, parent) & RULE_BASE && !strcmp (name, "lib")) ||
+           (path_is_within (parent, "/home") && !strchr (parent + 1, '/'));
+}
+
+/* Write the directory of the application or data set that a path belongs to: its first ancestor that is no container.
+ * An environment in that directory would stay read-only, so it takes precedence. */
+static void find_application (const exports *of, const char *path, char found[PATH_MAX])
+{
+    char at[PATH_MAX];
+    strcpy (found, path);
+    if (exports_is_system (path) || (rules_at (of, path) & RULE_FROZEN))
+        return;
+    path_parent (path, at);
+    if (!S_ISDIR (mode_at (path)) && !rules_is_too_wide (of, at) &&
+        !(rules_at (of, at) & RULE_BASE))
+        strcpy (found, at);
+    for (; !is_container (of, at); path_parent (at, at)) {
+        strcpy (found, at);
+        if (rules_at (of, at) & RULE_FROZEN)
+            return;
+    }
+}
+
+/* An application may have ~/.NAME and ~/.NAMErc, and a directory NAME in each of ~/.config, ~/.cache and the like. */
+static void add_related (const exports *of, const char *application, table *to)
+{
+    char path[PATH_MAX], name[NAME_MAX + 1];
+    way end;
+    const char *last = strrchr (application, '/') + 1;
+    path_parent (application, path);
+    if (!(rules_at (of, path) & (*last == '.' ? RULE_HOME : RULE_BASE)))
+        return;
+    pxi_format (name, sizeof name, "%s", last + (*last == '.'));
+    name[strcspn (name, ".")] = '\0';
+    if (strlen (name) > 2 && !strcmp (name + strlen (name) - 2, "rc") &&
+        !S_ISDIR (mode_at (application)))
+        name[strlen (name) - 2] = '\0';
+    TABLE_EACH (const uint32_t, rules, &of->job->rules) {
+        for (int i = 0; *name && i < (*rules & RULE_HOME ? 2 : *rules & RULE_BASE ? 1 : 0); i++) {
+            pxi_format (path, sizeof path, "%s/%s%s%s", table_key (rules),
+                        *rules & RULE_HOME ? "." : "", name, i ? "rc" : "");
+            if (to->n < ADVISED_MAX && way_resolve (&end, of, path) && end.state.mode &&
+                !is_container (of, end.path) && !(rules_at (of, end.path) & RULE_SECRET) &&
+                !(rules_judge (of, end.path, end.state.mode) &
+                  (ALLOWS_READ | IS_NEVER | IS_SECRET)))
+                table_get (to, end.path, 1);
+        }
+    }
+}
+
+/* Return true if a list would keep this file private. */
+static bool looks_secret (facts *by, const char *path, const struct stat *status)
+{
+    const exports *of = by->command;
+    const char *name = strrchr (path, '/') + 1;
+    if ((rules_at (of, path) & (RULE_SECRET | RULE_PRIVATE)) && status->st_mode)
+        return true;
+    if ((S_ISREG (status->st_mode) || *name == '.') && listed_matches (of, PATTERNS_SECRET, name))
+        return true;
+    bool is_examined = listed_matches (of, PATTERNS_EXAMINED, name) ||
+                       listed_matches (of, PATTERNS_EXAMINED_SAVED, name);
+    return S_ISREG (status->st_mode) &&
+           facts_has_credentials (by, path, is_examined ? IS_EXAMINED : 0,
+                                  (uint64_t)status->st_size);
+}
+
+/* The search goes one level further at a time, since credentials are usually near the top. */
+static bool has_secrets (facts *by, const char *directory)
+{
+    char path[PATH_MAX];
+    size_t n = 0;
+    bool has_any = false;
+    for (short depth = 1; depth <= 3 && !has_any; depth++) {
+        FTS *all =
+            fts_open ((char *[]){strcpy (path, directory), NULL}, FTS_NOCHDIR | FTS_PHYSICAL, NULL);
+        for (FTSENT *found; all && !has_any && n++ < SEARCHED_MAX && (found = fts_read (all));) {
+            if (found->fts_level < depth || found->fts_info == FTS_DP ||
+                found->fts_info == FTS_NS || found->fts_pathlen >= PATH_MAX)
+                continue;
+            fts_set (all, found, FTS_SKIP);
+            has_any = looks_secret (by, found->fts_path, found->fts_statp);
+        }
+        if (all)
+            fts_close (all);
+    }
+    return has_any;
+}
+
+static void show_paths (const exports *job, const table *paths, const char *before, text *to)
+{
+    TABLE_EACH (const char, item, paths) {
+        text_put (to, before);
+        spell_path (job, table_key (item), false, to); /* make and Python change directories */
+    }
+}
+
+/* The abort does not tell whether the program also writes, so advice for a directory allows that. --with would export
+ * the credentials in a directory, too. */
+static void advise (facts *by, const char *path, bool is_secret, abort_cause cause, text *to)
+{
+    const exports *of = by->command;
+    char application[PATH_MAX];
+    table paths = {0};
+    bool offers_option = of->job->has_options, is_cache = true;
+    if (is_secret)
+        strcpy (application, path);
+    else
+        find_application (of, path, application);
+    to->failed |= !table_get (&paths, application, 1);
+    if (!is_secret)
+        add_related (of, application, &paths);
+    TABLE_EACH (const char, item, &paths) {
+        offers_option &=
+            is_secret || (mode_at (table_key (item)) && !has_secrets (by, table_key (item)));
+        is_cache &= cause != ABORT_NOT_WRITABLE &&
+                    (rules_judge (of, table_key (item), S_IFDIR) & IS_DISPOSABLE);
+    }
+    const char *name = strrchr (application, '/') + 1;
+    bool only_reads = cause != ABORT_NOT_WRITABLE && paths.n == 1 &&
+                      S_ISREG (mode_at (application)) &&
+                      (is_secret || listed_matches (of, PATTERNS_EXAMINED_SAVED, name));
+    text_put (to, is_secret ? "; if you trust the remote hosts with it,"
+                            : "; to allow that on remote hosts,");
+    if (offers_option) {
+        text_put (to, " add");
+        show_paths (of->job, &paths, is_secret && only_reads ? " --read " : " --with ", to);
+        text_put (to, ", or");
+    }
+    text_put (to, " run once: peer-run --save-export ");
+    text_put (to, only_reads ? "read" : is_cache ? "cache" : "write");
+    show_paths (of->job, &paths, " ", to);
+    table_clear (&paths);
+}
+
+/* Add why the policy has refused a path, and what the user can do about it. */
+static void explain_refusal (const exports *command, const char *path, abort_cause cause,
+                             const char *phrase, bool with_cure, text *to)
+{
+    facts by = {.command = command};
+    struct stat status;
+    if (lstat (path, &status) != 0)
+        status = (struct stat){0};
+    const file_state state = file_state_of (&status);
+    uint32_t verdict = rules_judge (command, path, state.mode);
+    bool is_never = (verdict & IS_NEVER) || rules_is_secret (command, &state);
+    bool is_secret =
+        cause != ABORT_NOT_WRITABLE &&
+        ((verdict & IS_SECRET) || looks_secret (&by, path, &status) ||
+         (S_ISREG (state.mode) && facts_has_credentials (&by, path, verdict, state.size)));
+    text_put (to, cause != ABORT_NOT_EXPORTED ? phrase
+                  : is_never                  ? ", which is never exported"
+                  : is_secret ? ", which is not exported because it may contain secrets"
+                              : phrase);
+    bool has_cure = cause != ABORT_NOT_WRITABLE || !(verdict & (ALLOWS_WRITE | IS_IN_GIT));
+    if (with_cure && command->job->saved_fault) {
+        text_put (to, "; no file is exported until you correct ");
+        show_path (command->job, command->job->saved_path, to);
+        text_put (to, ": ");
+        text_put (to, command->job->saved_fault);
+    } else if (with_cure && cause == ABORT_NOT_IN_SNAPSHOT && (verdict & ALLOWS_READ)) {
+        char application[PATH_MAX];
+        path_parent (path, application);
+        if (S_ISDIR (state.mode) || is_container (command, application) || (verdict & IS_LISTED))
+            strcpy (application, path);
+        text_put (to, "; to send it with the next job, add --read ");
+        show_path (command->job, application, to);
+    } else if (with_cure && cause != ABORT_NOT_WRITABLE && !is_never && S_ISDIR (state.mode) &&
+               (rules_is_too_wide (command, path) || (rules_at (command, path) & RULE_BASE))) {
+        text_put (to,
+                  "; to show remote hosts the names in it, run once: peer-run --save-export list ");
+        spell_path (command->job, path, false, to);
+    } else if (with_cure && has_cure && !is_never &&
+               !(rules_at (command, path) & (RULE_WITH | RULE_PRIVATE))) {
+        advise (&by, path, is_secret, cause, to);
+    }
+    facts_close (&by);
+}
+
+/* ---- causes ----------------------------------------------------------------------------------- */
 
 void commit_explain (const exports *command, const commit_fault *fault, bool with_cure, text *to)
 {
@@ -32,7 +245,7 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
         [COMMIT_PARTIAL] = "; its other changes were made, and content that could not be written "
                            "is in *" KEPT_SUFFIX,
     };
-    char path[PATH_MAX], parent[PATH_MAX];
+    char path[PATH_MAX];
     abort_cause cause = fault->cause < ABORT_CAUSES ? fault->cause : ABORT_UNSUPPORTED;
     strcpy (path, record_path_is_valid (fault->path) ? fault->path : "/");
     if (fault->error) {
@@ -47,22 +260,10 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
     text_put (to, phrases[cause][0]);
     if (!phrases[cause][1])
         return;
-    uint32_t verdict = rules_judge (command, path, 0);
-    bool is_never = cause == ABORT_NOT_EXPORTED && (verdict & IS_NEVER);
     show_path (command->job, path, to);
-    text_put (to, is_never ? ", which is never exported" : phrases[cause][1]);
-    bool has_cure = cause == ABORT_NOT_WRITABLE
-                        ? !(verdict & (ALLOWS_WRITE | IS_IN_GIT))
-                        : cause == ABORT_NOT_EXPORTED || cause == ABORT_NOT_IN_SNAPSHOT;
-    if (!with_cure || command->job->is_compiler || !has_cure || (verdict & IS_NEVER) ||
-        (rules_at (command, path) & RULE_WITH))
-        return;
-    /* The next command probably uses another file of the same directory. */
-    path_parent (path, parent);
-    struct stat status;
-    bool is_directory = lstat (path, &status) == 0 && S_ISDIR (status.st_mode);
-    bool widens = !is_directory && !(verdict & (IS_BARRED | ALLOWS_READ)) &&
-                  !exports_is_system (parent) && !rules_is_too_wide (command, parent);
-    text_put (to, "; to allow that on remote hosts, add --with ");
-    show_path (command->job, widens ? parent : path, to);
+    if (cause == ABORT_NOT_EXPORTED || cause == ABORT_NOT_WRITABLE ||
+        cause == ABORT_NOT_IN_SNAPSHOT)
+        explain_refusal (command, path, cause, phrases[cause][1], with_cure, to);
+    else
+        text_put (to, phrases[cause][1]);
 }

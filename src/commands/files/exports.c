@@ -134,13 +134,13 @@ uint32_t rules_at (const exports *of, const char *path)
     return find_rules ((const table *[]){&of->rules, &of->job->rules}, path);
 }
 
-static bool has_named_stem (const exports *of, char *path, char *name)
+static bool has_named_stem (const exports *of, char *path, char *name, uint32_t rule)
 {
     for (char *end = name + 1;; end++) {
         end += strcspn (end, ".-_~");
         char separator = *end;
         *end = '\0';
-        bool is_named = rules_at (of, path) & RULE_STEM;
+        bool is_named = rules_at (of, path) & rule;
         *end = separator;
         if (is_named || !separator)
             return is_named;
@@ -150,16 +150,40 @@ static bool has_named_stem (const exports *of, char *path, char *name)
 /* The rules of a path's ancestors, applied from the root down, so that the most specific one wins. */
 typedef struct standing {
     bool reads, writes, is_private, is_frozen, is_in_git, is_cache;
+    /* The rules of the export lists. */
+    bool is_listed, is_listed_writable, is_saved, is_settings, is_secret, is_disposable, is_named;
 } standing;
+
+static void apply_lists (standing *to, const exports *of, const char *name, bool is_directory,
+                         uint32_t own)
+{
+    if (own & (RULE_SOFTWARE | RULE_TEMPORARY))
+        to->is_disposable = false;
+    if (own & RULE_FROZEN)
+        to->is_listed_writable = false;
+    to->is_listed |= own & RULE_LISTED;
+    to->is_listed_writable |= own & RULE_LISTED_WRITE;
+    to->is_saved |= own & RULE_SAVED;
+    to->is_settings |= own & RULE_SETTINGS;
+    to->is_disposable |= own & RULE_DISPOSABLE;
+    to->is_named |= own & (RULE_NAMED | RULE_CREATES);
+    if ((own & (RULE_EXACT | RULE_PRIVATE)) == RULE_EXACT)
+        to->is_secret = false;
+    else if (own & (RULE_SECRET | RULE_PRIVATE))
+        to->is_secret = true;
+    else if ((to->is_listed || to->is_disposable) && (!is_directory || *name == '.'))
+        to->is_secret |= listed_matches (of, PATTERNS_SECRET, name);
+}
 
 static void apply (standing *to, const char *name, bool is_directory, uint32_t above, uint32_t own)
 {
-    bool is_private = *name == '.' && ((above & RULE_HOME) || !strcasecmp (name, ".env"));
+    bool is_private = (own & RULE_PRIVATE) ||
+                      (*name == '.' && ((above & RULE_HOME) || !strcasecmp (name, ".env")));
     if (is_private) {
         to->is_private = true;
-        to->reads = to->writes = false;
+        to->reads = to->writes = to->is_listed = to->is_listed_writable = to->is_named = false;
     }
-    if ((own & RULE_SOFTWARE) && (is_directory || !is_private)) {
+    if ((own & (RULE_SOFTWARE | RULE_PRIVATE)) == RULE_SOFTWARE && (is_directory || !is_private)) {
         to->is_frozen |= to->is_private || (own & RULE_FROZEN);
         to->writes &= !to->is_frozen;
         to->is_private = false;
@@ -171,6 +195,8 @@ static void apply (standing *to, const char *name, bool is_directory, uint32_t a
         to->reads = true;
         to->writes = !to->is_frozen;
     }
+    if ((own & RULE_ARGUMENT) && !to->is_private)
+        to->reads = true;
     if ((own & RULE_WITH) || ((own & RULE_PROJECT) && !is_private)) {
         to->is_private = to->is_frozen = false;
         to->reads = to->writes = true;
@@ -184,6 +210,32 @@ bool rules_is_redo (const char *name)
     return !strncasecmp (name + (*name == '.'), RULES_REDO, strlen (RULES_REDO));
 }
 
+/* Return the flags that the export lists add for a path that nothing else makes writable. */
+static uint32_t judge_listed (const standing *now, const exports *of, const char *name, mode_t mode,
+                              uint32_t own)
+{
+    enum { ALLOWS_CHANGES = ALLOWS_WRITE | ALLOWS_CREATE | ALLOWS_NEW_NAMES };
+    bool is_named = now->is_disposable && now->is_named && !now->is_in_git;
+    uint32_t verdict = now->is_disposable && !is_named ? IS_DISPOSABLE | IS_BARRED : 0;
+    if (now->is_secret)
+        return verdict | IS_SECRET;
+    if (!now->is_listed)
+        return verdict | (is_named ? ALLOWS_CREATE | ALLOWS_NEW_NAMES : 0);
+    if (is_named || (now->is_listed_writable && !now->is_in_git))
+        verdict = ALLOWS_CHANGES;
+    if (now->reads)
+        return verdict;
+    verdict |= ALLOWS_READ | IS_LISTED;
+    if (!S_ISREG (mode) || (own & RULE_EXACT))
+        return verdict;
+    if (now->is_settings)
+        return verdict | IS_SETTINGS;
+    bool is_examined =
+        listed_matches (of, PATTERNS_EXAMINED, name) ||
+        (now->is_saved && now->is_private && listed_matches (of, PATTERNS_EXAMINED_SAVED, name));
+    return verdict | (is_examined ? IS_EXAMINED : 0);
+}
+
 uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
 {
     const table *in[2] = {&of->job->rules, of == of->job ? NULL : &of->rules};
@@ -193,6 +245,7 @@ uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
     if (is_of_kernel (path)) /* /dev is on the way to /dev/shm */
         return strcmp (path, "/dev") ? IS_NEVER | IS_BARRED : IS_BARRED;
     apply (&now, "", true, 0, own);
+    apply_lists (&now, of, "", true, own);
     for (char *end; *name; name = end + 1) {
         bool is_last = !*(end = strchrnul (name, '/'));
         *end = '\0';
@@ -202,16 +255,27 @@ uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
             (*name == '.' && (!strcasecmp (name, ".ssh") || !strcasecmp (name, ".gnupg"))))
             return IS_NEVER | IS_BARRED;
         if (is_last && (above & RULE_TAKES_NEW) && !now.writes && !S_ISDIR (mode) &&
-            has_named_stem (of, at, name))
+            has_named_stem (of, at, name, RULE_STEM))
             own |= RULE_NAMED;
+        if (is_last && (above & RULE_HAS_STEMS) && !S_ISDIR (mode) &&
+            has_named_stem (of, at, name, RULE_READ_STEM))
+            own |= RULE_ARGUMENT;
         apply (&now, name, !is_last || S_ISDIR (mode), above, own);
+        apply_lists (&now, of, name, !is_last || S_ISDIR (mode), own);
         if (is_last)
             break;
         *end = '/';
     }
-    bool lists = (own & RULE_LISTS) && S_ISDIR (mode) && !now.is_private;
+    bool lists =
+        (own & RULE_LISTS) && S_ISDIR (mode) && (!now.is_private || (own & RULE_LISTS_PRIVATE));
     uint32_t verdict = (now.reads || lists ? ALLOWS_READ : 0) | (now.is_cache ? IS_CACHE : 0);
-    if (now.is_private || now.is_frozen || now.is_in_git)
+    /* The lines that cannot be read may be the ones that keep something private. */
+    if (of->job->saved_fault && !exports_is_system (path) && !S_ISDIR (mode))
+        return IS_BARRED;
+    verdict |= now.writes ? 0 : judge_listed (&now, of, name, mode, own);
+    if (verdict & ALLOWS_CREATE)
+        return verdict;
+    if (now.is_private || now.is_frozen || now.is_in_git || (verdict & IS_DISPOSABLE))
         return verdict | IS_BARRED | (now.is_in_git ? IS_IN_GIT : 0);
     if (now.writes)
         return verdict | ALLOWS_WRITE | ALLOWS_CREATE | ALLOWS_NEW_NAMES;
@@ -384,6 +448,7 @@ exports *exports_new (const exports_plan *plan)
         return NULL;
     job->job = job;
     job->user = geteuid ();
+    job->has_options = plan->has_options;
     job->start_ns = INT64_MAX; /* no worker has had a say yet */
     for (char *const *variable = plan->environment; variable && *variable; variable++)
         variables_put (&job->environment, *variable);
@@ -396,6 +461,7 @@ exports *exports_new (const exports_plan *plan)
         add_toolchains (job);
         prefixes_add_environment (job);
         mentions_add_words (job, plan->words);
+        listed_add_all (job, plan->reads);
     }
     job->start_ns = (int64_t)pxi_clock_unix_ns ();
     return finish (job);
@@ -422,6 +488,7 @@ exports *exports_for_command (const exports *job, const exports_names *names)
     mentions_add_paths (command, names->with, NAMED_BY_WITH);
     mentions_add_paths (command, names->returns, NAMED_BY_RETURN);
     mentions_add_words (command, names->words);
+    mentions_add_arguments (command, names->arguments);
     return finish (command);
 }
 
@@ -435,6 +502,11 @@ void exports_free (exports **of)
     table_clear (&freed->programs);
     variables_free (&freed->environment);
     free (freed->secrets.bytes);
+    for (int i = 0; i < PATTERN_LISTS; i++)
+        free (freed->patterns[i].bytes);
+    free (freed->links.bytes);
+    free (freed->saved_path);
+    free (freed->saved_fault);
     free (freed->directory);
     free (freed->project);
     free (freed->home);

@@ -19,6 +19,8 @@ typedef struct exports_plan {
     const char *const *secrets; /* the key and the cluster file, which are never exported */
     const char *const *served;  /* directories of hosts that commands see from the submitter */
     const char *spool;          /* --spool, absolute; NULL or "" = none */
+    const char *const *reads;   /* --read */
+    bool has_options;           /* the user can add --with, so advice may name it */
 } exports_plan;
 
 /* The paths that one command names. */
@@ -29,7 +31,8 @@ typedef struct exports_names {
     const char *const *arguments;             /* possible paths among the arguments of calls */
 } exports_names;
 
-/* Make the policy of a job: its project, its software and temporary files. The plan is copied. NULL: out of memory. */
+/* Make the policy of a job: its project, its software, temporary files, and the export lists. If the saved list cannot
+ * be read, no file is exported, and advice says so. The plan is copied. NULL: out of memory. */
 exports *exports_new (const exports_plan *plan);
 /* The same for the compilers of peer-cc, which has no --with. Their inputs are read-only, and hide what a host has at
  * the same paths, even if they are missing. An input that is a directory includes the repository around it. */
@@ -37,6 +40,8 @@ exports *exports_new_for_compiler (const exports_plan *plan);
 /* Make the policy of one command of a job, which must outlive it. NULL: out of memory. */
 exports *exports_for_command (const exports *job, const exports_names *names);
 void exports_free (exports **of);
+/* Return false if the user's saved list has changed since the policy of a job was made. */
+bool exports_are_current (const exports *job);
 
 /* Add the directories of the user's software outside the project and the system, each with a NUL byte. */
 void exports_list_software (const exports *job, text *to);

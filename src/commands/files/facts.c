@@ -13,7 +13,7 @@
 #include "commands/files/rules.h"
 #include "commands/protocol/permissions.h"
 
-enum { GIT_CONFIG_MAX = 1 << 16, PIECE_SIZE = 1 << 15 };
+enum { PIECE_SIZE = 1 << 15 };
 
 /* A file system stamps changes within this time alike; the second is for those that keep no fractions. */
 #define TICK_NS INT64_C (20000000)
@@ -27,38 +27,44 @@ void facts_close (facts *of)
 
 /* ---- looking ---------------------------------------------------------------------------------- */
 
-/* A file that is too large to examine counts as one with credentials. */
-static bool has_credentials (facts *of, const char *path)
+/* In the project, only the settings of git are examined, and only for what git itself stores. */
+bool facts_has_credentials (facts *of, const char *path, uint32_t verdict, uint64_t size)
 {
-    char *config = calloc (1, GIT_CONFIG_MAX + 1);
-    int fd = config ? cursor_open (&of->at, path, O_RDONLY, 0) : -1;
-    ssize_t size = fd < 0 ? -1 : pxi_file_read (fd, config, GIT_CONFIG_MAX);
-    bool has = size < 0 || size == GIT_CONFIG_MAX;
-    for (char *rest = config, *line; !has && (line = strsep (&rest, "\n"));) {
-        const char *url = strstr (line, "://"), *value = strchr (line, '=');
-        size_t user = url ? strcspn (url + 3, "@/") : 0;
-        /* Over HTTP, a token may stand in place of the user's name. */
-        has = url && url[3 + user] == '@' &&
-              (memchr (url + 3, ':', user) || strcasestr (line, "http"));
-        has |= value && !strchr (line, '[') &&
-               (strcasestr (line, "extraheader") || strcasestr (line, "password") ||
-                strcasestr (line, "smtppass") || strcasestr (line, "token =") ||
-                strcasestr (line, "token=") || strcasestr (line, "secret ="));
+    const char *name = strrchr (path, '/') + 1;
+    bool is_of_git = (verdict & IS_IN_GIT) &&
+                     (!strcasecmp (name, "config") || !strcasecmp (name, "config.worktree")) &&
+                     !(rules_at (of->command, path) & (RULE_WITH | RULE_EXACT));
+    if (!is_of_git && !(verdict & (IS_SETTINGS | IS_EXAMINED)))
+        return false;
+    if (size >= CREDENTIALS_BYTES_MAX)
+        return is_of_git || (verdict & IS_SETTINGS);
+    char *content = malloc (CREDENTIALS_BYTES_MAX + 1);
+    int fd = content ? cursor_open (&of->at, path, O_RDONLY, 0) : -1;
+    ssize_t n_read = fd < 0 ? -1 : pxi_file_read (fd, content, CREDENTIALS_BYTES_MAX);
+    bool has = n_read < 0;
+    size_t n = 0;
+    for (ssize_t i = 0; i < n_read; i++) { /* without its NUL bytes, UTF-16 looks like ASCII */
+        content[n] = content[i];
+        n += content[i] != '\0';
     }
+    if (content)
+        content[n] = '\0';
+    for (char *rest = content, *line; !has && (line = strsep (&rest, "\r\n"));)
+        has = is_of_git ? credentials_are_in_git_line (line) : credentials_are_in_line (line);
     pxi_descriptor_close (fd);
-    free (config);
+    free (content);
     return has;
 }
 
+/* A disposable file that is not readable shows its metadata, so that a command can replace it. */
 static bool is_withheld (facts *of, const char *path, uint32_t verdict, const file_state *state)
 {
-    const char *name = strrchr (path, '/') + 1;
     if (S_ISDIR (state->mode) || S_ISLNK (state->mode))
         return false;
-    return !(verdict & ALLOWS_READ) || rules_is_secret (of->command, state) ||
-           ((verdict & IS_IN_GIT) && S_ISREG (state->mode) &&
-            (!strcasecmp (name, "config") || !strcasecmp (name, "config.worktree")) &&
-            !(rules_at (of->command, path) & RULE_WITH) && has_credentials (of, path));
+    bool is_shown =
+        (verdict & ALLOWS_READ) || (verdict & (IS_DISPOSABLE | IS_SECRET)) == IS_DISPOSABLE;
+    return !is_shown || rules_is_secret (of->command, state) ||
+           (S_ISREG (state->mode) && facts_has_credentials (of, path, verdict, state->size));
 }
 
 static uint32_t permissions_of (uid_t user, int parent, const char *name, const struct stat *status)
@@ -132,8 +138,9 @@ static fact look (facts *of, const char *path, bool with_rights)
     fact found = {.state = is_there ? file_state_of (&status) : (file_state){0}};
     if ((verdict & IS_NEVER) || (is_there && is_withheld (of, path, verdict, &found.state)))
         return hidden;
-    found.flags =
-        (verdict & ALLOWS_READ ? FILE_READS : 0) | (verdict & IS_CACHE ? FILE_IS_CACHE : 0);
+    found.flags = (verdict & ALLOWS_READ ? FILE_READS : 0) |
+                  (verdict & IS_CACHE ? FILE_IS_CACHE : 0) |
+                  (verdict & IS_DISPOSABLE ? FILE_IS_DISPOSABLE : 0);
     if (!with_rights)
         return found;
     if (!is_there) {

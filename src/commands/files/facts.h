@@ -11,7 +11,13 @@
 
 /* ---- the policy ------------------------------------------------------------------------------- */
 
-enum { NAMED_BY_WORD = 1, NAMED_BY_INPUT = 2, NAMED_BY_WITH = 4, NAMED_BY_RETURN = 8 };
+enum {
+    NAMED_BY_WORD = 1,
+    NAMED_BY_INPUT = 2,
+    NAMED_BY_WITH = 4,
+    NAMED_BY_RETURN = 8,
+    NAMED_BY_ARGUMENT = 16
+};
 
 /* Return the paths that a command names, whether they exist or not. A key is a path as the user spelled it, absolute
  * or relative to the start directory, with ~, variables and globs expanded. An item is a uint32_t of NAMED_BY_ flags.
@@ -51,8 +57,10 @@ void facts_close (facts *of);
 
 /* Return the present state of a canonical path, and add nothing. */
 fact facts_look (facts *of, const char *path);
-/* The same with fewer system calls, and of the flags only FILE_IS_HIDDEN, FILE_READS and FILE_IS_CACHE. */
+/* The same with fewer system calls, and of the flags only FILE_IS_HIDDEN, FILE_READS and FILE_IS_UNVALIDATED. */
 fact facts_state (facts *of, const char *path);
+/* Return true if a regular file contains credentials, as far as the IS_ flags of `verdict` ask for an examination. */
+bool facts_has_credentials (facts *of, const char *path, uint32_t verdict, uint64_t size);
 /* Append the listing of a canonical path to `listing`, in the format of RECORD_LISTING, and return the number of its
  * names. -1: it is not exported, cannot be read, or has more than `names_max` names. */
 long facts_list (facts *of, const char *path, size_t names_max, text *listing);

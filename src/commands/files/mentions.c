@@ -15,17 +15,17 @@ enum { SHELLS_MAX = 3 /* inside each other */, MATCHES_MAX = 4096 /* of one glob
 /* ---- paths ------------------------------------------------------------------------------------ */
 
 /* Programs put index files, journals and temporary copies beside the files that they are given. */
-static void add_siblings (exports *to, const char *path, mode_t mode)
+static void add_siblings (exports *to, const char *path, mode_t mode, bool is_writable)
 {
     char at[PATH_MAX];
     path_parent (path, at);
     if (S_ISDIR (mode) || !at[1] || exports_is_system (at) ||
-        !(rules_judge (to, path, mode) & ALLOWS_READ))
+        (rules_judge (to, path, mode) & (ALLOWS_READ | IS_BARRED)) != ALLOWS_READ)
         return;
-    rules_add (to, at, RULE_TAKES_NEW);
+    rules_add (to, at, is_writable ? RULE_TAKES_NEW : RULE_HAS_STEMS);
     char *name = strrchr (strcpy (at, path), '/') + 1;
     name[1 + strcspn (name + 1, ".")] = '\0';
-    rules_add (to, at, RULE_STEM);
+    rules_add (to, at, is_writable ? RULE_STEM : RULE_READ_STEM);
 }
 
 /* Return false for a file of the host. */
@@ -40,7 +40,7 @@ static bool add_end (exports *to, const way *end, uint32_t by)
     if (by != NAMED_BY_WORD && mode)
         rules |= RULE_SERVED;
     rules_add (to, end->path, rules | (by == NAMED_BY_INPUT ? RULE_INPUT : 0));
-    add_siblings (to, end->path, mode);
+    add_siblings (to, end->path, mode, true);
     return true;
 }
 
@@ -122,6 +122,43 @@ void mentions_add_paths (exports *to, const char *const *paths, uint32_t by)
         add_path (to, *paths, by);
         if (by != NAMED_BY_INPUT && strpbrk (*paths, "*?["))
             add_matches (to, *paths, by);
+    }
+}
+
+/* ---- arguments of calls ----------------------------------------------------------------------- */
+
+/* Return true below a directory of the user in /tmp or the like. A home directory there is not temporary. */
+static bool is_temporary (const exports *of, const char *path)
+{
+    char at[PATH_MAX], top[PATH_MAX];
+    struct stat status;
+    for (strcpy (top, path); top[1] && !(rules_at (of, top) & RULE_HOME); strcpy (top, at)) {
+        path_parent (top, at);
+        if (rules_at (of, at) & RULE_TEMPORARY)
+            return lstat (top, &status) != 0 || status.st_uid == of->job->user;
+    }
+    return false;
+}
+
+void mentions_add_arguments (exports *to, const char *const *paths)
+{
+    way end;
+    for (; paths && *paths; paths++) {
+        if (!way_resolve (&end, to, *paths) || exports_is_system (end.path) ||
+            (S_ISDIR (end.state.mode) && rules_is_too_wide (to, end.path)))
+            continue;
+        /* A result that the call writes into ~/.cache must not stay on the worker. */
+        if (is_temporary (to, end.path) ||
+            (rules_judge (to, end.path, end.state.mode) & IS_DISPOSABLE)) {
+            add_path (to, *paths, NAMED_BY_ARGUMENT);
+            continue;
+        }
+        rules_add (to, end.path, RULE_ARGUMENT);
+        add_siblings (to, end.path, end.state.mode, false);
+        uint32_t *item = end.state.mode ? table_get (&to->named, *paths, sizeof *item) : NULL;
+        to->failed |= end.state.mode && !item;
+        if (item)
+            *item |= NAMED_BY_ARGUMENT;
     }
 }
 

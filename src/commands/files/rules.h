@@ -24,8 +24,31 @@ enum {
     RULE_STEM = 1 << 13,      /* files whose names begin like this one count as named */
     RULE_SERVED = 1 << 14,
     RULE_INPUT = 1 << 15,
-    RULE_EXAMINED = 1 << 16, /* as a software prefix */
+    RULE_EXAMINED = 1 << 16,  /* as a software prefix */
+    RULE_BASE = 1 << 17,      /* such as ~/.config: its entries belong to different applications */
+    RULE_READ_STEM = 1 << 18, /* files whose names begin like this one count as arguments */
+    RULE_HAS_STEMS = 1 << 19, /* the directory of such a file */
+    RULE_EXACT =
+        1 << 20, /* the user has spelled this path out, so it is listed even if it is a secret */
+    RULE_LISTS_PRIVATE = 1 << 29, /* RULE_LISTS holds even in a hidden entry of $HOME */
+    /* For a path and all below it, again. */
+    RULE_ARGUMENT = 1 << 21, /* of a call: readable, unless it is private */
+    RULE_LISTED = 1 << 22,   /* readable, even in a hidden entry of $HOME, except for secrets */
+    RULE_LISTED_WRITE = 1 << 23,
+    RULE_SETTINGS = 1 << 24, /* each listed file is examined for credentials */
+    RULE_SAVED = 1 << 25,    /* the rule is the user's own */
+    RULE_DISPOSABLE = 1 << 26,
+    RULE_SECRET = 1 << 27,  /* lists do not export it */
+    RULE_PRIVATE = 1 << 28, /* like .env */
 };
+
+/* Patterns for file names in the default list, in the order of their list_kind. */
+typedef enum pattern_list {
+    PATTERNS_SECRET,
+    PATTERNS_EXAMINED,
+    PATTERNS_EXAMINED_SAVED,
+    PATTERN_LISTS
+} pattern_list;
 
 struct exports {
     const exports *job; /* itself for a job */
@@ -37,8 +60,12 @@ struct exports {
     char *directory, *project, *home, *temporary;
     variables environment;
     text secrets; /* file_state of each file that is never exported under any name */
+    text links;   /* listed paths that lead through symbolic links, each with a NUL byte */
+    text patterns[PATTERN_LISTS];
+    char *saved_path, *saved_fault; /* the saved list, and why it cannot be read; NULL = it can */
+    file_state saved_state;
     uid_t user;
-    bool is_compiler;
+    bool is_compiler, has_options;
     /* A worker may have planted the links and files that are newer, so those never widen the policy. */
     int64_t start_ns;
 };
@@ -52,6 +79,11 @@ enum {
     IS_BARRED = 1 << 5, /* not writable, even in a directory that the command has made */
     IS_IN_GIT = 1 << 6,
     IS_CACHE = 1 << 7,
+    IS_DISPOSABLE = 1 << 8, /* always with IS_BARRED */
+    IS_SECRET = 1 << 9,     /* no list exports it */
+    IS_LISTED = 1 << 10,    /* only a list exports it */
+    IS_SETTINGS = 1 << 11,  /* not readable if it contains credentials, or is too large to tell */
+    IS_EXAMINED = 1 << 12,  /* the same, but a large file is taken for data */
 };
 
 /* Names that begin with this, or with a dot and this, hold the redo records and the staged files of commits. */
@@ -101,11 +133,22 @@ bool way_resolve (way *made, const exports *of, const char *spelled);
 void mentions_add_words (exports *to, const char *const *words);
 /* `by` is one of NAMED_BY_. */
 void mentions_add_paths (exports *to, const char *const *paths, uint32_t by);
+/* Add the paths among the arguments of calls. */
+void mentions_add_arguments (exports *to, const char *const *paths);
 /* Add the inputs of a compiler: see exports_new_for_compiler (). */
 void mentions_add_served (exports *to, const char *const *paths);
 
 /* prefixes.c: add rules for the software that the user's environment names, or that one program needs. */
 void prefixes_add_environment (exports *job);
 void prefixes_add_program (exports *to, const char *word);
+
+/* listed.c: add the rules of the default list, the saved list and --read. */
+void listed_add_all (exports *job, const char *const *reads);
+bool listed_matches (const exports *of, pattern_list which, const char *name);
+
+/* credentials.c: return true if a line of a settings file, or of a repository's .git/config, has credentials. */
+enum { CREDENTIALS_BYTES_MAX = 1 << 16 /* larger files are not examined */ };
+bool credentials_are_in_line (const char *line);
+bool credentials_are_in_git_line (const char *line);
 
 #endif

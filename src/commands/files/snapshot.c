@@ -13,6 +13,7 @@
 
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "base/secrets.h"
 #include "commands/files/commit.h"
@@ -25,6 +26,7 @@ enum {
     RECENT_MAX = 16,      /* offers that are kept for later commands */
     SMALL_MAX =
         16 << 20, /* bytes that a detached job takes of a project, or of what was recalled */
+    LISTED_MAX = 4 << 20,    /* the same for the export lists */
     DETACHED_MAX = 63 << 20, /* bytes of a detached job */
     NAMES_MAX = 4096,        /* in a directory whose metadata is taken, and matches of a glob */
     WAITS_MAX = 100,         /* of 25 ms, for a file that has just changed */
@@ -91,19 +93,24 @@ static bool is_appended (const table *in, const char *path)
 
 /* ---- gathering -------------------------------------------------------------------------------- */
 
-/* Return true if a directory is small without its .git. Each name counts as the bytes of its records. */
-static bool is_small (const char *directory)
+/* Return the size of a tree without its .git, or more than `most`. Each name counts as the bytes of its records. */
+static uint64_t size_up_to (const char *directory, uint64_t most)
 {
     char path[PATH_MAX];
     uint64_t size = 0;
     FTS *all =
         fts_open ((char *[]){strcpy (path, directory), NULL}, FTS_NOCHDIR | FTS_PHYSICAL, NULL);
-    for (FTSENT *found; all && size <= SMALL_MAX && (found = fts_read (all));) {
+    for (FTSENT *found; all && size <= most && (found = fts_read (all));) {
         if (!strcmp (found->fts_name, ".git"))
             fts_set (all, found, FTS_SKIP);
         size += 256 + (found->fts_info == FTS_F ? (uint64_t)found->fts_statp->st_size : 0);
     }
-    return all && !fts_close (all) && size <= SMALL_MAX;
+    return all && !fts_close (all) ? size : most + 1;
+}
+
+static bool is_small (const char *directory)
+{
+    return size_up_to (directory, SMALL_MAX) <= SMALL_MAX;
 }
 
 /* Take a file, or a directory with all below it. Symbolic links in it stay links. */
@@ -147,9 +154,8 @@ static void mark_named (snapshot *in, const char *spelled)
         mark (in, on.path, IS_NAMED);
 }
 
-static void take_named (snapshot *to)
+static void take_named (snapshot *to, const table *named)
 {
-    const table *named = exports_named (to->plan.command);
     char parent[PATH_MAX];
     TABLE_EACH (const uint32_t, by, named) {
         const fact *found = facts_add_path (&to->facts, table_key (by));
@@ -214,6 +220,56 @@ static void take_searched (snapshot *to)
     }
 }
 
+/* Add the metadata of the entries of a disposable directory, so that a command does not take them for missing. */
+static void take_disposable (snapshot *to, const char *directory, int depth)
+{
+    char path[PATH_MAX];
+    size_t n = 0;
+    DIR *all = opendir (directory);
+    for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {
+        if (!strcmp (entry->d_name, ".") || !strcmp (entry->d_name, "..") ||
+            n++ >= (depth ? 32 : 256) ||
+            pxi_format (path, sizeof path, "%s/%s", directory, entry->d_name) >= PATH_MAX ||
+            (rules_judge (to->plan.command, path, S_IFDIR) & (IS_SECRET | IS_NEVER)))
+            continue;
+        const fact *found = facts_add_entry (&to->facts, path, 0);
+        if (found && S_ISDIR (found->state.mode) && !depth)
+            take_disposable (to, path, depth + 1);
+    }
+}
+
+/* A detached job takes settings and the small entries of the export lists. Of the others it only knows the names. */
+static void take_listed (snapshot *to)
+{
+    const exports *job = to->plan.command->job;
+    uint64_t room = LISTED_MAX;
+    for (size_t at = 0; at < job->links.size; at += strlen (job->links.bytes + at) + 1)
+        facts_add_path (&to->facts, job->links.bytes + at);
+    for (int is_late = 0; is_late < 2; is_late++) {
+        TABLE_EACH (const uint32_t, rules, &job->rules) {
+            const char *path = table_key (rules);
+            if (!(*rules & (RULE_LISTED | RULE_DISPOSABLE | RULE_SECRET)) ||
+                is_late == !!(*rules & (RULE_SETTINGS | RULE_SAVED)))
+                continue;
+            const fact *found = facts_add_file (&to->facts, path, 0);
+            if (!found || !found->state.mode)
+                continue;
+            uint64_t most = pxi_min (room, is_late ? LISTED_MAX / 16 : LISTED_MAX / 2);
+            uint64_t size = found->flags & FILE_READS && *rules & RULE_LISTED
+                                ? size_up_to (path, most)
+                                : most + 1;
+            if (size <= most) {
+                room -= size;
+                take (to, found, false);
+            } else if (S_ISDIR (found->state.mode) && found->flags & FILE_READS) {
+                mark (to, path, TAKES_LISTING);
+            } else if (S_ISDIR (found->state.mode) && *rules & RULE_DISPOSABLE) {
+                take_disposable (to, path, 0);
+            }
+        }
+    }
+}
+
 static void take_detached (snapshot *to)
 {
     const char *project = exports_project (to->plan.command);
@@ -229,8 +285,10 @@ static void take_detached (snapshot *to)
     }
     if (!to->plan.common && (to->has_project = project && is_small (project)))
         take (to, facts_add_file (&to->facts, project, 0), false);
-    if (!to->plan.common)
+    if (!to->plan.common) {
         take_searched (to);
+        take_listed (to);
+    }
     if (to->plan.earlier)
         recall_list (to->plan.earlier, &list);
     for (record_reader from = records_of (list.bytes, list.size); record_next (&from, &seen);) {
@@ -434,7 +492,9 @@ snapshot *snapshot_new (const snapshot_plan *plan, char why[PX_WHY_SIZE])
         *plan, {.command = plan->command, .to = &made->gathered}, .pack = -1, .why = why};
     find_appended (plan->command, plan->words, &made->appended);
     facts_add_file (&made->facts, exports_directory (plan->command), 0);
-    take_named (made);
+    take_named (made, exports_named (plan->command));
+    if (!plan->common && plan->command != plan->command->job)
+        take_named (made, exports_named (plan->command->job)); /* --read */
     for (size_t at = 0; plan->extra && at < plan->extra->size;
          at += strlen (plan->extra->bytes + at) + 1)
         take (made, facts_add_path (&made->facts, plan->extra->bytes + at), false);

@@ -184,7 +184,8 @@ def here(site):
     (site.work / 'src/private.c').write_text('#include "../../private/limit.h"\n')
     for words, says in ((('-c', 'src/bad.c'), ''),
                         (('-c', 'src/private.c'), 'peer-cc: src/private.c stays on this host: it uses '
-                                                  '~/private/limit.h, which is not exported\n'),
+                                                  '~/private/limit.h, which is not exported; to allow that on remote '
+                                                  'hosts, run once: peer-run --save-export write ~/private\n'),
                         (('-c', 'src/run.c', 'src/plus.cpp'), 'peer-cc: src/run.c stays on this host: its sources are '
                                                               'in several languages\n')):
         wanted = site.end(site.start('gcc', *words))

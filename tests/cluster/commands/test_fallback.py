@@ -110,7 +110,7 @@ if __name__ == '__main__':
         print(*{pool.submit(host).result() for _ in range(200)}, flush=True)
         print(*[future.result() for future in loads])
 '''))
-    harness.wait_for(lambda: re.search(rf'a call of load restarts locally: {SECONDS} on far: .*--with ~/data', said()))
+    harness.wait_for(lambda: re.search(rf'a call of load restarts locally: {SECONDS} on far: .* write ~/data', said()))
     print(file=run.stdin, flush=True)
     assert run.stdout.readline() == 'far\n'
     site.open_gate()

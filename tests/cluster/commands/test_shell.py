@@ -286,7 +286,7 @@ def test_recipes_that_abort_cost_others_nothing(site):
     with site.busy():
         held = [site.start(site.shell, '-c', 'sh private')]
         advice = held[0].stderr.readline()
-        assert 'it uses ~/tables/legs, which is not exported' in advice and '--with ~/tables' in advice
+        assert 'it uses ~/tables/legs, which is not exported' in advice and '--save-export write ~/tables' in advice
         held += [site.start(site.shell, '-c', script) for script in ['sh private', 'echo 4 | rev | cat'] * 4]
         for _ in range(5):
             assert site.run(site.shell, '-c', WHERE)[:2] == (0, site.far)

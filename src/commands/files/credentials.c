@@ -1,0 +1,94 @@
+/* Finds credentials in the text of a settings file. This is a guess. If it is too cautious, a command runs locally. */
+#include <ctype.h>
+#include <fnmatch.h>
+#include <string.h>
+
+#include "base/secrets.h"
+#include "commands/files/rules.h"
+
+static bool matches (const char *const *patterns, const char *word)
+{
+    while (*patterns && fnmatch (*patterns, word, FNM_CASEFOLD) != 0)
+        patterns++;
+    return *patterns != NULL;
+}
+
+/* Over HTTP, a token may stand in place of the user's name. */
+static bool has_secret_url (const char *line)
+{
+    for (const char *url = line; (url = strstr (url, "://"));) {
+        size_t user = strcspn (url += 3, "@/");
+        if (url[user] == '@' && (memchr (url, ':', user) || strcasestr (line, "http")))
+            return true;
+    }
+    return false;
+}
+
+bool credentials_are_in_git_line (const char *line)
+{
+    return has_secret_url (line) ||
+           (strchr (line, '=') && !strchr (line, '[') &&
+            (strcasestr (line, "extraheader") || strcasestr (line, "password") ||
+             strcasestr (line, "smtppass") || strcasestr (line, "token =") ||
+             strcasestr (line, "token=") || strcasestr (line, "secret =")));
+}
+
+/* Some services give their tokens a prefix, so that scanners find them. */
+static bool has_known_token (const char *line)
+{
+    static const char *const prefixes[] = {"ghp_",   "gho_", "ghs_", "ghu_",  "github_pat_",
+                                           "glpat-", "hf_",  "npm_", "pypi-", "xoxb-",
+                                           "xoxp-",  "sk-",  "AKIA", NULL};
+    enum { RANDOM_MIN = 16 };
+    for (const char *const *prefix = prefixes; *prefix; prefix++) {
+        for (const char *at = line; (at = strstr (at, *prefix)); at++) {
+            size_t n = 0;
+            while (isalnum ((unsigned char)at[strlen (*prefix) + n]))
+                n++;
+            if (n >= RANDOM_MIN && (at == line || !isalnum ((unsigned char)at[-1])))
+                return true;
+        }
+    }
+    return strstr (line, "PRIVATE KEY-----") || strcasestr (line, "Authorization:");
+}
+
+/* `sign` is the =, : or > between a key and its value. */
+static bool is_secret_setting (const char *line, const char *sign)
+{
+    static const char *const secret[] = {"*APIKEY",   "*ACCESSKEY",   "*PRIVATEKEY",
+                                         "*SMTPPASS", "*EXTRAHEADER", NULL};
+    static const char *const harmless[] = {"*_ID",    "*_IDS",      "*FILE",  "*PATH",
+                                           "*HELPER", "*PROVIDER*", "*STORE", NULL};
+    static const char *const empty[] = {"true", "false", "yes", "no", "none", "null", NULL};
+    char key[64], word[8] = "";
+    const char *end = sign, *value = sign + 1 + strspn (sign + 1, " \t\"'");
+    while (end > line && strchr (" \t\"'", end[-1]))
+        end--;
+    size_t size = 0;
+    while (size < sizeof key - 1 && end - size > line &&
+           strchr (SHELL_NAME "-.", *(end - size - 1)))
+        size++;
+    for (size_t i = 0; i < size; i++)
+        key[i] = strchr ("-.", (end - size)[i]) ? '_' : (end - size)[i];
+    key[size] = '\0';
+    if (strspn (value, SHELL_NAME) < sizeof word)
+        memcpy (word, value, strspn (value, SHELL_NAME));
+    bool is_json_number = *end == '"' && isdigit ((unsigned char)sign[1 + strspn (sign + 1, " ")]);
+    bool is_end_tag = end - size > line && *(end - size - 1) == '/' && *sign == '>';
+    /* Names such as git's signingkey only identify a key. */
+    bool is_other_key =
+        size >= 3 && !strcasecmp (key + size - 3, "key") && (size == 3 || key[size - 4] != '_');
+    if (!size || strchr ("<[{,", *value) || !strncmp (value, "${", 2) || is_json_number ||
+        is_end_tag || matches (empty, word) || matches (harmless, key))
+        return false;
+    return matches (secret, key) || (!is_other_key && pxi_variable_is_secret (key));
+}
+
+bool credentials_are_in_line (const char *line)
+{
+    for (const char *sign = line; (sign = strpbrk (sign, "=:>")); sign++) {
+        if (is_secret_setting (line, sign))
+            return true;
+    }
+    return has_secret_url (line) || has_known_token (line);
+}

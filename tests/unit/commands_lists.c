@@ -1,0 +1,270 @@
+/* The export lists: the default one, the saved one, secrets below both, and the advice that names them. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/print.h"
+#include "commands/files/lists.h"
+#include "commands/files/rules.h"
+#include "commands_tree.h"
+
+/* `wanted` has r for FILE_READS, w for FILE_WRITES, n for FILE_TAKES_NEW and d for FILE_IS_DISPOSABLE, or is "hidden".
+ * The paths are relative to the home directory. */
+static void expect (const char *wanted, const char *const *paths)
+{
+    facts of = {.command = tree_command};
+    for (; *paths; paths++) {
+        char got[16], path[PATH_MAX];
+        pxi_format (path, sizeof path, "%s%s", **paths == '/' ? "" : "/home/", *paths);
+        uint32_t flags = facts_look (&of, tree_path (path)).flags;
+        pxi_format (got, sizeof got, "%s%s%s%s%s", flags & FILE_IS_HIDDEN ? "hidden" : "",
+                    flags & FILE_READS ? "r" : "", flags & FILE_WRITES ? "w" : "",
+                    flags & FILE_TAKES_NEW ? "n" : "", flags & FILE_IS_DISPOSABLE ? "d" : "");
+        cr_expect_str_eq (got, wanted, "%s is \"%s\", not \"%s\"", *paths, got, wanted);
+    }
+    facts_close (&of);
+}
+
+#define EXPECT(wanted, ...) expect (wanted, LIST (__VA_ARGS__))
+/* Run a script in the home directory, in which `f FILE...` makes files with their directories. */
+#define IN_HOME(script)                                                                            \
+    cr_assert (tree_shell ("cd ..; f () { for f; do mkdir -p \"$(dirname \"$f\")\"; echo x "       \
+                           ">\"$f\"; done; };" script))
+#define SAVE(lines) IN_HOME ("printf '" lines "' >.config/peerexec/exports")
+
+TreeTest (commands_lists, defaults_export_settings_toolchains_and_named_data)
+{
+    IN_HOME ("f .gitconfig .config/git/ignore .config/other/x "
+             "R/x86_64-pc-linux-gnu-library/4.2/p/R/p R/notes "
+             ".m2/repository/a.jar $T/data/1/db $T/data/2/db $T/data/3/db $T/data/cargo/registry/x "
+             "$T/data/cargo/credentials.toml $T/data/config/git/config $T/data/config/other/x");
+    tree_begin_job ("",
+                    LIST ("BLASTDB=%/data/1:%/home::%/data/2:%/home/.config:%/home/.aws",
+                          "OTHER=%/data/3", "CARGO_HOME=%/data/cargo",
+                          "XDG_CONFIG_HOME=%/data/config"),
+                    NULL);
+    EXPECT ("r", ".gitconfig", ".config/git/ignore", "R/x86_64-pc-linux-gnu-library/4.2/p/R/p",
+            ".m2/repository/a.jar", ".m2/repository/new", "/data/1/db", "/data/2/db",
+            "/data/config/git/config");
+    EXPECT ("rd", "/data/cargo/registry/x");
+    EXPECT ("hidden", ".config/other/x", "R/notes", "/data/3/db", "other/diary", ".aws/credentials",
+            "/data/cargo/credentials.toml", "/data/config/other/x");
+}
+
+TreeTest (commands_lists, settings_may_be_links_into_a_repository)
+{
+    IN_HOME (
+        "f dotfiles/gitconfig dotfiles/fonts dotfiles/netrc dotfiles/notes dotfiles/more .ignored; "
+        "mkdir -p .config/fontconfig/conf.d; ln -s dotfiles/gitconfig .gitconfig; ln -s "
+        "dotfiles/netrc .netrc;"
+        "printf '[include]\\n path = ~/dotfiles/more\\n path = other\\n[core]\\n excludesFile = "
+        ".ignored' >.gitconfig;"
+        "ln -s .netrc .sqliterc; ln -s ../other project/link; cd .config/fontconfig;"
+        "ln -s $T/home/dotfiles/fonts conf.d; ln -s $T/home/other $T/home/.ssh/id .");
+    tree_begin_job ("", NULL, NULL);
+    EXPECT ("r", "dotfiles/gitconfig", "dotfiles/fonts", "dotfiles/more", ".ignored");
+    EXPECT ("hidden", "dotfiles/netrc", "dotfiles/notes", "other/diary", ".ssh/id");
+}
+
+TreeTest (commands_lists, changes_in_the_cache_are_disposable_unless_they_are_named)
+{
+    IN_HOME ("f .cache/tool/index .cache/tool/token .cache/fontconfig/a .cache/fontconfig/b "
+             ".cache/work/a "
+             ".cache/env/pyvenv.cfg .cache/with/a");
+    tree_begin_job ("", LIST ("VIRTUAL_ENV=%/home/.cache/env"), NULL);
+    tree_begin_command (
+        (exports_names){.words = LIST ("cp", "%/home/.cache/tool/out", "%/home/.cache/new/out",
+                                       "%/home/.cache/fontconfig/b", "%/home/.cache/work/a"),
+                        .with = LIST ("%/home/.cache/with")});
+    EXPECT ("d", ".cache", ".cache/missing", ".cache/tool", ".cache/tool/index", ".cache/tool/new");
+    EXPECT ("rd", ".cache/fontconfig", ".cache/fontconfig/a");
+    EXPECT ("w", ".cache/tool/out", ".cache/new", ".cache/new/out");
+    EXPECT ("rw", ".cache/fontconfig/b", ".cache/with/a");
+    EXPECT ("r", ".cache/env/pyvenv.cfg", ".cache/env/new");
+    EXPECT ("hidden", ".cache/tool/token", ".cache/work/a");
+    tree_begin_job ("/home/.cache/work", NULL, NULL);
+    EXPECT ("rw", ".cache/work/a", ".cache/work/new");
+}
+
+TreeTest (commands_lists, a_log_cannot_change_listed_or_disposable_files)
+{
+    IN_HOME ("f .cache/tool/index .cache/fontconfig/a .gitconfig .tool/credentials");
+    SAVE ("write ~/.tool");
+    tree_begin_job ("", NULL, NULL);
+    for (const char *const *path =
+             LIST ("/home/.cache/new", "/home/.cache/tool/index", "/home/.cache/fontconfig/a",
+                   "/home/.gitconfig", "/home/.tool/credentials");
+         *path; path++) {
+        text log = {0};
+        commit_fault fault;
+        record_add (&log, &(record){RECORD_WRITE, WRITE_CREATES | WRITE_TRUNCATES,
+                                    .state = {.mode = 0644}, .path = tree_path (*path)});
+        cr_expect_eq (
+            commit_run (&(commit_plan){.command = tree_command, .log = log.bytes, .size = log.size},
+                        &fault),
+            COMMIT_ABORT, "%s", *path);
+        free (log.bytes);
+    }
+    IN_HOME ("[ ! -e .cache/new -a -s .cache/tool/index -a -s .cache/fontconfig/a -a -s .gitconfig "
+             "-a -s .tool/credentials ]");
+}
+
+TreeTest (commands_lists, credentials_stay_private_below_listed_and_saved_directories)
+{
+    IN_HOME (
+        "f .npmrc .cargo/credentials.toml .cargo/credentials .cargo/other .cache/huggingface/token "
+        ".cache/huggingface/stored_tokens .cache/huggingface/hub/m/tokenizer.json "
+        ".cache/tool/token .cache/tool/index "
+        ".npm/.npmrc .config/git/credentials .config/tool/plain.yml other/.netrc other/.aws/config "
+        "other/.env dotfiles/n;"
+        "ln -s dotfiles/n .netrc; echo 'oauth_token: abc' >.config/tool/hosts.yml;"
+        "printf '[github]\\n token = abc' | tee .gitconfig .config/git/config other/.gitconfig "
+        ">dotfiles/gitconfig");
+    const char *const *secrets = LIST (
+        ".npmrc", ".cargo/credentials.toml", ".cargo/credentials", ".cache/huggingface/token",
+        ".cache/huggingface/stored_tokens", ".cache/tool/token", ".npm/.npmrc",
+        ".config/git/credentials", ".config/git/config", ".config/tool/hosts.yml", "other/.netrc",
+        "other/.aws/config", "other/.env", "dotfiles/n", "dotfiles/gitconfig", ".gitconfig",
+        "other/.gitconfig", ".aws/credentials", ".ssh/id", ".config/peerexec/default");
+    tree_begin_job ("", NULL, NULL);
+    expect ("hidden", secrets);
+    SAVE ("write ~\\nwrite ~/.cargo\\nread ~/.cache\\nwrite ~/.config\\nread ~/.aws\\nread "
+          "~/.ssh/id\\nread ~/.n*");
+    tree_begin_job ("", NULL, NULL);
+    tree_begin_command ((exports_names){
+        .words = LIST ("cat", "%/home/.cache/tool/token", "%/home/.cargo/credentials"),
+        .arguments = LIST ("%/home/.npmrc", "%/home/.cache/huggingface")});
+    expect ("hidden", secrets);
+    EXPECT ("rw", ".cargo/other", ".config/tool/plain.yml", "other/diary");
+    EXPECT ("rd", ".cache/tool/index");
+    SAVE ("read ~/.npmrc\\nread ~/.gitconfig");
+    tree_begin_job ("", NULL, NULL);
+    EXPECT ("r", ".npmrc", ".gitconfig");
+}
+
+Test (commands_lists, credentials_are_told_from_ordinary_settings)
+{
+    for (const char *const *line = LIST (
+             "\ttoken = abc", "oauth-token=abc", "//registry.example.org/:_authToken=abc",
+             "GITHUB_PAT=abc", "# password: 1234", "<password>abc</password>",
+             "{\"apiKey\": \"abc\"}", "[url \"https://abc@example.org/\"]",
+             "remote_storage = redis://me:word@example.org", "helper = !echo password=abc",
+             "Sys.setenv(OPENAI_API_KEY = \"abc\")", "extraHeader = Authorization: Bearer abc",
+             "x ghp_0123456789abcdefghij", "-----BEGIN EC PRIVATE KEY-----");
+         *line; line++)
+        cr_expect (credentials_are_in_line (*line), "%s", *line);
+    for (const char *const *line =
+             LIST ("", "=", "[credential]", "[credential \"https://example.org\"]",
+                   "helper = store", "signingkey = ABCD1234", "email = me@example.org",
+                   "url = ssh://git@example.org/x", "credentialStore = cache", "keymap.save: s",
+                   "password =", "<password>${env.WORD}</password>", "\"bos_token\": \"<s>\",",
+                   "\"eos_token_id\": 2,", "\"secret\": 3200,", "always-auth = true",
+                   "st = status --short");
+         *line; line++)
+        cr_expect_not (credentials_are_in_line (*line), "%s", *line);
+}
+
+TreeTest (commands_lists, private_paths_are_withheld_even_in_the_project)
+{
+    IN_HOME ("f .gitconfig");
+    SAVE ("private ~/project/sub\\nprivate ~/.gitconfig\\nread ~/.gitconfig");
+    tree_begin_job ("", NULL, LIST ("cat", "sub/b"));
+    EXPECT ("hidden", "project/sub/b", ".gitconfig");
+    EXPECT ("rw", "project/a");
+}
+
+TreeTest (commands_lists, names_can_be_exported_without_contents)
+{
+    SAVE ("list $TMPDIR/\\nlist ~/.aws");
+    tree_begin_job ("", NULL, NULL);
+    EXPECT ("rn", "/tmp");
+    EXPECT ("r", ".aws");
+    EXPECT ("hidden", "/tmp/old", ".aws/credentials");
+    cr_expect (rules_judge (tree_command, "/", S_IFDIR) & ALLOWS_READ);
+}
+
+TreeTest (commands_lists, a_list_that_cannot_be_read_exports_nothing)
+{
+    tree_begin_job ("", NULL, NULL);
+    cr_expect (exports_are_current (tree_job));
+    SAVE ("privat ~/project/a");
+    cr_expect_not (exports_are_current (tree_job));
+    tree_begin_job ("", NULL, NULL);
+    EXPECT ("hidden", "project/a");
+}
+
+TreeTest (commands_lists, arguments_are_readable_and_temporary_ones_writable)
+{
+    IN_HOME (
+        "f $T/tmp/made/in ref/h.fa ref/h.fa.fai ref/human set/a; ln -s ../other/diary set/link");
+    tree_begin_command ((exports_names){
+        .arguments = LIST ("../ref/h.fa", "%/home/set", "%/tmp/made", "%/tmp", "%/home", "/", "",
+                           "%/home/.bashrc", ".env", "%/home/.aws", "%/home/.cache/out")});
+    EXPECT ("r", "ref/h.fa", "ref/h.fa.fai", "set", "set/a", "set/new");
+    EXPECT ("rw", "/tmp/made/in", "/tmp/made/new");
+    EXPECT ("w", ".cache/out");
+    EXPECT ("hidden", "ref/human", "other/diary", "/tmp/old", ".bashrc", "project/.env",
+            ".aws/credentials");
+}
+
+TreeTest (commands_lists, lists_are_read_as_people_save_them)
+{
+    static const struct {
+        const char *content, *result;
+    } rows[] = {
+        {"\\357\\273\\277format = 1\\r\\n\\r\\n  READ\\t~/a b  # note\\r\\n", "~/a b"},
+        {"\\377\\376r\\0e\\0a\\0d\\0 \\0/\\0", "/"},
+        {"read: \"~/a #1 \" # note", "~/a #1 "},
+        {"read\\302\\240/a#1\\302\\240", "/a#1"},
+        {"read=${A}/b", "${A}/b"},
+        {"\\n~/a", "line 2: expected read, write, cache, list or private, and then a path, as in: "
+                   "read ~/data"},
+        {"read data", "line 1: the path must begin with /, ~/ or $VARIABLE"},
+        {"read ~bob/data", "line 1: the path must begin with /, ~/ or $VARIABLE"},
+        {"read # note", "line 1: the path is missing"},
+        {"read ${A", "line 1: write a variable as $NAME or $NAME/PATH"},
+        {"read \"/a\" \"/b\"",
+         "line 1: put only one path on a line, or the whole path between two quotes"},
+        {"private ~/a ~/b",
+         "line 1: put only one path on a line, or the whole path between two quotes"},
+        {"format 2", "line 1: this version of peerexec only reads format 1"},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char script[256], why[PX_WHY_SIZE];
+        text lines = {0};
+        pxi_format (script, sizeof script, "printf '%s' >list", rows[i].content);
+        cr_assert (tree_shell (script));
+        const char *result =
+            lists_read_saved (tree_path ("list"), &lines, why) ? lines.bytes + 1 : why;
+        cr_expect_str_eq (result, rows[i].result, "%s: %s", rows[i].content, result);
+        free (lines.bytes);
+    }
+}
+
+TreeTest (commands_lists, advice_names_the_directories_of_the_application)
+{
+    static const char *const rows[][2] = {
+        {"/home/.tool/a/b", "write ~/.tool ~/.toolrc ~/.config/tool ~/.cache/tool"},
+        {"/home/.local/share/app/a/b", "write ~/.local/share/app"},
+        {"/home/.cache/index/a/b", "cache ~/.cache/index"},
+        {"/home/corpus/a/b", "write ~/corpus"},
+        {"/home/Documents/set/a/b", "write ~/Documents/set"},
+        {"/home", "list ~"},
+        {"/home/.config", "list ~/.config"},
+        {"/home/.bashrc", "read ~/.bashrc"},
+        {"/home/.aws/credentials", "read ~/.aws/credentials"},
+    };
+    IN_HOME ("f .tool/a/b .toolrc .config/tool/c .cache/tool/d .local/share/app/a/b "
+             ".cache/index/a/b corpus/a/b Documents/set/a/b");
+    tree_begin_job ("", NULL, NULL);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        commit_fault fault = {.cause = ABORT_NOT_EXPORTED};
+        text phrase = {0};
+        strcpy (fault.path, tree_path (rows[i][0]));
+        commit_explain (tree_command, &fault, true, &phrase);
+        const char *line = strstr (phrase.bytes, "--save-export ");
+        cr_expect (line && !strcmp (line + strlen ("--save-export "), rows[i][1]), "%s",
+                   phrase.bytes);
+        cr_expect_not (strstr (phrase.bytes, "--with"), "%s", phrase.bytes);
+        free (phrase.bytes);
+    }
+}
