@@ -7,7 +7,7 @@
  * write, since others cannot see that write yet. Only polling is excused from that.
  *
  * The kernel caches no name that may change in this way, so each use is seen. An open file counts as in constant use.
- * tests/commands/test_conflict_model.py checks these rules against all interleavings. */
+ * tests/unit/test_conflict_model.py checks these rules against all interleavings. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -127,6 +127,8 @@ static void use (vroot *in, fact *of)
 {
     refresh_advance (in, &of->view.known);
     of->view.needed = in->view.clock;
+    /* A reservation shows a write of another command, but not yet its earlier ones. */
+    in->view.has_written |= (of->flags & FILE_IS_RESERVED) != 0;
     of->view.follows_write |= in->view.has_written;
     of->view.is_guarded |= in->view.is_guarded;
 }
@@ -192,7 +194,7 @@ static bool is_due (const fact *of)
 
 static bool is_binding (const vroot *in, const fact *of)
 {
-    return is_due (of) || of->view.follows_write || (of->flags & FILE_IS_RESERVED) ||
+    return is_due (of) || of->view.follows_write ||
            (of->view.is_guarded && in->view.has_written);
 }
 
