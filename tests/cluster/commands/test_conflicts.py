@@ -3,6 +3,7 @@
 import contextlib
 import fcntl
 import os
+import select
 import signal
 import socket
 import sqlite3
@@ -17,15 +18,15 @@ ADDRESS = '10.9.0.200'
 
 
 class Site:
-    """A project, and a remote host with three slots. The command `meet` waits until the test lets it go on."""
+    """A project, and a remote host. The command `meet` waits until the test lets it go on."""
 
-    def __init__(self, build, scratch, lan, stack):
+    def __init__(self, build, scratch, lan, stack, slots):
         self.stack, self.work, key, there = stack, scratch / 'home/project', scratch / 'key', lan.host()
         self.work.mkdir(parents=True)
         harness.run(build / 'tools/peerd', '--new-key', key)
         self.peer = stack.enter_context(harness.Peerd(
             build, scratch, 'worker', '--key', key, '--listen', f'tcp://{there.address}:*', modules=(), cwd='/',
-            slots=3, host=harness.Masked(there, self.work.parent), env=harness.without_programs(scratch)))
+            slots=slots, host=harness.Masked(there, self.work.parent), env=harness.without_programs(scratch)))
         self.words = build / 'tools/peer-run', '--key', key, '--join', self.peer.address, '--not-here'
         self.user = harness.user_at(lan.host(), self.work.parent)
         self.user['env']['PATH'] = '/usr/bin:/bin'
@@ -79,11 +80,11 @@ class Site:
 
 
 @pytest.fixture
-def site(build, scratch, lan):
+def site(build, scratch, lan, request):
     if not harness.has_virtual_root():
         pytest.skip('no virtual root here: it needs user namespaces and /dev/fuse')
     with contextlib.ExitStack() as stack:
-        made = Site(build, scratch, lan, stack)
+        made = Site(build, scratch, lan, stack, slots=1 if 'call' in request.fixturenames else 3)
         (made / 'data').write_text('old\n')
         (made / 'lock').touch()
         yield made
@@ -303,10 +304,14 @@ def call(site):
     run = site.launch('--once', '--persistent', '--line-buffer', '--', 'python3', '-IS', 'worker.py',
                       stdin=subprocess.PIPE)
 
+    def answer():
+        assert select.select([run.stdout], [], [], harness.TIMEOUT_S)[0], 'the call has failed'
+        return run.stdout.readline().strip()
+
     def answer_to(line):
         print(line.replace('meet()', f'__import__("socket").create_connection(("{ADDRESS}", {site.port}))'
                            '.makefile("rwb", 0).__enter__().write(b"\\n")'), file=run.stdin, flush=True)
-        return lambda: run.stdout.readline().strip()
+        return answer
     yield answer_to
     site.finish(run)
 
@@ -333,3 +338,25 @@ def test_a_call_takes_a_lock(site, call):
             (site / 'data').write_text(f'round {i}')
         assert answer() == f'round {i}'
         harness.wait_for(lambda: not site.is_locked('lock'))
+
+
+def test_a_call_keeps_its_database_and_its_own_locked_file_open(site, call):
+    assert call('own = open("own", "w"); fcntl.flock(own, fcntl.LOCK_EX); print("locked")')() == 'locked'
+    assert call('import sqlite3; db = sqlite3.connect("db", isolation_level=None); '
+                'print(*db.execute("pragma journal_mode = wal").fetchone())')() == 'wal'
+    assert call('db.execute("create table t (n)"); print("made")')() == 'made'
+    for i in range(1, 4):
+        assert call('db.execute("insert into t values (1)"); print(len(db.execute("select n from t").fetchall()))')() \
+            == str(i)
+    assert call('db.close(); print("closed")')() == 'closed'
+    with contextlib.closing(sqlite3.connect(site / 'db')) as database:
+        assert database.execute('select count (*) from t').fetchone() == (3,)
+
+
+def test_a_write_into_a_replaced_file_is_a_conflict(site):
+    run = site.start('exec 3<> data; meet; until grep -q new data; do sleep 0.05; done; echo late >&3', '--once')
+    command = site.meet()
+    site.replace('data', b'new\n')
+    command.go()
+    assert 'it uses data, which changed' in site.fail(run)
+    assert (site / 'data').read_text() == 'new\n'

@@ -79,32 +79,37 @@ void reservations_serve (tenants *all, tenant *of, facts *with, const record *re
     }
 }
 
-static bool says_missing (const record *told, const char *path)
+/* Collect the paths that a reply calls missing, and the directories that it lists. */
+static void index_reply (record_reader reply, table *missing, table *listed)
 {
-    char parent[PATH_MAX];
-    if (told->kind == RECORD_FILE || told->kind == RECORD_CHANGED)
-        return !told->state.mode && !strcmp (told->path, path);
-    if (told->kind != RECORD_LISTING)
-        return false;
-    path_parent (path, parent);
-    return !strcmp (told->path, parent);
+    for (record told; record_next (&reply, &told);) {
+        if (told.kind == RECORD_LISTING)
+            table_get (listed, told.path, 1);
+        else if ((told.kind == RECORD_FILE || told.kind == RECORD_CHANGED) && !told.state.mode)
+            table_get (missing, told.path, 1);
+    }
 }
 
 void reservations_show (tenants *all, uint64_t serial, facts *with, size_t begin)
 {
-    const size_t size = with->to->size - begin;
-    record reserved, told;
+    char parent[PATH_MAX];
+    table missing = {0}, listed = {0};
+    record reserved;
+    if (!PXI_LIST_FIND (const tenant, at, in_all, &all->all,
+                        at->serial != serial && at->reserved.size))
+        return;
+    index_reply (records_of (with->to->bytes + begin, with->to->size - begin), &missing, &listed);
     PXI_LIST_EACH_OF (const tenant, at, in_all, &all->all) {
         EACH_RECORD (reserved, at->reserved)
         {
-            bool is_missing = false;
-            for (record_reader reply = records_of (with->to->bytes + begin, size);
-                 at->serial != serial && !is_missing && record_next (&reply, &told);)
-                is_missing = says_missing (&told, reserved.path);
-            if (is_missing)
+            path_parent (reserved.path, parent);
+            if (at->serial != serial &&
+                (table_find (&missing, reserved.path) || table_find (&listed, parent)))
                 show (with, &reserved);
         }
     }
+    table_clear (&missing);
+    table_clear (&listed);
 }
 
 /* Return the owner of the first reservation that a tenant waits for; NULL = none. */

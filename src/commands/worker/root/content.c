@@ -102,6 +102,7 @@ static int touch (vroot *in, node *file)
         return root_abort_at (in, ABORT_UNSUPPORTED, file, NULL);
     file->state.mtime_ns = file->state.ctime_ns = root_now_ns (in);
     file->sets = SET_WRITTEN;
+    refresh_pin_node (in, file);
     refresh_note_write (in, file->fact, file->flags);
     return begin_change (in, file);
 }

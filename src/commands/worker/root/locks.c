@@ -27,7 +27,8 @@ typedef struct holder {
     uint64_t owner;
     int fd;
     bool is_whole, is_remote, is_exclusive;
-    lock_request last; /* its latest lock, unless it has released one since */
+    bool is_of_creator; /* the command had just created the file */
+    lock_request last;  /* its latest lock, unless it has released one since */
 } holder;
 
 static holder *find (const vroot *in, const node *file, uint64_t owner)
@@ -138,6 +139,7 @@ static holder *find_or_add (vroot *in, node *file, const lock_request *asked)
                          .owner = asked->owner,
                          .fd = content_scratch (in, file),
                          .is_whole = asked->is_whole,
+                         .is_of_creator = file->is_new,
                          .last = {.type = F_UNLCK}};
     if (made.fd >= 0)
         text_add (&in->locks.holders, (const char *)&made, sizeof made);
@@ -298,9 +300,9 @@ void locks_refuse_all (vroot *in)
 
 /* ---- the end of a transaction ----------------------------------------------------------------- */
 
-/* The submitter keeps no lock between the calls of a persistent worker. Each commit takes a shared lock again, but an
- * exclusive one would protect nothing. SQLite holds only shared locks between its transactions, after exclusive ones on
- * other ranges, so the kernel is asked. */
+/* The submitter keeps no lock between the calls of a persistent worker. Each commit takes it again, but that is not
+ * enough for an exclusive lock on a file that others know. An owner may have released its exclusive ranges, as SQLite
+ * does, so the kernel is asked. */
 void locks_conclude (vroot *in)
 {
     holder *all = (void *)in->locks.holders.bytes;
@@ -316,7 +318,7 @@ void locks_conclude (vroot *in)
         note_lock (in, own->file,
                    &(lock_request){.type = own->is_exclusive ? F_WRLCK : F_RDLCK,
                                    .is_whole = own->is_whole});
-        if (in->plan.is_persistent && own->is_exclusive && !own->file->is_new)
+        if (in->plan.is_persistent && own->is_exclusive && !own->is_of_creator)
             root_abort_at (in, ABORT_LOCK, own->file, NULL);
     }
 }

@@ -179,6 +179,13 @@ void refresh_pin (vroot *in, fact *of)
     unwatch (in, of);
 }
 
+void refresh_pin_node (vroot *in, const node *of)
+{
+    if (of->is_abandoned)
+        vroot_abort (in, ABORT_CHANGED, of->origin);
+    refresh_pin (in, of->fact);
+}
+
 void refresh_note_write (vroot *in, fact *of, uint32_t flags)
 {
     refresh_pin (in, of);
@@ -194,8 +201,7 @@ static bool is_due (const fact *of)
 
 static bool is_binding (const vroot *in, const fact *of)
 {
-    return is_due (of) || of->view.follows_write ||
-           (of->view.is_guarded && in->view.has_written);
+    return is_due (of) || of->view.follows_write || (of->view.is_guarded && in->view.has_written);
 }
 
 /* Return true if polling can excuse a binding read. A lock protects the content that is read under it. */

@@ -39,16 +39,31 @@ bool reservations_can_share (const vroot *in, const name *entry)
                                 !(missing->flags & FILE_IS_UNVALIDATED) && is_indifferent (in));
 }
 
+/* mkdtemp () asks for a private directory with a name that nobody else wants. */
+static bool is_temporary (const vroot *in, const fact *missing, mode_t mode)
+{
+    return (mode & 0777) == S_IRWXU && (in->plan.place->from.umask & 077) != 077 &&
+           !missing->view.is_renewed;
+}
+
+/* A reservation has no ACLs, so other commands would give their files the wrong permissions. */
+static bool is_reservable (const vroot *in, const node *parent, const fact *missing,
+                           const node *like)
+{
+    if (!in->plan.ask || (in->view.turn & (TURN_IS_ORDERED | TURN_IS_STRICT)) ||
+        in->n_reservations >= RESERVATIONS_MAX || parent->permissions.defaults)
+        return false;
+    return missing ? !(missing->flags & FILE_IS_UNVALIDATED) &&
+                         !is_temporary (in, missing, like->state.mode)
+                   : parent->is_reserved;
+}
+
 /* The name is fetched again, since its fact may be old. A program that has tested it does not expect EEXIST. */
 int reservations_make (vroot *in, const node *parent, name *entry, const char *path,
                        const node *like)
 {
     fact *missing = entry->fact;
-    bool is_temporary =
-        (like->state.mode & 0777) == S_IRWXU && missing && !missing->view.is_renewed;
-    if (!in->plan.ask || (in->view.turn & (TURN_IS_ORDERED | TURN_IS_STRICT)) ||
-        ((missing ? missing->flags : parent->flags) & FILE_IS_UNVALIDATED) ||
-        (missing ? is_temporary : !parent->is_reserved) || in->n_reservations >= RESERVATIONS_MAX)
+    if (!is_reservable (in, parent, missing, like))
         return 0;
     text requests = {0};
     record_add (&requests, &(record){.kind = RECORD_RESERVATION,

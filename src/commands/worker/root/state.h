@@ -99,7 +99,7 @@ typedef struct name {
     bool is_changed;    /* the command made or removed it */
     bool is_disposable; /* that change stays on this host, also in later transactions */
     bool is_stale;      /* it is left from an earlier transaction */
-    /* The kernel may still have this name for a retired node. The number is 1 + n_pruned of that time; 0 = no. */
+    /* The number of a retired node for which the kernel may still have this name; 0 = none. */
     uint64_t cached;
 } name;
 
@@ -169,6 +169,7 @@ struct node {
     bool is_published;       /* a regular file that was in one, */
     uint64_t published_size; /* with this size */
     bool has_stale_pages;    /* in the kernel */
+    bool is_abandoned;       /* see tree_abandon () */
     uint32_t locks;          /* the SAW_ flags of its locks in this transaction */
     char *lock_path;         /* by which the submitter has locked it; NULL = none */
     /* A regular file has its first `kept` bytes from the submitter, and the rest in its scratch file. */
@@ -311,6 +312,8 @@ void refresh_close (vroot *in, const node *file);
 void refresh_pin (vroot *in, fact *of);
 /* The same for the fact of a file or name that the command changes. `flags` are its FILE_ flags. */
 void refresh_note_write (vroot *in, fact *of, uint32_t flags);
+/* Pin the fact of a node that the command changes, or of a directory in which it uses names. */
+void refresh_pin_node (vroot *in, const node *of);
 /* Send requests, free them, and learn the reply. */
 void refresh_ask (vroot *in, text *requests);
 /* The same, and find all changes of the used facts that have one of these FILE_ flags. */
@@ -379,7 +382,8 @@ int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags);
 bool tree_is_held (const node *of);
 /* The changes of a node were committed. */
 void tree_forget_changes (node *of);
-/* Detach a node whose name has another file on the submitter by now. It stays readable while it is open. */
+/* Detach a node whose name has another file on the submitter by now. It stays readable, but any other use
+ * is a conflict. */
 void tree_abandon (node *of);
 void tree_forget (node *of, uint64_t n);
 

@@ -224,7 +224,7 @@ static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
 /* NULL: the command was aborted. */
 static name *find_name (vroot *in, node *parent, const char *leaf)
 {
-    refresh_pin (in, parent->fact);
+    refresh_pin_node (in, parent);
     name *found = table_find (&parent->names, leaf);
     if (found && !found->is_stale)
         return found;
@@ -235,19 +235,35 @@ static name *find_name (vroot *in, node *parent, const char *leaf)
     return in->is_aborted ? NULL : found;
 }
 
+/* Return true, once, if the kernel is checking its entry for a retired node. It looks the name up again after any
+ * answer, and that second lookup would count as a test, so the first one gets an error. */
+static bool is_revalidation (const vroot *in, name *entry)
+{
+    uint64_t number = entry->cached;
+    entry->cached = 0;
+    return number && PXI_LIST_FIND (node, at, in_root, &in->retired, at->number == number);
+}
+
+/* Return the `cached` of an entry in the next transaction. Only files that are written blindly need it. */
+static uint64_t cached_of (const vroot *in, const name *entry)
+{
+    const node *file = entry->node;
+    if (!file)
+        return entry->cached > in->n_pruned ? entry->cached : 0;
+    bool is_rewritten = file->has_change && (!file->is_new || file->only_appends);
+    return is_rewritten && S_ISREG (file->state.mode) && file->state.n_links == 1 ? file->number
+                                                                                  : 0;
+}
+
 int tree_lookup (vroot *in, node *parent, const char *leaf, node **found, bool *is_final)
 {
     if (!(parent->flags & FILE_MAY_EXECUTE))
         return EACCES;
     if (strlen (leaf) > NAME_MAX)
         return ENAMETOOLONG;
-    /* If the kernel is checking its old entry, it would look again, and the second lookup would count as a test. With
-     * this error it looks again in any case. */
     name *entry = table_find (&parent->names, leaf);
-    if (entry && entry->cached) {
-        entry->cached = 0;
+    if (entry && is_revalidation (in, entry))
         return ESTALE;
-    }
     if (entry)
         refresh_before_lookup (in, entry);
     if (!(entry = find_name (in, parent, leaf)))
@@ -268,7 +284,7 @@ int tree_lookup (vroot *in, node *parent, const char *leaf, node **found, bool *
 
 int tree_list (vroot *in, node *directory, text *to)
 {
-    refresh_pin (in, directory->fact);
+    refresh_pin_node (in, directory);
     const fact *known = directory->origin ? catalog_list (in, directory) : NULL;
     if (in->is_aborted)
         return EIO;
@@ -326,7 +342,7 @@ int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags)
 /* Find an entry that is about to change, and its path. */
 static int open_name (vroot *in, node *parent, const char *leaf, name **entry, char path[PATH_MAX])
 {
-    if (!parent->state.n_links)
+    if (!parent->state.n_links && !parent->is_abandoned)
         return ENOENT;
     if (!(*entry = find_name (in, parent, leaf)))
         return EIO;
@@ -474,7 +490,7 @@ int tree_link (vroot *in, node *old, node *parent, const char *leaf)
         return root_abort_path (in, ABORT_NOT_WRITABLE,
                                 is_disposable (parent, entry) ? path : old_path);
     tree_observe (old, 0);
-    refresh_pin (in, old->fact);
+    refresh_pin_node (in, old);
     in->view.is_guarded |= !(old->flags & FILE_IS_UNVALIDATED);
     set_name (in, parent, entry, old);
     old->state.n_links++;
@@ -562,6 +578,7 @@ static int open_attributes (vroot *in, node *of, uint32_t rights)
         return root_abort_at (in, ABORT_NOT_WRITABLE, of, NULL);
     if (!(of->flags & rights))
         return rights == FILE_IS_OWNED ? EPERM : EACCES;
+    refresh_pin_node (in, of);
     refresh_note_write (in, of->fact, of->flags);
     of->state.ctime_ns = root_now_ns (in);
     return 0;
@@ -633,6 +650,7 @@ void tree_close (vroot *in)
 void tree_abandon (node *of)
 {
     of->fact = of->tentative = NULL;
+    of->is_abandoned = true;
     of->state.n_links = 0;
     place_node (of, NULL, NULL);
 }
@@ -712,14 +730,11 @@ static void rebase_node (vroot *in, node *of, record_reader written)
         bool is_own = at->is_disposable ||
                       (at->node && at->node->has_change && (at->node->flags & FILE_IS_DISPOSABLE));
         bool stays = is_own || (at->node && at->node->stays);
-        bool is_cached = at->node ? at->node->n_kernel && S_ISREG (at->node->state.mode) &&
-                                        (at->node->flags & FILE_WRITES)
-                                  : at->cached == in->n_pruned + 1;
-        name *kept =
-            stays || is_cached ? table_get (&of->names, table_key (at), sizeof *kept) : NULL;
+        uint64_t cached = stays ? 0 : cached_of (in, at);
+        name *kept = stays || cached ? table_get (&of->names, table_key (at), sizeof *kept) : NULL;
         if (kept)
             *kept = (name){.node = stays ? at->node : NULL,
-                           .cached = stays ? 0 : in->n_pruned + 1,
+                           .cached = cached,
                            .is_changed = is_own,
                            .is_disposable = is_own,
                            .is_stale = !is_own};
