@@ -83,6 +83,7 @@ ANSWERS = ('echo "<$line>"', 'echo "<$line>"', 'printf "<"; echo "$line>"', 'ech
            'echo "=$line"; echo more', 'test "$line" = x && exit; echo "=$line"', 'seq @N | tr -d "\\n"; echo')
 SINKS = 'stdout', 'stderr', '--joblog', '--json', '--results'
 RETURNS = 'w{#}/all', 'w{#}/d', 'w*/d/*', 'w{#}/*.txt', './w{#}/new', 'w{#}/*/*/b.*'
+LIVE = *RETURNS, 'w{#}', 'w{#}/[a-n]*', 'w{#}/moved', 'w{#}/own-*'
 
 HOMES = 'there', 'there', 'missing', 'unset', ''  # of a peerd
 LOCALES = {}, {'LANG': 'C.UTF-8'}, {'LC_ALL': 'C'}, {'LANG': 'C', 'LC_CTYPE': 'C.UTF-8'}
@@ -238,6 +239,16 @@ def draw_step(rng, files, n_peers):
             'has_ledger': bool(has_ledger) and not {'check', 'return'} & {*step}}
 
 
+def draw_live(rng, files):
+    """Commands pause, so that some of their files are published on the way. None aborts, which would leave those."""
+    by = Drawer(rng, files, 'independent', [])
+    deeds = [deed for deed in by.deeds if not re.search('mkfifo|TMPDIR|tar |shared|flock', deed)]
+    patterns = rng.sample(LIVE, rng.choice((1, 2, 3)))
+    return {'order': by.order, 'fault': None, 'has_ledger': False, 'form': 'file',
+            'options': ['--not-here', *(f'--live={pattern}' for pattern in patterns)],
+            'scripts': ['\nsleep 0.25\n'.join(by.script(False, deeds=deeds) for _ in range(4)) for _ in range(4)]}
+
+
 def draw(rng):
     names = rng.sample([folder + name for folder in sorted(set(FOLDERS)) for name in NAMES], rng.randrange(3, 12))
     files = [(name, rng.choice(KINDS), rng.choice(MODES), draw_size(rng)) for name in names]
@@ -251,4 +262,5 @@ def draw(rng):
     return {'locale': rng.choice(LOCALES), 'uid': rng.choice((0, 1000)), 'peers': peers, 'files': files,
             'has_neighbour': rng.random() < 0.2,  # a peerd of another user on the user's host
             'steps': [step for _ in range(rng.randrange(4, 9))
-                      for step in [draw_step(rng, files, len(peers))] * rng.choice((1, 1, 1, 1, 2))]}
+                      for step in [draw_step(rng, files, len(peers))] * rng.choice((1, 1, 1, 1, 2))] +
+            [draw_live(rng, files) for _ in range(rng.random() < 0.3)]}
