@@ -105,7 +105,9 @@ int groups_chown (vroot *in, node *file, bool sets_group)
     provenance *of = &file->provenance;
     const node *source = of->source;
     uint64_t *owner = &file->permissions.owner;
-    bool is_creator = file->is_new && of->creator == in->caller;
+    const bool is_made =
+        file->is_new || of->creator; /* a live file may have been published since */
+    bool is_creator = is_made && of->creator == in->caller;
     if (!is_creator || !source || !(file->n_open || source->n_open)) {
         bool is_void =
             (!sets_group && in->plan.place->from.host.user) ||
@@ -114,8 +116,7 @@ int groups_chown (vroot *in, node *file, bool sets_group)
         /* As root, SQLite gives an existing journal the owner of its database, which it has already. */
         bool is_plain = !*owner && !may_differ (in, file) && (file->flags & FILE_IS_OWNED) &&
                         file->n_open && !(file->state.mode & (S_ISUID | S_ISGID));
-        return (file->is_new && is_void) || is_plain ? 0
-                                                     : root_abort_at (in, ABORT_OWNER, file, NULL);
+        return (is_made && is_void) || is_plain ? 0 : root_abort_at (in, ABORT_OWNER, file, NULL);
     }
     uint64_t wanted = source->permissions.owner;
     if (wanted & OWNER_OTHER_USER)

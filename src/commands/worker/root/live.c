@@ -92,6 +92,8 @@ static void selection_clear (selection *of)
 
 static vroot_live state_of (const node *file)
 {
+    if (!groups_are_sure (file)) /* its chown () may be still to come */
+        return VROOT_LIVE_OPEN;
     if (!file->n_open || !S_ISREG (file->state.mode) || !file->state.n_links ||
         (file->cut == NOWHERE && file->dirty >= file->published_size))
         return VROOT_LIVE_READY;
@@ -152,8 +154,11 @@ static void rebase (vroot *in, node *of, text *requests)
     char path[PATH_MAX];
     of->fact = of->tentative = of->overwritten = NULL;
     of->sums.size = 0;
-    if (S_ISREG (of->state.mode))
+    of->is_published = S_ISREG (of->state.mode);
+    of->published_size = of->state.size;
+    if (of->is_published)
         of->flags |= FILE_IS_CACHE;
+    of->locks = 0;
     if (!tree_path (in, of, NULL, path))
         return;
     free (of->origin);
@@ -162,8 +167,6 @@ static void rebase (vroot *in, node *of, text *requests)
     if (!of->is_selected)
         return;
     tree_forget_changes (of);
-    of->is_published = S_ISREG (of->state.mode);
-    of->published_size = of->state.size;
     if (of->is_published && of->kept)
         record_add (requests, &(record){.kind = RECORD_WANT_FILE, .path = path});
 }

@@ -712,7 +712,6 @@ void tree_forget_changes (node *of)
     of->is_new = of->is_needed = of->has_change = false;
     of->is_untested = of->is_lock_file = false;
     of->only_appends = true;
-    of->provenance = (provenance){0};
     of->cut = of->dirty = NOWHERE;
     of->gap = of->extents.size = 0;
     streams_forget (of);
@@ -756,6 +755,7 @@ static void rebase_node (vroot *in, node *of, record_reader written)
         of->base = told.state;
     }
     tree_forget_changes (of);
+    of->provenance = (provenance){0};
     of->is_reserved = false;
     of->locks = 0;
     free (of->lock_path);
