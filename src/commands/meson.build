@@ -35,7 +35,7 @@ commands_run_src = files('files/desk.c', 'files/inbox.c', 'files/snapshot.c', 'f
 commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',
   'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c', 'files/desk.c', 'files/inbox.c')
 
-px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c',
+px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c', 'worker/drain.c',
   'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c', 'worker/publish.c',
   'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
   'worker/store.c', 'worker/survey.c', 'worker/suspend.c', 'worker/upload.c', 'worker/usage.c', 'worker/wait.c', 'worker/watch.c', 'worker/work.c',

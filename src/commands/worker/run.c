@@ -22,6 +22,7 @@
 #include "base/print.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
+#include "commands/worker/drain.h"
 #include "commands/worker/launch.h"
 #include "commands/worker/limits.h"
 #include "commands/worker/outflow.h"
@@ -104,13 +105,15 @@ void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *a
 }
 
 /* Wait for the program's end, and end it if nobody wants it any more or its time is up. Return false if it was. */
-static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], uint64_t start_ns,
-                      pxi_child_death *death)
+static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], const drain *pipes,
+                      uint64_t start_ns, pxi_child_death *death)
 {
     uint64_t streamed[2] = {0, 0};
     const int *outputs = of->plan->streams ? streams + 1 : NULL;
     struct pollfd events[] = {{.fd = child->fd, .events = POLLIN},
-                              {.fd = of->root ? streams[GUARD] : -1, .events = POLLOUT}};
+                              {.fd = of->root ? streams[GUARD] : -1, .events = POLLOUT},
+                              {.fd = pipes->from[0], .events = POLLIN},
+                              {.fd = pipes->from[1], .events = POLLIN}};
     suspend_watch (of, child->pid);
     if (outputs)
         memcpy (of->watch.outputs, outputs, sizeof of->watch.outputs);
@@ -125,7 +128,10 @@ static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], ui
             of->result.was_ended = true;
             return now_ns < until_ns;
         }
-        outflow_poll (of, events, 2, suspend_deadline_ns (of, until_ns));
+        outflow_poll (of, events, sizeof events / sizeof *events,
+                      suspend_deadline_ns (of, until_ns));
+        if (events[2].revents || events[3].revents)
+            drain_read (pipes, of);
         if (events[1].revents) {
             vroot_abort (of->root, ABORT_SPECIAL, "/dev/stdin");
             events[1].fd = -1;
@@ -141,15 +147,17 @@ static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], ui
 }
 
 /* Processes that outlive the command lose their files with the virtual root. In place they would go on. */
-static void wait_for_others (work *of, int errors)
+static void wait_for_others (work *of, const drain *pipes, int errors)
 {
     uint64_t began_ns = pxi_clock_ns (), until_ns = began_ns + LINGER_NS;
     if (!vroot_has_processes (of->root))
         return;
     attempt_announce_end (of);
     while (vroot_has_processes (of->root) && !px_task_cancelled (of->task) &&
-           pxi_clock_ns () < until_ns)
+           pxi_clock_ns () < until_ns) {
+        drain_read (pipes, of);
         watch_poll (of, NULL, 0, pxi_min (until_ns, pxi_backoff_ns (began_ns)));
+    }
     watch_resign (of);
     if (of->result.was_ended || !vroot_has_processes (of->root))
         return;
@@ -171,23 +179,32 @@ static bool run_program (work *of, char *const *words, const int streams[STREAMS
     uint32_t mark = blame_begin ();
     result->start_ns = pxi_clock_unix_ns ();
     uint64_t start_ns = pxi_clock_ns ();
-    const int given[3] = {streams[0], streams[1], streams[of->plan->merges_outputs ? 1 : 2]};
-    int error = launch_start (&child, of, words, given);
+    drain pipes;
+    const bool has_pipes = drain_open (&pipes, of, streams + 1);
+    const int given[3] = {streams[0], drain_end (&pipes, 0),
+                          drain_end (&pipes, !of->plan->merges_outputs)};
+    if (!has_pipes)
+        of->error = errno;
+    int error = has_pipes ? launch_start (&child, of, words, given) : LAUNCH_HOST_FAULT;
     pid_t pid = child.pid;
-    if (error == LAUNCH_HOST_FAULT)
+    if (error == LAUNCH_HOST_FAULT) {
+        drain_close (&pipes);
         return false;
+    }
     if (error) {
         bool is_shell = error == ENOENT && *of->place.shell && !strcmp (words[0], "/bin/sh");
         dprintf (streams[2], "%s: %s\n", is_shell ? of->place.shell : words[0], strerror (error));
         result->exit_code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
         result->is_unstarted = true;
     } else {
-        bool in_time = wait_for (of, &child, streams, start_ns, &death);
+        bool in_time = wait_for (of, &child, streams, &pipes, start_ns, &death);
         result->exit_code = !in_time ? -1 : death.signal ? 0 : death.code;
         usage_record (result, &death);
         blame_memory (of, pid, mark);
-        wait_for_others (of, streams[2]);
+        wait_for_others (of, &pipes, streams[2]);
+        drain_read (&pipes, of);
     }
+    drain_close (&pipes);
     result->signal = death.signal;
     result->run_ns = pxi_clock_ns () - start_ns - of->suspension.total_ns;
     of->is_lost = !vroot_is_aborted (of->root) && blame_shutdown (of, result, start_ns);

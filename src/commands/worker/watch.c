@@ -155,7 +155,7 @@ static uint64_t enter (work *of)
 
 bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
 {
-    struct pollfd all[VROOT_FDS + 3];
+    struct pollfd all[VROOT_FDS + 4];
     bool is_ready = false;
     vroot_list_fds (of->root, all);
     for (nfds_t i = 0; i < n; i++)

@@ -5,7 +5,7 @@
 #include "commands/worker/wait.h"
 #include "commands/worker/work.h"
 
-/* Wait for at most three descriptors, serve the virtual root meanwhile, and send heartbeats. Return true if one of them
+/* Wait for at most four descriptors, serve the virtual root meanwhile, and send heartbeats. Return true if one of them
  * is ready. The call also returns at the deadline, after an order, a suspension or new output, once after the task's
  * cancellation, and spuriously: check for these before each call. */
 bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns);

@@ -182,7 +182,7 @@ def test_remote_commands_are_literal(site):
 
 def test_outputs_keep_their_order_in_one_file(site):
     with site.busy():
-        command = '-c', f'echo a; {WHERE} >&2; echo b'
+        command = '-c', f'echo a; {WHERE} > /dev/stderr; echo b > /dev/stdout'
         assert site.run(site.shell, *command) == (0, 'a\nb\n', site.far)
         assert end(site.start(site.shell, *command, stderr=subprocess.STDOUT)) == (0, f'a\n{site.far}b\n', '')
 
