@@ -25,7 +25,8 @@ static policy *take (policy **list, const text *key)
 {
     for (size_t n = 0; *list; n++) {
         policy *at = *list;
-        if (at->key.size == key->size && !memcmp (at->key.bytes, key->bytes, key->size)) {
+        if (at->key.size == key->size && !memcmp (at->key.bytes, key->bytes, key->size) &&
+            exports_are_current (at->job)) {
             *list = at->next;
             return at;
         }

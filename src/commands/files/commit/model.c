@@ -224,7 +224,9 @@ static commit_answer play_move (transaction *in, const record *change, step *mad
         return answer;
     /* NOLINTNEXTLINE(*.NullDereference): find_slot () sets the slot if it succeeds */
     node *moved = from->file;
-    if (is_pinned (in, old))
+    /* In the project, the credentials in a listed directory would be exported. */
+    if (is_pinned (in, old) || (S_ISDIR (moved->state.mode) && !moved->is_new &&
+                                (rules_judge (in->plan->command, old, S_IFDIR) & IS_LISTED)))
         return transaction_refuse (in, ABORT_NOT_WRITABLE, old);
     if (!moved->state.mode)
         return transaction_refuse (in, ABORT_CHANGED, old);

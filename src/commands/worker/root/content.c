@@ -133,7 +133,8 @@ int content_open (vroot *in, node *file, int flags)
         return ESTALE; /* the kernel looks the name up again */
     if (rights & ~file->flags)
         return EACCES;
-    if (!(file->flags & FILE_READS))
+    /* A disposable file may be replaced or locked unread. The submitter refuses its blocks. */
+    if (!(file->flags & (FILE_READS | FILE_IS_DISPOSABLE)))
         return root_abort_at (in, ABORT_NOT_EXPORTED, file, NULL);
     if (writes && (flags & (O_TRUNC | O_APPEND)) && (file->flags & FILE_WRITES) && looked &&
         looked->n_lookups)
