@@ -85,6 +85,14 @@ TreeTest (commands_lists, changes_in_the_cache_are_disposable_unless_they_are_na
     EXPECT ("rw", ".cache/work/a", ".cache/work/new");
 }
 
+TreeTest (commands_lists, a_wide_cache_variable_discards_no_results)
+{
+    IN_HOME ("f $T/data/project/a");
+    tree_begin_job ("/data/project", LIST ("XDG_CACHE_HOME=%/data"), NULL);
+    EXPECT ("", "/data/results");
+    EXPECT ("rd", "/data/fontconfig");
+}
+
 TreeTest (commands_lists, a_log_cannot_change_listed_or_disposable_files)
 {
     IN_HOME ("f .cache/tool/index .cache/fontconfig/a .gitconfig .tool/credentials");
@@ -158,7 +166,7 @@ Test (commands_lists, credentials_are_told_from_ordinary_settings)
                    "url = ssh://git@example.org/x", "credentialStore = cache", "keymap.save: s",
                    "password =", "<password>${env.WORD}</password>", "\"bos_token\": \"<s>\",",
                    "\"eos_token_id\": 2,", "\"secret\": 3200,", "always-auth = true",
-                   "st = status --short");
+                   "\"jsonwebtoken\": \"9.0.1\"", "st = status --short");
          *line; line++)
         cr_expect_not (credentials_are_in_line (*line), "%s", *line);
 }

@@ -74,12 +74,13 @@ static bool is_secret_setting (const char *line, const char *sign)
     if (strspn (value, SHELL_NAME) < sizeof word)
         memcpy (word, value, strspn (value, SHELL_NAME));
     bool is_json_number = *end == '"' && isdigit ((unsigned char)sign[1 + strspn (sign + 1, " ")]);
+    bool is_version = fnmatch ("[0-9].[0-9]*", value, 0) == 0;
     bool is_end_tag = end - size > line && *(end - size - 1) == '/' && *sign == '>';
     /* Names such as git's signingkey only identify a key. */
     bool is_other_key =
         size >= 3 && !strcasecmp (key + size - 3, "key") && (size == 3 || key[size - 4] != '_');
-    if (!size || strchr ("<[{,", *value) || !strncmp (value, "${", 2) || is_json_number ||
-        is_end_tag || matches (empty, word) || matches (harmless, key))
+    if (!size || strchr ("<[{,^~", *value) || is_version || !strncmp (value, "${", 2) ||
+        is_json_number || is_end_tag || matches (empty, word) || matches (harmless, key))
         return false;
     return matches (secret, key) || (!is_other_key && pxi_variable_is_secret (key));
 }

@@ -3,7 +3,11 @@
 
 #include "commands/files/commit/state.h"
 
-enum { ADVISED_MAX = 4 /* paths */, SEARCHED_MAX = 2000 /* files that are searched for secrets */ };
+enum {
+    ADVISED_MAX = 4 /* paths */,
+    VARIABLE_MAX = 300 /* bytes of a message with both cures, besides its fixed text */,
+    SEARCHED_MAX = 2000 /* files that are searched for secrets */
+};
 
 static void spell_path (const exports *job, const char *path, bool may_be_relative, text *to)
 {
@@ -150,6 +154,7 @@ static void advise (facts *by, const char *path, bool is_secret, abort_cause cau
     char application[PATH_MAX];
     table paths = {0};
     bool offers_option = of->job->has_options, is_cache = true;
+    size_t size = to->size;
     if (is_secret)
         strcpy (application, path);
     else
@@ -158,6 +163,10 @@ static void advise (facts *by, const char *path, bool is_secret, abort_cause cau
     if (!is_secret)
         add_related (of, application, &paths);
     TABLE_EACH (const char, item, &paths) {
+        size +=
+            2 * (strlen (table_key (item)) -
+                 (path_is_within (table_key (item), of->job->home) ? strlen (of->job->home) : 0)) +
+            12;
         offers_option &=
             is_secret || (mode_at (table_key (item)) && !has_secrets (by, table_key (item)));
         is_cache &= cause != ABORT_NOT_WRITABLE &&
@@ -169,7 +178,7 @@ static void advise (facts *by, const char *path, bool is_secret, abort_cause cau
                       (is_secret || listed_matches (of, PATTERNS_EXAMINED_SAVED, name));
     text_put (to, is_secret ? "; if you trust the remote hosts with it,"
                             : "; to allow that on remote hosts,");
-    if (offers_option) {
+    if (offers_option && size <= VARIABLE_MAX) {
         text_put (to, " add");
         show_paths (of->job, &paths, is_secret && only_reads ? " --read " : " --with ", to);
         text_put (to, ", or");

@@ -163,7 +163,8 @@ static void apply_lists (standing *to, const exports *of, const char *name, bool
         to->is_listed_writable = false;
     to->is_listed |= own & RULE_LISTED;
     to->is_listed_writable |= own & RULE_LISTED_WRITE;
-    to->is_saved |= own & RULE_SAVED;
+    if (own & RULE_LISTED)
+        to->is_saved = own & RULE_SAVED;
     to->is_settings |= own & RULE_SETTINGS;
     to->is_disposable |= own & RULE_DISPOSABLE;
     to->is_named |= own & (RULE_NAMED | RULE_CREATES);
@@ -273,6 +274,9 @@ uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
     if (of->job->saved_fault && !exports_is_system (path) && !S_ISDIR (mode))
         return IS_BARRED;
     verdict |= now.writes ? 0 : judge_listed (&now, of, name, mode, own);
+    if ((own & RULE_BASE) &&
+        !(verdict & IS_DISPOSABLE)) /* it is pinned, so only mkdir () creates it */
+        verdict |= ALLOWS_CREATE;
     if (verdict & ALLOWS_CREATE)
         return verdict;
     if (now.is_private || now.is_frozen || now.is_in_git || (verdict & IS_DISPOSABLE))

@@ -91,6 +91,10 @@ static void add_spelled (lister *by, const char *spelled, uint32_t rules, int de
         (!is_exact && (exports_is_system (end.path) || is_base ||
                        (S_ISDIR (mode) && rules_is_too_wide (job, end.path)))))
         return;
+    /* With XDG_CACHE_HOME=/scratch/me and a project in there, results beside the project must not be discarded. */
+    if (!is_exact && path_is_within (job->directory, end.path) &&
+        !strcasestr (strrchr (end.path, '/'), "cache"))
+        rules &= ~(uint32_t)RULE_DISPOSABLE;
     /* A link or an include in settings cannot export a directory such as ~/Documents. */
     if (depth && S_ISDIR (mode) && is_top_level (job, end.path))
         return;
@@ -196,7 +200,7 @@ static void add_bases (exports *job)
         "~/.config",        "~/.local/share", "~/.local/state",  "~/.cache",        "~/.local",
         "$XDG_CONFIG_HOME", "$XDG_DATA_HOME", "$XDG_STATE_HOME", "$XDG_CACHE_HOME", NULL};
     for (const char *const *base = bases; *base; base++)
-        add_operand (&(lister){.job = job}, *base, RULE_BASE);
+        add_operand (&(lister){.job = job}, *base, RULE_BASE | RULE_PINNED);
 }
 
 static file_state state_of_saved (const exports *job)

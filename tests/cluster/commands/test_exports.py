@@ -62,6 +62,14 @@ def test_advice_works_the_first_time(user):
     assert not done.stdout and 'may contain secrets' in done.stderr
 
 
+def test_advice_names_an_application_that_has_never_run(user):
+    script = 'mkdir -p ~/.local/share/tool/a; echo 1 >~/.local/share/tool/a/b'
+    assert '--save-export write ~/.local/share/tool;' in user.run(script).stderr
+    user.call('--save-export', 'write', '~/.local/share/tool')
+    assert user.run(script).returncode == 0
+    assert (user.home / '.local/share/tool/a/b').read_text() == '1\n'
+
+
 def test_read_does_not_allow_changes(user):
     user.put({'tables/a': '1\n'})
     assert user.run('cat ~/tables/a', '--read', '../tables').stdout == '1\n'

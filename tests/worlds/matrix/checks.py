@@ -85,8 +85,6 @@ def excuses(case, host):
         found.append('far1.*(release|older|upgrade|version)')
     if host == 'far1' and case.has(*RELEASES) and not uses_files:
         found.append('was not used: .*(needs the function|release|older|version)')
-    if case.has('commands', 'python') and case.has('dotfiles', 'caches') or case.has('python') and case.has('outside'):
-        found.append('not exported|--with')
     if found and case.has('partition'):  # the run reports the last reason
         found.append('did not respond')
     return found

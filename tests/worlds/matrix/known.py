@@ -25,14 +25,6 @@ KNOWN = [
     # ---- files of the user
     Fault('remote C and C++ tasks miss the files of the submitting host, without a warning',
           'c|cpp outside', WRONG, 'c+outside'),
-    Fault('well-known dotfiles are not exported',
-          'commands|python|detached dotfiles not-here|once|ssh', FAILED + 'gitconfig', 'commands+dotfiles+not-here'),
-    Fault('remote tasks cannot use ~/.cache',
-          'commands|python|detached caches not-here|once|ssh', FAILED + 'cache/tool', 'commands+caches+not-here'),
-    Fault("paths among a Python call's arguments are not exported",
-          'python outside not-here|once', FAILED + 'table.h, which is not exported', 'python+outside+not-here'),
-    Fault('detached commands that use dotfiles or ~/.cache all run again at --attach',
-          'detached dotfiles|caches', 'share: ', 'detached+caches'),
     # ---- hosts without a virtual root
     Fault('in automatic copy mode, commands miss the files that they do not name',
           f'commands|detached {NO_ROOT} not-here|ssh|detached', WRONG, 'commands+no-fuse+not-here+settings'),
