@@ -76,6 +76,8 @@ TreeTest (commands_lists, changes_in_the_cache_are_disposable_unless_they_are_na
                                        "%/home/.cache/fontconfig/b", "%/home/.cache/work/a"),
                         .with = LIST ("%/home/.cache/with")});
     EXPECT ("d", ".cache", ".cache/missing", ".cache/tool", ".cache/tool/index", ".cache/tool/new");
+    IN_HOME (": >.cache/tool/upload.token");
+    EXPECT ("d", ".cache/tool/upload.token");
     EXPECT ("rd", ".cache/fontconfig", ".cache/fontconfig/a");
     EXPECT ("w", ".cache/tool/out", ".cache/new", ".cache/new/out");
     EXPECT ("rw", ".cache/fontconfig/b", ".cache/with/a");
@@ -96,22 +98,31 @@ TreeTest (commands_lists, a_wide_cache_variable_discards_no_results)
 TreeTest (commands_lists, a_log_cannot_change_listed_or_disposable_files)
 {
     IN_HOME ("f .cache/tool/index .cache/fontconfig/a .gitconfig .tool/credentials");
+    IN_HOME ("f .tool/sub/token");
     SAVE ("write ~/.tool");
+    text log = {0};
+    commit_fault fault;
     tree_begin_job ("", NULL, NULL);
     for (const char *const *path =
              LIST ("/home/.cache/new", "/home/.cache/tool/index", "/home/.cache/fontconfig/a",
                    "/home/.gitconfig", "/home/.tool/credentials");
          *path; path++) {
-        text log = {0};
-        commit_fault fault;
         record_add (&log, &(record){RECORD_WRITE, WRITE_CREATES | WRITE_TRUNCATES,
                                     .state = {.mode = 0644}, .path = tree_path (*path)});
         cr_expect_eq (
             commit_run (&(commit_plan){.command = tree_command, .log = log.bytes, .size = log.size},
                         &fault),
             COMMIT_ABORT, "%s", *path);
-        free (log.bytes);
+        log.size = 0;
     }
+    const char *old = tree_path ("/home/.tool/sub");
+    record_add (&log, &(record){RECORD_RENAME, .path = tree_path ("moved"), .bytes = old,
+                                .size = strlen (old) + 1});
+    cr_expect_eq (
+        commit_run (&(commit_plan){.command = tree_command, .log = log.bytes, .size = log.size},
+                    &fault),
+        COMMIT_ABORT);
+    free (log.bytes);
     IN_HOME ("[ ! -e .cache/new -a -s .cache/tool/index -a -s .cache/fontconfig/a -a -s .gitconfig "
              "-a -s .tool/credentials ]");
 }
@@ -258,9 +269,12 @@ TreeTest (commands_lists, advice_names_the_directories_of_the_application)
         {"/home/Documents/set/a/b", "write ~/Documents/set"},
         {"/home", "list ~"},
         {"/home/.config", "list ~/.config"},
+        {"/home/envs/a/bin/python", "read ~/envs/a"},
+        {"/home/code/a/src/b", "write ~/code/a"},
         {"/home/.bashrc", "read ~/.bashrc"},
         {"/home/.aws/credentials", "read ~/.aws/credentials"},
     };
+    IN_HOME ("f envs/a/bin/python envs/a/conda-meta/x code/a/src/b code/a/.git/x");
     IN_HOME ("f .tool/a/b .toolrc .config/tool/c .cache/tool/d .local/share/app/a/b "
              ".cache/index/a/b corpus/a/b Documents/set/a/b");
     tree_begin_job ("", NULL, NULL);

@@ -54,8 +54,20 @@ static bool is_container (const exports *of, const char *path)
            (path_is_within (parent, "/home") && !strchr (parent + 1, '/'));
 }
 
+static bool has_entry (const char *directory, const char *name)
+{
+    char path[2 * PATH_MAX];
+    pxi_format (path, sizeof path, "%s/%s", directory, name);
+    return mode_at (path);
+}
+
+static bool is_environment (const char *directory)
+{
+    return has_entry (directory, "conda-meta") || has_entry (directory, "pyvenv.cfg");
+}
+
 /* Write the directory of the application or data set that a path belongs to: its first ancestor that is no container.
- * An environment in that directory would stay read-only, so it takes precedence. */
+ * An environment or a repository below that is complete by itself, unless it lies in a hidden directory. */
 static void find_application (const exports *of, const char *path, char found[PATH_MAX])
 {
     char at[PATH_MAX];
@@ -68,7 +80,8 @@ static void find_application (const exports *of, const char *path, char found[PA
         strcpy (found, at);
     for (; !is_container (of, at); path_parent (at, at)) {
         strcpy (found, at);
-        if (rules_at (of, at) & RULE_FROZEN)
+        if ((rules_at (of, at) & RULE_FROZEN) ||
+            (!strstr (at, "/.") && (is_environment (at) || has_entry (at, ".git"))))
             return;
     }
 }
@@ -174,8 +187,9 @@ static void advise (facts *by, const char *path, bool is_secret, abort_cause cau
     }
     const char *name = strrchr (application, '/') + 1;
     bool only_reads = cause != ABORT_NOT_WRITABLE && paths.n == 1 &&
-                      S_ISREG (mode_at (application)) &&
-                      (is_secret || listed_matches (of, PATTERNS_EXAMINED_SAVED, name));
+                      (S_ISREG (mode_at (application))
+                           ? is_secret || listed_matches (of, PATTERNS_EXAMINED_SAVED, name)
+                           : is_environment (application));
     text_put (to, is_secret ? "; if you trust the remote hosts with it,"
                             : "; to allow that on remote hosts,");
     if (offers_option && size <= VARIABLE_MAX) {

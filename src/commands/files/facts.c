@@ -56,13 +56,15 @@ bool facts_has_credentials (facts *of, const char *path, uint32_t verdict, uint6
     return has;
 }
 
-/* A disposable file that is not readable shows its metadata, so that a command can replace it. */
+/* A disposable file that is not readable shows its metadata, so that a command can replace it. An empty
+ * file is no secret, whatever its name is. */
 static bool is_withheld (facts *of, const char *path, uint32_t verdict, const file_state *state)
 {
     if (S_ISDIR (state->mode) || S_ISLNK (state->mode))
         return false;
-    bool is_shown =
-        (verdict & ALLOWS_READ) || (verdict & (IS_DISPOSABLE | IS_SECRET)) == IS_DISPOSABLE;
+    bool is_shown = (verdict & ALLOWS_READ) ||
+                    ((verdict & IS_DISPOSABLE) &&
+                     (!(verdict & IS_SECRET) || (S_ISREG (state->mode) && !state->size)));
     return !is_shown || rules_is_secret (of->command, state) ||
            (S_ISREG (state->mode) && facts_has_credentials (of, path, verdict, state->size));
 }

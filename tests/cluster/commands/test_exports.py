@@ -50,6 +50,14 @@ def test_settings_and_caches_need_no_option(user):
     assert [path.read_text() for path in (user.home / '.cache/tool').iterdir()] == ['old\n']
 
 
+def test_an_unlisted_cache_file_can_be_replaced_but_not_read(user):
+    user.put({'.cache/tool/list': 'SECRET\n'})
+    assert user.run('cd ~/.cache/tool; flock list true; echo new >list; cat list').stdout == 'new\n'
+    done = user.run('cd ~/.cache/tool; echo more >>list; cat list')
+    assert not done.stdout and '--save-export cache ~/.cache/tool' in done.stderr
+    assert (user.home / '.cache/tool/list').read_text() == 'SECRET\n'
+
+
 def test_advice_works_the_first_time(user):
     user.put({'.tool/a/b': '1\n', '.tool/c/d': '2\n', '.config/tool/e': '3\n', '.tool/credentials': 'SECRET\n'})
     script = 'cat ~/.tool/a/b ~/.tool/c/d ~/.config/tool/e; echo 4 >~/.tool/log'
