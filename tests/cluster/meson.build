@@ -57,7 +57,7 @@ manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', '
 foreach directory, names : {
   'tutorials': ['commands', 'python', 'c', 'cpp'],
   'guides': ['benchmarking', 'builds', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
-    'long-jobs', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
+    'long-commands', 'long-jobs', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security'],
   'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'options'],
@@ -98,6 +98,8 @@ test('cluster-bench-own', pytest, args: files('tools/test_bench_own.py'), protoc
   timeout: 600, depends: [peer_bench, bench_module, manual_needs, example_apps['queens'], example_apps.get('render', [])])
 test('cluster-long-commands', pytest, args: files('commands/test_long_commands.py'), protocol: 'tap', suite: 'cluster',
   timeout: 400, depends: [peerd, peer_run, peer_top, px_command, px_exec])
+test('cluster-system-calls', pytest, args: files('commands/test_system_calls.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 200, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-conflicts', pytest, args: files('commands/test_conflicts.py'), protocol: 'tap', suite: 'cluster',
