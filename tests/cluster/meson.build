@@ -330,7 +330,7 @@ scripts = {
     [peerd, peer_run, peer_top, px_exec, example_apps['uts'], example_modules['uts'], test_modules]],
   'full': [['tools/full.py'], 300,
     [cluster_full_disk, cluster_work, example_modules['bogosity'], peerd, peer_bench, peer_cc, peer_figures, peer_jobs,
-     peer_run, peer_sim, peer_top, peer_tune, peer_up, px_command, px_exec]],
+     peer_run, peer_sh, peer_sim, peer_top, peer_tune, peer_up, px_command, px_exec]],
   'output': [['library/output.py'], 300,
     [cluster_work, cluster_kernels, peerd, peer_run, peer_tune, px_exec, px_device, cluster_talks,
      executable('talker', 'programs/talker.c', link_with: cluster_talks, dependencies: peerexec_dep)]],

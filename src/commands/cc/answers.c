@@ -93,6 +93,16 @@ void answers_complete (dispatcher *by, client *call, const command_result *resul
     answers_count_end (by, call, &head);
 }
 
+void answers_fail (dispatcher *by, client *call, const char *why)
+{
+    char line[PX_WHY_SIZE];
+    const driver_completion head = {
+        .status = DRIVER_UNCOMMITTED, .exit_code = EXIT_ABORTED, .has_effects = 1};
+    pxi_format (line, sizeof line, "%s: %s", call->sent.subject, why);
+    channel_complete (&call->channel, CALL_ID, head, line, NULL, 0);
+    answers_count_end (by, call, &head);
+}
+
 /* Return true the first time that it is asked about a text. */
 bool answers_is_news (dispatcher *by, const char *about)
 {

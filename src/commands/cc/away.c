@@ -122,6 +122,10 @@ static bool commit (dispatcher *by, client *call, const command_result *result)
                  result->flags & RESULT_LARGE_FILES, call->job, &verdict);
     if (verdict.answer == COMMIT_DONE)
         return true;
+    if (verdict.answer == COMMIT_FAILED && verdict.extent != COMMIT_UNCHANGED && call->kind) {
+        answers_fail (by, call, verdict.why); /* a second run would repeat some of its changes */
+        return false;
+    }
     const char *why = verdict.cause == ABORT_SPECIAL && strstr (verdict.why, " /dev/stdin,")
                           ? "it reads standard input"
                           : verdict.why;

@@ -70,6 +70,7 @@ void answers_close_build (dispatcher *by);
 void answers_flush (dispatcher *by);
 void answers_complete (dispatcher *by, client *call, const command_result *result,
                        const char *host);
+void answers_fail (dispatcher *by, client *call, const char *why);
 bool answers_is_news (dispatcher *by, const char *about);
 void answers_tell_stay (dispatcher *by, client *call, const char *why);
 void answers_send_early (client *call);

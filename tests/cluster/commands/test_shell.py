@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -12,6 +13,7 @@ import harness
 
 WHERE = 'readlink /proc/self/ns/net'
 PIPES = {'stdout': subprocess.PIPE, 'stderr': subprocess.PIPE}
+SLOW = re.compile('peer-sh: .*(no other host is in reach|is not used for now.*)\n')  # on a loaded machine
 
 
 class Site:
@@ -39,7 +41,7 @@ class Site:
 
     def run(self, *words, **more):
         done = harness.run(*words, cwd=self.work, **self.user, **more)
-        return done.returncode, done.stdout, done.stderr
+        return done.returncode, done.stdout, SLOW.sub('', done.stderr)
 
     def make(self, *words):
         return self.run('make', '-s', '-j8', f'SHELL={self.shell}', *words)
@@ -55,7 +57,11 @@ class Site:
 
 def end(process):
     output, errors = process.stdout.read(), process.stderr.read() if process.stderr else ''
-    return process.wait(harness.TIMEOUT_S), output, errors
+    return process.wait(harness.TIMEOUT_S), SLOW.sub('', output), SLOW.sub('', errors)
+
+
+def next_line(stream):
+    return next((line for line in stream if not SLOW.match(line)), '')
 
 
 def stop_dispatchers():
@@ -122,7 +128,7 @@ def test_a_local_command_inherits_descriptors_and_ignored_signals(alone):
 
 def test_a_signal_reaches_the_command(alone):
     with alone.start(alone.shell, '-c', 'trap "exit 7" TERM; echo on; while sleep 0.01; do :; done') as process:
-        process.stdout.readline()
+        next_line(process.stdout)
         process.terminate()
         assert end(process)[0] == 7
     with alone.start(alone.shell, '-c', 'exec sleep 600') as process:
@@ -242,7 +248,7 @@ def test_only_a_command_that_reads_its_input_stays_local(site):
     with site.busy():
         assert site.run(site.shell, '-c', WHERE, stdin=None, input='unread\n') == (0, site.far, '')
         process = site.start(site.shell, '-c', 'wc -l >> count; echo done', stdin=subprocess.PIPE)
-        assert 'it reads standard input' in process.stderr.readline()
+        assert 'it reads standard input' in next_line(process.stderr)
     assert process.communicate('a\nb\n')[0] == 'done\n' and site.read('count') == '2\n'
 
 
@@ -252,10 +258,23 @@ def test_long_output_comes_early_and_only_once(site):
              '2>/dev/null; echo three; exit 3'
     with site.busy():
         process = site.start(site.shell, '-c', script, stderr=subprocess.STDOUT)
-        assert [process.stdout.readline() for _ in range(2)] == ['one\n', 'two\n']
+        assert [next_line(process.stdout) for _ in range(2)] == ['one\n', 'two\n']
         harness.signal_all(harness.wait_for(remote_sleepers(site)), signal.SIGKILL)
-        assert 'far' in process.stdout.readline()
+        assert 'far' in next_line(process.stdout)
     assert end(process) == (3, 'three\n', '')
+
+
+def test_a_background_process_outlives_its_recipe_and_still_prints(site):
+    os.mkfifo(later := site.scratch / 'later')
+    script = f'echo one; if [ "$({WHERE})" = "{site.far.strip()}" ]; then exec sleep 600; else cat {later} & fi'
+    with site.busy():
+        process = site.start(site.shell, '-c', script, stderr=subprocess.STDOUT)
+        assert next_line(process.stdout) == 'one\n'
+        harness.signal_all(harness.wait_for(remote_sleepers(site)), signal.SIGKILL)
+        assert 'it failed there' in next_line(process.stdout)
+    assert process.wait(harness.TIMEOUT_S) == 0
+    later.write_text('two\n')
+    assert end(process)[1] == 'two\n'
 
 
 def remote_sleepers(site):
@@ -285,7 +304,7 @@ def test_recipes_that_abort_cost_others_nothing(site):
     (site.scratch / 'home/tables/legs').write_text('4\n')
     with site.busy():
         held = [site.start(site.shell, '-c', 'sh private')]
-        advice = held[0].stderr.readline()
+        advice = next_line(held[0].stderr)
         assert 'it uses ~/tables/legs, which is not exported' in advice and '--save-export write ~/tables' in advice
         held += [site.start(site.shell, '-c', script) for script in ['sh private', 'echo 4 | rev | cat'] * 4]
         for _ in range(5):
@@ -297,7 +316,7 @@ def test_recipes_that_abort_cost_others_nothing(site):
 def test_a_lost_host_is_reported(site):
     with site.busy():
         process = site.start(site.shell, '-c', f'echo on >&2; [ "$({WHERE})" != "{site.far.strip()}" ] || sleep 600')
-        assert process.stderr.readline() == 'on\n'
+        assert next_line(process.stderr) == 'on\n'
         site.worker.signal(signal.SIGKILL)
     code, _, errors = end(process)
     assert code == 0 and 'far' in errors and 'lost' in errors and 'on\n' not in errors, errors

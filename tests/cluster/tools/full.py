@@ -35,7 +35,7 @@ TREE = BUILD / 'examples/bogosity.so', 'tree', '--width 6 --depth 1 --sleep 50' 
 def on_output(peer):
     """Commands that print."""
     tools = ('peerd', 'peer-run', 'peer-cc', 'peer-jobs', 'peer-top', 'peer-tune', 'peer-bench', 'peer-sim',
-             'peer-figures', 'peer-up')
+             'peer-figures', 'peer-up', 'peer-sh')
     yield from ((tool, option) for tool in tools for option in ('--help', '--version', '--help=json'))
     yield 'peer-run', '--help', '--', 'true'
     yield *COMMAND, '--', 'echo', ':::', 1
