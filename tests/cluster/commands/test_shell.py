@@ -293,7 +293,7 @@ def test_ctrl_c_ends_local_remote_and_waiting_recipes(site):
                     start_new_session=True) as process:
         harness.wait_for(lambda: len(sleepers()) == 3)
         os.killpg(process.pid, signal.SIGINT)
-        assert end(process)[0] == -signal.SIGINT
+        assert end(process)[0] in (-signal.SIGINT, 2)  # make 4.3 has a race with its own handler, under any shell
     harness.wait_for(lambda: not sleepers())
     assert os.listdir(site.work) == ['Makefile']
 
