@@ -163,6 +163,49 @@ def test_an_attempt_that_is_lost_with_its_host_is_reported(site):
     assert run.wait() == 0 and re.search(rf'{SECONDS} .*: the host was lost', said())
 
 
+def test_paths_among_arguments_are_exported_to_their_call_only(site):
+    site.add_worker('far', 1)
+    done = site.run(*site.script('''import tempfile
+@dataclasses.dataclass
+class Job:
+    source: object
+    def read(self):
+        return read(self.source)
+class Slotted:
+    __slots__ = 'source',
+def read(source):
+    while not isinstance(source, (str, bytes, os.PathLike)):
+        source = source.source if hasattr(source, 'source') else source[0]
+    with open(source) as file:
+        return file.read()
+def start(path):
+    global first
+    first = path
+def read_first():
+    return read(first)
+def list_data(*_):
+    return len(os.listdir(DATA))
+def save(directory):
+    pathlib.Path(directory, 'out').write_text(host())
+def save_to(encoded):
+    save(encoded[::-1].replace(':', '/'))
+if __name__ == '__main__':
+    slotted = Slotted()
+    slotted.source = DATA + '/h'
+    with PeerExecutor('--not-here', *sys.argv[1:], initializer=start, initargs=[DATA + '/k']) as pool:
+        for call in [[read, DATA + '/a'], [read, os.fsencode(DATA + '/b')], [read, pathlib.Path(DATA, 'c')],
+                     [read, '../data/d'], [read, {0: [(DATA + '/e',)]}], [functools.partial(read, source=DATA + '/f')],
+                     [Job(DATA + '/g').read], [read, slotted], [read, pool.share([DATA + '/i'])], [read_first]]:
+            print(pool.submit(*call).result(), end='')
+        print(pool.submit(read, source=DATA + '/j').result(), *pool.map(read, [DATA + '/l'] * 2, chunksize=2))
+        print(pool.submit(list_data, DATA).result(), 'not exported' in str(pool.submit(list_data).exception()))
+        with tempfile.TemporaryDirectory(dir='/tmp') as directory:
+            pool.submit(save, directory).result()
+            print(read(directory + '/out'), type(pool.submit(save_to, directory[::-1].replace('/', ':')).exception()))
+'''))
+    assert done.stdout == "abcdefghikj l l\n12 True\nfar <class 'ChildProcessError'>\n", done.stderr
+
+
 @pytest.mark.parametrize('command, warns', [
     ('echo {} > tmp; cat tmp > {}.out', True), ('echo {} > tmp; cat tmp; rm tmp', True),
     ('echo {} > tmp; mv tmp {}.out', True), ('echo {} > tmp; echo {} > {}.out; cat {}.out', False),
