@@ -120,7 +120,7 @@ bool fleet_has_changed (const fleet *of);
 uint32_t fleet_slots (fleet *of, uint32_t cpus);
 /* Return the peer that has the slots of this host; all 0 = there is none. */
 px_peer_other fleet_local (fleet *of);
-/* Return the peer of this name; NULL = it has left, or was declared dead. */
+/* Return the peer of this name; NULL = none is known. */
 const px_peer_other *fleet_find (const fleet *of, const char *name);
 /* Wait until no further hosts are heard of. */
 void fleet_settle (fleet *of);

@@ -149,6 +149,12 @@ static void take_heartbeats (struct run *in)
     free (all.bytes);
 }
 
+static bool is_gone (const struct run *in, const char *peer)
+{
+    const px_peer_other *known = fleet_find (in->fleet, peer);
+    return !known || known->unresponsive;
+}
+
 /* Silence alone means nothing here: the attempt may be sending its files. */
 void losses_look (struct run *in)
 {
@@ -158,7 +164,7 @@ void losses_look (struct run *in)
     {
         EACH_ATTEMPT (at, command) {
             if (is_open (at) && now_ns - at->last.heard_ns >= SILENT_NS &&
-                !fleet_is_here (in->fleet, at->last.peer) && !fleet_find (in->fleet, at->last.peer))
+                is_gone (in, at->last.peer))
                 lose (in, command, at, false);
         }
     }
