@@ -51,7 +51,7 @@ void changes_report (facts *of, const record *saw)
 void changes_report_added (facts *of)
 {
     TABLE_EACH (const fact, at, &of->added) {
-        if ((at->flags & FILE_WRITES) && table_next (&of->added, at))
+        if ((at->flags & FILE_WRITES) && !S_ISDIR (at->state.mode) && table_next (&of->added, at))
             changes_report (
                 of, &(record){.kind = RECORD_SAW, .state = at->state, .path = table_key (at)});
     }

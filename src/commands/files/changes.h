@@ -15,8 +15,8 @@ typedef enum change_extent {
 change_extent changes_since (facts *of, const record *saw, file_state *now);
 /* Add a RECORD_CHANGED unless the file is as in a RECORD_SAW. */
 void changes_report (facts *of, const record *saw);
-/* Add a RECORD_CHANGED for each writable name that has changed since it was added to the reply. The other writable
- * names then had their states at one instant. */
+/* Add a RECORD_CHANGED for each writable name, except directories, that has changed since it was added to the reply.
+ * The others then had their states at one instant. */
 void changes_report_added (facts *of);
 
 #endif

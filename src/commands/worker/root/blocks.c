@@ -401,10 +401,10 @@ static bool needs_sum (const node *file, uint64_t offset)
 }
 
 /* A racy block that another command has fetched may be stale, until the submitter has compared its checksum. */
-static void sum_cached (vroot *in, node *file, uint64_t offset, int fd)
+static void sum_cached (vroot *in, node *file, uint64_t offset, uint64_t sum)
 {
     bool is_fresh = in->plan.is_once || (file->fetched && file->base.size <= BLOCK_BYTES);
-    blocks_set_sum (in, file, offset, pxi_checksum_file (fd));
+    blocks_set_sum (in, file, offset, sum);
     if ((file->flags & FILE_IS_RACY) && !is_fresh && file->fact)
         file->fact->view.known.until = file->fact->view.sent = 0;
 }
@@ -431,7 +431,9 @@ int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
         if (fd < 0 || pxi_file_read_at (fd, to, n, (off_t)within) != (ssize_t)n)
             error = root_fail (in);
         else if (needs_sum (file, offset))
-            sum_cached (in, file, offset, fd);
+            sum_cached (in, file, offset,
+                        n == size_at (&file->base, offset - within) ? pxi_checksum (to, n)
+                                                                    : pxi_checksum_file (fd));
         pxi_descriptor_close (fd);
     }
     pxi_descriptor_close (directory);

@@ -16,11 +16,12 @@
 #include "base/number.h"
 #include "commands/worker/root/state.h"
 
-#define POLL_NS UINT64_C (100000000) /* between two questions about a name that is used again */
+#define POLL_NS UINT64_C (100000000) /* between two questions about names that are used again */
 /* A prefetched fact is not used after this time. It grows with the cost of fetching all names again. */
 #define OLD_NS UINT64_C (2000000000)
 #define OLD_PER_NAME_NS UINT64_C (200000)
 
+enum { POLL_SHARE = 20 /* such questions take at most this fraction of the time */ };
 enum { POLLED_LOOKS = 2, NAME_BYTES = 16 /* in a listing, on average */ };
 
 static bool is_strict (const vroot *in)
@@ -82,7 +83,7 @@ void refresh_stamp (vroot *in, fact *of, bool is_same)
         *known = (period){.since = in->view.n_replies};
     known->checked_ns = pxi_clock_ns ();
     of->view.is_outdated = false;
-    if (of->flags & FILE_WRITES)
+    if ((of->flags & FILE_WRITES) && !S_ISDIR (of->state.mode))
         confirm (in, known);
     if (S_ISREG (of->state.mode))
         watch (in, of, false);
@@ -374,14 +375,24 @@ static void forget (vroot *in, fact *of)
                           .was_missing = is_seen && !of->state.mode}};
 }
 
+/* A program that uses many names again, as a build does, must not pay a round trip for each. */
+static void poll_fact (vroot *in, fact *of)
+{
+    const uint64_t now_ns = pxi_clock_ns ();
+    if (now_ns < in->view.poll_ns || now_ns - of->view.known.checked_ns < POLL_NS)
+        return;
+    refresh_check (in, of);
+    const uint64_t spent_ns = pxi_clock_ns () - now_ns;
+    in->view.poll_ns = now_ns + pxi_min (pxi_max (POLL_NS, POLL_SHARE * spent_ns), OLD_NS);
+}
+
 void refresh_before_lookup (vroot *in, name *entry)
 {
     fact *known = entry->fact;
     if (!known || entry->is_changed || !may_change (known))
         return;
-    if (!known->view.is_outdated && (known->flags & FILE_WRITES) &&
-        pxi_clock_ns () - known->view.known.checked_ns > POLL_NS)
-        refresh_check (in, known);
+    if (!known->view.is_outdated && (known->flags & FILE_WRITES))
+        poll_fact (in, known);
     if (!known->view.is_outdated || !is_renewable (in, known) || is_open (known))
         return;
     if (known->view.outdated_ns > in->view.refreshed_ns)

@@ -64,6 +64,7 @@ typedef struct view {
     uint32_t n_replies, clock;
     uint32_t turn;         /* TURN_ flags of the last reply */
     uint64_t refreshed_ns; /* what was fetched before and not used is old */
+    uint64_t poll_ns;      /* before which no lookup asks whether its name has changed */
     struct fact *watched[WATCHED_MAX];
     size_t n_displaced;
     bool has_written, has_locked;
