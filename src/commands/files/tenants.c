@@ -104,9 +104,11 @@ void tenants_leave (tenants *of, uint64_t serial, tenant *entered)
 {
     pthread_mutex_lock (&of->lock);
     PXI_LIST_EACH_OF_SAFE (tenant, at, in_all, &of->all) {
-        if (at->serial == serial && (!at->is_entered || at == entered))
+        if (at->serial == serial && !at->is_entered)
             tenant_free (of, at);
     }
+    if (entered)
+        tenant_free (of, entered);
     pthread_mutex_unlock (&of->lock);
 }
 

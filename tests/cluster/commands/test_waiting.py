@@ -78,7 +78,7 @@ def test_a_shared_heartbeat_stops_only_the_command_whose_input_has_changed(build
                        slots=N, cwd='/', host=harness.Masked(there, project.parent),
                        env=harness.without_programs(scratch)) as peer, running(
             build / 'tools/peer-run', '--key', key, '--join', peer.address, '--not-here', '--',
-            'read time < {}; INPUT={} sleep $time; :', ':::', *range(N), cwd=project,
+            'echo > {}.out; read time < {}; INPUT={} sleep $time; :', ':::', *range(N), cwd=project,
             **harness.user_at(lan.host(), project.parent)) as run:
         leader, (follower, *others) = find_leader(N)
         name = re.search(r'\bINPUT=(\d)', pathlib.Path(f'/proc/{follower}/environ').read_text())[1]

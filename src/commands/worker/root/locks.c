@@ -62,7 +62,7 @@ static void add_request (const node *file, const char *path, uint32_t flags,
 {
     record_add (to, &(record){.kind = RECORD_LOCK,
                               .flags = flags,
-                              .state = file->is_new ? (file_state){0} : file->base,
+                              .state = file->base,
                               .path = path,
                               .bytes = asked,
                               .size = sizeof *asked});

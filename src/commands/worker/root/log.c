@@ -57,9 +57,10 @@ static void add_locks (const vroot *of, text *to)
         if (!path || at->is_published)
             continue;
         uint32_t taken = at->is_new ? SAW_TAKEN | SAW_TAKEN_LOCKED : 0;
+        const file_state missing = {0};
         record_add (to, &(record){.kind = RECORD_SAW,
                                   .flags = at->locks | SAW_IDENTITY | taken,
-                                  .state = at->is_new ? (file_state){0} : at->base,
+                                  .state = at->is_new ? missing : at->base,
                                   .path = path});
     }
 }
