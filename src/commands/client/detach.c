@@ -20,6 +20,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/flush.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "base/prng.h"
 #include "commands/protocol/detached.h"
@@ -113,6 +114,11 @@ bool detach_all (struct run *in, char **options, int n_options)
         run_forget (&next);
         n_commands++;
     }
+    enum { HEADS_SIZE = 1024 }; /* at most, of what fleet_detach () adds */
+    if (in->copies.common)
+        snapshot_add_lists (
+            in->copies.common,
+            pxi_above (DETACHED_SIZE_MAX, memo.size + fleet_collected (in->fleet) + HEADS_SIZE));
     const text *common = in->copies.common ? snapshot_records (in->copies.common) : NULL;
     in->origin.place.files = common ? common->bytes : NULL;
     in->origin.place.files_size = common ? common->size : 0;

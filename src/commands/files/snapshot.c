@@ -285,10 +285,10 @@ static void take_detached (snapshot *to)
     }
     if (!to->plan.common && (to->has_project = project && is_small (project)))
         take (to, facts_add_file (&to->facts, project, 0), false);
-    if (!to->plan.common) {
+    if (!to->plan.common)
         take_searched (to);
+    if (to->plan.takes_lists)
         take_listed (to);
-    }
     if (to->plan.earlier)
         recall_list (to->plan.earlier, &list);
     for (record_reader from = records_of (list.bytes, list.size); record_next (&from, &seen);) {
@@ -516,6 +516,22 @@ snapshot *snapshot_new (const snapshot_plan *plan, char why[PX_WHY_SIZE])
     if (!is_made)
         snapshot_free (&made);
     return made;
+}
+
+void snapshot_add_lists (snapshot *common, size_t size_max)
+{
+    char why[PX_WHY_SIZE];
+    const size_t size = common->records.size;
+    snapshot *lists = snapshot_new (&(snapshot_plan){.command = common->plan.command,
+                                                     .words = (const char *const[]){"true", NULL},
+                                                     .common = common,
+                                                     .takes_lists = true},
+                                    why);
+    if (lists && lists->records.size)
+        text_add (&common->records, lists->records.bytes, lists->records.size);
+    if (common->records.size > size_max)
+        common->records.size = size;
+    snapshot_free (&lists);
 }
 
 void snapshot_free (snapshot **of)

@@ -18,10 +18,14 @@ typedef struct snapshot_plan {
     snapshot *common;
     recall *earlier;   /* what a detached job takes besides; may be NULL */
     const text *extra; /* further paths, each with a NUL byte; may be NULL */
+    bool takes_lists;  /* only for snapshot_add_lists () */
 } snapshot_plan;
 
 /* NULL: `why` says which file cannot be sent. */
 snapshot *snapshot_new (const snapshot_plan *plan, char why[PX_WHY_SIZE]);
+/* Add the small files of the export lists to the common snapshot of a detached job, unless that would exceed `size_max`
+ * bytes. Call this after the snapshots of all commands were made. */
+void snapshot_add_lists (snapshot *common, size_t size_max);
 /* Withdraw its offers, before their peer is closed. */
 void snapshot_free (snapshot **of);
 /* Return the records. The caller may empty the text once it has sent them. */

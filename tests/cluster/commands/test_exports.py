@@ -110,3 +110,11 @@ def test_saving_keeps_the_list_readable(user):
     user.list.write_text('\nread data\n')
     done = user.run('true')
     assert done.returncode == 255 and f'{user.list}: line 2: the path must begin with' in done.stderr
+
+
+def test_listed_files_do_not_make_a_detached_job_too_large(user):
+    user.put({'table': '#' * (1 << 20), 'work/input': 'x' * (62 << 20 | 1 << 19)})
+    assert user.call('--save-export', 'read', '~/table').returncode == 0
+    done = user.call(*user.cluster, '--detach', '--', 'wc', '-c', ':::', 'input')
+    assert done.returncode == 0, done.stderr
+    assert user.call(*user.cluster, '--attach', done.stdout.strip()).stdout == f'{62 << 20 | 1 << 19} input\n'
