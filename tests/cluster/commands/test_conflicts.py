@@ -188,6 +188,13 @@ def test_commands_share_a_new_directory(site, mkdir):
     assert sorted(os.listdir(site / 'results')) == ['1', '2', '3']
 
 
+@pytest.mark.parametrize('options', [(), ('--once',), ('-j', 1)])
+def test_new_directories_can_be_listed_and_removed(site, options):
+    run = site.start('for d in made $(mktemp -u); do mkdir -p $d/a; touch $d/a/x; ls $d/a; rm -r $d; done', *options)
+    assert site.finish(run) == 'x\nx\n'
+    assert not (site / 'made').exists()
+
+
 def test_only_one_command_claims_a_directory(site):
     run = site.start('mkdir claim 2> /dev/null && echo mine; meet', inputs=(1, 2, 3))
     for command in [site.meet() for _ in range(3)]:

@@ -408,10 +408,12 @@ static record_kind kind_of (mode_t mode)
     return S_ISDIR (mode) ? RECORD_MKDIR : S_ISLNK (mode) ? RECORD_SYMLINK : RECORD_WRITE;
 }
 
-/* Names in a directory that other commands may make, too, are looked up on the submitter. */
-static void share_directory (vroot *in, node *made, fact *missing)
+/* Names in a directory that other commands may make, too, are looked up on the submitter. If it is not exported, the
+ * commit fails unless it is still missing. */
+static void share_directory (vroot *in, const node *parent, node *made, fact *missing)
 {
-    if (!missing || !in->plan.ask || (made->flags & FILE_IS_UNVALIDATED))
+    if (!missing || !in->plan.ask || (made->flags & FILE_IS_UNVALIDATED) ||
+        !((missing->flags | parent->flags) & FILE_READS))
         return;
     if (!(made->origin = strdup (table_key (missing))))
         root_fail (in);
@@ -455,7 +457,7 @@ int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const cha
     bool is_blind = !(flags & O_EXCL) && (flags & (O_TRUNC | O_APPEND));
     (*made)->is_untested = !(flags & O_EXCL) && missing && missing->n_lookups == 1;
     if (is_shared)
-        share_directory (in, *made, missing);
+        share_directory (in, parent, *made, missing);
     if (missing && missing->n_lookups &&
         (is_shared || (is_blind && (missing->n_lookups == 1 || in->plan.is_persistent))))
         missing->n_lookups = is_shared ? 0 : missing->n_lookups - 1;
