@@ -109,6 +109,7 @@ def test_a_file_may_change_after_it_was_read(site, change):
     ('x=$(cat data); meet; until [ -e late ]; do sleep 0.05; done; echo $x+ > data', 'data'),
     ('echo > out; [ -e late ]; meet', 'late'),
     ('echo > out; [ -e late ]; meet; sleep 0.2; [ -e late ] || :', 'late'),
+    ('echo > out; [ -e late ]; [ -e late ]; meet; flock lock true; [ -e late ] || :', 'late'),
     ('[ -e late ] || { meet; echo > late; }', 'late'),
     ('flock lock cat data; meet; echo > out', 'data'),
     ('mkdir mutex; cat data; cat data; meet; sleep 0.2; cat data; rmdir mutex', 'data')])

@@ -96,8 +96,10 @@ static lock_outcome ask (vroot *in, node *file, const char *path, lock_request *
     in->locks.outcome = LOCK_IS_IMPOSSIBLE;
     in->must_settle = true;
     add_request (file, path, 0, asked, &requests);
+    in->view.locking = file;
     refresh_run (in, FILE_WRITES, &requests);
     refresh_tend (in);
+    in->view.locking = NULL;
     lock_outcome outcome = in->locks.outcome;
     if (outcome >= LOCK_IS_STALE)
         vroot_abort (in, outcome == LOCK_IS_STALE ? ABORT_CHANGED : ABORT_LOCK, path);

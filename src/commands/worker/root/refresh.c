@@ -22,7 +22,14 @@
 #define OLD_PER_NAME_NS UINT64_C (200000)
 
 enum { POLL_SHARE = 20 /* such questions take at most this fraction of the time */ };
-enum { POLLED_LOOKS = 2, NAME_BYTES = 16 /* in a listing, on average */ };
+/* A command polls a name if it has looked in several rounds over some time, or very often. One operation of a program
+ * often looks twice, so the looks of a round count as one. A file that stays open is polled, too. */
+#define ROUND_NS UINT64_C (20000000)
+#define POLLED_NS UINT64_C (1000000000)
+#define FOLLOWED_NS UINT64_C (2000000000)
+enum { POLLED_ROUNDS = 3, POLLED_LOOKS = 32 };
+
+enum { WATCHED_LOOKS = 2, NAME_BYTES = 16 /* in a listing, on average */ };
 
 static bool is_strict (const vroot *in)
 {
@@ -142,11 +149,17 @@ void refresh_advance (vroot *in, const period *used)
 bool refresh_use (vroot *in, fact *of)
 {
     bool is_regular = S_ISREG (of->state.mode);
+    const uint64_t now_ns = pxi_clock_ns ();
+    if (now_ns - of->view.round_ns >= ROUND_NS) {
+        of->view.round_ns = now_ns;
+        of->view.n_rounds++;
+    }
     if (!of->view.n_looks++) {
+        of->view.first_ns = now_ns;
         of->view.is_volatile = !is_strict (in) && !(of->flags & FILE_IS_UNVALIDATED) &&
                                (of->flags & (is_regular ? FILE_READS : FILE_WRITES));
         unwatch (in, of);
-    } else if (of->view.n_looks > POLLED_LOOKS && may_change (of)) {
+    } else if (of->view.n_looks > WATCHED_LOOKS && may_change (of)) {
         watch (in, of, true);
     }
     use (in, of);
@@ -168,7 +181,7 @@ void refresh_close (vroot *in, const node *file)
     fact *known = file->fact;
     if (known && !known->view.is_replaced)
         use (in, known);
-    if (known && known->view.n_looks <= POLLED_LOOKS)
+    if (known && known->view.n_looks <= WATCHED_LOOKS)
         unwatch (in, known);
 }
 
@@ -212,18 +225,27 @@ static bool is_excusable (const vroot *in, const fact *of)
                                  : !is_due (of) || !is_ordered (in);
 }
 
+/* A program that locks a file expects others to have changed it before. */
+static bool is_polled (const vroot *in, const fact *of)
+{
+    const uint64_t age_ns = pxi_clock_ns () - of->view.first_ns;
+    return of->view.was_polled || of->view.n_looks >= POLLED_LOOKS ||
+           (of->view.n_rounds >= POLLED_ROUNDS && age_ns >= POLLED_NS) ||
+           (is_open (of) && (age_ns >= FOLLOWED_NS || of->file == in->view.locking));
+}
+
 /* Return true if the command may go on with the new state of an outdated fact. */
 static bool is_renewable (const vroot *in, const fact *of)
 {
-    return !of->n_lookups || !is_binding (in, of) ||
-           (is_excusable (in, of) && (of->view.n_looks >= POLLED_LOOKS || is_open (of)));
+    return !of->n_lookups || !is_binding (in, of) || (is_excusable (in, of) && is_polled (in, of));
 }
 
-/* A name that was only tested keeps its old state until the command turns out to poll it. */
+/* A fact keeps its old state as long as the command may turn out to poll it. A file that was read once is unlikely to
+ * be read again, so its conflict is not postponed. */
 static bool is_doomed (const vroot *in, const fact *of)
 {
     return of->view.is_outdated && !is_renewable (in, of) &&
-           ((of->saw & SAW_CONTENT) || !is_excusable (in, of));
+           (!is_excusable (in, of) || ((of->saw & SAW_CONTENT) && of->view.n_rounds < 2));
 }
 
 /* Return true if the command has replaced a file whose present state it never read. */
@@ -371,6 +393,7 @@ static void forget (vroot *in, fact *of)
                  .listed = of->listed,
                  .view = {.listed = of->view.listed,
                           .is_renewed = true,
+                          .was_polled = !is_open (of) && is_polled (in, of),
                           .was_read = of->view.was_read || (is_seen && (of->saw & SAW_CONTENT)),
                           .was_missing = is_seen && !of->state.mode}};
 }
@@ -393,6 +416,8 @@ void refresh_before_lookup (vroot *in, name *entry)
         return;
     if (!known->view.is_outdated && (known->flags & FILE_WRITES))
         poll_fact (in, known);
+    if (known->view.is_outdated && !is_renewable (in, known) && !is_excusable (in, known))
+        vroot_abort (in, ABORT_CHANGED, table_key (known)); /* it would poll forever */
     if (!known->view.is_outdated || !is_renewable (in, known) || is_open (known))
         return;
     if (known->view.outdated_ns > in->view.refreshed_ns)
@@ -421,7 +446,8 @@ static void adopt (vroot *in, fact *known)
         known->flags & FILE_IS_HIDDEN)
         vroot_abort (in, ABORT_CHANGED, table_key (known));
     known->is_used = known->view.is_volatile = true;
-    known->view.was_read = false;
+    known->view.was_read &= file != in->view.locking;
+    known->view.first_ns = old.view.first_ns;
     known->view.n_looks = old.view.n_looks;
     known->n_lookups = old.n_lookups;
     known->file = file;

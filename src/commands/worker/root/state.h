@@ -47,14 +47,15 @@ typedef struct fact_view {
     period known, listed;
     uint32_t needed; /* the clock at its last use */
     uint32_t sent;   /* the number of replies when it was last in a heartbeat */
-    uint32_t n_looks, n_opens;
-    bool is_volatile; /* the kernel does not cache its name */
-    bool is_pinned;   /* the command has changed it, or uses it in a way that is not seen */
+    uint32_t n_looks, n_opens, n_rounds;
+    uint64_t first_ns, round_ns; /* when its first look, and its latest round of looks, began */
+    bool is_volatile;            /* the kernel does not cache its name */
+    bool is_pinned; /* the command has changed it, or uses it in a way that is not seen */
     bool follows_write, is_guarded; /* a use came after a write, or after a lock */
     bool is_outdated, is_replaced;  /* the submitter has another state, or even another inode */
     bool is_asked;                  /* in the present question */
     uint64_t outdated_ns;           /* when that was found, unless by a refresh */
-    bool is_renewed, was_read, was_missing; /* the command has seen an earlier state */
+    bool is_renewed, was_polled, was_read, was_missing; /* the command has seen an earlier state */
 } fact_view;
 
 enum { WATCHED_MAX = 16 };
@@ -67,6 +68,7 @@ typedef struct view {
     uint64_t poll_ns;      /* before which no lookup asks whether its name has changed */
     struct fact *watched[WATCHED_MAX];
     size_t n_displaced;
+    const node *locking; /* the file whose lock causes the present refresh; NULL = none */
     bool has_written, has_locked;
     bool is_guarded; /* the command has taken a lock, or created a name that may be one */
     bool is_refresh_due, is_refreshing, has_stale_pages;
