@@ -26,14 +26,16 @@ commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c
   'client/joblog.c', 'client/verdicts.c', include_directories: commands_inc)
 commands_dep = declare_dependency(link_with: [commands, commands_shared, base_lib], dependencies: nettle_dep,
   include_directories: src_inc)
-commands_run_src = files('files/desk.c', 'files/inbox.c', 'files/snapshot.c', 'files/version1.c', 'client/copies.c',
+commands_desk_src = files('files/desk.c', 'files/desk/answer.c', 'files/desk/decide.c', 'files/desk/live.c',
+  'files/desk/results.c', 'files/inbox.c')
+commands_run_src = commands_desk_src + files('files/snapshot.c', 'files/version1.c', 'client/copies.c',
   'client/backups.c', 'client/detach.c', 'client/ends.c', 'client/fleet.c', 'client/helpers.c',
   'client/driver.c', 'client/fetches.c', 'client/released.c', 'client/replay.c', 'client/send.c', 'client/state.c',
   'client/losses.c', 'client/wakeup.c',
   'client/live.c', 'client/loop.c', 'client/payoff.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
   'client/saved.c', 'client/settings.c', 'client/sharing.c', 'client/stopping.c')
 commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',
-  'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c', 'files/desk.c', 'files/inbox.c')
+  'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c') + commands_desk_src
 
 px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c', 'worker/drain.c',
   'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c', 'worker/publish.c',

@@ -72,7 +72,7 @@ units = {
       'commands_fallback.c', 'commands_waste.c', 'commands_payoff.c', '../../src/commands/client/payoff.c',
       '../../src/commands/client/queue.c', '../../src/commands/worker/limits.c', '../../src/cli/output.c'],
     'needs': [commands_dep, store_dep, base_dep, jansson_dep]},
-  'commands-desk': {'sources': ['commands_desk.c', '../../src/commands/files/desk.c', '../../src/commands/files/inbox.c'],
+  'commands-desk': {'sources': ['commands_desk.c', commands_desk_src],
     'needs': [commands_dep, base_dep, peerexec_dep]},
   'commands-exports': {'sources': ['commands_commit.c', 'commands_exports.c', 'commands_lists.c', 'commands_tenants.c',
       'commands_tree.c'],

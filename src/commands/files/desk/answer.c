@@ -1,0 +1,216 @@
+/* The answers to the questions of attempts. */
+#include <stdlib.h>
+#include <string.h>
+
+#include <peerexec/ask.h>
+
+#include "base/clock.h"
+#include "base/delay.h"
+#include "base/number.h"
+#include "base/print.h"
+#include "commands/files/desk/state.h"
+#include "commands/files/rules.h"
+#include "commands/files/serve.h"
+#include "commands/protocol/detached.h"
+#include "commands/protocol/outputs.h"
+
+#define RETRY_NS (100 * PXI_MS) /* of a deferred question, whose obstacle may expire or die */
+
+/* A malformed chunk gets a reply without an offset, which fails its task. */
+static void take_chunk (desk *in, ticket *of, uint64_t attempt, const char *bytes, size_t size,
+                        text *to)
+{
+    chunk_head head;
+    record chunk;
+    if (size < sizeof head)
+        return;
+    memcpy (&head, bytes, sizeof head);
+    record_reader from = records_of (bytes + sizeof head, size - sizeof head);
+    if (head.which >= OUTPUTS || !record_next (&from, &chunk))
+        return;
+    const exports *policy = NULL;
+    if (head.which == OUTPUT_LOG) {
+        policy = ticket_policy (in, of);
+        pthread_mutex_lock (&in->lock);
+        pxi_format (of->progress.file, sizeof of->progress.file, "%s",
+                    strrchr (chunk.path, '/') + 1);
+        of->progress.size = head.size;
+        pthread_mutex_unlock (&in->lock);
+    }
+    pthread_mutex_lock (&of->receiving);
+    uint64_t next = inbox_add (&of->outputs, policy, attempt, &head, &chunk);
+    pthread_mutex_unlock (&of->receiving);
+    record_add (to, &(record){RECORD_DATA, .offset = next, .path = "/"});
+}
+
+/* Answer requests, or validate the read set of a heartbeat. */
+static reply_kind serve (desk *in, ticket *of, const question_head *head, const char *bytes,
+                         size_t size, text *to)
+{
+    commit_fault fault = {0};
+    const exports *policy = ticket_policy (in, of);
+    const commit_plan check = {
+        .command = policy, .log = bytes, .size = size, .is_ordered = in->plan.is_ordered};
+    to->failed |= !policy;
+    if (!policy || to->failed)
+        return REPLY_GO;
+    pthread_mutex_lock (&in->lock);
+    const tenant_visit visit = decide_visit (in, of, head);
+    pthread_mutex_unlock (&in->lock);
+    if (head->kind == QUESTION_ALIVE && commit_validate (&check, &fault) == COMMIT_CONFLICT) {
+        record_add (to, &(record){RECORD_ABORT, ABORT_CHANGED, .offset = head->attempt,
+                                  .path = record_path_is_valid (fault.path) ? fault.path : "/"});
+        return REPLY_CONFLICT;
+    }
+    uint32_t turn = (visit.is_ordered ? TURN_IS_ORDERED : 0) |
+                    (visit.is_ahead ? TURN_IS_AHEAD : 0) |
+                    (policy->job->is_compiler ? TURN_IS_STRICT : 0);
+    record_add (to, &(record){RECORD_TURN, turn, .offset = head->attempt, .path = "/"});
+    if (head->kind == QUESTION_BEGIN)
+        serve_start (policy, of->told.earlier, to);
+    if (head->kind != QUESTION_ALIVE)
+        tenants_serve (in->tenants, &visit, policy, bytes, size, to);
+    return REPLY_GO;
+}
+
+/* Return the reply to a question that was granted, and add its records. */
+static reply_kind carry_out (desk *in, ticket *of, const question_head *head, const char *bytes,
+                             size_t size, text *to)
+{
+    question_kind kind = (question_kind)head->kind;
+    if (kind == QUESTION_CHUNK) {
+        take_chunk (in, of, head->attempt, bytes, size, to);
+        return REPLY_GO;
+    }
+    if (kind == QUESTION_STREAM) {
+        const exports *policy = ticket_policy (in, of);
+        pthread_mutex_lock (&of->receiving);
+        if (policy)
+            streams_receive (&of->streamed, policy, head->attempt, records_of (bytes, size), to);
+        pthread_mutex_unlock (&of->receiving);
+        return policy && !to->failed ? REPLY_GO : REPLY_BACK;
+    }
+    if (kind == QUESTION_PUBLISH)
+        return live_publish (in, of, head->attempt, bytes, size, to);
+    if (kind == QUESTION_FINISH) {
+        if (!in->plan.finish || !in->plan.finish (in->plan.context, of->told.serial, bytes, size))
+            return REPLY_CONFLICT;
+        if (of->written.size && !of->written.failed)
+            text_add (to, of->written.bytes, of->written.size);
+        return REPLY_GO;
+    }
+    if (kind == QUESTION_CLAIM || kind == QUESTION_ENDED || kind == QUESTION_ALONE ||
+        kind == QUESTION_SETTLE || (kind == QUESTION_ALIVE && !size))
+        return REPLY_GO;
+    return serve (in, of, head, bytes, size, to);
+}
+
+/* The submitter keeps the mode, because a host may run several executor processes for one run. */
+static void answer_mode (desk *in, px_question *asked)
+{
+    uint8_t reply[sizeof (reply_head) + 1];
+    pthread_mutex_lock (&in->lock);
+    uint8_t *mode = table_get (&in->modes, asked->peer_name, sizeof *mode);
+    if (mode && *mode == FILE_MODE_NONE)
+        *mode = ((const uint8_t *)asked->bytes)[sizeof (question_head)];
+    memcpy (reply, &(reply_head){mode ? REPLY_GO : REPLY_BACK, 0}, sizeof (reply_head));
+    reply[sizeof (reply_head)] = mode ? *mode : FILE_MODE_NONE;
+    pthread_mutex_unlock (&in->lock);
+    px_question_answer (&asked, reply, sizeof reply);
+}
+
+static void answer_heartbeats (desk *in, px_question *asked)
+{
+    text reply = {0};
+    question_head head;
+    uint64_t size;
+    const char *at = (const char *)asked->bytes + sizeof head,
+               *end = (const char *)asked->bytes + asked->size;
+    text_add (&reply, (const char *)&(reply_head){REPLY_GO, (int64_t)pxi_clock_unix_ns ()},
+              sizeof (reply_head));
+    for (const char *one; (one = block_next (&at, end, &size)) && size >= sizeof head;) {
+        memcpy (&head, one, sizeof head);
+        head.kind = QUESTION_ALIVE;
+        desk_lock_now (in);
+        ticket *of = head.attempt ? ticket_acquire (in, head.serial) : NULL;
+        int kind = decide_question (in, of, &head, asked->peer_name);
+        pthread_mutex_unlock (&in->lock);
+        if (kind == REPLY_GO && in->plan.note_heartbeat)
+            in->plan.note_heartbeat (in->plan.context, head.serial, head.attempt, asked->peer_name);
+        if (kind == REPLY_GO)
+            carry_out (in, of, &head, one + sizeof head, size - sizeof head, &reply);
+        ticket_release (in, of);
+    }
+    px_question_answer (&asked, reply.bytes, reply.failed ? 0 : reply.size);
+    free (reply.bytes);
+}
+
+/* Without memory for the records, the worker takes the files for changed, and the command runs again. */
+static void answer (desk *in, px_question *asked)
+{
+    question_head head = {0};
+    reply_head reply = {REPLY_DONE, 0};
+    text bytes = {0};
+    memcpy (&head, asked->bytes, pxi_min (asked->size, sizeof head));
+    if (head.kind == QUESTION_HEARTBEATS && asked->size >= sizeof head) {
+        answer_heartbeats (in, asked);
+        return;
+    }
+    if (head.kind == QUESTION_MODE && asked->size > sizeof head) {
+        answer_mode (in, asked);
+        return;
+    }
+    desk_lock_now (in);
+    ticket *of =
+        asked->size >= sizeof head && head.attempt ? ticket_acquire (in, head.serial) : NULL;
+    int kind = decide_question (in, of, &head, asked->peer_name);
+    if (kind == WAITS)
+        text_add (&in->waiting, (const char *)&asked, sizeof asked);
+    bool waits = kind == WAITS && !in->waiting.failed;
+    pthread_mutex_unlock (&in->lock);
+    text_add (&bytes, (const char *)&reply, sizeof reply);
+    reply.kind = kind == REPLY_GO
+                     ? carry_out (in, of, &head, (const char *)asked->bytes + sizeof head,
+                                  asked->size - sizeof head, &bytes)
+                 : kind == WAITS ? REPLY_BACK
+                                 : (reply_kind)kind;
+    reply.now_ns = (int64_t)pxi_clock_unix_ns ();
+    if (!bytes.failed)
+        memcpy (bytes.bytes, &reply, sizeof reply);
+    if (!waits)
+        px_question_answer (&asked, bytes.failed ? (void *)&reply : bytes.bytes,
+                            bytes.failed ? sizeof reply : bytes.size);
+    free (bytes.bytes);
+    ticket_release (in, of);
+}
+
+void *answer_all (void *context)
+{
+    desk *own = context;
+    for (px_question *asked; px_peer_question (own->plan.peer, PX_FOREVER, &asked) == PX_OK;) {
+        PXI_DELAY ("desk.answer");
+        commit_prepare ();
+        answer (own, asked);
+        pthread_mutex_lock (&own->lock);
+        bool has_waiting = own->waiting.size;
+        pthread_mutex_unlock (&own->lock);
+        if (has_waiting && own->plan.wake)
+            own->plan.wake (own->plan.context);
+    }
+    return NULL;
+}
+
+uint64_t desk_tick (desk *of, uint64_t turn)
+{
+    desk_lock_now (of);
+    of->turn_ns = turn == of->turn ? of->turn_ns : of->now_ns;
+    of->turn = turn;
+    tenants_expire (of->tenants, of->now_ns);
+    text waiting = of->waiting;
+    of->waiting = (text){0};
+    pthread_mutex_unlock (&of->lock);
+    for (size_t i = 0; i < waiting.size / sizeof (px_question *); i++)
+        answer (of, ((px_question **)(void *)waiting.bytes)[i]);
+    free (waiting.bytes);
+    return waiting.size ? pxi_clock_ns () + RETRY_NS : PX_FOREVER;
+}

@@ -1,0 +1,169 @@
+/* The result of a finished attempt: its large outputs, and the commit of its log. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/delay.h"
+#include "base/print.h"
+#include "commands/files/desk/state.h"
+#include "commands/files/facts.h"
+#include "commands/protocol/outputs.h"
+
+/* ---- large outputs ---------------------------------------------------------------------------- */
+
+/* `of` may be NULL. The log is taken last, and what other attempts have sent is dropped then. NULL: errno says why. */
+static upload *take_output (ticket *of, uint64_t which, const void *reference, px_job *job)
+{
+    px_file file;
+    memcpy (&file, reference, sizeof file);
+    if (!of)
+        return inbox_take (&(inbox){0}, which, &file, job);
+    pthread_mutex_lock (&of->receiving);
+    upload *taken = inbox_take (&of->outputs, which, &file, job);
+    if (taken && which == OUTPUT_LOG)
+        inbox_clear (&of->outputs);
+    pthread_mutex_unlock (&of->receiving);
+    return taken;
+}
+
+command_result *desk_receive (desk *by, px_job *job, const command_result *told, const char *more)
+{
+    const uint64_t sizes[OUTPUTS] = {told->output_size, told->error_size,
+                                     told->files_size + told->note_size};
+    upload *large[OUTPUTS] = {NULL};
+    command_result head = *told;
+    int error = 0;
+    for (unsigned i = 0; i < OUTPUT_LOG && !error; i++) {
+        if (!(told->flags & (uint32_t)RESULT_LARGE_OUTPUT << i))
+            continue;
+        ticket *of = by ? ticket_find (by, told->serial) : NULL;
+        large[i] = take_output (of, i, more + i * sizes[0], job);
+        error = large[i] ? large[i]->error : errno;
+        *(i ? &head.error_size : &head.output_size) = large[i] ? large[i]->size : 0;
+        if (of)
+            ticket_release (by, of);
+    }
+    command_result *result = error ? NULL : malloc (command_result_size (&head));
+    char *to = result ? mempcpy (result, &head, sizeof head) : NULL;
+    for (int i = 0; to && i < OUTPUTS; more += sizes[i++]) {
+        if (large[i])
+            upload_move (large[i], to);
+        else
+            memcpy (to, more, sizes[i]);
+        to += large[i] ? large[i]->size : sizes[i];
+    }
+    upload_free (&large[0]);
+    upload_free (&large[1]);
+    errno = error ? error : ENOMEM;
+    return result;
+}
+
+static void fail_receiving (desk_verdict *found, const char *path, int error)
+{
+    *found = (desk_verdict){.answer = COMMIT_FAILED, .error = error};
+    pxi_format (found->why, sizeof found->why, "its files cannot be received: %.300s%s%s", path,
+                *path ? ": " : "", strerror (error));
+}
+
+upload *desk_take_log (desk *from, uint64_t serial, const void *files, px_job *job,
+                       desk_verdict *found)
+{
+    ticket *of = ticket_find (from, serial);
+    upload *log = of && of->log ? of->log : take_output (of, OUTPUT_LOG, files, job);
+    if (of)
+        of->log = NULL;
+    if (!log || log->error) {
+        fail_receiving (found, log && log->path && log->path[1] ? log->path : "",
+                        log ? log->error : errno);
+        upload_free (&log);
+    }
+    ticket_release (from, of);
+    return log;
+}
+
+/* ---- commits ---------------------------------------------------------------------------------- */
+
+static void add_written (const exports *policy, const void *log, size_t size, text *to)
+{
+    facts of = {.command = policy, .to = to};
+    record change;
+    for (record_reader from = records_of (log, size); record_next (&from, &change);) {
+        if (change.kind == RECORD_WRITE)
+            facts_add_entry (&of, change.path, 0);
+    }
+    facts_close (&of);
+}
+
+static void commit (desk *by, ticket *of, const void *log, size_t size, bool replays,
+                    desk_verdict *found)
+{
+    commit_fault fault = {0};
+    text why = {0};
+    const exports *policy = ticket_policy (by, of);
+    if (!policy)
+        return;
+    if (of->told.earlier)
+        recall_learn (of->told.earlier, policy, log, size);
+    PXI_DELAY ("desk.commit");
+    pthread_mutex_lock (&of->receiving);
+    pthread_mutex_lock (&by->committing);
+    tenant *settled = tenants_enter (by->tenants, of->told.serial);
+    const commit_plan plan = {policy,
+                              log,
+                              size,
+                              .is_ordered = by->plan.is_ordered,
+                              .is_consumed = of->log != NULL,
+                              .streams = &of->streamed,
+                              .holds_locks = tenants_hold,
+                              .context = settled};
+    if (of->is_stale) {
+        fault = (commit_fault){.cause = ABORT_CHANGED};
+        strcpy (fault.path, exports_directory (policy));
+    }
+    found->answer = of->is_stale ? COMMIT_CONFLICT
+                    : replays    ? commit_run (&plan, &fault)
+                                 : commit_validate (&plan, &fault);
+    if (found->answer == COMMIT_DONE && by->plan.is_persistent)
+        add_written (policy, log, size, &of->written);
+    tenants_leave (by->tenants, of->told.serial, settled);
+    pthread_mutex_unlock (&by->committing);
+    pthread_mutex_unlock (&of->receiving);
+    if (found->answer != COMMIT_DONE) {
+        found->cause = fault.cause;
+        found->error = fault.error;
+        found->extent = fault.extent;
+        commit_explain (policy, &fault, true, &why);
+    }
+    pxi_format (found->why, sizeof found->why, "%s", why.size ? why.bytes : "");
+    free (why.bytes);
+}
+
+static void take_log (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
+                      px_job *job, bool replays, desk_verdict *found)
+{
+    ticket *of = ticket_find (by, serial);
+    fail_receiving (found, "", ENOMEM);
+    if (!of)
+        return;
+    if (is_large)
+        of->log = desk_take_log (by, serial, files, job, found);
+    if (of->log)
+        commit (by, of, of->log->bytes, of->log->size, replays, found);
+    else if (!is_large)
+        commit (by, of, files, size, replays, found);
+    if (replays || found->answer != COMMIT_DONE)
+        upload_free (&of->log);
+    ticket_release (by, of);
+}
+
+void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
+                  px_job *job, desk_verdict *found)
+{
+    take_log (by, serial, files, size, is_large, job, true, found);
+}
+
+void desk_validate (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
+                    px_job *job, desk_verdict *found)
+{
+    take_log (by, serial, files, size, is_large, job, false, found);
+}

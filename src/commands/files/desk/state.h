@@ -1,0 +1,102 @@
+/* The inside of the desk.
+ *
+ *     ../desk.c   its life, and its tickets
+ *     answer.c    the threads that answer questions
+ *     decide.c    whether a question is granted, refused or deferred
+ *     results.c   large outputs and commits
+ *     live.c      publications of live files
+ *
+ * Locks are taken in this order: a ticket's `receiving`, the desk's `committing`, the desk's `lock`. */
+#ifndef PXI_COMMANDS_FILES_DESK_STATE_H
+#define PXI_COMMANDS_FILES_DESK_STATE_H
+
+#include <pthread.h>
+
+#include "base/list.h"
+#include "base/map.h"
+#include "commands/files/desk.h"
+#include "commands/files/publications.h"
+#include "commands/files/tenants.h"
+#include "commands/protocol/questions.h"
+#include "commands/protocol/table.h"
+
+enum { SENDERS_MAX = 32 /* at once: each needs a descriptor, and memory for a chunk */ };
+enum { THREADS = 4, LISTS = 5, WAITS = -1 /* in place of a reply_kind */ };
+
+typedef struct ticket {
+    pxi_list in_desk;
+    desk_ticket told;
+    text strings; /* of told.names */
+    size_t n_strings[LISTS];
+    exports *policy;           /* made at its first use */
+    pthread_mutex_t receiving; /* protects the inbox and the streams */
+    inbox outputs;
+    streams streamed;
+    uint64_t published[2]; /* the attempt and the sequence number of the last publication */
+    publications live;
+    bool is_stale; /* the finished attempt was overtaken by another's publication */
+    upload *log;   /* a large one between its validation and its commit */
+    text written;  /* facts for the reply to a persistent worker */
+    uint32_t n_users;
+    bool is_done;
+    uint64_t claimant; /* the attempt that runs in place; 0 = none */
+    pid_t pid;         /* of the claimant */
+    bool is_own;       /* the claimant is a slot of this process, so its pid is unique */
+    uint64_t lost_ns;  /* by the desk's clock: when the claimant counts as lost */
+    uint64_t quiet_ns; /* when a heartbeat is overdue */
+    uint64_t runner, runner_lost_ns; /* the oldest living attempt, and when it counts as lost */
+    desk_progress progress;
+    uint64_t added_ns, expected_ns; /* the latter: when its outputs are overdue */
+    uint64_t sender, sender_ns;     /* the attempt that may send chunks, and until when */
+} ticket;
+
+struct desk {
+    desk_plan plan;
+    pthread_t threads[THREADS];
+    int n_threads;
+    tenants *tenants;
+    pthread_mutex_t committing;
+    pthread_mutex_t lock; /* protects what follows, and the tickets */
+    pxi_map by_serial;
+    pxi_list tickets;
+    table publishers; /* by the number of a command that has published: the name of that peer */
+    table modes;      /* the file_mode of each host, as a byte */
+    text waiting;     /* an array of questions */
+    uint64_t now_ns, ticked_ns;
+    uint64_t turn, turn_ns;
+    uint64_t senders[SENDERS_MAX]; /* serial numbers plus 1 of the tickets that got a sender last */
+    bool is_closing;
+};
+
+/* ---- ../desk.c -------------------------------------------------------------------------------- */
+
+/* Lock the desk, and advance its clock. */
+void desk_lock_now (desk *of);
+/* Return a ticket for ticket_release (); NULL = there is none. Call the first with the lock, the second without. */
+ticket *ticket_acquire (desk *in, uint64_t serial);
+ticket *ticket_find (desk *in, uint64_t serial);
+/* `of` may be NULL. */
+void ticket_release (desk *in, ticket *of);
+/* Commands that run in place need no policy. NULL: out of memory, or no files are served. */
+const exports *ticket_policy (desk *in, ticket *of);
+
+/* ---- answer.c --------------------------------------------------------------------------------- */
+
+/* The function of the desk's threads. */
+void *answer_all (void *context);
+
+/* ---- decide.c, with the lock held ------------------------------------------------------------- */
+
+tenant_visit decide_visit (const desk *in, const ticket *of, const question_head *head);
+/* Return a reply_kind, or WAITS. `of` may be NULL. */
+int decide_question (desk *in, ticket *of, const question_head *head, const char *peer);
+
+/* ---- live.c ----------------------------------------------------------------------------------- */
+
+/* With the lock held, note a question that is otherwise granted. Return false for a publication that must wait. */
+bool live_decide (desk *in, ticket *of, const question_head *head, const char *peer);
+/* Carry out a QUESTION_PUBLISH, and add the records of its reply. */
+reply_kind live_publish (desk *in, ticket *of, uint64_t attempt, const char *bytes, size_t size,
+                         text *to);
+
+#endif
