@@ -6,6 +6,7 @@ commit_answer transaction_refuse (transaction *in, abort_cause cause, const char
 {
     in->fault->cause = cause;
     in->fault->error = 0;
+    in->fault->is_busy = false;
     strcpy (in->fault->path, path);
     return cause == ABORT_CHANGED ? COMMIT_CONFLICT : COMMIT_ABORT;
 }

@@ -27,6 +27,7 @@ typedef struct commit_fault {
     int error;         /* errno of a failure */
     char path[PATH_MAX];
     commit_extent extent;
+    bool is_busy; /* the conflict is only a lock that another process holds */
 } commit_fault;
 
 /* Bytes that a commit appends to a file in the same transaction, as a record that it has happened. The append is left

@@ -260,6 +260,9 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
         [ABORT_UNSUPPORTED] = {"it uses an operation on ", " that only works locally"},
         [ABORT_BACKGROUND] = {"it leaves a process running in the background", NULL},
         [ABORT_NOT_IN_SNAPSHOT] = {"it uses ", ", which was not sent with the job"},
+        [ABORT_SHARED_LIVE] = {"it updates the live file ",
+                               " under a lock, but another process has changed it too; leave "
+                               "shared files out of --live"},
         [ABORT_CHANGED] = {"it uses ", ", which changed while it ran"},
     };
     static const char *const extents[] = {

@@ -236,3 +236,11 @@ bool tenants_hold (const void *context, const file_state *file)
     }
     return false;
 }
+
+bool tenants_has_lock (tenants *of, const tenant_visit *by, const file_state *file)
+{
+    pthread_mutex_lock (&of->lock);
+    bool holds = tenants_hold (find (of, by), file);
+    pthread_mutex_unlock (&of->lock);
+    return holds;
+}

@@ -39,6 +39,8 @@ bool tenants_settle (tenants *of, const tenant_visit *by);
 tenant *tenants_enter (tenants *of, uint64_t serial);
 /* Return true if a settled tenant holds the locks on a file. `context` is the tenant, or NULL. */
 bool tenants_hold (const void *context, const file_state *file);
+/* Return true if a running attempt has a lock on a file. */
+bool tenants_has_lock (tenants *of, const tenant_visit *by, const file_state *file);
 /* Release what the command has, after its commit. `entered` may be NULL. */
 void tenants_leave (tenants *of, uint64_t serial, tenant *entered);
 

@@ -25,8 +25,8 @@ typedef enum question_kind {
     /* Parts of files that the command is still writing: RECORD_DATAs with the id of a stream as state.inode, the first
      * of them empty. A RECORD_REMOVE ends a stream. The reply has one for each stream that is refused. */
     QUESTION_STREAM,
-    /* A publish_head and a log of live files follow, to be committed now. REPLY_BACK: ask again later. REPLY_CONFLICT:
-     * a RECORD_ABORT follows. */
+    /* A publish_head and a log of live files follow, to be committed now. The reply has facts about the
+     * changed files. REPLY_BACK: ask again later. REPLY_CONFLICT: a RECORD_ABORT follows. */
     QUESTION_PUBLISH,
     QUESTION_FINISH, /* the results follow */
     QUESTION_MODE, /* the host's choice of a file_mode follows, as a byte. The reply has the one that holds */

@@ -126,6 +126,7 @@ enum {
     SAW_IS_SETTLED = 1 << 11,
     SAW_IS_SUMMED = 1 << 12,  /* checksums cover all that it read, and `offset` is the ownership */
     SAW_IS_STAMPED = 1 << 13, /* the checksums need no comparison while the ctime is the same */
+    SAW_IS_PUBLISHED = 1 << 20, /* a live file, as the command has left it */
 };
 
 enum { CHANGED_ONLY_CTIME = 1 };
@@ -199,6 +200,7 @@ typedef enum abort_cause {
     ABORT_BACKGROUND,  /* a process outlived the command */
     ABORT_NOT_IN_SNAPSHOT,
     ABORT_CHANGED, /* a file changed while the command ran: a conflict, so it may run anywhere again */
+    ABORT_SHARED_LIVE, /* another process has changed a published live file: the command fails */
     ABORT_CAUSES
 } abort_cause;
 

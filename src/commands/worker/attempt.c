@@ -188,9 +188,9 @@ void attempt_announce_end (work *of)
         ask (of, QUESTION_ENDED, NULL, 0, NULL);
 }
 
-reply_kind attempt_publish (work *of, const text *question, record_reader *refusal)
+reply_kind attempt_publish (work *of, const text *question, record_reader *reply)
 {
-    return ask (of, QUESTION_PUBLISH, question->bytes, question->size, refusal);
+    return ask (of, QUESTION_PUBLISH, question->bytes, question->size, reply);
 }
 
 /* The file is on the disk, since it has all that the command wrote. */

@@ -28,7 +28,7 @@ void attempt_send_heartbeats (work *by, const text *beats, record_reader *confli
 /* Tell the submitter that the command has ended, so that it waits for the files even after Ctrl-C. */
 void attempt_announce_end (work *of);
 /* Ask a QUESTION_PUBLISH. */
-reply_kind attempt_publish (work *of, const text *question, record_reader *refusal);
+reply_kind attempt_publish (work *of, const text *question, record_reader *reply);
 /* Return an empty file for a log. -1: errno says why there is none. */
 int attempt_open_log (void);
 /* Return a file with the log of the virtual root, or of the copy. -1: errno says why there is none. */

@@ -38,7 +38,7 @@ static bool publish (work *of)
     pxi_descriptor_close (files.fds[OUTPUT_LOG]);
     free (question.bytes);
     if (is_done)
-        vroot_take_published (of->root);
+        vroot_take_published (of->root, reply);
     else
         vroot_take_unpublished (of->root, record_next (&reply, &refusal) ? &refusal : NULL);
     return is_done;

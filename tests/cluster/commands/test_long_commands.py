@@ -4,6 +4,7 @@ import contextlib
 import fnmatch
 import os
 import pathlib
+import sqlite3
 import subprocess
 import types
 
@@ -200,6 +201,38 @@ def test_a_half_written_checkpoint_does_not_replace_a_complete_one(site):
     harness.wait_for(lambda: staged(run, site.project))
     release_second()
     assert harness.wait_for(lambda: (text := text_of(state)) != 'old\n' and [text]) == ['half\nwhole\n']
+
+
+@pytest.mark.parametrize('end', ['true', 'sleep infinity'])
+def test_a_shared_live_file_fails_the_command_instead_of_losing_an_update(site, end):
+    wait, release = site.gate()
+    (count := site.project / 'count').write_text('0\n')
+    (site.project / 'lock').touch()
+    (site.project / 'add').write_text('n=$(cat count); echo $((n + 1)) > count')
+    run = site.start('--live', 'count', '-N0', '--', f'flock lock sh add; {wait}; flock lock sh add; {end}', ':::', 'x')
+    harness.wait_for(lambda: text_of(count) == '1\n')
+    harness.run('flock', 'lock', 'sh', '-c', 'sh add; sh add', cwd=site.project, check=True)
+    release()
+    _, errors = run.communicate(timeout=harness.TIMEOUT_S)
+    assert run.returncode == 255 and 'leave shared files out of --live' in errors
+    assert count.read_text() == '3\n'
+
+
+def test_a_database_serves_as_a_checkpoint(site):
+    wait, release = site.gate()
+    (site.project / 'steps.py').write_text(f'''import os, sqlite3
+base = sqlite3.connect('base', isolation_level=None, timeout=60)
+base.execute('create table steps as select 1')
+os.system({wait!r})
+base.execute('insert into steps values (2)')''')
+    run = site.start('--live', 'base*', '-N0', '--', '/usr/bin/python3', 'steps.py', ':::', 'x')
+    path = site.project / 'base'
+    harness.wait_for(lambda: path.exists() and path.stat().st_size and list(site.project.glob('base*')) == [path])
+    with contextlib.closing(sqlite3.connect(path, timeout=60)) as base:
+        assert base.execute('select * from steps').fetchall() == [(1,)]
+        release()
+        assert finish(run) == ('', '')
+        assert base.execute('select * from steps').fetchall() == [(1,), (2,)]
 
 
 def test_with_one_job_live_files_appear_in_input_order(site):

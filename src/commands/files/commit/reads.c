@@ -22,9 +22,13 @@ static commit_answer take_locks (transaction *in, const record *saw)
     if (((saw->flags & SAW_LOCKED) &&
          fcntl (fd, F_OFD_SETLK, &(struct flock){.l_type = is_exclusive ? F_WRLCK : F_RDLCK})) ||
         ((saw->flags & SAW_FLOCKED) &&
-         pxi_file_lock (fd, (is_exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) != PXI_LOCK_DONE))
-        return transaction_refuse (
-            in, errno == EAGAIN || errno == EACCES ? ABORT_CHANGED : ABORT_LOCK, saw->path);
+         pxi_file_lock (fd, (is_exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) != PXI_LOCK_DONE)) {
+        const bool is_busy = errno == EAGAIN || errno == EACCES;
+        commit_answer answer =
+            transaction_refuse (in, is_busy ? ABORT_CHANGED : ABORT_LOCK, saw->path);
+        in->fault->is_busy = is_busy;
+        return answer;
+    }
     return COMMIT_DONE;
 }
 
@@ -37,7 +41,8 @@ static commit_answer check_saw (transaction *in, const record *saw)
     commit_answer answer =
         saw->flags & (SAW_LOCKED | SAW_FLOCKED) ? take_locks (in, saw) : COMMIT_DONE;
     if (!answer && changes_since (&in->facts, saw, &now) == CHANGES_REAL)
-        return transaction_refuse (in, ABORT_CHANGED, saw->path);
+        return transaction_refuse (
+            in, saw->flags & SAW_IS_PUBLISHED ? ABORT_SHARED_LIVE : ABORT_CHANGED, saw->path);
     return answer;
 }
 

@@ -28,27 +28,45 @@ bool live_decide (desk *in, ticket *of, const question_head *head, const char *p
     return head->kind != QUESTION_PUBLISH || !in->plan.is_ordered || of->told.number == in->turn;
 }
 
+typedef struct lock_owner {
+    tenants *all;
+    tenant_visit visit;
+} lock_owner;
+
+static bool holds_locks (const void *context, const file_state *file)
+{
+    const lock_owner *own = context;
+    return tenants_has_lock (own->all, &own->visit, file);
+}
+
 /* The ticket's `receiving` is locked. An attempt that another one has overtaken gets a conflict. */
 static reply_kind commit_live (desk *in, ticket *of, uint64_t attempt, const upload *large,
                                const char *log, size_t size, text *to)
 {
     commit_fault fault = {.cause = ABORT_CHANGED};
-    const commit_plan plan = {.command = of->policy,
-                              .log = large ? large->bytes : log,
-                              .size = large ? large->size : size,
-                              .is_ordered = in->plan.is_ordered,
-                              .is_consumed = large != NULL,
-                              .streams = &of->streamed};
+    const commit_plan plan = {
+        .command = of->policy,
+        .log = large ? large->bytes : log,
+        .size = large ? large->size : size,
+        .is_ordered = in->plan.is_ordered,
+        .is_consumed = large != NULL,
+        .streams = &of->streamed,
+        .holds_locks = holds_locks,
+        .context = &(lock_owner){in->tenants, {.serial = of->told.serial, .attempt = attempt}}};
     pthread_mutex_lock (&in->committing);
     pthread_mutex_lock (&in->lock);
     bool is_granted = !of->is_done && publications_grant (&of->live, attempt);
     pthread_mutex_unlock (&in->lock);
     commit_answer answer = is_granted ? commit_run (&plan, &fault) : COMMIT_CONFLICT;
+    if (answer == COMMIT_DONE) {
+        of->published_facts.size = 0;
+        results_add_written (of->policy, plan.log, plan.size, &of->published_facts);
+    }
     pthread_mutex_unlock (&in->committing);
     if (answer == COMMIT_DONE)
         return REPLY_GO;
-    if (answer == COMMIT_FAILED && fault.extent == COMMIT_UNCHANGED)
-        return REPLY_BACK; /* the last commit reports a disk that stays full */
+    if (fault.is_busy || (answer == COMMIT_FAILED && fault.extent == COMMIT_UNCHANGED))
+        return REPLY_BACK; /* the last commit reports a fault that persists */
     record_add (to, &(record){RECORD_ABORT, fault.cause,
                               .path = record_path_is_valid (fault.path)
                                           ? fault.path
@@ -81,6 +99,8 @@ reply_kind live_publish (desk *in, ticket *of, uint64_t attempt, const char *byt
     }
     if (reply == REPLY_GO)
         memcpy (of->published, (uint64_t[]){attempt, head.sequence}, sizeof of->published);
+    if (reply == REPLY_GO && of->published_facts.size)
+        text_add (to, of->published_facts.bytes, of->published_facts.size);
     pthread_mutex_unlock (&of->receiving);
     pthread_mutex_lock (&in->lock);
     char *name = reply == REPLY_GO ? publisher_of (in, of, true) : NULL;

@@ -83,12 +83,13 @@ upload *desk_take_log (desk *from, uint64_t serial, const void *files, px_job *j
 
 /* ---- commits ---------------------------------------------------------------------------------- */
 
-static void add_written (const exports *policy, const void *log, size_t size, text *to)
+void results_add_written (const exports *policy, const void *log, size_t size, text *to)
 {
     facts of = {.command = policy, .to = to};
     record change;
     for (record_reader from = records_of (log, size); record_next (&from, &change);) {
-        if (change.kind == RECORD_WRITE)
+        if (change.kind == RECORD_WRITE || change.kind == RECORD_LINK ||
+            change.kind == RECORD_RENAME || change.kind == RECORD_SET)
             facts_add_entry (&of, change.path, 0);
     }
     facts_close (&of);
@@ -124,10 +125,12 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
                     : replays    ? commit_run (&plan, &fault)
                                  : commit_validate (&plan, &fault);
     if (found->answer == COMMIT_DONE && by->plan.is_persistent)
-        add_written (policy, log, size, &of->written);
+        results_add_written (policy, log, size, &of->written);
     tenants_leave (by->tenants, of->told.serial, settled);
     pthread_mutex_unlock (&by->committing);
     pthread_mutex_unlock (&of->receiving);
+    if (found->answer == COMMIT_ABORT && fault.cause == ABORT_SHARED_LIVE)
+        found->answer = COMMIT_FAILED; /* a retry would repeat the published updates */
     if (found->answer != COMMIT_DONE) {
         found->cause = fault.cause;
         found->error = fault.error;

@@ -32,7 +32,8 @@ typedef struct ticket {
     pthread_mutex_t receiving; /* protects the inbox and the streams */
     inbox outputs;
     streams streamed;
-    uint64_t published[2]; /* the attempt and the sequence number of the last publication */
+    uint64_t published[2]; /* the attempt and the sequence number of the last publication, */
+    text published_facts;  /* and its reply */
     publications live;
     bool is_stale; /* the finished attempt was overtaken by another's publication */
     upload *log;   /* a large one between its validation and its commit */
@@ -90,6 +91,11 @@ void *answer_all (void *context);
 tenant_visit decide_visit (const desk *in, const ticket *of, const question_head *head);
 /* Return a reply_kind, or WAITS. `of` may be NULL. */
 int decide_question (desk *in, ticket *of, const question_head *head, const char *peer);
+
+/* ---- results.c -------------------------------------------------------------------------------- */
+
+/* Add the facts of the files that a committed log has changed. */
+void results_add_written (const exports *policy, const void *log, size_t size, text *to);
 
 /* ---- live.c ----------------------------------------------------------------------------------- */
 

@@ -2,7 +2,8 @@
  *
  * Such a commit takes the changes of all live files out of the transaction, together with the changes that they depend
  * on: the directories above them, and earlier files of the same names. So it shows the live files as they were at one
- * instant. From then on the command keeps its own view of these paths, and they are not validated. */
+ * instant. From then on the command keeps its own view of these paths, and they are not validated.
+ * Under a lock that would lose the updates of others, so log.c checks that there are none. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -148,42 +149,30 @@ static void release_facts (vroot *in, const selection *paths)
     }
 }
 
-/* Add a request for the new state of a file whose beginning is only on the submitter. */
-static void rebase (vroot *in, node *of, text *requests)
+static void rebase (vroot *in, node *of, const table *states)
 {
     char path[PATH_MAX];
+    const bool has_path = tree_path (in, of, NULL, path);
     of->fact = of->tentative = of->overwritten = NULL;
     of->sums.size = 0;
     of->is_published = S_ISREG (of->state.mode);
     of->published_size = of->state.size;
     if (of->is_published)
         of->flags |= FILE_IS_CACHE;
-    of->locks = 0;
-    if (!tree_path (in, of, NULL, path))
+    if (!has_path || (of->lock_path && strcmp (of->lock_path, path))) {
+        free (of->lock_path);
+        of->lock_path = NULL;
+        of->locks = 0;
+    }
+    if (!has_path)
         return;
     free (of->origin);
     if (!(of->origin = strdup (path)))
         root_fail (in);
-    if (!of->is_selected)
-        return;
     tree_forget_changes (of);
-    if (of->is_published && of->kept)
-        record_add (requests, &(record){.kind = RECORD_WANT_FILE, .path = path});
-}
-
-static void learn_bases (vroot *in, text *requests)
-{
-    record_reader reply;
-    if ((requests->size || requests->failed) && root_ask (in, requests, &reply)) {
-        for (record told; record_next (&reply, &told);) {
-            node *file =
-                PXI_LIST_FIND (node, at, in_root, &in->nodes,
-                               at->is_selected && at->origin && !strcmp (at->origin, told.path));
-            if (file && told.kind == RECORD_FILE && file->state.n_links)
-                file->base = told.state;
-        }
-    }
-    free (requests->bytes);
+    const file_state *now = table_find (states, path);
+    if (now && of->is_published)
+        of->base = *now;
 }
 
 static void remove_selected_changes (vroot *in)
@@ -200,19 +189,25 @@ static void remove_selected_changes (vroot *in)
     in->changes.size = (size_t)((char *)left - in->changes.bytes);
 }
 
-void vroot_take_published (vroot *of)
+void vroot_take_published (vroot *of, record_reader changed)
 {
     selection paths = {0};
-    text requests = {0};
+    table states = {0};
+    for (record told; record_next (&changed, &told);) {
+        file_state *state =
+            told.kind == RECORD_FILE ? table_get (&states, told.path, sizeof *state) : NULL;
+        if (state)
+            *state = told.state;
+    }
     select_all (of, &paths);
     release_facts (of, &paths);
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
         if (at->is_selected || (at->origin && is_below_moved (&paths, at->origin)))
-            rebase (of, at, &requests);
+            rebase (of, at, &states);
     }
     selection_clear (&paths);
+    table_clear (&states);
     remove_selected_changes (of);
-    learn_bases (of, &requests);
 }
 
 /* A directory that another command has reserved may appear later. */

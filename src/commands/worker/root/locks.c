@@ -50,7 +50,7 @@ static size_t n_waiting (const vroot *in)
 
 const char *locks_path (const vroot *in, const node *file)
 {
-    if (file->flags & FILE_IS_UNVALIDATED)
+    if ((file->flags & FILE_IS_UNVALIDATED) && !file->is_published)
         return NULL;
     if (file->is_new)
         return file->is_lock_file && file->overwritten ? table_key (file->overwritten) : NULL;
@@ -183,7 +183,7 @@ static void note_lock (vroot *in, node *file, const lock_request *asked)
     file->is_locked = true;
     file->locks |=
         (asked->is_whole ? SAW_FLOCKED : SAW_LOCKED) | (asked->type == F_WRLCK ? SAW_EXCLUSIVE : 0);
-    if (!(file->flags & FILE_IS_UNVALIDATED))
+    if (!(file->flags & FILE_IS_UNVALIDATED) || file->is_published)
         in->view.has_locked = in->view.is_guarded = true;
 }
 

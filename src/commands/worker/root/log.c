@@ -54,7 +54,7 @@ static void add_locks (const vroot *of, text *to)
         const char *path = !at->locks ? NULL : at->lock_path ? at->lock_path : locks_path (of, at);
         if (!path && at->locks && !at->is_new && !(at->flags & FILE_IS_UNVALIDATED))
             path = at->origin; /* the command has removed it */
-        if (!path || at->is_published)
+        if (!path)
             continue;
         uint32_t taken = at->is_new ? SAW_TAKEN | SAW_TAKEN_LOCKED : 0;
         const file_state missing = {0};
@@ -62,6 +62,22 @@ static void add_locks (const vroot *of, text *to)
                                   .flags = at->locks | SAW_IDENTITY | taken,
                                   .state = at->is_new ? missing : at->base,
                                   .path = path});
+    }
+}
+
+/* A command that uses locks relies on nobody else changing the published files that it updates. */
+static void add_published (vroot *of, bool only_selected, text *to)
+{
+    EACH_CHANGE (at, of) {
+        const node *const both[] = {at->node, at->replaced};
+        for (int i = 0; i < 2 && of->view.is_guarded && (!only_selected || at->node->is_selected);
+             i++) {
+            if (both[i] && both[i]->is_published && both[i]->is_read && both[i]->origin)
+                record_add (to, &(record){.kind = RECORD_SAW,
+                                          .flags = SAW_IS_PUBLISHED,
+                                          .state = both[i]->base,
+                                          .path = both[i]->origin});
+        }
     }
 }
 
@@ -386,6 +402,7 @@ static void add_all (writer *by, char *const *returns)
     vroot *in = by->root;
     const bool has_live = returns && in->plan.live && vroot_select_live (in) != VROOT_LIVE_NONE;
     add_locks (in, &by->pending);
+    add_published (in, false, &by->pending);
     add_reads (in, false, &by->pending);
     add_taken (by);
     if (!returns || has_live)
@@ -399,6 +416,8 @@ static void add_all (writer *by, char *const *returns)
 bool vroot_write_live_log (vroot *of, int fd)
 {
     writer by = {.root = of, .fd = fd};
+    add_locks (of, &by.pending);
+    add_published (of, true, &by.pending);
     if (of->live.has_new_paths)
         add_reads (of, false, &by.pending);
     add_changes (&by, true);

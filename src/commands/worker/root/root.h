@@ -102,7 +102,7 @@ bool vroot_has_closed_live (const vroot *of);
 vroot_live vroot_select_live (vroot *of);
 /* Write their log. One of the following two calls comes next, before the file system is served again. */
 bool vroot_write_live_log (vroot *of, int fd);
-void vroot_take_published (vroot *of);
+void vroot_take_published (vroot *of, record_reader changed);
 /* `refusal` is the submitter's RECORD_ABORT; NULL = try again later. */
 void vroot_take_unpublished (vroot *of, const record *refusal);
 
