@@ -39,7 +39,7 @@ def elapsed_s(command: list[Any], user: dict[str, Any]) -> float:
 
 
 def delays_s(command: list[Any], user: dict[str, Any]) -> list[float]:
-    found = []
+    found: list[float] = []
     (log := user['cwd'] / 'log').touch()
     with log.open() as lines, harness.start(*command, '--live', 'log', '-N0', '--', LOGGER, ':::', 'x', **user):
         while len(found) < 40:

@@ -124,8 +124,8 @@ bool sharing_open (sharing *made, const struct settings *settings, const char *w
     if (!(made->live = resolve_patterns (settings->live.items)))
         return output_complain ("--live", strerror (ENOMEM));
     from->place.live = (const char *const *)made->live;
-    if (!(made->options[0] =
-              read_options (settings->with.items, NULL, NULL, plan->head.n_inputs)) ||
+    if (!(made->options[0] = read_options (settings->with.items, (const char *const[]){NULL}, NULL,
+                                           plan->head.n_inputs)) ||
         !(made->options[1] = read_options (settings->returns.items, settings->live.items, workdir,
                                            plan->head.n_inputs)) ||
         !check_with (made, settings))

@@ -89,6 +89,19 @@ static commit_answer stage (transaction *in)
     return stage_all (in);
 }
 
+/* The command's locks are still held, so these states are those that the commit has left. */
+static void add_written (const commit_plan *plan)
+{
+    facts of = {.command = plan->command, .to = plan->written};
+    record change;
+    for (record_reader from = records_of (plan->log, plan->size); record_next (&from, &change);) {
+        if (change.kind == RECORD_WRITE || change.kind == RECORD_LINK ||
+            change.kind == RECORD_RENAME || change.kind == RECORD_SET)
+            facts_add_entry (&of, change.path, 0);
+    }
+    facts_close (&of);
+}
+
 /* A conflict takes precedence over other faults, since it may be their cause. */
 static commit_answer commit (const commit_plan *plan, commit_fault *fault, bool publishes)
 {
@@ -112,6 +125,8 @@ static commit_answer commit (const commit_plan *plan, commit_fault *fault, bool 
         stale = stale ? stale : reads_validate (&in, RECORD_SAW);
         answer = stale ? stale : answer;
     }
+    if (!answer && plan->written)
+        add_written (plan);
     transaction_free (&in);
     return answer;
 }

@@ -46,6 +46,7 @@ typedef struct commit_plan {
     bool
         is_consumed; /* the log is a writable shared mapping, whose data is freed as it is staged */
     commit_receipt receipt;
+    text *written;    /* gets the facts of the changed files after a success; may be NULL */
     streams *streams; /* that the log may refer to, which the commit uses up; NULL = none */
     /* Return true if the caller holds the command's locks on a file. NULL = it holds none. */
     bool (*holds_locks) (const void *context, const file_state *file);

@@ -244,7 +244,6 @@ bool publish_end (transaction *in, bool is_finished)
         if (at->is.kind == STEP_HOLD && at->is_done)
             is_released &= step_undo (in, at);
     }
-    descriptors_close (&in->locks);
     descriptors_close (&in->reserves);
     return is_released && is_finished && area_remove_all (in) &&
            (!*in->redo.path || unlink (in->redo.path) == 0);

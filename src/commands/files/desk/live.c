@@ -51,17 +51,15 @@ static reply_kind commit_live (desk *in, ticket *of, uint64_t attempt, const upl
         .is_ordered = in->plan.is_ordered,
         .is_consumed = large != NULL,
         .streams = &of->streamed,
+        .written = &of->published_facts,
         .holds_locks = holds_locks,
         .context = &(lock_owner){in->tenants, {.serial = of->told.serial, .attempt = attempt}}};
+    of->published_facts.size = 0;
     pthread_mutex_lock (&in->committing);
     pthread_mutex_lock (&in->lock);
     bool is_granted = !of->is_done && publications_grant (&of->live, attempt);
     pthread_mutex_unlock (&in->lock);
     commit_answer answer = is_granted ? commit_run (&plan, &fault) : COMMIT_CONFLICT;
-    if (answer == COMMIT_DONE) {
-        of->published_facts.size = 0;
-        results_add_written (of->policy, plan.log, plan.size, &of->published_facts);
-    }
     pthread_mutex_unlock (&in->committing);
     if (answer == COMMIT_DONE)
         return REPLY_GO;

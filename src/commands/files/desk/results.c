@@ -83,18 +83,6 @@ upload *desk_take_log (desk *from, uint64_t serial, const void *files, px_job *j
 
 /* ---- commits ---------------------------------------------------------------------------------- */
 
-void results_add_written (const exports *policy, const void *log, size_t size, text *to)
-{
-    facts of = {.command = policy, .to = to};
-    record change;
-    for (record_reader from = records_of (log, size); record_next (&from, &change);) {
-        if (change.kind == RECORD_WRITE || change.kind == RECORD_LINK ||
-            change.kind == RECORD_RENAME || change.kind == RECORD_SET)
-            facts_add_entry (&of, change.path, 0);
-    }
-    facts_close (&of);
-}
-
 static void commit (desk *by, ticket *of, const void *log, size_t size, bool replays,
                     desk_verdict *found)
 {
@@ -115,6 +103,7 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
                               .is_ordered = by->plan.is_ordered,
                               .is_consumed = of->log != NULL,
                               .streams = &of->streamed,
+                              .written = by->plan.is_persistent ? &of->written : NULL,
                               .holds_locks = tenants_hold,
                               .context = settled};
     if (of->is_stale) {
@@ -124,8 +113,6 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     found->answer = of->is_stale ? COMMIT_CONFLICT
                     : replays    ? commit_run (&plan, &fault)
                                  : commit_validate (&plan, &fault);
-    if (found->answer == COMMIT_DONE && by->plan.is_persistent)
-        results_add_written (policy, log, size, &of->written);
     tenants_leave (by->tenants, of->told.serial, settled);
     pthread_mutex_unlock (&by->committing);
     pthread_mutex_unlock (&of->receiving);

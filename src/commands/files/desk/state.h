@@ -92,11 +92,6 @@ tenant_visit decide_visit (const desk *in, const ticket *of, const question_head
 /* Return a reply_kind, or WAITS. `of` may be NULL. */
 int decide_question (desk *in, ticket *of, const question_head *head, const char *peer);
 
-/* ---- results.c -------------------------------------------------------------------------------- */
-
-/* Add the facts of the files that a committed log has changed. */
-void results_add_written (const exports *policy, const void *log, size_t size, text *to);
-
 /* ---- live.c ----------------------------------------------------------------------------------- */
 
 /* With the lock held, note a question that is otherwise granted. Return false for a publication that must wait. */
