@@ -378,7 +378,8 @@ TreeTest (commands_commit, an_abort_names_its_cure)
          "peer-run --save-export write ~/other"},
         {ABORT_NOT_EXPORTED, "/home/.ssh/id", "it uses ~/.ssh/id, which is never exported"},
         {ABORT_NOT_WRITABLE, ".git/index",
-         "it changes .git/index, which remote commands may not change"},
+         "it changes .git/index, which remote commands may not change; only local commands may "
+         "write to .git, so that no remote host can plant hooks or settings there"},
         {ABORT_LOCK, "a b", "it locks 'a b'"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

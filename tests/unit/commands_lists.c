@@ -182,6 +182,81 @@ Test (commands_lists, credentials_are_told_from_ordinary_settings)
         cr_expect_not (credentials_are_in_line (*line), "%s", *line);
 }
 
+Test (commands_lists, a_hint_at_credentials_withholds_default_settings)
+{
+    for (const char *const *line =
+             LIST ("ENV[\"OPENAI_API_KEY\"] = \"abc\"", "os.environ[\"API_TOKEN\"] = \"abc\"",
+                   "register_google(key = \"abc\")", " - https://example.org/t/ab-1234/private",
+                   "<server><password>", "CREATE SECRET (", "setenv('DB_PASS', 'abc')",
+                   "options(db.pw <- 'abc')", "machine a password b", "proxy = me:word@example.org",
+                   "alias a='tool --key abc'", "x = 'q7Zp2LmV9xTr4KbW8sNd'",
+                   "# 9f86d081884c7d659a2feaa0c55ad015", "# token = abc",
+                   "id: 123e4567-e89b-12d3-a456-426614174000", "helper = !echo password=abc");
+         *line; line++)
+        cr_expect (credentials_may_be_in_settings (*line), "%s", *line);
+    for (const char *const *line =
+             LIST ("", "[credential \"https://example.org\"]",
+                   "\thelper = !/usr/bin/gh auth git-credential", "\thelper = libsecret",
+                   "\tsigningKey = 9F86D081884C7D659A2FEAA0C55AD0159F86D081", "\troot = !pwd",
+                   "[url \"git@example.org:\"]", "\tlg = log --pretty=format:'%h %an' --author=me",
+                   "*.key", "secrets/", "# never commit a secret",
+                   "# from https://example.org/9f86d081884c7d659a2feaa0c55ad015",
+                   "options(repos = c(CRAN = \"https://example.org/cran/2024-01-15\"))",
+                   ".libPaths(\"~/R/x86_64-pc-linux-gnu-library/4.2\")",
+                   "TOKENIZERS_PARALLELISM=false", "keymap.save: s, ctrl+s  # the key: s",
+                   "axes.prop_cycle: cycler('color', ['1f77b4', 'ff7f0e'])", "set key top left",
+                   "AllowShortIfStatementsOnASingleLine: Never");
+         *line; line++)
+        cr_expect_not (credentials_may_be_in_settings (*line), "%s", *line);
+}
+
+TreeTest (commands_lists, listed_files_are_examined_by_their_kind)
+{
+    IN_HOME ("f .bundle/config .cargo/git/db/a/FETCH_HEAD .cargo/git/db/b/FETCH_HEAD other/go.env;"
+             "echo 'CREATE SECRET (' >.duckdbrc; echo PASSWORD=a >other/prod.env;"
+             "echo 'abc https://me:word@example.org/' >.cargo/git/db/a/FETCH_HEAD");
+    SAVE ("read ~/other\\nread ~/.bundle");
+    tree_begin_job ("", NULL, NULL);
+    EXPECT ("hidden", ".bundle/config", ".duckdbrc", "other/prod.env",
+            ".cargo/git/db/a/FETCH_HEAD");
+    EXPECT ("r", "other/go.env");
+    EXPECT ("rd", ".cargo/git/db/b/FETCH_HEAD");
+}
+
+TreeTest (commands_lists, only_with_exports_a_path_below_a_private_directory)
+{
+    IN_HOME ("f other/env/pyvenv.cfg other/work/a other/b");
+    SAVE ("private ~/other\\nwrite ~/other/diary\\nlist ~/other");
+    tree_begin_job ("/home/other/work", LIST ("VIRTUAL_ENV=%/home/other/env"), NULL);
+    tree_begin_command ((exports_names){.with = LIST ("%/home", "%/home/other/b")});
+    EXPECT ("hidden", "other/diary", "other/env/pyvenv.cfg", "other/work/a");
+    EXPECT ("", "other");
+    EXPECT ("rw", "other/b");
+}
+
+TreeTest (commands_lists, a_writable_file_has_companions)
+{
+    IN_HOME ("f a.db a.db-wal a.txt .b .b_token .b.d/x .brc .c .netrc .netrc.work");
+    SAVE ("write ~/a.db\\nwrite ~/.b\\nwrite ~/.netrc");
+    tree_begin_job ("", NULL, NULL);
+    EXPECT ("rw", "a.db-wal", "a.db-journal", ".b.tmp12");
+    EXPECT ("hidden", "a.txt", ".b_token", ".b.d/x", ".brc", ".netrc.work");
+    EXPECT ("", "new", ".c.lock");
+    tree_begin_command ((exports_names){.with = LIST ("%/home/.c")});
+    EXPECT ("rw", ".c.lock");
+}
+
+TreeTest (commands_lists, only_pytest_has_its_directories_as_scratch)
+{
+    IN_HOME ("f $T/tmp/pytest-of-me/pytest-0/a");
+    tree_begin_job ("", LIST ("USER=me"), NULL);
+    tree_begin_command ((exports_names){.words = LIST ("/bin/sh", "-c", "python3 -m pytest -q")});
+    EXPECT ("rd", "/tmp/pytest-of-me", "/tmp/pytest-of-me/pytest-0");
+    EXPECT ("d", "/tmp/pytest-of-me/pytest-0/a", "/tmp/pytest-of-me/pytest-1");
+    tree_begin_command ((exports_names){.words = LIST ("true")});
+    EXPECT ("", "/tmp/pytest-of-me/pytest-0/new");
+}
+
 TreeTest (commands_lists, private_paths_are_withheld_even_in_the_project)
 {
     IN_HOME ("f .gitconfig");
@@ -272,6 +347,11 @@ TreeTest (commands_lists, advice_names_the_directories_of_the_application)
         {"/home/envs/a/bin/python", "read ~/envs/a"},
         {"/home/code/a/src/b", "write ~/code/a"},
         {"/home/.bashrc", "read ~/.bashrc"},
+        {"/home/.state.tmp12", "write ~/.state"},
+        {"/home/.state.json.Xa81bQ", "write ~/.state.json"},
+        {"/home/a.db-journal", "write ~/a.db"},
+        {"/home/.app-1.2", "write ~/.app-1.2"},
+        {"/home/.my-templates", "write ~/.my-templates"},
         {"/home/.aws/credentials", "read ~/.aws/credentials"},
     };
     IN_HOME ("f envs/a/bin/python envs/a/conda-meta/x code/a/src/b code/a/.git/x");

@@ -40,6 +40,20 @@ static void list_spooled (const char *spool, const inputs *packet, bool is_drive
     }
 }
 
+/* In copy mode, nothing notices that a command misses a file. */
+static void tell_withheld (struct run *in, const snapshot *of)
+{
+    const char *path = of ? snapshot_withheld (of) : NULL;
+    if (!path || in->copies.has_told_withheld ||
+        !(in->settings.fleet.head.must_copy || in->copies.is_wanted))
+        return;
+    in->copies.has_told_withheld = true;
+    report_hide (in->report);
+    output_tell ("peer-run: warning: copy mode leaves out files that are not exported, such as %s, "
+                 "so results may be incomplete\n",
+                 path);
+}
+
 bool copies_attach (struct run *in, struct command *sent, fleet_command *to)
 {
     char why[PX_WHY_SIZE] = "out of memory";
@@ -53,6 +67,7 @@ bool copies_attach (struct run *in, struct command *sent, fleet_command *to)
         return true;
     if (!in->copies.common && !open_common (in, peer, why))
         return output_complain ("files", why);
+    tell_withheld (in, in->copies.common);
     to->common = is_detached ? NULL : snapshot_records (in->copies.common);
     if (*in->settings.spool_path && !sent->extra.size)
         list_spooled (in->settings.spool_path, to->inputs, plan->head.is_driven, &sent->extra);
@@ -64,6 +79,7 @@ bool copies_attach (struct run *in, struct command *sent, fleet_command *to)
                                                         in->copies.common, .extra = &sent->extra},
                                        why);
     exports_free (&own);
+    tell_withheld (in, sent->snapshot);
     to->files = sent->snapshot ? snapshot_records (sent->snapshot) : NULL;
     return sent->snapshot || output_complain ("files", why);
 }

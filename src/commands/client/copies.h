@@ -12,6 +12,7 @@ typedef struct copies {
     snapshot *common;       /* NULL = none was needed yet */
     exports *common_policy; /* of what all commands name */
     bool has_told;          /* why a detached command runs again */
+    bool has_told_withheld; /* that copy mode leaves out a file */
     bool is_wanted;         /* a host has asked for copy mode, and the user was warned */
 } copies;
 

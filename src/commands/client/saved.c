@@ -40,19 +40,33 @@ static bool check_operand (const exports *job, const char *kind, const char *typ
     pxi_format (path, sizeof path, "%s%s", *operand == '~' ? job->home : "",
                 operand + (*operand == '~'));
     bool is_found = way_resolve (&end, job, path);
-    if (is_found && (rules_judge (job, end.path, end.state.mode) & IS_NEVER))
+    uint32_t verdict = is_found ? rules_judge (job, end.path, end.state.mode) : 0;
+    if (verdict & IS_NEVER)
         return output_complain (typed, "this path is never exported");
+    if (verdict & IS_PRIVATE) {
+        output_tell (
+            "peer-run: %s: a private line in %s covers this path; remove that line first\n", typed,
+            job->saved_path);
+        return false;
+    }
     if (!is_found || (!end.state.mode && !strcmp (kind, "read")))
         return output_complain (typed, strerror (ENOENT));
     if (!end.state.mode)
         output_tell ("peer-run: warning: %s does not exist yet\n", typed);
+    else if (strcmp (kind, "list") && rules_is_too_wide (job, end.path))
+        output_tell ("peer-run: warning: this lets remote hosts %s nearly all your files below %s; "
+                     "to undo it, remove the line from %s\n",
+                     strcmp (kind, "write") ? "read" : "read and change", typed, job->saved_path);
     return true;
 }
 
 bool saved_add (const char *kind, char *const *paths)
 {
     char list[PATH_MAX], operand[PATH_MAX], why[PX_WHY_SIZE];
-    if (!*paths)
+    bool has_empty = !*paths;
+    for (char *const *at = paths; *at; at++)
+        has_empty |= !**at;
+    if (has_empty)
         return output_complain ("--save-export",
                                 "name a path, as in: peer-run --save-export read ~/data");
     if (!check_list (list))

@@ -1,4 +1,5 @@
 /* Messages about commits that did not happen: the cause, and advice. */
+#include <fnmatch.h>
 #include <fts.h>
 
 #include "commands/files/commit/state.h"
@@ -159,6 +160,40 @@ static void show_paths (const exports *job, const table *paths, const char *befo
     }
 }
 
+/* Return true if the end of a name is that of a lock, a journal or a temporary copy, as in .tmp123 or .Xa81bQ. */
+static bool is_transient (const char *suffix)
+{
+    static const char *const patterns[] = {"?@(tmp|temp|lock)?([!a-z]*)",
+                                           ".tmp*",
+                                           ".@(new|part|swp)",
+                                           "-@(journal|wal|shm)",
+                                           "~",
+                                           ".+([0-9])?(.tmp)",
+                                           NULL};
+    for (const char *const *pattern = patterns; *pattern; pattern++) {
+        if (fnmatch (*pattern, suffix, FNM_EXTMATCH) == 0)
+            return true;
+    }
+    size_t size = strlen (suffix + 1);
+    return *suffix == '.' && size >= 6 && strspn (suffix + 1, SHELL_NAME) == size &&
+           strspn (suffix + 1, "abcdefghijklmnopqrstuvwxyz") < size;
+}
+
+/* Cut a missing path down to the file whose companion it is. Return false if it has none, and its name seems to be
+ * another one in each run. */
+static bool find_principal (char path[PATH_MAX])
+{
+    char *name = strrchr (path, '/') + 1;
+    if (fnmatch ("?(.)@(tmp|temp)*[0-9A-Z]*", name, FNM_EXTMATCH) == 0)
+        return false;
+    for (char *end = name; *end && (end = strpbrk (end + 1, ".-_~"));) {
+        bool is_version = strchr ("0123456789", end[-1]) && strchr ("0123456789", end[1]);
+        if (!is_version && is_transient (end))
+            *end = '\0';
+    }
+    return true;
+}
+
 /* The abort does not tell whether the program also writes, so advice for a directory allows that. --with would export
  * the credentials in a directory, too. */
 static void advise (facts *by, const char *path, bool is_secret, abort_cause cause, text *to)
@@ -172,6 +207,16 @@ static void advise (facts *by, const char *path, bool is_secret, abort_cause cau
         strcpy (application, path);
     else
         find_application (of, path, application);
+    if (!is_secret && !strcmp (application, path) && !mode_at (path)) {
+        struct stat status;
+        if (!find_principal (application) ||
+            (S_ISDIR (mode_at (application)) ||
+             (rules_judge (of, application, 0) & (IS_NEVER | IS_PRIVATE)))) {
+            text_put (to, "; temporary files in that directory need a local run");
+            return;
+        }
+        is_secret = lstat (application, &status) == 0 && looks_secret (by, application, &status);
+    }
     to->failed |= !table_get (&paths, application, 1);
     if (!is_secret)
         add_related (of, application, &paths);
@@ -203,6 +248,23 @@ static void advise (facts *by, const char *path, bool is_secret, abort_cause cau
     table_clear (&paths);
 }
 
+static void advise_private (const exports *of, const char *path, text *to)
+{
+    char line[PATH_MAX];
+    for (strcpy (line, path); line[1] && !(rules_at (of, line) & RULE_PRIVATE);)
+        path_parent (line, line);
+    text_put (to, "; to allow that on remote hosts,");
+    if (of->job->has_options) {
+        text_put (to, " add --with ");
+        spell_path (of->job, line, false, to);
+        text_put (to, ", or");
+    }
+    text_put (to, " remove the private line for ");
+    spell_path (of->job, line, false, to);
+    text_put (to, " from ");
+    spell_path (of->job, of->job->saved_path, false, to);
+}
+
 /* Add why the policy has refused a path, and what the user can do about it. */
 static void explain_refusal (const exports *command, const char *path, abort_cause cause,
                              const char *phrase, bool with_cure, text *to)
@@ -218,16 +280,23 @@ static void explain_refusal (const exports *command, const char *path, abort_cau
         cause != ABORT_NOT_WRITABLE &&
         ((verdict & IS_SECRET) || looks_secret (&by, path, &status) ||
          (S_ISREG (state.mode) && facts_has_credentials (&by, path, verdict, state.size)));
-    text_put (to, cause != ABORT_NOT_EXPORTED ? phrase
-                  : is_never                  ? ", which is never exported"
+    bool is_private = (verdict & IS_PRIVATE) && !is_never;
+    text_put (to, is_private                    ? ", which your saved list keeps private"
+                  : cause != ABORT_NOT_EXPORTED ? phrase
+                  : is_never                    ? ", which is never exported"
                   : is_secret ? ", which is not exported because it may contain secrets"
                               : phrase);
-    bool has_cure = cause != ABORT_NOT_WRITABLE || !(verdict & (ALLOWS_WRITE | IS_IN_GIT));
+    bool has_cure = cause != ABORT_NOT_WRITABLE || !(verdict & ALLOWS_WRITE);
     if (with_cure && command->job->saved_fault) {
         text_put (to, "; no file is exported until you correct ");
         show_path (command->job, command->job->saved_path, to);
         text_put (to, ": ");
         text_put (to, command->job->saved_fault);
+    } else if (with_cure && is_private) {
+        advise_private (command, path, to);
+    } else if (with_cure && cause == ABORT_NOT_WRITABLE && (verdict & IS_IN_GIT)) {
+        text_put (to, "; only local commands may write to .git, so that no remote host can plant "
+                      "hooks or settings there");
     } else if (with_cure && cause == ABORT_NOT_IN_SNAPSHOT && (verdict & ALLOWS_READ)) {
         char application[PATH_MAX];
         path_parent (path, application);
@@ -240,8 +309,7 @@ static void explain_refusal (const exports *command, const char *path, abort_cau
         text_put (to,
                   "; to show remote hosts the names in it, run once: peer-run --save-export list ");
         spell_path (command->job, path, false, to);
-    } else if (with_cure && has_cure && !is_never &&
-               !(rules_at (command, path) & (RULE_WITH | RULE_PRIVATE))) {
+    } else if (with_cure && has_cure && !is_never && !(rules_at (command, path) & RULE_WITH)) {
         advise (&by, path, is_secret, cause, to);
     }
     facts_close (&by);

@@ -152,6 +152,7 @@ typedef struct standing {
     bool reads, writes, is_private, is_frozen, is_in_git, is_cache;
     /* The rules of the export lists. */
     bool is_listed, is_listed_writable, is_saved, is_settings, is_secret, is_disposable, is_named;
+    bool is_withheld, shows_names;
 } standing;
 
 static void apply_lists (standing *to, const exports *of, const char *name, bool is_directory,
@@ -168,6 +169,8 @@ static void apply_lists (standing *to, const exports *of, const char *name, bool
     to->is_settings |= own & RULE_SETTINGS;
     to->is_disposable |= own & RULE_DISPOSABLE;
     to->is_named |= own & (RULE_NAMED | RULE_CREATES);
+    to->is_withheld = (to->is_withheld || (own & RULE_PRIVATE)) && !(own & RULE_WITH);
+    to->shows_names |= own & RULE_LISTS_ALL;
     if ((own & (RULE_EXACT | RULE_PRIVATE)) == RULE_EXACT)
         to->is_secret = false;
     else if (own & (RULE_SECRET | RULE_PRIVATE))
@@ -261,14 +264,19 @@ uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
         if (is_last && (above & RULE_HAS_STEMS) && !S_ISDIR (mode) &&
             has_named_stem (of, at, name, RULE_READ_STEM))
             own |= RULE_ARGUMENT;
+        if (is_last && (above & RULE_HAS_STEMS) && !S_ISDIR (mode) &&
+            has_named_stem (of, at, name, RULE_WRITE_STEM))
+            own |= RULE_LISTED | RULE_LISTED_WRITE | RULE_SAVED;
         apply (&now, name, !is_last || S_ISDIR (mode), above, own);
         apply_lists (&now, of, name, !is_last || S_ISDIR (mode), own);
         if (is_last)
             break;
         *end = '/';
     }
-    bool lists =
-        (own & RULE_LISTS) && S_ISDIR (mode) && (!now.is_private || (own & RULE_LISTS_PRIVATE));
+    if (now.is_withheld)
+        return IS_PRIVATE | IS_SECRET | IS_BARRED;
+    bool lists = ((own & RULE_LISTS) || now.shows_names) && S_ISDIR (mode) &&
+                 (!now.is_private || (own & RULE_LISTS_PRIVATE));
     uint32_t verdict = (now.reads || lists ? ALLOWS_READ : 0) | (now.is_cache ? IS_CACHE : 0);
     /* The lines that cannot be read may be the ones that keep something private. */
     if (of->job->saved_fault && !exports_is_system (path) && !S_ISDIR (mode))

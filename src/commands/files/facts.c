@@ -50,7 +50,9 @@ bool facts_has_credentials (facts *of, const char *path, uint32_t verdict, uint6
     if (content)
         content[n] = '\0';
     for (char *rest = content, *line; !has && (line = strsep (&rest, "\r\n"));)
-        has = is_of_git ? credentials_are_in_git_line (line) : credentials_are_in_line (line);
+        has = is_of_git               ? credentials_are_in_git_line (line)
+              : verdict & IS_SETTINGS ? credentials_may_be_in_settings (line)
+                                      : credentials_are_in_line (line);
     pxi_descriptor_close (fd);
     free (content);
     return has;

@@ -1,6 +1,7 @@
 /* The rules of export lists: the default one, the saved one, and --read. */
 #include <fnmatch.h>
 #include <glob.h>
+#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -72,6 +73,17 @@ static bool is_top_level (const exports *of, const char *path)
     return rules_at (of, parent) & (RULE_HOME | RULE_BASE);
 }
 
+void listed_add_companions (exports *to, const char *path, mode_t mode)
+{
+    char parent[PATH_MAX];
+    if ((mode && !S_ISREG (mode)) || exports_is_system (path) ||
+        listed_matches (to, PATTERNS_SECRET, strrchr (path, '/') + 1))
+        return;
+    path_parent (path, parent);
+    rules_add (to, parent, RULE_HAS_STEMS);
+    rules_add (to, path, RULE_WRITE_STEM);
+}
+
 /* A missing path needs a rule only if commands may create it, or if it must stay private once it exists. */
 static void add_spelled (lister *by, const char *spelled, uint32_t rules, int depth)
 {
@@ -102,6 +114,8 @@ static void add_spelled (lister *by, const char *spelled, uint32_t rules, int de
         text_push (&job->links, spelled);
     rules |= protects && mode ? RULE_PINNED : 0;
     rules_add (job, end.path, rules | (is_exact && !protects && mode ? RULE_SERVED : 0));
+    if (is_exact && (rules & RULE_LISTED_WRITE))
+        listed_add_companions (job, end.path, mode);
     if ((rules & RULE_SETTINGS) && S_ISDIR (mode))
         add_linked (by, end.path, depth);
     else if ((rules & RULE_SETTINGS) && S_ISREG (mode) && depth < SETTINGS_DEPTH_MAX &&
@@ -245,6 +259,27 @@ void listed_add_all (exports *job, const char *const *reads)
     free (defaults.bytes);
     free (saved.bytes);
     free (by.aliases.bytes);
+}
+
+/* pytest lists and removes the directories of its earlier runs. This is no line of the default list, because a test
+ * that submits commands itself expects their results in its directory. */
+void listed_add_pytest (exports *command, const char *word)
+{
+    const exports *job = command->job;
+    const char *name = strrchr (word, '/') ? strrchr (word, '/') + 1 : word;
+    if (!job->temporary ||
+        (strcmp (name, "pytest") && strcmp (name, "pytest-3") && strcmp (name, "py.test")))
+        return;
+    char path[PATH_MAX], room[4096];
+    struct passwd entry, *found = NULL;
+    const char *user = rules_variable (job, "LOGNAME");
+    user = user ? user : rules_variable (job, "USER");
+    if (!user && !getpwuid_r (job->user, &entry, room, sizeof room, &found) && found)
+        user = found->pw_name;
+    if (user && !strchr (user, '/') && job->temporary[1] &&
+        pxi_format (path, sizeof path, "%s/pytest-of-%s", job->temporary, user) < PATH_MAX &&
+        !path_is_within (job->directory, path) && !path_is_within (job->home, path))
+        rules_add (command, path, RULE_DISPOSABLE | RULE_LISTS_ALL);
 }
 
 bool listed_matches (const exports *of, pattern_list which, const char *name)

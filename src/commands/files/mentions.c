@@ -41,6 +41,8 @@ static bool add_end (exports *to, const way *end, uint32_t by)
         rules |= RULE_SERVED;
     rules_add (to, end->path, rules | (by == NAMED_BY_INPUT ? RULE_INPUT : 0));
     add_siblings (to, end->path, mode, true);
+    if (by == NAMED_BY_WITH && strrchr (end->path, '/')[1] == '.')
+        listed_add_companions (to, end->path, mode);
     return true;
 }
 
@@ -304,6 +306,8 @@ static void take_word (reader *by, const char *word, bool is_first)
     }
     if (is_first || (is_job && *word != '-'))
         prefixes_add_program (by->to, word);
+    if (!is_job)
+        listed_add_pytest (by->to, word);
     if (!is_job && (!is_first || strpbrk (word, "/=")))
         add_word (by->to, word);
 }

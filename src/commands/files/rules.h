@@ -31,6 +31,7 @@ enum {
     RULE_EXACT =
         1 << 20, /* the user has spelled this path out, so it is listed even if it is a secret */
     RULE_LISTS_PRIVATE = 1 << 29, /* RULE_LISTS holds even in a hidden entry of $HOME */
+    RULE_WRITE_STEM = 1 << 30, /* files with this name plus a suffix count as saved for writing */
     /* For a path and all below it, again. */
     RULE_ARGUMENT = 1 << 21, /* of a call: readable, unless it is private */
     RULE_LISTED = 1 << 22,   /* readable, even in a hidden entry of $HOME, except for secrets */
@@ -39,8 +40,11 @@ enum {
     RULE_SAVED = 1 << 25,    /* the rule is the user's own */
     RULE_DISPOSABLE = 1 << 26,
     RULE_SECRET = 1 << 27,  /* lists do not export it */
-    RULE_PRIVATE = 1 << 28, /* like .env */
+    RULE_PRIVATE = 1 << 28, /* only --with of this path, or of one below it, exports anything */
 };
+
+/* RULE_LISTS for a path and all below it. The value does not fit an enum. */
+#define RULE_LISTS_ALL (UINT32_C (1) << 31)
 
 /* Patterns for file names in the default list, in the order of their list_kind. */
 typedef enum pattern_list {
@@ -84,6 +88,7 @@ enum {
     IS_LISTED = 1 << 10,    /* only a list exports it */
     IS_SETTINGS = 1 << 11,  /* not readable if it contains credentials, or is too large to tell */
     IS_EXAMINED = 1 << 12,  /* the same, but a large file is taken for data */
+    IS_PRIVATE = 1 << 13,   /* by a line of the saved list */
 };
 
 /* Names that begin with this, or with a dot and this, hold the redo records and the staged files of commits. */
@@ -144,11 +149,17 @@ void prefixes_add_program (exports *to, const char *word);
 
 /* listed.c: add the rules of the default list, the saved list and --read. */
 void listed_add_all (exports *job, const char *const *reads);
+/* Let commands write the companions of a file, such as its lock, journal or temporary copy. */
+void listed_add_companions (exports *to, const char *path, mode_t mode);
+/* If a word of a command is pytest, keep its temporary directories on the worker. */
+void listed_add_pytest (exports *command, const char *word);
 bool listed_matches (const exports *of, pattern_list which, const char *name);
 
 /* credentials.c: return true if a line of a settings file, or of a repository's .git/config, has credentials. */
 enum { CREDENTIALS_BYTES_MAX = 1 << 16 /* larger files are not examined */ };
 bool credentials_are_in_line (const char *line);
 bool credentials_are_in_git_line (const char *line);
+/* The same with more caution: a word such as "token", or a string that looks random, is enough. */
+bool credentials_may_be_in_settings (const char *line);
 
 #endif

@@ -48,6 +48,8 @@ struct snapshot {
     int pack;  /* a temporary file with the records so far; -1 = none */
     char pack_path[PATH_MAX];
     char *why;
+    char *withheld; /* the first file that is left out of a named directory */
+    bool is_taking_named;
     /* Only in the common snapshot. */
     table offers;
     offer *recent[RECENT_MAX];
@@ -113,6 +115,12 @@ static bool is_small (const char *directory)
     return size_up_to (directory, SMALL_MAX) <= SMALL_MAX;
 }
 
+static void note_withheld (snapshot *in, const char *path)
+{
+    if (in->is_taking_named && !in->withheld)
+        in->records.failed |= !(in->withheld = strdup (path));
+}
+
 /* Take a file, or a directory with all below it. Symbolic links in it stay links. */
 static void take (snapshot *to, const fact *found, bool with_git)
 {
@@ -129,6 +137,10 @@ static void take (snapshot *to, const fact *found, bool with_git)
         if (pxi_format (below, sizeof below, "%s/%s", path[1] ? path : "", name) >= PATH_MAX)
             continue;
         const fact *added = facts_add_entry (&to->facts, below, 0);
+        bool is_withheld = added && ((added->flags & FILE_IS_HIDDEN) ||
+                                     (S_ISDIR (added->state.mode) && !(added->flags & FILE_READS)));
+        if (is_withheld)
+            note_withheld (to, below);
         if (with_git || strcmp (name, ".git"))
             take (to, added, with_git);
     }
@@ -163,6 +175,8 @@ static void take_named (snapshot *to, const table *named)
         if (!found || is_appended (&to->appended, table_key (found)))
             continue;
         const char *path = table_key (found);
+        if (rules_judge (to->plan.command, path, found->state.mode) & IS_PRIVATE)
+            note_withheld (to, path);
         bool is_meant = *by & (NAMED_BY_INPUT | NAMED_BY_WITH);
         if (marks_of (to->plan.common, path) & TAKES_ALL)
             continue;
@@ -492,9 +506,11 @@ snapshot *snapshot_new (const snapshot_plan *plan, char why[PX_WHY_SIZE])
         *plan, {.command = plan->command, .to = &made->gathered}, .pack = -1, .why = why};
     find_appended (plan->command, plan->words, &made->appended);
     facts_add_file (&made->facts, exports_directory (plan->command), 0);
+    made->is_taking_named = true;
     take_named (made, exports_named (plan->command));
     if (!plan->common && plan->command != plan->command->job)
         take_named (made, exports_named (plan->command->job)); /* --read */
+    made->is_taking_named = false;
     for (size_t at = 0; plan->extra && at < plan->extra->size;
          at += strlen (plan->extra->bytes + at) + 1)
         take (made, facts_add_path (&made->facts, plan->extra->bytes + at), false);
@@ -547,6 +563,7 @@ void snapshot_free (snapshot **of)
     facts_close (&freed->facts);
     table_clear (&freed->marks);
     table_clear (&freed->offers);
+    free (freed->withheld);
     free (freed->held.bytes);
     free (freed->records.bytes);
     free (freed);
@@ -556,6 +573,11 @@ void snapshot_free (snapshot **of)
 text *snapshot_records (snapshot *of)
 {
     return &of->records;
+}
+
+const char *snapshot_withheld (const snapshot *of)
+{
+    return of->withheld;
 }
 
 bool snapshot_has_project (const snapshot *of)

@@ -30,6 +30,8 @@ void snapshot_add_lists (snapshot *common, size_t size_max);
 void snapshot_free (snapshot **of);
 /* Return the records. The caller may empty the text once it has sent them. */
 text *snapshot_records (snapshot *of);
+/* Return a path that the command names, or one below that, which the policy has left out. NULL = there is none. */
+const char *snapshot_withheld (const snapshot *of);
 /* Return true if the common snapshot of a detached job has the whole project. */
 bool snapshot_has_project (const snapshot *of);
 

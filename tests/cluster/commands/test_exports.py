@@ -78,6 +78,36 @@ def test_advice_names_an_application_that_has_never_run(user):
     assert (user.home / '.local/share/tool/a/b').read_text() == '1\n'
 
 
+@pytest.mark.parametrize('name, script', [
+    ('.state', 'echo new >~/.state.tmp$$; mv ~/.state.tmp$$ ~/.state'),
+    ('.gitconfig', 'echo new >~/.gitconfig.lock; mv ~/.gitconfig.lock ~/.gitconfig'),
+    ('a.db', 'cp ~/a.db ~/a.db-journal; echo new >~/a.db; rm ~/a.db-journal')])
+def test_advice_covers_the_companions_of_a_file(user, name, script):
+    user.put({name: 'old\n'})
+    assert f'--with ~/{name}, or run once: peer-run --save-export write ~/{name};' in user.run(script).stderr
+    assert user.run(script, '--with', user.home / name).returncode == 0
+    user.put({name: 'old\n'})
+    user.call('--save-export', 'write', user.home / name)
+    assert user.run(script).returncode == 0
+    assert (user.home / name).read_text() == 'new\n'
+
+
+def test_advice_names_no_temporary_file(user):
+    assert 'need a local run' in user.run('echo >~/.tmp$$').stderr
+
+
+def test_a_private_line_is_never_silent(user):
+    user.put({'work/d/a': 'x\n', 'work/d/b': 'x\n', 'tables/a': 'x\n'})
+    assert user.call('--save-export', 'private', 'd/b', '~/tables').returncode == 0
+    done = user.run('grep -r x d', '--copy', '--with', 'd')
+    assert done.stdout == 'd/a:x\n' and 'work/d/b, so results may be incomplete' in done.stderr
+    done = user.run('cat ~/tables/a', '--read', '../tables/a')
+    assert not done.stdout and 'remove the private line for ~/tables from ~/.config/peerexec/exports' in done.stderr
+    done = user.call('--save-export', 'write', '~/tables/a')
+    assert done.returncode == 255 and 'a private line' in done.stderr
+    assert 'nearly all your files' in user.call('--save-export', 'write', '/').stderr
+
+
 def test_read_does_not_allow_changes(user):
     user.put({'tables/a': '1\n'})
     assert user.run('cat ~/tables/a', '--read', '../tables').stdout == '1\n'
@@ -94,7 +124,7 @@ def test_the_list_of_format_1_applies(user):
     user.environment['REFERENCES'] = str(user.home / 'ref')
     done = user.run('cd; cat tables/a "my data #1/a" ref/human/a sets/a.csv .tool/a .cache/tool/a')
     assert done.stdout.split() == list('123456'), done.stderr
-    assert 'may contain secrets' in user.run('cat ~/tables/salaries').stderr
+    assert 'keeps private' in user.run('cat ~/tables/salaries').stderr
 
 
 def test_saving_keeps_the_list_readable(user):
@@ -102,7 +132,8 @@ def test_saving_keeps_the_list_readable(user):
     for _ in range(2):
         assert user.call('--save-export', 'read', '../a #b/').returncode == 0
     for words, cause in ((['read'], 'name a path'), (['read', '~/typo'], 'No such file'),
-                         (['write', '~/.ssh'], 'never exported'), (['raed', '/opt'], 'read')):
+                         (['write', '~/.ssh'], 'never exported'), (['raed', '/opt'], 'read'),
+                         (['read', ''], 'name a path')):
         done = user.call('--save-export', *words)
         assert done.returncode == 255 and cause in done.stderr
     assert user.list.read_text() == '# mine\nread /opt\nread "~/a #b"\n'
