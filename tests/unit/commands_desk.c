@@ -97,3 +97,12 @@ Test (desk, no_other_attempt_takes_over_a_claim)
     cr_assert_eq (ask ("own", getpid () + 1, 30), WAITS, "another process");
     cr_assert_eq (ask ("other", getpid (), 40), WAITS, "the same pid in another pid namespace");
 }
+
+Test (desk, only_the_own_peer_may_ask_about_a_private_ticket)
+{
+    desk_remove (the_desk, SERIAL);
+    cr_assert (
+        desk_add (the_desk, &(desk_ticket){.serial = SERIAL, .number = 1, .is_private = true}));
+    cr_assert_eq (ask ("other", getpid (), 10), REPLY_DONE);
+    cr_assert_eq (ask ("own", getpid (), 20), REPLY_GO);
+}

@@ -143,13 +143,18 @@ static void serialize_copies (struct run *in, const struct command *command, con
 }
 
 /* After a conflict, a command runs once more on any host, and then on this one; after an abort, on this one at once.
- * Return false if it cannot. */
+ * With --isolate, only an abort at a temporary file is cured by that. Return false if it cannot. */
 static bool run_again (struct run *in, struct command *command, fleet_end *ended)
 {
     bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;
     if (is_once (in, command) || !run_open_fleet (in))
         return false;
     int lane = is_conflict && !command->n_conflicts++ ? 0 : run_lane (in, command, NULL);
+    if (!lane && !is_conflict && ended->verdict.is_temporary && !command->needs_temporary &&
+        !in->is_alone) {
+        lane = run_fallback_lane (in, command);
+        command->needs_temporary = lane != 0;
+    }
     if (!lane &&
         (!is_conflict || command->n_conflicts > CONFLICTS_MAX + (in->is_serial ? in->n_used : 0)))
         return false;
@@ -159,7 +164,7 @@ static bool run_again (struct run *in, struct command *command, fleet_end *ended
         start_in (command, lane, ended);
     else
         free (ended->memory);
-    command->was_sent_home = lane != 0;
+    command->was_sent_home = lane || command->needs_temporary;
     control_redo (in->control, command->item.number);
     return true;
 }
@@ -208,7 +213,8 @@ static bool is_hosts_fault (const command_result *of)
     return of->fault == FAULT_SURE || of->fault == FAULT_HUNGRY || of->fault == FAULT_CROWDED;
 }
 
-/* With -j 1, a local command runs only while no other one is committed. */
+/* Discarded attempts count too, since local commands that use the file make remote ones conflict. With -j 1, a local
+ * command runs only while no other one is committed. */
 static void warn_of_scratch (struct run *in, const struct command *command, const fleet_end *ended)
 {
     const fleet_plan *plan = &in->settings.fleet;
@@ -220,12 +226,15 @@ static void warn_of_scratch (struct run *in, const struct command *command, cons
     if (!path)
         return;
     const size_t n = strlen (in->origin.home);
+    const bool is_sure = *path != *COMMAND_OVERWRITTEN;
+    path += !is_sure;
+    path += !strncmp (path, in->origin.home, n) && path[n] == '/' ? n + 1 : 0;
     report_hide (in->report);
-    output_tell ("peer-run: warning: several %s use %s as a scratch file. Local ones share that "
-                 "file, and may produce "
-                 "wrong results; give each its own name, or add --isolate\n",
-                 command->call.name ? "calls" : "commands",
-                 !strncmp (path, in->origin.home, n) && path[n] == '/' ? path + n + 1 : path);
+    output_tell (
+        "peer-run: warning: several %s %s %s%s. Local ones share that file, and may produce "
+        "wrong results%s; give each its own name, or add --isolate\n",
+        command->call.name ? "calls" : "commands", is_sure ? "use" : "overwrite", path,
+        is_sure ? " as a scratch file" : "", is_sure ? "" : " if they read it back");
 }
 
 /* Commit the files of a command, also if it has failed or was interrupted: in place they would be there, too. Return
@@ -240,7 +249,6 @@ static bool take_files (struct run *in, struct command *command, fleet_end *ende
     commit_answer answer = ended->verdict.answer;
     if (answer == COMMIT_DONE) {
         losses_note_commit (in, command, result);
-        warn_of_scratch (in, command, ended);
         return true;
     }
     if (answer != COMMIT_FAILED && !in->cancel_ns && !is_hosts_fault (result) &&
@@ -546,8 +554,10 @@ void ends_take (struct run *in, struct command *command, fleet_end *ended)
         return;
     }
     bool has_run = result && result->err == PX_OK;
-    if (has_run)
+    if (has_run) {
         copies_notice (in, ended);
+        warn_of_scratch (in, command, ended);
+    }
     bool was_trial = leave_lane (
         in, command,
         has_run && !in->cancel_ns ? command_status (result->exit_code, result->signal) : -1);

@@ -363,7 +363,7 @@ static px_err submit (lane *to, px_job_options *options, const text *input, char
     if (options->n_numbers)
         numbers[n++] = options->numbers[0];
     pxi_print (&needs, "name!=%s %s", px_peer_name (to->in->submitter), to->terms.need);
-    if (to->terms.is_local)
+    if (to->terms.is_local || to->terms.is_isolated)
         pxi_print (&needs, " name=%s", px_peer_name (to->in->local_peer));
     else if (*to->in->reserve)
         pxi_print (&needs, " name!=%s", to->in->reserve);
@@ -514,9 +514,13 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
                                .block_size = begun->inputs->block_size,
                                .files_size =
                                    (files ? files->size : 0) + (common ? common->size : 0)};
-    const desk_ticket ticket = {request.serial,   begun->number,
-                                of->plan.exports, of->plan.earlier,
-                                begun->names,     fleet_is_local_lane (of, begun->lane)};
+    const desk_ticket ticket = {.serial = request.serial,
+                                .number = begun->number,
+                                .job = of->plan.exports,
+                                .earlier = of->plan.earlier,
+                                .names = begun->names,
+                                .is_local = fleet_is_local_lane (of, begun->lane),
+                                .is_private = begun->is_private};
     if (of->desk && !of->n_waiting && !desk_add (of->desk, &ticket))
         fail ("inputs");
     text_add (piece, (const char *)&request, sizeof request);
@@ -818,7 +822,8 @@ static int open_lane (fleet *of, fleet_terms terms, char *why)
 static bool has_terms (const lane *of, const fleet_terms *terms)
 {
     return of->terms.priority == terms->priority && of->terms.once == terms->once &&
-           of->terms.is_local == terms->is_local && !strcmp (of->terms.need, terms->need);
+           of->terms.is_local == terms->is_local && of->terms.is_isolated == terms->is_isolated &&
+           !strcmp (of->terms.need, terms->need);
 }
 
 static void add_need (fleet_terms *to, const char *need)
@@ -872,20 +877,34 @@ int fleet_home (fleet *of, const driver_request *options, const char *need,
     return make_room (of, is_used, context) ? open_lane (of, terms, why) : FLEET_FULL;
 }
 
-int fleet_lane (fleet *of, int home, const char *need)
+static int find_lane (fleet *of, const fleet_terms *terms)
 {
     char why[PX_WHY_SIZE];
+    EACH_LANE (at, of) {
+        if (has_terms (at, terms))
+            return at->is_over ? 0 : (int)(at - of->lanes);
+    }
+    int index = open_lane (of, *terms, why);
+    return index < 0 ? 0 : index;
+}
+
+int fleet_lane (fleet *of, int home, const char *need)
+{
     fleet_terms terms = of->lanes[home].terms;
     if (!need && (!of->local_peer || of->plan.not_here || of->plan.head.isolates || terms.is_local))
         return 0;
     terms.is_local |= !need;
     add_need (&terms, need);
-    EACH_LANE (at, of) {
-        if (has_terms (at, &terms))
-            return at->is_over ? 0 : (int)(at - of->lanes);
-    }
-    int index = open_lane (of, terms, why);
-    return index < 0 ? 0 : index;
+    return find_lane (of, &terms);
+}
+
+int fleet_isolated_lane (fleet *of, int home)
+{
+    fleet_terms terms = of->lanes[home].terms;
+    if (!of->local_peer || of->plan.not_here || !of->plan.head.isolates || terms.is_local)
+        return 0;
+    terms.is_isolated = true;
+    return find_lane (of, &terms);
 }
 
 const fleet_terms *fleet_terms_of (const fleet *of, int index)

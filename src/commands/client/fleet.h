@@ -53,7 +53,8 @@ typedef struct fleet_terms {
     char need[2 * PXI_NEED_SIZE];
     int32_t priority;
     bool once;
-    bool is_local; /* only the slots of this process run it */
+    bool is_local;    /* only the slots of this process run it, in place */
+    bool is_isolated; /* the same, but with --isolate */
 } fleet_terms;
 
 enum { FLEET_FULL = -1, FLEET_REFUSED = -2 }; /* in place of a lane */
@@ -67,6 +68,7 @@ typedef struct fleet_command {
     text *notes;                /* commands/protocol/protocol.h; NULL = none */
     int lane;                   /* 0 = any host */
     exports_names names;
+    bool is_private;    /* those are exported only to the slots of this process */
     driven_task driven; /* the head of its packet; zero unless the plan is driven */
 } fleet_command;
 
@@ -138,6 +140,8 @@ int fleet_home (fleet *of, const driver_request *options, const char *need,
                 char why[PX_WHY_SIZE]);
 /* Return the lane for those hosts of `home` that also fit this need; NULL = for this host. 0 = no host fits. */
 int fleet_lane (fleet *of, int home, const char *need);
+/* The same for this host with --isolate. */
+int fleet_isolated_lane (fleet *of, int home);
 const fleet_terms *fleet_terms_of (const fleet *of, int lane);
 /* Write why a lane has ended. */
 void fleet_explain (const fleet *of, int lane, char *why, size_t size);

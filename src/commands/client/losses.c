@@ -64,7 +64,8 @@ bool losses_keep_local (struct run *in, struct command *sent)
 void losses_note_commit (struct run *in, const struct command *command,
                          const command_result *result)
 {
-    const bool was_remote = result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED);
+    const bool was_remote =
+        (result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED)) && !command->needs_temporary;
     in->sharing.n_remote += was_remote && !result->is_like_here;
     if (was_remote && in->fallback.n)
         fallback_note_success (&in->fallback, kind_of (in, command));

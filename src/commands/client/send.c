@@ -170,6 +170,18 @@ static void weigh (struct run *in, struct command *sent, fleet_command *command)
         send_resize (in);
 }
 
+/* An isolated command that only this host can run may use all temporary files, as it could in place. This comes after
+ * the snapshot, since copy mode uses the host's temporary directories anyway. */
+static void add_temporary (const struct run *in, struct command *sent, sharing_names *names,
+                           fleet_command *to)
+{
+    sent->needs_temporary = fleet_terms_of (in->fleet, to->lane)->is_isolated;
+    to->is_private = sent->needs_temporary || (in->is_alone && in->settings.fleet.head.isolates &&
+                                               !fleet_is_local_lane (in->fleet, to->lane));
+    if (to->is_private && !sharing_name_temporary (names, &to->names))
+        exit (run_complain ("inputs", strerror (ENOMEM)));
+}
+
 void send_command (struct run *in, struct command *sent)
 {
     text notes = {0};
@@ -186,8 +198,8 @@ void send_command (struct run *in, struct command *sent)
     const driven_worker *worker = &command.driven.worker;
     if (worker->peer && !sent->lane && !sent->is_unfit && fleet_has_lane (in->fleet, worker->lane))
         sent->lane = worker->lane == sent->home ? 0 : worker->lane;
-    else if (!sent->lane && losses_keep_local (in, sent))
-        sent->was_sent_home = (sent->lane = run_lane (in, sent, NULL)) != 0;
+    else if (!sent->lane && (sent->needs_temporary || losses_keep_local (in, sent)))
+        sent->was_sent_home = (sent->lane = run_fallback_lane (in, sent)) != 0;
     else if (!sent->lane && !sent->is_probe)
         weigh (in, sent, &command);
     /* If no host fits the lane, the end before is committed after all. */
@@ -199,6 +211,7 @@ void send_command (struct run *in, struct command *sent)
     command.lane = sent->lane ? sent->lane : sent->home;
     add_resources (in, &sent->resources, &command);
     if (copies_attach (in, sent, &command)) {
+        add_temporary (in, sent, &names, &command);
         sent->serial = fleet_begin (in->fleet, &command);
         sent->is_away = sent->has_started = true;
     } else {

@@ -202,6 +202,24 @@ bool sharing_name (const sharing *by, const template *command, const template_va
     return memory->words && memory->inputs && memory->options[0] && memory->options[1];
 }
 
+bool sharing_name_temporary (sharing_names *memory, exports_names *names)
+{
+    const char *own = getenv ("TMPDIR");
+    const char *const added[] = {"/tmp", "/var/tmp", "/dev/shm", own && *own ? own : NULL, NULL};
+    size_t n = names->with ? text_count (names->with) : 0;
+    char **all = realloc (memory->options[0], n * sizeof *all + sizeof added);
+    if (!all)
+        return false;
+    memory->options[0] = all;
+    names->with = (const char *const *)all;
+    for (const char *const *path = added; *path; path++) {
+        if (!(all[n++] = strdup (*path)))
+            return false;
+    }
+    all[n] = NULL;
+    return true;
+}
+
 void sharing_names_free (sharing_names *of)
 {
     free (of->words);

@@ -36,10 +36,12 @@ void sharing_close (sharing *of);
 /* List the paths that a command names. False: out of memory. sharing_names_free () follows in any case. */
 bool sharing_name (const sharing *by, const template *command, const template_values *values,
                    sharing_names *memory, exports_names *names);
+/* Add the temporary directories to those paths, as with --with. False: out of memory. */
+bool sharing_name_temporary (sharing_names *memory, exports_names *names);
 void sharing_names_free (sharing_names *of);
 
-/* Take the scratch files in the note of a committed result (FAULT_NONE). Return one that another command has used too,
- * once in a run; else NULL. */
+/* Take the scratch files in the note of a result (FAULT_NONE). Return one that another command has used too, once in a
+ * run; else NULL. */
 const char *sharing_find_scratch (sharing *in, uint64_t number, const char *note, size_t size);
 /* Say at the end which variables remote commands lacked. */
 void sharing_tell (const sharing *of, const origin *from);

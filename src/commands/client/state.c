@@ -105,6 +105,13 @@ int run_lane (const struct run *in, const struct command *command, const char *n
     return command->is_unfit ? 0 : fleet_lane (in->fleet, command->home, need);
 }
 
+int run_fallback_lane (const struct run *in, const struct command *command)
+{
+    if (!in->settings.fleet.head.isolates || command->is_unfit)
+        return run_lane (in, command, NULL);
+    return fleet_isolated_lane (in->fleet, command->home);
+}
+
 void run_forget (struct command *command)
 {
     if (command->is_held)

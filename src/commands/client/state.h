@@ -65,6 +65,7 @@ struct command {
     uint32_t n_wasted;    /* runs that transient faults of hosts have ended */
     uint64_t input_bytes; /* of the files that it names as inputs, if there are other hosts */
     bool was_sent_home;   /* since a remote host cannot run it */
+    bool needs_temporary; /* with --isolate: it aborted at a temporary file, so it runs locally */
     bool is_announced;    /* by -t, and it has not run since */
     bool is_kept;         /* its end is one that the cluster has kept */
     bool was_attached;    /* an earlier --attach has put its files in place */
@@ -185,6 +186,8 @@ void run_report (struct run *in, const struct command *command, const fleet_end 
 uint64_t run_first (const struct run *in);
 /* Return a lane for a command, as fleet_lane () does. */
 int run_lane (const struct run *in, const struct command *command, const char *need);
+/* Return the lane in which a command runs after an abort; 0 = there is none. */
+int run_fallback_lane (const struct run *in, const struct command *command);
 void run_forget (struct command *command);
 
 /* ---- stopping.c ------------------------------------------------------------------------------- */

@@ -42,6 +42,7 @@ typedef struct desk_ticket {
     recall *earlier;
     exports_names names; /* they are copied */
     bool is_local;       /* only this host may run it */
+    bool is_private;     /* its exports are for `own_peer` only, so no other peer gets an answer */
 } desk_ticket;
 
 /* The outcome of a commit. */
@@ -50,7 +51,8 @@ typedef struct desk_verdict {
     abort_cause cause;
     int error; /* errno of COMMIT_FAILED */
     commit_extent extent;
-    char why[400]; /* for the user, with the cure; "" if it is done */
+    bool is_temporary; /* it aborted at a file in a temporary directory that is not exported */
+    char why[400];     /* for the user, with the cure; "" if it is done */
 } desk_verdict;
 
 /* The progress of a command, as far as its questions show it. */

@@ -527,6 +527,19 @@ void exports_free (exports **of)
     *of = NULL;
 }
 
+bool exports_is_temporary (const exports *of, const char *path)
+{
+    char at[PATH_MAX];
+    if (!of || !record_path_is_valid (path))
+        return false;
+    for (path_parent (path, at); at[1]; path_parent (at, at)) {
+        const uint32_t rules = rules_at (of, at);
+        if (rules & (RULE_TEMPORARY | RULE_HOME))
+            return rules & RULE_TEMPORARY;
+    }
+    return false;
+}
+
 void exports_list_software (const exports *job, text *to)
 {
     TABLE_EACH (const uint32_t, rules, &job->rules) {

@@ -43,6 +43,9 @@ void exports_free (exports **of);
 /* Return false if the user's saved list has changed since the policy of a job was made. */
 bool exports_are_current (const exports *job);
 
+/* Return true if a canonical path lies in /tmp or the like, but not in a home directory there. `of` may be NULL. */
+bool exports_is_temporary (const exports *of, const char *path);
+
 /* Add the directories of the user's software outside the project and the system, each with a NUL byte. */
 void exports_list_software (const exports *job, text *to);
 /* Return true if a log has a symbolic link that leads to a data file which each host has for itself. Add the paths that

@@ -175,6 +175,9 @@ typedef enum command_fault {
     FAULT_HUNGRY,  /* the same, and it was over the limit by itself */
 } command_fault;
 
+/* Among the scratch files, this precedes a file that the command was about to overwrite when it aborted. */
+#define COMMAND_OVERWRITTEN ">"
+
 /* With --line-buffer, a task prints a copy of its command's output as it comes, in lines of this beginning. The serial
  * number, the stream (0 or 1) and the offset follow, and then the bytes in hexadecimal. */
 #define COMMAND_STREAM "px-stream "

@@ -4,6 +4,7 @@ import contextlib
 import pathlib
 import re
 import subprocess
+import tempfile
 
 import pytest
 
@@ -206,14 +207,74 @@ if __name__ == '__main__':
     assert done.stdout == "abcdefghikj l l\n12 True\nfar <class 'ChildProcessError'>\n", done.stderr
 
 
-@pytest.mark.parametrize('command, warns', [
-    ('echo {} > tmp; cat tmp > {}.out', True), ('echo {} > tmp; cat tmp; rm tmp', True),
-    ('echo {} > tmp; mv tmp {}.out', True), ('echo {} > tmp; echo {} > {}.out; cat {}.out', False),
-    ('echo {} >> tmp; t=$(mktemp); echo {} > $t; cat $t; rm $t', False)])
-def test_a_fixed_scratch_file_gets_one_warning(site, command, warns):
+SQLITE = 'sqlite3 tmp "create table if not exists t(a); insert into t values({})"; sqlite3 tmp "select * from t"'
+SCRATCH = ['echo {} > tmp; cat tmp > {}.out', 'echo {} > tmp; cat tmp; rm tmp', 'echo {} > tmp; mv tmp {}.out',
+           'cp input tmp; cat tmp > {}.out; rm tmp', 'rm -f tmp; ' + SQLITE, SQLITE + '; rm tmp',
+           'flock lock true; d=$(mktemp -d); t=$(mktemp); echo > $t; echo > $d/a; echo {} > tmp; cat tmp $t $d/a; '
+           'rm -r $d $t']
+NO_SCRATCH = ['echo {} > tmp; echo {} > {}.out; cat {}.out', SQLITE,
+              'echo {} >> tmp; t=$(mktemp); echo {} > $t; cat $t tmp; rm $t',
+              'flock lock sh -c "echo {} > tmp; mv tmp count"; flock lock cat count',
+              'until mkdir lock; do sleep 0.05; done; echo {} > tmp; mv tmp count; rmdir lock',
+              'until (set -C; echo $$ > lock); do sleep 0.05; done; echo {} > tmp; cat tmp lock; rm lock',
+              'n=$(cat input); echo $n{} > input; cat input', '[ -e tmp ] || echo {} > tmp; cat tmp']
+
+
+def test_only_a_fixed_scratch_file_gets_a_warning(site):
     site.add_worker('far', 1)
-    done = site.run('peer-run', *site.options, '--need', 'name=far', '--', command, ':::', 1, 2, 3)
-    assert done.returncode == 0 and done.stderr.count('several commands use tmp as a scratch file') == warns
+    for command in SCRATCH + NO_SCRATCH:
+        for path in site.work.iterdir():
+            path.unlink()
+        (site.work / 'input').write_text('1')
+        done = site.run('peer-run', *site.options, '--need', 'name=far', '--', command, ':::', 1, 2, 3)
+        assert done.returncode == 0, (command, done.stderr)
+        assert re.findall('several commands (.*?)[.] ', done.stderr) == \
+            ['use tmp as a scratch file'] * (command in SCRATCH), command
+
+
+def test_attempts_that_conflict_show_their_scratch_file(site):
+    """Only the first attempts use the file, and neither is committed."""
+    site.add_worker('far', 2)
+    (site.work / 'first').touch()
+    run, said = site.start('peer-run', *site.options, '--need', 'name=far', '--line-buffer', '--',
+                           '[ -e first ] || exit 0; echo {} > tmp; cat tmp; rm tmp first; '
+                           'while [ -e /proc/$GATE ]; do sleep 0.05; done', ':::', 1, 2)
+    assert {run.stdout.readline(), run.stdout.readline()} == {'1\n', '2\n'}
+    (site.work / 'first').unlink()
+    site.open_gate()
+    assert run.wait() == 0 and said().count('several commands use tmp as a scratch file') == 1, said()
+
+
+@pytest.fixture
+def leftover():
+    with tempfile.NamedTemporaryFile(dir='/tmp') as file:
+        yield pathlib.Path(file.name)
+
+
+@pytest.mark.parametrize('redirection, warns', [('>', True), ('>>', False), ('<', False)])
+def test_attempts_that_abort_at_a_leftover_file_show_that_they_overwrite_it(site, leftover, redirection, warns):
+    site.add_worker('far', 2)
+    (site.work / 'solve.sh').write_text(f'echo $1 {redirection} {leftover}')
+    done = site.run('peer-run', *site.options, '--need', 'name=far', '--', 'sh', 'solve.sh', ':::', 1, 2, 3)
+    assert 'not exported' in done.stderr and done.stderr.count(f'several commands overwrite {leftover}.') == warns
+
+
+@pytest.mark.parametrize('has_cluster', [False, True])
+def test_isolated_commands_may_use_a_fixed_temporary_file(site, leftover, has_cluster):
+    """The first run creates the file, and the second one finds it."""
+    if has_cluster:
+        site.add_worker('far', 2)
+    leftover.unlink()
+    (site.work / 'solve.sh').write_text(f'echo $1 > {leftover}; sleep 0.05; cat {leftover}')
+    for first in 10, 30:
+        inputs = [str(i) for i in range(first, first + 12)]
+        done = site.run('peer-run', *site.options * has_cluster, '--isolate', '-k', '--', 'sh', 'solve.sh', ':::',
+                        *inputs)
+        assert done.returncode == 0 and done.stdout.split() == inputs, done.stderr
+        assert leftover.read_text().strip() in inputs and (has_cluster or 'discarded' not in done.stderr)
+    if has_cluster:
+        done = site.run('peer-run', *site.options, '--isolate', '--need', 'name=far', '--', 'sh', ':::', 'solve.sh')
+        assert done.returncode == 1 and 'not exported' in done.stderr
 
 
 def test_a_fixed_scratch_file_of_calls_gets_a_warning(site):
@@ -252,10 +313,11 @@ def test_isolated_copies_that_keep_conflicting_all_succeed(site):
 
 
 def test_an_isolated_command_never_runs_in_place(site):
-    (site.work / 'load.sh').write_text('cat ~/data/a')
+    (site.home / 'data').rename(site.home / '.data')
+    (site.work / 'load.sh').write_text('cat ~/.data/a')
     done = site.run('peer-run', '--isolate', '--', 'sh', ':::', 'load.sh')
-    assert done.returncode == 1 and re.search('--with ~/data.*without --isolate', done.stderr)
-    assert site.run('peer-run', '--isolate', '--with', site.home / 'data', '--', 'sh', ':::', 'load.sh').stdout == 'a'
+    assert done.returncode == 1 and re.search('--with ~/.data.*without --isolate', done.stderr)
+    assert site.run('peer-run', '--isolate', '--with', site.home / '.data', '--', 'sh', ':::', 'load.sh').stdout == 'a'
     done = site.run('peer-run', '--isolate', '--shared', '.', '--', 'true', ':::', 1)
     assert done.returncode == 255 and 'does not go with --shared' in done.stderr
 

@@ -92,7 +92,8 @@ tenant_visit decide_visit (const desk *in, const ticket *of, const question_head
 
 int decide_question (desk *in, ticket *of, const question_head *head, const char *peer)
 {
-    if (!of || of->is_done || in->is_closing ||
+    bool is_own = in->plan.own_peer && !strcmp (peer, in->plan.own_peer);
+    if (!of || of->is_done || in->is_closing || (of->told.is_private && !is_own) ||
         (head->kind > QUESTION_ALONE && head->kind != QUESTION_SETTLE))
         return REPLY_DONE;
     const tenant_visit visit = decide_visit (in, of, head);
@@ -104,7 +105,6 @@ int decide_question (desk *in, ticket *of, const question_head *head, const char
         of->runner = head->attempt;
         of->runner_lost_ns = in->now_ns + SILENT_NS;
     }
-    bool is_own = in->plan.own_peer && !strcmp (peer, in->plan.own_peer);
     if (head->kind == QUESTION_CLAIM && of->claimant && of->claimant < head->attempt && is_own &&
         of->is_own && (uint32_t)of->pid == head->pid)
         of->claimant = head->attempt;

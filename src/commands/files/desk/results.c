@@ -122,6 +122,9 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
         found->cause = fault.cause;
         found->error = fault.error;
         found->extent = fault.extent;
+        found->is_temporary =
+            (fault.cause == ABORT_NOT_EXPORTED || fault.cause == ABORT_NOT_WRITABLE) &&
+            exports_is_temporary (policy, fault.path);
         commit_explain (policy, &fault, true, &why);
     }
     pxi_format (found->why, sizeof found->why, "%s", why.size ? why.bytes : "");

@@ -144,7 +144,8 @@ int content_open (vroot *in, node *file, int flags)
         detach (file, looked);
     file->is_read |= (flags & (O_ACCMODE | O_APPEND)) != (O_WRONLY | O_APPEND);
     file->is_input |= !writes && !file->has_change && !file->is_new;
-    file->is_read_back |= !writes && (file->has_change || file->is_new);
+    file->is_read_back |= (flags & O_ACCMODE) != O_WRONLY && !(flags & O_TRUNC) &&
+                          (file->has_change || file->is_new) && file->state.size;
     if (!writes && !(flags & OPEN_FOR_EXEC) && !is_library (file->leaf))
         groups_open (in, file);
     file->is_code |= (flags & OPEN_FOR_EXEC) || is_library (file->leaf);

@@ -164,7 +164,9 @@ struct node {
     bool is_of_host, is_code;
     bool is_locked;              /* the command has locked it */
     bool is_read;                /* it was opened for more than appending */
-    bool is_input, is_read_back; /* it was opened read-only before, or after, its first change */
+    bool is_input;               /* it was opened read-only before its first change */
+    bool is_read_back;           /* it was opened for reading after that, and was not empty */
+    bool was_written_under_lock; /* the command held any lock at that change */
     bool is_untested;            /* it was created without O_EXCL, and without a look at the name */
     bool is_lock_file;       /* and locked while it was empty, so others may have created it, too */
     bool is_reserved;        /* a new directory whose name the submitter has reserved */
@@ -253,6 +255,7 @@ struct vroot {
     pid_t pid;           /* of the process group; 0 = none */
     bool has_synced;     /* the command asked for durability in this transaction */
     bool is_aborted;
+    bool was_overwriting; /* the abort was at an open () that truncates a hidden file */
     abort_cause cause;
     char path[PATH_MAX]; /* of the abort */
     char fault[PX_WHY_SIZE];
@@ -428,6 +431,11 @@ void streams_forget (node *file);
 
 /* Return true if a path, or a directory above it, matches one of the patterns. */
 bool log_matches (char *const *patterns, const char *path);
+
+/* ---- scratch.c -------------------------------------------------------------------------------- */
+
+/* Return true if the present lookup is for an open () with O_TRUNC. */
+bool scratch_is_truncating (const vroot *in);
 
 /* ---- groups.c --------------------------------------------------------------------------------- */
 

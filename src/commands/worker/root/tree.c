@@ -206,6 +206,7 @@ static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
     if (part == HOST_ITSELF || (part == HOST_ABOVE && known && !mode)) {
         entry->node = host_node (in, path, part == HOST_ABOVE);
     } else if (known && (known->flags & FILE_IS_HIDDEN)) {
+        in->was_overwriting |= !in->is_aborted && scratch_is_truncating (in);
         vroot_abort (in, ABORT_NOT_EXPORTED, path);
     } else if (mode && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode)) {
         vroot_abort (in, ABORT_SPECIAL, path);
@@ -335,6 +336,7 @@ int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags)
         return 0;
     if (!tree_path (in, of, NULL, path))
         return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
+    of->was_written_under_lock |= kind == RECORD_WRITE && in->locks.holders.size;
     return add_change (in, &(change){kind, flags, of->state.mode, of, .parents = {of->parent}},
                        path, NULL);
 }
