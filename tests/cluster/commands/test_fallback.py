@@ -118,6 +118,27 @@ if __name__ == '__main__':
     assert run.stdout.read() == 'a b c d\n' and run.wait() == 0
 
 
+def test_an_abort_names_the_function_behind_the_wrapper_of_a_library(site):
+    """The name is part of a call's kind."""
+    site.add_worker('far', 1)
+    done = site.run(*site.script('''import dask, joblib
+from joblib.parallel import BatchedCalls, SequentialBackend
+def by_dask(x):
+    open(DATA + '/a')
+def by_joblib(x):
+    os.listdir(DATA)
+if __name__ == '__main__':
+    batch = BatchedCalls([joblib.delayed(joblib.Memory().cache(by_joblib))(1)], SequentialBackend(nesting_level=0))
+    for run in lambda: dask.delayed(by_dask)(1).compute(scheduler=pool), lambda: pool.submit(batch).result():
+        with PeerExecutor('--need', 'name=far', *sys.argv[1:]) as pool:
+            try:
+                run()
+            except ChildProcessError:
+                pass
+'''))
+    assert set(re.findall(r'a call of (\w+)', done.stderr)) == {'by_dask', 'by_joblib'}, done.stderr
+
+
 def test_a_failure_names_only_options_that_were_typed(site):
     site.add_worker('far', 1)
     done = site.run(*site.script('''
@@ -323,7 +344,7 @@ def test_an_isolated_command_never_runs_in_place(site):
 
 
 def test_the_search_for_paths_is_bounded_and_survives_odd_arguments(scratch):
-    (scratch / 'main.py').write_text('''import os, pathlib
+    (scratch / 'main.py').write_text('''import importlib.util, os, pathlib
 from peerexecutor.paths import PATHS_MAX, PathFinder
 from peerexecutor.pickles import dumps
 class Broken:
@@ -347,6 +368,14 @@ assert find(Broken(), Proxy(), '/\\0', '/\\ud800', '/' * 5000, 'name', b'/\\xff'
 assert find('name', pathlib.Path('a/b'), cwd='/other') == [b'/other/name', b'/other/a/b']
 assert len(find([f'/{i}' for i in range(100_000)])) == PATHS_MAX
 assert find(list(range(100_000)), [{'key': '/last'}]) == [b'/last']
+import numpy
+for dtype in str, bytes, object:
+    assert find(numpy.array([['/a'], ['/b']], dtype), numpy.zeros(100)) == [b'/a', b'/b']
+assert len(find(numpy.array([f'/{i}' for i in range(100_000)]))) == PATHS_MAX
+if importlib.util.find_spec('pandas'):
+    import pandas
+    for dtype in object, 'string', 'category':
+        assert find(pandas.Series(['/a', None, '/b'], dtype=dtype), pandas.Series([1])) == [b'/a', b'/b']
 ''')
     done = harness.run('/usr/bin/python3', '-B', 'main.py', cwd=scratch, env={'PYTHONPATH': PACKAGES, 'HOME': '/me'})
     assert done.returncode == 0, done.stderr

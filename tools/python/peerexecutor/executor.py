@@ -13,6 +13,7 @@ from typing import Any, Callable, Iterable, Mapping, Optional, TypeVar, Union
 
 from . import bundle, logs, worker
 from .base import BaseExecutor, is_chunk, name_of_function
+from .callee import find_callee
 from .calls import Call
 from .cluster import Logins, cluster_options, find_page, find_program, keeps_host_free, values_of
 from .dispatcher import Dispatcher
@@ -241,7 +242,9 @@ class PeerExecutor(BaseExecutor):
             self.dispatcher.rename(name_of_function(fn))
         files = [*files, *dict.fromkeys(pickled.shared)] if pickled.shared else files
         call = Call(self.code, files, pickled.by_value, kind, options, is_chunk(fn))
-        call.name, call.paths = self.name_of(fn, kind), self.finder.find(pickled, fn, args, kwargs)
+        callee = find_callee(fn, args, kwargs)
+        call.name = self.name_of(callee, kind if callee is fn else kind_of(callee))
+        call.paths = self.finder.find(pickled, fn, args, kwargs)
         if pickled.awaited:
             call.arguments = [future.as_input(self.names) for future in pickled.awaited]
         if pickled.memmaps:  # recomputing a resident result would write to them again

@@ -51,6 +51,18 @@ def attributes_of(value: Any) -> list[Any]:
     return found
 
 
+def is_a(kind: type, module: str, name: str) -> bool:
+    """The script may not have imported that module."""
+    return issubclass(kind, getattr(sys.modules.get(module), name, ()))
+
+
+def items_of_array(array: Any) -> Iterable[Any]:
+    """Return the items of a NumPy array, or of a pandas Series, unless they are numbers."""
+    if array.dtype.kind not in 'OSTU':
+        return ()
+    return array.flat if is_a(type(array), 'numpy', 'ndarray') else array.array
+
+
 def contents_of(value: Any, kind: type) -> Iterable[Any]:
     if kind is FUNCTION:
         cells = []
@@ -67,6 +79,8 @@ def contents_of(value: Any, kind: type) -> Iterable[Any]:
     for base in SEQUENCES:
         if issubclass(kind, base):
             return base.__iter__(value)  # type: ignore[attr-defined]
+    if is_a(kind, 'numpy', 'ndarray') or is_a(kind, 'pandas', 'Series'):
+        return items_of_array(value)
     return () if issubclass(kind, OPAQUE) else attributes_of(value)
 
 
