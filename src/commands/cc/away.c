@@ -29,7 +29,7 @@ void away_cancel (dispatcher *by, client *call)
     if (call->away_ns)
         px_job_cancel (call->job);
     if (call->away_ns && call->is_probe)
-        fallback_note_missed_probe (&by->kinds, call->kind);
+        fallback_note_missed_probe (&by->kinds, &call->key);
     give_up (by, call);
 }
 
@@ -96,7 +96,7 @@ static command_result *result_of (dispatcher *by, px_job *job, const px_outcome 
 static void note_abort (dispatcher *by, const client *call, uint64_t run_ns)
 {
     if (call->kind)
-        fallback_note_abort (&by->kinds, call->kind, run_ns, px_now_ns ());
+        fallback_note_abort (&by->kinds, &call->key, run_ns, px_now_ns ());
 }
 
 static void discard (dispatcher *by, client *call, const command_result *result, waste_cause cause,
@@ -166,7 +166,7 @@ static void take_result (dispatcher *by, client *call, const command_result *res
     } else if ((!has_log || commit (by, call, result)) && !is_aborted) {
         hosts_count (by->hosts, host, true, call->kind);
         if (call->kind) {
-            fallback_note_success (&by->kinds, call->kind);
+            fallback_note_success (&by->kinds, &call->key);
             answers_tell_withheld (by, call);
         }
         answers_complete (by, call, result, host);

@@ -42,8 +42,10 @@ static bool take_request (dispatcher *by, client *call, channel_message *from)
     if (!call->request.size)
         return false;
     call->stays = call->asked.flags & CALL_STAYS;
-    if (call->asked.kind == CALL_RECIPE)
-        call->kind = fallback_kind_of_script (call->request.bytes) | 1;
+    if (call->asked.kind == CALL_RECIPE) {
+        call->key = fallback_key_of ((const char *const[]){"sh", "-c", call->request.bytes, NULL});
+        call->kind = call->key.program | 1;
+    }
     if (!by->build)
         answers_open_build (by, call->request.bytes);
     call->number = ++by->counts.known;
@@ -201,7 +203,7 @@ static void lend_slots (dispatcher *by)
 /* Return false while recipes of its kind keep aborting on other hosts. */
 static bool may_leave (dispatcher *by, client *call)
 {
-    const fallback_place place = fallback_choose (&by->kinds, call->kind, px_now_ns ());
+    const fallback_place place = fallback_choose (&by->kinds, &call->key, px_now_ns ());
     call->is_probe = place == FALLBACK_PROBE;
     return place != FALLBACK_LOCAL;
 }

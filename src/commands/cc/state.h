@@ -29,6 +29,7 @@ typedef struct client {
     char host[PX_NAME_SIZE_MAX + 1]; /* that runs it; "" = none is known */
     uint64_t started_ns;             /* when that became known */
     uint64_t kind;                   /* of a recipe, as in fallback.h; 0 = it is none */
+    fallback_key key;                /* of a recipe */
     bool is_probe;
     streamed early;
     bool has_printed;   /* the client has got some of that */

@@ -41,21 +41,25 @@ static void add (struct run *in, const struct command *command, waste_loss loss)
 /* ---- attempts with a result ------------------------------------------------------------------- */
 
 /* The tasks of a persistent worker are one kind, unless its driver tells them apart. */
-static uint64_t kind_of (const struct run *in, const struct command *command)
+static const fallback_key *key_of (const struct run *in, const struct command *command,
+                                   fallback_key *key)
 {
+    *key = (fallback_key){.program = command->call.kind};
     if (command->call.name || in->settings.fleet.head.server)
-        return command->call.kind;
+        return key;
     const template_values values = run_values (in, &command->item, 1);
     char **words = template_fill (in->template, &values);
-    const uint64_t kind = words ? fallback_kind_of_words ((const char *const *)words) : 0;
+    if (words)
+        *key = fallback_key_of ((const char *const *)words);
     free (words);
-    return kind;
+    return key;
 }
 
 bool losses_keep_local (struct run *in, struct command *sent)
 {
+    fallback_key key;
     const fallback_place place =
-        in->fallback.n ? fallback_choose (&in->fallback, kind_of (in, sent), px_now_ns ())
+        in->fallback.n ? fallback_choose (&in->fallback, key_of (in, sent, &key), px_now_ns ())
                        : FALLBACK_ANYWHERE;
     sent->is_probe = place == FALLBACK_PROBE;
     return place == FALLBACK_LOCAL;
@@ -64,23 +68,26 @@ bool losses_keep_local (struct run *in, struct command *sent)
 void losses_note_commit (struct run *in, const struct command *command,
                          const command_result *result)
 {
+    fallback_key key;
     const bool was_remote =
         (result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED)) && !command->needs_temporary;
     in->sharing.n_remote += was_remote && !result->is_like_here;
     if (was_remote && in->fallback.n)
-        fallback_note_success (&in->fallback, kind_of (in, command));
+        fallback_note_success (&in->fallback, key_of (in, command, &key));
     else if (command->is_probe && !command->was_sent_home)
-        fallback_note_missed_probe (&in->fallback, kind_of (in, command));
+        fallback_note_missed_probe (&in->fallback, key_of (in, command, &key));
 }
 
 /* The reason why a detached command runs again is told by replay.c. */
 void losses_note_rerun (struct run *in, struct command *command, const fleet_end *ended,
                         bool runs_locally)
 {
+    fallback_key key;
     const command_result *result = ended->result;
     const bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;
     if (runs_locally) {
-        fallback_note_abort (&in->fallback, kind_of (in, command), result->run_ns, px_now_ns ());
+        fallback_note_abort (&in->fallback, key_of (in, command, &key), result->run_ns,
+                             px_now_ns ());
         in->last_abort = ended->verdict;
     }
     if (!command->is_kept || result->run_ns >= WASTE_LONG_NS)
