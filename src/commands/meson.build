@@ -5,7 +5,7 @@ sodium_dep = dependency('libsodium', version: '>=1.0.18')
 # 3.3.0 accepts a file system that is already mounted (/dev/fd/N).
 fuse_dep = dependency('fuse3', version: '>=3.3.0', include_type: 'system').partial_dependency(compile_args: true)
 commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'protocol/outputs.c', 'protocol/paths.c',
-  'protocol/describe.c', 'protocol/permissions.c',
+  'protocol/describe.c', 'protocol/locks.c', 'protocol/permissions.c',
   'protocol/place.c', 'protocol/plus.c', 'protocol/programs.c', 'protocol/records.c', 'protocol/shell.c', 'protocol/table.c',
   'protocol/template.c', 'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
   include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
@@ -53,6 +53,6 @@ command_interface = custom_target('command-interface', output: 'command_interfac
     'protocol/describe.c', 'protocol/detached.h', 'protocol/driven.h', 'protocol/outage.h',
     'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
     'protocol/plus.c', 'protocol/programs.c', 'protocol/protocol.h', 'protocol/questions.h', 'protocol/records.c',
-    'protocol/permissions.c', 'protocol/permissions.h',
+    'protocol/locks.c', 'protocol/permissions.c', 'protocol/permissions.h',
     'protocol/records.h', 'protocol/shell.c', 'protocol/survey.h', 'protocol/template.c', 'protocol/template.h', 'protocol/variables.c')],
   command: [find_program('python3'), files('../../packaging/interface.py'), '@OUTPUT@', '@INPUT@'])

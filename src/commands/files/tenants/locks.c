@@ -8,6 +8,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "commands/files/tenants/state.h"
+#include "commands/protocol/locks.h"
 
 static locked_file *files_of (const tenant *of)
 {
@@ -110,18 +111,10 @@ static lock_holder *find_holder (const tenant *of, size_t file, uint64_t owner)
 
 static lock_outcome apply (int fd, lock_request *asked)
 {
-    struct flock range = {
-        .l_type = (short)asked->type, .l_start = asked->start, .l_len = asked->length};
-    int how = asked->type == F_UNLCK ? LOCK_UN : asked->type == F_RDLCK ? LOCK_SH : LOCK_EX;
-    if (asked->is_whole ? pxi_file_lock (fd, how | LOCK_NB) != PXI_LOCK_DONE
-                        : fcntl (fd, asked->is_test ? F_OFD_GETLK : F_OFD_SETLK, &range) != 0)
-        return errno == EAGAIN || errno == EACCES ? LOCK_IS_BUSY : LOCK_IS_IMPOSSIBLE;
-    if (!asked->is_test || range.l_type == F_UNLCK)
-        return LOCK_IS_GRANTED;
-    asked->type = (uint32_t)range.l_type;
-    asked->start = range.l_start;
-    asked->length = range.l_len;
-    return LOCK_IS_BUSY;
+    int error = lock_request_apply (fd, asked);
+    if (error)
+        return error == EAGAIN || error == EACCES ? LOCK_IS_BUSY : LOCK_IS_IMPOSSIBLE;
+    return asked->is_test && asked->type != F_UNLCK ? LOCK_IS_BUSY : LOCK_IS_GRANTED;
 }
 
 /* Return true if a busy lock may be one that a local run would not meet: that of another attempt of the same command,

@@ -9,8 +9,8 @@
 
 #include "base/clock.h"
 #include "base/descriptor.h"
-#include "base/file.h"
 #include "base/number.h"
+#include "commands/protocol/locks.h"
 #include "commands/worker/root/state.h"
 
 #define MS UINT64_C (1000000)
@@ -116,21 +116,6 @@ void locks_learn (vroot *in, const record *told)
 
 /* ---- this host -------------------------------------------------------------------------------- */
 
-/* Return 0 or an errno. A test that finds a lock returns it in `asked`. */
-static int apply (int fd, lock_request *asked)
-{
-    struct flock range = {
-        .l_type = (short)asked->type, .l_start = asked->start, .l_len = asked->length};
-    int how = asked->type == F_UNLCK ? LOCK_UN : asked->type == F_RDLCK ? LOCK_SH : LOCK_EX;
-    if (asked->is_whole ? pxi_file_lock (fd, how | LOCK_NB) != PXI_LOCK_DONE
-                        : fcntl (fd, asked->is_test ? F_OFD_GETLK : F_OFD_SETLK, &range) != 0)
-        return errno;
-    asked->type = (uint32_t)range.l_type;
-    asked->start = range.l_start;
-    asked->length = range.l_len;
-    return 0;
-}
-
 /* NULL: the command was aborted. */
 static holder *find_or_add (vroot *in, node *file, const lock_request *asked)
 {
@@ -157,7 +142,8 @@ void locks_release (vroot *in, const node *file, uint64_t owner)
     for (holder *found; (found = find (in, file, owner));) {
         lock_request all = {.owner = found->owner, .type = F_UNLCK, .is_whole = found->is_whole};
         release_later (in, found, &all);
-        apply (found->fd, &all); /* a child that is just being forked has the descriptor, too */
+        lock_request_apply (found->fd,
+                            &all); /* a child that is just being forked has the descriptor, too */
         pxi_descriptor_close (found->fd);
         in->locks.holders.size -= sizeof *found;
         *found = *(holder *)(void *)(in->locks.holders.bytes + in->locks.holders.size);
@@ -208,7 +194,7 @@ static int try_lock (vroot *in, lock_call *call)
     if (!(own = find_or_add (in, file, asked)))
         return EIO;
     own->is_remote |= path && !asked->is_test;
-    int error = apply (own->fd, asked);
+    int error = lock_request_apply (own->fd, asked);
     if (!error && !asked->is_test) {
         own->last = *asked;
         own->is_exclusive = asked->type == F_WRLCK || (own->is_exclusive && !asked->is_whole);
@@ -236,7 +222,7 @@ int locks_call (vroot *in, const lock_call *call)
     } else if (own) {
         own->last.type = F_UNLCK;
         release_later (in, own, &call->asked);
-        apply (own->fd, &queued.asked);
+        lock_request_apply (own->fd, &queued.asked);
     }
     return 0;
 }
@@ -312,7 +298,7 @@ void locks_conclude (vroot *in)
         holder *own = &all[i];
         lock_request test = {.type = F_RDLCK, .is_test = true};
         int fd = own->is_exclusive && !own->is_whole ? content_scratch (in, own->file) : -1;
-        if (fd >= 0 && !apply (fd, &test))
+        if (fd >= 0 && !lock_request_apply (fd, &test))
             own->is_exclusive = test.type == F_WRLCK;
         pxi_descriptor_close (fd);
         if (!locks_path (in, own->file))
