@@ -45,7 +45,7 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c', 'w
   'worker/root/log.c', 'worker/root/mount.c', 'worker/root/proxy.c', 'worker/root/root.c', 'worker/root/tree.c',
   'worker/root/acls.c', 'worker/root/groups.c', 'worker/root/streams.c', 'worker/root/scratch.c', 'worker/root/writeback.c',
   'worker/root/refresh.c', 'worker/root/reservations.c',
-  'worker/root/live.c', 'worker/root/xattrs.c')
+  'worker/root/appends.c', 'worker/root/live.c', 'worker/root/xattrs.c')
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',

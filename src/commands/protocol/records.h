@@ -124,11 +124,20 @@ enum {
     /* Only -j 1 validates this record: the state is known to have held at a time that fits the command's other
      * accesses. */
     SAW_IS_SETTLED = 1 << 11,
-    SAW_IS_SUMMED = 1 << 12,  /* checksums cover all that it read, and `offset` is the ownership */
-    SAW_IS_STAMPED = 1 << 13, /* the checksums need no comparison while the ctime is the same */
+    /* Checksums cover all that it read, and `offset` is the ownership. For a symbolic link, `offset` is half the
+     * checksum of its target. */
+    SAW_IS_SUMMED = 1 << 12,
+    SAW_IS_STAMPED = 1 << 13,   /* the checksums need no comparison while the ctime is the same */
     SAW_IS_PUBLISHED = 1 << 20, /* a live file, as the command has left it */
 };
 
+/* The optional bytes of a SAW_EMPTINESS: the file may have stopped being empty, unless it begins with the line that the
+ * command appended first. Size 0 = it appended nothing. */
+typedef struct first_line {
+    uint64_t size, sum; /* pxi_checksum () */
+} first_line;
+
+enum { FIRST_LINE_MAX = 4096 };
 enum { CHANGED_ONLY_CTIME = 1 };
 
 enum {

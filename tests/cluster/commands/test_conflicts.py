@@ -137,6 +137,66 @@ def test_a_new_ctime_alone_is_no_conflict(site, edits):
     assert 'it uses data' in site.fail(run) if edits else site.finish(run) == '.2999999\n'
 
 
+def test_an_environment_may_be_copied_with_hard_links(site):
+    prefix = site.work.parent / 'env'
+    (prefix / 'bin').mkdir(parents=True)
+    (prefix / 'bin/library').write_bytes(b'.' * 1500000)
+    (prefix / 'bin/link').symlink_to('library')
+    site.user['env']['PATH'] += f':{prefix}/bin'
+    run = site.start(f'wc -l < {prefix}/bin/link > out; meet', '--once')
+    command = site.meet()
+    harness.run('cp', '-al', prefix, site.work.parent / 'copy', check=True)
+    command.go()
+    site.finish(run)
+
+
+@pytest.mark.parametrize('script, fails', [('cat link; meet; echo > out', False), ('cat link > out; meet', True)])
+def test_a_symbolic_link_is_read_like_a_file(site, script, fails):
+    (site / 'link').symlink_to('data')
+    run = site.start(script, '--once')
+    command, before = site.meet(), (site / 'link').lstat()
+    (site / 'link').unlink()
+    (site / 'link').symlink_to('lock')
+    os.utime(site / 'link', ns=(before.st_atime_ns, before.st_mtime_ns), follow_symlinks=False)
+    command.go()
+    assert 'it uses link' in site.fail(run) if fails else site.finish(run) == 'old\n'
+
+
+def test_compiling_a_module_is_no_write(site):
+    (site / 'module.py').touch()
+    run = site.start('python3 -ES -c "import module"; x=$(cat data); meet; echo $x > out', '--once')
+    command = site.meet()
+    (site / 'data').write_text('new\n')
+    command.go()
+    site.finish(run)
+    assert (site / 'out').read_text() == 'old\n' and os.listdir(site / '__pycache__')
+
+
+ENTRY = 'print("entry", sys.argv[1], file=log)'
+
+
+@pytest.mark.parametrize('exists', [False, True])
+@pytest.mark.parametrize('program, options, restarts', [
+    (ENTRY, (), False), ('logging.basicConfig(stream=log); logging.error("entry %s", sys.argv[1])', (), False),
+    (f'log.tell() or print("head", sys.argv[1], file=log); {ENTRY}', (), True),
+    (f'log.tell() or print("head", file=log, flush=True); {ENTRY}', (), True),
+    (f'open("out", "w"); os.fstat(log.fileno()); {ENTRY}', (), True), (ENTRY, ('-j', 1), True)],
+    ids=['print', 'logging', 'header', 'flushed header', 'after a write', 'ordered'])
+def test_python_appends_to_an_empty_log(site, program, options, restarts, exists):
+    (site / 'append.py').write_text(f'import logging, os, sys\nwith open("log", "a") as log: {program}')
+    if exists:
+        (site / 'log').touch()
+    run = site.start('python3 -IS append.py $1; meet', *options, *(() if restarts else ('--once',)))
+    command = site.meet()
+    harness.run('python3', '-IS', 'append.py', 'local', cwd=site.work, check=True)
+    command.go()
+    if restarts:
+        site.meet().go()
+    site.finish(run)
+    log = (site / 'log').read_text()
+    assert log.count('entry') == 2 and log.count('head') == program.count('head')
+
+
 @pytest.mark.parametrize('test, options', [('[ -e STOP ]', ()), ('ls | grep -q STOP', ()), ('grep -q new data', ()),
                                            ('[ -e STOP ]', ('-j', 1))])
 def test_a_running_command_sees_a_stop_file(site, test, options):
@@ -147,6 +207,37 @@ def test_a_running_command_sees_a_stop_file(site, test, options):
     command.go()
     site.finish(run)
     assert (site / 'steps').read_text().count('step') >= 3
+
+
+def wait_for_stop(site, script, *options):
+    """Let a command write, and poll until STOP appears. Return the run, and the command's next `meet`."""
+    run = site.start('poll () { for ((n = 0; n < 40; n++)); do "$@"; done; meet; until "$@"; do sleep 0.05; done; }; '
+                     f'echo > steps; {script}; echo saved > out', '--once', *options)
+    command = site.meet()
+    site.replace('STOP', b'stop\n')
+    command.go()
+    return run, site.meet()
+
+
+@pytest.mark.parametrize('script, change, options', [
+    ('poll [ -e STOP ]; meet', 'rm STOP', ()), ('poll [ -e STOP ]; meet', 'touch -d @1 STOP', ()),
+    ('poll [ -e STOP ]; meet', 'rm STOP', ('-j', 1)), ('poll grep -qs stop STOP; meet', 'echo go > STOP', ()),
+    ('mkdir results; poll [ -e STOP ]; echo > results/a; [ -e STOP ]; meet', 'rm STOP', ())])
+def test_an_awaited_file_may_change_again(site, script, change, options):
+    run, command = wait_for_stop(site, script, *options)
+    harness.run('sh', '-c', change, cwd=site.work, check=True)
+    command.go()
+    site.finish(run)
+    assert (site / 'out').read_text() == 'saved\n'
+
+
+@pytest.mark.parametrize('decision', ['flock lock test -e STOP', 'mkdir mutex; [ -e STOP ]; rmdir mutex',
+                                      'echo > done; read -r < STOP'])
+def test_a_decision_after_a_wait_is_validated(site, decision):
+    run, command = wait_for_stop(site, f'poll [ -e STOP ]; {decision}; meet')
+    (site / 'STOP').unlink()
+    command.go()
+    assert 'it uses STOP, which changed' in site.fail(run)
 
 
 def test_a_marker_never_appears_beside_old_data(site):

@@ -50,7 +50,8 @@ typedef struct checked {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows */
 static char cache[PATH_MAX];
 static table checked_digests,
-    checked_inputs; /* each command brings new inputs, so fewer are kept */
+    checked_inputs;      /* each command brings new inputs, so fewer are kept */
+static table known_sums; /* of blocks, by the names of their links */
 /* Held during a fetch, so that the commands of a host get a common file once. The last one is for prefetching. */
 static pthread_mutex_t fetching[STRIPES + 1]; /* zeros are PTHREAD_MUTEX_INITIALIZER */
 
@@ -390,14 +391,35 @@ void blocks_set_sum (vroot *in, node *file, uint64_t offset, uint64_t sum)
 bool blocks_are_summed (const node *file)
 {
     return (file->flags & FILE_IS_RACY) ||
-           (file->fact && file->fact->file == file && file->base.size <= SUMMED_BYTES_MAX &&
-            ((file->flags & FILE_WRITES) || file->base.size <= BLOCK_BYTES / 16));
+           (file->fact && file->fact->file == file && file->base.size <= SUMMED_BYTES_MAX);
 }
 
 static bool needs_sum (const node *file, uint64_t offset)
 {
     const uint64_t *all = (const void *)file->sums.bytes, i = offset / BLOCK_BYTES;
     return blocks_are_summed (file) && (i >= file->sums.size / sizeof *all || !all[i]);
+}
+
+/* Return the checksum of a block, which `fd` has. Each command reads the same libraries, so it is remembered. */
+static uint64_t sum_block (const vroot *in, const node *file, uint64_t offset, int fd)
+{
+    char link[NAME_SIZE];
+    if (file->flags & (FILE_IS_RACY | FILE_IS_INPUT))
+        return pxi_checksum_file (fd);
+    name_link (in, &file->base, offset, link);
+    pthread_mutex_lock (&lock);
+    uint64_t *known = table_find (&known_sums, link), sum = known ? *known : 0;
+    pthread_mutex_unlock (&lock);
+    if (sum)
+        return sum;
+    sum = pxi_checksum_file (fd);
+    pthread_mutex_lock (&lock);
+    if (known_sums.n >= CHECKED_INPUTS_MAX)
+        table_clear (&known_sums);
+    if ((known = table_get (&known_sums, link, sizeof *known)))
+        *known = sum;
+    pthread_mutex_unlock (&lock);
+    return sum;
 }
 
 /* A racy block that another command has fetched may be stale, until the submitter has compared its checksum. */
@@ -432,8 +454,9 @@ int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
             error = root_fail (in);
         else if (needs_sum (file, offset))
             sum_cached (in, file, offset,
-                        n == size_at (&file->base, offset - within) ? pxi_checksum (to, n)
-                                                                    : pxi_checksum_file (fd));
+                        n == size_at (&file->base, offset - within)
+                            ? pxi_checksum (to, n)
+                            : sum_block (in, file, offset - within, fd));
         pxi_descriptor_close (fd);
     }
     pxi_descriptor_close (directory);

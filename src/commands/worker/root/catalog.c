@@ -177,7 +177,8 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
         vroot_abort (in, ABORT_NOT_IN_SNAPSHOT, path);
     } else if (!found->is_known && (is_missing || !in->plan.ask)) {
         /* the commit checks the policy for such a name */
-        found->flags = FILE_WRITES | (above->flags & FILE_IS_UNVALIDATED);
+        found->flags = FILE_WRITES | (above->flags & FILE_IS_UNVALIDATED) |
+                       (strcmp (leaf, "__pycache__") ? 0 : FILE_IS_CACHE);
         found->view.known = above->view.listed;
     } else if (!found->is_known) {
         uint32_t n = above->n_misses++;

@@ -251,6 +251,7 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
     int error = touch (in, file), fd = error ? -1 : open_written (in, file);
     if (fd < 0)
         return EIO;
+    appends_note_write (file, bytes, size);
     file->has_scratch = true;
     file->only_appends &= kind == WRITING_AT_END && offset == file->state.size;
     if (!file->only_appends && file->cut)

@@ -209,16 +209,12 @@ static void on_forget (fuse_req_t request, fuse_ino_t number, uint64_t n)
     fuse.reply_none (request);
 }
 
-/* A program that appends may look at the size, to write a header line first. */
 static void on_getattr (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
 {
     const node *of = node_of (request, number);
-    fact *before = of->overwritten ? of->overwritten : of->fact;
-    if (before && of->has_change && of->only_appends && of->dirty == NOWHERE &&
-        !root_of (request)->plan.is_once)
-        before->saw |= SAW_EMPTINESS;
+    const bool is_watched = appends_note_look (root_of (request), of);
     const struct stat status = status_of (root_of (request), of);
-    fuse.reply_attr (request, &status, LONG_S);
+    fuse.reply_attr (request, &status, is_watched ? 0 : LONG_S);
 }
 
 /* The kernel checks no permission for the names that it has cached. So a chmod () that closes a directory returns only

@@ -73,7 +73,7 @@ static void release_later (vroot *in, const holder *own, const lock_request *ask
     if (!own->is_remote || !own->file->lock_path)
         return;
     if (!in->locks.released.size)
-        in->locks.release_ns = pxi_clock_ns () + (in->view.has_written ? LINGER_NS : 0);
+        in->locks.release_ns = pxi_clock_ns () + (in->view.n_writes ? LINGER_NS : 0);
     add_request (own->file, own->file->lock_path, LOCK_RELEASES, asked, &in->locks.released);
 }
 

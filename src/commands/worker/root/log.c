@@ -16,9 +16,39 @@ enum { FLUSH_BYTES = 1 << 18 };
 
 /* ---- the read set ----------------------------------------------------------------------------- */
 
+/* Return the SAW_TAKEN flags of a change that creates a name; 0 = the change itself shows all that the commit needs. */
+static uint32_t taken_by (const change *step)
+{
+    const node *parent = step->parents[0], *made = step->node;
+    bool is_locked = step->kind == RECORD_WRITE && made->is_new && made->is_locked;
+    bool is_exclusive = step->kind == RECORD_WRITE ? step->flags & WRITE_EXCLUSIVE
+                        : step->kind == RECORD_MKDIR
+                            ? !(step->flags & MKDIR_IF_MISSING)
+                            : step->kind == RECORD_SYMLINK || step->kind == RECORD_LINK;
+    if ((!is_exclusive && !is_locked) || !parent->state.n_links ||
+        (made->flags & FILE_IS_DISPOSABLE))
+        return 0;
+    const name *entry = table_find (&parent->names, strrchr (step->path, '/') + 1);
+    if (!is_locked && entry && entry->node == made)
+        return 0;
+    return SAW_TAKEN | (is_locked ? SAW_TAKEN_LOCKED : 0) |
+           (step->kind == RECORD_MKDIR ? SAW_TAKEN_DIRECTORY : 0);
+}
+
+/* With --once every directory is shared, so taken_by () misses those. */
+static bool may_have_mutex (const vroot *in)
+{
+    EACH_CHANGE (at, in) {
+        if (taken_by (at) || (at->kind == RECORD_MKDIR && !at->node->state.n_links))
+            return true;
+    }
+    return false;
+}
+
 /* A heartbeat leaves out what may change until the commit. */
 static void add_reads (vroot *of, bool is_heartbeat, text *to)
 {
+    const bool has_mutex = !is_heartbeat && may_have_mutex (of);
     TABLE_EACH (fact, at, &of->facts) {
         if ((at->flags & FILE_IS_DISPOSABLE) ||
             (is_heartbeat && !refresh_is_checked (at, of->view.n_replies)))
@@ -26,7 +56,8 @@ static void add_reads (vroot *of, bool is_heartbeat, text *to)
         record saw = refresh_describe (at);
         bool is_seen = at->n_lookups || (saw.flags & SAW_EMPTINESS);
         saw.flags |= !is_heartbeat && refresh_is_settled (of, at) ? SAW_IS_SETTLED : 0;
-        if (is_seen && !at->is_live)
+        appends_describe (of, at, &saw);
+        if (is_seen && !at->is_live && (is_heartbeat || !refresh_is_awaited (of, at, has_mutex)))
             record_add (to, &saw);
         if (at->is_listed && !at->has_live_names)
             record_add (to, &(record){RECORD_SAW_LISTING, at->saw & SAW_STRICT,
@@ -256,25 +287,6 @@ static void add_change (writer *by, const change *step)
 }
 
 /* ---- names that may be locks ------------------------------------------------------------------ */
-
-/* Return the SAW_TAKEN flags of a change that creates a name; 0 = the change itself shows all that the commit needs. */
-static uint32_t taken_by (const change *step)
-{
-    const node *parent = step->parents[0], *made = step->node;
-    bool is_locked = step->kind == RECORD_WRITE && made->is_new && made->is_locked;
-    bool is_exclusive = step->kind == RECORD_WRITE ? step->flags & WRITE_EXCLUSIVE
-                        : step->kind == RECORD_MKDIR
-                            ? !(step->flags & MKDIR_IF_MISSING)
-                            : step->kind == RECORD_SYMLINK || step->kind == RECORD_LINK;
-    if ((!is_exclusive && !is_locked) || !parent->state.n_links ||
-        (made->flags & FILE_IS_DISPOSABLE))
-        return 0;
-    const name *entry = table_find (&parent->names, strrchr (step->path, '/') + 1);
-    if (!is_locked && entry && entry->node == made)
-        return 0;
-    return SAW_TAKEN | (is_locked ? SAW_TAKEN_LOCKED : 0) |
-           (step->kind == RECORD_MKDIR ? SAW_TAKEN_DIRECTORY : 0);
-}
 
 /* Return true if the command relies on the submitter lacking this path, or a directory above it. */
 static bool was_missing (const vroot *in, const char *path)

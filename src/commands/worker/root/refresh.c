@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/digest.h"
 #include "base/number.h"
 #include "commands/worker/root/state.h"
 
@@ -53,6 +54,11 @@ static bool is_open (const fact *of)
 
 /* ---- the watch list --------------------------------------------------------------------------- */
 
+static bool is_watched (const fact *of)
+{
+    return of->view.n_looks > WATCHED_LOOKS || of->view.was_polled;
+}
+
 static void unwatch (vroot *in, const fact *of)
 {
     for (size_t i = 0; i < WATCHED_MAX; i++)
@@ -92,7 +98,7 @@ void refresh_stamp (vroot *in, fact *of, bool is_same)
     of->view.is_outdated = false;
     if ((of->flags & FILE_WRITES) && !S_ISDIR (of->state.mode))
         confirm (in, known);
-    if (S_ISREG (of->state.mode))
+    if (S_ISREG (of->state.mode) || S_ISLNK (of->state.mode))
         watch (in, of, false);
 }
 
@@ -136,8 +142,9 @@ static void use (vroot *in, fact *of)
     refresh_advance (in, &of->view.known);
     of->view.needed = in->view.clock;
     /* A reservation shows a write of another command, but not yet its earlier ones. */
-    in->view.has_written |= (of->flags & FILE_IS_RESERVED) != 0;
-    of->view.follows_write |= in->view.has_written;
+    in->view.n_writes += (of->flags & FILE_IS_RESERVED) != 0;
+    of->view.follows_write |= in->view.n_writes != 0;
+    of->view.follows_new_write |= in->view.n_writes != of->view.n_writes;
     of->view.is_guarded |= in->view.is_guarded;
 }
 
@@ -159,9 +166,9 @@ bool refresh_use (vroot *in, fact *of)
         of->view.is_volatile = !is_strict (in) && !(of->flags & FILE_IS_UNVALIDATED) &&
                                (of->flags & (is_regular ? FILE_READS : FILE_WRITES));
         unwatch (in, of);
-    } else if (of->view.n_looks > WATCHED_LOOKS && may_change (of)) {
-        watch (in, of, true);
     }
+    if (is_watched (of) && may_change (of))
+        watch (in, of, true);
     use (in, of);
     return may_change (of);
 }
@@ -181,7 +188,7 @@ void refresh_close (vroot *in, const node *file)
     fact *known = file->fact;
     if (known && !known->view.is_replaced)
         use (in, known);
-    if (known && known->view.n_looks <= WATCHED_LOOKS)
+    if (known && !is_watched (known))
         unwatch (in, known);
 }
 
@@ -203,7 +210,7 @@ void refresh_pin_node (vroot *in, const node *of)
 void refresh_note_write (vroot *in, fact *of, uint32_t flags)
 {
     refresh_pin (in, of);
-    in->view.has_written |= !(flags & FILE_IS_UNVALIDATED);
+    in->view.n_writes += !(flags & FILE_IS_UNVALIDATED);
 }
 
 /* ---- the rules -------------------------------------------------------------------------------- */
@@ -215,7 +222,7 @@ static bool is_due (const fact *of)
 
 static bool is_binding (const vroot *in, const fact *of)
 {
-    return is_due (of) || of->view.follows_write || (of->view.is_guarded && in->view.has_written);
+    return is_due (of) || of->view.follows_write || (of->view.is_guarded && in->view.n_writes);
 }
 
 /* Return true if polling can excuse a binding read. A lock protects the content that is read under it. */
@@ -266,6 +273,10 @@ record refresh_describe (const fact *of)
                   .offset = of->permissions.owner,
                   .state = of->state,
                   .path = table_key (of)};
+    if (S_ISLNK (of->state.mode) && of->bytes) {
+        saw.flags |= SAW_IS_SUMMED;
+        saw.offset = pxi_checksum (of->bytes, strlen (of->bytes)) / 2;
+    }
     if (!file || !of->n_lookups || !S_ISREG (of->state.mode))
         return saw;
     saw.bytes = file->sums.bytes;
@@ -280,6 +291,27 @@ record refresh_describe (const fact *of)
 bool refresh_is_settled (const vroot *in, const fact *of)
 {
     return may_change (of) && of->n_lookups && !is_binding (in, of) && !in->view.has_locked;
+}
+
+/* The look that ends a wait is excused like those before it: a command that has seen STOP would never end if it ran
+ * again after the file is removed. A look that a lock protects is not. Nor is one after a further write, which may
+ * decide who finishes last, unless it only finds that the name still exists. */
+bool refresh_is_awaited (const vroot *in, const fact *of, bool has_mutex)
+{
+    const bool is_marker = of->state.mode && !(of->saw & SAW_CONTENT);
+    return may_change (of) && of->view.was_polled && !is_due (of) && is_excusable (in, of) &&
+           !(of->flags & FILE_IS_RESERVED) && (is_marker || !of->view.follows_new_write) &&
+           !(of->view.is_guarded && (has_mutex || in->view.has_locked));
+}
+
+bool refresh_holds_now (vroot *in, fact *of)
+{
+    if (is_strict (in) || is_ordered (in))
+        return false;
+    refresh_advance (in, &of->view.known);
+    if (of->view.known.until < in->view.clock && !of->view.is_outdated)
+        refresh_check (in, of);
+    return of->view.known.until >= in->view.clock;
 }
 
 void refresh_conclude (vroot *in)
@@ -392,6 +424,7 @@ static void forget (vroot *in, fact *of)
     *of = (fact){.listing = of->listing,
                  .listed = of->listed,
                  .view = {.listed = of->view.listed,
+                          .n_writes = in->view.n_writes,
                           .is_renewed = true,
                           .was_polled = !is_open (of) && is_polled (in, of),
                           .was_read = of->view.was_read || (is_seen && (of->saw & SAW_CONTENT)),

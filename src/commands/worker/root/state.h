@@ -4,6 +4,7 @@
  *     blocks.c    the content of the submitter's files, in this host's cache
  *     tree.c      nodes and names: the file system as the command has changed it
  *     content.c   reading and writing regular files
+ *     appends.c   looks at the size of a file that is only appended to
  *     live.c      files that are published while the command runs
  *     streams.c   large outputs that are sent while they grow
  *     refresh.c   changes on the submitter while the command runs
@@ -48,6 +49,8 @@ typedef struct fact_view {
     uint32_t needed; /* the clock at its last use */
     uint32_t sent;   /* the number of replies when it was last in a heartbeat */
     uint32_t n_looks, n_opens, n_rounds;
+    uint64_t n_writes;           /* of the view, when it was renewed */
+    bool follows_new_write;      /* a use came after a later one */
     uint64_t first_ns, round_ns; /* when its first look, and its latest round of looks, began */
     bool is_volatile;            /* the kernel does not cache its name */
     bool is_pinned; /* the command has changed it, or uses it in a way that is not seen */
@@ -69,7 +72,8 @@ typedef struct view {
     struct fact *watched[WATCHED_MAX];
     size_t n_displaced;
     const node *locking; /* the file whose lock causes the present refresh; NULL = none */
-    bool has_written, has_locked;
+    uint64_t n_writes;   /* that other commands cannot see yet */
+    bool has_locked;
     bool is_guarded; /* the command has taken a lock, or created a name that may be one */
     bool is_refresh_due, is_refreshing, has_stale_pages;
 } view;
@@ -87,7 +91,9 @@ typedef struct fact {
     /* The kernel looks a name up once for each system call, until it may cache it. An open () that truncates or appends
      * takes its own lookup back. So 0 means that the command does not depend on what was there. */
     uint32_t n_lookups;
-    uint32_t saw; /* SAW_ */
+    uint32_t saw;                                                        /* SAW_ */
+    enum { SIZE_IS_UNSEEN, SIZE_IS_SETTLED, SIZE_IS_BINDING } size_look; /* see appends.c */
+    first_line first_line;
     bool is_listed;
     bool is_live, has_live_names; /* it, or a name in it, was published, and is not validated */
     bool is_promised;             /* a directory that may be missing until a commit creates it */
@@ -333,6 +339,11 @@ void refresh_conclude (vroot *in);
 /* Return the RECORD_SAW of a fact. */
 record refresh_describe (const fact *of);
 bool refresh_is_settled (const vroot *in, const fact *of);
+/* Return true if the command has waited for this state, which may therefore change again. `has_mutex`: it may have used
+ * a name as a lock. */
+bool refresh_is_awaited (const vroot *in, const fact *of, bool has_mutex);
+/* Return true if a read of a fact at this moment would be settled, were there no writes. This may ask the submitter. */
+bool refresh_holds_now (vroot *in, fact *of);
 /* Return true if a heartbeat should carry a fact, and note that it does. */
 bool refresh_is_checked (fact *of, uint32_t n_replies);
 
@@ -418,6 +429,15 @@ void content_add_extent (node *file, uint64_t begin, uint64_t end);
 size_t content_merge_extents (node *file);
 /* Update the checksums of a file whose changes were committed, before it gets its new base. */
 void content_renew_sums (vroot *in, node *file);
+
+/* ---- appends.c -------------------------------------------------------------------------------- */
+
+/* Note that the command may see the size of a file. Return true if the kernel must not cache it. */
+bool appends_note_look (vroot *in, const node *file);
+/* Call this before each write. */
+void appends_note_write (const node *file, const char *bytes, size_t size);
+/* Relax the RECORD_SAW of a fact if the looks at its size allow that. */
+void appends_describe (const vroot *in, const fact *of, record *saw);
 
 /* ---- streams.c -------------------------------------------------------------------------------- */
 
