@@ -452,6 +452,16 @@ def test_a_call_keeps_its_database_and_its_own_locked_file_open(site, call):
         assert database.execute('select count (*) from t').fetchone() == (3,)
 
 
+def test_an_open_for_appending_shows_that_the_file_exists(site):
+    run = site.start('echo > out; exec 3>> data; [ -e late ]; meet; until [ -e late ]; do sleep 0.05; done; '
+                     '[ -e data ] || :', '--once')
+    command = site.meet()
+    (site / 'data').unlink()
+    (site / 'late').touch()
+    command.go()
+    assert 'it uses data, which changed' in site.fail(run)
+
+
 def test_a_write_into_a_replaced_file_is_a_conflict(site):
     run = site.start('exec 3<> data; meet; until grep -q new data; do sleep 0.05; done; echo late >&3', '--once')
     command = site.meet()

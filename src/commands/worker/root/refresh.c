@@ -244,7 +244,10 @@ static bool is_polled (const vroot *in, const fact *of)
 /* Return true if the command may go on with the new state of an outdated fact. */
 static bool is_renewable (const vroot *in, const fact *of)
 {
-    return !of->n_lookups || !is_binding (in, of) || (is_excusable (in, of) && is_polled (in, of));
+    /* An open () that appends takes back its lookup, since the commit finds the file. A renewal would lose that. */
+    const bool is_unseen =
+        !of->n_lookups && !(of->view.is_replaced && of->file && of->file->has_change);
+    return is_unseen || !is_binding (in, of) || (is_excusable (in, of) && is_polled (in, of));
 }
 
 /* A fact keeps its old state as long as the command may turn out to poll it. A file that was read once is unlikely to
