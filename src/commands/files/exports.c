@@ -73,7 +73,6 @@ static bool follow_link (way *on, const exports *of)
 
 bool way_next (way *on, const exports *of)
 {
-    struct stat status;
     on->is_lost = on->is_lost || (S_ISLNK (on->state.mode) && !follow_link (on, of));
     const char *name = on->rest + strspn (on->rest, "/");
     size_t size = strcspn (name, "/"), done = on->path[1] ? strlen (on->path) : 0;
@@ -86,8 +85,7 @@ bool way_next (way *on, const exports *of)
         pxi_format (on->path + done, PATH_MAX - done, "/%.*s", (int)size, name);
     memmove (on->rest, name + size, strlen (name + size) + 1);
     /* The links of /proc and /dev, such as /dev/stdout, lead elsewhere for each process. */
-    bool is_there = !is_of_kernel (on->path) && lstat (on->path, &status) == 0;
-    on->state = is_there ? file_state_of (&status) : (file_state){0};
+    on->state = is_of_kernel (on->path) ? (file_state){0} : lookups_state (of->job, on->path);
     return true;
 }
 

@@ -123,20 +123,29 @@ static void add_spelled (lister *by, const char *spelled, uint32_t rules, int de
         add_included (by, spelled, depth);
 }
 
+static bool exists (const exports *job, const char *spelled)
+{
+    way end;
+    return way_resolve (&end, job, spelled) && end.state.mode;
+}
+
 /* Only `rest` can have wildcards, and they count only if no file has that very name. */
 static void add_matches (lister *by, const char *base, size_t size, const char *rest,
                          uint32_t rules)
 {
     char path[PATH_MAX];
-    struct stat status;
     text pattern = {0};
     glob_t found;
     if (pxi_format (path, sizeof path, "%.*s%s", (int)size, base, rest) >= PATH_MAX)
         return;
-    if (!strpbrk (rest, "*?[") || *path != '/' || lstat (path, &status) == 0) {
+    if (!strpbrk (rest, "*?[") || *path != '/' || exists (by->job, path)) {
         add_spelled (by, path, rules, 0);
         return;
     }
+    path[size + strcspn (rest, "*?[")] = '\0';
+    strrchr (path, '/')[1] = '\0';
+    if (!exists (by->job, path))
+        return;
     for (size_t i = 0; i < size; i++) {
         text_add (&pattern, "\\", strchr ("*?[\\", base[i]) != NULL);
         text_add (&pattern, base + i, 1);
@@ -234,6 +243,8 @@ void listed_add_all (exports *job, const char *const *reads)
     char path[PATH_MAX], why[PX_WHY_SIZE];
     lister by = {.job = job};
     text defaults = {0}, saved = {0};
+    table lookups = {0};
+    job->lookups = &lookups;
     add_bases (job);
     lists_find_saved (job->home, rules_variable (job, "XDG_CONFIG_HOME"), path);
     job->failed |= !(job->saved_path = strdup (path));
@@ -256,6 +267,8 @@ void listed_add_all (exports *job, const char *const *reads)
     job->failed |= defaults.failed || saved.failed || by.aliases.failed || job->links.failed;
     for (int i = 0; i < PATTERN_LISTS; i++)
         job->failed |= job->patterns[i].failed;
+    job->lookups = NULL;
+    table_clear (&lookups);
     free (defaults.bytes);
     free (saved.bytes);
     free (by.aliases.bytes);

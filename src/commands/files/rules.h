@@ -68,6 +68,7 @@ struct exports {
     text patterns[PATTERN_LISTS];
     char *saved_path, *saved_fault; /* the saved list, and why it cannot be read; NULL = it can */
     file_state saved_state;
+    table *lookups; /* lookups.c's own, only while the lists are applied; else NULL */
     uid_t user;
     bool is_compiler, has_options;
     /* A worker may have planted the links and files that are newer, so those never widen the policy. */
@@ -133,6 +134,9 @@ void way_begin (way *made, const exports *of, const char *spelled);
 bool way_next (way *on, const exports *of);
 /* Go to the end. Return false if the way is lost. */
 bool way_resolve (way *made, const exports *of, const char *spelled);
+
+/* lookups.c: return the state of a canonical path, without following its last component. */
+file_state lookups_state (const exports *job, const char *path);
 
 /* mentions.c: add rules for the programs that words name, and for a command also for the paths. */
 void mentions_add_words (exports *to, const char *const *words);
