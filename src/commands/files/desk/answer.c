@@ -133,7 +133,7 @@ static void answer_heartbeats (desk *in, px_question *asked)
         head.kind = QUESTION_ALIVE;
         desk_lock_now (in);
         ticket *of = head.attempt ? ticket_acquire (in, head.serial) : NULL;
-        int kind = decide_question (in, of, &head, asked->peer_name);
+        int kind = of ? decide_question (in, of, &head, asked->peer_name) : REPLY_DONE;
         pthread_mutex_unlock (&in->lock);
         if (kind == REPLY_GO && in->plan.note_heartbeat)
             in->plan.note_heartbeat (in->plan.context, head.serial, head.attempt, asked->peer_name);
@@ -163,7 +163,7 @@ static void answer (desk *in, px_question *asked)
     desk_lock_now (in);
     ticket *of =
         asked->size >= sizeof head && head.attempt ? ticket_acquire (in, head.serial) : NULL;
-    int kind = decide_question (in, of, &head, asked->peer_name);
+    int kind = of ? decide_question (in, of, &head, asked->peer_name) : REPLY_DONE;
     if (kind == WAITS)
         text_add (&in->waiting, (const char *)&asked, sizeof asked);
     bool waits = kind == WAITS && !in->waiting.failed;

@@ -93,7 +93,7 @@ tenant_visit decide_visit (const desk *in, const ticket *of, const question_head
 int decide_question (desk *in, ticket *of, const question_head *head, const char *peer)
 {
     bool is_own = in->plan.own_peer && !strcmp (peer, in->plan.own_peer);
-    if (!of || of->is_done || in->is_closing || (of->told.is_private && !is_own) ||
+    if (of->is_done || in->is_closing || (of->told.is_private && !is_own) ||
         (head->kind > QUESTION_ALONE && head->kind != QUESTION_SETTLE))
         return REPLY_DONE;
     const tenant_visit visit = decide_visit (in, of, head);

@@ -89,7 +89,7 @@ void *answer_all (void *context);
 /* ---- decide.c, with the lock held ------------------------------------------------------------- */
 
 tenant_visit decide_visit (const desk *in, const ticket *of, const question_head *head);
-/* Return a reply_kind, or WAITS. `of` may be NULL. */
+/* Return a reply_kind, or WAITS. */
 int decide_question (desk *in, ticket *of, const question_head *head, const char *peer);
 
 /* ---- live.c ----------------------------------------------------------------------------------- */
