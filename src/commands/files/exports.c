@@ -85,7 +85,8 @@ bool way_next (way *on, const exports *of)
         pxi_format (on->path + done, PATH_MAX - done, "/%.*s", (int)size, name);
     memmove (on->rest, name + size, strlen (name + size) + 1);
     /* The links of /proc and /dev, such as /dev/stdout, lead elsewhere for each process. */
-    on->state = is_of_kernel (on->path) ? (file_state){0} : lookups_state (of->job, on->path);
+    const file_state missing = {0};
+    on->state = is_of_kernel (on->path) ? missing : lookups_state (of->job, on->path);
     return true;
 }
 

@@ -243,8 +243,7 @@ void listed_add_all (exports *job, const char *const *reads)
     char path[PATH_MAX], why[PX_WHY_SIZE];
     lister by = {.job = job};
     text defaults = {0}, saved = {0};
-    table lookups = {0};
-    job->lookups = &lookups;
+    job->lookups = calloc (1, sizeof *job->lookups);
     add_bases (job);
     lists_find_saved (job->home, rules_variable (job, "XDG_CONFIG_HOME"), path);
     job->failed |= !(job->saved_path = strdup (path));
@@ -267,8 +266,10 @@ void listed_add_all (exports *job, const char *const *reads)
     job->failed |= defaults.failed || saved.failed || by.aliases.failed || job->links.failed;
     for (int i = 0; i < PATTERN_LISTS; i++)
         job->failed |= job->patterns[i].failed;
+    if (job->lookups)
+        table_clear (job->lookups);
+    free (job->lookups);
     job->lookups = NULL;
-    table_clear (&lookups);
     free (defaults.bytes);
     free (saved.bytes);
     free (by.aliases.bytes);

@@ -61,8 +61,9 @@ file_state lookups_state (const exports *job, const char *path)
         return read_state (path);
     const bool is_absent = path[1] && is_missing (job, path);
     lookup *found = table_get (job->lookups, path, sizeof *found);
-    if (found && !found->is_known)
-        *found =
-            (lookup){.state = is_absent ? (file_state){0} : read_state (path), .is_known = true};
+    if (found && !found->is_known && !is_absent)
+        found->state = read_state (path);
+    if (found)
+        found->is_known = true;
     return found ? found->state : read_state (path);
 }
