@@ -2,7 +2,8 @@
  *
  * The program has a process group of its own, and no standard input but a block of --pipe. It prints to files in
  * memory: so its output is whole whatever it leaves running, and it never waits for a reader. The thread of the task
- * waits meanwhile, and its slot is the program's. */
+ * waits meanwhile, and its slot is the program's. A plan may put pipes in front of these files (drain.h), which that
+ * thread reads. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* A virtual root: the root directory of one remote command, or of one persistent worker. It is a FUSE file system in
  * namespaces of its own that shows the submitter's files at their real paths, beside the host's /usr, /etc and the
- * like. Nothing is written to the submitter: reads and changes go into a log, which the submitter validates and
- * commits.
+ * like. Reads and changes go into a log, which the submitter validates and commits. Only live files (live.c) change
+ * there before the command ends.
  *
  * The thread of the task serves the file system while it waits (vroot_serve ()). Whatever cannot be presented aborts
  * the command: its processes are killed before they see an error, and the log has only the cause. */
