@@ -25,6 +25,15 @@ if [ "$machine" != "$(uname -m)" ]; then
     exit 1
 fi
 
+# px_command.so loads libfuse3 at run time, by one of the names that it contains. With a name in LD_PRELOAD, ldd prints
+# the file that the dynamic linker chooses, and the libraries that this file needs.
+find_fuse ()
+{
+    grep -ao 'libfuse3\.so\.[0-9][0-9]*' "$libexec/px_command.so" | sort -u | while read -r soname; do
+        LD_PRELOAD=$soname ldd "$libexec/px_command.so" 2>/dev/null
+    done
+}
+
 # Print each file, and after it the directory that it gets in the archive.
 list ()
 {
@@ -37,7 +46,7 @@ list ()
         return
     fi
     # glibc is the host's.
-    { ldd "$program" "$libexec/px_command.so" && /sbin/ldconfig -p | grep libfuse3.so.3; } |
+    { ldd "$program" "$libexec/px_command.so" && find_fuse; } |
         sed -n 's/ (0x.*//; s/.* => \(\/.*\)/\1/p' | grep -Ev '/lib(c|m|dl|rt|pthread|resolv)\.so' |
         sort -u | sed 's/$/\nhost-lib/'
 }
