@@ -5,12 +5,12 @@
 The copies get names of their own, so a program may use libpeerexec beside the host's version of any of them. The C++
 runtime keeps its name, because a process must have only one. A program that has loaded the host's keeps that."""
 
-import json
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
+
+import licences
 
 RUNTIME = ('libstdc++.', 'libgcc_s.')
 PRIVATE = 'libpx-'
@@ -22,18 +22,6 @@ def patchelf(*words: object) -> list[str]:
 
 def is_elf(path: pathlib.Path) -> bool:
     return not path.is_symlink() and path.is_file() and path.read_bytes().startswith(b'\x7fELF')
-
-
-def copy_licences(prefix: pathlib.Path, used: set[str], to: pathlib.Path) -> None:
-    to.mkdir(parents=True)
-    for path in (prefix / 'conda-meta').glob('*.json'):
-        package = json.loads(path.read_text(encoding='utf-8'))
-        if used.isdisjoint(package['files']):
-            continue
-        directory = to / f"{package['name']}-{package['version']}"
-        texts = pathlib.Path(package['extracted_package_dir'], 'info/licenses')
-        shutil.copytree(texts, directory) if texts.is_dir() else directory.mkdir()
-        (directory / 'SOURCE').write_text(f"{package['license']}\nconda-forge, {package['fn']}\n", encoding='utf-8')
 
 
 def main() -> None:
@@ -62,7 +50,7 @@ def main() -> None:
         libraries = '$ORIGIN/' + os.path.relpath(tree / 'lib', path.parent)
         patchelf('--remove-rpath', path)
         patchelf('--set-rpath', f'{libraries}:{libraries}/runtime', path)
-    copy_licences(prefix, used, tree / 'share/licenses')
+    licences.copy(prefix, used, tree / 'share/licenses')
 
 
 if __name__ == '__main__':
