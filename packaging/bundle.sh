@@ -83,5 +83,5 @@ cp "$root/LICENSE" "$tree/share/licenses/peerexec"
 echo "$name" >"$tree/bundle"
 
 tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner -czf "$out/$name.tar.gz" "$name"
-python3 "$root/packaging/python/backend.py" "$tree" "$out"
+python3 "$root/packaging/python/backend.py" wheel "$out" "$tree"
 echo "$out/$name.tar.gz"

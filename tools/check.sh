@@ -315,8 +315,9 @@ check_scripts ()
 check_types ()
 {
     shared=tests/lib:tests/cluster/failover:tests/cluster/network
+    packaging=packaging:packaging/python:packaging/reference:packaging/site
     find bench docs examples packaging tools -name '*.py' -exec env \
-        MYPYPATH=.:bench/scripts:$shared:tools/python:packaging/reference:packaging/site \
+        MYPYPATH=.:bench/scripts:$shared:tools/python:$packaging \
         mypy --cache-dir="$out/mypy" --explicit-package-bases --namespace-packages --follow-imports=silent \
         --disallow-untyped-defs {} +
 }

@@ -254,7 +254,6 @@ scripts = {
   'commands-python-workers': [['commands/python_workers.py'], 300, [peer_run, px_command, px_exec]],
   'commands-python-cpython': [['commands/python_cpython.py'], 300, [peer_run, px_command, px_exec]],
   'commands-python-pool': [['commands/python_pool.py'], 120, [peer_run, px_command, px_exec]],
-  'commands-python-pip': [['commands/python_pip.py'], 600, [peer_run, px_command, px_exec]],
   'commands-python-libraries': [['commands/python_libraries.py'], 300, [peer_run, px_command, px_exec]],
   'commands-python-libraries-between-hosts': [['commands/python_libraries.py', 'between_hosts'], 300,
     [peerd, peer_run, peer_top, px_command, px_exec]],

@@ -257,7 +257,7 @@ def package(build, scratch):
     python = scratch / 'venv/bin/python'
     harness.run(DEBIANS, '-m', 'venv', '--without-pip', scratch / 'venv')
     pip = next(pathlib.Path('/usr/share/python-wheels').glob('pip-*.whl')) / 'pip'
-    done = harness.run(python, pip, 'install', '--no-index', '--no-build-isolation', ROOT / 'packaging/python')
+    done = harness.run(python, pip, 'install', '--no-index', '--config-settings', 'tools=false', ROOT)
     yield done.returncode == 0, 'pip installs the package', done
     done = harness.run(python, '-c', 'import peerexecutor as p, sys\nwith p.PeerExecutor(cluster="none", '
                        'program=sys.argv[1]) as e: print(*e.map(abs, [-3])); e.submit(lambda: 1)',

@@ -4,11 +4,12 @@ import contextlib
 import json
 import os
 import re
-import shutil
 import socket
 import subprocess
 from collections.abc import Iterable
 from typing import Any, Optional, Union
+
+from .programs import find_program
 
 
 def is_own_address(host: str) -> bool:
@@ -19,12 +20,6 @@ def is_own_address(host: str) -> bool:
 
 def cluster_options(cluster: Union[str, 'os.PathLike[str]', None]) -> list[str]:
     return [] if cluster is None else ['--cluster', cluster if isinstance(cluster, str) else os.path.abspath(cluster)]
-
-
-def find_program(program: str) -> Optional[str]:
-    """The peer-run of a wheel with the bundle comes before one in PATH."""
-    own = os.path.join(os.path.dirname(__file__), 'native', 'bin', program)
-    return own if program == 'peer-run' and os.access(own, os.X_OK) else shutil.which(program)
 
 
 class Logins:

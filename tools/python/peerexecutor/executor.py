@@ -15,13 +15,14 @@ from . import bundle, logs, worker
 from .base import BaseExecutor, is_chunk, name_of_function
 from .callee import find_callee
 from .calls import Call
-from .cluster import Logins, cluster_options, find_page, find_program, keeps_host_free, values_of
+from .cluster import Logins, cluster_options, find_page, keeps_host_free, values_of
 from .dispatcher import Dispatcher
 from .futures import Result
 from .hosts import Hosts
 from .memo import Code
 from .paths import PathFinder
 from .pickles import Main, dumps
+from .programs import find_program
 from .scheduler import Rules
 from .settings import Options, check
 from .sources import AUTHKEY, Script, Sources, find_guarded, find_main
