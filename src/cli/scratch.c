@@ -49,7 +49,7 @@ static bool make_folder (const char *path)
 
 static bool make_file (const char *path)
 {
-    int fd = open (path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IRGRP | S_IROTH);
+    int fd = open (path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
     pxi_descriptor_close (fd);
     return fd >= 0;
 }
@@ -179,4 +179,10 @@ int scratch_make_mark (const char *within, char path[PATH_MAX])
 {
     sweep_within (within, SCRATCH_MARK_STEM, geteuid ());
     return make_within (within, SCRATCH_MARK_STEM, make_file, path);
+}
+
+int scratch_make_in (const char *within, const char *stem, scratch *folder)
+{
+    sweep_within (within, stem, geteuid ());
+    return make_within (within, stem, make_folder, folder->path);
 }

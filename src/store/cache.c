@@ -11,9 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/descriptor.h"
+#include "base/disk.h"
 #include "base/error.h"
 #include "base/file.h"
 #include "base/flush.h"
@@ -60,7 +62,8 @@ static bool try_named (pxi_cache *cache, const char *folder, const char *what)
 
 px_err pxi_cache_open (pxi_cache *cache, const char *folder, char *why)
 {
-    return pxi_cache_open_folder (cache, folder, "programs", why);
+    return folder ? pxi_cache_open_folder (cache, folder, "programs", why)
+                  : pxi_cache_open_local (cache, "programs", why);
 }
 
 px_err pxi_cache_open_folder (pxi_cache *cache, const char *folder, const char *what, char *why)
@@ -78,6 +81,27 @@ px_err pxi_cache_open_folder (pxi_cache *cache, const char *folder, const char *
     return pxi_fail (PX_ESYSTEM, why, "cannot create a cache directory for %s%s%s: %s%s", what,
                      folder ? " in " : "", folder ? folder : "", strerror (errno),
                      folder ? "" : "; make HOME or /tmp writable, or set CACHE_DIRECTORY");
+}
+
+static bool is_local_and_executable (const char *directory)
+{
+    struct statvfs disk;
+    return directory && statvfs (directory, &disk) == 0 && !(disk.f_flag & ST_NOEXEC) &&
+           !pxi_disk_is_networked (directory);
+}
+
+px_err pxi_cache_open_local (pxi_cache *cache, const char *what, char *why)
+{
+    char own[64];
+    const char *users = getenv ("XDG_CACHE_HOME") ? getenv ("XDG_CACHE_HOME") : getenv ("HOME");
+    const char *const places[] = {getenv ("TMPDIR"), "/tmp", "/var/tmp"};
+    snprintf (own, sizeof own, "peerexec-%u/", (unsigned)geteuid ());
+    const bool is_remote = !getenv ("CACHE_DIRECTORY") && users && pxi_disk_is_networked (users);
+    for (size_t i = 0; is_remote && i < sizeof places / sizeof *places; i++) {
+        if (is_local_and_executable (places[i]) && try_folder (cache, places[i], own, what))
+            return PX_OK;
+    }
+    return pxi_cache_open_folder (cache, NULL, what, why);
 }
 
 /* ---- what lies there -------------------------------------------------------------------------- */

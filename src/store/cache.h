@@ -20,6 +20,9 @@ typedef struct pxi_cache {
 px_err pxi_cache_open (pxi_cache *cache, const char *folder, char *why);
 /* The same for other things than programs: `what` is in the name of the folder. */
 px_err pxi_cache_open_folder (pxi_cache *cache, const char *folder, const char *what, char *why);
+/* The same for files that can be fetched again. If the user's cache directory is on a network file system, these go to
+ * a local temporary directory. */
+px_err pxi_cache_open_local (pxi_cache *cache, const char *what, char *why);
 /* Find a file whose digest begins with `key`, and read it to see that it is whole. */
 bool pxi_cache_find (const pxi_cache *cache, uint64_t key, char path[PATH_MAX], pxi_digest *digest);
 

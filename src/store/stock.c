@@ -21,7 +21,7 @@ enum { MODE = 0444, CHANGED_S = 1, USED_S = 1, UNUSED_S = 0, TRIES_MAX = 1000 };
 
 px_err pxi_stock_open (pxi_cache *stock, char *why)
 {
-    return pxi_cache_open_folder (stock, NULL, "files", why);
+    return pxi_cache_open_local (stock, "files", why);
 }
 
 bool pxi_stock_is_there (const pxi_cache *programs)

@@ -61,7 +61,7 @@ static int ask (const char *peer, pid_t pid, uint64_t attempt)
 {
     claim *next = &claims[n_claims++];
     *next = (claim){{.peer_name = peer, .bytes = &next->head, .size = sizeof next->head},
-                    {QUESTION_CLAIM, (uint32_t)pid, SERIAL, attempt},
+                    {QUESTION_CLAIM, (uint32_t)pid, SERIAL, attempt, 0},
                     WAITS};
     sem_post (&posted);
     sem_wait (&handled);

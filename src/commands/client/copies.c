@@ -23,17 +23,10 @@ static bool open_common (struct run *in, px_peer *peer, char why[PX_WHY_SIZE])
     return to->common != NULL;
 }
 
-/* With --spool, a packet begins with names, each with a NUL byte. An empty one is the last. */
 static void list_spooled (const char *spool, const inputs *packet, bool is_driven, text *to)
 {
-    driven_task head;
-    const char *at = packet->block + COMMAND_PACKET_HEAD, *end = packet->block + packet->block_size;
-    if (is_driven) {
-        at = driven_read (packet->block, packet->block_size, &head);
-        at += driven_size (&head);
-    }
-    for (; at < end && *at && memchr (at, 0, (size_t)(end - at)) && !strchr (at, '/');
-         at += strlen (at) + 1) {
+    for (const char *at = NULL;
+         (at = driven_next_spooled (packet->block, packet->block_size, is_driven, at));) {
         text_put (to, spool);
         text_put (to, "/");
         text_push (to, at);
@@ -63,7 +56,8 @@ bool copies_attach (struct run *in, struct command *sent, fleet_command *to)
     px_peer *peer = is_detached ? NULL : fleet_peer (in->fleet);
     snapshot_free (&sent->snapshot);
     if (!job || !(plan->head.must_copy || is_detached || in->copies.is_wanted) ||
-        fleet_is_local_lane (in->fleet, to->lane))
+        fleet_is_local_lane (in->fleet, to->lane) ||
+        fleet_terms_of (in->fleet, to->lane)->is_shared)
         return true;
     if (!in->copies.common && !open_common (in, peer, why))
         return output_complain ("files", why);

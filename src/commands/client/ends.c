@@ -143,7 +143,7 @@ static void serialize_copies (struct run *in, const struct command *command, con
 }
 
 /* After a conflict, a command runs once more on any host, and then on this one; after an abort, on this one at once.
- * With --isolate, only an abort at a temporary file is cured by that. Return false if it cannot. */
+ * If this host may not run it, it runs in place on a host that shares its files. With --isolate, only an abort at a temporary file is cured by that. Return false if it cannot. */
 static bool run_again (struct run *in, struct command *command, fleet_end *ended)
 {
     bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;
@@ -155,16 +155,22 @@ static bool run_again (struct run *in, struct command *command, fleet_end *ended
         lane = run_fallback_lane (in, command);
         command->needs_temporary = lane != 0;
     }
+    const bool is_local = lane != 0;
+    if (!lane && !is_conflict && (ended->result->flags & RESULT_HOST_SHARES) &&
+        !command->was_sent_in_place) {
+        lane = fleet_shared_lane (in->fleet, command->home);
+        command->was_sent_in_place = lane != 0;
+    }
     if (!lane &&
         (!is_conflict || command->n_conflicts > CONFLICTS_MAX + (in->is_serial ? in->n_used : 0)))
         return false;
     serialize_copies (in, command, ended);
-    losses_note_rerun (in, command, ended, lane != 0);
+    losses_note_rerun (in, command, ended, is_local);
     if (lane)
         start_in (command, lane, ended);
     else
         free (ended->memory);
-    command->was_sent_home = lane || command->needs_temporary;
+    command->was_sent_home = is_local || command->needs_temporary;
     control_redo (in->control, command->item.number);
     return true;
 }
@@ -641,6 +647,23 @@ static void measure (struct run *in, const struct command *of, const fleet_end *
                       pxi_min (n_away, in->n_remote_slots));
 }
 
+/* A host that runs tasks in place has returned one, since one of its paths is not shared. */
+static void take_for_abort (fleet_end *of)
+{
+    command_result *result = of->memory;
+    result->err = PX_OK;
+    result->exit_code = EXIT_ABORTED;
+    result->slot = 1;
+    of->is_decided = true;
+    of->verdict = (desk_verdict){.answer = COMMIT_ABORT, .cause = ABORT_UNSUPPORTED};
+    pxi_format (of->verdict.why, sizeof of->verdict.why,
+                "it uses %.200s, which is not on a file system that %s shares, and that host has "
+                "no virtual root",
+                of->note, result->peer);
+    result->note_size = 0;
+    of->note = "";
+}
+
 void ends_take_next (struct run *in, const fleet_end *ended)
 {
     fleet_end next = *ended;
@@ -659,7 +682,10 @@ void ends_take_next (struct run *in, const fleet_end *ended)
         return;
     }
     losses_note_end (in, command, next.result);
-    if (next.result && next.result->err == PX_ENOBODY && command->lane) {
+    const bool is_unshared = next.result && (next.result->flags & RESULT_IS_UNSHARED);
+    if (is_unshared && !command->before.result) {
+        take_for_abort (&next);
+    } else if (is_unshared || (next.result && next.result->err == PX_ENOBODY && command->lane)) {
         free (next.memory);
         command->is_unfit = true;
         fall_back (in, command);

@@ -80,9 +80,10 @@ struct fleet {
     px_peer_other others[OTHERS_MAX];
     size_t n_others;
     atomic_bool has_changed;
-    uint64_t flush_ns; /* when `waiting` leaves at the latest; 0 = not decided */
-    text waiting;      /* requests that leave together, */
-    lane *waiting_for; /* in this lane */
+    atomic_bool has_announced; /* that a host runs commands in place */
+    uint64_t flush_ns;         /* when `waiting` leaves at the latest; 0 = not decided */
+    text waiting;              /* requests that leave together, */
+    lane *waiting_for;         /* in this lane */
     uint32_t n_waiting, batch;
     uint64_t n_begun;
     uint32_t killed;      /* by the last fleet_kill (); 0 = none */
@@ -327,6 +328,7 @@ static void make_input (fleet *of)
     /* With --spool, the packets name the files that a task needs. */
     head.may_copy =
         may_copy (plan) || (plan->place->spool && *plan->place->spool && !has_live_files (plan));
+    head.may_share = plan->is_managed;
     head.has_fallback = of->local_peer && !head.once && !head.isolates;
     snprintf (head.own_peer, sizeof head.own_peer, "%s",
               of->local_peer ? px_peer_name (of->local_peer) : "");
@@ -519,6 +521,7 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
                                 .job = of->plan.exports,
                                 .earlier = of->plan.earlier,
                                 .names = begun->names,
+                                .aborted_at = begun->aborted_at,
                                 .is_local = fleet_is_local_lane (of, begun->lane),
                                 .is_private = begun->is_private};
     if (of->desk && !of->n_waiting && !desk_add (of->desk, &ticket))
@@ -679,16 +682,35 @@ static void tell_resumed (void *context, uint64_t number, const char *peer, cons
                  fleet_is_here (of, peer) ? "this host" : peer, before);
 }
 
-/* On a thread of the desk. If the main thread is blocked for long, further heartbeats are dropped. */
-static void add_heartbeat (void *context, uint64_t serial, uint64_t attempt, const char *peer)
+/* If the main thread is blocked for long, further heartbeats are dropped. */
+static void queue_heartbeat (fleet *of, fleet_heartbeat beat, const char *peer)
 {
-    fleet *of = context;
-    fleet_heartbeat beat = {.serial = serial, .attempt = attempt, .heard_ns = px_now_ns ()};
+    beat.heard_ns = px_now_ns ();
     pxi_format (beat.peer, sizeof beat.peer, "%s", peer);
     pthread_mutex_lock (&of->lock);
-    if (of->heartbeats.size < HEARTBEATS_MAX * sizeof beat)
+    if (beat.is_claim || of->heartbeats.size < HEARTBEATS_MAX * sizeof beat)
         text_add (&of->heartbeats, (const char *)&beat, sizeof beat);
     pthread_mutex_unlock (&of->lock);
+}
+
+/* On a thread of the desk, like the next function. */
+static void add_heartbeat (void *context, uint64_t serial, uint64_t attempt, const char *peer)
+{
+    queue_heartbeat (context, (fleet_heartbeat){.serial = serial, .attempt = attempt}, peer);
+}
+
+static void add_claim (void *context, uint64_t serial, uint64_t attempt, const char *peer,
+                       const char *why)
+{
+    fleet *of = context;
+    const size_t n = strlen (COMMAND_LACKS_ROOT);
+    if (!strncmp (why, COMMAND_LACKS_ROOT, n) && !atomic_exchange (&of->has_announced, true))
+        output_tell (
+            "peer-run: warning: %s shares your directory and has no virtual root, so %s run "
+            "in place there, without transactions; for those, %s\n",
+            peer, of->plan.head.server ? "tasks" : "commands", why + n);
+    queue_heartbeat (of, (fleet_heartbeat){.serial = serial, .attempt = attempt, .is_claim = true},
+                     peer);
 }
 
 void fleet_commit (fleet *of, fleet_end *ended)
@@ -794,6 +816,7 @@ static int open_lane (fleet *of, fleet_terms terms, char *why)
     *made = (lane){.in = of, .terms = terms};
     head.once = terms.once;
     head.has_fallback &= !terms.once;
+    head.must_share = terms.is_shared;
     head.isolates &= !terms.is_local; /* a driver asks for that to share files with the command */
     if (terms.is_local && *of->reserve)
         strcpy (head.own_peer, of->reserve);
@@ -823,7 +846,7 @@ static bool has_terms (const lane *of, const fleet_terms *terms)
 {
     return of->terms.priority == terms->priority && of->terms.once == terms->once &&
            of->terms.is_local == terms->is_local && of->terms.is_isolated == terms->is_isolated &&
-           !strcmp (of->terms.need, terms->need);
+           of->terms.is_shared == terms->is_shared && !strcmp (of->terms.need, terms->need);
 }
 
 static void add_need (fleet_terms *to, const char *need)
@@ -904,6 +927,13 @@ int fleet_isolated_lane (fleet *of, int home)
     if (!of->local_peer || of->plan.not_here || !of->plan.head.isolates || terms.is_local)
         return 0;
     terms.is_isolated = true;
+    return find_lane (of, &terms);
+}
+
+int fleet_shared_lane (fleet *of, int home)
+{
+    fleet_terms terms = of->lanes[home].terms;
+    terms.is_shared = true;
     return find_lane (of, &terms);
 }
 
@@ -1016,6 +1046,7 @@ static bool begin (fleet *made)
     const desk_plan answers = {.peer = made->submitter,
                                .finish = take_finished,
                                .context = made,
+                               .job = plan->exports,
                                .own_peer = made->local_peer ? px_peer_name (made->local_peer)
                                                             : made->reserve,
                                .claims_max = made->local_peer ? plan->slots : 0,
@@ -1023,7 +1054,8 @@ static bool begin (fleet *made)
                                .is_persistent = plan->head.server != COMMAND_ENDS,
                                .wake = wakeup_ring,
                                .note_resumed = has_live_files (plan) ? tell_resumed : NULL,
-                               .note_heartbeat = add_heartbeat};
+                               .note_heartbeat = add_heartbeat,
+                               .note_claim = add_claim};
     bool needs_desk = plan->exports || !plan->head.server; /* if only for large outputs */
     if (needs_desk && !plan->head.is_detached && !(made->desk = desk_open (&answers)))
         return output_complain ("threads", strerror (errno));

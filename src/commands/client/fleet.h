@@ -55,6 +55,7 @@ typedef struct fleet_terms {
     bool once;
     bool is_local;    /* only the slots of this process run it, in place */
     bool is_isolated; /* the same, but with --isolate */
+    bool is_shared;   /* hosts that share the user's directory run it, in place */
 } fleet_terms;
 
 enum { FLEET_FULL = -1, FLEET_REFUSED = -2 }; /* in place of a lane */
@@ -68,8 +69,9 @@ typedef struct fleet_command {
     text *notes;                /* commands/protocol/protocol.h; NULL = none */
     int lane;                   /* 0 = any host */
     exports_names names;
-    bool is_private;    /* those are exported only to the slots of this process */
-    driven_task driven; /* the head of its packet; zero unless the plan is driven */
+    const char *aborted_at; /* as in desk_ticket */
+    bool is_private;        /* those are exported only to the slots of this process */
+    driven_task driven;     /* the head of its packet; zero unless the plan is driven */
 } fleet_command;
 
 /* The result of a command. */
@@ -91,6 +93,7 @@ typedef struct fleet_end {
 typedef struct fleet_heartbeat {
     uint64_t serial, attempt;
     uint64_t heard_ns;
+    bool is_claim; /* the attempt starts in place on a remote host */
     char peer[PX_NAME_SIZE_MAX + 1];
 } fleet_heartbeat;
 
@@ -142,6 +145,8 @@ int fleet_home (fleet *of, const driver_request *options, const char *need,
 int fleet_lane (fleet *of, int home, const char *need);
 /* The same for this host with --isolate. */
 int fleet_isolated_lane (fleet *of, int home);
+/* The same for the hosts that share the user's directory, where commands run in place. */
+int fleet_shared_lane (fleet *of, int home);
 const fleet_terms *fleet_terms_of (const fleet *of, int lane);
 /* Write why a lane has ended. */
 void fleet_explain (const fleet *of, int lane, char *why, size_t size);

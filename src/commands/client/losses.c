@@ -97,6 +97,7 @@ void losses_note_rerun (struct run *in, struct command *command, const fleet_end
                           .why = ended->verdict.why,
                           .runs_locally =
                               runs_locally && !*fleet_terms_of (in->fleet, command->home)->need,
+                          .runs_in_place = command->was_sent_in_place && !is_conflict,
                           .run_ns = result->run_ns});
 }
 
@@ -143,11 +144,60 @@ static attempt_seen *find (struct run *in, struct command *command, const fleet_
     return oldest;
 }
 
+/* ---- attempts in place ------------------------------------------------------------------------ */
+
+/* The writes of an attempt in place stay, so every repetition is reported. */
+static void tell_repeated (struct run *in, struct command *command, const char *peer)
+{
+    char subject[PX_WHY_SIZE];
+    if (!command->in_place.attempt)
+        return;
+    run_name (in, command, subject);
+    report_hide (in->report);
+    output_tell ("peer-run: warning: %s is repeated on %s after it has run in place on %s; the "
+                 "writes of that attempt were not undone, so check its files\n",
+                 subject, fleet_is_here (in->fleet, peer) ? "this host" : peer,
+                 command->in_place.peer);
+    command->in_place.attempt = 0;
+}
+
+/* The tasks of a persistent worker's piece have one claim. */
+static void take_claim (struct run *in, const fleet_heartbeat *claim)
+{
+    const uint64_t n = in->settings.fleet.head.server ? COMMAND_BATCH_MAX : 1;
+    EACH_COMMAND (at, in)
+    {
+        if (!at->is_away || at->serial / n != claim->serial / n ||
+            at->in_place.attempt == claim->attempt)
+            continue;
+        tell_repeated (in, at, claim->peer);
+        at->in_place = *claim;
+        at->in_place.serial = at->serial;
+    }
+}
+
+static void note_end_in_place (struct run *in, struct command *command,
+                               const command_result *result)
+{
+    const bool is_own = command->in_place.serial == command->serial &&
+                        !strcmp (command->in_place.peer, result->peer);
+    if (result->err == PX_OK && !is_own)
+        tell_repeated (in, command, result->peer);
+    else if (result->err == PX_EAGAIN && is_own && !result->run_ns)
+        command->in_place.attempt = 0; /* it has not started */
+}
+
+/* ---- all -------------------------------------------------------------------------------------- */
+
 static void take_heartbeats (struct run *in)
 {
     text all = fleet_take_heartbeats (in->fleet);
     for (size_t i = 0; i < all.size / sizeof (fleet_heartbeat); i++) {
         const fleet_heartbeat *beat = (const fleet_heartbeat *)(void *)all.bytes + i;
+        if (beat->is_claim) {
+            take_claim (in, beat);
+            continue;
+        }
         EACH_COMMAND (at, in)
         {
             if (at->is_away && at->serial == beat->serial)
@@ -183,6 +233,8 @@ void losses_note_end (struct run *in, struct command *command, const command_res
 {
     const attempt_seen *winner = NULL;
     take_heartbeats (in);
+    if (result)
+        note_end_in_place (in, command, result);
     EACH_ATTEMPT (at, command) {
         if (result && !strcmp (at->last.peer, result->peer) &&
             (!winner || at->last.heard_ns > winner->last.heard_ns))

@@ -304,9 +304,6 @@ static origin_plan origin_of (const struct run *in, bool is_alone)
     return (origin_plan){.shared = settings->shared,
                          .workdir = in->workdir,
                          .alone = is_alone,
-                         .tries_shared = settings->fleet.is_managed &&
-                                         !settings->fleet.head.must_copy &&
-                                         !settings->fleet.head.is_detached,
                          .names = settings->environment.items,
                          .n_names = settings->environment.n,
                          .words = settings->fleet.words,

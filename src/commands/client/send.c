@@ -209,6 +209,8 @@ void send_command (struct run *in, struct command *sent)
     add_notes (in, sent, &notes);
     command.notes = &notes;
     command.lane = sent->lane ? sent->lane : sent->home;
+    if (fleet_terms_of (in->fleet, command.lane)->is_shared && *sent->before.verdict.path)
+        command.aborted_at = sent->before.verdict.path;
     add_resources (in, &sent->resources, &command);
     if (copies_attach (in, sent, &command)) {
         add_temporary (in, sent, &names, &command);

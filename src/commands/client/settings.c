@@ -121,6 +121,8 @@ static const option_entry ENTRIES[] = {
     {TEXT ("shared", AT (shared), "DIR",
            "DIR is a shared file system that contains the current directory: run commands in "
            "place, and copy no files")},
+    {FLAG ("no-shared", AT (fleet.head.ignores_mounts),
+           "do not look for shared file systems: transfer all files, and only exported ones")},
     {FLAG ("copy", AT (fleet.head.must_copy),
            "run remote commands in a private directory with copies of the files that they name, "
            "instead of a virtual root")},

@@ -62,17 +62,18 @@ struct command {
     bool has_started;
     bool is_away; /* that start has not ended */
     uint32_t n_conflicts;
-    uint32_t n_wasted;    /* runs that transient faults of hosts have ended */
-    uint64_t input_bytes; /* of the files that it names as inputs, if there are other hosts */
-    bool was_sent_home;   /* since a remote host cannot run it */
-    bool needs_temporary; /* with --isolate: it aborted at a temporary file, so it runs locally */
-    bool is_announced;    /* by -t, and it has not run since */
-    bool is_kept;         /* its end is one that the cluster has kept */
-    bool was_attached;    /* an earlier --attach has put its files in place */
-    bool has_moved;       /* away from a host that was at fault */
-    bool was_limited;     /* a host over a limit gave it back, and it has not run since */
-    bool is_probe;        /* see protocol/fallback.h */
-    bool is_trial;        /* see verdicts.h */
+    uint32_t n_wasted;      /* runs that transient faults of hosts have ended */
+    uint64_t input_bytes;   /* of the files that it names as inputs, if there are other hosts */
+    bool was_sent_home;     /* since a remote host cannot run it */
+    bool was_sent_in_place; /* to a host that shares its files, since it cannot run locally */
+    bool needs_temporary;   /* with --isolate: it aborted at a temporary file, so it runs locally */
+    bool is_announced;      /* by -t, and it has not run since */
+    bool is_kept;           /* its end is one that the cluster has kept */
+    bool was_attached;      /* an earlier --attach has put its files in place */
+    bool has_moved;         /* away from a host that was at fault */
+    bool was_limited;       /* a host over a limit gave it back, and it has not run since */
+    bool is_probe;          /* see protocol/fallback.h */
+    bool is_trial;          /* see verdicts.h */
     /* It has ended, and waits: for its turn to be committed, or its failure for a trial. */
     bool is_held, is_early;
     fleet_end held;
@@ -83,6 +84,8 @@ struct command {
     live live;
     call_info call;
     attempt_seen attempts[ATTEMPTS_MAX]; /* of its last start */
+    fleet_heartbeat
+        in_place; /* the claim of its last attempt in place on a remote host; attempt 0 = none */
 };
 
 /* The command and its inputs, as the command line has them. */

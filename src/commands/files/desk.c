@@ -27,8 +27,9 @@ void desk_lock_now (desk *of)
 bool desk_add (desk *to, const desk_ticket *added)
 {
     const exports_names *names = &added->names;
-    const char *const *const lists[LISTS] = {names->words, names->inputs, names->with,
-                                             names->returns, names->arguments};
+    const char *const *const lists[LISTS] = {
+        names->words,   names->inputs,    names->with,
+        names->returns, names->arguments, (const char *const[]){added->aborted_at, NULL}};
     ticket *made = malloc (sizeof *made);
     if (!made)
         return false;
@@ -59,6 +60,8 @@ void ticket_release (desk *in, ticket *of)
     if (!is_last)
         return;
     tenants_evict (in->tenants, of->told.serial);
+    for (int i = 0; i < MOUNT_PLACES; i++)
+        free (of->widened[i]);
     exports_free (&of->policy);
     inbox_clear (&of->outputs);
     streams_clear (&of->streamed);
@@ -96,30 +99,66 @@ void desk_remove (desk *from, uint64_t serial)
     ticket_release (from, removed);
 }
 
-const exports *ticket_policy (desk *in, ticket *of)
+/* False: out of memory. free_lists () follows in any case. */
+static bool read_lists (const ticket *of, const char **lists[LISTS])
 {
     const char *at = of->strings.size ? of->strings.bytes : "", *end = at + of->strings.size;
+    bool is_whole = true;
+    for (int i = 0; i < LISTS; i++)
+        is_whole &= (lists[i] = text_strings (&at, end, of->n_strings[i])) != NULL;
+    return is_whole;
+}
+
+static void free_lists (const char **lists[LISTS])
+{
+    for (int i = 0; i < LISTS; i++)
+        free (lists[i]);
+}
+
+static const exports *find_narrow (desk *in, ticket *of)
+{
     const char **lists[LISTS];
     pthread_mutex_lock (&in->lock);
     exports *policy = of->policy;
     pthread_mutex_unlock (&in->lock);
     if (policy || !of->told.job)
         return policy;
-    bool is_whole = true;
-    for (int i = 0; i < LISTS; i++)
-        is_whole &= (lists[i] = text_strings (&at, end, of->n_strings[i])) != NULL;
     exports *made =
-        is_whole ? exports_for_command (of->told.job, &(exports_names){lists[0], lists[1], lists[2],
-                                                                       lists[3], lists[4]})
-                 : NULL;
-    for (int i = 0; i < LISTS; i++)
-        free (lists[i]);
+        read_lists (of, lists)
+            ? exports_for_command (
+                  of->told.job, &(exports_names){lists[0], lists[1], lists[2], lists[3], lists[4]})
+            : NULL;
+    free_lists (lists);
     pthread_mutex_lock (&in->lock);
     policy = of->policy = of->policy ? of->policy : made;
     pthread_mutex_unlock (&in->lock);
     if (policy != made)
         exports_free (&made);
     return policy;
+}
+
+const exports *ticket_policy (desk *in, ticket *of, uint64_t proof)
+{
+    const exports *policy = find_narrow (in, of);
+    const mark *proved = marks_find (&in->marks, proof);
+    if (!policy || !proved)
+        return policy;
+    pthread_mutex_lock (&in->lock);
+    exports **widened = &of->widened[proved - in->marks.all];
+    policy = *widened = *widened ? *widened : exports_widen (policy, proved->reach);
+    pthread_mutex_unlock (&in->lock);
+    return policy;
+}
+
+void ticket_describe_paths (desk *in, ticket *of, text *to)
+{
+    const char **lists[LISTS];
+    const exports *policy = find_narrow (in, of);
+    if (read_lists (of, lists) && policy)
+        marks_describe_named (policy, lists[4], lists[5][0], to);
+    else
+        to->failed = true;
+    free_lists (lists);
 }
 
 desk_progress desk_progress_of (desk *of, uint64_t serial)
@@ -176,6 +215,8 @@ void desk_close (desk **of)
     PXI_LIST_EACH_OF_SAFE (ticket, at, in_desk, &closed->tickets)
         desk_remove (closed, at->told.serial);
     tenants_free (&closed->tenants);
+    marks_remove (&closed->marks);
+    staging_remove (&closed->staging);
     table_clear (&closed->modes);
     table_clear (&closed->publishers);
     pxi_map_fini (&closed->by_serial);

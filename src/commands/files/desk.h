@@ -23,8 +23,9 @@ typedef struct desk_plan {
      * those of subtasks. */
     bool (*finish) (void *context, uint64_t serial, const void *results, size_t size);
     void *context;
+    const exports *job;   /* whose directories may get marks (marks.h); NULL = none do */
     const char *own_peer; /* that has the slots of this process; NULL = none */
-    uint32_t claims_max;  /* commands that run in place at once; 0 = any number */
+    uint32_t claims_max;  /* commands that run in place on this host at once; 0 = any number */
     bool is_ordered; /* a command starts in place only in its turn, and listings are validated */
     bool
         is_persistent; /* `finish` commits, and the worker gets the new state of the files that it wrote */
@@ -33,6 +34,9 @@ typedef struct desk_plan {
     void (*note_resumed) (void *context, uint64_t number, const char *peer, const char *before);
     /* Notified of each heartbeat of an attempt whose command has no result yet; may be NULL. */
     void (*note_heartbeat) (void *context, uint64_t serial, uint64_t attempt, const char *peer);
+    /* Notified when an attempt starts in place on a remote host; may be NULL. `why` is as for vroot_probe (). */
+    void (*note_claim) (void *context, uint64_t serial, uint64_t attempt, const char *peer,
+                        const char *why);
 } desk_plan;
 
 typedef struct desk_ticket {
@@ -41,8 +45,10 @@ typedef struct desk_ticket {
     const exports *job;
     recall *earlier;
     exports_names names; /* they are copied */
-    bool is_local;       /* only this host may run it */
-    bool is_private;     /* its exports are for `own_peer` only, so no other peer gets an answer */
+    const char *
+        aborted_at; /* the path at which an earlier attempt aborted, which is copied; NULL = none */
+    bool is_local;  /* only this host may run it */
+    bool is_private; /* its exports are for `own_peer` only, so no other peer gets an answer */
 } desk_ticket;
 
 /* The outcome of a commit. */
@@ -52,6 +58,7 @@ typedef struct desk_verdict {
     int error; /* errno of COMMIT_FAILED */
     commit_extent extent;
     bool is_temporary; /* it aborted at a file in a temporary directory that is not exported */
+    char path[256];    /* of the abort, or a directory above it */
     char why[400];     /* for the user, with the cure; "" if it is done */
 } desk_verdict;
 

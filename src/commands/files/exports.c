@@ -239,7 +239,7 @@ static uint32_t judge_listed (const standing *now, const exports *of, const char
     return verdict | (is_examined ? IS_EXAMINED : 0);
 }
 
-uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
+static uint32_t judge_exported (const exports *of, const char *path, mode_t mode)
 {
     const table *in[2] = {&of->job->rules, of == of->job ? NULL : &of->rules};
     char at[PATH_MAX], *name = strcpy (at, path) + 1;
@@ -294,6 +294,23 @@ uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
         (own & RULE_CREATES))
         verdict |= ALLOWS_CREATE;
     return verdict | (own & (RULE_TEMPORARY | RULE_TAKES_NEW) ? ALLOWS_NEW_NAMES : 0);
+}
+
+static bool reaches (const exports *of, const char *path)
+{
+    return of->narrow && !of->job->saved_fault && !exports_is_system (path) &&
+           (!*of->reach ||
+            (path_is_within (path, of->reach) && !path_is_within (path, of->job->home)));
+}
+
+uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
+{
+    uint32_t verdict = judge_exported (of, path, mode);
+    if (!reaches (of, path) || (verdict & (IS_NEVER | IS_PRIVATE)))
+        return verdict;
+    if (!(verdict & (IS_BARRED | IS_LISTED)))
+        verdict |= ALLOWS_WRITE | ALLOWS_CREATE | ALLOWS_NEW_NAMES;
+    return verdict | ALLOWS_READ | IS_REACHED;
 }
 
 bool rules_is_secret (const exports *of, const file_state *state)
@@ -501,6 +518,17 @@ exports *exports_for_command (const exports *job, const exports_names *names)
     mentions_add_words (command, names->words);
     mentions_add_arguments (command, names->arguments);
     return finish (command);
+}
+
+exports *exports_widen (const exports *command, const char *reach)
+{
+    exports *made = malloc (sizeof *made);
+    if (made) {
+        *made = *command;
+        made->narrow = command;
+        made->reach = reach;
+    }
+    return made;
 }
 
 void exports_free (exports **of)

@@ -39,6 +39,11 @@ exports *exports_new (const exports_plan *plan);
 exports *exports_new_for_compiler (const exports_plan *plan);
 /* Make the policy of one command of a job, which must outlive it. NULL: out of memory. */
 exports *exports_for_command (const exports *job, const exports_names *names);
+/* Make the policy of a command for a host that has proved to run under the user's account (marks.h). Below `reach`,
+ * it may see every file that is not private, and change those that the project's rules would allow. It still gets only
+ * exported content, and reads the rest from its own mounts. "" reaches everywhere; any other directory leaves out the
+ * user's home. Both arguments must outlive the policy, which is for free (). NULL: out of memory. */
+exports *exports_widen (const exports *command, const char *reach);
 void exports_free (exports **of);
 /* Return false if the user's saved list has changed since the policy of a job was made. */
 bool exports_are_current (const exports *job);

@@ -15,10 +15,6 @@
 
 enum { PIECE_SIZE = 1 << 15 };
 
-/* A file system stamps changes within this time alike; the second is for those that keep no fractions. */
-#define TICK_NS INT64_C (20000000)
-#define COARSE_TICK_NS INT64_C (2000000000)
-
 void facts_close (facts *of)
 {
     table_clear (&of->added);
@@ -68,7 +64,8 @@ static bool is_withheld (facts *of, const char *path, uint32_t verdict, const fi
                     ((verdict & IS_DISPOSABLE) &&
                      (!(verdict & IS_SECRET) || (S_ISREG (state->mode) && !state->size)));
     return !is_shown || rules_is_secret (of->command, state) ||
-           (S_ISREG (state->mode) && facts_has_credentials (of, path, verdict, state->size));
+           (S_ISREG (state->mode) && !(verdict & IS_REACHED) &&
+            facts_has_credentials (of, path, verdict, state->size));
 }
 
 static uint32_t permissions_of (uid_t user, int parent, const char *name, const struct stat *status)
@@ -208,21 +205,24 @@ static bool still_holds (int fd, const file_state *then)
     return file_state_holds (then, &now);
 }
 
-static bool is_too_new (const file_state *state)
+/* A host gets only the content that is exported, whatever it may see. */
+static bool is_exported (facts *of, const char *path, const fact *now)
 {
-    int64_t now = (int64_t)pxi_clock_unix_ns ();
-    int64_t tick = state->ctime_ns % 1000000000 ? TICK_NS : COARSE_TICK_NS;
-    return state->ctime_ns >= now - tick && state->ctime_ns <= now + tick;
+    const exports *own = of->command;
+    of->command = own->narrow ? own->narrow : own;
+    const uint32_t flags = own->narrow ? facts_state (of, path).flags : now->flags;
+    of->command = own;
+    return flags & FILE_READS;
 }
 
 int facts_open (facts *of, const char *path, const file_state *then, uint32_t *why)
 {
     const fact now = facts_look (of, path);
-    *why = !(now.flags & FILE_READS)              ? BLOCK_REFUSED
-           : !file_state_holds (then, &now.state) ? BLOCK_CHANGED
-           : !S_ISREG (now.state.mode)            ? BLOCK_REFUSED
-           : is_too_new (&now.state)              ? BLOCK_TOO_NEW
-                                                  : 0;
+    *why = !(now.flags & FILE_READS)                                           ? BLOCK_REFUSED
+           : !file_state_holds (then, &now.state)                              ? BLOCK_CHANGED
+           : !S_ISREG (now.state.mode) || !is_exported (of, path, &now)        ? BLOCK_REFUSED
+           : file_state_is_too_new (&now.state, (int64_t)pxi_clock_unix_ns ()) ? BLOCK_TOO_NEW
+                                                                               : 0;
     int fd = *why ? -1 : cursor_open (&of->at, path, O_RDONLY, 0);
     if (!*why && fd < 0)
         *why = errno == ENOENT ? BLOCK_CHANGED : BLOCK_REFUSED;
@@ -304,6 +304,15 @@ fact *facts_add_entry (facts *of, const char *path, uint32_t hot)
     *item = facts_look (of, path);
     if (S_ISREG (item->state.mode) && item->state.size <= HOT_BYTES_MAX)
         item->flags |= hot;
+    /* Such a host reads the file without facts_open (). */
+    if (of->command->narrow && S_ISREG (item->state.mode) &&
+        (item->flags & (FILE_WRITES | FILE_IS_RACY | FILE_IS_CACHE)) == FILE_WRITES &&
+        stamps_may_be_dirty (&item->state)) {
+        int fd = cursor_open (&of->at, path, O_RDONLY, 0);
+        if (fd >= 0)
+            stamps_protect (&of->disk, fd, path, &item->state);
+        pxi_descriptor_close (fd);
+    }
     facts_write (of, path, item, 0);
     return item;
 }

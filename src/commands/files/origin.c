@@ -97,27 +97,20 @@ static bool make_mark (origin *to, const char *shared)
     return true;
 }
 
-/* Commands would see a mark in their directory, so it goes elsewhere on the same file system if that is possible. */
-static void try_mark (origin *to)
+/* A host compares these inode numbers with its own before it asks for a mark. */
+static void take_inodes (origin *to)
 {
-    char cache[PATH_MAX], parent[PATH_MAX];
-    struct stat here, there;
-    if (stat (to->home, &here) != 0)
-        return;
-    pxi_format (cache, sizeof cache, "%s/.cache", getenv ("HOME") ? getenv ("HOME") : "");
-    pxi_format (parent, sizeof parent, "%s/..", to->home);
-    const char *const places[] = {cache, parent, to->home};
-    for (size_t i = 0; i < sizeof places / sizeof *places && !to->mark[0]; i++) {
-        if (stat (places[i], &there) == 0 && there.st_dev == here.st_dev &&
-            make_mark_in (places[i], to))
-            remove_mark_at_signals (to->mark);
-    }
-    to->place.from.inode = here.st_ino;
+    struct stat status;
+    to->place.user_home = getenv ("HOME");
+    if (stat (to->home, &status) == 0)
+        to->place.from.inode = status.st_ino;
+    if (to->place.user_home && stat (to->place.user_home, &status) == 0)
+        to->place.from.home_inode = status.st_ino;
 }
 
 static bool is_shared (const origin *of)
 {
-    return of->mark[0] && !of->home[0];
+    return of->mark[0] != '\0';
 }
 
 /* ---- variables -------------------------------------------------------------------------------- */
@@ -389,8 +382,8 @@ bool origin_open (origin *made, const origin_plan *plan)
     }
     if (plan->shared && (!is_below (plan->shared) || !make_mark (made, plan->shared)))
         return false;
-    if (plan->tries_shared && made->home[0])
-        try_mark (made);
+    if (made->home[0])
+        take_inodes (made);
     made->place.mark = made->mark;
     return take_surroundings (made, plan);
 }

@@ -20,7 +20,6 @@ typedef struct origin_plan {
     size_t n_words;
     uint64_t cpus; /* --cpus */
     bool is_detached;
-    bool tries_shared; /* hosts without a virtual root work in place if they share the directory */
     bool uses_hosts_software; /* --software host */
 } origin_plan;
 

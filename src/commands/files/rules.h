@@ -58,7 +58,9 @@ struct exports {
     const exports *job; /* itself for a job */
     table rules;        /* of uint32_t. Each ancestor of a key is a key, too */
     table named, programs;
-    bool failed; /* out of memory */
+    bool failed;           /* out of memory */
+    const exports *narrow; /* from which exports_widen () has made this one; else NULL */
+    const char *reach;
 
     /* Only in a job. */
     char *directory, *project, *home, *temporary;
@@ -90,6 +92,7 @@ enum {
     IS_SETTINGS = 1 << 11,  /* not readable if it contains credentials, or is too large to tell */
     IS_EXAMINED = 1 << 12,  /* the same, but a large file is taken for data */
     IS_PRIVATE = 1 << 13,   /* by a line of the saved list */
+    IS_REACHED = 1 << 14,   /* by exports_widen () */
 };
 
 /* Names that begin with this, or with a dot and this, hold the redo records and the staged files of commits. */

@@ -33,7 +33,7 @@ static void add_recalled (facts *of, recall *earlier)
 void serve_start (const exports *command, recall *earlier, text *to)
 {
     facts of = {.command = command, .to = to};
-    uint64_t room = INLINE_BYTES_MAX;
+    uint64_t room = command->narrow ? 0 : INLINE_BYTES_MAX; /* such a host reads its own mounts */
     facts_add_places (&of);
     if (earlier)
         add_recalled (&of, earlier);
@@ -124,7 +124,7 @@ static void add_block (facts *of, const versions *kept, const record *want, bool
 static bool is_of_dialogue (const record *request)
 {
     return request->kind == RECORD_SAW || request->kind == RECORD_LOCK ||
-           request->kind == RECORD_RESERVATION;
+           request->kind == RECORD_RESERVATION || request->kind == RECORD_WANT_STAGING;
 }
 
 bool serve_requests (const exports *command, const void *requests, size_t size, text *to)

@@ -8,6 +8,7 @@
 
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "cli/scratch.h"
 #include "commands/files/rules.h"
 #include "commands/files/unnamed.h"
 
@@ -61,11 +62,19 @@ static bool receive (streams *to, const exports *command, const record *chunk)
     return *at && (*at)->fd >= 0;
 }
 
+static void end_all (streams *of)
+{
+    for (received_stream *at; (at = of->first); free (at)) {
+        of->first = at->next;
+        streams_end (at);
+    }
+}
+
 void streams_receive (streams *to, const exports *command, uint64_t attempt, record_reader chunks,
                       text *reply)
 {
     if (attempt != to->attempt) {
-        streams_clear (to);
+        end_all (to);
         to->attempt = attempt;
     }
     for (record chunk; record_next (&chunks, &chunk);) {
@@ -86,10 +95,53 @@ received_stream *streams_find (streams *in, const record *data)
                : NULL;
 }
 
+/* ---- staged files ----------------------------------------------------------------------------- */
+
+#define EACH_DIRECTORY(at, in)                                                                     \
+    for (const char *at = (in)->directories.bytes;                                                 \
+         at && at < (in)->directories.bytes + (in)->directories.size; at += strlen (at) + 1)
+
+static bool has_directory (const streams *in, const char *path)
+{
+    EACH_DIRECTORY (at, in)
+    {
+        if (!strcmp (at, path))
+            return true;
+    }
+    return false;
+}
+
+bool streams_add_directory (streams *to, const char *path)
+{
+    if (!has_directory (to, path))
+        text_push (&to->directories, path);
+    return !to->directories.failed;
+}
+
+int streams_open_staged (const streams *in, const record *data)
+{
+    char directory[PATH_MAX];
+    struct stat status;
+    path_parent (data->path, directory);
+    int fd = in && has_directory (in, directory)
+                 ? open (data->path, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)
+                 : -1;
+    if (fd >= 0 && fstat (fd, &status) == 0 && S_ISREG (status.st_mode) && status.st_nlink == 1 &&
+        (uint64_t)status.st_size == data->state.size)
+        return fd;
+    pxi_descriptor_close (fd);
+    return errno = ESTALE, -1;
+}
+
 void streams_clear (streams *of)
 {
-    for (received_stream *at; (at = of->first); free (at)) {
-        of->first = at->next;
-        streams_end (at);
+    scratch removed;
+    end_all (of);
+    EACH_DIRECTORY (at, of)
+    {
+        strcpy (removed.path, at);
+        scratch_remove (&removed);
     }
+    free (of->directories.bytes);
+    of->directories = (text){0};
 }

@@ -16,6 +16,7 @@ typedef struct received_stream {
 typedef struct streams {
     received_stream *first;
     uint64_t attempt; /* that sends them */
+    text directories; /* for staged files (staging.h), each with a NUL byte */
 } streams;
 
 /* Take the records of a question, and add a RECORD_REMOVE to `reply` for each stream that is refused. The streams of an
@@ -26,6 +27,11 @@ void streams_receive (streams *to, const exports *command, uint64_t attempt, rec
  * NULL. */
 received_stream *streams_find (streams *in, const record *data);
 void streams_end (received_stream *of);
+/* Accept staged files in a directory, and remove it in the end. False: out of memory. */
+bool streams_add_directory (streams *to, const char *path);
+/* Open the file that a RECORD_DATA with DATA_IS_STAGED stands for. -1: it is missing, or has another size. `in` may be
+ * NULL. */
+int streams_open_staged (const streams *in, const record *data);
 void streams_clear (streams *of);
 
 #endif

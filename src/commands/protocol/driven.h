@@ -93,6 +93,19 @@ static inline bool driven_read_file (const char *files, size_t index, driven_fil
     return memchr (file->name, 0, sizeof file->name) && !strchr (file->name, '/');
 }
 
+/* With --spool, a packet begins with names, each with a NUL byte, and an empty one. Return the name behind `after`,
+ * which is NULL at first. NULL = there is none. */
+static inline const char *driven_next_spooled (const char *packet, size_t size, bool is_driven,
+                                               const char *after)
+{
+    driven_task head = {0};
+    const char *end = packet + size, *at = after       ? after + strlen (after) + 1
+                                           : is_driven ? driven_read (packet, size, &head)
+                                                       : packet + COMMAND_PACKET_HEAD;
+    at += driven_size (&head);
+    return at < end && *at && memchr (at, 0, (size_t)(end - at)) && !strchr (at, '/') ? at : NULL;
+}
+
 static inline const char *driven_name (uint64_t id, char name[DRIVEN_NAME_SIZE])
 {
     snprintf (name, DRIVEN_NAME_SIZE, "%016" PRIx64, id);

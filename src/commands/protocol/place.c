@@ -22,7 +22,7 @@ const int place_resources[PLACE_LIMITS] = {RLIMIT_AS,      RLIMIT_CPU,    RLIMIT
 #define AT(member) offsetof (command_place, member)
 static const size_t texts[] = {AT (folder),  AT (mark),      AT (home),  AT (path),
                                AT (zone),    AT (zone_rule), AT (shell), AT (spool),
-                               AT (workdir), AT (user),      AT (group)};
+                               AT (workdir), AT (user),      AT (group), AT (user_home)};
 static const size_t lists[] = {AT (environment), AT (returns),  AT (programs), AT (versions),
                                AT (locales),     AT (software), AT (ambient),  AT (live)};
 enum { N_TEXTS = sizeof texts / sizeof *texts, N_LISTS = sizeof lists / sizeof *lists };
@@ -106,13 +106,6 @@ bool place_host_is (const place_host *one, const place_host *other)
 {
     return one->boot[0] && !strncmp (one->boot, other->boot, sizeof one->boot) &&
            one->network == other->network && one->processes == other->processes;
-}
-
-bool place_shares_home (const command_place *of)
-{
-    struct stat home, mark;
-    return *of->home && *of->mark && stat (of->home, &home) == 0 && stat (of->mark, &mark) == 0 &&
-           home.st_dev == mark.st_dev && home.st_ino == of->from.inode;
 }
 
 bool place_is_here (const command_place *of, char why[PX_WHY_SIZE])

@@ -33,16 +33,18 @@ typedef struct place_process {
     uint64_t pid; /* 0 = it does not stay */
     uint64_t group, umask, limits[PLACE_LIMITS];
     uint64_t device, inode; /* of the folder, if there is no mark */
+    uint64_t home_inode;    /* of the user's home directory */
     uint64_t n_groups;      /* supplementary ones; above the maximum, they are not listed */
     uint32_t groups[PLACE_GROUPS_MAX];
 } place_process;
 
 typedef struct command_place {
     place_process from;
-    const char *folder; /* "" = that of the executor */
-    const char *mark;   /* path of a file; "" = there is none */
-    const char *home;   /* the directory of peer-run, if other hosts lack it; else "" */
-    const char *path;   /* folders that come before those of a host's PATH */
+    const char *folder;    /* "" = that of the executor */
+    const char *mark;      /* path of a file; "" = there is none */
+    const char *home;      /* the directory of peer-run, if other hosts lack it; else "" */
+    const char *user_home; /* $HOME; "" = none */
+    const char *path;      /* folders that come before those of a host's PATH */
     /* the time zone: its name, or "", and its rule as POSIX has it, for hosts that lack the name */
     const char *zone, *zone_rule;
     const char *spool;              /* --spool, as an absolute path; "" = none */
@@ -72,8 +74,6 @@ void place_host_read (place_host *read);
 bool place_host_is (const place_host *one, const place_host *other);
 /* Return true if the folder is the one that is meant. If not, `why` is for people. */
 bool place_is_here (const command_place *of, char why[PX_WHY_SIZE]);
-/* Return true if `home` is the directory of peer-run on this host too, as the mark and its inode prove. */
-bool place_shares_home (const command_place *of);
 /* Return true if this host has the locale. */
 bool place_has_locale (const char *name);
 /* Read the POSIX rule of a time zone, which is the last line of its file. False: it has none. */

@@ -81,6 +81,10 @@ typedef struct command_plan {
     bool merges_outputs;                 /* standard error is the same file as standard output */
     bool pipes_outputs;                  /* see commands/worker/drain.h */
     bool isolates; /* --isolate: no command runs in place, not even on the host of peer-run */
+    bool
+        may_share; /* a host without a virtual root runs commands in place if it shares the directory */
+    bool must_share; /* every host does, or else is not used: these commands have aborted before */
+    bool ignores_mounts; /* --no-shared */
 } command_plan;
 
 /* The form of the messages that a program with --server gets, and of its answers. */
@@ -152,13 +156,16 @@ typedef struct command_request {
 } command_request;
 
 enum {
-    RESULT_LARGE_OUTPUT = 1,      /* a px_file stands in place of standard output, */
-    RESULT_LARGE_ERRORS = 2,      /* of standard error, */
-    RESULT_LARGE_FILES = 4,       /* or of the log */
-    RESULT_IS_RECEIPT = 8,        /* nothing follows: the submitter got the result as a question */
-    RESULT_HAD_ROOT = 16,         /* the command ran in a virtual root, */
-    RESULT_IS_ABORTED = 32,       /* which killed it */
-    RESULT_WAS_COPIED = 64,       /* the command ran in copy mode */
+    RESULT_LARGE_OUTPUT = 1,     /* a px_file stands in place of standard output, */
+    RESULT_LARGE_ERRORS = 2,     /* of standard error, */
+    RESULT_LARGE_FILES = 4,      /* or of the log */
+    RESULT_IS_RECEIPT = 8,       /* nothing follows: the submitter got the result as a question */
+    RESULT_HAD_ROOT = 16,        /* the command ran in a virtual root, */
+    RESULT_IS_ABORTED = 32,      /* which killed it */
+    RESULT_WAS_COPIED = 64,      /* the command ran in copy mode */
+    RESULT_HOST_SHARES = 1 << 8, /* its host could run the command in place, as the user */
+    RESULT_IS_UNSHARED =
+        1 << 9, /* it has not started in place, since one of its paths is not shared */
     RESULT_HOST_PAUSES = 1 << 12, /* its fault is transient: see protocol/outage.h */
     RESULT_HAS_USAGE = 1 << 20,   /* cpu_ms and peak_kib are set; stored results may lack them */
     RESULT_WANTS_COPIES =

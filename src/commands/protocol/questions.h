@@ -14,7 +14,7 @@
 #include "core/limits.h"
 
 typedef enum question_kind {
-    QUESTION_CLAIM, /* may this attempt start in place? */
+    QUESTION_CLAIM, /* may this attempt start in place? A remote host adds why it has no virtual root */
     QUESTION_BEGIN, /* may it start in a virtual root? Requests follow, and the reply has facts */
     QUESTION_LOOK,  /* requests follow, and the reply has facts */
     QUESTION_ALIVE, /* a heartbeat; the read set so far may follow */
@@ -37,7 +37,16 @@ typedef enum question_kind {
     /* Wait as QUESTION_FINISH does, for the command's locks and for reserved directories. For results that are not
      * sent as questions. */
     QUESTION_SETTLE,
+    /* The file_state that this host has for each mount_place follows. The reply has a RECORD_MARK for each mount that
+     * seems shared, and then the records of a QUESTION_PATHS for the start directory. */
+    QUESTION_MOUNTS,
+    /* The reply has RECORD_FILEs for the paths that the command names. The host must share the directory in the bytes
+     * of each, which has `state`. A record without bytes only helps to recognize its mount. */
+    QUESTION_PATHS,
 } question_kind;
+
+/* The directories that may get a mark: the user's home, the parent of the start directory, and that directory. */
+typedef enum mount_place { MOUNT_HOME, MOUNT_PARENT, MOUNT_START, MOUNT_PLACES } mount_place;
 
 /* How the commands on a remote host get their files. The first choice of a host holds for the whole run. */
 typedef enum file_mode {
@@ -48,9 +57,10 @@ typedef enum file_mode {
 } file_mode;
 
 typedef struct question_head {
-    uint32_t kind, pid; /* of the process that runs the task */
+    uint32_t kind, pid; /* of the process that runs the task; 0 = it is on another host */
     uint64_t serial;    /* of the first request of the piece */
     uint64_t attempt;   /* 1 to INT64_MAX: the monotonic time of its claim, or else random */
+    uint64_t proof;     /* the content of a mark (files/marks.h); 0 = none */
 } question_head;
 
 typedef struct publish_head {

@@ -89,6 +89,7 @@ static bool has_valid_bytes (const record *read)
         return is_string (bytes, read->size);
     case RECORD_LINK:
     case RECORD_RENAME:
+    case RECORD_WANT_STAGING:
         return is_string (bytes, read->size) && record_path_is_valid (bytes);
     default:
         return true;
@@ -145,6 +146,13 @@ bool file_state_holds (const file_state *then, const file_state *now)
            (!then->mode || S_ISDIR (then->mode) ||
             (then->device == now->device && then->inode == now->inode && then->size == now->size &&
              then->mtime_ns == now->mtime_ns && then->ctime_ns == now->ctime_ns));
+}
+
+/* A file system stamps changes within a tick alike. Some keep no fractions of seconds. */
+bool file_state_is_too_new (const file_state *state, int64_t now_ns)
+{
+    const int64_t tick_ns = state->ctime_ns % 1000000000 ? 20000000 : 2000000000;
+    return state->ctime_ns >= now_ns - tick_ns && state->ctime_ns <= now_ns + tick_ns;
 }
 
 uint64_t listing_sum (const char *listing, size_t size)

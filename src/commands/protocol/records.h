@@ -46,7 +46,9 @@ typedef enum record_kind {
      * it must still have, or 0. */
     RECORD_SAW,         /* `state` must still hold. flags: SAW_ */
     RECORD_SAW_LISTING, /* `offset` is listing_sum (). flags: SAW_STRICT */
-    RECORD_ABORT,       /* the virtual root cannot present this path. flags: an abort_cause */
+    /* The virtual root cannot present this path. flags: an abort_cause. `offset` is the errno with which the file
+     * could not be written to a shared file system, or 0. */
+    RECORD_ABORT,
 
     /* The log, part 2: changes in their order. A path is the one that the file had at that moment. */
     RECORD_WRITE, /* open a regular file. flags: WRITE_. A new file gets state.mode */
@@ -63,6 +65,13 @@ typedef enum record_kind {
     RECORD_TURN,    /* begins a reply. flags: TURN_ */
     RECORD_LOCK, /* bytes: a lock_request. flags: LOCK_. In the reply, `offset` is a lock_outcome */
     RECORD_RESERVATION, /* of a directory with `state`, and the ownership in `offset`. flags: RESERVATION_ */
+
+    /* Shared file systems. */
+    RECORD_MARK, /* a mark (files/marks.h) for the directory with `state`. flags: its mount_place */
+    /* Request a directory for the output at this path. bytes: the highest shared directory above it, which has
+     * `state`, with a NUL byte. */
+    RECORD_WANT_STAGING,
+    RECORD_STAGING, /* the reply */
     RECORD_KINDS
 } record_kind;
 
@@ -188,6 +197,8 @@ enum {
 
 /* The record has no bytes. It stands for the state.size bytes of the stream state.inode (QUESTION_STREAM). */
 enum { DATA_IS_STREAMED = 1 };
+/* The same for the staged file at the record's path (files/staging.h). */
+enum { DATA_IS_STAGED = 2, DATA_IS_ELSEWHERE = DATA_IS_STREAMED | DATA_IS_STAGED };
 enum { MKDIR_IF_MISSING = 1 };
 enum { REMOVE_DIRECTORY = 1, REMOVE_IF_PRESENT = 2 };
 
@@ -252,6 +263,8 @@ enum { FILE_KEY_SIZE = 40 };
 const char *file_state_key (const file_state *state, char key[FILE_KEY_SIZE]);
 /* Return true if a name is as it was. A directory only has to be a directory with the same mode. */
 bool file_state_holds (const file_state *then, const file_state *now);
+/* Return true if a further change of a file might not show in its ctime yet. `now_ns` is the submitter's Unix time. */
+bool file_state_is_too_new (const file_state *state, int64_t now_ns);
 /* Return a checksum of the names in a listing that does not depend on their order. */
 uint64_t listing_sum (const char *listing, size_t size);
 /* Compute the BLAKE2b digest by which a block is cached. */

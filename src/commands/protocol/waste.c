@@ -64,7 +64,9 @@ static void tell_loss (const waste *by, const waste_loss *loss, bool advises)
     char line[LINE_SIZE];
     pxi_printer to = {line, sizeof line, 0};
     pxi_print (&to, "%.*s%s: discarded ", SUBJECT_MAX, loss->subject,
-               loss->runs_locally ? " restarts locally" : "");
+               loss->runs_locally    ? " restarts locally"
+               : loss->runs_in_place ? " restarts in place on the shared file system"
+                                     : "");
     print_duration (&to, loss->run_ns);
     pxi_print (&to, " of work on %s: %.*s", loss->host,
                advises ? (int)strlen (loss->why) : size_without_advice (loss->why), loss->why);

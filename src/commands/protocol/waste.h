@@ -31,8 +31,9 @@ typedef struct waste_loss {
     waste_cause cause;
     const char *subject; /* such as "command 3 (make)" */
     const char *host;
-    const char *why;   /* a sentence about the command; advice may follow after "; " */
-    bool runs_locally; /* the command's next attempt does */
+    const char *why;    /* a sentence about the command; advice may follow after "; " */
+    bool runs_locally;  /* the command's next attempt does */
+    bool runs_in_place; /* it does so on a host that shares its files */
     uint64_t run_ns;
 } waste_loss;
 

@@ -27,14 +27,16 @@ void attempt_begin_question (work *of, question_kind kind, text *question)
 {
     if (!of->attempt)
         of->attempt = pxi_mix64 (pxi_clock_unix_ns () ^ px_task_peer_id (of->task)) >> 1 | 1;
-    const question_head head = {kind, (uint32_t)getpid (), of->request->serial, of->attempt};
+    const question_head head = {
+        kind, of->setup->is_own || of->setup->is_same_host ? (uint32_t)getpid () : 0,
+        of->request->serial, of->attempt, of->setup->mounts.proof};
     question->size = 0;
     text_add (question, (const char *)&head, sizeof head);
 }
 
-/* `records` may be NULL. A submitter that is lost wants nothing any more. */
-static reply_kind ask (work *of, question_kind kind, const void *bytes, size_t size,
-                       record_reader *records)
+/* A submitter that is lost wants nothing any more. */
+reply_kind attempt_ask (work *of, question_kind kind, const void *bytes, size_t size,
+                        record_reader *records)
 {
     text question = {0};
     const void *answer;
@@ -73,12 +75,29 @@ vroot_support attempt_probe_root (const command_plan *plan, const command_place 
     return plan->is_call ? VROOT_SUPPORTED : vroot_probe (place, why);
 }
 
+/* A call of peer-cc is a job of its own, which would have to ask again. */
+bool attempt_find_mounts (work *of)
+{
+    const command_plan *plan = of->plan;
+    file_state seen[MOUNT_PLACES];
+    record_reader reply;
+    if (!px_task_ask || !plan->has_desk || plan->is_call || plan->ignores_mounts ||
+        plan->must_copy || plan->isolates ||
+        (!plan->may_share && geteuid () != of->place.from.host.user) ||
+        !mounts_look (&of->place, seen))
+        return true;
+    if (attempt_ask (of, QUESTION_MOUNTS, seen, sizeof seen, &reply) != REPLY_GO)
+        return false;
+    mounts_learn (&of->setup->mounts, &of->place, seen, reply);
+    return true;
+}
+
 bool attempt_agree_on_mode (work *of, file_mode *mode)
 {
     record_reader reply = {0};
     if (!px_task_ask || !of->plan->has_desk || of->plan->is_call)
         return true;
-    if (ask (of, QUESTION_MODE, &(uint8_t){(uint8_t)*mode}, 1, &reply) != REPLY_GO ||
+    if (attempt_ask (of, QUESTION_MODE, &(uint8_t){(uint8_t)*mode}, 1, &reply) != REPLY_GO ||
         reply.at == reply.end)
         return false;
     *mode = (file_mode)reply.at[0];
@@ -88,7 +107,7 @@ bool attempt_agree_on_mode (work *of, file_mode *mode)
 bool attempt_has_twin (work *of)
 {
     return px_task_ask && of->plan->has_desk &&
-           ask (of, QUESTION_ALONE, NULL, 0, NULL) == REPLY_BACK;
+           attempt_ask (of, QUESTION_ALONE, NULL, 0, NULL) == REPLY_BACK;
 }
 
 /* Wait until no other attempt of this process is at the same command. False: the task is cancelled. */
@@ -115,7 +134,7 @@ reply_kind attempt_claim (work *of)
         return REPLY_DONE;
     }
     of->attempt = pxi_clock_ns ();
-    return ask (of, QUESTION_CLAIM, NULL, 0, NULL);
+    return attempt_ask (of, QUESTION_CLAIM, of->setup->no_root, strlen (of->setup->no_root), NULL);
 }
 
 void attempt_end (work *of)
@@ -130,7 +149,8 @@ void attempt_end (work *of)
 
 static bool look (void *context, const text *requests, record_reader *reply)
 {
-    return ask (context, QUESTION_LOOK, requests->bytes, requests->size, reply) == REPLY_GO &&
+    return attempt_ask (context, QUESTION_LOOK, requests->bytes, requests->size, reply) ==
+               REPLY_GO &&
            reply->at != reply->end;
 }
 
@@ -155,7 +175,8 @@ reply_kind attempt_open_root (work *of)
                              .context = of,
                              .is_persistent = of->plan->server != COMMAND_ENDS,
                              .is_once = of->plan->once,
-                             .live = of->live};
+                             .live = of->live,
+                             .mounts = of->setup->mounts.proof ? &of->setup->mounts : NULL};
     if (of->plan->is_detached) {
         learn_snapshots (of, plan);
         return REPLY_GO;
@@ -165,7 +186,7 @@ reply_kind attempt_open_root (work *of)
         return REPLY_GO;
     }
     vroot_add_requests (&of->place, &requests);
-    reply_kind reply = ask (of, QUESTION_BEGIN, requests.bytes, requests.size, &facts);
+    reply_kind reply = attempt_ask (of, QUESTION_BEGIN, requests.bytes, requests.size, &facts);
     free (requests.bytes);
     if (reply == REPLY_GO && (of->root = vroot_new (&plan)))
         vroot_learn (of->root, facts, of->submitter_ns);
@@ -179,18 +200,18 @@ bool attempt_has_heartbeats (const work *of)
 
 void attempt_send_heartbeats (work *by, const text *beats, record_reader *conflicts)
 {
-    ask (by, QUESTION_HEARTBEATS, beats->bytes, beats->size, conflicts);
+    attempt_ask (by, QUESTION_HEARTBEATS, beats->bytes, beats->size, conflicts);
 }
 
 void attempt_announce_end (work *of)
 {
     if (of->plan->has_desk && !of->plan->is_call && px_task_ask && !of->err)
-        ask (of, QUESTION_ENDED, NULL, 0, NULL);
+        attempt_ask (of, QUESTION_ENDED, NULL, 0, NULL);
 }
 
 reply_kind attempt_publish (work *of, const text *question, record_reader *reply)
 {
-    return ask (of, QUESTION_PUBLISH, question->bytes, question->size, reply);
+    return attempt_ask (of, QUESTION_PUBLISH, question->bytes, question->size, reply);
 }
 
 /* The file is on the disk, since it has all that the command wrote. */
@@ -215,7 +236,7 @@ int attempt_write_log (work *of)
         fd = pxi_descriptor_close (fd);
     text_free_all (returns);
     if (of->plan->is_call && fd >= 0 && vroot_must_settle (of->root))
-        ask (of, QUESTION_SETTLE, NULL, 0, NULL);
+        attempt_ask (of, QUESTION_SETTLE, NULL, 0, NULL);
     return fd;
 }
 
@@ -231,7 +252,7 @@ px_err attempt_finish (work *of, const void *results, size_t size, reply_kind *r
                        record_reader *written)
 {
     bool asks = of->plan->has_desk && !of->plan->is_call && px_task_ask;
-    reply_kind found = asks ? ask (of, QUESTION_FINISH, results, size, written) : REPLY_GO;
+    reply_kind found = asks ? attempt_ask (of, QUESTION_FINISH, results, size, written) : REPLY_GO;
     if (reply)
         *reply = found;
     return asks ? attempt_leave (of) : PX_OK;

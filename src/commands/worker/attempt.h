@@ -5,6 +5,11 @@
 #include "commands/protocol/questions.h"
 #include "commands/worker/work.h"
 
+/* Ask a question, and return the kind of its reply. `records` may be NULL, and is valid until the next question. */
+reply_kind attempt_ask (work *of, question_kind kind, const void *bytes, size_t size,
+                        record_reader *records);
+/* Find the file systems that this host shares with the submitter, for the setup. False: there was no reply. */
+bool attempt_find_mounts (work *of);
 /* Find out whether this peer can run commands of the job in a virtual root. If not, write why. */
 vroot_support attempt_probe_root (const command_plan *plan, const command_place *place,
                                   char why[PX_WHY_SIZE]);

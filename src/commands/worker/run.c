@@ -162,7 +162,7 @@ static void wait_for_others (work *of, const drain *pipes, int errors)
     watch_resign (of);
     if (of->result.was_ended || !vroot_has_processes (of->root))
         return;
-    if (of->plan->has_fallback)
+    if (of->plan->has_fallback || setup_shares (of))
         vroot_abort (of->root, ABORT_BACKGROUND, "/");
     else
         dprintf (
@@ -330,6 +330,15 @@ static px_err ask_for_copies (work *of, const char *why)
     return return_unstarted (of, vroot_is_lacking (why) ? why + strlen (COMMAND_LACKS_ROOT) : "");
 }
 
+/* The submitter treats this as an abort. */
+static px_err return_unshared (work *of)
+{
+    of->note.size = 0;
+    text_push (&of->note, of->unshared);
+    of->result.flags = RESULT_IS_UNSHARED;
+    return return_unstarted (of, "");
+}
+
 /* The result keeps the time that the command has run in vain. Unlike a refusal, it would end other attempts. */
 static px_err pause_host (work *of, const char *why)
 {
@@ -371,6 +380,7 @@ static px_err finish (work *of, char *const *words, const int streams[3])
     show_failure (of, words);
     of->result.flags &= RESULT_HAS_USAGE;
     of->result.flags |= of->root ? RESULT_HAD_ROOT : of->copy ? RESULT_WAS_COPIED : 0;
+    of->result.flags |= of->root && setup_shares (of) ? RESULT_HOST_SHARES : 0;
     blame_host (of, streams[2]);
     if (vroot_is_aborted (of->root) || copy_is_stale (of->copy)) {
         of->result.flags |= RESULT_IS_ABORTED;
@@ -522,6 +532,8 @@ static px_err run_in_turn (work *of, reservation *reserved)
         return of->err ? of->err : pause_host (of, why);
     if (answer == SETUP_REFUSES)
         return refuse (of, why);
+    if (answer != SETUP_READY)
+        return answer == SETUP_UNSHARED ? return_unshared (of) : attempt_leave (of);
     if (is_back_too_soon (of))
         return refuse (of, "it is over --load or under --memfree");
     const char *lack = reserve_begin (of);

@@ -35,6 +35,7 @@
 #include "base/descriptor.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
+#include "commands/worker/in_place.h"
 #include "commands/worker/launch.h"
 #include "commands/worker/outflow.h"
 #include "commands/worker/setup.h"
@@ -583,7 +584,9 @@ static bool take_values (exchange *of, command_result *result, text *to)
         of->timeout_ns = head.timeout_ns;
         store_fetch (of->work, values, head.n_values);
         of->files = values + head.n_values * sizeof (px_data);
-        of->n_files = of->place->root ? head.n_files : 0; /* otherwise the originals are here */
+        of->n_files = of->place->root || of->work->is_shared
+                          ? head.n_files
+                          : 0; /* otherwise the originals are here */
         store_fetch_files (of->work, of->files, of->n_files);
         return false;
     }
@@ -602,6 +605,11 @@ static void answer (exchange *of, command_result *result, text *to)
     uint64_t began_ns = pxi_clock_ns ();
     if (of->work->plan->is_driven && take_values (of, result, to))
         return;
+    if (of->work->spool_variable && !in_place_fetch_spooled (of->work, of->message, of->size)) {
+        of->work->error = errno;
+        of->has_host_fault = true;
+        return;
+    }
     of->start_ns = pxi_clock_ns ();
     result->start_ns = pxi_clock_unix_ns ();
     end_kind how = exchange_message (of, result);
@@ -750,6 +758,7 @@ static px_err answer_all (work *from, place *in)
         result.serial = request.serial;
         result.err = is_unfit ? PX_EAGAIN : PX_OK;
         result.flags = in->root ? RESULT_HAD_ROOT : in->copy ? RESULT_WAS_COPIED : 0;
+        result.flags |= in->root && setup_shares (from) ? RESULT_HOST_SHARES : 0;
         last = results.size;
         if (is_unfit)
             add_result (&results, in, &result, 0);

@@ -20,8 +20,11 @@
 #include "base/print.h"
 #include "commands/cc/call.h"
 #include "commands/worker/attempt.h"
+#include "commands/worker/in_place.h"
 
 #pragma weak px_task_ask /* releases up to 0.3.0 lack it, and cannot claim a command */
+
+#define NO_ANSWER "it gets no answer from peer-run"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows, and all setups */
 static setup *first;
@@ -139,7 +142,9 @@ bool setup_list_environment (work *of)
     const variables *common =
         *of->place.folder || of->is_copied ? &of->setup->environment : &of->setup->rooted;
     static char has_store[] = DRIVEN_STORE_VARIABLE "=1";
-    size_t n = 0, n_own = 4;
+    static char is_in_place[] = IN_PLACE_VARIABLE "=1";
+    char spool[PATH_MAX];
+    size_t n = 0, n_own = 6;
     for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_VARIABLE, 0}, note));)
         n_own++;
     char **all = of->environment = calloc (common->n + n_own + 1, sizeof *all);
@@ -156,6 +161,13 @@ bool setup_list_environment (work *of)
         all[n++] = of->gpu_variable.bytes;
     if (of->store)
         all[n++] = has_store;
+    if (of->is_shared && *of->place.spool) {
+        in_place_name_spool (of, spool);
+        if (asprintf (&all[n], SPOOL_VARIABLE "=%s", spool) < 0)
+            return false;
+        of->spool_variable = all[n++];
+        all[n++] = is_in_place;
+    }
     for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_VARIABLE, 0}, note));) {
         if (!variable_is (note, "PARALLEL_SEQ") && !variable_is (note, "PARALLEL_JOBSLOT"))
             all[n++] = (char *)(uintptr_t)note;
@@ -305,27 +317,53 @@ static bool has_directory (const work *of, char why[PX_WHY_SIZE])
             status.st_ino == of->place.from.inode);
 }
 
+/* With the user's home directory, commands in place also need the variables that lead to the settings in it. */
+static void put_home (setup *in, const command_place *place)
+{
+    for (const char *const *variable = place->ambient; *variable; variable++) {
+        if (variable_is (*variable, "HOME") || !strncmp (*variable, "XDG_", strlen ("XDG_")))
+            variables_put (&in->environment, *variable);
+    }
+}
+
+/* Return the mode that this host would choose by itself; FILE_MODE_NONE = it runs no commands. */
+static file_mode propose_mode (const work *of, vroot_support support)
+{
+    const command_plan *plan = of->plan;
+    if (support == VROOT_SUPPORTED)
+        return FILE_MODE_ROOT;
+    if (!plan->may_copy && !(plan->isolates && of->setup->is_own))
+        return FILE_MODE_NONE;
+    return plan->may_share && of->setup->mounts.has_start ? FILE_MODE_SHARED : FILE_MODE_COPY;
+}
+
 /* Choose the file mode of a remote host, once. False: that is not possible now, and `why` says why. */
 static bool choose_mode (work *of, char why[PX_WHY_SIZE])
 {
     setup *in = of->setup;
     file_mode mode = FILE_MODE_COPY;
-    if (!of->plan->must_copy) {
+    in->has_mounts = in->has_mounts || attempt_find_mounts (of);
+    if (!in->has_mounts) {
+        pxi_format (why, PX_WHY_SIZE, NO_ANSWER);
+        return false;
+    }
+    if (of->plan->must_share) {
+        mode = setup_shares (of) ? FILE_MODE_SHARED : FILE_MODE_NONE;
+        strcpy (why, mode ? "" : "it does not share your directory");
+    } else if (!of->plan->must_copy) {
         vroot_support support = attempt_probe_root (of->plan, &of->place, why);
         if (support == VROOT_UNKNOWN)
             return false;
-        const bool isolates = of->plan->isolates;
-        mode = support == VROOT_SUPPORTED                         ? FILE_MODE_ROOT
-               : !of->plan->may_copy && !(isolates && in->is_own) ? FILE_MODE_NONE
-               : !isolates && place_shares_home (&of->place)      ? FILE_MODE_SHARED
-                                                                  : FILE_MODE_COPY;
+        mode = propose_mode (of, support);
         if (!attempt_agree_on_mode (of, &mode)) {
-            pxi_format (why, PX_WHY_SIZE, "it gets no answer from peer-run");
+            pxi_format (why, PX_WHY_SIZE, NO_ANSWER);
             return false;
         }
         if (mode == FILE_MODE_ROOT && support != VROOT_SUPPORTED)
             return false;
     }
+    if (mode == FILE_MODE_SHARED && in->mounts.has_home && in->mounts.proof)
+        put_home (in, &of->place);
     in->has_mode = true;
     in->mode = mode;
     strcpy (mode == FILE_MODE_NONE ? in->refusal : in->no_root, why);
@@ -342,7 +380,7 @@ static setup_answer admit (work *of, char why[PX_WHY_SIZE])
         return SETUP_REFUSES;
     if (is_remote && !in->has_mode && !choose_mode (of, why))
         return SETUP_FAULT;
-    if (in->mode == FILE_MODE_SHARED)
+    if ((of->is_shared = is_remote && in->mode == FILE_MODE_SHARED))
         of->place.folder = of->place.home;
     of->is_copied = is_remote && in->mode == FILE_MODE_COPY;
     if (!in->has_looked && !in->is_own)
@@ -350,6 +388,32 @@ static setup_answer admit (work *of, char why[PX_WHY_SIZE])
     in->has_looked = true;
     strcpy (why, *in->refusal ? in->refusal : in->no_root);
     return *in->refusal ? SETUP_REFUSES : SETUP_READY;
+}
+
+/* A command that names a path which is not shared runs in copy mode instead. A persistent worker cannot change its
+ * mode for the arguments of one call. */
+static setup_answer admit_in_place (work *of)
+{
+    char path[PATH_MAX];
+    const in_place_answer answer = in_place_check (of, path);
+    if (answer == IN_PLACE_FITS)
+        return SETUP_READY;
+    if (answer == IN_PLACE_UNWANTED)
+        return SETUP_UNWANTED;
+    if (answer == IN_PLACE_LACKS_ARGUMENT || of->plan->must_share) {
+        of->err = (of->unshared = strdup (path)) ? of->err : PX_ENOMEM;
+        return of->unshared ? SETUP_UNSHARED : SETUP_UNWANTED;
+    }
+    of->is_shared = false;
+    of->is_copied = true;
+    of->place.folder = "";
+    return SETUP_READY;
+}
+
+bool setup_shares (const work *of)
+{
+    const mounts *shared = &of->setup->mounts;
+    return shared->proof && shared->has_start && !of->plan->once;
 }
 
 setup_answer setup_admit (work *of, char why[PX_WHY_SIZE])
@@ -365,7 +429,7 @@ setup_answer setup_admit (work *of, char why[PX_WHY_SIZE])
     pthread_mutex_lock (&lock);
     setup_answer answer = admit (of, why);
     pthread_mutex_unlock (&lock);
-    return answer;
+    return answer == SETUP_READY && of->is_shared ? admit_in_place (of) : answer;
 }
 
 /* The dispatcher of peer-cc times the pause, since each call is a job of its own. */

@@ -8,6 +8,7 @@
 
 #include "commands/protocol/outage.h"
 #include "commands/protocol/questions.h"
+#include "commands/worker/mounts.h"
 #include "commands/worker/work.h"
 
 struct setup {
@@ -17,6 +18,9 @@ struct setup {
     bool is_like_here;     /* as in command_result */
     variables environment; /* outside a virtual root */
     variables rooted;      /* inside one */
+    mounts mounts;
+    char no_root
+        [PX_WHY_SIZE]; /* why this host has no virtual root; "" = it has one, or needs none */
     struct rlimit limits[PLACE_LIMITS];
     sigset_t ignored;           /* signals that commands would inherit as ignored */
     char refusal[PX_WHY_SIZE];  /* why this host runs no commands; "" = it does */
@@ -29,9 +33,8 @@ struct setup {
     /* setup.c's own: */
     uint64_t nonce;
     uint32_t n_users;
-    bool has_mode;
+    bool has_mounts, has_mode;
     file_mode mode;
-    char no_root[PX_WHY_SIZE]; /* why the mode is not FILE_MODE_ROOT */
     outage outage;
     char fault[PX_WHY_SIZE]; /* the last one of the outage */
     bool has_looked;         /* for the programs */
@@ -47,12 +50,16 @@ void setup_release (setup *of);
 typedef enum setup_answer {
     SETUP_READY,
     SETUP_REFUSES,
-    SETUP_FAULT /* a transient one */
+    SETUP_FAULT,    /* a transient one */
+    SETUP_UNWANTED, /* the submitter does not want this attempt */
+    SETUP_UNSHARED, /* the command can only run in place, but of->unshared is not shared */
 } setup_answer;
 
 /* Decide whether this host runs the command, and in which file mode. `why` says why it does not, or else why it has no
  * virtual root. */
 setup_answer setup_admit (work *of, char why[PX_WHY_SIZE]);
+/* Return true if a command that aborts here could run again in place on this host. */
+bool setup_shares (const work *of);
 /* Refuse the commands of the job for a while, after a transient fault. The command's result reports that. */
 void setup_pause (work *of, const char *why);
 /* Note that a command has ended without a fault of this host. */

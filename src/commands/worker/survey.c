@@ -5,6 +5,14 @@
 
 #include "commands/worker/attempt.h"
 
+/* Return true if the directory of the submitter is here too, as the mark and its inode prove. */
+static bool shares_home (const command_place *of)
+{
+    struct stat home, mark;
+    return *of->home && *of->mark && stat (of->home, &home) == 0 && stat (of->mark, &mark) == 0 &&
+           home.st_dev == mark.st_dev && home.st_ino == of->from.inode;
+}
+
 static survey_mode find_mode (const command_place *place, char why[PX_WHY_SIZE])
 {
     place_host here;
@@ -12,10 +20,10 @@ static survey_mode find_mode (const command_place *place, char why[PX_WHY_SIZE])
     if (place_host_is (&here, &place->from.host))
         return SURVEY_IN_PLACE;
     const vroot_support support = attempt_probe_root (&(command_plan){0}, place, why);
-    return support == VROOT_SUPPORTED  ? SURVEY_ROOT
-           : support == VROOT_UNKNOWN  ? SURVEY_UNKNOWN
-           : place_shares_home (place) ? SURVEY_SHARED
-                                       : SURVEY_COPY;
+    return support == VROOT_SUPPORTED ? SURVEY_ROOT
+           : support == VROOT_UNKNOWN ? SURVEY_UNKNOWN
+           : shares_home (place)      ? SURVEY_SHARED
+                                      : SURVEY_COPY;
 }
 
 static px_err survey_host (px_task *task, const void *input, size_t input_size)

@@ -66,6 +66,8 @@ bool work_open (work *made, px_task *task, const void *piece, size_t size)
 
 void work_close (work *of)
 {
+    free (of->unshared);
+    free (of->spool_variable);
     setup_release (of->setup);
     place_free (&of->place);
     free (of->words);

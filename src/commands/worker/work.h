@@ -32,9 +32,12 @@ typedef struct work {
     const char **words;  /* of the template */
     command_place place; /* without a folder, the command needs a virtual root or a copy */
     setup *setup;
-    vroot *root;     /* NULL = the command runs in place, or in copy mode */
-    bool is_copied;  /* it runs in copy mode, */
-    copy_tree *copy; /* in this directory; NULL = not yet */
+    vroot *root;          /* NULL = the command runs in place, or in copy mode */
+    bool is_copied;       /* it runs in copy mode, */
+    copy_tree *copy;      /* in this directory; NULL = not yet */
+    bool is_shared;       /* it runs in place on a remote host that shares the start directory */
+    char *unshared;       /* a path that prevents that; NULL = none */
+    char *spool_variable; /* that names this host's copy of --spool then; NULL = none */
     const char *notes, *notes_end;
     const command_request *request; /* the first one, for a program that stays */
     size_t size;                    /* of the request with all that follows */

@@ -35,6 +35,4 @@ KNOWN = [
           'commands+no-fuse+not-here+team', seeds=(3, 9, 11)),
     Fault('in automatic copy mode, Python calls miss all files',
           f'python {NO_ROOT} not-here|once', FAILED + 'FileNotFoundError', 'python+no-fuse+not-here'),
-    Fault('Python workers do not start on a host with a shared home and no FUSE',
-          'python ssh no-fuse shared-home', FAILED + 'peerexecutor.py|share: .*far1', 'python+ssh+no-fuse+shared-home'),
 ]

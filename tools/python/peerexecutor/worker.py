@@ -43,9 +43,9 @@ class Worker(Server):
     def is_elsewhere(self) -> bool:
         return self.spool != self.script.spool
 
-    def has_virtual_root(self) -> bool:
-        """There, peer-run names the submitter's own spool directory, in another spelling."""
-        return self.is_elsewhere() and os.path.normpath(self.spool) == self.script.spool
+    def sees_users_files(self) -> bool:
+        """In a virtual root, peer-run names the submitter's own spool directory, in another spelling."""
+        return 'PEEREXEC_IN_PLACE' in os.environ or os.path.normpath(self.spool) == self.script.spool
 
     @staticmethod
     def leave(why: str) -> NoReturn:
@@ -58,7 +58,7 @@ class Worker(Server):
 
     def unpack(self) -> None:
         """Another host without a virtual root gets the user's modules below a folder that stands for /."""
-        if not self.root and self.is_elsewhere() and not self.has_virtual_root():
+        if not self.root and not self.sees_users_files():
             self.root = tempfile.mkdtemp()
         for path, source in self.script.files.items():
             if self.root and sent.get(self.root + path) != source:

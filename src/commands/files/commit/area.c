@@ -146,6 +146,18 @@ bool area_find (const transaction *in, const step *of, char path[PATH_MAX])
     return errno = ENOENT, false;
 }
 
+/* The empty file is parked first, since only that shows that it can move between the area and its directory. */
+bool area_adopt (transaction *in, step *of, int fd, bool *is_unnamed, const char *path)
+{
+    char staged[PATH_MAX];
+    of->fd = fd;
+    const bool has_name =
+        !*is_unnamed || park (in, of, fd, NULL, table_key (of->file->parent->disk));
+    of->fd = -1;
+    *is_unnamed = !has_name;
+    return has_name && area_find (in, of, staged) && rename (path, staged) == 0;
+}
+
 bool area_link (const transaction *in, const step *of, int parent, const char *name)
 {
     char path[PATH_MAX];

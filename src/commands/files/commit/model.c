@@ -16,6 +16,13 @@ static commit_answer refuse_log (transaction *in, int error)
     return COMMIT_ABORT;
 }
 
+static bool has_staged (const transaction *in, const record *data)
+{
+    int fd = data->offset || data->size ? -1 : streams_open_staged (in->plan->streams, data);
+    pxi_descriptor_close (fd);
+    return fd >= 0;
+}
+
 commit_answer model_check_form (transaction *in)
 {
     record_reader from = records_of (in->plan->log, in->plan->size);
@@ -28,6 +35,10 @@ commit_answer model_check_form (transaction *in)
         if (read.kind == RECORD_DATA && (read.flags & DATA_IS_STREAMED) &&
             (read.state.size > INT64_MAX - read.offset || !streams_find (in->plan->streams, &read)))
             return transaction_refuse (in, ABORT_CHANGED, written);
+        if (read.kind == RECORD_DATA && (read.flags & DATA_IS_STAGED) && !has_staged (in, &read))
+            return transaction_refuse (in, ABORT_CHANGED, written);
+        if (read.kind == RECORD_ABORT && read.offset && read.offset < 4096)
+            return errno = (int)read.offset, transaction_fail (in, read.path);
         written = read.kind == RECORD_WRITE ? read.path : written;
         if (read.kind == RECORD_ABORT)
             return transaction_refuse (in, (abort_cause)read.flags, read.path);

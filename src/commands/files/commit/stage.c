@@ -5,8 +5,10 @@
 #include <sys/statvfs.h>
 #include <sys/xattr.h>
 
+#include "base/disk.h"
 #include "base/flush.h"
 #include "commands/files/commit/state.h"
+#include "commands/protocol/permissions.h"
 
 #ifndef MADV_PAGEOUT /* before glibc 2.31; kernels before 5.4 refuse it */
 #define MADV_PAGEOUT 21
@@ -43,7 +45,7 @@ static bool next_write (walk *on)
 static bool next_piece (walk *on, record *piece)
 {
     while (record_next (&on->rest, piece) && piece->kind != RECORD_WRITE) {
-        if (piece->kind == RECORD_DATA && (piece->flags & DATA_IS_STREAMED))
+        if (piece->kind == RECORD_DATA && (piece->flags & DATA_IS_ELSEWHERE))
             piece->size = piece->state.size;
         if (piece->kind == RECORD_DATA && piece->size)
             return true;
@@ -95,19 +97,30 @@ static void release (transaction *in, const char *bytes, size_t size)
     in->resident = end;
 }
 
-static bool have_same_xattrs (int a, int b)
+/* Return true if `b` has the extended attributes of `a`, after it has got them if `copies` is set. Those of Lustre say
+ * where a file is stored. */
+static bool has_xattrs_of (int a, int b, bool copies)
 {
     char names[XATTRS_MAX], values[2][XATTRS_MAX];
     ssize_t size = flistxattr (a, names, sizeof names);
     if (size < 0)
         return errno == EOPNOTSUPP;
     for (const char *name = names; name < names + size; name += strlen (name) + 1) {
+        if (!strncmp (name, "lustre.", strlen ("lustre.")))
+            continue;
         ssize_t n = fgetxattr (a, name, values[0], XATTRS_MAX);
+        if (n >= 0 && copies)
+            fsetxattr (b, name, values[0], (size_t)n, 0);
         if (n < 0 || fgetxattr (b, name, values[1], XATTRS_MAX) != n ||
             memcmp (values[0], values[1], (size_t)n))
             return false;
     }
-    return flistxattr (b, NULL, 0) == size;
+    return true;
+}
+
+static bool have_same_xattrs (int a, int b)
+{
+    return has_xattrs_of (a, b, false) && has_xattrs_of (b, a, false);
 }
 
 /* Return true if the file of a stream can take the place of an empty staged file: it has inherited the same. */
@@ -137,9 +150,48 @@ static bool write_stream (transaction *in, const step *of, int fd, const record 
     return is_written;
 }
 
+/* Find the piece of a file that a worker has staged as a whole. */
+static bool find_staged (const step *of, record *piece)
+{
+    walk on = {.file = of->file};
+    return of->file->writes.size == sizeof on.rest && next_write (&on) && next_piece (&on, piece) &&
+           (piece->flags & DATA_IS_STAGED) && !next_piece (&on, &(record){0});
+}
+
+/* Let the worker's file take the place of an empty staged file, with the group and the ACL that this one has inherited.
+ * If that fails, its bytes are copied. */
+static void adopt_staged (transaction *in, step *of, int fd, bool *is_unnamed)
+{
+    struct stat empty, status;
+    record piece;
+    int staged = find_staged (of, &piece) ? streams_open_staged (in->plan->streams, &piece) : -1;
+    if (staged < 0)
+        return;
+    fremovexattr (staged, ACL_ACCESS);
+    of->is_adopted =
+        fstat (fd, &empty) == 0 && fstat (staged, &status) == 0 && status.st_uid == empty.st_uid &&
+        (status.st_gid == empty.st_gid || fchown (staged, (uid_t)-1, empty.st_gid) == 0) &&
+        has_xattrs_of (fd, staged, true) && has_xattrs_of (staged, fd, false) &&
+        area_adopt (in, of, fd, is_unnamed, piece.path) && dup3 (staged, fd, O_CLOEXEC) >= 0;
+    if (!of->is_adopted)
+        fchmod (staged, S_IRUSR | S_IWUSR);
+    pxi_descriptor_close (staged);
+}
+
+static bool copy_staged (const transaction *in, int fd, const record *piece, uint64_t offset)
+{
+    int staged = streams_open_staged (in->plan->streams, piece);
+    const bool is_copied = staged >= 0 && patch_copy (staged, 0, piece->size, fd, offset) &&
+                           ftruncate (fd, (off_t)(offset + piece->size)) == 0;
+    pxi_descriptor_close (staged);
+    return is_copied;
+}
+
 static bool write_piece (transaction *in, const step *of, int fd, const record *piece,
                          uint64_t offset)
 {
+    if (piece->flags & DATA_IS_STAGED)
+        return copy_staged (in, fd, piece, offset);
     if (piece->flags & DATA_IS_STREAMED)
         return write_stream (in, of, fd, piece, offset);
     for (size_t at = 0, n; at < piece->size; at += n) {
@@ -234,8 +286,10 @@ static bool stage_file (transaction *in, step *of, int fd, bool is_unnamed)
     struct timespec times[2];
     struct stat status;
     times_of (file->mtime_ns, times);
+    if (fd >= 0)
+        adopt_staged (in, of, fd, &is_unnamed);
     bool is_written =
-        fd >= 0 && write_all (in, of, fd) &&
+        fd >= 0 && (of->is_adopted || write_all (in, of, fd)) &&
         (!(file->sets & SET_GROUP) || fchown (fd, (uid_t)-1, file->group) == 0) &&
         is_set (fchmod (fd, file->mode & 01777)) &&
         (!(file->sets & (SET_MTIME | SET_WRITTEN)) || is_set (futimens (fd, times))) &&
@@ -291,7 +345,8 @@ static bool unname (const transaction *in, const step *of, bool is_unnamed)
 }
 
 /* Return a staged file that nothing but its inode number tells from the file that the command rewrote. -1: there is
- * none, so the inode must stay. */
+ * none, so the inode must stay. A network file system cannot tell whether the file is open, and there a worker's staged
+ * file is worth the risk. */
 static int create_substitute (transaction *in, const step *of, bool *is_unnamed)
 {
     const node *file = of->file;
@@ -303,7 +358,8 @@ static int create_substitute (transaction *in, const step *of, bool *is_unnamed)
     int original = cursor_open (&in->facts.at, table_key (file), O_RDONLY, 0), fd = -1;
     if (original >= 0 && statx (original, "", AT_EMPTY_PATH, STATX_BASIC_STATS, &old) == 0 &&
         old.stx_nlink == 1 && !(old.stx_attributes & (STATX_ATTR_MOUNT_ROOT | STATX_ATTR_NODUMP)) &&
-        stamps_can_lease (original, F_WRLCK))
+        (stamps_can_lease (original, F_WRLCK) ||
+         (find_staged (of, &(record){0}) && pxi_disk_is_networked (table_key (file)))))
         fd = area_create (in, of, table_key (file->parent), is_unnamed);
     if (fd >= 0 && (fstat (fd, &staged) != 0 || staged.st_dev != file->state.device ||
                     staged.st_uid != old.stx_uid || staged.st_gid != old.stx_gid ||

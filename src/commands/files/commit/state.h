@@ -74,6 +74,7 @@ typedef struct step {
     bool is_done;
 
     /* Not in recovery. */
+    bool is_adopted; /* its staged file is the one that the worker has written */
     size_t order;
     node *file, *replaced;
     slot *to, *from;
@@ -147,6 +148,8 @@ commit_answer stage_all (transaction *in);
 int area_create (transaction *in, const step *of, const char *directory, bool *is_unnamed);
 /* Give the staged file of a step a name, so that it outlives the process. */
 bool area_park (transaction *in, step *of);
+/* Rename a file over the empty staged file of a step, whose descriptor is `fd`. */
+bool area_adopt (transaction *in, step *of, int fd, bool *is_unnamed, const char *path);
 /* Write the name of a step's staged file. False with ENOENT: it has none. */
 bool area_find (const transaction *in, const step *of, char path[PATH_MAX]);
 /* Add a hard link to the staged file of a step. */

@@ -17,8 +17,8 @@
 #define RETRY_NS (100 * PXI_MS) /* of a deferred question, whose obstacle may expire or die */
 
 /* A malformed chunk gets a reply without an offset, which fails its task. */
-static void take_chunk (desk *in, ticket *of, uint64_t attempt, const char *bytes, size_t size,
-                        text *to)
+static void take_chunk (desk *in, ticket *of, const question_head *asked, const char *bytes,
+                        size_t size, text *to)
 {
     chunk_head head;
     record chunk;
@@ -30,7 +30,7 @@ static void take_chunk (desk *in, ticket *of, uint64_t attempt, const char *byte
         return;
     const exports *policy = NULL;
     if (head.which == OUTPUT_LOG) {
-        policy = ticket_policy (in, of);
+        policy = ticket_policy (in, of, asked->proof);
         pthread_mutex_lock (&in->lock);
         pxi_format (of->progress.file, sizeof of->progress.file, "%s",
                     strrchr (chunk.path, '/') + 1);
@@ -38,7 +38,7 @@ static void take_chunk (desk *in, ticket *of, uint64_t attempt, const char *byte
         pthread_mutex_unlock (&in->lock);
     }
     pthread_mutex_lock (&of->receiving);
-    uint64_t next = inbox_add (&of->outputs, policy, attempt, &head, &chunk);
+    uint64_t next = inbox_add (&of->outputs, policy, asked->attempt, &head, &chunk);
     pthread_mutex_unlock (&of->receiving);
     record_add (to, &(record){RECORD_DATA, .offset = next, .path = "/"});
 }
@@ -48,7 +48,7 @@ static reply_kind serve (desk *in, ticket *of, const question_head *head, const 
                          size_t size, text *to)
 {
     commit_fault fault = {0};
-    const exports *policy = ticket_policy (in, of);
+    const exports *policy = ticket_policy (in, of, head->proof);
     const commit_plan check = {
         .command = policy, .log = bytes, .size = size, .is_ordered = in->plan.is_ordered};
     to->failed |= !policy;
@@ -68,6 +68,13 @@ static reply_kind serve (desk *in, ticket *of, const question_head *head, const 
     record_add (to, &(record){RECORD_TURN, turn, .offset = head->attempt, .path = "/"});
     if (head->kind == QUESTION_BEGIN)
         serve_start (policy, of->told.earlier, to);
+    record first;
+    record_reader requests = records_of (bytes, size);
+    if (record_next (&requests, &first) && first.kind == RECORD_WANT_STAGING) {
+        pthread_mutex_lock (&of->receiving);
+        staging_serve (&in->staging, policy, of->told.serial, &first, &of->streamed, to);
+        pthread_mutex_unlock (&of->receiving);
+    }
     if (head->kind != QUESTION_ALIVE)
         tenants_serve (in->tenants, &visit, policy, bytes, size, to);
     return REPLY_GO;
@@ -79,11 +86,11 @@ static reply_kind carry_out (desk *in, ticket *of, const question_head *head, co
 {
     question_kind kind = (question_kind)head->kind;
     if (kind == QUESTION_CHUNK) {
-        take_chunk (in, of, head->attempt, bytes, size, to);
+        take_chunk (in, of, head, bytes, size, to);
         return REPLY_GO;
     }
     if (kind == QUESTION_STREAM) {
-        const exports *policy = ticket_policy (in, of);
+        const exports *policy = ticket_policy (in, of, head->proof);
         pthread_mutex_lock (&of->receiving);
         if (policy)
             streams_receive (&of->streamed, policy, head->attempt, records_of (bytes, size), to);
@@ -91,13 +98,17 @@ static reply_kind carry_out (desk *in, ticket *of, const question_head *head, co
         return policy && !to->failed ? REPLY_GO : REPLY_BACK;
     }
     if (kind == QUESTION_PUBLISH)
-        return live_publish (in, of, head->attempt, bytes, size, to);
+        return live_publish (in, of, head, bytes, size, to);
     if (kind == QUESTION_FINISH) {
         if (!in->plan.finish || !in->plan.finish (in->plan.context, of->told.serial, bytes, size))
             return REPLY_CONFLICT;
         if (of->written.size && !of->written.failed)
             text_add (to, of->written.bytes, of->written.size);
         return REPLY_GO;
+    }
+    if (kind == QUESTION_PATHS) {
+        ticket_describe_paths (in, of, to);
+        return to->failed ? REPLY_BACK : REPLY_GO;
     }
     if (kind == QUESTION_CLAIM || kind == QUESTION_ENDED || kind == QUESTION_ALONE ||
         kind == QUESTION_SETTLE || (kind == QUESTION_ALIVE && !size))
@@ -117,6 +128,29 @@ static void answer_mode (desk *in, px_question *asked)
     reply[sizeof (reply_head)] = mode ? *mode : FILE_MODE_NONE;
     pthread_mutex_unlock (&in->lock);
     px_question_answer (&asked, reply, sizeof reply);
+}
+
+/* The answer holds for the whole run, so it does not depend on whether this command is still wanted. */
+static void answer_mounts (desk *in, px_question *asked)
+{
+    text reply = {0};
+    file_state seen[MOUNT_PLACES];
+    memcpy (seen, (const char *)asked->bytes + sizeof (question_head), sizeof seen);
+    text_add (&reply, (const char *)&(reply_head){REPLY_GO, 0}, sizeof (reply_head));
+    if (in->plan.job)
+        marks_offer (&in->marks, in->plan.job, seen, &reply);
+    px_question_answer (&asked, reply.bytes, reply.failed ? 0 : reply.size);
+    free (reply.bytes);
+}
+
+static void note_claim (const desk *in, const question_head *head, const px_question *asked)
+{
+    char why[PX_WHY_SIZE];
+    if (head->kind != QUESTION_CLAIM || head->pid || !in->plan.note_claim)
+        return;
+    pxi_format (why, sizeof why, "%.*s", (int)pxi_min (asked->size - sizeof *head, sizeof why),
+                (const char *)asked->bytes + sizeof *head);
+    in->plan.note_claim (in->plan.context, head->serial, head->attempt, asked->peer_name, why);
 }
 
 static void answer_heartbeats (desk *in, px_question *asked)
@@ -160,6 +194,11 @@ static void answer (desk *in, px_question *asked)
         answer_mode (in, asked);
         return;
     }
+    if (head.kind == QUESTION_MOUNTS &&
+        asked->size == sizeof head + MOUNT_PLACES * sizeof (file_state)) {
+        answer_mounts (in, asked);
+        return;
+    }
     desk_lock_now (in);
     ticket *of =
         asked->size >= sizeof head && head.attempt ? ticket_acquire (in, head.serial) : NULL;
@@ -168,6 +207,8 @@ static void answer (desk *in, px_question *asked)
         text_add (&in->waiting, (const char *)&asked, sizeof asked);
     bool waits = kind == WAITS && !in->waiting.failed;
     pthread_mutex_unlock (&in->lock);
+    if (kind == REPLY_GO)
+        note_claim (in, &head, asked);
     text_add (&bytes, (const char *)&reply, sizeof reply);
     reply.kind = kind == REPLY_GO
                      ? carry_out (in, of, &head, (const char *)asked->bytes + sizeof head,

@@ -13,11 +13,10 @@
 #define TURN_NS (300 * PXI_MS) /* for the command whose turn it is to start somewhere */
 #define SENDER_NS (10 * QUESTION_ALIVE_NS) /* without a chunk, until other senders get their turn */
 
-/* Only a process of this host can have a claim. */
 static bool is_claimed (const desk *in, const ticket *of)
 {
     return of->claimant && !of->is_done && in->now_ns < of->lost_ns &&
-           (kill (of->pid, 0) == 0 || errno != ESRCH);
+           (!of->pid || kill (of->pid, 0) == 0 || errno != ESRCH);
 }
 
 /* A command waits in its slot for its turn as long as the earlier one makes progress without that slot. */
@@ -33,15 +32,15 @@ static int wait_for_turn (const desk *in)
                : REPLY_BACK;
 }
 
-static int decide_claim (const desk *in, const ticket *of)
+static int decide_claim (const desk *in, const ticket *of, bool is_local)
 {
     uint32_t n_claims = 0;
     if (in->plan.is_ordered)
         return of->told.number == in->turn ? REPLY_GO : wait_for_turn (in);
-    if (!in->plan.claims_max)
+    if (!in->plan.claims_max || !is_local)
         return REPLY_GO;
     PXI_LIST_EACH_OF (ticket, at, in_desk, &in->tickets)
-        n_claims += is_claimed (in, at);
+        n_claims += at->pid && is_claimed (in, at);
     return n_claims < in->plan.claims_max ? REPLY_GO : WAITS;
 }
 
@@ -94,8 +93,11 @@ int decide_question (desk *in, ticket *of, const question_head *head, const char
 {
     bool is_own = in->plan.own_peer && !strcmp (peer, in->plan.own_peer);
     if (of->is_done || in->is_closing || (of->told.is_private && !is_own) ||
-        (head->kind > QUESTION_ALONE && head->kind != QUESTION_SETTLE))
+        (head->kind > QUESTION_ALONE && head->kind != QUESTION_SETTLE &&
+         head->kind != QUESTION_PATHS))
         return REPLY_DONE;
+    if (head->kind == QUESTION_PATHS)
+        return REPLY_GO;
     const tenant_visit visit = decide_visit (in, of, head);
     tenants_renew (in->tenants, &visit);
     bool is_oldest = of->runner == head->attempt || in->now_ns >= of->runner_lost_ns;
@@ -113,7 +115,8 @@ int decide_question (desk *in, ticket *of, const question_head *head, const char
         return REPLY_BACK;
     if (is_twin)
         return head->kind == QUESTION_LOOK || head->kind == QUESTION_ALIVE ? REPLY_GO : WAITS;
-    int reply = head->kind == QUESTION_CLAIM && !is_claimant ? decide_claim (in, of) : REPLY_GO;
+    int reply = head->kind == QUESTION_CLAIM && !is_claimant ? decide_claim (in, of, head->pid != 0)
+                                                             : REPLY_GO;
     if (reply != REPLY_GO)
         return reply;
     if (head->kind == QUESTION_CLAIM)
@@ -131,6 +134,7 @@ int decide_question (desk *in, ticket *of, const question_head *head, const char
     of->lost_ns = in->now_ns + (is_own ? OWN_SILENT_NS : SILENT_NS);
     of->quiet_ns = in->now_ns + QUESTION_ALIVE_NS + TURN_NS;
     of->is_done = head->kind == QUESTION_FINISH;
+    of->proof = head->proof;
     note_progress (in, of, (question_kind)head->kind, peer);
     return head->kind == QUESTION_CHUNK ? decide_chunk (in, of, head->attempt) : REPLY_GO;
 }

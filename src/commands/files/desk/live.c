@@ -40,12 +40,12 @@ static bool holds_locks (const void *context, const file_state *file)
 }
 
 /* The ticket's `receiving` is locked. An attempt that another one has overtaken gets a conflict. */
-static reply_kind commit_live (desk *in, ticket *of, uint64_t attempt, const upload *large,
-                               const char *log, size_t size, text *to)
+static reply_kind commit_live (desk *in, ticket *of, const exports *policy, uint64_t attempt,
+                               const upload *large, const char *log, size_t size, text *to)
 {
     commit_fault fault = {.cause = ABORT_CHANGED};
     const commit_plan plan = {
-        .command = of->policy,
+        .command = policy,
         .log = large ? large->bytes : log,
         .size = large ? large->size : size,
         .is_ordered = in->plan.is_ordered,
@@ -72,12 +72,14 @@ static reply_kind commit_live (desk *in, ticket *of, uint64_t attempt, const upl
     return REPLY_CONFLICT;
 }
 
-reply_kind live_publish (desk *in, ticket *of, uint64_t attempt, const char *bytes, size_t size,
-                         text *to)
+reply_kind live_publish (desk *in, ticket *of, const question_head *asked, const char *bytes,
+                         size_t size, text *to)
 {
     publish_head head;
     px_file file;
-    if (size < sizeof head || !in->plan.note_resumed || !ticket_policy (in, of))
+    const uint64_t attempt = asked->attempt;
+    const exports *policy = ticket_policy (in, of, asked->proof);
+    if (size < sizeof head || !in->plan.note_resumed || !policy)
         return REPLY_BACK;
     memcpy (&head, bytes, sizeof head);
     bytes += sizeof head;
@@ -92,7 +94,7 @@ reply_kind live_publish (desk *in, ticket *of, uint64_t attempt, const char *byt
                           : NULL;
         reply = head.is_large && (!large || large->error)
                     ? REPLY_BACK
-                    : commit_live (in, of, attempt, large, bytes, size, to);
+                    : commit_live (in, of, policy, attempt, large, bytes, size, to);
         upload_free (&large);
     }
     if (reply == REPLY_GO)

@@ -88,11 +88,11 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
 {
     commit_fault fault = {0};
     text why = {0};
-    const exports *policy = ticket_policy (by, of);
+    const exports *policy = ticket_policy (by, of, of->proof);
     if (!policy)
         return;
     if (of->told.earlier)
-        recall_learn (of->told.earlier, policy, log, size);
+        recall_learn (of->told.earlier, of->policy, log, size);
     PXI_DELAY ("desk.commit");
     pthread_mutex_lock (&of->receiving);
     pthread_mutex_lock (&by->committing);
@@ -125,7 +125,10 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
         found->is_temporary =
             (fault.cause == ABORT_NOT_EXPORTED || fault.cause == ABORT_NOT_WRITABLE) &&
             exports_is_temporary (policy, fault.path);
-        commit_explain (policy, &fault, true, &why);
+        commit_explain (of->policy, &fault, true, &why);
+        while (strlen (fault.path) >= sizeof found->path)
+            *strrchr (fault.path, '/') = '\0';
+        strcpy (found->path, fault.path);
     }
     pxi_format (found->why, sizeof found->why, "%s", why.size ? why.bytes : "");
     free (why.bytes);

@@ -15,21 +15,25 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "commands/files/desk.h"
+#include "commands/files/marks.h"
 #include "commands/files/publications.h"
+#include "commands/files/staging.h"
 #include "commands/files/tenants.h"
 #include "commands/protocol/questions.h"
 #include "commands/protocol/table.h"
 
 enum { SENDERS_MAX = 32 /* at once: each needs a descriptor, and memory for a chunk */ };
-enum { THREADS = 4, LISTS = 5, WAITS = -1 /* in place of a reply_kind */ };
+enum { THREADS = 4, LISTS = 6, WAITS = -1 /* in place of a reply_kind */ };
 
 typedef struct ticket {
     pxi_list in_desk;
     desk_ticket told;
-    text strings; /* of told.names */
+    text strings; /* of told.names and told.aborted_at */
     size_t n_strings[LISTS];
-    exports *policy;           /* made at its first use */
-    pthread_mutex_t receiving; /* protects the inbox and the streams */
+    uint64_t proof;                 /* of the attempt that has finished */
+    exports *policy;                /* made at its first use */
+    exports *widened[MOUNT_PLACES]; /* the same, for each reach */
+    pthread_mutex_t receiving;      /* protects the inbox and the streams */
     inbox outputs;
     streams streamed;
     uint64_t published[2]; /* the attempt and the sequence number of the last publication, */
@@ -41,7 +45,7 @@ typedef struct ticket {
     uint32_t n_users;
     bool is_done;
     uint64_t claimant; /* the attempt that runs in place; 0 = none */
-    pid_t pid;         /* of the claimant */
+    pid_t pid;         /* of the claimant; 0 = it is on another host */
     bool is_own;       /* the claimant is a slot of this process, so its pid is unique */
     uint64_t lost_ns;  /* by the desk's clock: when the claimant counts as lost */
     uint64_t quiet_ns; /* when a heartbeat is overdue */
@@ -56,6 +60,8 @@ struct desk {
     pthread_t threads[THREADS];
     int n_threads;
     tenants *tenants;
+    marks marks;
+    staging staging;
     pthread_mutex_t committing;
     pthread_mutex_t lock; /* protects what follows, and the tickets */
     pxi_map by_serial;
@@ -78,8 +84,11 @@ ticket *ticket_acquire (desk *in, uint64_t serial);
 ticket *ticket_find (desk *in, uint64_t serial);
 /* `of` may be NULL. */
 void ticket_release (desk *in, ticket *of);
-/* Commands that run in place need no policy. NULL: out of memory, or no files are served. */
-const exports *ticket_policy (desk *in, ticket *of);
+/* Return the policy for an attempt with this proof. Commands that run in place need none. NULL: out of memory, or no
+ * files are served. */
+const exports *ticket_policy (desk *in, ticket *of, uint64_t proof);
+/* Add the reply to a QUESTION_PATHS. */
+void ticket_describe_paths (desk *in, ticket *of, text *to);
 
 /* ---- answer.c --------------------------------------------------------------------------------- */
 
@@ -97,7 +106,7 @@ int decide_question (desk *in, ticket *of, const question_head *head, const char
 /* With the lock held, note a question that is otherwise granted. Return false for a publication that must wait. */
 bool live_decide (desk *in, ticket *of, const question_head *head, const char *peer);
 /* Carry out a QUESTION_PUBLISH, and add the records of its reply. */
-reply_kind live_publish (desk *in, ticket *of, uint64_t attempt, const char *bytes, size_t size,
-                         text *to);
+reply_kind live_publish (desk *in, ticket *of, const question_head *asked, const char *bytes,
+                         size_t size, text *to);
 
 #endif

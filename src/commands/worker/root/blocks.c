@@ -57,7 +57,7 @@ static pthread_mutex_t fetching[STRIPES + 1]; /* zeros are PTHREAD_MUTEX_INITIAL
 
 /* ---- the cache -------------------------------------------------------------------------------- */
 
-/* Without a cache directory, blocks last as long as the job's temporary directory. */
+/* Without a cache directory, or with a shared home, blocks last as long as the job's temporary directory. */
 static int open_cache (const vroot *in)
 {
     char why[PX_WHY_SIZE];
@@ -65,7 +65,8 @@ static int open_cache (const vroot *in)
     pthread_mutex_lock (&lock);
     int fd = *cache ? open (cache, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     if (fd < 0) {
-        if (pxi_cache_open_folder (&found, NULL, "blocks", why) == PX_OK)
+        if (!(in->plan.mounts && in->plan.mounts->has_home) &&
+            pxi_cache_open_local (&found, "blocks", why) == PX_OK)
             strcpy (cache, found.folder);
         else
             pxi_format (cache, sizeof cache, "%.*s/blocks",
@@ -400,25 +401,40 @@ static bool needs_sum (const node *file, uint64_t offset)
     return blocks_are_summed (file) && (i >= file->sums.size / sizeof *all || !all[i]);
 }
 
-/* Return the checksum of a block, which `fd` has. Each command reads the same libraries, so it is remembered. */
-static uint64_t sum_block (const vroot *in, const node *file, uint64_t offset, int fd)
+/* Each command reads the same libraries, so the checksums of their blocks are remembered. 0 = it is not known. */
+static uint64_t recall_sum (const vroot *in, const node *file, uint64_t offset)
 {
     char link[NAME_SIZE];
     if (file->flags & (FILE_IS_RACY | FILE_IS_INPUT))
-        return pxi_checksum_file (fd);
+        return 0;
     name_link (in, &file->base, offset, link);
     pthread_mutex_lock (&lock);
-    uint64_t *known = table_find (&known_sums, link), sum = known ? *known : 0;
+    const uint64_t *known = table_find (&known_sums, link), sum = known ? *known : 0;
     pthread_mutex_unlock (&lock);
-    if (sum)
-        return sum;
-    sum = pxi_checksum_file (fd);
+    return sum;
+}
+
+static void remember_sum (const vroot *in, const node *file, uint64_t offset, uint64_t sum)
+{
+    char link[NAME_SIZE];
+    if (file->flags & (FILE_IS_RACY | FILE_IS_INPUT))
+        return;
+    name_link (in, &file->base, offset, link);
     pthread_mutex_lock (&lock);
     if (known_sums.n >= CHECKED_INPUTS_MAX)
         table_clear (&known_sums);
-    if ((known = table_get (&known_sums, link, sizeof *known)))
+    uint64_t *known = table_get (&known_sums, link, sizeof *known);
+    if (known)
         *known = sum;
     pthread_mutex_unlock (&lock);
+}
+
+/* Return the checksum of a block, which `fd` has. */
+static uint64_t sum_block (const vroot *in, const node *file, uint64_t offset, int fd)
+{
+    uint64_t sum = recall_sum (in, file, offset);
+    if (!sum)
+        remember_sum (in, file, offset, sum = pxi_checksum_file (fd));
     return sum;
 }
 
@@ -429,6 +445,27 @@ static void sum_cached (vroot *in, node *file, uint64_t offset, uint64_t sum)
     blocks_set_sum (in, file, offset, sum);
     if ((file->flags & FILE_IS_RACY) && !is_fresh && file->fact)
         file->fact->view.known.until = file->fact->view.sent = 0;
+}
+
+/* False: this host does not have the file. */
+static bool read_shared (vroot *in, node *file, char *to, size_t size, uint64_t offset)
+{
+    bool is_read = direct_read (in, file, to, size, offset);
+    for (uint64_t at = offset - offset % BLOCK_BYTES; is_read && at < offset + size;
+         at += BLOCK_BYTES) {
+        if (!needs_sum (file, at))
+            continue;
+        const size_t n = size_at (&file->base, at);
+        const bool is_whole = at >= offset && at + n <= offset + size;
+        uint64_t sum = is_whole ? pxi_checksum (to + (at - offset), n) : recall_sum (in, file, at);
+        char *block = sum ? NULL : malloc (n);
+        if (block && direct_read (in, file, block, n, at))
+            remember_sum (in, file, at, sum = pxi_checksum (block, n));
+        free (block);
+        if ((is_read = sum != 0))
+            blocks_set_sum (in, file, at, sum);
+    }
+    return is_read;
 }
 
 int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
@@ -444,6 +481,8 @@ int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
     }
     if (!in->plan.ask)
         return root_abort_at (in, ABORT_NOT_IN_SNAPSHOT, file, NULL);
+    if (read_shared (in, file, to, size, offset))
+        return 0;
     int directory = open_cache (in), error = directory < 0 ? root_fail (in) : 0;
     for (size_t n; size && !error; to += n, offset += n, size -= n) {
         uint64_t within = offset % BLOCK_BYTES;
@@ -493,7 +532,7 @@ void blocks_prefetch (vroot *in)
     pthread_mutex_lock (&fetching[STRIPES]);
     TABLE_EACH (fact, at, &in->facts) {
         if (!(at->flags & FILE_IS_HOT) || at->bytes || !S_ISREG (at->state.mode) ||
-            (in->plan.is_once && (at->flags & FILE_IS_RACY)))
+            direct_is_likely (in, &at->state) || (in->plan.is_once && (at->flags & FILE_IS_RACY)))
             continue;
         const file_state key = key_of (in, at->state, at->flags, 0);
         directory = directory < 0 ? open_cache (in) : directory;

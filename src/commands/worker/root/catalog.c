@@ -227,5 +227,6 @@ void catalog_clear (vroot *in)
     TABLE_EACH (fact, at, &in->facts)
         catalog_forget (at);
     table_clear (&in->facts);
+    table_clear (&in->staging);
     in->view = (view){.turn = in->view.turn};
 }

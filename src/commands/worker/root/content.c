@@ -52,12 +52,20 @@ static void close_written (vroot *in)
 /* Programs write a file in many small pieces, so its descriptor is kept. -1: the command was aborted. */
 static int open_written (vroot *in, node *file)
 {
+    if (file->staged.path)
+        return staging_open (in, file);
     if (in->written != file) {
         close_written (in);
         in->written_fd = content_scratch (in, file);
         in->written = in->written_fd < 0 ? NULL : file;
     }
     return in->written_fd;
+}
+
+void content_close (vroot *in, node *file)
+{
+    direct_close (file);
+    staging_close (in, file);
 }
 
 void content_drop (vroot *in, node *of)
@@ -69,6 +77,8 @@ void content_drop (vroot *in, node *of)
         streams_forget (of);
     else
         streams_drop (in, of);
+    direct_close (of);
+    staging_drop (of);
     name_scratch (in, of, path);
     if (of->has_scratch)
         unlink (path);
@@ -161,14 +171,13 @@ int content_read (vroot *in, node *file, char *to, size_t *size, uint64_t offset
     int error = n_kept ? blocks_read (in, file, to, n_kept, offset) : 0;
     if (error || n_kept == *size)
         return error;
-    int fd = content_scratch (in, file);
+    int fd = open_written (in, file);
     file->has_scratch = true;
     ssize_t n =
         fd < 0 ? -1 : pxi_file_read_at (fd, to + n_kept, *size - n_kept, (off_t)(offset + n_kept));
-    pxi_descriptor_close (fd);
     if (n >= 0)
         memset (to + n_kept + n, 0, *size - n_kept - (size_t)n);
-    return n < 0 ? root_fail (in) : 0;
+    return n < 0 ? staging_fail (in, file) : 0;
 }
 
 /* Fetch the part of the prefix from `offset` on into the scratch file. */
@@ -248,7 +257,10 @@ static int add_stores (vroot *in, node *file, const char *pages, size_t size, ui
 int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64_t offset,
                    write_kind kind)
 {
-    int error = touch (in, file), fd = error ? -1 : open_written (in, file);
+    int error = touch (in, file);
+    if (!error)
+        staging_begin (in, file, offset + size);
+    int fd = error ? -1 : open_written (in, file);
     if (fd < 0)
         return EIO;
     appends_note_write (file, bytes, size);
@@ -264,8 +276,9 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
         content_add_extent (file, offset, offset + size);
     errno = ENOMEM;
     if (!error && (file->extents.failed || !pxi_file_write_at (fd, bytes, size, (off_t)offset)))
-        error = root_fail (in);
-    streams_note_write (in, file, size);
+        error = staging_fail (in, file);
+    if (!file->staged.path)
+        streams_note_write (in, file, size);
     file->dirty = pxi_min (file->dirty, offset);
     file->state.size = pxi_max (file->state.size, offset + size);
     return error;
@@ -292,10 +305,11 @@ int content_zero (vroot *in, node *file, uint64_t offset, uint64_t end)
 int content_resize (vroot *in, node *file, uint64_t size)
 {
     int error = touch (in, file);
-    int fd = error || !file->has_scratch ? -1 : content_scratch (in, file);
+    int fd = error || !file->has_scratch ? -1 : open_written (in, file);
     if (fd >= 0 && size < file->state.size && ftruncate (fd, (off_t)size) != 0)
-        root_fail (in);
-    pxi_descriptor_close (fd);
+        staging_fail (in, file);
+    if (!file->n_open)
+        staging_close (in, file);
     if (size && file->cut)
         tree_observe (file, 0);
     if (size < file->stream.end)

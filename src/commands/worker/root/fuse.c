@@ -570,6 +570,7 @@ static void on_release (fuse_req_t request, fuse_ino_t number, struct fuse_file_
     if (!--of->n_open) {
         locks_release (in, of, LOCKS_ANY_OWNER);
         refresh_close (in, of);
+        content_close (in, of);
         in->live.has_closed |= of->is_selected;
     } else if (sent->release_flags & FUSE_RELEASE_FLOCK_UNLOCK) {
         locks_release (in, of, sent->lock_owner);

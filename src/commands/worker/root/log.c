@@ -174,6 +174,10 @@ static void add_extent (writer *by, int fd, const extent *written)
 
 static void add_data (writer *by, node *file)
 {
+    if (file->staged.path) {
+        staging_hand_over (by->root, file, &by->pending);
+        return;
+    }
     size_t n = content_merge_extents (file);
     const extent *all = (const void *)file->extents.bytes;
     int fd = file->has_scratch && n ? content_scratch (by->root, file) : -1;
@@ -424,18 +428,31 @@ static void add_all (writer *by, char *const *returns)
     flush (by);
 }
 
+/* The commit takes the staged files that a log names, and the submitter removes all others. So keep the content of
+ * those that the command may use afterwards: the selected ones, or else those that outlast the transaction. */
+static void copy_staged_back (vroot *of, bool only_selected)
+{
+    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+        if (only_selected ? at->is_selected : at->n_open || (at->flags & FILE_IS_DISPOSABLE))
+            staging_copy_back (of, at);
+    }
+}
+
 /* A command must not publish a checkpoint of work that its commit would reject. */
 bool vroot_write_live_log (vroot *of, int fd)
 {
     writer by = {.root = of, .fd = fd};
+    copy_staged_back (of, true);
     add_locks (of, &by.pending);
     add_published (of, true, &by.pending);
     if (of->live.has_new_paths)
         add_reads (of, false, &by.pending);
     add_changes (&by, true);
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (at->is_selected)
-            add_final (&by, at, NULL);
+        if (!at->is_selected)
+            continue;
+        add_final (&by, at, NULL);
+        staging_drop (at);
     }
     flush (&by);
     free (by.pending.bytes);
@@ -453,13 +470,17 @@ bool vroot_write_log (vroot *of, char *const *returns, int fd)
     refresh_conclude (of);
     locks_conclude (of);
     reservations_conclude (of);
+    if (!of->is_aborted && of->plan.is_persistent)
+        copy_staged_back (of, false);
     if (!of->is_aborted)
         add_all (&by, returns);
     if (by.has_failed)
         root_fail (of);
+    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes)
+        staging_drop (at);
     if (of->is_aborted) {
         by.has_failed = ftruncate (fd, 0) != 0 || lseek (fd, 0, SEEK_SET) != 0;
-        add (&by, &(record){RECORD_ABORT, of->cause, .path = of->path});
+        add (&by, &(record){RECORD_ABORT, of->cause, (uint64_t)of->error, .path = of->path});
         add_reads (of, false, &by.pending);
         locks_abandon (of);
         flush (&by);

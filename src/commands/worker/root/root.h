@@ -14,6 +14,7 @@
 #include "base/child.h"
 #include "commands/protocol/place.h"
 #include "commands/protocol/records.h"
+#include "commands/worker/mounts.h"
 
 typedef struct vroot vroot;
 
@@ -27,6 +28,8 @@ typedef struct vroot_plan {
     bool is_persistent; /* several transactions follow each other */
     bool is_once;       /* the command cannot run again, so only real conflicts may count */
     char *const *live;  /* patterns of absolute paths, valid like `place`; NULL = none */
+    mounts *
+        mounts; /* that this host shares under the user's own account, valid like `place`; NULL = none */
 } vroot_plan;
 
 /* Return true if this host has libfuse3. Otherwise write what it lacks, with the cure. */

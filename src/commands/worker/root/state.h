@@ -2,11 +2,13 @@
  *
  *     catalog.c   facts: what the submitter said about its paths, and which of them the command relied on
  *     blocks.c    the content of the submitter's files, in this host's cache
+ *     direct.c    the same on a shared file system
  *     tree.c      nodes and names: the file system as the command has changed it
  *     content.c   reading and writing regular files
  *     appends.c   looks at the size of a file that is only appended to
  *     live.c      files that are published while the command runs
  *     streams.c   large outputs that are sent while they grow
+ *     staging.c   large outputs that are written to a shared file system
  *     refresh.c   changes on the submitter while the command runs
  *     locks.c     file locks
  *     reservations.c  new directories that other commands may want, too
@@ -125,6 +127,13 @@ typedef struct stream {
     bool is_refused;
 } stream;
 
+/* The file on a shared file system that has a node's content in place of its scratch file. */
+typedef struct staged_file {
+    char *path; /* NULL = none */
+    int fd;     /* 0 = it is closed */
+    bool is_tried, is_handed_over;
+} staged_file;
+
 /* The evidence for a file's group in this transaction; see groups.c. */
 typedef struct provenance {
     uint32_t creator, remover; /* processes; 0 = none */
@@ -191,6 +200,9 @@ struct node {
     text extents; /* an array of the bytes that were written */
     uint64_t gap; /* the largest between two extents that are merged */
     stream stream;
+    staged_file staged;
+    int direct;                /* a descriptor of `origin` on this host's own mount; 0 = none */
+    bool is_unshared;          /* there is no such file */
     text sums;                 /* as in RECORD_SAW; see blocks_are_summed () */
     uint64_t fetched, n_ahead; /* the end of the last blocks that were fetched, and their number */
     bool skips_digests;        /* the cache had none of those blocks under another name */
@@ -228,6 +240,8 @@ struct vroot {
     disk_state disk;
     text served; /* paths of RECORD_SERVED, each with a NUL byte */
     table facts, inodes, acls;
+    table
+        staging; /* the directory for the staged files of this transaction, by device; "" = none */
     uint32_t caller;            /* the process of the kernel's present request */
     opening opened[OPENED_MAX]; /* by pid: the file that it last opened for reading */
     uint64_t owner;             /* of all files so far, if there are any, and they are not mixed */
@@ -263,6 +277,7 @@ struct vroot {
     bool is_aborted;
     bool was_overwriting; /* the abort was at an open () that truncates a hidden file */
     abort_cause cause;
+    int error;           /* as in RECORD_ABORT */
     char path[PATH_MAX]; /* of the abort */
     char fault[PX_WHY_SIZE];
 };
@@ -371,6 +386,30 @@ void blocks_prefetch (vroot *in);
 /* Remove the blocks of the inputs that the command has changed or removed: nothing will read them again. */
 void blocks_drop_consumed (vroot *in);
 
+/* ---- direct.c --------------------------------------------------------------------------------- */
+
+/* Read bytes of a file as the submitter has it. False: this host does not have that version. */
+bool direct_read (vroot *in, node *file, char *to, size_t size, uint64_t offset);
+/* Return true if a file is on a device that this host shares. */
+bool direct_is_likely (const vroot *in, const file_state *state);
+void direct_close (node *file);
+
+/* ---- staging.c -------------------------------------------------------------------------------- */
+
+/* Stage a file that is about to reach `end` bytes, if that is possible and worth it. */
+void staging_begin (vroot *in, node *file, uint64_t end);
+/* Return the descriptor of a staged file, which the node owns. -1: the command was aborted. */
+int staging_open (vroot *in, node *file);
+void staging_close (vroot *in, node *file);
+/* Abort because of errno in the scratch file or the staged file of a node. Return EIO. */
+int staging_fail (vroot *in, const node *file);
+/* Add the RECORD_DATA of a staged file to the log. The node's content is gone after that. */
+void staging_hand_over (vroot *in, node *file, text *log);
+/* Copy the content of a staged file back to its scratch file. */
+void staging_copy_back (vroot *in, node *file);
+/* Give up the staged file of a node, if it has one. */
+void staging_drop (node *file);
+
 /* ---- tree.c ----------------------------------------------------------------------------------- */
 
 bool tree_open (vroot *in);
@@ -408,6 +447,8 @@ void tree_forget (node *of, uint64_t n);
 
 /* Return the descriptor of a node's scratch file, or -1 after an abort. */
 int content_scratch (vroot *in, node *of);
+/* Note that the last descriptor of a file was closed. */
+void content_close (vroot *in, node *file);
 void content_drop (vroot *in, node *of);
 /* Remove the empty scratch directories of the nodes after in->n_pruned. */
 void content_prune (const vroot *in);

@@ -44,6 +44,8 @@ static node *node_new (vroot *in, const file_state *state, uint32_t flags, const
 static void node_free (node *of)
 {
     pxi_list_remove (&of->in_root);
+    direct_close (of);
+    staging_drop (of);
     table_clear (&of->names);
     free (of->leaf);
     free (of->origin);
