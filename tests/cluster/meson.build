@@ -86,6 +86,8 @@ test('cluster-manual-mistakes', python, protocol: 'tap', suite: 'cluster', timeo
   args: [files('tools/manual_mistakes.py'), meson.project_build_root()])
 test('cluster-fallback', pytest, args: files('commands/test_fallback.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-shared', pytest, args: files('commands/test_shared.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 300, depends: [peerd, peer_run, peer_up, px_command, px_exec])
 test('cluster-exports', pytest, args: files('commands/test_exports.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peer_run, px_command, px_exec])
 test('cluster-lost-reader', pytest, args: files('commands/test_lost_reader.py'), protocol: 'tap', suite: 'cluster',
