@@ -63,7 +63,7 @@ def loop_s(build: pathlib.Path, fault: typing.Optional[signal.Signals]) -> tuple
                 join = ['--join', peers[0].address] if peers else []
                 peers.append(Peerd(build, pathlib.Path(scratch), f'w{number}', '--cluster', 'none', *join, slots=1,
                                    modules=()))
-            words = [build / 'tools/peer-run', '--not-here', '--join', peers[0].address, '--',
+            words = [build / 'tools/peer-run', '--not-here', '--no-shared', '--join', peers[0].address, '--',
                      ' '.join(SLEEP) + '; echo {}', ':::', *map(str, range(N_SLEEPS))]
             began, fault_s, n_ended = time.monotonic(), 0.0, 0
             with subprocess.Popen(words, stdout=subprocess.PIPE, env=ENVIRONMENT) as process:

@@ -73,7 +73,8 @@ class Bench:
 
     def run(self, peer: Any, command: list[Any], n: int) -> tuple[float, float]:
         """Return the median time of a command, and the elapsed time of all. Without a peer, they run locally."""
-        where = ['--key', self.scratch / 'key', '--join', peer.address, '--not-here'] if peer else ['-j', 1]
+        where = ['--key', self.scratch / 'key', '--join', peer.address, '--not-here', '--no-shared'] \
+            if peer else ['-j', 1]
         began = time.monotonic()
         harness.run(self.build / 'tools/peer-run', *where, '--joblog', self.scratch / 'log', '--', *command, ':::',
                     *range(n), check=True, **self.user)

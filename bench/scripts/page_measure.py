@@ -125,7 +125,8 @@ class Run:
         key = '--key', f'{scratch}/key'
         harness.run(self.build / 'tools/peerd', '--new-key', key[1])
         with harness.workers(self.build, scratch, hosts, *key, slots=1) as peers, \
-                PeerExecutor(*key, '--not-here', '--join', peers[0].address, program=self.program) as executor:
+                PeerExecutor(*key, '--not-here', '--no-shared', '--join', peers[0].address,
+                             program=self.program) as executor:
             yield executor, peers[-1].process.pid
 
     @contextlib.contextmanager

@@ -142,7 +142,7 @@ def on_four_hosts(build: pathlib.Path, scratch: pathlib.Path) -> None:
         hosts = [lan.host() for _ in range(4)]
         harness.ip('addr add 10.9.0.40/24 dev lan')
         with harness.workers(build, scratch, hosts, *key, slots=1) as peers, \
-                PeerExecutor(*key, '--not-here', '--join', peers[0].address, program=program) as ours:
+                PeerExecutor(*key, '--not-here', '--no-shared', '--join', peers[0].address, program=program) as ours:
             found = {'peerexec': with_faults(ours, [peer.process.pid for peer in peers[2:]])}
         with concurrent.futures.ProcessPoolExecutor(1) as pool:
             found['ProcessPoolExecutor'] = with_faults(pool, [])

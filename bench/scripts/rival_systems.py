@@ -89,7 +89,7 @@ def ours(build: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[Syste
     key, program = ('--key', str(scratch / 'key')), str(build / 'tools/peer-run')
     harness.run(build / 'tools/peerd', '--new-key', key[1])
     with harness.workers(build, scratch, [far], *key) as peers:
-        options = *key, '--not-here', '--join', peers[0].address
+        options = *key, '--not-here', '--no-shared', '--join', peers[0].address
         with PeerExecutor(*options, program=program) as executor:
             yield System(executor.submit, lambda future: future.result(), executor.share,
                          lambda n: executor.submit(our_tree, n).result(),

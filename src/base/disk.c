@@ -1,3 +1,4 @@
+/* Network file systems are recognized by the magic numbers of statfs (). */
 #include "base/disk.h"
 
 #include <errno.h>

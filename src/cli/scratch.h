@@ -21,8 +21,8 @@ void scratch_remove (const scratch *folder);
 
 #define SCRATCH_MARK_STEM ".peer-run-" /* begins the name of a mark */
 
-/* Make an empty private file with a new name, and remove such files that killed processes have left in that directory. Return a
- * descriptor as scratch_make () does. `path` becomes "" on failure, and errno says why. */
+/* Make an empty private file with a new name, and remove such files that killed processes have left in that directory.
+ * Return a descriptor as scratch_make () does. `path` becomes "" on failure, and errno says why. */
 int scratch_make_mark (const char *within, char path[PATH_MAX]);
 /* The same for a private directory whose name begins with `stem`, of at most 20 bytes. */
 int scratch_make_in (const char *within, const char *stem, scratch *folder);

@@ -59,7 +59,7 @@ foreach directory, names : {
   'guides': ['benchmarking', 'builds', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
     'long-commands', 'long-jobs', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
-  'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security'],
+  'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems'],
   'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'options'],
   'coming-from': ['README', 'dask', 'gnu-parallel', 'multiprocessing', 'openmp', 'ray'],
 }

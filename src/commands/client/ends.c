@@ -143,7 +143,8 @@ static void serialize_copies (struct run *in, const struct command *command, con
 }
 
 /* After a conflict, a command runs once more on any host, and then on this one; after an abort, on this one at once.
- * If this host may not run it, it runs in place on a host that shares its files. With --isolate, only an abort at a temporary file is cured by that. Return false if it cannot. */
+ * If this host may not run it, it runs in place on a host that shares its files. With --isolate, only an abort
+ * at a temporary file is cured by a local run. Return false if it cannot. */
 static bool run_again (struct run *in, struct command *command, fleet_end *ended)
 {
     bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;

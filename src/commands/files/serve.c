@@ -10,7 +10,8 @@
 #include "commands/files/rules.h"
 
 enum {
-    INLINE_BYTES_MAX = 64 << 10, /* less is sent at once, which saves a round trip */
+    INLINE_BYTES_MAX = 64 << 10,       /* less is sent at once, which saves a round trip */
+    SHARED_INLINE_BYTES_MAX = 4 << 10, /* the same for a host that probably reads its own mount */
     HOT_NAMES_MAX = 2000,
     SIBLINGS_MAX = 256,
     ALL_SIBLINGS_MAX = 16384,
@@ -33,7 +34,7 @@ static void add_recalled (facts *of, recall *earlier)
 void serve_start (const exports *command, recall *earlier, text *to)
 {
     facts of = {.command = command, .to = to};
-    uint64_t room = command->narrow ? 0 : INLINE_BYTES_MAX; /* such a host reads its own mounts */
+    uint64_t room = command->narrow ? SHARED_INLINE_BYTES_MAX : INLINE_BYTES_MAX;
     facts_add_places (&of);
     if (earlier)
         add_recalled (&of, earlier);

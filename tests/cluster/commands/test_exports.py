@@ -29,7 +29,7 @@ class User:
     def run(self, script, *options):
         """The script is a file, so that no word of the command names its paths."""
         self.put({'work/script': script})
-        return self.call(*self.cluster, '--not-here', *options, '--', 'sh', '-e', 'script', ':::', 1)
+        return self.call(*self.cluster, '--not-here', '--no-shared', *options, '--', 'sh', '-e', 'script', ':::', 1)
 
 
 @pytest.fixture

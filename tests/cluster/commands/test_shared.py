@@ -18,7 +18,7 @@ PACKAGES = pathlib.Path(__file__).resolve().parents[3] / 'tools/python'
 NO_FUSE = 'mount --bind /dev/null /dev/fuse'
 MIB = 1 << 20
 # Runs a command, and then prints the bytes that it has read and written, from files and sockets alike.
-COUNTED = '"$@"; code=$?; awk \'/^[rw]char/ { n += $2 } END { print n }\' /proc/$$/io >$COUNT; exit $code'
+COUNTED = '"$@"; code=$?; awk \'/^[rw]char/ { n += $2 } END { printf "%.0f", n }\' /proc/$$/io >$COUNT; exit $code'
 
 
 class Site:
@@ -144,7 +144,7 @@ def test_inputs_and_outputs_do_not_pass_the_submitter(any_site):
         assert site.count(*job, 'a', 'b') < 4 * MIB
         assert digest(site.work / 'a.out') == digest(site.work / 'b.out') == digest(site.disk / 'reference/table')
         assert (site.disk / 'results/b').stat().st_size == 300000 and (site.work / 'a.out').stat().st_nlink == 1
-    assert not site.left() and not (site.disk / '.cache/peerexec/blocks').exists()
+    assert not site.left() and not list(site.disk.glob('.cache/peerexec/blocks/*'))
 
 
 def test_staged_files_end_up_as_after_a_local_run(any_site):

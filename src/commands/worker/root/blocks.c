@@ -57,7 +57,14 @@ static pthread_mutex_t fetching[STRIPES + 1]; /* zeros are PTHREAD_MUTEX_INITIAL
 
 /* ---- the cache -------------------------------------------------------------------------------- */
 
-/* Without a cache directory, or with a shared home, blocks last as long as the job's temporary directory. */
+static bool is_in_shared_home (const vroot *in, const char *path)
+{
+    const char *home = in->plan.place->user_home;
+    return in->plan.mounts && in->plan.mounts->has_home && !strncmp (path, home, strlen (home)) &&
+           path[strlen (home)] == '/';
+}
+
+/* Without a cache directory of this host's own, blocks last as long as the job's temporary directory. */
 static int open_cache (const vroot *in)
 {
     char why[PX_WHY_SIZE];
@@ -65,8 +72,8 @@ static int open_cache (const vroot *in)
     pthread_mutex_lock (&lock);
     int fd = *cache ? open (cache, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     if (fd < 0) {
-        if (!(in->plan.mounts && in->plan.mounts->has_home) &&
-            pxi_cache_open_local (&found, "blocks", why) == PX_OK)
+        if (pxi_cache_open_local (&found, "blocks", why) == PX_OK &&
+            !is_in_shared_home (in, found.folder))
             strcpy (cache, found.folder);
         else
             pxi_format (cache, sizeof cache, "%.*s/blocks",
