@@ -157,7 +157,7 @@ def test_staged_files_end_up_as_after_a_local_run(any_site):
         dd if=sorted of=sparse bs=1k seek=3000 2>/dev/null; printf X | dd of=sparse conv=notrunc 2>/dev/null
         seq 30000 >>appended; seq 30000 >>appended; cat appended | flock appended tee copy >/dev/null''')
     assert site.run(*job, 'remote').returncode == 0
-    harness.run('./job', 'local', cwd=site.work, check=True)
+    harness.run(*site.words('./job', 'local'), host=site.near, check=True)
 
     def describe(name):
         return {path.name: (digest(path), path.stat().st_mode, path.stat().st_nlink, path.stat().st_mtime < 1e9)
