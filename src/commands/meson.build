@@ -38,7 +38,8 @@ commands_run_src = commands_desk_src + files('files/snapshot.c', 'files/version1
 commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',
   'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c') + commands_desk_src
 
-px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c', 'worker/drain.c',
+px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c',
+  'worker/copy/copy.c', 'worker/copy/fetch.c', 'worker/copy/host.c', 'worker/copy/observer.c',
   'worker/in_place.c', 'worker/mounts.c', 'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c', 'worker/publish.c',
   'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
   'worker/store.c', 'worker/survey.c', 'worker/suspend.c', 'worker/upload.c', 'worker/usage.c', 'worker/wait.c', 'worker/watch.c', 'worker/work.c',
@@ -50,7 +51,7 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/copy.c', 'w
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',
-  input: [px_command_src, files('worker/attempt.h', 'worker/copy.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
+  input: [px_command_src, files('worker/attempt.h', 'worker/copy/copy.h', 'worker/copy/state.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
     'protocol/describe.c', 'protocol/detached.h', 'protocol/driven.h', 'protocol/outage.h',
     'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
     'protocol/plus.c', 'protocol/programs.c', 'protocol/protocol.h', 'protocol/questions.h', 'protocol/records.c',

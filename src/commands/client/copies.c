@@ -1,9 +1,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/print.h"
 #include "cli/output.h"
 #include "commands/client/state.h"
 #include "commands/protocol/driven.h"
+#include "wire/text.h"
+
+enum { WARNINGS_MAX = 100 /* paths that one run names */ };
 
 /* Replacement strings stay in the words, so paths that have any are not found. */
 static bool open_common (struct run *in, px_peer *peer, char why[PX_WHY_SIZE])
@@ -18,7 +22,8 @@ static bool open_common (struct run *in, px_peer *peer, char why[PX_WHY_SIZE])
         to->common_policy = exports_for_command (in->sharing.exports, &names);
     if (to->common_policy)
         to->common = snapshot_new (
-            &(snapshot_plan){to->common_policy, names.words, peer, .earlier = in->sharing.earlier},
+            &(snapshot_plan){to->common_policy, names.words, peer, .earlier = in->sharing.earlier,
+                             .is_observed = to->is_observed, .is_wide = to->cannot_ask},
             why);
     return to->common != NULL;
 }
@@ -33,12 +38,12 @@ static void list_spooled (const char *spool, const inputs *packet, bool is_drive
     }
 }
 
-/* In copy mode, nothing notices that a command misses a file. */
+/* Nothing notices that an unobserved command misses a file. */
 static void tell_withheld (struct run *in, const snapshot *of)
 {
     const char *path = of ? snapshot_withheld (of) : NULL;
     if (!path || in->copies.has_told_withheld ||
-        !(in->settings.fleet.head.must_copy || in->copies.is_wanted))
+        !(in->settings.fleet.head.must_copy || in->copies.has_told_blind))
         return;
     in->copies.has_told_withheld = true;
     report_hide (in->report);
@@ -67,10 +72,12 @@ bool copies_attach (struct run *in, struct command *sent, fleet_command *to)
         list_spooled (in->settings.spool_path, to->inputs, plan->head.is_driven, &sent->extra);
     if (is_server && !sent->extra.size)
         return true;
-    exports *own = is_server ? NULL : exports_for_command (job, &to->names);
-    if (own || is_server)
+    const bool has_names = !is_server || in->copies.cannot_ask;
+    exports *own = has_names ? exports_for_command (job, &to->names) : NULL;
+    if (own || !has_names)
         sent->snapshot = snapshot_new (&(snapshot_plan){own ? own : job, to->names.words, peer,
-                                                        in->copies.common, .extra = &sent->extra},
+                                                        in->copies.common, .extra = &sent->extra,
+                                                        .is_observed = in->copies.is_observed},
                                        why);
     exports_free (&own);
     tell_withheld (in, sent->snapshot);
@@ -78,27 +85,98 @@ bool copies_attach (struct run *in, struct command *sent, fleet_command *to)
     return sent->snapshot || output_complain ("files", why);
 }
 
+static void tell_mode (struct run *in, const fleet_end *ended)
+{
+    const command_result *result = ended->result;
+    const bool asks = result->flags & RESULT_WANTS_COPIES;
+    const int size = asks && result->error_size < PX_WHY_SIZE ? (int)result->error_size : 0;
+    report_hide (in->report);
+    output_tell (
+        "peer-run: warning: %s has no virtual root%s%.*s%s, and works in copy mode: %s%s\n",
+        result->peer, size ? " (" : "", size, ended->errors, size ? ")" : "",
+        result->flags & RESULT_IS_OBSERVED
+            ? "commands get copies of your files, but not by absolute paths inside a program"
+            : "commands get only the files that their words, inputs and --with name",
+        in->settings.fleet.head.server && !(result->flags & RESULT_IS_OBSERVED)
+            ? ", and no files are copied back"
+            : "");
+}
+
+static void tell_warning (struct run *in, const char *host, const char *warning)
+{
+    char key[PX_NAME_SIZE_MAX + PATH_MAX + 3], path[PATH_MAX];
+    table *told = &in->copies.warnings;
+    const size_t n = told->n;
+    const int kind = n < WARNINGS_MAX ? *warning : COMMAND_WARNS_OF_MORE;
+    pxi_text_clean (path, sizeof path - 1, warning + 1, strlen (warning + 1));
+    pxi_format (key, sizeof key, "%s %c%s", host, kind, kind == COMMAND_WARNS_OF_MORE ? "" : path);
+    if (!table_get (told, key, 1) || told->n == n)
+        return;
+    report_hide (in->report);
+    if (kind == COMMAND_WARNS_OF_PATH)
+        output_tell ("peer-run: warning: in copy mode, a command uses %s of %s instead of yours\n",
+                     path, host);
+    else if (kind == COMMAND_WARNS_OF_OUTPUT)
+        output_tell ("peer-run: warning: in copy mode, a command leaves %s on %s; to copy it back, "
+                     "write it by a relative path\n",
+                     path, host);
+    else if (kind == COMMAND_WARNS_OF_CACHE)
+        output_tell ("peer-run: warning: %s is not exported, so commands on %s find it missing\n",
+                     path, host);
+    else if (kind == COMMAND_WARNS_OF_PRIVATE_PATH)
+        output_tell ("peer-run: warning: %s contains the path of a temporary directory on %s, in "
+                     "which copy mode ran its command\n",
+                     strcmp (path, "/dev/stdout") ? path : "a result", host);
+    else
+        output_tell ("peer-run: warning: in copy mode, commands use further paths of %s\n", host);
+}
+
 bool copies_notice (struct run *in, const fleet_end *ended)
 {
     const command_result *result = ended->result;
-    const fleet_plan *plan = &in->settings.fleet;
-    bool asks = result->flags & RESULT_WANTS_COPIES;
-    if ((!asks && !(result->flags & RESULT_WAS_COPIED)) || in->copies.is_wanted ||
-        plan->head.must_copy)
+    copies *of = &in->copies;
+    const bool asks = result->flags & RESULT_WANTS_COPIES,
+               is_observed = result->flags & RESULT_IS_OBSERVED;
+    if ((!asks && !(result->flags & RESULT_WAS_COPIED)) || in->settings.fleet.head.must_copy)
         return asks;
-    in->copies.is_wanted = true;
-    int size = asks && result->error_size < PX_WHY_SIZE ? (int)result->error_size : 0;
-    report_hide (in->report);
-    output_tell (
-        "peer-run: warning: %s has no virtual root%s%.*s%s, and works in copy mode: commands "
-        "get only the files that their words, inputs and --with name%s\n",
-        result->peer, size ? " (" : "", size, ended->errors, size ? ")" : "",
-        plan->head.server ? ", and no files are copied back" : "");
+    if (is_observed ? !of->is_wanted : !of->has_told_blind)
+        tell_mode (in, ended);
+    of->is_wanted = true;
+    of->has_told_blind |= !is_observed;
+    of->is_observed |= is_observed;
+    of->cannot_ask |= (result->flags & RESULT_CANNOT_ASK) != 0;
+    const char *at = ended->note,
+               *end = at + (is_observed && !result->fault ? result->note_size : 0);
+    while ((at += strlen (at) + 1) < end) {
+        if (*at)
+            tell_warning (in, result->peer, at);
+    }
     return asks;
+}
+
+void copies_add_missed (struct command *to, fleet_end *ended, const void *log, size_t size)
+{
+    struct stat status;
+    record_reader from = records_of (log, size);
+    if (ended->verdict.answer != COMMIT_CONFLICT || !(ended->result->flags & RESULT_CANNOT_ASK))
+        return;
+    for (record seen; record_next (&from, &seen) && seen.kind <= RECORD_ABORT;) {
+        const file_state now =
+            lstat (seen.path, &status) == 0 ? file_state_of (&status) : (file_state){0};
+        if (seen.kind != RECORD_SAW || !file_state_holds (&seen.state, &now))
+            text_push (&to->extra, seen.path);
+    }
+    char *why = ended->verdict.why, *changed = strstr (why, ", which changed while");
+    if (changed && !to->is_kept)
+        pxi_format (changed, sizeof ended->verdict.why - (size_t)(changed - why),
+                    ", which has changed or was not sent with it; %s cannot fetch files on demand, "
+                    "so name them with --with, or upgrade its peerd",
+                    ended->result->peer);
 }
 
 void copies_close (copies *of)
 {
+    table_clear (&of->warnings);
     snapshot_free (&of->common);
     exports_free (&of->common_policy);
 }

@@ -4,6 +4,7 @@
 
 #include "commands/client/fleet.h"
 #include "commands/files/snapshot.h"
+#include "commands/protocol/table.h"
 
 struct run;
 struct command;
@@ -14,12 +15,18 @@ typedef struct copies {
     bool has_told;          /* why a detached command runs again */
     bool has_told_withheld; /* that copy mode leaves out a file */
     bool is_wanted;         /* a host has asked for copy mode, and the user was warned */
+    bool has_told_blind;    /* that a host cannot observe its commands */
+    bool is_observed;       /* a host observes its commands, */
+    bool cannot_ask;        /* and has only their snapshots */
+    table warnings;         /* that were printed, as in the note of a result */
 } copies;
 
 /* Give a command its snapshots if it needs any. False: a file cannot be sent, which was said. */
 bool copies_attach (struct run *in, struct command *sent, fleet_command *to);
 /* Take note of a result that asks for copy mode, or was made in it. Return true if it only asks. */
 bool copies_notice (struct run *in, const fleet_end *ended);
+/* After a conflict of a command that had only snapshots, add the files that it lacked to its next one. */
+void copies_add_missed (struct command *to, fleet_end *ended, const void *log, size_t size);
 /* Call this after the snapshots of all commands are freed, and before the fleet is closed. */
 void copies_close (copies *of);
 

@@ -225,8 +225,9 @@ static bool is_hosts_fault (const command_result *of)
 static void warn_of_scratch (struct run *in, const struct command *command, const fleet_end *ended)
 {
     const fleet_plan *plan = &in->settings.fleet;
-    if (!ended->result->note_size || ended->result->fault || plan->not_here ||
-        plan->head.isolates || in->sharing.is_ordered)
+    if (!ended->result->note_size || ended->result->fault ||
+        ended->result->flags & RESULT_WAS_COPIED || plan->not_here || plan->head.isolates ||
+        in->sharing.is_ordered)
         return;
     const char *path = sharing_find_scratch (&in->sharing, command->item.number, ended->note,
                                              ended->result->note_size);

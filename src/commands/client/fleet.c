@@ -330,6 +330,7 @@ static void make_input (fleet *of)
         may_copy (plan) || (plan->place->spool && *plan->place->spool && !has_live_files (plan));
     head.may_share = plan->is_managed;
     head.has_fallback = of->local_peer && !head.once && !head.isolates;
+    head.has_need = plan->need != NULL;
     snprintf (head.own_peer, sizeof head.own_peer, "%s",
               of->local_peer ? px_peer_name (of->local_peer) : "");
     if (getrandom (&head.nonce, sizeof head.nonce, GRND_NONBLOCK) != sizeof head.nonce)
@@ -751,7 +752,15 @@ static void *hear_all (void *context)
     const void *bytes;
     size_t size;
     while (px_job_hear (own->job, PX_FOREVER, &bytes, &size) == PX_OK) {
-        add_results (own, bytes, (const char *)bytes + size, NULL);
+        command_result first;
+        const char *end = (const char *)bytes + size;
+        /* A persistent worker on a peer before 0.4.0 cannot hand in its log as a question. */
+        if (of->plan.head.server && of->desk && outputs_next (bytes, end, &first) &&
+            first.files_size)
+            take_finished (of, first.serial | (uint64_t)(own - of->lanes) << COMMAND_LANE_SHIFT,
+                           bytes, size);
+        else
+            add_results (own, bytes, end, NULL);
     }
     own->is_over = true;
     if (own != of->lanes)
@@ -817,6 +826,7 @@ static int open_lane (fleet *of, fleet_terms terms, char *why)
     head.once = terms.once;
     head.has_fallback &= !terms.once;
     head.must_share = terms.is_shared;
+    head.has_need |= *terms.need != '\0';
     head.isolates &= !terms.is_local; /* a driver asks for that to share files with the command */
     if (terms.is_local && *of->reserve)
         strcpy (head.own_peer, of->reserve);

@@ -341,6 +341,7 @@ static bool prepare (struct run *in)
                                                : COMMAND_ENDS;
     plan->head.is_driven =
         settings->from.packets && (settings->control || (settings->driver && settings->spool));
+    plan->head.is_unobserved = settings->control != 0;
     plan->head.has_driver = settings->driver != 0;
     if (!in->kept)
         plan->join = settings->join.n ? settings->join.items : NULL;

@@ -38,7 +38,8 @@ void send_resize (struct run *in)
     bool are_alone = !may_wait || settings->fleet.head.once || settings->load || settings->memory;
     /* A driver has batches and a window of its own. */
     bool is_driven = settings->driver || settings->fleet.head.is_driven;
-    fleet_batch (in->fleet, are_alone || is_driven ? 1 : window_batch (&in->window));
+    fleet_batch (in->fleet,
+                 are_alone || is_driven || in->copies.cannot_ask ? 1 : window_batch (&in->window));
     uint32_t allowed = !may_wait ? used
                        : is_driven && !keeps
                            ? RUNNING_MAX

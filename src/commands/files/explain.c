@@ -331,6 +331,14 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
         [ABORT_SHARED_LIVE] = {"it updates the live file ",
                                " under a lock, but another process has changed it too; leave "
                                "shared files out of --live"},
+        [ABORT_HOST_PATH] = {"it uses ",
+                             " by an absolute path, which copy mode cannot provide; use a relative "
+                             "path, or pass it as an argument of the command"},
+        [ABORT_PRIVATE_PATH] = {"it writes the temporary directory of copy mode into ", ""},
+        [ABORT_UNOBSERVABLE] =
+            {"it makes a system call that copy mode cannot observe; with --copy, "
+             "it would run unobserved",
+             NULL},
         [ABORT_CHANGED] = {"it uses ", ", which changed while it ran"},
     };
     static const char *const extents[] = {

@@ -284,9 +284,28 @@ static void take_listed (snapshot *to)
     }
 }
 
-static void take_detached (snapshot *to)
+/* Take what commands are likely to need without naming it. */
+static void take_likely (snapshot *to)
 {
     const char *project = exports_project (to->plan.command);
+    if ((to->has_project = project && is_small (project)))
+        take (to, facts_add_file (&to->facts, project, 0), false);
+    take_searched (to);
+}
+
+/* An observed command that has missed a large directory may need only its names. */
+static void take_extra (snapshot *to, const char *spelled)
+{
+    const fact *found = facts_add_path (&to->facts, spelled);
+    if (found && to->plan.is_observed && S_ISDIR (found->state.mode) &&
+        !is_small (table_key (found)))
+        mark (to, table_key (found), TAKES_LISTING);
+    else
+        take (to, found, false);
+}
+
+static void take_detached (snapshot *to)
+{
     text list = {0};
     record seen;
     uint64_t room = SMALL_MAX;
@@ -297,10 +316,8 @@ static void take_detached (snapshot *to)
         if (seen.kind == RECORD_SERVED || (seen.kind == RECORD_DISK && !to->plan.common))
             record_add (&to->records, &seen);
     }
-    if (!to->plan.common && (to->has_project = project && is_small (project)))
-        take (to, facts_add_file (&to->facts, project, 0), false);
     if (!to->plan.common)
-        take_searched (to);
+        take_likely (to);
     if (to->plan.takes_lists)
         take_listed (to);
     if (to->plan.earlier)
@@ -437,7 +454,7 @@ static bool add_fact (snapshot *to, fact *found)
         !(marks & IS_NAMED))
         return true;
     int fd = takes ? open_settled (to, path, found) : -1;
-    if (takes && fd < 0 && S_ISREG (found->state.mode) && to->plan.peer)
+    if (takes && fd < 0 && S_ISREG (found->state.mode) && to->plan.peer && !to->plan.is_observed)
         return fail (to, path, strerror (EACCES));
     if (S_ISLNK (found->state.mode))
         *found = facts_look (&to->facts, path);
@@ -445,7 +462,7 @@ static bool add_fact (snapshot *to, fact *found)
     found->has_content = fd >= 0;
     bool is_added = fd < 0 || add_content (to, path, &found->state, fd);
     pxi_descriptor_close (fd);
-    if (marks & TAKES_LISTING && !to->plan.peer)
+    if (marks & TAKES_LISTING && (!to->plan.peer || to->plan.is_observed))
         facts_add_listing (&to->facts, found, SIZE_MAX, NULL);
     return is_added;
 }
@@ -513,7 +530,12 @@ snapshot *snapshot_new (const snapshot_plan *plan, char why[PX_WHY_SIZE])
     made->is_taking_named = false;
     for (size_t at = 0; plan->extra && at < plan->extra->size;
          at += strlen (plan->extra->bytes + at) + 1)
-        take (made, facts_add_path (&made->facts, plan->extra->bytes + at), false);
+        take_extra (made, plan->extra->bytes + at);
+    if (plan->is_wide) {
+        commit_prepare ();
+        take_likely (made);
+        take_listed (made);
+    }
     if (!plan->peer)
         take_detached (made);
     else if (plan->common)

@@ -19,6 +19,10 @@ typedef struct snapshot_plan {
     recall *earlier;   /* what a detached job takes besides; may be NULL */
     const text *extra; /* further paths, each with a NUL byte; may be NULL */
     bool takes_lists;  /* only for snapshot_add_lists () */
+    bool
+        is_observed; /* a host observes its commands, and needs to know which directories are complete */
+    bool
+        is_wide; /* such a host cannot ask for files, so the common snapshot has those of a detached job */
 } snapshot_plan;
 
 /* NULL: `why` says which file cannot be sent. */

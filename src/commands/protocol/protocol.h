@@ -19,6 +19,8 @@
 #define COMMAND_SUBMITTER "peer-run-"   /* begins the names of peers that only submit */
 #define SPOOL_VARIABLE "PEEREXEC_SPOOL" /* names the directory of --spool */
 #define PEER_VARIABLE "PEEREXEC_PEER"   /* tells a persistent worker the name of its peer */
+#define OBSERVED_VARIABLE                                                                          \
+    "PEEREXEC_OBSERVED" /* tells an observed Python worker its private directory */
 #define COMMAND_MODULE "px_command.so"
 
 /* Begins each reason of a host that lacks something, as px_job_bystanders_print () expects it. */
@@ -85,6 +87,8 @@ typedef struct command_plan {
         may_share; /* a host without a virtual root runs commands in place if it shares the directory */
     bool must_share; /* every host does, or else is not used: these commands have aborted before */
     bool ignores_mounts; /* --no-shared */
+    bool has_need;       /* constraints may keep an aborted command from the submitter */
+    bool is_unobserved;  /* the Python package of 0.4.0 uses absolute paths, even in copy mode */
 } command_plan;
 
 /* The form of the messages that a program with --server gets, and of its answers. */
@@ -166,6 +170,8 @@ enum {
     RESULT_HOST_SHARES = 1 << 8, /* its host could run the command in place, as the user */
     RESULT_IS_UNSHARED =
         1 << 9, /* it has not started in place, since one of its paths is not shared */
+    RESULT_IS_OBSERVED = 1 << 24, /* its host observes commands in copy mode, */
+    RESULT_CANNOT_ASK = 1 << 25,  /* but cannot fetch files on demand */
     RESULT_HOST_PAUSES = 1 << 12, /* its fault is transient: see protocol/outage.h */
     RESULT_HAS_USAGE = 1 << 20,   /* cpu_ms and peak_kib are set; stored results may lack them */
     RESULT_WANTS_COPIES =
@@ -184,6 +190,15 @@ typedef enum command_fault {
 
 /* Among the scratch files, this precedes a file that the command was about to overwrite when it aborted. */
 #define COMMAND_OVERWRITTEN ">"
+
+/* In copy mode, the note has warnings in place of scratch files. Each is one of these bytes and a path. */
+enum {
+    COMMAND_WARNS_OF_PATH = 'h',         /* the command has used the host's own path */
+    COMMAND_WARNS_OF_OUTPUT = 'o',       /* it has left this file on the host */
+    COMMAND_WARNS_OF_CACHE = 'c',        /* it has found this cached file missing */
+    COMMAND_WARNS_OF_PRIVATE_PATH = 'p', /* this output has a path in the private directory */
+    COMMAND_WARNS_OF_MORE = '+',         /* without a path: further warnings did not fit */
+};
 
 /* With --line-buffer, a task prints a copy of its command's output as it comes, in lines of this beginning. The serial
  * number, the stream (0 or 1) and the offset follow, and then the bytes in hexadecimal. */

@@ -220,7 +220,10 @@ typedef enum abort_cause {
     ABORT_BACKGROUND,  /* a process outlived the command */
     ABORT_NOT_IN_SNAPSHOT,
     ABORT_CHANGED, /* a file changed while the command ran: a conflict, so it may run anywhere again */
-    ABORT_SHARED_LIVE, /* another process has changed a published live file: the command fails */
+    ABORT_SHARED_LIVE,  /* another process has changed a published live file: the command fails */
+    ABORT_HOST_PATH,    /* in copy mode, a path outside the private directory */
+    ABORT_PRIVATE_PATH, /* an output has the path of that directory */
+    ABORT_UNOBSERVABLE, /* a system call or a process that the observer cannot follow */
     ABORT_CAUSES
 } abort_cause;
 

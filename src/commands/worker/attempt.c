@@ -193,6 +193,38 @@ reply_kind attempt_open_root (work *of)
     return reply;
 }
 
+bool attempt_can_ask (const work *of)
+{
+    return px_task_ask && of->plan->has_desk && !of->plan->is_detached;
+}
+
+bool attempt_is_observed (const work *of)
+{
+    return !of->plan->must_copy && !of->plan->is_unobserved && copy_can_observe ();
+}
+
+bool attempt_open_copy (work *of)
+{
+    const command_plan *plan = of->plan;
+    const char *home =
+        variables_get ((char *const *)(uintptr_t)of->place.ambient, "HOME", strlen ("HOME"));
+    if (!of->copy && !(of->copy = copy_new (plan->server != COMMAND_ENDS)))
+        return false;
+    if (attempt_is_observed (of))
+        copy_observe (of->copy, &(copy_plan){.place = &of->place,
+                                             .home = home ? home : "",
+                                             .task = of->task,
+                                             .ask = attempt_can_ask (of) ? look : NULL,
+                                             .context = of,
+                                             .store = of->store,
+                                             .may_retry = plan->has_fallback && !plan->has_need &&
+                                                          !plan->is_detached,
+                                             .is_once = plan->once,
+                                             .is_detached = plan->is_detached,
+                                             .is_driven = plan->is_driven});
+    return true;
+}
+
 bool attempt_has_heartbeats (const work *of)
 {
     return of->plan->has_desk && px_task_ask && !of->err;

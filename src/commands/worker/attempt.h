@@ -26,6 +26,12 @@ void attempt_end (work *of);
 /* Give the attempt a virtual root: of->root if that is left from an earlier piece, or else a new one. REPLY_GO without
  * a root: errno says why there is none. */
 reply_kind attempt_open_root (work *of);
+/* Return true if the attempt can ask for files. Otherwise it has only snapshots. */
+bool attempt_can_ask (const work *of);
+/* Return true if a command in copy mode is observed. */
+bool attempt_is_observed (const work *of);
+/* Begin a transaction in of->copy, which is made if it is missing. False: errno says why. */
+bool attempt_open_copy (work *of);
 /* Return true if the submitter expects heartbeats, and can still be asked. */
 bool attempt_has_heartbeats (const work *of);
 /* Ask a QUESTION_HEARTBEATS. */

@@ -1,6 +1,7 @@
 /* posix_spawn () can give a child neither its own umask nor its own limits, so the child sets them. In place, it is a
- * child of vfork (), which shares this thread's memory. In a virtual root, it is forked, since this thread has to serve
- * its files. Only the child sees those files, so it searches PATH itself. It makes nothing but system calls. */
+ * child of vfork (), which shares this thread's memory. In a virtual root, or if it is observed, it is forked, since
+ * this thread has to serve its files. Only the child sees those files, so it searches PATH itself. It makes nothing but
+ * system calls. */
 #include "commands/worker/launch.h"
 
 #include <errno.h>
@@ -22,6 +23,8 @@
 #include "commands/worker/attempt.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/watch.h"
+
+enum { SOCKET = STDERR_FILENO + 1 /* to the observer, in the child */ };
 
 typedef struct launch {
     work *of;
@@ -53,7 +56,8 @@ static bool enter_workdir (launch *plan)
            syscall (SYS_getcwd, plan->pwd + strlen ("PWD="), PATH_MAX) > 0;
 }
 
-static bool take_streams (const int streams[3], int store)
+/* `socket`, unless it is -1, becomes descriptor SOCKET. */
+static bool take_streams (const int streams[3], int store, int socket)
 {
     int input = streams[0] < 0 ? open ("/dev/null", O_RDONLY) : streams[0];
     if (setpgid (0, 0) != 0 || input < 0 || dup2 (input, STDIN_FILENO) < 0 ||
@@ -61,11 +65,14 @@ static bool take_streams (const int streams[3], int store)
         return false;
     if (streams[0] < 0 && input > STDERR_FILENO)
         close (input);
+    if (socket >= 0 && (socket = fcntl (socket, F_DUPFD, DRIVEN_STORE_FD + 1)) < 0)
+        return false;
     if (!driven_pass_store (store))
         return false;
-    if (store)
-        close (STDERR_FILENO + 1);
-    pxi_close_from (store ? DRIVEN_STORE_FD + 1 : STDERR_FILENO + 1);
+    close (SOCKET);
+    if (socket >= 0 && dup3 (socket, SOCKET, O_CLOEXEC) < 0)
+        return false;
+    pxi_close_from (store ? DRIVEN_STORE_FD + 1 : SOCKET + 1);
     return true;
 }
 
@@ -150,7 +157,7 @@ static int become (launch *plan)
 
 __attribute__ ((noinline)) static _Noreturn void become_in_place (launch *plan)
 {
-    plan->error = take_streams (plan->streams, plan->of->store) ? become (plan) : errno;
+    plan->error = take_streams (plan->streams, plan->of->store, -1) ? become (plan) : errno;
     _exit (EXIT_NOT_STARTED);
 }
 
@@ -169,12 +176,25 @@ static pid_t start_in_place (launch *plan)
     return pid;
 }
 
+static pid_t start_observed (launch *plan)
+{
+    int socket, error;
+    const pid_t pid = copy_fork (plan->of->copy, &socket, &error);
+    if (pid == 0 && !take_streams (plan->streams, plan->of->store, socket))
+        copy_exit (socket, errno);
+    if (pid == 0)
+        copy_exit (SOCKET, copy_enter (SOCKET) ? become (plan) : errno);
+    plan->error = error;
+    return pid;
+}
+
 static int start (pxi_child *child, launch *plan)
 {
     int error = 0;
     vroot *root = plan->of->root;
     pid_t pid = root ? vroot_fork (root, plan->streams, plan->of->store, child, &error)
-                     : start_in_place (plan);
+                : copy_is_observed (plan->of->copy) ? start_observed (plan)
+                                                    : start_in_place (plan);
     if (pid == 0)
         vroot_exit (become (plan));
     error = !root ? plan->error : pid < 0 ? LAUNCH_HOST_FAULT : error;
@@ -273,6 +293,35 @@ static bool mentions (char *const *words, const char *variable)
     return false;
 }
 
+/* An observed command finds the user's home, programs and project where its variables say. The host's own PATH
+ * follows that of the user. */
+static void redirect_variables (variables *all, const work *of)
+{
+    const variables *users = &of->setup->rooted;
+    for (size_t i = 0; i < users->n; i++) {
+        const char *variable = users->all[i], *value = strchr (variable, '=');
+        const bool is_path = variable_is (variable, "PATH"),
+                   is_home = variable_is (variable, "HOME");
+        if (!value++ || variable_is_of_host (variable) || variable_is (variable, "TMP") ||
+            variable_is (variable, "TEMP"))
+            continue;
+        char *list = copy_redirect_list (of->copy, value, is_path || is_home), *whole = NULL;
+        const char *own = is_path ? variables_get (all->all, "PATH", strlen ("PATH")) : NULL;
+        if (list && strcmp (list, value)) {
+            all->failed |= asprintf (&whole, "%.*s%s%s%s", (int)(value - variable), variable, list,
+                                     own ? ":" : "", own ? own : "") < 0;
+            if (!all->failed) {
+                variables_put (all, whole);
+                free (whole);
+            }
+        }
+        all->failed |= !list;
+        free (list);
+    }
+    if (of->plan->is_driven)
+        variables_set (all, OBSERVED_VARIABLE, copy_root (of->copy));
+}
+
 /* In copy mode, the paths in the words, and in the variables that those mention, lead into the private directory. */
 static int start_copied (pxi_child *child, work *of, char *const *words, const int streams[3])
 {
@@ -283,9 +332,12 @@ static int start_copied (pxi_child *child, work *of, char *const *words, const i
     char **redirected = calloc (n + 1, sizeof *redirected);
     variables all = {.failed = !redirected};
     for (size_t i = 0; !all.failed && i < n; i++)
-        all.failed = !(redirected[i] = copy_redirect (of->copy, words[i]));
+        all.failed =
+            !(redirected[i] = (i ? copy_redirect : copy_redirect_program) (of->copy, words[i]));
     for (char **variable = own; *variable; variable++)
         variables_put (&all, *variable);
+    if (copy_is_observed (of->copy))
+        redirect_variables (&all, of);
     for (size_t i = 0; i < users->n; i++) {
         const char *variable = users->all[i], *value = strchr (variable, '=');
         value = value ? value + 1 : NULL;

@@ -147,22 +147,29 @@ static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], co
     return true;
 }
 
-/* Processes that outlive the command lose their files with the virtual root. In place they would go on. */
+static bool has_processes (work *of)
+{
+    return vroot_has_processes (of->root) || copy_has_processes (of->copy);
+}
+
+/* Processes that outlive the command lose their files with the virtual root or the observer. In place they would go
+ * on. */
 static void wait_for_others (work *of, const drain *pipes, int errors)
 {
     uint64_t began_ns = pxi_clock_ns (), until_ns = began_ns + LINGER_NS;
-    if (!vroot_has_processes (of->root))
+    if (!has_processes (of))
         return;
     attempt_announce_end (of);
-    while (vroot_has_processes (of->root) && !px_task_cancelled (of->task) &&
-           pxi_clock_ns () < until_ns) {
+    while (has_processes (of) && !px_task_cancelled (of->task) && pxi_clock_ns () < until_ns) {
         drain_read (pipes, of);
         watch_poll (of, NULL, 0, pxi_min (until_ns, pxi_backoff_ns (began_ns)));
     }
     watch_resign (of);
-    if (of->result.was_ended || !vroot_has_processes (of->root))
+    if (of->result.was_ended || !has_processes (of))
         return;
-    if (of->plan->has_fallback || setup_shares (of))
+    if (of->plan->has_fallback && of->copy)
+        copy_abort (of->copy, ABORT_BACKGROUND, "/");
+    else if (of->plan->has_fallback || (of->root && setup_shares (of)))
         vroot_abort (of->root, ABORT_BACKGROUND, "/");
     else
         dprintf (
@@ -208,7 +215,7 @@ static bool run_program (work *of, char *const *words, const int streams[STREAMS
     drain_close (&pipes);
     result->signal = death.signal;
     result->run_ns = pxi_clock_ns () - start_ns - of->suspension.total_ns;
-    of->is_lost = !vroot_is_aborted (of->root) && blame_shutdown (of, result, start_ns);
+    of->is_lost = !work_is_aborted (of) && blame_shutdown (of, result, start_ns);
     return true;
 }
 
@@ -232,6 +239,8 @@ static px_err return_all (work *of, const int fds[2], int log)
         text_push (&of->note, of->setup->differs);
     if (!result->fault && !of->plan->is_call && !of->plan->is_detached)
         vroot_note_scratch (of->root, &of->note);
+    if (!result->fault)
+        copy_note_warnings (of->copy, &of->note);
     result->note_size = (uint32_t)of->note.size;
     bool is_inside = of->plan->is_detached || (of->plan->is_call && !of->plan->has_desk);
     px_err err = make_result (of, &printed, is_inside ? UINT64_MAX : OUTPUTS_INSIDE_MAX, &bytes);
@@ -309,7 +318,7 @@ static void show_failure (const work *of, char *const *words)
     pxi_printer to = {line, sizeof line, 0};
     const command_result *result = &of->result;
     if (!px_task_show_failure || !command_has_failed (result) || px_task_cancelled (of->task) ||
-        vroot_is_aborted (of->root))
+        work_is_aborted (of))
         return;
     if (result->exit_code < 0)
         pxi_print (&to, "timed out:");
@@ -323,10 +332,17 @@ static void show_failure (const work *of, char *const *words)
     px_task_show_failure (of->task, message);
 }
 
+uint32_t work_copy_flags (const work *of)
+{
+    return !attempt_is_observed (of) ? 0
+           : attempt_can_ask (of)    ? RESULT_IS_OBSERVED
+                                     : RESULT_IS_OBSERVED | RESULT_CANNOT_ASK;
+}
+
 static px_err ask_for_copies (work *of, const char *why)
 {
     of->note.size = 0;
-    of->result.flags = RESULT_WANTS_COPIES;
+    of->result.flags = RESULT_WANTS_COPIES | work_copy_flags (of);
     return return_unstarted (of, vroot_is_lacking (why) ? why + strlen (COMMAND_LACKS_ROOT) : "");
 }
 
@@ -379,10 +395,12 @@ static px_err finish (work *of, char *const *words, const int streams[3])
                              strerror (errno));
     show_failure (of, words);
     of->result.flags &= RESULT_HAS_USAGE;
-    of->result.flags |= of->root ? RESULT_HAD_ROOT : of->copy ? RESULT_WAS_COPIED : 0;
+    of->result.flags |= of->root   ? RESULT_HAD_ROOT
+                        : of->copy ? RESULT_WAS_COPIED | work_copy_flags (of)
+                                   : 0;
     of->result.flags |= of->root && setup_shares (of) ? RESULT_HOST_SHARES : 0;
     blame_host (of, streams[2]);
-    if (vroot_is_aborted (of->root) || copy_is_stale (of->copy)) {
+    if (work_is_aborted (of)) {
         of->result.flags |= RESULT_IS_ABORTED;
         of->result.exit_code = EXIT_ABORTED;
         of->result.signal = 0;
@@ -397,14 +415,16 @@ static px_err finish (work *of, char *const *words, const int streams[3])
 /* Only a detached job has the common snapshot in its place. Otherwise that follows the command's own. */
 static px_err run_copied (work *of, char *const *words, const int streams[STREAMS])
 {
-    px_err err = work_unpack (of, of->request, (const char *)of->request + of->size);
+    px_err err = attempt_open_copy (of)
+                     ? work_unpack (of, of->request, (const char *)of->request + of->size)
+                     : PX_EFULL;
     if (err == PX_OK)
         err = copy_unpack (of->copy, of->task, of->place.files, of->place.files_size);
     if (err == PX_EFULL)
         err = work_give_back (of, errno);
     else if (err == PX_OK && !run_program (of, words, streams))
         err = work_give_back (of, of->error);
-    else if ((err == PX_OK && !of->is_lost) || copy_is_stale (of->copy))
+    else if ((err == PX_OK && !of->is_lost) || copy_is_aborted (of->copy))
         err = finish (of, words, streams);
     copy_free (&of->copy);
     return err;

@@ -10,8 +10,8 @@
  * A slot runs one task at a time, so its program has one message at a time, and what it prints next is the answer. The
  * thread of the task waits meanwhile.
  *
- * In a virtual root, the requests of one piece are one transaction. If it is not committed, the program is killed,
- * since its memory may hold what it read.
+ * In a virtual root, and in observed copy mode, the requests of one piece are one transaction. If it is not
+ * committed, the program is killed, since its memory may hold what it read.
  *
  * Programs end with their job: the executor then ends all processes that its tasks have started (libexec/reaper.c). */
 #include <errno.h>
@@ -451,6 +451,26 @@ static void say_printed (const place *in, const char *name, const char *why, siz
     say (in, "%s: %s: \"%s\"\n", name, why, line);
 }
 
+/* A Python worker has not started, so no function of the user is at fault. Return true if copy mode may be. */
+static bool blame_copy_mode (const exchange *of, command_result *result)
+{
+    const copy_tree *copy = of->place->copy;
+    if (!copy || !of->work->plan->is_driven || result->is_like_here)
+        return false;
+    const char *obstacle = copy_obstacle (copy);
+    if (!obstacle && copy_is_aborted (copy))
+        return false;
+    if (obstacle)
+        say (of->place, "its Python does not start in copy mode, since it uses %s\n", obstacle);
+    else
+        say (of->place, "%s does not start there in copy mode; it needs a virtual root\n",
+             of->work->words[0]);
+    result->fault = FAULT_SURE;
+    result->signal = 0;
+    result->exit_code = EX_UNAVAILABLE;
+    return true;
+}
+
 /* The program has not answered: say why the task has failed, and end the program. */
 static void give_up (exchange *of, end_kind how, command_result *result)
 {
@@ -458,6 +478,8 @@ static void give_up (exchange *of, end_kind how, command_result *result)
     pxi_child_death death;
     char name[NAME_MAX_SHOWN];
     memcpy (name, in->program->name, sizeof name);
+    const bool is_unstarted =
+        how == END_SILENT && !in->program->n_answers && unread (of) == of->sent;
     end (of, how == END_SILENT || how == END_UNREAD, &death);
     result->signal = how == END_SILENT ? death.signal : 0;
     result->exit_code = how == END_LATE                    ? -1
@@ -465,6 +487,8 @@ static void give_up (exchange *of, end_kind how, command_result *result)
                                                            : death.code;
     if (result->exit_code == EX_UNAVAILABLE && !result->is_like_here)
         result->fault = FAULT_SURE; /* its last line says why */
+    if (is_unstarted && blame_copy_mode (of, result))
+        return;
     if (result->signal)
         result->exit_code = 0;
     else if (how == END_SILENT && !death.code)
@@ -485,6 +509,8 @@ static end_kind exchange_message (exchange *of, command_result *result)
         of->has_host_fault = error == LAUNCH_HOST_FAULT;
         if (error) {
             result->exit_code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
+            if (error > 0)
+                blame_copy_mode (of, result);
             return END_SILENT;
         }
         how = converse (of);
@@ -494,7 +520,7 @@ static end_kind exchange_message (exchange *of, command_result *result)
             of->place->program->n_answers++;
         else
             give_up (of, how, result);
-    } while (how == END_UNREAD);
+    } while (how == END_UNREAD && !copy_is_aborted (of->place->copy));
     return how;
 }
 
@@ -616,6 +642,7 @@ static void answer (exchange *of, command_result *result, text *to)
     result->run_ns = pxi_clock_ns () - began_ns - of->work->suspension.total_ns;
     store_drop_files (of->work, of->files, of->n_files);
     size_t size = how == END_ANSWERED ? in->size : 0;
+    copy_check_answer (in->copy, in->answer, size);
     result->err = how == END_TOO_LARGE ? PX_ETOOBIG : check_size (of->task, to, size);
     if (how == END_ANSWERED && of->work->plan->is_driven)
         complete_answer (of, result);
@@ -646,6 +673,8 @@ static void discard (work *from, place *in)
     pxi_child_death death;
     if (in->root)
         vroot_abort (in->root, ABORT_CHANGED, "/");
+    if (copy_is_observed (in->copy))
+        copy_abort (in->copy, ABORT_CHANGED, "/");
     if (in->program)
         end (&(exchange){.work = from, .place = in}, true, &death);
     vroot_free (&in->root);
@@ -663,6 +692,7 @@ static px_err add_log (work *from, text *results, size_t last)
     char *log = err == PX_OK ? malloc (sizes.files_size + 1) : NULL;
     text note = {0};
     vroot_note_scratch (from->root, &note);
+    copy_note_warnings (from->copy, &note);
     results->failed |= !log || !outputs_read (&files, log);
     if (!results->failed) {
         memcpy (&result, results->bytes + last, sizeof result);
@@ -695,7 +725,8 @@ static px_err finish (work *from, place *in, text *results, size_t last, const r
 {
     reply_kind reply = REPLY_DONE;
     record_reader written = {0};
-    bool has_log = in->root && !vroot_is_idle (in->root) && results->size;
+    bool has_log =
+        (in->root ? !vroot_is_idle (in->root) : !copy_is_idle (in->copy)) && results->size;
     px_err err = has_log ? add_log (from, results, last) : PX_OK;
     bool is_at_fault =
         err == PX_EFULL || *vroot_fault (in->root); /* writing the log may have filled the disk */
@@ -708,11 +739,13 @@ static px_err finish (work *from, place *in, text *results, size_t last, const r
                             px_err_text (err));
     if (err == PX_OK && !is_at_fault)
         err = attempt_finish (from, results->bytes, results->size, &reply, &written);
-    bool counts = reply == REPLY_GO && !vroot_is_aborted (in->root);
+    bool counts = reply == REPLY_GO && !work_is_aborted (from);
     if (!counts && !left->values.failed)
         store_drop (from, left->values.bytes, left->values.size / sizeof (px_data));
     if (!counts && (has_log || left->is_suspended))
         discard (from, in);
+    else if (copy_is_observed (in->copy))
+        copy_rebase (in->copy, written);
     else if (has_log)
         vroot_rebase (in->root, written);
     return err;
@@ -757,20 +790,23 @@ static px_err answer_all (work *from, place *in)
                        .is_packet = from->plan->server == COMMAND_PACKETS};
         result.serial = request.serial;
         result.err = is_unfit ? PX_EAGAIN : PX_OK;
-        result.flags = in->root ? RESULT_HAD_ROOT : in->copy ? RESULT_WAS_COPIED : 0;
+        result.flags = in->root   ? RESULT_HAD_ROOT
+                       : in->copy ? RESULT_WAS_COPIED | work_copy_flags (from)
+                                  : 0;
         result.flags |= in->root && setup_shares (from) ? RESULT_HOST_SHARES : 0;
         last = results.size;
         if (is_unfit)
             add_result (&results, in, &result, 0);
         else
             answer (&of, &result, &results);
-        if (!is_unfit && vroot_is_aborted (in->root) && !results.failed)
+        if (!is_unfit && work_is_aborted (from) && !results.failed)
             last = give_back (&results, last);
         has_host_fault = of.has_host_fault;
         run_ns += has_host_fault ? 0 : result.run_ns;
-        from->is_lost = of.start_ns && !vroot_is_aborted (in->root) &&
-                        blame_shutdown (from, &result, of.start_ns);
-        is_unfit |= result.fault == FAULT_SURE || vroot_is_aborted (in->root);
+        from->is_lost =
+            of.start_ns && !work_is_aborted (from) && blame_shutdown (from, &result, of.start_ns);
+        is_unfit |= result.fault == FAULT_SURE || work_is_aborted (from);
+        is_unfit |= result.flags & RESULT_CANNOT_ASK; /* it never learns of a conflict */
         at += request.block_size + request.files_size;
     }
     from->result.run_ns = run_ns;
@@ -784,20 +820,30 @@ static px_err answer_all (work *from, place *in)
     return err;
 }
 
-/* In copy mode, a program keeps the files that it got first, and no files are copied back. */
-static px_err answer_copied (work *from, place *in)
+static px_err unpack_all (work *from, place *in)
 {
     const char *at = (const char *)from->request, *end = at + from->size;
-    px_err err = PX_OK;
-    from->copy = in->copy;
+    const bool is_new = !in->copy;
+    px_err err = attempt_open_copy (from) ? PX_OK : PX_EFULL;
     for (command_request request; err == PX_OK && read_request (&at, end, &request);) {
         at += request.block_size + request.files_size;
         err = work_unpack (from, &request, at);
     }
-    if (err == PX_OK && !in->copy)
+    if (err == PX_OK && (is_new || copy_is_observed (from->copy)))
         err = copy_unpack (from->copy, from->task, from->place.files, from->place.files_size);
     in->copy = from->copy;
     in->nonce = from->plan->nonce;
+    return err;
+}
+
+/* Unless it is observed, a program keeps the files that it got first, and no files are copied back. */
+static px_err answer_copied (work *from, place *in)
+{
+    px_err err = unpack_all (from, in);
+    if (err == PX_OK && copy_is_outdated (in->copy)) {
+        discard (from, in);
+        err = unpack_all (from, in);
+    }
     if (err == PX_OK)
         return answer_all (from, in);
     err = err == PX_EFULL ? work_give_back (from, errno) : err;
@@ -821,6 +867,7 @@ px_err server_answer (work *from)
                    ? work_give_back (from, errno)
                    : px_task_fail (task, "no file for standard error: %s", strerror (errno));
     from->root = in->root;
+    from->copy = in->copy;
     /* This process had another job before. */
     if ((in->root || in->copy) && in->nonce != from->plan->nonce)
         discard (from, in);

@@ -158,6 +158,8 @@ bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
     struct pollfd all[VROOT_FDS + 4];
     bool is_ready = false;
     vroot_list_fds (of->root, all);
+    if (of->copy) /* then there is no virtual root */
+        all[0] = copy_pollfd (of->copy);
     for (nfds_t i = 0; i < n; i++)
         all[VROOT_FDS + i] = (struct pollfd){.fd = fds[i].fd, .events = fds[i].events};
     pthread_mutex_lock (&lock);
@@ -176,6 +178,8 @@ bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
         of->watch.is_cancelled)
         resign (of);
     pthread_mutex_unlock (&lock);
+    if (of->copy)
+        copy_serve (of->copy, all);
     vroot_serve (of->root, all);
     vroot_tend (of->root);
     return is_ready;

@@ -187,8 +187,6 @@ char **work_patterns (const work *of, const char *const *given)
 
 px_err work_unpack (work *of, const command_request *request, const char *end)
 {
-    if (!of->copy && !(of->copy = copy_new (of->plan->server != COMMAND_ENDS)))
-        return PX_EFULL;
     return copy_unpack (of->copy, of->task, end - request->files_size, request->files_size);
 }
 

@@ -10,7 +10,7 @@
 #include "commands/protocol/programs.h"
 #include "commands/protocol/protocol.h"
 #include "commands/protocol/variables.h"
-#include "commands/worker/copy.h"
+#include "commands/worker/copy/copy.h"
 #include "commands/worker/root/root.h"
 
 #pragma weak px_task_show_failure /* release 0.2.0 lacks it */
@@ -95,8 +95,7 @@ char **work_words (const work *of);
 char *work_directory (const work *of);
 /* Fill in the patterns of an option, such as --return, as absolute paths, for text_free_all (). NULL: as above. */
 char **work_patterns (const work *of, const char *const *given);
-/* Unpack the snapshots of a request, whose bytes end at `end`, into of->copy, which is made if it is missing. Return
- * what copy_unpack () does. */
+/* Unpack the snapshots of a request, whose bytes end at `end`, into of->copy. Return what copy_unpack () does. */
 px_err work_unpack (work *of, const command_request *request, const char *end);
 /* Return the slot of the persistent worker that the piece is for, if that is in this process; else 0. */
 static inline uint32_t work_wanted_slot (const work *of)
@@ -105,6 +104,12 @@ static inline uint32_t work_wanted_slot (const work *of)
     return worker->peer == px_task_peer_id (of->task) && worker->slot <= RUN_SLOTS_MAX
                ? worker->slot
                : 0;
+}
+
+/* Return true if this host has killed the command, which is no failure of its own. */
+static inline bool work_is_aborted (const work *of)
+{
+    return vroot_is_aborted (of->root) || copy_is_aborted (of->copy);
 }
 
 static inline program_search work_search (const work *of)
@@ -137,6 +142,8 @@ px_err run (px_task *task, const void *input, size_t input_size);
 /* run.c: print the whole lines that an output has gained, for peer-run. The output begins at `base` in the file, and
  * `*at` bytes of it are printed. */
 void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *at);
+/* run.c: return the RESULT_ flags that describe copy mode on this host. */
+uint32_t work_copy_flags (const work *of);
 /* run.c: give the command back after a fault of this host, and pause. The fault is that of of->root, or else the errno
  * `error`. */
 px_err work_give_back (work *of, int error);

@@ -35,6 +35,11 @@ PINNED = [
     'commands+dotfiles+caches+not-here',  # settings and ~/.cache kept all tasks local
     'python+dotfiles+caches+outside+not-here',
     'detached+dotfiles+caches',
+    'commands+no-fuse+not-here+once+settings+dotfiles+caches',  # copy mode hid the files that no word names
+    '3+commands+no-fuse+not-here+team+rerun',  # and could not keep the group of a replaced file
+    'python+no-fuse+not-here+settings',
+    'python+no-fuse+not-here+outside',
+    'python+0.3.0+not-here+settings',
     'make+peer-sh+partition+team+rerun',
     'make+peer-sh+ctrl-c+settings+outside',
     'make+peer-sh+full-submitter+second-user',

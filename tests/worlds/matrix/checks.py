@@ -7,6 +7,7 @@ import harness
 
 from .cases import RELEASES
 from .hosts import read
+from .user import TABLE
 
 PREEMPT_AFTER_S = 5
 LEFT_S = 15  # idle time in which a peer must notice that a job is gone
@@ -27,9 +28,21 @@ def differences(found, right):
                      for name in sorted({*found, *right}) if found.get(name) != right.get(name))
 
 
+def is_beyond_copy_mode(run):
+    """Return whether calls have failed only for a file that copy mode cannot provide, and have named that file.
+
+    A call opens TABLE by its absolute path, and its options rule out a local retry."""
+    failures = re.findall('^call [0-9]+ failed: .*', run.errors(), re.M)
+    return run.case.has('python') and run.case.has('outside') and run.case.has('not-here', 'once') and \
+        run.case.has('no-fuse', *RELEASES[:3]) and failures and \
+        all(re.search(f'{TABLE} by an absolute path|/srv.*cannot fetch files on demand', line) for line in failures)
+
+
 def may_fail(run):
     """Return whether the accident explains that tasks have failed, and the run has said so."""
     case, errors = run.case, run.errors()
+    if is_beyond_copy_mode(run):
+        return True
     if case.has('once') and re.search('lost', errors):
         return True
     if case.has('detached'):

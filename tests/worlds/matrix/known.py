@@ -18,21 +18,9 @@ class Fault(typing.NamedTuple):
         return all(case.has(*each.split('|')) for each in self.needs.split()) and re.match(self.pattern, line)
 
 
-FAILED = 'results: the run has failed.*'
 WRONG = 'results: (wrong or repeated answers|task [0-9]+ has succeeded)'
-NO_ROOT = 'no-fuse|0.2.0|0.3.0'  # far1 has no virtual root
 KNOWN = [
     # ---- files of the user
     Fault('remote C and C++ tasks miss the files of the submitting host, without a warning',
           'c|cpp outside', WRONG, 'c+outside'),
-    # ---- hosts without a virtual root
-    Fault('in automatic copy mode, commands miss the files that they do not name',
-          f'commands|detached {NO_ROOT} not-here|ssh|detached', WRONG, 'commands+no-fuse+not-here+settings'),
-    Fault('in automatic copy mode, an append to a file that the command does not name is a conflict',
-          f'commands {NO_ROOT} once', FAILED + 'which changed while it ran', 'commands+no-fuse+not-here+once'),
-    Fault('in automatic copy mode, a command fails if it replaces a file whose group is not inherited',
-          f'commands {NO_ROOT} team not-here|once', FAILED + 'changes the owner, group or ACL',
-          'commands+no-fuse+not-here+team', seeds=(3, 9, 11)),
-    Fault('in automatic copy mode, Python calls miss all files',
-          f'python {NO_ROOT} not-here|once', FAILED + 'FileNotFoundError', 'python+no-fuse+not-here'),
 ]

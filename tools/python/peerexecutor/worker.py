@@ -23,8 +23,15 @@ from .spool import FOLDER, LARGE, load_copy, map_file
 
 MIB = 1 << 20
 EXIT_UNFIT = 69  # tells peer-run that this host cannot help
+OBSERVED = os.environ.pop('PEEREXEC_OBSERVED', '')  # stands for /, and gets the submitter's files on demand
 RETURNED = Status.RETURNED
 current: Optional['Worker'] = None
+
+
+def observed(folder: str) -> str:
+    """Return where an observed worker finds a directory of the submitter's sys.path."""
+    is_hosts = is_installed(folder) and folder.startswith(('/usr/', '/lib'))
+    return OBSERVED + folder if os.path.isabs(folder) and not is_hosts else folder
 
 
 class Worker(Server):
@@ -32,7 +39,7 @@ class Worker(Server):
         global current
         current = self
         super().__init__()
-        self.spool, self.root, self.script_name = FOLDER, '', ''
+        self.spool, self.root, self.script_name = FOLDER, OBSERVED, ''
         self.is_loading = False
         self.script: Script
         self.loads: dict[str, int] = {}  # as in the scripts so far
@@ -61,7 +68,7 @@ class Worker(Server):
         if not self.root and not self.sees_users_files():
             self.root = tempfile.mkdtemp()
         for path, source in self.script.files.items():
-            if self.root and sent.get(self.root + path) != source:
+            if self.root and not OBSERVED and sent.get(self.root + path) != source:
                 os.makedirs(os.path.dirname(self.root + path), exist_ok=True)
                 with open(self.root + path, 'wb') as file:
                     file.write(source)
@@ -74,6 +81,8 @@ class Worker(Server):
         fits = self.script.version == sys.version_info[:2]
         users = [folder for folder in self.script.path if fits or not (self.root or is_installed(folder))]
         path = list(dict.fromkeys([*own, *users]))
+        if OBSERVED:
+            path = [observed(folder) for folder in self.script.path if fits or not is_installed(folder)]
         if self.path:
             sys.path[:] = [*(folder for folder in path if folder not in sys.path), *sys.path]
         else:
@@ -105,9 +114,9 @@ class Worker(Server):
             initializer(*arguments)
 
     def start(self) -> None:
-        if not self.root:
+        if not self.root or OBSERVED:
             with contextlib.suppress(OSError):
-                os.chdir(self.script.cwd)
+                os.chdir(self.root + self.script.cwd)
         sys.argv[:] = self.script.argv
         sys.path_hooks.insert(0, SentFinder)
         sys.meta_path.insert(0, SentFirst)
@@ -173,7 +182,7 @@ class Worker(Server):
         return Reply(RETURNED, None, result, NO_VALUE)
 
     def pack_error(self, error: BaseException) -> Reply:
-        suspect = find_suspect(error, not self.root) if self.is_elsewhere() else None
+        suspect = find_suspect(error, self.root == OBSERVED) if self.is_elsewhere() else None
         details = AnswerDetails(trace=traceback.format_exc(), suspicion=describe(suspect) if suspect else '',
                                 raised=type(error).__name__)
         with contextlib.suppress(Exception):

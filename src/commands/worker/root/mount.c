@@ -74,6 +74,16 @@ host_part mount_host_part (const vroot *in, const char *path)
     return own > more ? own : more;
 }
 
+bool vroot_is_hosts_software (const command_place *place, const char *path)
+{
+    return part_among (place->software, path) >= HOST_BELOW;
+}
+
+bool vroot_is_hosts (const command_place *place, const char *path)
+{
+    return part_among (HOST_PATHS, path) >= HOST_BELOW || vroot_is_hosts_software (place, path);
+}
+
 void vroot_add_requests (const command_place *place, text *to)
 {
     static const char *const above[] = {"/var", "/var/cache",   "/var/lib", "/var/run",

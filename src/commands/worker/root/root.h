@@ -41,6 +41,11 @@ typedef enum vroot_support { VROOT_SUPPORTED, VROOT_UNSUPPORTED, VROOT_UNKNOWN }
 
 /* Try the namespaces and a FUSE mount in a child process. If that fails, write why. */
 vroot_support vroot_probe (const command_place *place, char why[PX_WHY_SIZE]);
+/* Return true for a path that each host has for itself, and for one in the directories of --software host. */
+bool vroot_is_hosts (const command_place *place, const char *path);
+bool vroot_is_hosts_software (const command_place *place, const char *path);
+/* Return true if the kernel has at least this version. */
+bool root_has_linux (const char *version);
 /* Add the requests that every virtual root needs at its start. */
 void vroot_add_requests (const command_place *place, text *to);
 

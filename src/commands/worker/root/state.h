@@ -295,8 +295,6 @@ int root_abort_path (vroot *in, abort_cause cause, const char *path);
 int root_fail (vroot *in);
 /* Drop the mount, and all that its processes had open. The files stay. */
 void root_forget_processes (vroot *in);
-/* Return true if the kernel has at least this version. */
-bool root_has_linux (const char *version);
 int64_t root_now_ns (const vroot *in);
 /* Ask the submitter. False: the command was aborted. */
 bool root_ask (vroot *in, const text *requests, record_reader *reply);

@@ -1,5 +1,4 @@
-#include "commands/worker/copy.h"
-
+/* The private directory: unpacking snapshots, redirecting absolute paths, and finding what the command has changed. */
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -22,50 +21,16 @@
 #include "base/flush.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "cli/scratch.h"
-#include "commands/protocol/permissions.h"
-#include "commands/protocol/table.h"
+#include "commands/worker/copy/state.h"
 
 #define SPOOLED_NS UINT64_C (10000000000) /* a spooled file stays so long after a task named it */
 
-enum { WITNESSES_MAX = 1024, FULL_SIZE = 2 * PATH_MAX };
-
-typedef struct item {
-    file_state sent; /* on the submitter; mode 0 = it was not unpacked */
-    file_state put;  /* of the copy, before the command */
-    file_state now;  /* after the command */
-    const char *content;
-    permissions had, gets; /* on the submitter, before and after the commit */
-    bool lacks_defaults;   /* this host could not give a directory its default ACL */
-    /* A private mapping of the first page, with one byte changed. Truncation discards such a page, so it tells
-     * appending from rewriting. */
-    volatile char *witness;
-    uint64_t spooled_ns; /* when a task last named it; 0 = it is no spooled file */
-    uint64_t names;      /* of a directory: listing_sum () of what was unpacked into it */
-    bool is_settled;     /* no older snapshot has a say */
-    bool is_missed;      /* it was missing, and another command may create it */
-    bool is_named, is_racy, was_read, is_wanted;
-} item;
+enum { WITNESSES_MAX = 1024 };
 
 typedef struct mapping {
     void *bytes;
     size_t size;
 } mapping;
-
-struct copy_tree {
-    scratch root;
-    table items; /* by the submitter's path, parents first */
-    table acls;
-    bool has_permissions; /* some file has an ACL, or another owner or group */
-    text mappings;        /* of fetched files, and witnesses */
-    char stale[PATH_MAX]; /* an offered file that has changed; "" = none */
-
-    bool is_persistent;
-    uid_t user; /* of new files */
-    gid_t group;
-    int64_t start_ns; /* by the clock of the file system */
-    bool has_atime;   /* reading a file shows in its access time */
-};
 
 pthread_rwlock_t copy_starts = PTHREAD_RWLOCK_INITIALIZER;
 
@@ -83,6 +48,8 @@ copy_tree *copy_new (bool is_persistent)
         return NULL;
     }
     removexattr (pattern, ACL_DEFAULT); /* that of TMPDIR */
+    made->root_size = strlen (made->root.path);
+    made->listener = -1;
     made->user = status.st_uid;
     made->group = status.st_gid;
     made->is_persistent = is_persistent;
@@ -91,7 +58,7 @@ copy_tree *copy_new (bool is_persistent)
     return made;
 }
 
-static void unmap_all (copy_tree *in)
+void copy_unmap_all (copy_tree *in)
 {
     const mapping *all = (const void *)in->mappings.bytes;
     for (size_t i = 0; i < in->mappings.size / sizeof *all; i++)
@@ -103,9 +70,17 @@ void copy_free (copy_tree **of)
 {
     if (!*of)
         return;
-    unmap_all (*of);
+    copy_unmap_all (*of);
     scratch_remove (&(*of)->root);
+    pxi_descriptor_close ((*of)->listener);
+    fetch_forget (*of);
+    TABLE_EACH (item, at, &(*of)->items)
+        free (at->sums.bytes);
     table_clear (&(*of)->items);
+    table_clear (&(*of)->absent);
+    table_clear (&(*of)->own);
+    table_clear (&(*of)->chowned);
+    table_clear (&(*of)->warnings);
     table_clear (&(*of)->acls);
     free ((*of)->mappings.bytes);
     free (*of);
@@ -117,9 +92,42 @@ const char *copy_root (const copy_tree *of)
     return of->root.path;
 }
 
-bool copy_is_stale (const copy_tree *of)
+void copy_observe (copy_tree *of, const copy_plan *plan)
 {
-    return of && *of->stale;
+    of->is_observed = true;
+    of->plan = *plan;
+}
+
+bool copy_is_observed (const copy_tree *of)
+{
+    return of && of->is_observed;
+}
+
+bool copy_is_aborted (const copy_tree *of)
+{
+    return of && *of->aborted;
+}
+
+const char *copy_obstacle (const copy_tree *of)
+{
+    return *of->aborted && of->cause != ABORT_CHANGED && !of->has_spooled ? of->aborted : NULL;
+}
+
+bool copy_is_outdated (const copy_tree *of)
+{
+    return of->is_outdated;
+}
+
+bool copy_is_idle (const copy_tree *of)
+{
+    return !of || !of->is_used;
+}
+
+static bool is_named (const copy_tree *in, const char *path)
+{
+    const item *found = table_find (&in->items, path);
+    const fact *told = table_find (&in->facts, path);
+    return in->is_observed ? told && told->is_named : found && found->is_named;
 }
 
 bool copy_has (const copy_tree *in, const char *path)
@@ -128,17 +136,17 @@ bool copy_has (const copy_tree *in, const char *path)
     size_t size = strlen (path);
     pxi_format (plain, sizeof plain, "%.*s", (int)size - (size && path[size - 1] == '/'), path);
     const item *found = table_find (&in->items, plain);
-    return found && (found->put.mode || found->is_named);
+    const fact *told = table_find (&in->facts, plain);
+    return (found && found->put.mode) || (told && told->file.state.mode) || is_named (in, plain);
 }
 
-static char *full_path (const copy_tree *in, const char *path, char full[FULL_SIZE])
+char *copy_full_path (const copy_tree *in, const char *path, char full[FULL_SIZE])
 {
     pxi_format (full, FULL_SIZE, "%s%s", in->root.path, path);
     return full;
 }
 
-/* NULL: the path is in /, or its directory is not known. */
-static item *parent_of (const copy_tree *in, const char *path)
+item *copy_parent_of (const copy_tree *in, const char *path)
 {
     char parent[PATH_MAX];
     pxi_format (parent, sizeof parent, "%.*s", (int)(strrchr (path, '/') - path), path);
@@ -165,10 +173,11 @@ static bool put_file (copy_tree *in, item *to, const char *full, const record *c
     if (is_program)
         pthread_rwlock_wrlock (&copy_starts);
     int fd = open (full, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    bool is_put = fd >= 0 && (source >= 0 ? pxi_file_copy (source, 0, PXI_FILE_REST, fd)
-                                          : pxi_file_write (fd, content->bytes, content->size));
+    bool is_put = fd >= 0 && (in->is_observed ? ftruncate (fd, (off_t)to->sent.size) == 0
+                              : source >= 0   ? pxi_file_copy (source, 0, PXI_FILE_REST, fd)
+                                              : pxi_file_write (fd, content->bytes, content->size));
     /* A mapping keeps the file open for writing, which a program must not be. */
-    if (is_put && content->size && !is_program && !in->is_persistent &&
+    if (is_put && content->size && !is_program && !in->is_persistent && !in->is_observed &&
         in->items.n <= WITNESSES_MAX && (to->witness = map (in, fd, 1, PROT_READ | PROT_WRITE)))
         *to->witness ^= 1;
     is_put = pxi_file_close (fd, is_put && fchmod (fd, to->sent.mode & 0777) == 0 &&
@@ -179,11 +188,13 @@ static bool put_file (copy_tree *in, item *to, const char *full, const record *c
     return is_put;
 }
 
-/* An absolute target is looked up in the private directory if the command names the link. */
+/* An absolute target is looked up in the private directory if the command names the link, or is observed. */
 static bool put_link (const copy_tree *in, const record *link, const char *full)
 {
     char target[FULL_SIZE];
-    bool is_inside = link->size && *(const char *)link->bytes == '/' && link->flags & FILE_IS_NAMED;
+    bool is_inside =
+        link->size && *(const char *)link->bytes == '/' &&
+        (in->is_observed ? !host_is_system (in, link->bytes) : link->flags & FILE_IS_NAMED);
     pxi_format (target, sizeof target, "%s%.*s", is_inside ? in->root.path : "", (int)link->size,
                 (const char *)link->bytes);
     return symlink (target, full) == 0;
@@ -206,19 +217,18 @@ static bool put_directory (item *made, const char *full)
 /* Return true if a name is still to be unpacked. Its directory must be one, so no link is followed. */
 static bool is_vacant (const copy_tree *in, const char *path)
 {
-    const item *parent = parent_of (in, path), *known = table_find (&in->items, path);
+    const item *parent = copy_parent_of (in, path), *known = table_find (&in->items, path);
     return path[1] && !(known && known->is_settled) &&
            (parent ? S_ISDIR (parent->put.mode) : !strchr (path + 1, '/'));
 }
 
-/* Unpack a RECORD_FILE. A regular file without content is left out. */
-static bool put (copy_tree *in, const record *file, const record *content, int source)
+bool copy_put (copy_tree *in, const record *file, const record *content, int source)
 {
     struct stat status;
     char full[FULL_SIZE], name[NAME_MAX + 2];
     mode_t mode = file->state.mode;
     item *made = table_get (&in->items, file->path, sizeof *made),
-         *parent = parent_of (in, file->path);
+         *parent = copy_parent_of (in, file->path);
     if (!made)
         return false;
     made->is_named |= (file->flags & FILE_IS_NAMED) != 0;
@@ -235,7 +245,7 @@ static bool put (copy_tree *in, const record *file, const record *content, int s
     in->has_permissions |=
         file->flags & FILE_HAS_ACL || permissions_chown (0, made->had.owner) || mode & S_ISGID;
     made->is_racy = content && file->flags & FILE_IS_RACY;
-    full_path (in, file->path, full);
+    copy_full_path (in, file->path, full);
     bool is_put = content          ? put_file (in, made, full, content, source)
                   : S_ISLNK (mode) ? put_link (in, file, full)
                                    : put_directory (made, full);
@@ -255,7 +265,7 @@ static px_err fetch (copy_tree *in, px_task *task, record *offered, int *fd)
     memcpy (&file, offered->bytes, sizeof file);
     px_err err = px_task_fetch (task, &file, fd, NULL);
     if (err == PX_ESTALE)
-        strcpy (in->stale, offered->path);
+        copy_abort (in, ABORT_CHANGED, offered->path);
     if (err != PX_OK)
         return err;
     offered->size = file.size;
@@ -277,7 +287,8 @@ static void renew_spooled (copy_tree *in, const record *file)
         bool is_old = at == named ? !file_state_holds (&at->sent, &file->state)
                                   : at->spooled_ns && now_ns - at->spooled_ns > SPOOLED_NS;
         if (is_old && at->is_settled)
-            at->is_settled = unlink (full_path (in, table_key (at), full)) != 0 && errno != ENOENT;
+            at->is_settled =
+                unlink (copy_full_path (in, table_key (at), full)) != 0 && errno != ENOENT;
     }
 }
 
@@ -288,15 +299,18 @@ px_err copy_unpack (copy_tree *into, px_task *task, const void *snapshot, size_t
     for (record file, content; err == PX_OK && record_next (&from, &file);) {
         int fd = -1;
         record_reader ahead = from;
-        if (into->is_persistent && file.kind == RECORD_FILE && S_ISREG (file.state.mode) &&
-            file.flags & FILE_IS_CACHE && !strstr (file.path, "/__pycache__/"))
+        if (into->is_persistent && !into->is_observed && file.kind == RECORD_FILE &&
+            S_ISREG (file.state.mode) && file.flags & FILE_IS_CACHE &&
+            !strstr (file.path, "/__pycache__/"))
             renew_spooled (into, &file);
         item *known = table_find (&into->items, file.path);
         if (file.kind == RECORD_OFFERED && !file.path[1]) { /* a pack of further records */
             err = fetch (into, task, &file, &fd);
             err = err == PX_OK ? copy_unpack (into, task, file.bytes, file.size) : err;
-            if (into->is_persistent) /* each piece has the pack again */
-                unmap_all (into);
+            if (into->is_persistent && !into->is_observed) /* each piece has the pack again */
+                copy_unmap_all (into);
+        } else if (into->is_observed) {
+            err = fetch_learn (into, &file) ? PX_OK : PX_EFULL;
         } else if (file.kind == RECORD_FILE && known && known->is_settled) {
             known->is_named |= (file.flags & FILE_IS_NAMED) != 0;
         } else if (file.kind == RECORD_FILE && is_vacant (into, file.path)) {
@@ -305,7 +319,7 @@ px_err copy_unpack (copy_tree *into, px_task *task, const void *snapshot, size_t
                                !strcmp (content.path, file.path);
             if (has_content && content.kind == RECORD_OFFERED)
                 err = fetch (into, task, &content, &fd);
-            if (err == PX_OK && !put (into, &file, has_content ? &content : NULL, fd))
+            if (err == PX_OK && !copy_put (into, &file, has_content ? &content : NULL, fd))
                 err = PX_EFULL;
         }
         pxi_descriptor_close (fd);
@@ -326,8 +340,7 @@ static bool begins_with_named (const copy_tree *in, const char *at)
             continue;
         memcpy (path, at, size);
         path[size] = '\0';
-        const item *found = table_find (&in->items, path);
-        if (found && found->is_named)
+        if (is_named (in, path))
             return true;
     }
     return false;
@@ -345,17 +358,46 @@ char *copy_redirect (const copy_tree *in, const char *word)
     return text_end (&made);
 }
 
-void copy_restore_paths (const copy_tree *in, int fd)
+char *copy_redirect_list (const copy_tree *in, const char *list, bool takes_all)
+{
+    char part[PATH_MAX];
+    text made = {0};
+    text_add (&made, "", 0);
+    for (size_t size;; list += size + 1) {
+        size = strcspn (list, ":");
+        pxi_format (part, sizeof part, "%.*s", (int)size, list);
+        if (*part == '/' && !host_is_system (in, part) && !is_within (part, in->root.path) &&
+            (takes_all || is_within (part, in->plan.home) ||
+             is_within (part, in->plan.place->home)))
+            text_put (&made, in->root.path);
+        text_add (&made, list, size + (list[size] != '\0'));
+        if (!list[size])
+            return text_end (&made);
+    }
+}
+
+/* Without a retry, a program that this host has at the same path is meant to be the host's. */
+char *copy_redirect_program (const copy_tree *in, const char *word)
+{
+    const bool is_users = in->is_observed && *word == '/' && !strchr (word, ':') &&
+                          (in->plan.may_retry || access (word, X_OK) != 0);
+    return is_users ? copy_redirect_list (in, word, true) : copy_redirect (in, word);
+}
+
+/* Remove the private directory from the paths in a file after its first `kept` bytes. False: the file is binary, and
+ * still has such a path. */
+static bool restore_paths (const copy_tree *in, int fd, uint64_t kept)
 {
     struct stat status;
-    if (fstat (fd, &status) != 0 || !status.st_size)
-        return;
+    if (fstat (fd, &status) != 0 || (uint64_t)status.st_size <= kept)
+        return true;
     size_t size = (size_t)status.st_size, root_size = strlen (in->root.path);
     char *bytes = mmap (NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (bytes == MAP_FAILED)
-        return;
-    char *end = bytes + size,
-         *to = memchr (bytes, 0, size) ? NULL : memmem (bytes, size, in->root.path, root_size);
+        return true;
+    char *end = bytes + size, *to = memmem (bytes + kept, size - kept, in->root.path, root_size);
+    const bool is_binary = to && memchr (bytes + kept, 0, size - kept);
+    to = is_binary ? NULL : to;
     for (char *at = to, *next; at && at < end; at = next) {
         at += root_size;
         next = memmem (at, (size_t)(end - at), in->root.path, root_size);
@@ -365,7 +407,29 @@ void copy_restore_paths (const copy_tree *in, int fd)
     off_t left = to ? to - bytes : status.st_size;
     munmap (bytes, size);
     if (left < status.st_size && ftruncate (fd, left) != 0)
-        errno = 0; /* a file in memory can always shrink */
+        errno = 0; /* a file can always shrink */
+    return !is_binary;
+}
+
+/* A result with the private directory in it differs from that of a local run. */
+static void refuse_private_path (copy_tree *in, const char *path)
+{
+    if (in->plan.may_retry)
+        copy_abort (in, ABORT_PRIVATE_PATH, path);
+    else
+        host_warn (in, COMMAND_WARNS_OF_PRIVATE_PATH, path);
+}
+
+void copy_restore_paths (copy_tree *in, int fd)
+{
+    if (!restore_paths (in, fd, 0) && in->is_observed)
+        refuse_private_path (in, "/dev/stdout");
+}
+
+void copy_check_answer (copy_tree *in, const void *bytes, size_t size)
+{
+    if (copy_is_observed (in) && size && memmem (bytes, size, in->root.path, in->root_size))
+        refuse_private_path (in, "/dev/stdout");
 }
 
 /* ---- the log ---------------------------------------------------------------------------------- */
@@ -380,6 +444,48 @@ static bool keeps_content (const item *of, int fd)
     if (bytes != MAP_FAILED)
         munmap (bytes, size);
     return keeps;
+}
+
+uint64_t copy_sum (const char *full)
+{
+    struct stat status;
+    const int fd = open (full, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    const size_t size = fd >= 0 && fstat (fd, &status) == 0 ? (size_t)status.st_size : 0;
+    void *bytes = size ? mmap (NULL, size, PROT_READ, MAP_PRIVATE, fd, 0) : MAP_FAILED;
+    const uint64_t sum = bytes == MAP_FAILED ? 0 : pxi_checksum (bytes, size);
+    if (bytes != MAP_FAILED)
+        munmap (bytes, size);
+    pxi_descriptor_close (fd);
+    return sum;
+}
+
+static bool only_appends (const item *of)
+{
+    return (of->uses & USES_OF_WRITERS) == USE_APPEND && !of->is_gone &&
+           !(of->uses & (USE_MOVE | USE_REMOVE));
+}
+
+/* Examine a regular file after an observed command. Stores through a mapping may leave its times unchanged. */
+static void examine_written (copy_tree *in, item *of, const FTSENT *found)
+{
+    struct stat status;
+    const bool holds = !of->is_gone && file_state_holds (&of->put, &of->now);
+    if (of->is_dropped || (holds && !(of->uses & USE_WRITE)))
+        return;
+    of->keeps_content = of->uses & USE_WRITE && !(of->uses & USE_OVERWRITE) &&
+                        of->put.size == of->now.size && of->sum == copy_sum (found->fts_path);
+    if (holds && of->keeps_content)
+        return;
+    if (holds)
+        of->now.mtime_ns = of->now.ctime_ns = (int64_t)pxi_clock_unix_ns ();
+    chmod (found->fts_path, (of->now.mode & 0777) | 0600);
+    const int fd = open (found->fts_path, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+    if (!restore_paths (in, fd, only_appends (of) || of->is_sparse ? of->put.size : 0))
+        refuse_private_path (in, table_key (of));
+    fchmod (fd, (of->now.mode & 0777) | 0400);
+    if (fstat (fd, &status) == 0)
+        of->now.size = (uint64_t)status.st_size;
+    pxi_descriptor_close (fd);
 }
 
 /* In a file system without a disk, stores through a mapping may leave the times unchanged. Set them then. */
@@ -414,12 +520,17 @@ static bool look_at_all (copy_tree *in, char *const *returns)
         mode_t needed = kind == FTS_D ? 0700 : kind == FTS_F ? 0400 : 0;
         if (~of->now.mode & needed)
             chmod (found->fts_path, (of->now.mode & 0777) | needed);
-        if (kind == FTS_F)
+        const item *parent = copy_parent_of (in, path);
+        if (in->is_observed && !of->is_settled && parent) /* in a new directory */
+            of->is_dropped |= parent->is_dropped;
+        if (kind == FTS_F && in->is_observed)
+            examine_written (in, of, found);
+        else if (kind == FTS_F)
             find_stores (in, of, found->fts_path);
         bool is_wanted = !returns;
         for (char *const *pattern = returns; !is_wanted && *pattern; pattern++)
             is_wanted = !fnmatch (*pattern, path, FNM_PATHNAME | FNM_LEADING_DIR);
-        for (; is_wanted && of && !of->is_wanted; of = parent_of (in, table_key (of)))
+        for (; is_wanted && of && !of->is_wanted; of = copy_parent_of (in, table_key (of)))
             of->is_wanted = true;
     }
     if (all)
@@ -428,6 +539,25 @@ static bool look_at_all (copy_tree *in, char *const *returns)
 }
 
 typedef enum change { UNCHANGED, ATTRIBUTES, APPENDED, OVERWRITTEN, CHANGED, REPLACED } change;
+
+static change observed_change_of (const item *of)
+{
+    if (!of->put.mode && S_ISREG (of->now.mode) && only_appends (of))
+        return APPENDED;
+    if ((of->put.mode ^ of->now.mode) & S_IFMT)
+        return REPLACED;
+    if (S_ISDIR (of->now.mode) || !of->now.mode)
+        return of->put.mode == of->now.mode ? UNCHANGED : ATTRIBUTES;
+    if (of->is_gone || of->put.inode != of->now.inode)
+        return REPLACED;
+    if (S_ISLNK (of->now.mode) || file_state_holds (&of->put, &of->now))
+        return UNCHANGED;
+    if (of->uses & USE_OVERWRITE)
+        return OVERWRITTEN;
+    if (of->uses & USE_WRITE)
+        return of->keeps_content ? ATTRIBUTES : CHANGED;
+    return of->now.size > of->put.size ? APPENDED : ATTRIBUTES;
+}
 
 /* REPLACED also stands for a name that is new or gone. `fd` is the file after the command. */
 static change change_of (const item *of, int fd)
@@ -483,13 +613,51 @@ static void add_reads (const copy_tree *in, const item *of, change how, text *to
         record_add (to, &(record){RECORD_SAW_LISTING, SAW_STRICT, of->names, .path = path});
 }
 
+/* A command that appends may have written a header because the file was empty. */
+static void add_emptiness (const copy_tree *in, const item *of, int fd, text *to)
+{
+    char bytes[FIRST_LINE_MAX];
+    first_line first = {0};
+    record saw = {RECORD_SAW, SAW_EMPTINESS, .state = of->sent, .path = table_key (of)};
+    const bool has_looked = of->uses & USE_LOOK;
+    const ssize_t size = of->put.size ? 0 : pxi_file_read_at (fd, bytes, sizeof bytes, 0);
+    const char *end = size > 0 && *bytes != '#' ? memchr (bytes, '\n', (size_t)size) : NULL;
+    if (end && !has_looked) {
+        first.size = (uint64_t)(end + 1 - bytes);
+        first.sum = pxi_checksum (bytes, first.size);
+        saw.bytes = &first;
+        saw.size = sizeof first;
+    }
+    if (has_looked || !in->plan.is_once)
+        record_add (to, &saw);
+}
+
+static void add_observed_reads (const copy_tree *in, const item *of, change how, int fd, text *to)
+{
+    const char *path = table_key (of);
+    const bool has_read = of->uses & (USE_READ | USE_WRITE) && S_ISREG (of->sent.mode);
+    const bool is_replaced = how == REPLACED && of->put.mode;
+    if (of->is_dropped && !(of->is_guess && (of->is_hosts || !of->now.mode)))
+        return;
+    if (how == APPENDED && !has_read)
+        add_emptiness (in, of, fd, to);
+    else if (of->uses & (USE_LOOK | USE_READ | USE_WRITE | USE_SET) || is_replaced || of->is_hosts)
+        record_add (to, &(record){RECORD_SAW, has_read ? SAW_CONTENT : 0, 0, of->sent, path,
+                                  of->sums.bytes, has_read ? of->sums.size : 0});
+    /* The listing in a snapshot may be older than the command. */
+    const bool is_strict = is_replaced || (!in->plan.ask && !in->plan.is_detached);
+    if (of->is_listed && (of->uses & USE_LIST || is_replaced))
+        record_add (to, &(record){RECORD_SAW_LISTING, is_strict ? SAW_STRICT : 0, of->listed,
+                                  .path = path});
+}
+
 static bool add_change (const copy_tree *in, const item *of, change how, int fd, text *to, int log)
 {
     char full[FULL_SIZE], target[FULL_SIZE] = "";
     record made = {RECORD_MKDIR, .path = table_key (of), .state = of->now};
     uint64_t known = how == APPENDED ? of->put.size : 0;
     if (S_ISLNK (of->now.mode)) {
-        if (readlink (full_path (in, made.path, full), target, PATH_MAX - 1) <= 0)
+        if (readlink (copy_full_path (in, made.path, full), target, PATH_MAX - 1) <= 0)
             return false;
         size_t root_size = strlen (in->root.path);
         bool is_inside = !strncmp (target, in->root.path, root_size) && target[root_size] == '/';
@@ -504,7 +672,7 @@ static bool add_change (const copy_tree *in, const item *of, change how, int fd,
         return true;
     }
     made.state.mode |= 0200;
-    if (how != REPLACED && !(of->put.mode & 0200))
+    if (how != REPLACED && of->put.mode && !(of->put.mode & 0200))
         record_add (to, &(record){RECORD_SET, SET_MODE, .path = made.path, .state = made.state});
     made.kind = RECORD_WRITE;
     made.flags = WRITE_CREATES | (how == APPENDED ? WRITE_APPENDS : WRITE_TRUNCATES);
@@ -519,9 +687,16 @@ static void add_attributes (const copy_tree *in, const item *of, change how, tex
     mode_t owner = S_ISDIR (now->mode) ? 0700 : how == ATTRIBUTES ? 0 : 0200;
     bool is_written = now->mtime_ns >= in->start_ns && now->mtime_ns <= now->ctime_ns;
     uint32_t flags =
-        ~now->mode & owner || (how != REPLACED && now->mode != of->put.mode) ? SET_MODE : 0;
+        ~now->mode & owner || (how != REPLACED && of->put.mode && now->mode != of->put.mode)
+            ? SET_MODE
+            : 0;
     if (S_ISREG (now->mode) && (how != ATTRIBUTES || now->mtime_ns != of->put.mtime_ns))
         flags |= is_written ? SET_WRITTEN : SET_MTIME;
+    if (of->is_regrouped)
+        record_add (
+            to, &(record){RECORD_SET, SET_GROUP,
+                          of->gets.owner ? (uint32_t)of->gets.owner : in->plan.place->from.group,
+                          .path = table_key (of)});
     if (flags && !S_ISLNK (now->mode))
         record_add (to, &(record){RECORD_SET, flags, .path = table_key (of), .state = *now});
 }
@@ -542,8 +717,8 @@ static bool has_own_permissions (const copy_tree *in, const item *of)
     char full[FULL_SIZE];
     struct stat status;
     acl found;
-    if (lstat (full_path (in, table_key (of), full), &status) != 0 || status.st_uid != in->user ||
-        (status.st_gid != in->group && status.st_gid != getegid ()) ||
+    if (lstat (copy_full_path (in, table_key (of), full), &status) != 0 ||
+        status.st_uid != in->user || (status.st_gid != in->group && status.st_gid != getegid ()) ||
         lgetxattr (full, ACL_ACCESS, NULL, 0) > ACL_PLAIN_SIZE)
         return true;
     if (!S_ISDIR (status.st_mode) || of->lacks_defaults)
@@ -555,13 +730,42 @@ static bool has_own_permissions (const copy_tree *in, const item *of)
                : size > 0;
 }
 
+/* The observer has seen whether the command moved a file, or passed its ownership on with chown (). Give the result
+ * the group of such originals. False: they disagree, or the commit cannot set that group. */
+static bool inherit_group (const copy_tree *in, item *of)
+{
+    char key[FILE_KEY_SIZE];
+    const bool is_chowned = table_find (&in->chowned, file_state_key (&of->now, key));
+    const permissions inherited = of->gets;
+    bool has_source = false;
+    TABLE_EACH (const item, old, &in->items) {
+        const bool is_moved = old->uses & USE_MOVE && old->put.inode == of->now.inode;
+        const bool is_dated = of->now.mtime_ns < in->start_ns && old->uses & (USE_LOOK | USE_READ);
+        if (!old->put.mode || !may_stem_from (in, of, old) ||
+            !(is_moved || (is_chowned && old == of) || (is_dated && old != of)))
+            continue;
+        const uint64_t owner =
+            is_moved ? old->had.owner : permissions_chown (inherited.owner, old->had.owner);
+        if ((owner != of->gets.owner &&
+             (has_source || !(is_moved || is_chowned) || !S_ISREG (of->now.mode) ||
+              owner & (OWNER_NOT_MEMBER | OWNER_OTHER_USER))) ||
+            !acl_matches (inherited.access, old->had.access) ||
+            !acl_equals (inherited.defaults, old->had.defaults))
+            return false;
+        of->gets.owner = owner;
+        has_source = true;
+    }
+    of->is_regrouped = of->gets.owner != inherited.owner;
+    return true;
+}
+
 /* The copies have neither the groups nor the ACLs of their originals. Return true if the commit still gives a file
  * those of a local run. Its directory has been examined before. */
 static bool keeps_permissions (const copy_tree *in, item *of)
 {
-    const item *parent = parent_of (in, table_key (of));
+    const item *parent = copy_parent_of (in, table_key (of));
     bool is_new = (of->put.mode ^ of->now.mode) & S_IFMT ||
-                  (!S_ISDIR (of->now.mode) && of->put.inode != of->now.inode);
+                  (!S_ISDIR (of->now.mode) && (of->is_gone || of->put.inode != of->now.inode));
     of->gets = is_new && parent
                    ? permissions_inherit (&parent->gets, parent->now.mode, of->now.mode)
                    : of->had;
@@ -572,6 +776,8 @@ static bool keeps_permissions (const copy_tree *in, item *of)
         return false;
     if (!in->has_permissions || (!is_new && S_ISDIR (of->now.mode)))
         return true;
+    if (in->is_observed)
+        return !is_new || inherit_group (in, of);
     TABLE_EACH (const item, old, &in->items) {
         if (may_stem_from (in, of, old) &&
             ((of->now.inode == old->put.inode
@@ -591,12 +797,18 @@ static bool add_part (const copy_tree *in, const item *of, part which, text *to,
 {
     char full[FULL_SIZE];
     int fd = -1;
-    if (S_ISREG (of->now.mode) && !file_state_holds (&of->put, &of->now) &&
-        (fd = open (full_path (in, table_key (of), full), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)) < 0)
+    if (S_ISREG (of->now.mode) && (of->is_gone || !file_state_holds (&of->put, &of->now)) &&
+        (fd = open (copy_full_path (in, table_key (of), full), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)) <
+            0)
         return false;
-    change how = of->is_wanted ? change_of (of, fd) : UNCHANGED;
+    change how = !of->is_wanted    ? UNCHANGED
+                 : in->is_observed ? observed_change_of (of)
+                                   : change_of (of, fd);
     bool is_added = true;
-    if (which == READS && (of->is_settled || how != UNCHANGED))
+    if (which == READS && in->is_observed) {
+        if (of->is_settled && !of->is_stub && (!of->is_hosts || of->is_guess))
+            add_observed_reads (in, of, how, fd, to);
+    } else if (which == READS && (of->is_settled || how != UNCHANGED))
         add_reads (in, of, how, to);
     else if (which == REMOVALS && how == REPLACED && of->put.mode)
         /* The command may have synced its output before it removed its input. */
@@ -611,25 +823,49 @@ static bool add_part (const copy_tree *in, const item *of, part which, text *to,
     return is_added;
 }
 
+/* Find the changes, and abort if they cannot be committed. False: errno says why. */
+static bool examine (copy_tree *in, char *const *returns)
+{
+    const bool may_differ = !in->is_observed || in->is_changed;
+    if (in->is_observed)
+        host_find_outputs (in);
+    if (may_differ && !look_at_all (in, returns))
+        return false;
+    TABLE_EACH (item, at, &in->items) {
+        at->now = may_differ ? at->now : at->put;
+        at->is_wanted = (at->is_wanted || !returns) && !at->is_dropped && !at->is_stub;
+        if (may_differ && !keeps_permissions (in, at))
+            copy_abort (in, ABORT_OWNER, table_key (at));
+    }
+    return true;
+}
+
+/* A path that the command has created on this host may be on a file system that the submitter shares. */
+static void add_absent (const copy_tree *in, text *to)
+{
+    TABLE_EACH (const bool, at, &in->absent) {
+        if (!host_is_own (in, table_key (at)))
+            record_add (to, &(record){RECORD_SAW, .path = table_key (at)});
+    }
+}
+
 bool copy_collect (copy_tree *from, char *const *returns, int log)
 {
     static const part parts[] = {READS, REMOVALS, CHANGES, SETTINGS};
     text records = {0};
-    if (*from->stale)
-        record_add (&records, &(record){RECORD_ABORT, ABORT_CHANGED, .path = from->stale});
-    bool is_done = *from->stale || look_at_all (from, returns);
+    bool is_done = *from->aborted || examine (from, returns);
+    if (from->error) {
+        errno = from->error;
+        return false;
+    }
     item **all = calloc (from->items.n + 1, sizeof (item *));
     size_t n = 0;
-    for (item *at = NULL; all && !*from->stale && (at = table_next (&from->items, at));) {
-        at->is_wanted |= !returns;
+    for (item *at = NULL; all && (at = table_next (&from->items, at));)
         all[n++] = at;
-        if (is_done && !keeps_permissions (from, at)) {
-            record_add (&records, &(record){RECORD_ABORT, ABORT_OWNER, .path = table_key (at)});
-            n = 0;
-            break;
-        }
-    }
-    for (const part *which = parts; which < parts + 4; which++) {
+    if (*from->aborted)
+        record_add (&records, &(record){RECORD_ABORT, from->cause, .path = from->aborted});
+    add_absent (from, &records);
+    for (const part *which = parts; !*from->aborted && which < parts + 4; which++) {
         for (size_t i = 0; is_done && i < n; i++)
             is_done =
                 add_part (from, all[*which >= REMOVALS ? n - 1 - i : i], *which, &records, log);

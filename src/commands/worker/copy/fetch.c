@@ -1,0 +1,693 @@
+/* Copies on demand. A name appears in the private directory just before the first system call that uses it. A regular
+ * file is sparse, with its right size, until a call needs its content.
+ *
+ * Every name is looked up before the command can create, remove or move it, and a directory is completed before it is
+ * removed or moved. So a name that is new here was never touched by the command.
+ *
+ * A peer before 0.4.0 and a detached job cannot ask, and have only snapshots. They take other names for missing. The
+ * commit checks each such guess, and the next attempt gets the file. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <peerexec/file.h>
+
+#include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/digest.h"
+#include "base/file.h"
+#include "base/flush.h"
+#include "base/number.h"
+#include "base/print.h"
+#include "base/wait.h"
+#include "commands/worker/copy/state.h"
+
+enum {
+    WAITS_MAX = 200,      /* for a file that has just changed */
+    KEPT_MAX = 256 << 20, /* bytes that a persistent worker fetches between two evictions */
+};
+#define WAIT_NS UINT64_C (25000000)
+#define POLLED_NS UINT64_C (1000000000) /* after which a missing name is requested again */
+
+#define EACH_NAME(name, listing)                                                                   \
+    for (const char *name = (listing)->bytes + 1; name < (listing)->bytes + (listing)->size;       \
+         name += strlen (name) + 2)
+
+/* ---- facts ------------------------------------------------------------------------------------ */
+
+static bool learn_listing (fact *of, const record *told)
+{
+    text_add (&of->listing, told->size ? told->bytes : "", told->size);
+    if (of->listing.failed)
+        return false;
+    EACH_NAME (name, &of->listing)
+    {
+        if (!table_get (&of->names, name, 1))
+            return false;
+    }
+    return true;
+}
+
+/* The first fact about a path holds, since the newest snapshot comes first. */
+static bool learn (copy_tree *in, const record *told)
+{
+    if (told->kind < RECORD_FILE || told->kind > RECORD_OFFERED)
+        return true;
+    fact *of = table_get (&in->facts, told->path, sizeof *of);
+    if (!of)
+        return false;
+    if (told->kind == RECORD_LISTING)
+        return of->listing.bytes || learn_listing (of, told);
+    if (told->kind != RECORD_FILE || of->file.path)
+        return true;
+    of->bytes.size = 0;
+    text_add (&of->bytes, told->size ? told->bytes : "", told->size);
+    of->file = *told;
+    of->file.path = table_key (of);
+    of->file.bytes = of->bytes.bytes;
+    if (told->flags & FILE_IS_RESERVED) /* its command may never be committed */
+        of->file.state = (file_state){0};
+    return !of->bytes.failed;
+}
+
+static bool is_guessed (const copy_tree *in, const char *path)
+{
+    const item *known = table_find (&in->items, path);
+    const bool *is_guess = table_find (&in->absent, path);
+    return (known && known->is_guess) || (is_guess && *is_guess);
+}
+
+/* A host that can ask takes from snapshots only what the submitter keeps up to date in them. */
+bool fetch_learn (copy_tree *in, const record *told)
+{
+    fact *of = table_get (&in->facts, told->path, sizeof *of);
+    if (!of)
+        return false;
+    if (told->kind == RECORD_CONTENT || told->kind == RECORD_OFFERED) {
+        if (of->file.path && !of->content.path && file_state_holds (&of->file.state, &told->state))
+            of->content = *told;
+        return true;
+    }
+    const bool is_file = told->kind == RECORD_FILE;
+    of->is_named |= is_file && told->flags & FILE_IS_NAMED;
+    in->is_outdated |= is_file && !of->file.path && is_guessed (in, told->path) &&
+                       (told->state.mode || told->flags & FILE_IS_HIDDEN);
+    const bool is_current =
+        is_file && told->state.mode && (!in->is_persistent || told->flags & FILE_IS_CACHE);
+    return (in->plan.ask && !is_current) || learn (in, told);
+}
+
+void fetch_forget (copy_tree *in)
+{
+    TABLE_EACH (fact, at, &in->facts) {
+        free (at->bytes.bytes);
+        free (at->listing.bytes);
+        table_clear (&at->names);
+    }
+    table_clear (&in->facts);
+}
+
+/* Send the requests, and free them. False: the command is aborted. */
+static bool ask (copy_tree *in, text *requests, const char *path, record_reader *reply)
+{
+    errno = ENOMEM;
+    if (requests->failed)
+        observer_fail (in);
+    else if (!*in->aborted && !in->plan.ask (in->plan.context, requests, reply))
+        copy_abort (in, ABORT_CHANGED, path);
+    free (requests->bytes);
+    return !*in->aborted;
+}
+
+static void ask_for_facts (copy_tree *in, text *requests, const char *path)
+{
+    record_reader reply;
+    if (!ask (in, requests, path, &reply))
+        return;
+    for (record told; record_next (&reply, &told);) {
+        if (!learn (in, &told))
+            observer_fail (in);
+    }
+}
+
+static void ask_for (copy_tree *in, record_kind kind, const char *path)
+{
+    text request = {0};
+    record_add (&request, &(record){.kind = kind, .path = path});
+    ask_for_facts (in, &request, path);
+}
+
+const record *fetch_fact (copy_tree *in, const char *path)
+{
+    const fact *of = table_find (&in->facts, path);
+    if ((!of || !of->file.path) && in->plan.ask) {
+        ask_for (in, RECORD_WANT_FILE, path);
+        of = table_find (&in->facts, path);
+    }
+    return of && of->file.path ? &of->file : NULL;
+}
+
+/* The command needs what no snapshot has. After a conflict, the submitter adds the path to the next one. */
+static void abort_unsent (copy_tree *in, const char *path)
+{
+    copy_abort (in, in->plan.is_detached ? ABORT_NOT_IN_SNAPSHOT : ABORT_CHANGED, path);
+}
+
+/* ---- contents --------------------------------------------------------------------------------- */
+
+/* Write the blocks of one reply from `*at` on. Return 0, or the BLOCK_ that has stopped that. */
+static uint32_t fetch_blocks (copy_tree *in, const item *of, int fd, uint64_t *at)
+{
+    text requests = {0};
+    record_reader reply;
+    const char *path = table_key (of);
+    for (uint64_t next = *at; next < pxi_min (of->sent.size, *at + BLOCKS_REPLY_MAX);
+         next += BLOCK_BYTES)
+        record_add (&requests, &(record){RECORD_WANT_BLOCK, 0, next, of->sent, .path = path});
+    uint32_t why = BLOCK_CHANGED;
+    if (!ask (in, &requests, path, &reply))
+        return why;
+    for (record block; record_next (&reply, &block);) {
+        if (block.kind != RECORD_BLOCK || block.offset != *at)
+            continue;
+        if ((why = block.flags ? block.flags : block.size ? 0 : BLOCK_CHANGED))
+            break;
+        if (!pxi_file_write_at (fd, block.bytes, block.size, (off_t)*at)) {
+            observer_fail (in);
+            break;
+        }
+        *at += block.size;
+    }
+    return why;
+}
+
+static void fill_by_asking (copy_tree *in, const item *of, int fd)
+{
+    uint64_t at = 0;
+    for (int n_waits = 0; at < of->sent.size && !*in->aborted;) {
+        const uint32_t why = fetch_blocks (in, of, fd, &at);
+        if (why == BLOCK_TOO_NEW && n_waits++ < WAITS_MAX)
+            pxi_poll_until (NULL, 0, pxi_clock_ns () + WAIT_NS);
+        else if (why && why != BLOCK_POSTPONED)
+            copy_abort (in, why == BLOCK_REFUSED ? ABORT_NOT_EXPORTED : ABORT_CHANGED,
+                        table_key (of));
+    }
+}
+
+static void fill_from_snapshot (copy_tree *in, const record *content, const char *path, int fd)
+{
+    px_file offered;
+    int source = -1;
+    if (content->kind == RECORD_CONTENT) {
+        if (!pxi_file_write (fd, content->bytes, content->size))
+            observer_fail (in);
+        return;
+    }
+    memcpy (&offered, content->bytes, sizeof offered);
+    px_err err = px_task_fetch (in->plan.task, &offered, &source, NULL);
+    if (err == PX_EFULL || (err == PX_OK && !pxi_file_copy (source, 0, PXI_FILE_REST, fd)))
+        observer_fail (in);
+    else if (err != PX_OK)
+        copy_abort (in, ABORT_CHANGED, path);
+    pxi_descriptor_close (source);
+}
+
+/* The commit compares these checksums, since the time stamps of a racy file prove nothing. */
+static void sum_blocks (copy_tree *in, item *of, int fd)
+{
+    char *block = malloc (BLOCK_BYTES);
+    of->sums.size = 0;
+    for (uint64_t at = 0; block && at < of->sent.size; at += BLOCK_BYTES) {
+        const size_t size = pxi_min (of->sent.size - at, BLOCK_BYTES);
+        const uint64_t sum = pxi_file_read_at (fd, block, size, (off_t)at) == (ssize_t)size
+                                 ? pxi_checksum (block, size)
+                                 : 1;
+        text_add (&of->sums, (const char *)&sum, sizeof sum);
+    }
+    if (!block || of->sums.failed)
+        observer_fail (in);
+    free (block);
+}
+
+/* Fetch the content of a sparse file. What the command has appended stays, and so do the mode and the times. */
+static void fill (copy_tree *in, item *of)
+{
+    char full[FULL_SIZE];
+    struct stat before, after;
+    const char *path = table_key (of);
+    const fact *known = table_find (&in->facts, path);
+    const bool is_sent =
+        known && known->content.path && file_state_holds (&known->content.state, &of->sent);
+    if (!of->is_sparse || lstat (copy_full_path (in, path, full), &before) != 0)
+        return;
+    if (!is_sent && !in->plan.ask) {
+        if (of->flags & FILE_READS)
+            abort_unsent (in, path);
+        copy_abort (in, ABORT_NOT_EXPORTED, path);
+        return;
+    }
+    const mode_t mode = before.st_mode & 07777;
+    const int fd = chmod (full, mode | 0600) == 0 ? open (full, O_RDWR | O_CLOEXEC) : -1;
+    if (fd >= 0 && is_sent)
+        fill_from_snapshot (in, &known->content, path, fd);
+    else if (fd >= 0)
+        fill_by_asking (in, of, fd);
+    if (fd >= 0 && of->is_racy)
+        sum_blocks (in, of, fd);
+    const bool is_done = fd >= 0 && fchmod (fd, mode) == 0 &&
+                         futimens (fd, (struct timespec[]){before.st_atim, before.st_mtim}) == 0 &&
+                         fstat (fd, &after) == 0;
+    if (!pxi_file_close (fd, is_done))
+        observer_fail (in);
+    if (mode & 0111) { /* wait for children that have inherited the descriptor */
+        pthread_rwlock_wrlock (&copy_starts);
+        pthread_rwlock_unlock (&copy_starts);
+    }
+    if (is_done && file_state_holds (&of->put, (file_state[]){file_state_of (&before)}))
+        of->put = file_state_of (&after);
+    of->is_sparse = false;
+    in->n_fetched += of->sent.size;
+}
+
+/* ---- names ------------------------------------------------------------------------------------ */
+
+static void put (copy_tree *in, item *of, const record *file)
+{
+    const bool is_regular = S_ISREG (file->state.mode);
+    if (!copy_put (in, file, is_regular ? file : NULL, -1))
+        observer_fail (in);
+    of->is_sparse = is_regular && file->state.size;
+}
+
+/* Return true if the host's own file now stands in for this one. */
+static bool substitute (copy_tree *in, item *of, bool is_missing)
+{
+    char found[PATH_MAX], full[FULL_SIZE];
+    struct stat status;
+    if (!host_find_substitute (in, table_key (of), is_missing, found))
+        return false;
+    unlink (copy_full_path (in, table_key (of), full));
+    if (symlink (found, full) != 0 || lstat (full, &status) != 0) {
+        observer_fail (in);
+        return true;
+    }
+    of->put = file_state_of (&status);
+    of->is_hosts = of->is_dropped = true;
+    of->is_stub = of->is_sparse = false;
+    return true;
+}
+
+/* Return true if the copy is as the last transaction has left it. */
+static bool is_untouched (const item *of, const char *full)
+{
+    struct stat status;
+    const file_state now = lstat (full, &status) == 0 ? file_state_of (&status) : (file_state){0};
+    return file_state_holds (&of->put, &now);
+}
+
+/* A file that a persistent worker keeps open for writing must keep its inode. */
+static void renew_open (copy_tree *in, item *of, const record *file, const char *full)
+{
+    struct stat status;
+    if (truncate (full, 0) != 0 || truncate (full, (off_t)file->state.size) != 0 ||
+        lstat (full, &status) != 0) {
+        observer_fail (in);
+        return;
+    }
+    of->sent = file->state;
+    of->put = file_state_of (&status);
+    of->is_sparse = file->state.size;
+    of->is_racy = file->flags & FILE_IS_RACY;
+    if (of->uses & (USE_WRITE | USE_OVERWRITE)) {
+        fill (in, of);
+        of->sum = copy_sum (full);
+    }
+}
+
+static bool is_withheld (const record *file)
+{
+    const mode_t mode = file->state.mode;
+    return file->flags & FILE_IS_HIDDEN ||
+           (mode && !S_ISDIR (mode) && !S_ISLNK (mode) && !S_ISREG (mode));
+}
+
+/* Make the copy match a fact. */
+static void apply (copy_tree *in, item *of, const record *file)
+{
+    char full[FULL_SIZE];
+    const file_state *state = &file->state;
+    copy_full_path (in, file->path, full);
+    const bool is_older = !in->plan.ask && state->mode && state->ctime_ns < of->sent.ctime_ns;
+    if (of->put.mode && !of->is_stub &&
+        (file_state_holds (&of->sent, state) || is_older || !is_untouched (of, full)))
+        return;
+    of->flags = file->flags;
+    if (of->uses & USES_OF_WRITERS && S_ISREG (of->put.mode) && S_ISREG (state->mode)) {
+        renew_open (in, of, file, full);
+        return;
+    }
+    if (of->put.mode && remove (full) != 0) {
+        copy_abort (in, ABORT_CHANGED, file->path);
+        return;
+    }
+    of->put = of->sent = (file_state){0};
+    of->is_sparse = false;
+    of->is_stub = is_withheld (file);
+    if (state->mode && !of->is_stub)
+        put (in, of, file);
+}
+
+static const fact *listing_above (const copy_tree *in, const char *path)
+{
+    char parent[PATH_MAX];
+    pxi_format (parent, sizeof parent, "%.*s", (int)(strrchr (path, '/') - path), path);
+    const fact *above = table_find (&in->facts, parent);
+    return above && above->listing.bytes ? above : NULL;
+}
+
+static void check (copy_tree *in, item *of, const item *parent)
+{
+    const char *path = table_key (of), *name = strrchr (path, '/') + 1;
+    const bool is_new = parent && (!S_ISDIR (parent->put.mode) || parent->is_hosts);
+    const bool is_bytecode = !strcmp (name, "__pycache__") || strstr (path, "/__pycache__/");
+    of->checked_ns = pxi_clock_ns ();
+    if (of->is_dropped && of->put.mode)
+        return;
+    if (!of->put.mode && vroot_is_hosts_software (in->plan.place, path) &&
+        substitute (in, of, false))
+        return;
+    const record *file = is_new ? NULL : fetch_fact (in, path);
+    const fact *above = is_new || file ? NULL : listing_above (in, path);
+    if (file) {
+        apply (in, of, file);
+    } else if (!of->put.mode) {
+        of->flags = parent ? parent->flags & FILE_IS_UNVALIDATED : 0;
+        of->is_stub = above && table_find (&above->names, name);
+    }
+    of->is_settled = !is_new; /* which makes it a part of the read set */
+    of->is_guess = !is_new && !file && !above && !of->put.mode && !is_bytecode;
+    of->is_dropped = is_bytecode || of->flags & FILE_IS_DISPOSABLE;
+}
+
+/* A command that waits for a file would never see it. */
+static void check_again (copy_tree *in, item *of)
+{
+    fact *known = table_find (&in->facts, table_key (of));
+    of->checked_ns = pxi_clock_ns ();
+    if (known)
+        known->file.path = NULL;
+    const record *file = fetch_fact (in, table_key (of));
+    if (file && file->state.mode)
+        copy_abort (in, ABORT_CHANGED, table_key (of));
+}
+
+/* Return the item of a path, after those of its directories. NULL: the command is aborted. */
+static item *find (copy_tree *in, const char *path)
+{
+    item *of = table_find (&in->items, path);
+    if (of && of->checked_ns)
+        return of;
+    char *above = strndup (path, (size_t)(strrchr (path, '/') - path));
+    const item *parent = above && *above ? find (in, above) : NULL;
+    if (above && !*in->aborted && (of = table_get (&in->items, path, sizeof *of)))
+        check (in, of, parent);
+    else
+        observer_fail (in);
+    free (above);
+    return *in->aborted ? NULL : of;
+}
+
+/* The command uses a name whose file the submitter has not sent. */
+static void refuse (copy_tree *in, item *of)
+{
+    const char *path = table_key (of);
+    const record *file = fetch_fact (in, path);
+    if (!file)
+        abort_unsent (in, path);
+    else if (substitute (in, of, false))
+        return;
+    else if (!in->plan.may_retry && !of->put.mode && host_has_keys_at (path))
+        host_warn (in, COMMAND_WARNS_OF_PATH, path);
+    else
+        copy_abort (in, file->flags & FILE_IS_HIDDEN ? ABORT_NOT_EXPORTED : ABORT_SPECIAL, path);
+}
+
+item *fetch_name (copy_tree *in, const char *path, uint32_t uses)
+{
+    char full[FULL_SIZE];
+    struct stat status;
+    item *of = find (in, path);
+    if (!of)
+        return NULL;
+    in->is_used = true;
+    in->has_spooled |= is_within (path, in->plan.place->spool);
+    const bool exists = lstat (copy_full_path (in, path, full), &status) == 0;
+    if (of->put.mode && (!exists || status.st_ino != of->put.inode)) {
+        of->is_gone = true;
+        of->is_sparse = false;
+    }
+    const bool is_original = of->is_settled && !of->is_hosts && !of->is_gone;
+    const bool is_missing = is_original && !exists && !(of->uses & USES_THAT_CHANGE);
+    if (is_original && of->is_stub)
+        refuse (in, of);
+    else if (is_original && S_ISREG (of->put.mode) && !(of->flags & FILE_READS) && !of->uses)
+        substitute (in, of, false);
+    else if (is_missing && !of->uses && !(uses & USE_CREATE))
+        substitute (in, of, true);
+    else if (is_missing && in->plan.ask && !of->is_dropped &&
+             pxi_clock_ns () - of->checked_ns > POLLED_NS)
+        check_again (in, of);
+    if (S_ISLNK (of->put.mode) || (is_missing && !(uses & USE_CREATE)))
+        of->uses |= USE_LOOK;
+    return *in->aborted ? NULL : of;
+}
+
+/* ---- directories ------------------------------------------------------------------------------ */
+
+static bool join (const char *directory, const char *name, char path[PATH_MAX])
+{
+    return pxi_format (path, PATH_MAX, "%s/%s", directory, name) < PATH_MAX;
+}
+
+static void put_stub (copy_tree *in, item *of, unsigned char type)
+{
+    char full[FULL_SIZE];
+    struct stat status;
+    copy_full_path (in, table_key (of), full);
+    if ((type == DT_DIR ? mkdir (full, 0700) : mknod (full, S_IFREG | 0600, 0)) == 0 &&
+        lstat (full, &status) == 0)
+        of->put = file_state_of (&status);
+    else
+        observer_fail (in);
+}
+
+/* A persistent worker may still have names from an earlier transaction. */
+static void check_known_names (copy_tree *in, const char *directory)
+{
+    char full[FULL_SIZE], path[PATH_MAX];
+    DIR *all = in->is_persistent ? opendir (copy_full_path (in, directory, full)) : NULL;
+    for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {
+        if (join (directory, entry->d_name, path) && table_find (&in->items, path))
+            find (in, path);
+    }
+}
+
+/* Give a directory all its names, if the submitter tells them. */
+static void complete (copy_tree *in, item *of)
+{
+    char path[PATH_MAX];
+    text requests = {0};
+    const char *directory = table_key (of);
+    if (of->is_listed)
+        return;
+    if (in->plan.ask && of->flags & FILE_READS)
+        ask_for (in, RECORD_WANT_LISTING, directory);
+    const fact *known = table_find (&in->facts, directory);
+    if (!known || !known->listing.bytes)
+        return;
+    EACH_NAME (name, &known->listing)
+    {
+        if (in->plan.ask && join (directory, name, path))
+            record_add (&requests, &(record){RECORD_WANT_FILE, .path = path});
+    }
+    if (requests.size || requests.failed)
+        ask_for_facts (in, &requests, directory);
+    check_known_names (in, directory);
+    EACH_NAME (name, &known->listing)
+    {
+        item *entry = join (directory, name, path) ? find (in, path) : NULL;
+        if (entry && entry->is_stub && !entry->put.mode)
+            put_stub (in, entry, (unsigned char)name[-1]);
+    }
+    of->is_listed = true;
+    of->listed = listing_sum (known->listing.bytes, known->listing.size);
+}
+
+static void require_listing (copy_tree *in, item *of)
+{
+    complete (in, of);
+    if (of->is_listed || of->is_dropped)
+        return;
+    if (!(of->flags & FILE_READS))
+        copy_abort (in, ABORT_NOT_EXPORTED, table_key (of));
+    abort_unsent (in, table_key (of));
+}
+
+/* The log has a moved directory as removed and new files. */
+static void move_entries (copy_tree *in, const item *directory)
+{
+    char full[FULL_SIZE], path[PATH_MAX];
+    DIR *all = opendir (copy_full_path (in, table_key (directory), full));
+    for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {
+        if (!strcmp (entry->d_name, ".") || !strcmp (entry->d_name, "..") || *in->aborted)
+            continue;
+        item *below =
+            join (table_key (directory), entry->d_name, path) ? fetch_name (in, path, 0) : NULL;
+        if (below)
+            fetch_use (in, below, USE_MOVE);
+    }
+}
+
+/* ---- uses ------------------------------------------------------------------------------------- */
+
+static void use_directory (copy_tree *in, item *of, uint32_t uses)
+{
+    /* Some file systems leave names out that are added after opendir (). */
+    if (uses & USE_READ)
+        complete (in, of);
+    if (uses & (USE_LIST | USE_REMOVE | USE_MOVE))
+        require_listing (in, of);
+    if (uses & USE_MOVE)
+        move_entries (in, of);
+}
+
+/* A file in a cache may be replaced although its content is not exported. Without a retry, it is a cache miss. */
+static bool is_cache_miss (const copy_tree *in, const item *of)
+{
+    return !in->plan.may_retry && of->is_sparse &&
+           (of->flags & (FILE_IS_DISPOSABLE | FILE_READS)) == FILE_IS_DISPOSABLE;
+}
+
+static void use_file (copy_tree *in, item *of, uint32_t uses)
+{
+    char full[FULL_SIZE];
+    copy_full_path (in, table_key (of), full);
+    if (uses & USE_OVERWRITE && !(uses & USE_REMOVE) && access (full, W_OK) == 0) {
+        of->is_sparse = false;
+    } else if (uses & (USE_READ | USE_WRITE | USE_MOVE) && is_cache_miss (in, of)) {
+        host_warn (in, COMMAND_WARNS_OF_CACHE, table_key (of));
+        unlink (full);
+    } else if (uses & (USE_READ | USE_WRITE | USE_MOVE)) {
+        fill (in, of);
+    }
+    if (uses & USE_WRITE && !(of->uses & USES_OF_WRITERS))
+        of->sum = copy_sum (full);
+}
+
+void fetch_use (copy_tree *in, item *of, uint32_t uses)
+{
+    const bool is_original = of->put.mode && !of->is_gone && !of->is_hosts && !of->is_stub;
+    if (uses & USE_XATTRS && of->flags & FILE_HAS_XATTRS && in->plan.may_retry)
+        copy_abort (in, ABORT_UNSUPPORTED, table_key (of));
+    if (uses & USES_THAT_CHANGE && (of->is_hosts || of->is_stub) && !(uses & USE_LOOK))
+        copy_abort (in, ABORT_NOT_WRITABLE, table_key (of));
+    if (is_original && S_ISDIR (of->put.mode))
+        use_directory (in, of, uses);
+    else if (is_original && S_ISREG (of->put.mode))
+        use_file (in, of, uses);
+    else if (uses & USE_MOVE && !of->is_hosts)
+        move_entries (in, of);
+    /* The command sees only its own data in a file that it has overwritten. */
+    if ((of->uses | uses) & USE_OVERWRITE && !S_ISDIR (of->put.mode))
+        uses &= ~(uint32_t)(USE_LOOK | USE_READ | USE_WRITE);
+    of->uses |= uses;
+    in->is_changed |= (uses & USES_THAT_CHANGE) != 0;
+}
+
+/* ---- the next transaction --------------------------------------------------------------------- */
+
+/* A read lease is refused while a descriptor or a mapping can write to the file. */
+static bool has_writer (const char *full)
+{
+    const int fd = open (full, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    const bool has = fd >= 0 && fcntl (fd, F_SETLEASE, F_RDLCK) != 0;
+    pxi_descriptor_close (fd);
+    return has;
+}
+
+/* Move the modification time back, so that a write in the same tick of the clock still shows. */
+static void watch_writer (item *of, const char *full)
+{
+    struct stat status;
+    const int64_t second = 1000000000, ns = of->put.mtime_ns - 1;
+    utimensat (AT_FDCWD, full, (struct timespec[]){{0, UTIME_OMIT}, {ns / second, ns % second}}, 0);
+    if (lstat (full, &status) == 0)
+        of->put = file_state_of (&status);
+    if (of->uses & (USE_WRITE | USE_OVERWRITE)) {
+        of->uses = USE_WRITE;
+        of->sum = copy_sum (full);
+    }
+}
+
+static void rebase_item (copy_tree *in, item *of, bool evicts)
+{
+    char full[FULL_SIZE];
+    const char *path = table_key (of);
+    const fact *written = table_find (&in->facts, path);
+    const bool is_changed = of->is_gone || !file_state_holds (&of->put, &of->now);
+    const bool is_idle = !of->uses;
+    if (is_changed) {
+        const bool is_copy = written && written->file.path && of->uses & ~(USE_APPEND | USE_CREATE);
+        of->put = of->now;
+        of->sent = is_copy ? written->file.state : of->now;
+        of->sent.ctime_ns = is_copy ? of->sent.ctime_ns : 0; /* which no file has */
+        of->flags |= FILE_READS;
+        of->had = of->gets;
+        of->sums.size = 0;
+        of->is_dropped |= !of->is_wanted;
+        of->is_sparse &= !of->is_gone && of->now.mode;
+        of->is_guess = of->is_racy = false;
+    }
+    copy_full_path (in, path, full);
+    const bool is_open = S_ISREG (of->put.mode) && of->uses & USES_OF_WRITERS && has_writer (full);
+    of->uses = is_open ? of->uses & USES_OF_WRITERS : of->is_guess ? of->uses & USE_LOOK : 0;
+    if (is_open && is_changed)
+        watch_writer (of, full);
+    if (S_ISREG (of->put.mode) && !is_open && !of->is_dropped &&
+        ((evicts && is_idle) || (is_changed && of->is_sparse)) && unlink (full) == 0)
+        of->put = of->sent = (file_state){0};
+    of->checked_ns = S_ISDIR (of->put.mode) && !is_changed ? of->checked_ns : 0;
+    of->now = (file_state){0};
+    of->is_gone = of->is_listed = of->is_wanted = of->is_regrouped = false;
+    in->is_changed |= is_open;
+    in->is_used |= of->uses != 0;
+}
+
+void copy_rebase (copy_tree *of, record_reader written)
+{
+    const bool evicts = of->n_fetched > KEPT_MAX, was_used = of->is_used;
+    table guesses = {0};
+    fetch_forget (of);
+    copy_unmap_all (of);
+    table_clear (&of->warnings);
+    if (!was_used)
+        return;
+    for (record told; record_next (&written, &told);)
+        learn (of, &told);
+    of->is_used = of->is_changed = false;
+    of->n_fetched = evicts ? 0 : of->n_fetched;
+    TABLE_EACH (item, at, &of->items)
+        rebase_item (of, at, evicts);
+    /* The program may remember a wrong guess, so each later task depends on it. */
+    TABLE_EACH (const bool, is_guess, &of->absent) {
+        bool *kept = *is_guess ? table_get (&guesses, table_key (is_guess), 1) : NULL;
+        if (kept)
+            of->is_used = *kept = true;
+    }
+    table_clear (&of->absent);
+    of->absent = guesses;
+    table_clear (&of->chowned);
+    fetch_forget (of);
+}

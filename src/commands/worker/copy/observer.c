@@ -1,0 +1,693 @@
+/* The observer of a command. A seccomp filter pauses each system call that takes a path, and the thread of the task
+ * resolves that path as the kernel is about to. On the way it has the names in the private directory fetched, and the
+ * others judged. Then the kernel carries out the unchanged call.
+ *
+ * This protects against mistakes, not against a hostile command, which could change a path after it was read. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <linux/audit.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+
+#include "base/compat.h"
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/number.h"
+#include "base/print.h"
+#include "commands/protocol/outage.h"
+#include "commands/worker/copy/state.h"
+
+#if defined __x86_64__
+#define ARCHITECTURE AUDIT_ARCH_X86_64
+#elif defined __aarch64__
+#define ARCHITECTURE AUDIT_ARCH_AARCH64
+#else
+#define ARCHITECTURE 0 /* the probe fails */
+#endif
+
+/* Calls from 424 on have the same numbers everywhere, and older headers lack their names. */
+enum {
+    CALL_IO_URING_SETUP = 425,
+    CALL_OPEN_TREE = 428,
+    CALL_FSOPEN = 430,
+    CALL_FSPICK = 433,
+    CALL_OPENAT2 = 437,
+    CALL_FACCESSAT2 = 439,
+    CALL_FCHMODAT2 = 452,
+    CALL_UNKNOWN = 463, /* and all later ones */
+};
+enum { INTERPRETERS_MAX = 4, PAGE_MIN = 4096, RENAME_SWAPS = 2, SYNC_WAKE_UP = 1 };
+#define SET_LISTENER_FLAGS _IOW ('!', 4, uint64_t)
+
+typedef enum call_kind {
+    PLAIN,
+    OPENS, /* `flags` has O_ flags */
+    OPENS_HOW,
+    EXECUTES,
+    RENAMES, /* the new name follows the old one in the same form */
+    LINKS,
+    OWNS,    /* the user and the group follow the path */
+    ADDRESS, /* the path is in a socket address, whose size follows */
+    ABSENT,  /* programs do without it, as they must under Docker */
+    REFUSED,
+} call_kind;
+
+enum { NONE = -1 };
+enum { NO_FOLLOW = 1 << 30 /* among the uses: a symbolic link at the end is not followed */ };
+enum {
+    MAKES = USE_LOOK | USE_CREATE | NO_FOLLOW,
+    REMOVES = USE_REMOVE | NO_FOLLOW,
+    GETS = USE_LOOK | USE_XATTRS,
+    SETS = USE_SET | USE_XATTRS,
+};
+
+static const struct call {
+    int number;
+    call_kind kind;
+    int directory, path, flags; /* indexes of arguments. Without a path, the first is the file */
+    uint32_t uses;
+} CALLS[] = {
+    {SYS_openat, OPENS, 0, 1, 2, 0},
+    {SYS_newfstatat, PLAIN, 0, 1, 3, USE_LOOK},
+    {SYS_statx, PLAIN, 0, 1, 2, USE_LOOK},
+    {SYS_getdents64, PLAIN, 0, NONE, NONE, USE_LIST},
+    {SYS_faccessat, PLAIN, 0, 1, NONE, USE_LOOK},
+    {CALL_FACCESSAT2, PLAIN, 0, 1, 3, USE_LOOK},
+    {SYS_readlinkat, PLAIN, 0, 1, NONE, USE_LOOK | NO_FOLLOW},
+    {CALL_OPENAT2, OPENS_HOW, 0, 1, 2, 0},
+    {SYS_execve, EXECUTES, NONE, 0, NONE, USE_READ},
+    {SYS_execveat, EXECUTES, 0, 1, 4, USE_READ},
+    {SYS_chdir, PLAIN, NONE, 0, NONE, USE_LOOK},
+    {SYS_statfs, PLAIN, NONE, 0, NONE, USE_LOOK},
+    {SYS_inotify_add_watch, PLAIN, NONE, 1, NONE, USE_LOOK},
+    {SYS_name_to_handle_at, PLAIN, 0, 1, NONE, USE_LOOK},
+    {SYS_mkdirat, PLAIN, 0, 1, NONE, MAKES},
+    {SYS_mknodat, PLAIN, 0, 1, NONE, MAKES},
+    {SYS_symlinkat, PLAIN, 1, 2, NONE, MAKES},
+    {SYS_unlinkat, PLAIN, 0, 1, NONE, REMOVES},
+    {SYS_renameat, RENAMES, 0, 1, NONE, 0},
+    {SYS_renameat2, RENAMES, 0, 1, 4, 0},
+    {SYS_linkat, LINKS, 0, 1, 4, 0},
+    {SYS_truncate, PLAIN, NONE, 0, NONE, USE_WRITE},
+    {SYS_ftruncate, PLAIN, 0, NONE, NONE, USE_WRITE},
+    {SYS_fchmod, PLAIN, 0, NONE, NONE, USE_SET},
+    {SYS_fchmodat, PLAIN, 0, 1, NONE, USE_SET},
+    {CALL_FCHMODAT2, PLAIN, 0, 1, 3, USE_SET},
+    {SYS_utimensat, PLAIN, 0, 1, 3, USE_SET},
+    {SYS_fchown, OWNS, 0, NONE, NONE, USE_SET},
+    {SYS_fchownat, OWNS, 0, 1, 4, USE_SET},
+    {SYS_getxattr, PLAIN, NONE, 0, NONE, GETS},
+    {SYS_lgetxattr, PLAIN, NONE, 0, NONE, GETS | NO_FOLLOW},
+    {SYS_fgetxattr, PLAIN, 0, NONE, NONE, USE_XATTRS},
+    {SYS_listxattr, PLAIN, NONE, 0, NONE, GETS},
+    {SYS_llistxattr, PLAIN, NONE, 0, NONE, GETS | NO_FOLLOW},
+    {SYS_flistxattr, PLAIN, 0, NONE, NONE, USE_XATTRS},
+    {SYS_setxattr, PLAIN, NONE, 0, NONE, SETS},
+    {SYS_lsetxattr, PLAIN, NONE, 0, NONE, SETS | NO_FOLLOW},
+    {SYS_fsetxattr, PLAIN, 0, NONE, NONE, SETS},
+    {SYS_removexattr, PLAIN, NONE, 0, NONE, SETS},
+    {SYS_lremovexattr, PLAIN, NONE, 0, NONE, SETS | NO_FOLLOW},
+    {SYS_fremovexattr, PLAIN, 0, NONE, NONE, SETS},
+    {SYS_connect, ADDRESS, NONE, 1, NONE, USE_READ},
+    {SYS_bind, ADDRESS, NONE, 1, NONE, MAKES},
+#ifdef SYS_open
+    {SYS_open, OPENS, NONE, 0, 1, 0},
+    {SYS_creat, PLAIN, NONE, 0, NONE, USE_CREATE | USE_OVERWRITE},
+    {SYS_stat, PLAIN, NONE, 0, NONE, USE_LOOK},
+    {SYS_lstat, PLAIN, NONE, 0, NONE, USE_LOOK | NO_FOLLOW},
+    {SYS_access, PLAIN, NONE, 0, NONE, USE_LOOK},
+    {SYS_readlink, PLAIN, NONE, 0, NONE, USE_LOOK | NO_FOLLOW},
+    {SYS_getdents, PLAIN, 0, NONE, NONE, USE_LIST},
+    {SYS_mkdir, PLAIN, NONE, 0, NONE, MAKES},
+    {SYS_mknod, PLAIN, NONE, 0, NONE, MAKES},
+    {SYS_symlink, PLAIN, NONE, 1, NONE, MAKES},
+    {SYS_unlink, PLAIN, NONE, 0, NONE, REMOVES},
+    {SYS_rmdir, PLAIN, NONE, 0, NONE, REMOVES},
+    {SYS_rename, RENAMES, NONE, 0, NONE, 0},
+    {SYS_link, LINKS, NONE, 0, NONE, 0},
+    {SYS_chmod, PLAIN, NONE, 0, NONE, USE_SET},
+    {SYS_chown, OWNS, NONE, 0, NONE, USE_SET},
+    {SYS_lchown, OWNS, NONE, 0, NONE, USE_SET | NO_FOLLOW},
+    {SYS_utime, PLAIN, NONE, 0, NONE, USE_SET},
+    {SYS_utimes, PLAIN, NONE, 0, NONE, USE_SET},
+    {SYS_futimesat, PLAIN, 0, 1, NONE, USE_SET},
+    {.number = SYS_uselib, .kind = ABSENT},
+#endif
+    {.number = CALL_IO_URING_SETUP, .kind = ABSENT},
+    {.number = SYS_mount, .kind = REFUSED},
+    {.number = SYS_umount2, .kind = REFUSED},
+    {.number = SYS_chroot, .kind = REFUSED},
+    {.number = SYS_pivot_root, .kind = REFUSED},
+    {.number = SYS_setns, .kind = REFUSED},
+    {.number = SYS_open_by_handle_at, .kind = REFUSED},
+    {.number = SYS_fanotify_mark, .kind = REFUSED},
+    {.number = SYS_swapon, .kind = REFUSED},
+    {.number = SYS_acct, .kind = REFUSED},
+    {.number = CALL_OPEN_TREE, .kind = REFUSED},
+    {.number = CALL_FSOPEN, .kind = REFUSED},
+    {.number = CALL_FSPICK, .kind = REFUSED},
+};
+enum { N_CALLS = sizeof CALLS / sizeof *CALLS };
+_Static_assert(N_CALLS < 250, "a jump of the filter has eight bits");
+
+/* ---- in the child ----------------------------------------------------------------------------- */
+
+#define LOAD(field) BPF_STMT (BPF_LD | BPF_W | BPF_ABS, offsetof (struct seccomp_data, field))
+
+static int install_filter (void)
+{
+    struct sock_filter code[N_CALLS + 6] = {
+        LOAD (arch), BPF_JUMP (BPF_JMP | BPF_JEQ | BPF_K, ARCHITECTURE, 0, N_CALLS + 3), LOAD (nr),
+        BPF_JUMP (BPF_JMP | BPF_JGE | BPF_K, CALL_UNKNOWN, N_CALLS + 1, 0)};
+    for (int i = 0; i < N_CALLS; i++)
+        code[4 + i] = (struct sock_filter)BPF_JUMP (
+            BPF_JMP | BPF_JEQ | BPF_K, (uint32_t)CALLS[i].number, (uint8_t)(N_CALLS - i), 0);
+    code[N_CALLS + 4] = (struct sock_filter)BPF_STMT (BPF_RET | BPF_K, SECCOMP_RET_ALLOW);
+    code[N_CALLS + 5] = (struct sock_filter)BPF_STMT (BPF_RET | BPF_K, PXI_SECCOMP_ASK);
+    const struct sock_fprog program = {N_CALLS + 6, code};
+    const unsigned flags = PXI_SECCOMP_NEW_LISTENER | PXI_SECCOMP_SPEC_ALLOW;
+    prctl (PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+    long fd =
+        syscall (SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags | PXI_SECCOMP_WAIT_KILLABLE, &program);
+    return (int)(fd >= 0 ? fd : syscall (SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags, &program));
+}
+
+static bool report (int socket, int error, int fd)
+{
+    pxi_attachment room;
+    struct iovec part = {&error, sizeof error};
+    struct msghdr header = {.msg_iov = &part, .msg_iovlen = 1};
+    if (fd >= 0)
+        pxi_attach (&header, &room, fd);
+    return sendmsg (socket, &header, MSG_NOSIGNAL) > 0;
+}
+
+bool copy_enter (int socket)
+{
+    const int listener = install_filter ();
+    const bool is_sent = listener >= 0 && report (socket, 0, listener);
+    pxi_descriptor_close (listener);
+    return is_sent;
+}
+
+void copy_exit (int socket, int error)
+{
+    report (socket, error, -1);
+    _exit (EXIT_NOT_STARTED);
+}
+
+/* ---- the end of a command --------------------------------------------------------------------- */
+
+void copy_abort (copy_tree *of, abort_cause cause, const char *path)
+{
+    if (*of->aborted)
+        return;
+    of->cause = cause;
+    pxi_format (of->aborted, sizeof of->aborted, "%s", record_path_is_valid (path) ? path : "/");
+    of->is_used = true;
+    if (of->pid)
+        kill (-of->pid, SIGKILL);
+}
+
+void observer_fail (copy_tree *in)
+{
+    if (!*in->aborted)
+        in->error = errno ? errno : EIO;
+    copy_abort (in, ABORT_CHANGED, "/");
+}
+
+bool copy_has_processes (copy_tree *of)
+{
+    if (!of || !of->pid || *of->aborted)
+        return false;
+    struct pollfd users = {.fd = of->listener};
+    if (kill (-of->pid, 0) == 0 ||
+        (of->listener >= 0 && root_has_linux ("5.8") && !poll (&users, 1, 0)))
+        return true;
+    of->pid = 0; /* the number is free for other processes */
+    return false;
+}
+
+/* ---- paths ------------------------------------------------------------------------------------ */
+
+typedef struct request {
+    copy_tree *in;
+    pxi_seccomp_question asked;
+    char at[PATH_MAX];    /* the canonical path on this host, as far as it is resolved */
+    char rest[FULL_SIZE]; /* of the path */
+    struct stat status;   /* of `at` */
+    bool exists;
+    item *copy; /* of `at`; NULL = it is outside the private directory */
+} request;
+
+/* A process that the observer cannot examine would see sparse and missing files. */
+static void lose_sight (const request *of)
+{
+    if (errno == EPERM || errno == EACCES)
+        copy_abort (of->in, ABORT_UNOBSERVABLE, "/");
+}
+
+/* Return how many bytes were read, up to the end of a page. 0: the kernel will refuse the call. */
+static size_t read_memory (const request *of, uint64_t address, void *to, size_t size)
+{
+    size = pxi_min (size, PAGE_MIN - address % PAGE_MIN);
+    const struct iovec here = {to, size}, there = {(void *)(uintptr_t)address, size};
+    const ssize_t n = process_vm_readv ((pid_t)of->asked.pid, &here, 1, &there, 1, 0);
+    if (n < 0)
+        lose_sight (of);
+    return n < 0 ? 0 : (size_t)n;
+}
+
+/* Read at most `size` bytes of a string into `rest`. */
+static bool read_string (request *of, uint64_t address, size_t size)
+{
+    size_t n = 0;
+    for (size_t more; n < size; n += more) {
+        if (!(more = read_memory (of, address + n, of->rest + n, pxi_min (size - n, 256 + n))))
+            return false;
+        if (memchr (of->rest + n, 0, more))
+            return true;
+    }
+    of->rest[n] = '\0';
+    return size < PATH_MAX;
+}
+
+/* Return true if a link leads to a path. Those in /proc may stand for pipes and for removed files. */
+static bool read_link (const request *of, const char *link, char target[PATH_MAX])
+{
+    static const char removed[] = " (deleted)";
+    const ssize_t size = readlink (link, target, PATH_MAX - 1);
+    const bool is_magic = is_within (link, "/proc");
+    if (size <= 0) {
+        if (is_magic && strtoul (link + strlen ("/proc/"), NULL, 10) == of->asked.pid)
+            lose_sight (of);
+        return false;
+    }
+    target[size] = '\0';
+    const char *tail = target + pxi_above ((uint64_t)size, strlen (removed));
+    return !is_magic || (strcmp (tail, removed) && (*target == '/' || !strchr (target, ':')));
+}
+
+/* Begin at a descriptor of the process. */
+static bool begin_at (request *of, int fd)
+{
+    char link[48];
+    if (fd == AT_FDCWD)
+        pxi_format (link, sizeof link, "/proc/%u/cwd", of->asked.pid);
+    else
+        pxi_format (link, sizeof link, "/proc/%u/fd/%d", of->asked.pid, fd);
+    return read_link (of, link, of->at);
+}
+
+static const char *private_part (const request *of)
+{
+    const copy_tree *in = of->in;
+    return is_within (of->at, in->root.path) && of->at[in->root_size] ? of->at + in->root_size
+                                                                      : NULL;
+}
+
+/* Examine `at`. False: the command is aborted. */
+static bool visit (request *of, uint32_t uses)
+{
+    const char *path = private_part (of);
+    of->copy = path ? fetch_name (of->in, path, uses) : NULL;
+    of->exists = lstat (*of->at ? of->at : "/", &of->status) == 0;
+    return !*of->in->aborted;
+}
+
+/* The way ends at a missing name. What the command was looking for is the whole path. */
+static void add_remainder (request *of, const char *rest)
+{
+    char whole[FULL_SIZE + PATH_MAX], shortest[PATH_MAX];
+    pxi_format (whole, sizeof whole, "%s/%s", of->at, rest);
+    if (!strstr (rest, "..") && path_shorten ("/", whole, shortest) &&
+        strlen (shortest) < PATH_MAX - 1)
+        pxi_format (of->at, sizeof of->at, "/%s", shortest);
+}
+
+/* Go to the entry of `at` with this name. False: the path is too long. */
+static bool step (request *of, const char *name, size_t size)
+{
+    const size_t n = strlen (of->at);
+    char *slash = strrchr (of->at, '/');
+    if (size == 2 && !strncmp (name, "..", 2)) {
+        *(slash ? slash : of->at) = '\0';
+    } else if (!strcmp (of->at, "/proc") &&
+               (!strncmp (name, "self/", 5) || !strncmp (name, "thread-self/", 12))) {
+        pxi_format (of->at + n, PATH_MAX - n, "/%u", of->asked.pid);
+    } else if (size != 1 || *name != '.') {
+        return pxi_format (of->at + n, PATH_MAX - n, "/%.*s", (int)size, name) < PATH_MAX - (int)n;
+    }
+    return true;
+}
+
+/* Resolve `rest` from `at` on. False: there is nothing to judge, or the command is aborted. */
+static bool resolve (request *of, uint32_t uses)
+{
+    char target[PATH_MAX], joined[FULL_SIZE];
+    const copy_tree *in = of->in;
+    const char *name = of->rest;
+    for (int n_links = 0;;) {
+        if (name == of->rest && *name == '/') {
+            const size_t known = is_within (name, in->root.path) ? in->root_size : 0;
+            *(char *)mempcpy (of->at, name, known) = '\0';
+            name += known;
+        }
+        if (!strcmp (of->at, "/"))
+            *of->at = '\0';
+        name += strspn (name, "/");
+        const size_t size = strcspn (name, "/");
+        const char *next = name + size;
+        const bool is_last = !next[strspn (next, "/")];
+        if ((size && !step (of, name, size)) || !visit (of, is_last ? uses : uses & USE_CREATE))
+            return false;
+        name = next;
+        if (of->exists && S_ISLNK (of->status.st_mode) && (*next || !(uses & NO_FOLLOW))) {
+            if (n_links++ == LINKS_MAX || !read_link (of, of->at, target) ||
+                pxi_format (joined, sizeof joined, "%s%s", target, next) >= FULL_SIZE)
+                return false;
+            *strrchr (of->at, '/') = '\0';
+            name = strcpy (of->rest, joined);
+        } else if (is_last) {
+            return true;
+        } else if (!of->exists && !of->copy) {
+            add_remainder (of, next);
+            return true;
+        } else if (!of->exists || !S_ISDIR (of->status.st_mode)) {
+            if (of->copy)
+                fetch_use (of->in, of->copy, USE_LOOK);
+            if (of->copy && of->copy->is_guess && !of->exists) { /* saves further attempts */
+                add_remainder (of, next);
+                host_expect_missing (of->in, private_part (of));
+            }
+            return false;
+        }
+    }
+}
+
+/* Most calls only read the system, and need no system call of the observer. */
+static bool is_harmless (const request *of, uint32_t uses)
+{
+    return !(uses & USES_THAT_CHANGE) && host_is_system (of->in, of->rest) &&
+           !strstr (of->rest, "..") && !is_within (of->rest, "/proc") &&
+           !is_within (of->rest, "/dev") && !is_within (of->in->root.path, "/usr");
+}
+
+/* Prepare the path in `rest` for a use. Return true if it was resolved. */
+static bool use_rest (request *of, int directory, uint32_t uses)
+{
+    of->copy = NULL;
+    if (is_harmless (of, uses) || (*of->rest != '/' && !begin_at (of, directory)))
+        return false;
+    const bool is_descriptor = !*of->rest;
+    if (!resolve (of, uses))
+        return false;
+    uses &= ~(uint32_t)NO_FOLLOW;
+    if (of->exists && uses & USE_LOOK && uses & USE_CREATE) /* it will fail */
+        uses = USE_LOOK;
+    else if (!of->exists && !(uses & USE_CREATE))
+        uses = uses & USE_LOOK ? USE_LOOK : USE_READ;
+    if (of->copy)
+        fetch_use (of->in, of->copy, of->exists || uses & USE_CREATE ? uses : USE_LOOK);
+    else if (!strcmp (of->at, of->in->root.path) && uses & USE_LIST)
+        copy_abort (of->in, ABORT_NOT_EXPORTED, "/");
+    else if (strcmp (of->at, of->in->root.path) && (!is_descriptor || uses & USE_LIST))
+        host_use (of->in, *of->at ? of->at : "/", of->exists ? &of->status : NULL, uses);
+    return !*of->in->aborted;
+}
+
+/* The same for the arguments at these indexes. An empty path stands for the descriptor. */
+static bool use_path (request *of, int directory, int path, uint32_t uses)
+{
+    const uint64_t *arguments = of->asked.arguments;
+    *of->rest = '\0';
+    of->copy = NULL;
+    if (path != NONE && arguments[path] && !read_string (of, arguments[path], PATH_MAX))
+        return false;
+    if (!*of->rest && (directory == NONE || (uses & ~(uint32_t)NO_FOLLOW) == USE_LOOK))
+        return false;
+    return use_rest (of, directory == NONE ? AT_FDCWD : (int)arguments[directory], uses);
+}
+
+/* ---- calls ------------------------------------------------------------------------------------ */
+
+static uint32_t uses_of_open (uint64_t flags)
+{
+    const uint32_t follows = flags & O_NOFOLLOW ? NO_FOLLOW : 0,
+                   creates = flags & O_CREAT ? USE_CREATE : 0;
+    if (flags & O_PATH || (flags & O_TMPFILE) == O_TMPFILE)
+        return USE_LOOK | follows;
+    if (creates && flags & O_EXCL)
+        return MAKES;
+    if (flags & O_TRUNC)
+        return USE_OVERWRITE | creates | follows;
+    if ((flags & O_ACCMODE) == O_RDONLY)
+        return USE_READ | creates | follows;
+    const bool appends = (flags & O_ACCMODE) == O_WRONLY && flags & O_APPEND;
+    return (appends ? USE_APPEND : USE_WRITE) | creates | follows;
+}
+
+/* The kernel opens the interpreter of a script without a system call. */
+static void use_interpreters (request *of)
+{
+    char line[256];
+    for (int i = 0; i < INTERPRETERS_MAX && of->exists && S_ISREG (of->status.st_mode); i++) {
+        const int fd = open (of->at, O_RDONLY | O_CLOEXEC);
+        const ssize_t size = fd < 0 ? 0 : pxi_file_read (fd, line, sizeof line - 1);
+        pxi_descriptor_close (fd);
+        if (size < 3 || strncmp (line, "#!", 2))
+            return;
+        line[size] = '\0';
+        const char *name = line + 2 + strspn (line + 2, " \t");
+        pxi_format (of->rest, sizeof of->rest, "%.*s", (int)strcspn (name, " \t\n"), name);
+        if (!*of->rest || !use_rest (of, AT_FDCWD, USE_READ))
+            return;
+    }
+}
+
+static void use_two (request *of, const struct call *call, uint64_t flags)
+{
+    const int n = call->directory == NONE ? 1 : 2;
+    const bool links = call->kind == LINKS, swaps = !links && flags & RENAME_SWAPS;
+    const uint32_t moves = USE_READ | USE_MOVE | NO_FOLLOW;
+    use_path (of, call->directory, call->path,
+              !links ? moves : USE_WRITE | (flags & AT_SYMLINK_FOLLOW ? 0 : NO_FOLLOW));
+    const item *source = of->copy && of->exists && !of->copy->is_dropped ? of->copy : NULL;
+    use_path (of, n == 1 ? NONE : call->directory + n, call->path + n,
+              swaps            ? moves
+              : links || flags ? MAKES
+                               : USE_CREATE | USE_OVERWRITE | REMOVES);
+    /* The log has no hard links, and a file that is moved into a cache would be lost. */
+    if (source && of->copy &&
+        (links ? of->in->plan.may_retry : of->copy->is_dropped && source->put.mode))
+        copy_abort (of->in, ABORT_UNSUPPORTED, table_key (source));
+}
+
+/* All copies belong to this host's user. A chown () to that user preserves the ownership of another copy. */
+static void use_owner (request *of, const struct call *call, uint32_t uses)
+{
+    char key[FILE_KEY_SIZE];
+    copy_tree *in = of->in;
+    const place_process *user = &in->plan.place->from;
+    const uint32_t group = (uint32_t)of->asked.arguments[(call->path == NONE ? 0 : call->path) + 2];
+    if (!use_path (of, call->directory, call->path, uses) || !of->copy || !of->exists ||
+        group == UINT32_MAX)
+        return;
+    bool is_users = group == user->group;
+    for (uint64_t i = 0; i < pxi_min (user->n_groups, PLACE_GROUPS_MAX); i++)
+        is_users |= user->groups[i] == group;
+    const bool is_original = of->copy->put.mode && !of->copy->is_gone;
+    if (group == in->group ? is_original && of->copy->had.owner : is_users)
+        copy_abort (in, ABORT_OWNER, table_key (of->copy));
+    else if (!table_get (&in->chowned,
+                         file_state_key ((file_state[]){file_state_of (&of->status)}, key), 1))
+        observer_fail (in);
+}
+
+static void use_address (request *of, const struct call *call)
+{
+    sa_family_t family = 0;
+    const uint64_t address = of->asked.arguments[call->path];
+    const size_t start = offsetof (struct sockaddr_un, sun_path),
+                 size = pxi_min ((uint32_t)of->asked.arguments[call->path + 1],
+                                 sizeof (struct sockaddr_un));
+    if (size > start && read_memory (of, address, &family, sizeof family) && family == AF_UNIX &&
+        read_string (of, address + start, size - start) && *of->rest)
+        use_rest (of, AT_FDCWD, call->uses);
+}
+
+/* Return the errno with which the call fails; 0 = the kernel carries it out. */
+static int examine (request *of)
+{
+    const struct call *call = CALLS;
+    while (call < CALLS + N_CALLS && call->number != of->asked.call)
+        call++;
+    const bool is_known = call < CALLS + N_CALLS;
+    if (of->asked.architecture != ARCHITECTURE ||
+        (is_known ? call->kind == REFUSED : of->in->plan.may_retry))
+        copy_abort (of->in, ABORT_UNOBSERVABLE, "/");
+    if (*of->in->aborted || !is_known || call->kind == ABSENT)
+        return ENOSYS;
+    uint64_t flags = call->flags == NONE ? 0 : of->asked.arguments[call->flags];
+    const uint32_t uses = call->uses | (flags & AT_SYMLINK_NOFOLLOW ? NO_FOLLOW : 0);
+    if (call->kind == OPENS_HOW && !read_memory (of, flags, &flags, sizeof flags))
+        return 0;
+    if (call->kind == OPENS || call->kind == OPENS_HOW)
+        use_path (of, call->directory, call->path, uses_of_open (flags));
+    else if (call->kind == RENAMES || call->kind == LINKS)
+        use_two (of, call, (uint32_t)flags);
+    else if (call->kind == OWNS)
+        use_owner (of, call, uses);
+    else if (call->kind == ADDRESS)
+        use_address (of, call);
+    else if (use_path (of, call->directory, call->path, uses) && call->kind == EXECUTES)
+        use_interpreters (of);
+    return 0;
+}
+
+struct pollfd copy_pollfd (const copy_tree *of)
+{
+    return (struct pollfd){.fd = of ? of->listener : -1, .events = POLLIN};
+}
+
+void copy_serve (copy_tree *of, const struct pollfd *polled)
+{
+    request made;
+    if (!polled->revents)
+        return;
+    if (!(polled->revents & POLLIN)) { /* its last process has ended */
+        of->listener = pxi_descriptor_close (of->listener);
+        return;
+    }
+    made.in = of;
+    made.asked = (pxi_seccomp_question){0};
+    if (ioctl (of->listener, PXI_SECCOMP_RECEIVE, &made.asked) != 0)
+        return; /* the caller was interrupted */
+    const int error = examine (&made);
+    pxi_seccomp_answer answer = {
+        .id = made.asked.id, .error = -error, .flags = error ? 0 : PXI_SECCOMP_CONTINUE};
+    if (*of->aborted) /* it may have left the process group */
+        kill ((pid_t)made.asked.pid, SIGKILL);
+    else
+        ioctl (of->listener, PXI_SECCOMP_SEND, &answer);
+}
+
+/* ---- the start -------------------------------------------------------------------------------- */
+
+/* Return the descriptor of a child's report, or -1. `*error` stays if the child has closed the socket. */
+static int receive (int socket, int *error)
+{
+    pxi_attachment room;
+    struct iovec part = {error, sizeof *error};
+    struct msghdr header = {
+        .msg_iov = &part, .msg_iovlen = 1, .msg_control = &room, .msg_controllen = sizeof room};
+    ssize_t size;
+    while ((size = recvmsg (socket, &header, MSG_CMSG_CLOEXEC)) < 0 && errno == EINTR)
+        continue;
+    return size > 0 ? pxi_attached (&header) : -1;
+}
+
+/* Fork with all signals blocked in the child. The parent returns when the child has called copy_enter (). */
+static pid_t fork_observed (int *socket, int *listener, int *error)
+{
+    sigset_t all, before;
+    int ends[2];
+    *socket = *listener = -1;
+    if (socketpair (AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
+        *error = errno;
+        return -1;
+    }
+    sigfillset (&all);
+    pthread_sigmask (SIG_SETMASK, &all, &before);
+    pthread_rwlock_rdlock (&copy_starts);
+    const pid_t pid = fork ();
+    *error = pid < 0 ? errno : EIO;
+    *socket = ends[pid == 0];
+    close (ends[pid != 0]);
+    if (pid == 0)
+        return 0;
+    pthread_sigmask (SIG_SETMASK, &before, NULL);
+    *listener = pid > 0 ? receive (*socket, error) : -1;
+    pthread_rwlock_unlock (&copy_starts);
+    if (*listener >= 0) /* from Linux 6.6 on, both sides then stay on one CPU */
+        ioctl (*listener, SET_LISTENER_FLAGS, SYNC_WAKE_UP);
+    else if (!*error)
+        *error = EMFILE;
+    return pid;
+}
+
+pid_t copy_fork (copy_tree *in, int *socket, int *error)
+{
+    pxi_descriptor_close (in->listener);
+    const pid_t pid = fork_observed (socket, &in->listener, error);
+    if (pid == 0)
+        return 0;
+    in->pid = pid > 0 ? pid : 0;
+    in->has_spooled = false;
+    for (bool is_over = in->listener < 0; !is_over;) {
+        struct pollfd all[] = {copy_pollfd (in), {.fd = *socket, .events = POLLIN}};
+        poll (all, 2, -1);
+        copy_serve (in, all);
+        if ((is_over = all[1].revents != 0))
+            receive (*socket, error);
+    }
+    if (*error)
+        in->pid = 0;
+    pxi_descriptor_close (*socket);
+    return pid;
+}
+
+/* Return 0 if a child's call can be examined and resumed, or else an errno. */
+static int probe (void)
+{
+    static const char path[] = "/";
+    copy_tree tree = {0};
+    request made = {.in = &tree};
+    int socket, listener, error;
+    const pid_t pid = fork_observed (&socket, &listener, &error);
+    if (pid == 0)
+        copy_exit (socket, copy_enter (socket) && chdir (path) == 0 ? 0 : errno);
+    struct pollfd all[] = {{.fd = listener, .events = POLLIN}, {.fd = socket, .events = POLLIN}};
+    while (listener >= 0 && poll (all, 2, -1) < 0 && errno == EINTR)
+        continue;
+    if (listener >= 0) {
+        const bool works =
+            all[0].revents & POLLIN && ioctl (listener, PXI_SECCOMP_RECEIVE, &made.asked) == 0 &&
+            made.asked.architecture == ARCHITECTURE &&
+            read_string (&made, made.asked.arguments[0], PATH_MAX) && begin_at (&made, AT_FDCWD) &&
+            ioctl (listener, PXI_SECCOMP_SEND,
+                   &(pxi_seccomp_answer){.id = made.asked.id, .flags = PXI_SECCOMP_CONTINUE}) == 0;
+        error = works ? 0 : ENOSYS;
+    }
+    if (pid > 0)
+        kill (pid, SIGKILL);
+    while (pid > 0 && waitpid (pid, NULL, 0) < 0 && errno == EINTR)
+        continue;
+    pxi_descriptor_close (listener);
+    pxi_descriptor_close (socket);
+    return error;
+}
+
+/* After a transient fault, the start of the command fails in the same way, and pauses the host. */
+bool copy_can_observe (void)
+{
+    static atomic_int answer; /* 0 = not known yet */
+    if (!answer) {
+        const int error = probe ();
+        answer = !error ? 1 : error != EIO && outage_is_shortage (error) ? 0 : -1;
+    }
+    return answer >= 0;
+}

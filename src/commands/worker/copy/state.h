@@ -1,0 +1,173 @@
+/* The state of copy mode.
+ *
+ *     copy.c      the private directory, and its log
+ *     fetch.c     facts about the submitter's files, and copies on demand
+ *     host.c      paths outside the private directory
+ *     observer.c  the seccomp filter, and the paths in system calls
+ *
+ * The last three serve only observed commands. */
+#ifndef PXI_COMMANDS_WORKER_COPY_STATE_H
+#define PXI_COMMANDS_WORKER_COPY_STATE_H
+
+#include <string.h>
+
+#include "cli/scratch.h"
+#include "commands/protocol/paths.h"
+#include "commands/protocol/permissions.h"
+#include "commands/protocol/protocol.h"
+#include "commands/protocol/table.h"
+#include "commands/worker/copy/copy.h"
+
+enum { FULL_SIZE = 2 * PATH_MAX, LINKS_MAX = 40 };
+
+/* The effects of a system call on a path. */
+typedef enum use {
+    USE_LOOK = 1 << 0, /* at its metadata */
+    USE_READ = 1 << 1,
+    USE_LIST = 1 << 2,
+    USE_APPEND = 1 << 3,
+    USE_WRITE = 1 << 4, /* in a way that may keep some of the content */
+    USE_OVERWRITE = 1 << 5,
+    USE_CREATE = 1 << 6, /* if it is missing */
+    USE_REMOVE = 1 << 7,
+    USE_MOVE = 1 << 8, /* to another name */
+    USE_SET = 1 << 9,  /* its mode, times or owner */
+    USE_XATTRS = 1 << 10,
+
+    USES_OF_WRITERS = USE_APPEND | USE_WRITE | USE_OVERWRITE,
+    USES_THAT_CHANGE = USES_OF_WRITERS | USE_CREATE | USE_REMOVE | USE_MOVE | USE_SET,
+} use;
+
+typedef struct item {
+    file_state sent; /* on the submitter; mode 0 = it was not unpacked */
+    file_state put;  /* of the copy, before the command */
+    file_state now;  /* after the command */
+    const char *content;
+    permissions had, gets; /* on the submitter, before and after the commit */
+    bool lacks_defaults;   /* this host could not give a directory its default ACL */
+    /* A private mapping of the first page, with one byte changed. Truncation discards such a page, so it tells
+     * appending from rewriting. */
+    volatile char *witness;
+    uint64_t spooled_ns; /* when a task last named it; 0 = it is no spooled file */
+    uint64_t names;      /* of a directory: listing_sum () of what was unpacked into it */
+    bool is_settled;     /* no older snapshot has a say */
+    bool is_missed;      /* it was missing, and another command may create it */
+    bool is_named, is_racy, was_read, is_wanted;
+
+    /* Only for observed commands: */
+    uint32_t flags; /* FILE_ */
+    uint32_t uses;  /* in this transaction, or by a descriptor that is still open */
+    uint64_t
+        checked_ns;     /* when it was compared with the submitter's; 0 = not in this transaction */
+    uint64_t sum;       /* of the content before a USE_WRITE */
+    text sums;          /* of the blocks of a racy file */
+    uint64_t listed;    /* listing_sum () of a directory on the submitter */
+    bool keeps_content; /* it still has `sum` */
+    bool is_sparse;     /* a regular file whose content has not been fetched */
+    bool is_gone;       /* the command has removed or replaced the copy */
+    bool is_guess;      /* it is taken for missing, since the submitter cannot be asked */
+    bool is_stub;       /* it only completes a listing */
+    bool is_hosts;      /* a symbolic link to the host's own file */
+    bool is_listed;     /* a directory that has all its names */
+    bool is_dropped;    /* its changes stay on this host */
+    bool is_regrouped;  /* the commit has to set its group */
+} item;
+
+/* The facts of the submitter about a path. */
+typedef struct fact {
+    record file;    /* path NULL = nothing yet */
+    record content; /* RECORD_CONTENT or RECORD_OFFERED in a snapshot; path NULL = none */
+    text bytes;     /* of `file` */
+    text listing;   /* bytes NULL = not known */
+    table names;    /* of the listing */
+    bool is_named;
+} fact;
+
+struct copy_tree {
+    scratch root;
+    size_t root_size;
+    table items; /* by the submitter's path, parents first */
+    table acls;
+    bool has_permissions;   /* some file has an ACL, or another owner or group */
+    text mappings;          /* of fetched files, and witnesses */
+    char aborted[PATH_MAX]; /* the path at which the command was aborted; "" = it was not */
+    abort_cause cause;
+
+    bool is_persistent;
+    uid_t user; /* of new files */
+    gid_t group;
+    int64_t start_ns; /* by the clock of the file system */
+    bool has_atime;   /* reading a file shows in its access time */
+
+    bool is_observed; /* the rest is only for such commands */
+    copy_plan plan;
+    int listener;       /* -1 = none */
+    pid_t pid;          /* of the process group; 0 = none */
+    int error;          /* with which this host has failed; 0 = none */
+    table facts;        /* of this transaction */
+    table absent;       /* of bool: further paths that the submitter must lack; true = a guess */
+    table own;          /* of host.c: what the command has created on this host */
+    table chowned;      /* by file_state_key () */
+    table warnings;     /* by COMMAND_WARNS_ and path */
+    uint64_t n_fetched; /* bytes since the last eviction */
+    bool is_used;       /* the log of this transaction may have records, */
+    bool is_changed;    /* and changes */
+    bool is_outdated;   /* a guess has turned out wrong */
+    bool has_spooled;   /* the program has used the directory of --spool, so it has started up */
+};
+
+static inline bool is_within (const char *path, const char *directory)
+{
+    size_t size = strlen (directory);
+    return size > 1 && !strncmp (path, directory, size) && (!path[size] || path[size] == '/');
+}
+
+/* ---- copy.c ----------------------------------------------------------------------------------- */
+
+char *copy_full_path (const copy_tree *in, const char *path, char full[FULL_SIZE]);
+/* NULL: the path is in /, or its directory is not known. */
+item *copy_parent_of (const copy_tree *in, const char *path);
+/* Unpack a RECORD_FILE. A regular file without content is left out, and that of an observed command is sparse. */
+bool copy_put (copy_tree *in, const record *file, const record *content, int source);
+/* Return the checksum of a file's content; 0 = it cannot be read. */
+uint64_t copy_sum (const char *full);
+void copy_unmap_all (copy_tree *in);
+
+/* ---- fetch.c: paths are the submitter's ------------------------------------------------------- */
+
+/* Take a record of a snapshot, whose bytes stay until the transaction ends. False: out of memory. */
+bool fetch_learn (copy_tree *in, const record *told);
+/* Return the RECORD_FILE of a path; NULL = it is not known. */
+const record *fetch_fact (copy_tree *in, const char *path);
+/* Give a name in the private directory the state that it has on the submitter, unless the command has changed it.
+ * NULL: the command is aborted. */
+item *fetch_name (copy_tree *in, const char *path, uint32_t uses);
+/* Fetch what a system call needs besides, and note the use. */
+void fetch_use (copy_tree *in, item *of, uint32_t uses);
+void fetch_forget (copy_tree *in);
+
+/* ---- host.c: paths are this host's ------------------------------------------------------------ */
+
+/* Return true for a path of the host's system, or of its software. */
+bool host_is_system (const copy_tree *in, const char *path);
+/* Write the host's own file that may stand in for one that the submitter lacks or withholds. False: there is none. */
+bool host_find_substitute (const copy_tree *in, const char *path, bool is_missing,
+                           char found[PATH_MAX]);
+/* Return true for a path that no submitter ever exports, and that each host therefore has for itself. */
+bool host_has_keys_at (const char *path);
+/* Return true for what the command has created, and all below that. */
+bool host_is_own (const copy_tree *in, const char *path);
+/* Allow a use of a canonical path outside the private directory, or abort. `status` is NULL if it is missing. */
+void host_use (copy_tree *in, const char *path, const struct stat *status, uint32_t uses);
+/* Look for outputs that the command has left outside the private directory. */
+void host_find_outputs (copy_tree *in);
+/* Have the commit check that the submitter lacks a path, or add nothing and return its RECORD_FILE. */
+const record *host_expect_missing (copy_tree *in, const char *path);
+void host_warn (copy_tree *in, char kind, const char *path);
+
+/* ---- observer.c ------------------------------------------------------------------------------- */
+
+/* Kill the command after a fault of this host, which errno has. */
+void observer_fail (copy_tree *in);
+
+#endif

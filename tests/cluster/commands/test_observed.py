@@ -1,0 +1,257 @@
+"""Observed copy mode: on a host without FUSE, commands give the answers of a local run, or fail and say why."""
+
+import contextlib
+import os
+import pathlib
+import shutil
+import stat
+
+import pytest
+
+import harness
+
+PACKAGES = pathlib.Path(__file__).resolve().parents[3] / 'tools/python'
+NO_FUSE = '{ [ ! -e /dev/fuse ] || mount --bind /dev/null /dev/fuse; }'
+PROJECT = '''echo 10 > scale; echo old > log; seq 400000 > large; mkdir -p parts/deep empty
+echo a > parts/a; echo b > parts/b; echo c > parts/deep/c; echo secret > .hidden
+ln -s parts/deep near; ln -s "$PWD/parts/a" absolute; ln -s nowhere dangling; ln -s ../scale parts/up
+cp /bin/sh parts/shell; printf '#!parts/shell\\ncat scale\\n' > tool; chmod +x tool; chmod 444 parts/b'''
+PRELUDE = '''import os, pathlib, sys
+from peerexecutor import PeerExecutor
+'''
+
+
+class Site:
+    """The host `bare` has no FUSE and none of the user's files. Only it has /DATA/own, and its own ~/.toolrc."""
+
+    def __init__(self, build, scratch, lan, stack):
+        self.build, self.scratch, self.lan, self.stack = build, scratch, lan, stack
+        self.home, self.work, self.data = scratch / 'home', scratch / 'home/project', scratch / 'data'
+        self.user = harness.user_at(lan.host(), self.home)
+        self.user['env'] = {'HOME': str(self.home), 'PATH': f'{self.home}/bin:{build}/tools:/usr/bin:/bin',
+                            'PYTHONPATH': str(PACKAGES), 'PYTHONDONTWRITEBYTECODE': '1', 'DATA': str(self.data),
+                            **{name: value for name, value in self.user['env'].items() if 'SAN_' in name}}
+        for directory in self.work, self.data, self.home / 'bin':
+            directory.mkdir()
+        harness.run(build / 'tools/peerd', '--new-key', scratch / 'key')
+        self.options = ['--key', scratch / 'key']
+
+    def add_worker(self, *launcher):
+        there = self.lan.host()
+        host = harness.Masked(there, self.home, self.data,
+                              script=f'{NO_FUSE} && echo own > {self.data}/own && echo hosts > {self.data}/.toolrc')
+        host.enter += launcher
+        peer = self.stack.enter_context(harness.Peerd(
+            self.build, self.scratch, 'bare', '--key', self.scratch / 'key', '--listen', f'tcp://{there.address}:*',
+            '--devices', 'none', slots=2, cwd='/', modules=(), host=host,
+            env={**harness.without_programs(self.scratch), 'SLURM_HOST': 'bare', 'HOME': str(self.data),
+                 'XDG_CACHE_HOME': str(self.data / '.cache')}))
+        self.options += '--join', peer.address
+
+    def run(self, *words):
+        return harness.run(*words, cwd=self.work, **self.user)
+
+    def script(self, text, *options, inputs=('x',)):
+        """Run a script remotely. The command line names none of its files."""
+        (self.work / 'script').write_text(text)
+        return self.run('peer-run', *self.options, '--not-here', '-k', *options, '--', 'sh', '-e', 'script', ':::',
+                        *inputs)
+
+    def python(self, text, python='/usr/bin/python3', options=('--not-here',)):
+        (self.work / 'main.py').write_text(PRELUDE + text)
+        return self.run(python, 'main.py', *self.options, *options)
+
+    def tree(self):
+        def describe(path):
+            content = os.readlink(path) if path.is_symlink() else path.is_file() and path.read_bytes()
+            return stat.filemode(path.lstat().st_mode), content
+        return {str(path.relative_to(self.work)): describe(path) for path in self.work.rglob('*')}
+
+    def reset(self):
+        shutil.rmtree(self.work)
+        self.work.mkdir()
+        assert self.run('sh', '-ec', PROJECT).returncode == 0
+
+
+@pytest.fixture
+def bare(build, scratch, lan):
+    """A site without its worker."""
+    with contextlib.ExitStack() as stack:
+        yield Site(build, scratch, lan, stack)
+
+
+@pytest.fixture
+def site(bare):
+    bare.add_worker()
+    is_plain = 'Seccomp:\t0' in pathlib.Path('/proc/self/status').read_text() and int(os.uname().release[0]) > 5
+    if not is_plain and 'commands get only the files' in bare.script(':').stderr:
+        pytest.skip('commands cannot be observed here: that needs Linux 5.5, and no other seccomp listener')
+    return bare
+
+
+SCRIPTS = {
+    'tests': '[ ! -e scale ] || cat scale; [ -e missing ] || echo none; stat -c "%s %a" large parts/b; cksum large',
+    'links': 'cat near/c absolute near/../a parts/up; readlink near; echo new > dangling; ln -s scale new; cat new',
+    'interpreter': './tool',
+    'listings': 'echo parts/*; ls -A . empty; find . -type f | sort; cat parts/[ab]; du -b large',
+    'chdir': 'cd parts/deep; cat c ../../scale; cd ../../near; cat /proc/self/cwd/c; pwd -P; pwd > where',
+    'renames': 'mv scale moved; mv parts pieces; cat moved pieces/deep/c; mv large log; mkdir parts; ls parts',
+    'removals': 'rmdir parts 2> /dev/null || echo full; rmdir empty; rm -rf parts; rm scale; echo 1 > scale; cat scale',
+    'appends': 'echo more >> log; echo more >> large; echo first >> new; tail -n 2 large; wc -c < log',
+    'writes': 'echo 2 > scale; printf X | dd of=large conv=notrunc status=none; chmod 600 log; sed -i s/a/z/ parts/a',
+    'descriptors': 'exec 3>> log; echo 1 >&3; cat log; echo 2 >&3; truncate -s 9 large; cp -a parts copy; touch scale',
+    'temporary files': 't=$(mktemp -d); cp scale $t; mv $t/scale back; rmdir $t; mkdir -p ~/.cache/t; : > ~/.cache/t/x',
+    'static': '/sbin/ldconfig -p -C scale 2>&1 || :',
+}
+
+
+@pytest.mark.parametrize('mode', ['attached', 'detached'])
+def test_scripts_give_the_results_of_a_local_run(site, mode):
+    for name, text in SCRIPTS.items():
+        site.reset()
+        (site.work / 'script').write_text(text := f'{text}; echo ${{SLURM_HOST-bare}}')
+        local = site.run('sh', '-e', 'script')
+        assert local.returncode == 0, local
+        files = site.tree()
+        site.reset()
+        (site.work / 'script').write_text(text.replace('-bare', '-here'))
+        if mode == 'attached':
+            done = site.script(text.replace('-bare', '-here'))
+        else:
+            job = site.run('peer-run', *site.options, '--detach', '--', 'sh', '-e', 'script', ':::', 'x')
+            done = site.run('peer-run', *site.options, '--attach', job.stdout.strip())
+        assert (done.returncode, done.stdout) == (0, local.stdout), (name, done.stderr)
+        assert {**site.tree(), 'script': None} == {**files, 'script': None}, name
+        assert done.stderr.count('\n') == 1 and 'copy mode' in done.stderr, name
+
+
+def test_commands_share_a_new_log_even_with_once(site):
+    done = site.script('echo $1 >> log', '--once', inputs=range(8))
+    assert done.returncode == 0, done.stderr
+    assert sorted((site.work / 'log').read_text().split()) == [*map(str, range(8))]
+
+
+def test_no_update_is_lost(site):
+    (site.work / 'count').write_text('0\n')
+    done = site.script('n=$(cat count); echo $((n + 1)) > next; mv next count', inputs=range(6))
+    assert done.returncode == 0 and (site.work / 'count').read_text() == '6\n', done.stderr
+
+
+def test_home_and_path_are_the_users(site):
+    (site.home / '.gitconfig').write_text('[user]\n')
+    harness.run('sh', '-c', 'echo "echo mine" > tool; chmod +x tool', cwd=site.home / 'bin')
+    assert site.script('cat ~/.gitconfig; tool').stdout == '[user]\nmine\n'
+
+
+def test_a_file_that_cannot_be_provided_is_a_failure(site):
+    (site.work / 'scale').write_text('10\n')
+    (site.home / '.simrc').write_text('10\n')
+    for line, cause in ((f'[ -e {site.work}/scale ]', 'scale by an absolute path'),
+                        (f'echo 1 > {site.work}/out', 'out by an absolute path'),
+                        ('echo 1 > $DATA/out', 'data/out by an absolute path'),
+                        ('[ -e ~/.simrc ]', '~/.simrc, which is not exported'),
+                        ('/usr/sbin/chroot / true', 'cannot observe')):
+        done = site.script(f'{line} || :')
+        assert done.returncode == 1 and cause in done.stderr, done.stderr
+
+
+def test_paths_of_the_host_stay_readable_with_a_warning(site):
+    done = site.script('cat $DATA/own ~/.toolrc', inputs='abc')
+    assert (done.returncode, done.stdout) == (0, 'own\nhosts\n' * 3), done.stderr
+    assert [done.stderr.count(f'uses {site.data}/{name} of bare') for name in ('own', '.toolrc')] == [1, 1]
+
+
+def test_a_call_that_uses_a_path_of_the_host_runs_locally(site):
+    """The first calls hold the local slots until another one has been tried remotely."""
+    (site.data / 'own').write_text('mine\n')
+    site.user['env']['NEAR'] = site.user['host'].address
+    done = site.python('''import socket, threading
+def call(port):
+    socket.create_connection((os.environ['NEAR'], port)).send(os.environ.get('SLURM_HOST', 'here').encode())
+    socket.create_connection((os.environ['NEAR'], port + 1)).recv(1)
+    return pathlib.Path(os.environ['DATA'], 'own').read_text()
+if __name__ == '__main__':
+    starts, gate = (socket.create_server(('', port)) for port in (7001, 7002))
+    with PeerExecutor(*sys.argv[1:]) as pool:
+        futures = [pool.submit(call, 7001) for _ in range(8)]
+        while starts.accept()[0].recv(9) != b'bare':
+            pass
+        threading.Thread(target=lambda: [gate.accept()[0].close() for _ in range(99)], daemon=True).start()
+        print({future.result() for future in futures})
+''', options=('-j', 2))
+    assert done.stdout == "{'mine\\n'}\n" and 'by an absolute path' in done.stderr, done.stderr
+
+
+def test_a_persistent_worker_sees_changes_and_returns_files(site):
+    done = site.python('''import mmap
+KEPT = []
+def call(n):
+    if not KEPT:
+        KEPT.append(open('log', 'a', buffering=1))
+    KEPT[0].write(f'{n}\\n')
+    scale = pathlib.Path('scale')
+    pathlib.Path(f'{n}.out').write_text(scale.read_text() if scale.exists() else 'none')
+    return os.environ['SLURM_HOST'], sorted(name for name in os.listdir() if name.startswith('s'))
+def store(n):
+    if len(KEPT) < 2:
+        with open('mapped', 'r+b') as file:
+            KEPT.append(mmap.mmap(file.fileno(), 0))
+    KEPT[-1][n] = ord('x')
+if __name__ == '__main__':
+    pathlib.Path('mapped').write_text('....')
+    with PeerExecutor(*sys.argv[1:]) as pool:
+        for n, change in enumerate([':', 'echo 1 > scale', 'echo 22 > scale; echo mine >> log', 'mv scale saved']):
+            os.system(change)
+            print(*pool.submit(call, n).result(), repr(open(f'{n}.out').read()))
+        for n in range(3):
+            pool.submit(store, n).result()
+''')
+    assert done.stdout.splitlines() == ["bare [] 'none'", "bare ['scale'] '1\\n'", "bare ['scale'] '22\\n'",
+                                        "bare ['saved'] 'none'"], done.stderr
+    assert (site.work / 'log').read_text().split() == ['0', '1', 'mine', '2', '3']
+    assert (site.work / 'mapped').read_text() == 'xxx.'
+
+
+def test_a_line_server_reads_and_writes_files(site):
+    site.reset()
+    done = site.run('peer-run', *site.options, '--not-here', '-k', '--server', '--',
+                    'while read -r n; do cat parts/$n > $n.out; cat $n.out; done', ':::', 'a', 'b', 'up')
+    assert (done.stdout, (site.work / 'up.out').read_text()) == ('a\nb\n10\n', '10\n'), done.stderr
+
+
+VENV_CALL = '''def call():
+    import installed
+    return installed.VALUE, os.environ['SLURM_HOST']
+if __name__ == '__main__':
+    with PeerExecutor(*sys.argv[1:]) as pool:
+        print(*pool.submit(call).result())
+'''
+
+
+def make_venv(site):
+    venv = site.home / 'venv'
+    harness.run('/usr/bin/python3', '-m', 'venv', '--without-pip', venv, check=True)
+    packages, = venv.glob('lib/*/site-packages')
+    (packages / 'installed.py').write_text('VALUE = 7')
+    (packages / 'editable.pth').write_text(f'{site.work}\n')
+    return venv / 'bin/python'
+
+
+def test_a_virtual_environment_is_fetched(site):
+    done = site.python(VENV_CALL, make_venv(site))
+    assert done.stdout == '7 bare\n', done.stderr
+
+
+def test_a_host_that_cannot_observe_works_as_released(bare):
+    bare.add_worker(bare.build / 'tests/cluster/deny', 'eperm', 'seccomp', '--')
+    (bare.work / 'scale').write_text('10\n')
+    done = bare.script('[ -e scale ] || echo missing')
+    assert done.stdout == 'missing\n' and 'commands get only the files that' in done.stderr, done.stderr
+    done = bare.python(VENV_CALL, make_venv(bare))
+    assert 'does not start there in copy mode' in done.stderr and 'exit code 127' not in done.stderr, done.stderr
+
+
+def test_explicit_copy_mode_is_not_observed(site):
+    (site.work / 'scale').write_text('10\n')
+    done = site.script('[ -e scale ] || cat $DATA/own', '--copy')
+    assert (done.stdout, done.stderr) == ('own\n', '')
