@@ -41,6 +41,9 @@ void transaction_free (transaction *in)
     table_clear (&in->seen);
     table_clear (&in->modified);
     descriptors_close (&in->locks);
+    /* NFS keeps a hidden name for a removed file as long as it is open, as for a lock. */
+    if (in->has_leftovers && area_remove_all (in) && *in->redo.path)
+        unlink (in->redo.path);
     redo_close (&in->redo);
     free (in->steps.bytes);
     free (in->areas.bytes);

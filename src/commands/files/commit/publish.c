@@ -245,7 +245,8 @@ bool publish_end (transaction *in, bool is_finished)
             is_released &= step_undo (in, at);
     }
     descriptors_close (&in->reserves);
-    return is_released && is_finished && area_remove_all (in) &&
+    in->has_leftovers = is_released && is_finished && !area_remove_all (in);
+    return is_released && is_finished && !in->has_leftovers &&
            (!*in->redo.path || unlink (in->redo.path) == 0);
 }
 

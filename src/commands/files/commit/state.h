@@ -90,6 +90,7 @@ typedef struct transaction {
     const char *directory;   /* of the job */
     char unsynced[PATH_MAX]; /* a directory with changes that are not durable yet; "" = none */
     bool has_destroyed;      /* a late step has changed something */
+    bool has_leftovers;      /* its areas and its record could not be removed yet */
     bool keeps_all;          /* an output is lost, so removals are skipped */
 
     /* Only in recovery. */
