@@ -64,9 +64,10 @@ bool pxi_agent_has_met_self (pxi_agent *agent);
 /* Wait until n_peers are known and answer. PX_ETIMEOUT. */
 px_err pxi_agent_wait_peers (pxi_agent *agent, uint32_t n_peers, uint64_t deadline_ns);
 
-/* Say whether further hosts are starting, or can be had on demand. Jobs that no host can run then wait. Return whether
- * subtasks of this peer's jobs wait for slots. */
-bool pxi_agent_expect_hosts (pxi_agent *agent, bool are_starting, bool are_elastic);
+/* Say whether further hosts are starting, or can be had on demand. Jobs that no host can run then wait. Unless
+ * `why_not` is "", it says why no more hosts will come, and such jobs fail with it at once. */
+void pxi_agent_expect_hosts (pxi_agent *agent, bool are_starting, bool are_elastic,
+                             const char *why_not);
 
 void pxi_agent_stats (pxi_agent *agent, px_stats *stats);
 size_t pxi_agent_others (pxi_agent *agent, px_peer_other *others, size_t n_max);

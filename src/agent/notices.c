@@ -493,6 +493,7 @@ static void on_taken (pxi_agent *agent, pxi_agent_executor *executor, const pxi_
         if (take_item (agent, executor, batch, i))
             batch->items[n++] = batch->items[i];
     }
+    executor->n_waiting = batch->n_waiting;
     if (hold (executor, take, batch, n))
         return;
     pxi_event event = {.kind = PXI_EV_TAKEN,
@@ -550,7 +551,7 @@ static void on_surplus (pxi_agent *agent, pxi_agent_executor *executor,
 {
     if (!executor->job)
         return;
-    executor->surplus = surplus->count;
+    executor->surplus = executor->n_waiting = surplus->count;
     executor->active.none_waits = false;
     executor->range = is_for_devices (executor, surplus->task) ? *surplus : (pxi_note_surplus){0};
     if (executor->range.n_items)

@@ -17,6 +17,8 @@
 #include "agent/root.h"
 #include "agent/state.h"
 #include "base/clock.h"
+#include "base/print.h"
+#include "core/queued.h"
 
 enum { AWAY_MAX = 4096 };          /* attempts looked at */
 #define WAITS_NS (10 * PXI_SECOND) /* until an application hears that its job waits for hosts */
@@ -83,7 +85,8 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
 /* ---- hosts that are yet to come ---------------------------------------------------------------- */
 
 typedef struct expectation {
-    bool are_starting, are_elastic, has_waiting;
+    bool are_starting, are_elastic;
+    const char *why_not;
 } expectation;
 
 /* Subtasks with resources wait in the core, and so are no surplus of their executor. */
@@ -94,20 +97,17 @@ static bool awaits_resources (const pxi_agent *agent, const pxi_agent_job *job)
 
 static void expect (pxi_agent *agent, void *argument)
 {
-    expectation *of = argument;
+    const expectation *of = argument;
     agent->has_elastic_hosts = of->are_elastic;
     agent->has_starting_hosts = of->are_starting;
     pxi_core_expect_hosts (agent->core, of->are_starting);
-    of->has_waiting =
-        PXI_LIST_FIND (const pxi_agent_job, job, in_agent, &agent->all_jobs,
-                       job->root && (job->surplus || awaits_resources (agent, job))) != NULL;
+    pxi_format (agent->why_no_hosts, sizeof agent->why_no_hosts, "%s", of->why_not);
 }
 
-bool pxi_agent_expect_hosts (pxi_agent *agent, bool are_starting, bool are_elastic)
+void pxi_agent_expect_hosts (pxi_agent *agent, bool are_starting, bool are_elastic,
+                             const char *why_not)
 {
-    expectation asked = {are_starting, are_elastic, false};
-    pxi_agent_call (agent, expect, &asked);
-    return asked.has_waiting;
+    pxi_agent_call (agent, expect, &(expectation){are_starting, are_elastic, why_not});
 }
 
 /* Hosts on demand are alike: if one has refused the job, more of them are no use. */
@@ -127,6 +127,23 @@ static bool awaits_hosts (pxi_agent *agent, const pxi_agent_job *job)
 
 /* ---- jobs that lack hosts ---------------------------------------------------------------------- */
 
+/* Return true if tasks wait for hosts that peer-up has given up on. Hosts that have left are then not waited for. */
+static bool is_stranded (pxi_agent *agent, const pxi_agent_job *job)
+{
+    uint32_t n = 0, i = 0;
+    uint64_t nearest;
+    pxi_queued_look queued;
+    if (!agent->why_no_hosts[0] || !job->root || pxi_core_fits (agent->core, job->id, &nearest))
+        return false;
+    pxi_peer_look *peers = pxi_members_read (agent, &n);
+    while (i < n && (peers[i].record.flags & PXI_PEER_GUEST || peers[i].unresponsive ||
+                     peers[i].leaving || peers[i].left))
+        i++;
+    free (peers);
+    pxi_core_queued (agent->core, job->id, job->surplus, &queued);
+    return i == n && queued.n_all;
+}
+
 /* Return true if the job was cancelled, because too few peers can run it. */
 static bool lacks_peers (pxi_agent *agent, pxi_agent_job *job)
 {
@@ -136,10 +153,13 @@ static bool lacks_peers (pxi_agent *agent, pxi_agent_job *job)
     const bool is_between_runs =
         !job->root && pxi_job_is_periodic (job->id) && pxi_starts_at_ns (job);
     if (is_between_runs || job->ended_as != PX_OK || (job->root && pxi_root_is_done (job->root)) ||
-        pxi_core_has_wanted (agent->core, pxi_clock_ns (), job->id, &n_able) ||
+        (pxi_core_has_wanted (agent->core, pxi_clock_ns (), job->id, &n_able) &&
+         !is_stranded (agent, job)) ||
         awaits_hosts (agent, job))
         return false;
-    if (!n_able && !pxi_core_fits (agent->core, job->id, &nearest))
+    if (agent->why_no_hosts[0])
+        pxi_format (message, sizeof message, "%s", agent->why_no_hosts);
+    else if (!n_able && !pxi_core_fits (agent->core, job->id, &nearest))
         print_unfit (agent, job->root, nearest, message, sizeof message);
     else
         snprintf (message, sizeof message,

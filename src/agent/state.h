@@ -62,9 +62,10 @@ struct pxi_agent {
     pxi_map jobs, executors, runs, branches;
     pxi_list all_jobs, all_executors, all_processes;
     uint32_t n_jobs, n_roots, n_resting, n_lasting;
-    bool has_starting_hosts; /* jobs that no host can run wait for them, */
-    bool has_elastic_hosts;  /* and for these, until one has refused the job */
-    uint32_t n_printing;     /* jobs that have a pxi_printing */
+    bool has_starting_hosts;        /* jobs that no host can run wait for them, */
+    bool has_elastic_hosts;         /* and for these, until one has refused the job */
+    char why_no_hosts[PX_WHY_SIZE]; /* why peer-up has stopped getting hosts; "" = it has not */
+    uint32_t n_printing;            /* jobs that have a pxi_printing */
     uint64_t last_executor, last_job;
     /* of the variables that another peer's job has set in this process; 0 = none has */
     uint64_t values_key;

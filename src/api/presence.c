@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "api/demand.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "base/thread.h"
@@ -31,7 +32,8 @@ struct pxi_presence {
     char cluster[PATH_MAX];
     char announced[PXI_CLUSTER_ADDRESS_SIZE]; /* "" = nothing */
     char **known;                             /* addresses that were joined or skipped */
-    bool is_managed, is_announced, wants, is_ending;
+    bool is_managed, is_announced, is_node, is_ending;
+    pxi_published published;
     uint64_t refreshed_ns,
         answered_ns; /* the latter: when the last one that was joined will have answered */
     pthread_t thread;
@@ -100,33 +102,23 @@ static void remove_stale (const pxi_presence *of)
     }
 }
 
-static void set_wanted (pxi_presence *of, bool wants)
-{
-    if (wants || of->wants)
-        pxi_rendezvous_set (of->cluster, PXI_RENDEZVOUS_WANTED,
-                            pxi_agent_configuration (of->agent)->name, wants);
-    of->wants = wants;
-}
-
 /* peer-up announces a host before it stops saying that hosts are starting, so this reads in the opposite order. */
 static void update (pxi_presence *of)
 {
     const bool is_starting =
         of->is_managed &&
         pxi_rendezvous_is_fresh (of->cluster, PXI_RENDEZVOUS_STARTING, "", PXI_RENDEZVOUS_FRESH_S);
-    const bool is_elastic =
-        of->is_managed &&
-        pxi_rendezvous_is_fresh (of->cluster, PXI_RENDEZVOUS_ELASTIC, "", PXI_RENDEZVOUS_FRESH_S);
     if (of->is_announced)
         announce (of);
+    if (of->is_node)
+        pxi_demand_of_node (&of->published, of->agent, of->cluster, of->announced);
     join_new (of);
     if (!of->is_managed)
         return;
     const bool is_joining =
         pxi_clock_ns () < of->answered_ns &&
         pxi_agent_others (of->agent, &(px_peer_other){0}, 0) < count (of->known);
-    set_wanted (of, pxi_agent_expect_hosts (of->agent, is_starting || is_joining, is_elastic) &&
-                        is_elastic);
+    pxi_demand_of_run (&of->published, of->agent, of->cluster, is_starting || is_joining);
 }
 
 static void *watch (void *argument)
@@ -152,7 +144,7 @@ static void presence_free (pxi_presence *of)
 {
     if (of->announced[0])
         pxi_rendezvous_set (of->cluster, PXI_RENDEZVOUS_PEER, of->announced, false);
-    set_wanted (of, false);
+    pxi_demand_withdraw (&of->published, of->agent);
     pthread_cond_destroy (&of->changed);
     pthread_mutex_destroy (&of->lock);
     free (of->known);
@@ -176,6 +168,7 @@ pxi_presence *pxi_presence_begin (pxi_agent *agent, pxi_membership *membership)
     made->is_managed =
         membership->file.is_managed && !pxi_agent_configuration (agent)->keep_joining;
     made->is_announced = membership->is_announced;
+    made->is_node = membership->file.is_managed && membership->is_announced;
     made->known = membership->file.announced;
     membership->file.announced = NULL;
     pxi_wait_init (&made->lock, &made->changed);

@@ -186,6 +186,15 @@ uint32_t pxi_pool_surplus (const pxi_pool *pool)
     return n > kept ? n - kept : 0;
 }
 
+uint32_t pxi_pool_count_surplus (pxi_executor *executor)
+{
+    pxi_pool *pool = (pxi_pool *)executor;
+    pthread_mutex_lock (&pool->lock);
+    const uint32_t n = pxi_pool_surplus (pool);
+    pthread_mutex_unlock (&pool->lock);
+    return n;
+}
+
 /* True if the agent believes that subtasks are waiting, and none is: then arm the alert again. Ranges report their own
  * state (exec/chunks.c). */
 static bool is_none_told (pxi_pool *pool)

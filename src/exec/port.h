@@ -487,6 +487,8 @@ typedef struct pxi_executor_config {
 
 /* The in-process executor. */
 int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor); /* px_err */
+/* Return how many of its subtasks wait for a slot now. Notices say only that some do. */
+uint32_t pxi_pool_count_surplus (pxi_executor *executor);
 
 /* Send `signal` to each thread that has been within one task for `limit_ns`: the task has neither ended nor waited,
  * nor has a subtask that it called. To be called regularly, by one thread, from the pool's beginning to its end. */

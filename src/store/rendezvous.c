@@ -1,4 +1,4 @@
-/* Entries are never read or locked, so any file system will do, and a killed process leaves no half of one. */
+/* Entries are never locked, so any file system will do. */
 #include "store/rendezvous.h"
 
 #include <dirent.h>
@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/print.h"
 #include "net/transport.h"
 
@@ -20,6 +21,12 @@ void pxi_rendezvous_path (const char *cluster, const char *kind, const char *nam
 }
 
 /* The time is this host's, since the clock of a file server may differ. */
+void pxi_rendezvous_refresh (int fd)
+{
+    const struct timespec now = {.tv_sec = time (NULL)};
+    futimens (fd, (const struct timespec[]){now, now});
+}
+
 bool pxi_rendezvous_set (const char *cluster, const char *kind, const char *name, bool is_there)
 {
     char path[PATH_MAX];
@@ -29,8 +36,7 @@ bool pxi_rendezvous_set (const char *cluster, const char *kind, const char *name
     const int fd = open (path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600);
     if (fd < 0)
         return false;
-    const struct timespec now = {.tv_sec = time (NULL)};
-    futimens (fd, (const struct timespec[]){now, now});
+    pxi_rendezvous_refresh (fd);
     close (fd);
     return true;
 }
@@ -42,6 +48,18 @@ bool pxi_rendezvous_is_fresh (const char *cluster, const char *kind, const char 
     struct stat status;
     pxi_rendezvous_path (cluster, kind, name, path);
     return stat (path, &status) == 0 && time (NULL) - status.st_mtime <= (time_t)age_max_s;
+}
+
+void pxi_rendezvous_read (const char *cluster, const char *kind, char *text, size_t size)
+{
+    char path[PATH_MAX];
+    pxi_rendezvous_path (cluster, kind, "", path);
+    const int fd = open (path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const ssize_t n = fd >= 0 ? pxi_file_read (fd, text, size - 1) : 0;
+    text[n > 0 ? n : 0] = '\0';
+    text[strcspn (text, "\n")] = '\0';
+    if (fd >= 0)
+        close (fd);
 }
 
 char **pxi_rendezvous_list (const char *cluster, const char *kind)

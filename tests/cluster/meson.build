@@ -187,6 +187,10 @@ endif
 test('cluster-transport', pytest, args: files('network/test_transport.py'), protocol: 'tap', suite: 'cluster',
   timeout: 400, depends: [peerd, peer_cc, peer_jobs, peer_run, peer_top, peer_tune, peer_up, px_command, px_exec, px_program])
 
+# ---- Slurm allocations on demand ----
+test('cluster-allocations', pytest, args: files('hosts/test_allocations.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 900, depends: up_needs)
+
 # ---- large files ----
 cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)
 

@@ -62,6 +62,8 @@ units = {
       '../fuzz/wire_samples.c', wire_pb[1]], 'needs': [wire_dep]},
   'tools': {'sources': ['tools_start_time.c', 'tools_top.c', '../../src/cli/start_time.c', '../../tools/peer-top/rows.c',
       wire_text_src], 'needs': [], 'headers': [tools_inc]},
+  'scaling': {'sources': ['tools_sbatch.c', 'tools_scaling.c', '../../tools/peer-up/sbatch.c', '../../tools/peer-up/scaling.c'],
+    'needs': [store_dep], 'headers': [tools_inc]},
   'bench-decisions': {'sources': ['bench_decisions.c', bench_decisions],
     'needs': [tools_plot_dep, core_dep, base_dep], 'headers': [include_directories('../../bench')]},
   'tools-cluster': {'sources': ['tools_cluster.c', top_src, cluster_src, '../../tools/common/http/snapshot.c'],

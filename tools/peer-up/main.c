@@ -55,6 +55,9 @@ static const option_entry ENTRIES[] = {
            "submit Slurm allocations with these options of sbatch while work waits")},
     {NUMBER ("max", AT (slurm.n_max), "N", 1, 1024,
              "with --slurm: maximum number of allocations at once; default 1")},
+    {NUMBER ("backlog", AT (slurm.backlog), "N", 1, 1024,
+             "with --slurm: maximum number of allocations that are pending in Slurm's queue; "
+             "default 1")},
     {NUMBER ("idle-exit", AT (slurm.idle_s), "SECONDS", 1, 86400,
              "with --slurm: end an allocation that has been idle this long; default 60")},
     {NUMBER ("slots", AT (slurm.slots), "N", 1, 1024,
@@ -103,6 +106,8 @@ static bool are_consistent (const struct settings *of, bool has_command)
         return output_complain ("--slurm", "does not go with --ssh or --sshloginfile");
     if (!of->slurm.options && (of->slurm.n_max || of->slurm.idle_s))
         return output_complain (of->slurm.n_max ? "--max" : "--idle-exit", "needs --slurm");
+    if (!of->slurm.options && of->slurm.backlog)
+        return output_complain ("--backlog", "needs --slurm");
     if (of->launcher && !has_logins)
         return output_complain ("--launcher", "needs a list of hosts");
     if (of->is_attached && has_command)

@@ -7,13 +7,13 @@
 typedef struct slurm_plan {
     const char *options;   /* of sbatch, as a shell reads them */
     const char *transport; /* NULL = the default */
-    uint64_t n_max, idle_s, slots;
+    uint64_t n_max, backlog, idle_s, slots;
 } slurm_plan;
 
 /* Add the nodes of the allocation in which this process runs. False: the reason was printed. */
 bool slurm_list_nodes (logins *to);
 
-/* Have Slurm check the options. False: the reason was printed. */
+/* Have Slurm check the options, before slurm_begin (). False: the reason was printed. */
 bool slurm_check (const slurm_plan *plan);
 /* From now on, submit allocations while runs of the cluster want slots. Both arguments stay the caller's. */
 void slurm_begin (const slurm_plan *plan, const char *cluster);

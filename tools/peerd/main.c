@@ -33,7 +33,8 @@
 #include "peerd/report.h"
 #include "peerd/web.h"
 
-enum { CLOSE_MS = 15000 }; /* for the end of executors, after the time to finish work */
+enum { CLOSE_MS = 15000 };     /* for the end of executors, after the time to finish work */
+enum { FOLLOW_MS = 86400000 }; /* for a task that began just as the peers of --idle-file left */
 
 static px_peer *open_peer (const px_peer_options *given)
 {
@@ -205,12 +206,12 @@ static void serve (struct served *served, struct beacon *beacon)
     struct loop *loop = &served->loop;
     pulse_begin (&served->pulse, loop);
     service_tell ("READY=1");
-    idle_begin (loop, served->reload.opened->idle_s * 1000000000);
+    idle_begin (loop);
     loop_run (loop);
-    idle_end (loop);
+    const bool is_shared_exit = idle_end (loop);
     beacon_stop (&beacon);
     web_end (&served->web, loop);
-    uint64_t drain_ms = served->reload.drain_ms;
+    uint64_t drain_ms = is_shared_exit ? FOLLOW_MS : served->reload.drain_ms;
     say_log (NULL, PX_LOG_NOTICE, "peerd", "leaves; a second signal exits immediately");
     service_tell ("STOPPING=1\nSTATUS=leaves, and finishes what it runs\nEXTEND_TIMEOUT_USEC=%llu",
                   (unsigned long long)(drain_ms + CLOSE_MS) * 1000);
@@ -312,6 +313,8 @@ int main (int argc, char **argv)
     device_helper_find (device_helper); /* where it is not: the peer says so, and goes on without */
     if (!peer_options_fill (&settings, executor, device_helper, &options, why))
         return fail (why);
+    if (!idle_prepare (settings.idle_s, settings.idle_file))
+        return EXIT_USAGE;
     warn_of_key (&settings);
     if (settings.new_cluster && !make_cluster (&settings))
         return EXIT_USAGE;

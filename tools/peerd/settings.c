@@ -94,6 +94,9 @@ static const option_entry ENTRIES[] = {
              "how long running tasks may continue after SIGTERM; default 30000")},
     {NUMBER ("idle-exit", AT (idle_s), "SECONDS", 1, 31536000,
              "exit after this long without a task; default: never")},
+    {TEXT ("idle-file", AT (idle_file), "FILE",
+           "with --idle-exit: exit together with all peers that name this shared file, when all of "
+           "them are idle")},
     {FLAG ("no-speculation", AT (no_speculation),
            "disable speculative execution: retry lost subtasks, but not stragglers")},
     {FLAG ("in-process", AT (in_process),

@@ -18,6 +18,7 @@ struct settings {
     uint64_t slots, input_mib, result_mib, results_mib, keep_results_mib, data_mib, detect_ms,
         stack_kib, drain_ms, beacon;
     uint64_t keep_outcomes_mib, idle_s;
+    const char *idle_file;
     double load_max, keep_outcomes_h;
     uint64_t job_memory, job_processes, task_files;
     double task_seconds, preempt_s, hand_back_s;

@@ -33,6 +33,7 @@ typedef struct pxi_agent_executor {
     uint64_t n_runs;            /* that it was given; counts on while it rests */
     pxi_note_active active;     /* as it said last */
     uint32_t surplus;
+    uint32_t n_waiting;      /* subtasks, by its last notice of any kind; `surplus` may be older */
     pxi_note_surplus range;  /* its last report; n_items 0 = it has no range for devices */
     uint64_t values_key;     /* of the variables that travel with its job; 0 = there are none */
     pxi_bests bests;         /* of tasks in this process; a process has its own table */

@@ -81,10 +81,15 @@ def ran_on(done, n, places):
     return done.returncode == 0 and len(done.stdout.split()) == n and set(done.stdout.split()) == places
 
 
-@contextlib.contextmanager
 def user(build):
-    """Yield a LAN and a scratch directory. All that the test starts then has an empty home there, and our tools."""
+    """As home(), for a script."""
     harness.enter_own_network()
+    return home(build)
+
+
+@contextlib.contextmanager
+def home(build):
+    """Yield a LAN and a scratch directory. All that the test starts then has an empty home there, and our tools."""
     with tempfile.TemporaryDirectory() as directory, harness.Lan() as lan:
         scratch = pathlib.Path(directory)
         for name in 'home/work', 'tmp', 'bin':
