@@ -126,6 +126,16 @@ Test (scaling, only_the_first_allocation_is_submitted_at_once)
     cr_assert_eq (pass (1).n_submit, 1);
 }
 
+Test (scaling, tasks_that_a_quick_allocation_has_just_taken_do_not_cause_another)
+{
+    begin (9, 1);
+    start (1, FULL);
+    set_queued (4, (pxi_amount){0});
+    cr_assert_eq (pass (3).n_submit, 1);
+    start (1, FULL); /* before sbatch has exited, and before the run has written its load again */
+    cr_assert_eq (pass (2).n_submit, 0);
+}
+
 Test (scaling, nodes_that_are_starting_count_and_failed_ones_do_not)
 {
     begin (9, 9);

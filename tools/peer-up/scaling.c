@@ -71,13 +71,14 @@ static bool is_usable (const scaling *of, const scaling_node *node, uint64_t now
     return node->is_live && !(in && in->is_reached && now_ns - in->first_peer_ns >= REACH_NS);
 }
 
-/* Return whether the peers of an allocation are yet to start. */
+/* Return whether the peers of an allocation are yet to start. That holds for one round at least, so that each
+ * allocation ends the shortage that it covers. */
 static bool is_coming (const allocation *one, uint64_t now_ns)
 {
     if (one->state > JOB_RUNNING || one->cancelled_ns)
         return false;
     if (one->n_peers)
-        return one->n_peers < one->n_nodes && now_ns - one->first_peer_ns < NODES_NS;
+        return now_ns - one->first_peer_ns < (one->n_peers < one->n_nodes ? NODES_NS : 1);
     return !one->started_ns || now_ns - one->started_ns < START_NS;
 }
 
